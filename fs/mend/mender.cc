@@ -121,6 +121,10 @@ void Mender::look_at_file(const RowId& at, std::optional<std::size_t> turn) {
 }
 
 void Mender::look_through_some() {
+  while (host_.store().sum(ItemKind::kRow, next_partition_).items == 0) {
+    after_.clear();
+    if (++next_partition_ == kPartitions) return;
+  }
   const auto turn = host_.turn(next_partition_);
   const auto page =
       turn ? host_.store().items(ItemKind::kRow, next_partition_, after_, kItemsAtOnce) : Result<ItemPage>(ItemPage{});
