@@ -10,7 +10,7 @@ target_link_libraries(kinfs_client INTERFACE kinfs_storage)
 add_library(kinfs_core STATIC
             core/admission.cc core/core.cc core/deferred_messages.cc core/dot_reservation.cc core/dot_source.cc
             core/node.cc core/request_client.cc core/routing.cc
-            core/rows/blocks.cc core/rows/claims.cc
+            core/rows/blocks.cc core/rows/change_feed.cc core/rows/claims.cc
             core/rows/forward.cc core/rows/hints.cc core/rows/journal.cc core/rows/outbox.cc core/rows/put.cc
             core/rows/read.cc core/rows/relay.cc core/rows/replica.cc core/rows/replication.cc
             core/members/heartbeat.cc core/members/layout.cc core/members/layout_history.cc

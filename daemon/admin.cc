@@ -485,7 +485,7 @@ Admin::Reach Admin::reach() const {
 /// Lists hosts that are up first. The order differs from host to host, to spread the clients. The clients of a roaming
 /// host turn to no other: what they have written may not be there yet.
 std::string Admin::others() const {
-  if (node_.roams(self_)) return cluster::encode_introduction({client_keys_, {}, true});
+  if (node_.roams(self_)) return cluster::encode_introduction({client_keys_, {}, /*ready=*/true, /*roams=*/true});
   std::vector<std::pair<std::pair<bool, std::uint64_t>, cluster::OtherHost>> ranked;
   for (const auto& peer : node_.peers()) {
     const auto& m = peer.member;

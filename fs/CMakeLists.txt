@@ -7,10 +7,10 @@ add_library(kinfs_fs STATIC
             mend/late_files.cc mend/mender.cc
             content/block_cache.cc content/file_content.cc
             rows/page_guess.cc rows/read_history.cc rows/row_cache.cc rows/row_client.cc rows/row_locks.cc
-            rows/row_sync.cc rows/undo.cc rows/undoer.cc rows/unsynced_rows.cc
+            rows/name_index.cc rows/row_sync.cc rows/undo.cc rows/undoer.cc rows/unsynced_rows.cc
             files/attributes.cc files/block_holder.cc files/file_loader.cc files/filesystem.cc files/inode_table.cc
             files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc files/open_file.cc
-            files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
+            files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client)
@@ -18,7 +18,7 @@ kinfs_proto(kinfs_fs fs/format format)
 
 # The mount: connects the file system to the kernel.
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
-add_library(kinfs_fuse STATIC mount/fuse_ops.cc)
+add_library(kinfs_fuse STATIC mount/fuse_ops.cc mount/notice_thread.cc)
 target_link_libraries(kinfs_fuse PUBLIC kinfs_fs PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
 add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc)

@@ -78,6 +78,15 @@ struct PutOptions {
   bool exclusive = false;
 };
 
+inline constexpr std::size_t kMaxChangedRows = 4096;  // of one answer
+
+/// The rows of volume home that others have changed on a roaming host (cluster/core/rows/change_feed.h).
+struct Changes {
+  std::uint64_t number = 0;  // of the last change; 0: the client cannot follow now, and must ask for each row
+  bool everything = false;   // any row may have changed
+  std::vector<std::pair<Bytes, Bytes>> rows = {};  // (partition key, sort key)
+};
+
 class Client {
  public:
   virtual ~Client() = default;
@@ -98,6 +107,9 @@ class Client {
   /// many milliseconds; 0: for ever.
   virtual Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) = 0;
   virtual Task<Result<StoreUsage>> usage() = 0;
+  /// Returns the changes after number `after`, without those of this client. Waits up to a second if there are none.
+  /// The first call passes 0.
+  virtual Task<Result<Changes>> changes(std::uint64_t after) = 0;
 
   /// A new event of this client; never the same twice.
   virtual EventId next_event() = 0;

@@ -65,9 +65,13 @@ bool Core::has_what_is_in_reach(std::uint16_t partition) const {
   return some;
 }
 
-void Core::save(std::uint64_t origin, Batch batch) {
+void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer) {
   if (batch.empty()) return;
+  const auto note_change = [&](const RowKey& key) {
+    if (follower && follower != writer && key.volume == kVolumeHome) changed_.push_back(key);
+  };
   for (const auto& [key, row] : batch.rows) {
+    note_change(key);
     saved_now_.insert_or_assign(key, row);
     const auto partition = partition_of(key.volume, key.partition_key);
     ++row_changes_[partition];
@@ -78,6 +82,7 @@ void Core::save(std::uint64_t origin, Batch batch) {
     }
   }
   for (const auto& key : batch.erase_rows) {
+    note_change(key);
     saved_now_.insert_or_assign(key, Row{});
     ++row_changes_[partition_of(key.volume, key.partition_key)];
   }

@@ -85,7 +85,8 @@ class Core {
   Counters counters;
   std::mt19937_64 random;
   Time now;
-  std::size_t bytes_held = 0;  // sum of all HeldBytes
+  std::size_t bytes_held = 0;        // sum of all HeldBytes
+  std::optional<ClientId> follower;  // the mount that is told of changes (rows/change_feed.h)
 
   bool bug(PlantedBug b) const { return config.bug == b; }
   /// Whether this node keeps the rows or the blocks of a partition, as an owner or as another keeper (layout.h).
@@ -142,8 +143,10 @@ class Core {
   std::uint64_t last_id() const { return last_id_; }
   void begin_ids(Hlc reserved) { last_id_ = reserved.value << 4; }  // a million each millisecond
 
-  /// Saves `batch` as an effect of `origin`. Does nothing when it is empty.
-  void save(std::uint64_t origin, Batch batch);
+  /// Saves `batch` as an effect of `origin`. Does nothing when it is empty. `writer`: the client whose put it is.
+  void save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer = std::nullopt);
+  /// The rows of volume home that others than `follower` have changed since the last call.
+  std::vector<RowKey> take_changed() { return std::exchange(changed_, {}); }
   /// The row as it will be once this round's saves are carried out: one input may write a row twice.
   Result<Row> row(const RowKey& key) const;
   /// Notes that the row is damaged here, so that it is mended soon (row_mender.h).
@@ -207,6 +210,7 @@ class Core {
  private:
   std::vector<Effect> effects_;
   std::map<RowKey, Row> saved_now_;
+  std::vector<RowKey> changed_;
   mutable std::set<RowKey> damaged_;  // since take_damaged()
   std::vector<RowClocks> saved_clocks_ = std::vector<RowClocks>(kPartitions);
   std::vector<std::uint64_t> row_changes_ = std::vector<std::uint64_t>(kPartitions);

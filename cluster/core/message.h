@@ -93,9 +93,14 @@ struct HoldTreesRequest {
   VolumeId volume{};
   std::vector<BlockTree> trees;
 };
-using Request =
-    std::variant<GetRequest, ScanRequest, PutRequest, PutBlockRequest, GetBlockRequest, UsageRequest, AdminRequest,
-                 AdmitRequest, SyncBlocksRequest, ChangeMemberRequest, VolumesRequest, HoldTreesRequest>;
+/// See Client::changes. Goes to the own daemon alone.
+struct ChangesRequest {
+  ClientId client{};
+  std::uint64_t after = 0;
+};
+using Request = std::variant<GetRequest, ScanRequest, PutRequest, PutBlockRequest, GetBlockRequest, UsageRequest,
+                             AdminRequest, AdmitRequest, SyncBlocksRequest, ChangeMemberRequest, VolumesRequest,
+                             HoldTreesRequest, ChangesRequest>;
 
 struct BlockStored {
   bool degraded = false;
@@ -121,7 +126,7 @@ struct TreesHeld {
   std::uint32_t for_ms = 0;  // 0: for ever
 };
 using Answer = std::variant<Error, GetResult, ScanResult, PutResult, BlockStored, BlockFound, StoreUsage, AdminAnswer,
-                            Admitted, BlocksSynced, VolumesAre, TreesHeld>;
+                            Admitted, BlocksSynced, VolumesAre, TreesHeld, Changes>;
 
 // --- Messages between nodes ---
 

@@ -20,6 +20,7 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       hints(core),
       journal(core),
       relay(core, outbox),
+      feed(core),
       sums(core),
       reaper(core, sums, horizon),
       anti_entropy(core, sums, horizon),
@@ -202,7 +203,9 @@ std::vector<Effect> Node::take_effects() {
     next();
     effects = core.take_effects();
   }
-  return effects;
+  if (!effects.empty()) return effects;
+  parts_->feed.go_on();
+  return core.take_effects();
 }
 
 // --- What others may ask of a node ---

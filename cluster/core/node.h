@@ -95,6 +95,9 @@ enum class PlantedBug : std::uint32_t {
   kForgetJournal,         // a roaming host keeps what it writes to itself
   kPassJournalBy,         // comparing takes what a roaming host has written out of its order
   kRelayAtOnce,           // a gate passes a replaced row on before what was written earlier has arrived
+  kHideChanges,           // a mount that follows its daemon is not told of each change
+  kHideGap,               // such a mount is not told that it has missed changes
+  kAskElsewhere,          // the mount of a roaming host turns to other hosts while its daemon is away
 };
 
 class Layout;

@@ -12,6 +12,7 @@
 #include "cluster/core/members/transition.h"
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/rows/blocks.h"
+#include "cluster/core/rows/change_feed.h"
 #include "cluster/core/rows/claims.h"
 #include "cluster/core/rows/forward.h"
 #include "cluster/core/rows/hints.h"
@@ -49,6 +50,7 @@ struct NodeParts {
   HintReplay hints;
   Journal journal;
   Relay relay;
+  ChangeFeed feed;
   PartitionSums sums;
   Reaper reaper;
   AntiEntropy anti_entropy;

@@ -84,4 +84,9 @@ Task<Result<StoreUsage>> RequestClient::usage() {
   co_return part_of<StoreUsage>(co_await ask(std::move(request)));
 }
 
+Task<Result<Changes>> RequestClient::changes(std::uint64_t after) {
+  Request request = ChangesRequest{id_, after};
+  co_return part_of<Changes>(co_await ask(std::move(request)));
+}
+
 }  // namespace kinfs::cluster

@@ -128,6 +128,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
           [&](GetBlockRequest& r) { node.blocks.get(asker, r); },
           [&](SyncBlocksRequest& r) { node.blocks.sync(asker, r.blocks); },
           [&](HoldTreesRequest& r) { node.tree_refs.hold(asker, std::move(r)); },
+          [&](ChangesRequest& r) { node.feed.ask(asker, r); },
           [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
           [&](ChangeMemberRequest& r) { node.membership.change(asker, r); },
           [&](VolumesRequest& r) { node.volumes.ask(asker, r); },

@@ -23,6 +23,7 @@ struct Introduction {
   /// that has just started would answer from its own disk alone, and could show an older state than another host has
   /// shown.
   bool ready = true;
+  bool roams = false;  // then there are no hosts, and the daemon takes a ChangesRequest
 };
 
 /// The AdminRequest that asks for an introduction.
@@ -31,7 +32,7 @@ inline constexpr const char* kIntroductionCommand = "others";
 /// may send.
 inline constexpr const char* kReadyCommand = "ready";
 
-/// JSON: {public_key, secret_key, ready, hosts[{name, address, public_key}]}, keys in hexadecimal.
+/// JSON: {public_key, secret_key, ready, roams, hosts[{name, address, public_key}]}, keys in hexadecimal.
 std::string encode_introduction(const Introduction& introduction);
 /// Fails with kCorrupt for anything else.
 Result<Introduction> decode_introduction(std::string_view json);

@@ -74,6 +74,7 @@ struct LimitCheck {
     return Error{Errc::kInvalid, fmt::format("{} trees; at most {} are allowed", r.trees.size(), kMaxTreesHeld)};
   }
   std::optional<Error> operator()(const UsageRequest&) const { return std::nullopt; }
+  std::optional<Error> operator()(const ChangesRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const AdminRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const AdmitRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const ChangeMemberRequest&) const { return std::nullopt; }
@@ -89,6 +90,7 @@ struct LimitCheck {
 bool is_for_own_daemon(const Request& request) {
   const auto* volumes = std::get_if<VolumesRequest>(&request);
   return std::holds_alternative<AdminRequest>(request) || std::holds_alternative<ChangeMemberRequest>(request) ||
+         std::holds_alternative<ChangesRequest>(request) ||
          (volumes != nullptr && volumes->change != VolumesRequest::Change::kNone);
 }
 
@@ -405,6 +407,13 @@ Task<Result<std::uint32_t>> SocketClient::hold_trees(VolumeId volume, std::vecto
 }
 
 Task<Result<StoreUsage>> SocketClient::usage() { return impl_->ask<StoreUsage>(UsageRequest{}); }
+
+Task<Result<Changes>> SocketClient::changes(std::uint64_t after) {
+  if (!impl_->roams_) co_return Changes{};  // and the daemon may be of a release that does not know the question
+  Request request = ChangesRequest{impl_->options_.client, after};
+  auto task = impl_->ask<Changes>(std::move(request));
+  co_return co_await task;
+}
 
 Task<Result<void>> SocketClient::change_member(ChangeMemberRequest change) {
   Request request = std::move(change);

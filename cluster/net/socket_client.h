@@ -53,6 +53,7 @@ class SocketClient : public Client {
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
+  Task<Result<Changes>> changes(std::uint64_t after) override;
   /// Sends an AdminRequest to the own daemon.
   Task<Result<std::string>> admin(std::string command, std::vector<std::string> arguments);
   /// Goes to the own daemon alone.

@@ -40,6 +40,7 @@ struct SocketClient::Impl {
   HlcClock clock_;
   OwnEvents own_events_;
   std::uint64_t sequence_ = 0;
+  std::atomic<bool> roams_{false};  // the own host, as its daemon said last
   struct {
     std::atomic<std::uint64_t> gets{0}, scans{0}, puts{0}, put_rows{0}, blocks_put{0}, blocks_got{0};
     std::atomic<std::uint64_t> went_over{0}, came_back{0};

@@ -30,7 +30,7 @@ constexpr std::int64_t kLookSlackMs = 100;  // looks are not quite regular
 constexpr std::int64_t kAwayLookMs = 50;
 constexpr std::int64_t kTrialMs = 100;         // one that was started again answers sooner, if it is ready
 constexpr std::int64_t kUnreadyMs = 3000;      // then the own daemon is taken as it is, if no other serves us
-constexpr std::int64_t kIntroduceMs = 15'000;  // how old our knowledge of the other hosts may be
+constexpr std::int64_t kIntroduceMs = 2000;    // how old our knowledge of the other hosts may be
 constexpr std::uint32_t kIntroduceTtlMs = 5000;
 
 Error unavailable(const std::string& path, int error) {
@@ -188,6 +188,7 @@ bool SocketClient::Impl::introduced(const Answer& answer) {
   auto known = decode_introduction(told->json);
   if (!known) return true;
   const bool ready = known->ready;
+  roams_ = known->roams;
   elsewhere_->know(std::move(*known));
   return ready;
 }

@@ -128,6 +128,8 @@ class Decoder {
         return ask_volumes(*in.mutable_volumes());
       case wire::Request::kHoldTrees:
         return hold_trees(*in.mutable_hold_trees());
+      case wire::Request::kChanges:
+        return ChangesRequest{ClientId{in.changes().client()}, in.changes().after()};
       case wire::Request::KIND_NOT_SET:
         break;
     }
@@ -168,6 +170,8 @@ class Decoder {
         return VolumesAre{taken(decode_volumes(in.volumes()))};
       case wire::Answer::kTreesHeld:
         return TreesHeld{in.trees_held().for_ms()};
+      case wire::Answer::kChanges:
+        return changes(*in.mutable_changes());
       case wire::Answer::KIND_NOT_SET:
         break;
     }
@@ -447,6 +451,15 @@ class Decoder {
       for (const auto clock : r.clock()) row.clocks.push_back({clock});
       row.gone = {r.gone()};
     }
+    return out;
+  }
+
+  Changes changes(wire::Changes& in) {
+    Changes out{in.number(), in.everything()};
+    require(in.partition_key_size() == in.sort_key_size(), "columns of different lengths");
+    length(in.sort_key_size(), static_cast<int>(kMaxChangedRows), "changes");
+    for (int i = 0; i < in.sort_key_size() && !error_; ++i)
+      out.rows.emplace_back(key(in.mutable_partition_key(i)), key(in.mutable_sort_key(i)));
     return out;
   }
 

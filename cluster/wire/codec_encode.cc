@@ -197,6 +197,10 @@ struct BodyWriter {
     to->set_name(in.name);
     to->set_type(static_cast<std::uint32_t>(in.type));
   }
+  void operator()(wire::Request* out, const ChangesRequest& in) {
+    out->mutable_changes()->set_client(static_cast<std::uint64_t>(in.client));
+    out->mutable_changes()->set_after(in.after);
+  }
 
   // --- answers ---
   void operator()(wire::Answer* out, const Error& in) { put(out->mutable_failure(), in); }
@@ -249,6 +253,15 @@ struct BodyWriter {
   void operator()(wire::Answer* out, const TreesHeld& in) { out->mutable_trees_held()->set_for_ms(in.for_ms); }
 
   void operator()(wire::Answer* out, const VolumesAre& in) { out->set_volumes(encode_volumes(in.volumes)); }
+  void operator()(wire::Answer* out, const Changes& in) {
+    auto* to = out->mutable_changes();
+    to->set_number(in.number);
+    to->set_everything(in.everything);
+    for (const auto& [partition_key, sort_key] : in.rows) {
+      to->add_partition_key(partition_key);
+      to->add_sort_key(sort_key);
+    }
+  }
 
   // --- between nodes ---
   void operator()(wire::NodeHeader* out, const Ping& in) {

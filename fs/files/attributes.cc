@@ -11,6 +11,7 @@ namespace kinfs::fs {
 std::uint32_t Attributes::valid_ms(const RowState* row) const {
   if (row == nullptr) return FreshnessRules::kKernelMs;
   if (row->view.has_siblings()) return 0;
+  if (row->is_followed) return FreshnessRules::kKernelFollowedMs;
   return shared_.rows.fresh().kernel_may_keep_ms(row->as_of);
 }
 
@@ -63,7 +64,8 @@ Attr Attributes::of(std::uint64_t node, const DirectoryState& directory) const {
   attr.ctime_ns = directory.stat.last_time_ns;
   for (const auto& v : directory.row.versions) attr.ctime_ns = std::max(attr.ctime_ns, v.time_ns);
   attr.atime_ns = attr.mtime_ns;
-  attr.valid_ms = shared_.rows.fresh().kernel_may_keep_ms(directory.as_of);
+  attr.valid_ms =
+      directory.is_followed ? FreshnessRules::kKernelMs : shared_.rows.fresh().kernel_may_keep_ms(directory.as_of);
   return attr;
 }
 

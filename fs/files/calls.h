@@ -69,10 +69,20 @@ struct Listed {
   std::optional<Found> found;  // with a lookup counted
 };
 
-/// A name that leads to another file since a write of this mount; `parent` is the node id of its directory.
+/// A name that leads to another file than the kernel knows; `parent` is the node id of its directory.
 struct StaleName {
   std::uint64_t parent = 0;
   std::string name;
+};
+
+/// The kernel's memory of names and attributes. No call may wait for a request of the kernel.
+class KernelCache {
+ public:
+  virtual ~KernelCache() = default;
+  /// Returns false if the kernel does not know `node`: an answer that brings it may be on its way.
+  virtual bool drop_attributes(std::uint64_t node) = 0;
+  /// The kernel drops the name soon.
+  virtual void drop_name(StaleName name) = 0;
 };
 
 }  // namespace kinfs::fs

@@ -38,6 +38,7 @@ void Filesystem::resume(const std::map<std::uint64_t, Place>& directories, std::
   for (const auto& [node, place] : directories) shared_.inodes.remember(node, place).lookups = kMany;
   next_handle_ = last_handle + 1;
   listings_.begin_after(last_handle);
+  follower_.resumed();
 }
 
 Task<Result<Found>> Filesystem::lookup(std::uint64_t parent, std::string name, Caller caller) {
@@ -53,6 +54,7 @@ void Filesystem::told(const Attr& attr) {
   if (inode == nullptr) return;
   inode->sized = attr.version;
   inode->attributes = told_of(attr);
+  shared_.kernel_keeps(*inode, attr.valid_ms);
 }
 
 Task<Result<Attr>> Filesystem::getattr(std::uint64_t node) {
@@ -82,6 +84,7 @@ void Filesystem::tick() {
   shared_.rows.tick();
   publisher_.tick();
   holder_.tick();
+  follower_.tick();
   // Markers of removals are forgotten after some minutes.
   const auto now_ms = shared_.env.mono_ms();
   if (now_ms < next_follow_ms_) return;
@@ -386,12 +389,13 @@ Task<Result<Created>> Filesystem::open_found(Found there, OpenFlags flags, Calle
 
 /// Puts the name at once if another host must not make it too. Any other new file is put when it is closed, and so are
 /// those with which a program fills a directory that it has just made: to put each twice would take half as long again.
+/// A mount that follows its daemon is the only one that decides.
 Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name, std::uint32_t mode, OpenFlags flags,
                                          Caller caller) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   const DirectoryId in = *directory;
-  if ((flags.exclusive || flags.append) && !shared_.rows.is_filling(in, caller.thread)) {
+  if ((flags.exclusive || flags.append) && !shared_.rows.follows() && !shared_.rows.is_filling(in, caller.thread)) {
     auto made = co_await mknod(parent, name, FileType::kRegular, mode, caller);
     if (made) {
       if (const auto row = shared_.rows.known(RowId{in, name})) {

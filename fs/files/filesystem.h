@@ -7,6 +7,7 @@
 //   open_files, file_loader           which files are open, and which version each stands on
 //   publisher, block_holder           how what was written reaches the ring, and stays there
 //   inode_table, node_numbers         inode numbers
+//   follower                          changes that arrive on a roaming host
 //
 // Invariants:
 //  - a call that changes names is put before it is answered, except create(): a new file, and contents and attributes
@@ -33,6 +34,7 @@
 #include "fs/files/block_holder.h"
 #include "fs/files/calls.h"
 #include "fs/files/file_loader.h"
+#include "fs/files/follower.h"
 #include "fs/files/listings.h"
 #include "fs/files/lookup.h"
 #include "fs/files/name_changes.h"
@@ -58,6 +60,8 @@ class Filesystem {
   /// Continues a mount whose process has died. The kernel still knows `directories`, by node, and the handles of that
   /// process. No handle of this one has a number up to `last_handle`.
   void resume(const std::map<std::uint64_t, Place>& directories, std::uint64_t last_handle);
+  /// See Follower::tell.
+  void tell(KernelCache* kernel) { follower_.tell(kernel); }
   /// See InodeTable::watch_directories.
   void watch_directories(std::function<void(std::uint64_t, const Place*)> changed) {
     shared_.inodes.watch_directories(std::move(changed));
@@ -165,6 +169,7 @@ class Filesystem {
   NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_};
   Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_};
   Listings listings_{shared_, files_, numbers_, lookup_};
+  Follower follower_{shared_, numbers_};
   std::unordered_map<std::uint64_t, Handle> handles_;
   std::uint64_t next_handle_ = 1;
   std::int64_t next_follow_ms_ = 0;                // see FileLoader::follow

@@ -54,6 +54,7 @@ struct Inode : Place {
   EventId cached{};        // the version of the bytes that the kernel may hold; zero: it may keep none
   EventId sized{};         // the version of the size that the kernel may hold; zero: unknown
   ToldAttributes attributes;
+  std::int64_t kept_until_ms = 0;  // the kernel may keep its name or attributes until then, since its row was followed
   bool directory() const { return type == FileType::kDirectory; }
 };
 
@@ -92,6 +93,7 @@ class InodeTable {
   void unbind(std::uint64_t node);
   Inode* find(std::uint64_t node);
   const Inode* find(std::uint64_t node) const;
+  const std::unordered_map<std::uint64_t, Inode>& all() const { return inodes_; }  // by node
   /// Returns the bound inodes of files at row `at`.
   std::vector<const Inode*> files_at(const RowId& at) const;
   /// Returns the directory that row `at` held when last seen; nullopt if it held none.

@@ -96,7 +96,7 @@ Task<Result<Unit>> Listings::fill_page(std::uint64_t number, std::uint64_t cooki
   }
   std::vector<RowId> created;
   for (const auto& file : files_.created_in(directory)) created.push_back(file->at);
-  auto page = co_await shared_.rows.scan(directory, from, began);
+  auto page = co_await shared_.rows.list(directory, from, began);
   if (!page) co_return pass(std::move(page));
   co_await add_published(std::move(created), std::move(from), &*page);
   it = handles_.find(number);

@@ -1,5 +1,6 @@
 #include "fs/files/lookup.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -129,11 +130,13 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
   if (const auto* inode = shared_.inodes.find(node);
       inode != nullptr && inode->bound && node != kRootNode && (inode->at != located.at || inode->name != name)) {
     // The kernel may still know the file under its former name.
-    shared_.stale_names.push_back({shared_.inodes.node_of(inode->at.directory), inode->name});
+    shared_.stale_names.push_back(shared_.name_of(*inode));
   }
   auto& inode = shared_.inodes.remember(node, Place{entry.type, id, located.at, name, located.shown->version.event});
   out.valid_ms = attributes_.valid_ms(located.row.get());
   if (state) {
+    // The kernel cannot be told to ask for this name again: it would unmount what is mounted below.
+    out.valid_ms = std::min<std::uint32_t>(out.valid_ms, FreshnessRules::kKernelMs);
     out.attr = attributes_.of(node, *state);
   } else if (const auto open = files_.find(node)) {
     out.attr = attributes_.of(*open);
@@ -141,6 +144,7 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
     out.attr = attributes_.of(node, *located.row, *located.shown);
   }
   inode.attributes = told_of(out.attr);
+  shared_.kernel_keeps(inode, out.valid_ms);
   co_return out;
 }
 
@@ -148,11 +152,11 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
 Task<Unit> Lookup::fetch_both(RowId at) {
   const auto& fresh = shared_.rows.fresh();
   const auto row = shared_.rows.known(at);
-  if (row && fresh.is_recent(row->as_of)) co_return Unit{};
+  if (row && fresh.is_recent(*row)) co_return Unit{};
   const auto id = shared_.inodes.directory_at(at);
   if (!id) co_return Unit{};
   const auto* own = shared_.rows.known(*id);
-  if (own != nullptr && fresh.is_recent(own->as_of)) co_return Unit{};
+  if (own != nullptr && fresh.is_recent(*own)) co_return Unit{};
   auto own_row = shared_.rows.directory(*id, Freshness::kRecent);
   auto name_row = shared_.rows.row(std::move(at), Freshness::kRecent);
   std::vector<Task<Unit>> both;
@@ -176,6 +180,7 @@ Task<Result<Found>> Lookup::ask(DirectoryId directory, std::string name, Caller 
   // Close-to-open also holds for new files, so an absent name is fetched anew each time. The create that often
   // follows uses this answer. So do programs that ask several times in a row, as git does for each object.
   const auto has_just_asked = [&](const RowState& row) {
+    if (row.is_followed) return true;
     return caller.thread != 0 && row.looked_up_by == caller.thread &&
            shared_.rows.fresh().is_still_absent(row.looked_up_us);
   };

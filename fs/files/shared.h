@@ -23,6 +23,11 @@ struct Shared {
   Result<Inode*> inode_of(std::uint64_t node);
   /// Fails with kNotDirectory if `node` is a file.
   Result<DirectoryId> directory_of(std::uint64_t node);
+  /// Notes that the kernel may keep the name or the attributes of `inode` for `valid_ms`.
+  void kernel_keeps(Inode& inode, std::uint32_t valid_ms) {
+    if (valid_ms > FreshnessRules::kKernelMs) inode.kept_until_ms = env.mono_ms() + valid_ms;
+  }
+  StaleName name_of(const Inode& inode) const { return {inodes.node_of(inode.at.directory), inode.name}; }
 
   Client& client;
   Env& env;

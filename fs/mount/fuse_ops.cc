@@ -7,7 +7,6 @@
 #include <linux/fs.h>
 #include <linux/fuse.h>
 #include <poll.h>
-#include <sched.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/mount.h>
@@ -19,15 +18,14 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <condition_variable>
-#include <iterator>
+#include <optional>
 #include <string_view>
-#include <thread>
 #include <unordered_map>
 
 #include "fs/format/entry.h"
 #include "fs/format/file_time.h"
 #include "fs/mount/mount_table.h"
+#include "fs/mount/notice_thread.h"
 #include "fs/mount/system_env.h"
 
 namespace kinfs::fs {
@@ -154,7 +152,7 @@ OpenFlags flags_of(int flags) {
 
 }  // namespace
 
-struct FuseServer::Impl {
+struct FuseServer::Impl final : KernelCache {
   Impl(Filesystem& f, std::mutex& s, FuseOptions o) : filesystem(f), strand(s), options(std::move(o)) {}
 
   Filesystem& filesystem;
@@ -176,15 +174,22 @@ struct FuseServer::Impl {
   };
   std::unordered_map<std::uint64_t, Interruptible> interruptible;  // requests that may end early
   std::atomic<std::uint64_t> next_ticket{1};
-  std::vector<StaleName> names_to_drop;  // for the notifying thread
 
-  // The notifying thread, and its work.
-  void notify();
-  std::thread notifier;
-  std::mutex notices_mutex;
-  std::condition_variable notices_come;
-  std::vector<std::uint64_t> nodes_to_drop;
-  bool has_notices = false, ends = false;
+  // A name waits for the lock of its directory, which a program holds while it creates a name there. Pages must not
+  // wait behind that.
+  std::optional<NoticeThread> names, pages;
+
+  /// Waits for no page, and so for no request.
+  bool drop_attributes(std::uint64_t node) override {
+    return fuse_lowlevel_notify_inval_inode(session, node, -1, 0) == 0;
+  }
+  /// A step of the kernel's epoch (since 6.16) would need no thread, but it drops all names, and with them the mounts
+  /// below any of them.
+  void drop_name(StaleName stale) override {
+    names->add([this, stale = std::move(stale)] {
+      fuse_lowlevel_notify_inval_entry(session, stale.parent, stale.name.data(), stale.name.size());
+    });
+  }
 };
 
 namespace {
@@ -193,18 +198,8 @@ using Server = FuseServer::Impl;
 
 Server& server_of(fuse_req_t req) { return *static_cast<Server*>(fuse_req_userdata(req)); }
 
-/// Makes the notifying thread tell the kernel which names lead elsewhere than it knows. Doing so here could
-/// deadlock: the notification waits for the directory's lock, which a create in flight holds. A step of the
-/// kernel's epoch (since 6.16) would not wait, but it drops all names, and with them the mounts below any of them.
 void drop_stale_names(Server& server) {
-  auto names = server.filesystem.take_stale_names();
-  if (names.empty()) return;
-  std::move(names.begin(), names.end(), std::back_inserter(server.names_to_drop));
-  {
-    const std::lock_guard lock(server.notices_mutex);
-    server.has_notices = true;
-  }
-  server.notices_come.notify_one();
+  for (auto& name : server.filesystem.take_stale_names()) server.drop_name(std::move(name));
 }
 
 /// Starts `call` inside the strand, and passes its result to `reply`.
@@ -406,8 +401,8 @@ void op_open(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
         auto out = info;
         out.fh = opened.handle;
         out.keep_cache = opened.keep_cache;
-        // Drops only the attributes, which waits for no page, and so for no request. The reply drops the pages.
-        if (opened.other_size) fuse_lowlevel_notify_inval_inode(server.session, node, -1, 0);
+        out.noflush = (info.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
+        if (opened.other_size) server.drop_attributes(node);  // the reply drops the pages
         if (fuse_reply_open(r, &out) != 0) server.filesystem.release(opened.handle);
       });
 }
@@ -649,16 +644,15 @@ void repeat_init(fuse_session* session) {
 
 }  // namespace
 
-FuseServer::FuseServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+FuseServer::FuseServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
+  impl_->names.emplace(connection());
+  impl_->pages.emplace(connection());
+}
 
 FuseServer::~FuseServer() {
-  unmount();  // this ends whatever a notification waits for
-  {
-    const std::lock_guard lock(impl_->notices_mutex);
-    impl_->ends = true;
-  }
-  impl_->notices_come.notify_one();
-  if (impl_->notifier.joinable()) impl_->notifier.join();
+  unmount();
+  impl_->names.reset();
+  impl_->pages.reset();
   if (impl_->session != nullptr) fuse_session_destroy(impl_->session);
 }
 
@@ -697,7 +691,11 @@ int FuseServer::connection() const { return fuse_session_fd(impl_->session); }
 bool FuseServer::serve(std::function<void()> ready) {
   impl_->ready = std::move(ready);
   if (impl_->resumed) repeat_init(impl_->session);
-  impl_->notifier = std::thread([this] { impl_->notify(); });
+  const auto tell = [this](KernelCache* kernel) {
+    const std::lock_guard lock(impl_->strand);
+    impl_->filesystem.tell(kernel);
+  };
+  tell(impl_.get());
   // The handler does nothing: stop() uses the signal to interrupt the sleep of the thread below.
   struct sigaction wake {};
   wake.sa_handler = [](int) {};
@@ -709,6 +707,7 @@ bool FuseServer::serve(std::function<void()> ready) {
   fuse_loop_cfg_set_idle_threads(config, impl_->options.threads);
   fuse_session_loop_mt(impl_->session, config);
   fuse_loop_cfg_destroy(config);
+  tell(nullptr);
   return !impl_->stopped;
 }
 
@@ -730,47 +729,10 @@ void FuseServer::unmount() {
 void FuseServer::detach(const std::string& directory) { unmount_now(directory); }
 
 void FuseServer::invalidate(const std::vector<std::uint64_t>& nodes) {
-  {
-    const std::lock_guard lock(impl_->strand);
-    drop_stale_names(*impl_);
-  }
-  if (nodes.empty()) return;
-  {
-    const std::lock_guard lock(impl_->notices_mutex);
-    impl_->has_notices = true;
-    impl_->nodes_to_drop.insert(impl_->nodes_to_drop.end(), nodes.begin(), nodes.end());
-  }
-  impl_->notices_come.notify_one();
-}
-
-/// Dropping a name waits for the lock of its directory. A program that creates a name there holds it for as long as
-/// the ring takes.
-void FuseServer::Impl::notify() {
-  // If this process is killed while this thread waits in the kernel for a program, and that program for an answer, the
-  // kernel ends the program's request only once nobody has the workers' descriptors. So this thread has none of them.
-  const auto device = static_cast<unsigned>(fuse_session_fd(session));
-  if (::unshare(CLONE_FILES) == 0) {
-    if (device > 0) ::close_range(0, device - 1, 0);
-    ::close_range(device + 1, ~0U, 0);
-  }
-  for (;;) {
-    std::vector<std::uint64_t> nodes;
-    {
-      std::unique_lock lock(notices_mutex);
-      notices_come.wait(lock, [this] { return ends || has_notices; });
-      if (ends) return;
-      has_notices = false;
-      nodes = std::exchange(nodes_to_drop, {});
-    }
-    for (const auto node : nodes) fuse_lowlevel_notify_inval_inode(session, node, 0, 0);
-    std::vector<StaleName> names;
-    {
-      const std::lock_guard lock(strand);
-      names = std::exchange(names_to_drop, {});
-    }
-    for (const auto& name : names) {
-      fuse_lowlevel_notify_inval_entry(session, name.parent, name.name.data(), name.name.size());
-    }
+  const std::lock_guard lock(impl_->strand);
+  drop_stale_names(*impl_);
+  for (const auto node : nodes) {
+    impl_->pages->add([session = impl_->session, node] { fuse_lowlevel_notify_inval_inode(session, node, 0, 0); });
   }
 }
 

@@ -2,9 +2,8 @@
 // source know libfuse.
 //
 // Threading: worker threads read requests, take the strand, start the call and release the strand. The thread that
-// ends the call replies, still inside the strand. So a call that waits for the ring holds no thread and no lock. A
-// thread of its own sends notifications to the kernel (invalidate) without the strand, because the kernel may make
-// them wait for requests.
+// ends the call replies, still inside the strand. So a call that waits for the ring holds no thread and no lock.
+// Two threads of their own make the kernel drop names and pages (notice_thread.h).
 //
 // Signals: the kernel reports every signal that comes while a program waits, also those that the program handles.
 // Few programs expect stat(2) or close(2) to fail with EINTR. So a call ends with EINTR only if its program is

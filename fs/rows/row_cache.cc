@@ -4,6 +4,8 @@
 #include <cstring>
 #include <memory>
 
+#include "fs/format/keys.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -11,6 +13,8 @@ constexpr std::size_t kMaxCachedBytes = 64 << 20;
 constexpr std::size_t kMaxCachedRows = 200'000;
 constexpr std::size_t kMaxDirectories = 50'000;
 constexpr std::size_t kRowOverhead = 512;
+constexpr std::size_t kRowsOfPage = 1024;
+constexpr Moment kLongAgo{-1'000'000};
 
 std::size_t bytes_of(const RowState& state) {
   std::size_t bytes = kRowOverhead;
@@ -32,7 +36,7 @@ std::size_t DirectoryHash::operator()(const DirectoryId& id) const {
 
 RowPtr RowCache::find(const RowId& id) const {
   const auto it = rows_.find(id);
-  return it == rows_.end() ? nullptr : it->second;
+  return it == rows_.end() ? nullptr : it->second.state;
 }
 
 const DirectoryState* RowCache::find(const DirectoryId& id) const {
@@ -47,6 +51,12 @@ bool RowCache::is_just_made(const DirectoryId& id, std::uint32_t thread) const {
 }
 
 RowPtr RowCache::absent(const RowId& id, Freshness fresh, std::uint32_t thread) const {
+  if (const auto* names = names_.whole(id.directory)) {
+    if (names->contains(sort_key(id.name))) return nullptr;
+    auto state = std::make_shared<RowState>();
+    state->is_followed = true;
+    return state;
+  }
   const auto* directory = find(id.directory);
   if (directory == nullptr || !directory->complete || rows_.contains(id)) return nullptr;
   if (fresh != Freshness::kRecent && !is_just_made(id.directory, thread)) return nullptr;
@@ -58,21 +68,26 @@ RowPtr RowCache::absent(const RowId& id, Freshness fresh, std::uint32_t thread) 
 
 RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   auto state = std::make_shared<RowState>();
-  auto& slot = rows_[id];
+  auto& [key, kept] = *rows_.try_emplace(id).first;
+  auto& slot = kept.state;
+  state->is_followed = can_follow(id.directory, source.as_of);
+  if (follows_ && !row.empty()) names_.add(id);
   if (slot) {
+    state->is_followed |= std::exchange(slot->is_followed, false);
+    order_.splice(order_.end(), order_, kept.at);
     state->row = slot->row == row ? std::move(row) : merge(slot->row, row);
     state->as_of = std::max(source.as_of, slot->as_of);
     bytes_ -= bytes_of(*slot);
   } else {
     state->row = std::move(row);
     state->as_of = source.as_of;
+    kept.at = order_.insert(order_.end(), &key);
   }
   state->own_put = source.own_put;
   state->asked_us = source.asked_us;
   state->view = view_of(state->row, id.name);
   slot = state;
   bytes_ += bytes_of(*state);
-  order_.emplace_back(id, state->as_of);
   return state;
 }
 
@@ -85,6 +100,7 @@ void RowCache::store_directory(const DirectoryId& id, std::optional<Row> row, co
   d.row = is_new ? std::move(*row) : merge(d.row, *row);
   d.attributes = merge_attributes(d.row);
   d.as_of = std::max(d.as_of, as_of);
+  d.is_followed |= can_follow(id, as_of);
 }
 
 void RowCache::store_own(const DirectoryId& id, Row row, const DirectoryAttributes& attributes,
@@ -117,37 +133,99 @@ void RowCache::missed(const DirectoryId& id) {
   if (const auto it = directories_.find(id); it != directories_.end()) it->second.gap = fresh_.now();
 }
 
-void RowCache::forget(const RowId& id) {
+void RowCache::evict(const RowId& id) {
   // Also if the row was not here because it was absent: it may be there now.
   if (const auto d = directories_.find(id.directory); d != directories_.end()) {
     d->second.complete.reset();
     d->second.gap = fresh_.now();
   }
+  if (follows_) touch(id.directory);  // an answer that is under way may be older than what goes here
   const auto it = rows_.find(id);
   if (it == rows_.end()) return;
-  bytes_ -= bytes_of(*it->second);
+  it->second.state->is_followed = false;
+  bytes_ -= bytes_of(*it->second.state);
+  order_.erase(it->second.at);
   rows_.erase(it);
 }
 
+void RowCache::forget(const RowId& id) {
+  names_.add(id);
+  evict(id);
+}
+
+void RowCache::forget(const DirectoryId& id) {
+  if (follows_) touch(id);
+  directories_.erase(id);
+}
+
 void RowCache::make_room() {
-  while (!order_.empty() && (bytes_ > kMaxCachedBytes || rows_.size() > kMaxCachedRows)) {
-    const auto [id, as_of] = std::move(order_.front());
-    order_.pop_front();
-    forget(id);
-  }
+  while (bytes_ > kMaxCachedBytes || rows_.size() > kMaxCachedRows) evict(*order_.front());
 }
 
 void RowCache::tick() {
   const auto now = fresh_.now();
-  while (!order_.empty() && !FreshnessRules::is_recent(order_.front().second, now)) {
-    const auto [id, as_of] = std::move(order_.front());
-    order_.pop_front();
-    const auto it = rows_.find(id);
-    if (it != rows_.end() && !FreshnessRules::is_recent(it->second->as_of, now)) forget(id);
+  const auto is_old = [now](const Known& state) { return !FreshnessRules::is_recent(state.as_of, now); };
+  while (!follows_ && !order_.empty() && is_old(*find(*order_.front()))) evict(*order_.front());
+  make_room();
+  names_.make_room();
+  if (directories_.size() > kMaxDirectories)
+    std::erase_if(directories_, [&](const auto& d) { return is_old(d.second); });
+}
+
+// --- following ---
+
+void RowCache::touch(const DirectoryId& id) { touched_[DirectoryHash()(id) % touched_.size()] = fresh_.now(); }
+
+bool RowCache::can_follow(const DirectoryId& id, Moment sent) const {
+  return follows_ && sent > touched_[DirectoryHash()(id) % touched_.size()];
+}
+
+void RowCache::follow(bool on) {
+  follows_ = on;
+  names_ = {};
+  while (!order_.empty()) evict(*order_.front());
+  for (const auto& [id, directory] : directories_) heard_of({id, ""});
+  touched_.fill(fresh_.now());
+}
+
+void RowCache::heard_of(const RowId& id) {
+  if (!id.name.empty()) names_.add(id);
+  evict(id);
+  // The attributes stay: the kernel has checked permissions with them, and a new file gets its group from them.
+  if (const auto d = directories_.find(id.directory); d != directories_.end()) {
+    static_cast<Known&>(d->second) = Known{kLongAgo};
   }
-  if (directories_.size() > kMaxDirectories) {
-    std::erase_if(directories_, [&](const auto& d) { return !FreshnessRules::is_recent(d.second.as_of, now); });
+}
+
+void RowCache::pass_begins(const DirectoryId& id) {
+  if (!follows_) return;
+  // Another page may have been asked for in this millisecond, before a change that the new list would lack.
+  if (const auto now = fresh_.now(); can_follow(id, now)) names_.begin(id, now);
+}
+
+void RowCache::paged(const DirectoryId& id, Moment sent, const Bytes& from, const DirectoryPage& page) {
+  names_.covered(id, sent, from, page.next);
+  if (!can_follow(id, sent)) return;
+  names_.prune(id, from, page.next, [this](const RowId& name) {
+    const auto state = find(name);
+    return !state || state->row.empty();
+  });
+}
+
+std::optional<DirectoryPage> RowCache::page(const DirectoryId& id, const Bytes& from) const {
+  const auto* names = names_.whole(id);
+  if (names == nullptr) return std::nullopt;
+  DirectoryPage out;
+  auto key = names->lower_bound(from);
+  for (; key != names->end() && out.rows.size() < kRowsOfPage; ++key) {
+    RowId at{id, std::string(name_of(*key))};
+    auto state = find(at);
+    if (!state || !state->is_followed) return std::nullopt;
+    out.rows.emplace_back(std::move(at.name), std::move(state));
   }
+  out.complete = key == names->end();
+  if (!out.complete) out.next = *std::prev(key) + '\0';
+  return out;
 }
 
 }  // namespace kinfs::fs

@@ -3,15 +3,21 @@
 // Invariant: what is known of a row only grows. An answer that was under way while an own put went out is merged into
 // what the put left, never put over it.
 //
+// On a roaming host the mount *follows* its daemon: it hears of each change by others (Client::changes), and a state
+// holds until then. An answer may be older than a change that is heard first. So a state is followed only if it was
+// asked for after the last change in its directory.
+//
 // Threading: inside the strand.
 #pragma once
 
+#include <array>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <optional>
 #include <unordered_map>
 #include <utility>
 
+#include "fs/rows/name_index.h"
 #include "fs/rows/row_state.h"
 
 namespace kinfs::fs {
@@ -56,18 +62,42 @@ class RowCache {
   void missed(const DirectoryId& id);
 
   void forget(const RowId& id);
-  void forget(const DirectoryId& id) { directories_.erase(id); }
+  void forget(const DirectoryId& id);
   /// Forgets the oldest rows while there are too many.
   void make_room();
   /// Forgets what is no longer recent.
   void tick();
 
+  // --- following ---
+  /// Begins anew to follow the daemon, or ends that. Nothing that is known now counts any more.
+  void follow(bool on);
+  bool follows() const { return follows_; }
+  /// Others have changed a row. The empty name stands for the directory's own rows.
+  void heard_of(const RowId& id);
+  /// The first page of a directory is asked for now.
+  void pass_begins(const DirectoryId& id);
+  /// All rows of `page`, which begins at sort key `from` and was asked for at `sent`, are stored.
+  void paged(const DirectoryId& id, Moment sent, const Bytes& from, const DirectoryPage& page);
+  /// Returns the rows from sort key `from` on, without the place; nullopt unless they are all followed.
+  std::optional<DirectoryPage> page(const DirectoryId& id, const Bytes& from) const;
+
  private:
+  struct Slot {
+    RowPtr state;
+    std::list<const RowId*>::iterator at;  // in order_
+  };
+  bool can_follow(const DirectoryId& id, Moment sent) const;
+  void touch(const DirectoryId& id);
+  void evict(const RowId& id);
+
   FreshnessRules fresh_;
-  std::unordered_map<RowId, RowPtr, RowHash> rows_;
-  std::deque<std::pair<RowId, Moment>> order_;  // as they were stored
-  std::size_t bytes_ = 0;                       // of the rows' values
+  std::unordered_map<RowId, Slot, RowHash> rows_;
+  std::list<const RowId*> order_;  // the keys of rows_, as they were stored
+  std::size_t bytes_ = 0;          // of the rows' values
   std::unordered_map<DirectoryId, DirectoryState, DirectoryHash> directories_;
+  bool follows_ = false;
+  std::array<Moment, 1024> touched_{};  // by the hash of a directory: when a change in it was heard of last
+  NameIndex names_;
 };
 
 }  // namespace kinfs::fs

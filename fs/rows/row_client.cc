@@ -18,7 +18,7 @@ namespace kinfs::fs {
 Task<Result<RowPtr>> RowClient::row(RowId id, Freshness fresh, std::uint32_t thread) {
   if (auto known = cache_.find(id)) {
     const bool is_recent = fresh_.is_recent(known->as_of);
-    if (fresh == Freshness::kRecent && is_recent) {
+    if (known->is_followed || (fresh == Freshness::kRecent && is_recent)) {
       pages_.hit(id.directory);
       co_return known;
     }
@@ -51,14 +51,14 @@ Task<RowPtr> RowClient::row_by_page(RowId id) {
     co_return nullptr;
   }
   auto row = cache_.find(id);
-  if (row && !fresh_.is_recent(row->as_of)) row = nullptr;
+  if (row && !fresh_.is_recent(*row)) row = nullptr;
   pages_.fetched(id.directory, from_row, page->complete, row != nullptr);
   co_return row;
 }
 
 Task<Result<DirectoryState>> RowClient::directory(DirectoryId id, Freshness fresh) {
   const auto* known = cache_.find(id);
-  if (known != nullptr && fresh == Freshness::kRecent && fresh_.is_recent(known->as_of)) co_return *known;
+  if (known != nullptr && fresh == Freshness::kRecent && fresh_.is_recent(*known)) co_return *known;
   const auto sent = fresh_.now();
   auto got = co_await client_.get(volume_, partition_key(id), Bytes());
   if (!got) co_return pass(std::move(got));
@@ -67,10 +67,11 @@ Task<Result<DirectoryState>> RowClient::directory(DirectoryId id, Freshness fres
 }
 
 Task<Result<DirectoryPage>> RowClient::scan(DirectoryId id, Bytes from, Moment began) {
-  const auto sent = fresh_.now();
   const bool from_start = from.empty();
+  if (from_start) cache_.pass_begins(id);
+  const auto sent = fresh_.now();
   ScanLimit limit;
-  auto got = co_await client_.scan(volume_, partition_key(id), std::move(from), limit);
+  auto got = co_await client_.scan(volume_, partition_key(id), from, limit);
   if (!got) co_return pass(std::move(got));
   DirectoryPage page;
   page.complete = got->complete || got->rows.empty();
@@ -88,9 +89,15 @@ Task<Result<DirectoryPage>> RowClient::scan(DirectoryId id, Bytes from, Moment b
   }
   cache_.store_directory(id, std::move(own), got->stat, sent);
   if (got->degraded) cache_.missed(id);
+  cache_.paged(id, sent, from, page);
   if (page.complete) cache_.passed(id, began);
   cache_.make_room();
   co_return page;
+}
+
+Task<Result<DirectoryPage>> RowClient::list(DirectoryId id, Bytes from, Moment began) {
+  if (auto page = cache_.page(id, from)) co_return std::move(*page);
+  co_return co_await scan(id, std::move(from), began);
 }
 
 Task<Result<PlaceState>> RowClient::place(DirectoryId id) {
@@ -315,6 +322,8 @@ Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryA
   own.versions.front().dot = result.added.front();
   own.versions.front().hlc = result.clocks.at(0);
   cache_.store_own(id, std::move(own), attributes, made_by ? std::optional(sent) : std::nullopt, made_by.value_or(0));
+  // Another host may have made the same directory. After one look, no absent name needs to be asked for.
+  if (made_by && follows()) (void)co_await scan(id, Bytes(), Moment{});
   co_return Unit{};
 }
 

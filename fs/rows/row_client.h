@@ -35,6 +35,8 @@ class RowClient {
   /// One page of rows from sort key `from`, always asked for; the cache keeps it. `began`: when the pass that this page
   /// belongs to began. A pass that reaches the end makes absent names known. Moment{}: the page belongs to none.
   Task<Result<DirectoryPage>> scan(DirectoryId id, Bytes from, Moment began);
+  /// Does the same, but from memory if the rows are followed. The page may lack the place.
+  Task<Result<DirectoryPage>> list(DirectoryId id, Bytes from, Moment began);
   /// Where a directory is: always asked for.
   Task<Result<PlaceState>> place(DirectoryId id);
   /// Whether there are names in a directory: always asked for. `place` is set only if there are none.
@@ -48,6 +50,10 @@ class RowClient {
   const DirectoryState* known(const DirectoryId& id) const { return cache_.find(id); }
   bool is_filling(const DirectoryId& id, std::uint32_t thread) const { return cache_.is_filling(id, thread); }
   const FreshnessRules& fresh() const { return fresh_; }
+  /// See RowCache for these three.
+  void follow(bool on) { cache_.follow(on); }
+  bool follows() const { return cache_.follows(); }
+  void heard_of(const RowId& id) { cache_.heard_of(id); }
 
   // --- writing ---
   /// `add` on top of `shown`, superseding `dots` of it.

@@ -31,10 +31,9 @@ struct RowHash {
   std::size_t operator()(const RowId& id) const;
 };
 
-struct RowState {
+struct RowState : Known {
   Row row;
   View view;
-  Moment as_of;
   std::int64_t asked_us = 0;  // when the get that told it was sent (Env::mono_us); 0 when it was no get
   /// The lookup that the kernel makes before open(2): the thread that it was for, and when it was answered. An open
   /// that uses it sets the thread to 0.
@@ -44,11 +43,10 @@ struct RowState {
 };
 using RowPtr = std::shared_ptr<const RowState>;
 
-struct DirectoryState {
+struct DirectoryState : Known {
   Row row;
   DirectoryAttributes attributes;
   PartitionStat stat;
-  Moment as_of;
   std::optional<Moment> complete;  // since then all rows of the directory are in the cache
   std::uint32_t made_by = 0;       // the thread for which this mount has just made it; 0: complete for another reason
   bool is_filled = false;          // by this mount, since it has made the directory

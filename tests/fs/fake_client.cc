@@ -284,6 +284,12 @@ Task<Result<StoreUsage>> FakeClient::usage() {
   co_return result;
 }
 
+Task<Result<Changes>> FakeClient::changes(std::uint64_t) {
+  if (!roams) co_return Changes{};
+  const auto answer = told_;
+  co_return co_await answer;
+}
+
 Hlc FakeClient::next_hlc() {
   last_ = std::max(Hlc{last_.value + 1}, Hlc::from_ms(cluster_.now_ms() + skew_ms));
   return last_;

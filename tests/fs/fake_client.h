@@ -138,6 +138,7 @@ class FakeClient : public Client {
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
+  Task<Result<Changes>> changes(std::uint64_t after) override;
 
   EventId next_event() override { return {client_, boot_, ++sequence_}; }
   Hlc next_hlc() override;
@@ -145,6 +146,10 @@ class FakeClient : public Client {
 
   /// This host's wall clock is off by so much.
   std::int64_t skew_ms = 0;
+  /// With this, changes() waits for tell(); else the client cannot follow.
+  bool roams = false;
+  /// Answers the call of changes() that waits.
+  void tell(Result<Changes> changes) { std::exchange(told_, {}).set(std::move(changes)); }
 
  private:
   void observe(const Row& row);
@@ -156,6 +161,7 @@ class FakeClient : public Client {
   std::uint64_t boot_;
   std::uint64_t sequence_ = 0;
   Hlc last_;
+  Promise<Result<Changes>> told_;
 };
 
 }  // namespace kinfs::fs::test

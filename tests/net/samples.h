@@ -60,7 +60,8 @@ inline std::vector<Request> sample_requests() {
           ChangeMemberRequest{"host4", ChangeMemberRequest::Change::kShare, true, 3, "attic"},
           VolumesRequest{},
           VolumesRequest{VolumesRequest::Change::kSet, "notes", crdt::Type::kLww},
-          HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}}};
+          HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}},
+          ChangesRequest{ClientId{7}, 1ull << 60}};
 }
 
 inline Volumes sample_volumes() {
@@ -89,6 +90,7 @@ inline std::vector<Answer> sample_answers() {
   out.push_back(BlocksSynced{true});
   out.push_back(VolumesAre{sample_volumes()});
   out.push_back(TreesHeld{14'400'000});
+  out.push_back(Changes{1ull << 60, true, {{"directory", "name"}, {"", ""}}});
   return out;
 }
 
@@ -262,6 +264,8 @@ struct Dump {
   std::string operator()(const BlocksSynced& v) const { return all(v.all); }
   std::string operator()(const HoldTreesRequest& v) const { return all(v.volume, v.trees); }
   std::string operator()(const TreesHeld& v) const { return all(v.for_ms); }
+  std::string operator()(const ChangesRequest& v) const { return all(static_cast<std::uint64_t>(v.client), v.after); }
+  std::string operator()(const Changes& v) const { return all(v.number, v.everything, v.rows); }
 
   std::string operator()(const VolumesRequest& v) const {
     return fmt::format("{} {} {}", static_cast<int>(v.change), v.name, static_cast<int>(v.type));

@@ -1,7 +1,7 @@
 kinfs_layer_root(sim tests/sim)
 add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc tree_menders.cc
-            file_workload.cc)
+            file_workload.cc branch_checker.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
@@ -79,7 +79,11 @@ set(file_bugs ack-before-save prefix-supersede retry-is-new-event
               leave-late-edits leave-late-files leave-loops leave-old-names take-unseen)
 string(REPLACE ";" "," file_bugs "${file_bugs}")
 add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..800 --bug ${file_bugs})
-set_tests_properties(sim_files sim_files_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
+add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)
+add_test(NAME sim_roaming_find_bugs
+         COMMAND kinfs-sim --files --roaming --find --seeds 1..800 --bug hide-changes,hide-gap,ask-elsewhere,take-unseen)
+set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs
+                     PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds.
 add_test(NAME sim_seeds_long COMMAND kinfs-sim --seeds 1..2000)

@@ -32,7 +32,7 @@ void Enemy::strike() {
   const auto dice = world_.chance();
   if (dice < 0.25) return cut_off(host);
   if (dice < 0.40) {
-    const auto other = some_host();
+    const auto other = any_host();
     ++world_.faults.one_way_cuts;
     world_.trace(fmt::format("host{} -> host{} is cut", host + 1, other + 1));
     world_.cut(host, other);
@@ -52,7 +52,7 @@ void Enemy::strike() {
     // A third of them fill all disks for a moment: then nobody takes over what one refuses.
     const bool all = world_.chance() < 0.33;
     for (std::size_t h = 0; h < world_.hosts(); ++h) {
-      if (all || h == host) world_.fill_disk(h, true);
+      if ((all && may_harm(h)) || h == host) world_.fill_disk(h, true);
     }
     return world_.after(all ? world_.between(5'000, 400'000) : lasting(), [this, host, all] {
       for (std::size_t h = 0; h < world_.hosts(); ++h) {
@@ -67,6 +67,7 @@ void Enemy::strike() {
 }
 
 void Enemy::crash(std::size_t host, bool power_cut) {
+  if (!may_harm(host)) return;
   world_.crash(host, power_cut && cuts_power_);
   world_.after(world_.between(50'000, 5'000'000), [this, host] { world_.restart(host); });
 }
@@ -86,6 +87,12 @@ void Enemy::lose_disk(std::size_t host) {
 }
 
 std::size_t Enemy::some_host() {
+  for (;;) {
+    if (const auto host = any_host(); may_harm(host)) return host;
+  }
+}
+
+std::size_t Enemy::any_host() {
   return static_cast<std::size_t>(world_.between(0, static_cast<std::int64_t>(world_.hosts()) - 1));
 }
 

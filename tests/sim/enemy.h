@@ -13,6 +13,8 @@ class Enemy {
   /// `cuts_power`: may take what was not synced from a disk.
   explicit Enemy(World& world, bool cuts_power = true) : world_(world), cuts_power_(cuts_power) {}
   void run_until(std::int64_t end_us);
+  /// From now on it harms only roaming hosts and their lines.
+  void spare_near_hosts() { spares_near_hosts_ = true; }
   /// Cuts a host off from all others for a while.
   void cut_off() { cut_off(some_host()); }
 
@@ -23,11 +25,14 @@ class Enemy {
   void crash(std::size_t host, bool power_cut);
   void lose_rows(std::size_t host);
   void lose_disk(std::size_t host);
+  bool may_harm(std::size_t host) const { return !spares_near_hosts_ || world_.roams(host); }
+  std::size_t any_host();
   std::size_t some_host();
   std::int64_t lasting() { return world_.between(200'000, 8'000'000); }
 
   World& world_;
   const bool cuts_power_;
+  bool spares_near_hosts_ = false;
   std::int64_t end_us_ = 0;
 };
 

@@ -15,6 +15,7 @@
 #include "fs/format/entry.h"
 #include "fs/format/keys.h"
 #include "fs/merge/siblings.h"
+#include "sim/branch_checker.h"
 #include "sim/enemy.h"
 #include "sim/mount.h"
 #include "sim/tree_menders.h"
@@ -143,9 +144,7 @@ class Program {
  private:
   Task<Unit> work() {
     while (world_.now_us() < end_us_ || result_.operations < kLeastCalls) {
-      const Promise<Unit> rested;
-      world_.after(world_.between(1'000, 180'000), [rested] { rested.set(Unit{}); });
-      co_await rested;
+      co_await rest(world_, world_.between(1'000, 180'000));
       ++result_.operations;
       const auto done = co_await operate();
       if (done) ++result_.answered;
@@ -442,6 +441,13 @@ RunResult run_files(const RunOptions& options) {
   w.compare_interval_ms = 4000;
   if (chance() < 0.7) w.reap_after_ms = 2000;
   if (chance() < 0.5) w.rule = kLatestRule;
+  const bool near_are_well = options.roaming && chance() < 0.3;
+  if (near_are_well) w.loss = w.late = 0;
+  if (options.roaming) {
+    w.rule = kLatestRule;
+    w.roaming = 1 + dice() % 2;
+    w.roaming_line_us = static_cast<std::int64_t>(dice() % 50'000);
+  }
 
   World world(w);
   RunResult result;
@@ -462,14 +468,20 @@ RunResult run_files(const RunOptions& options) {
     }
   }
   Enemy enemy(world, /*cuts_power=*/false);
+  if (near_are_well) enemy.spare_near_hosts();
   enemy.run_until(load_us);
+  BranchChecker branch(world, mounts, near_are_well, result.violations);
+  if (options.roaming) branch.run_until(load_us);
   world.after(world.between(0, load_us / 2), [&enemy] { enemy.cut_off(); });
   world.run_until(load_us);
   const auto is_done = [](const auto& program) { return program->done(); };
-  if (!world.run_until([&] { return std::all_of(programs.begin(), programs.end(), is_done); }, 120'000'000)) {
+  if (!world.run_until([&] { return branch.done() && std::all_of(programs.begin(), programs.end(), is_done); },
+                       120'000'000)) {
     result.violations.push_back("a system call has no end");
   }
   judge(world, ledger, menders, mounts, result);
+  for (auto& mount : mounts) mount->unmount();
+  if (options.roaming) world.run_until(world.now_us() + 2'000'000);
   result.faults = world.faults;
   result.counters = world.counters();
   return result;

@@ -78,6 +78,9 @@ const std::map<std::string, PlantedBug> kBugs{
     {"forget-journal", PlantedBug::kForgetJournal},
     {"pass-journal-by", PlantedBug::kPassJournalBy},
     {"relay-at-once", PlantedBug::kRelayAtOnce},
+    {"hide-changes", PlantedBug::kHideChanges},
+    {"hide-gap", PlantedBug::kHideGap},
+    {"ask-elsewhere", PlantedBug::kAskElsewhere},
 };
 
 const std::string& name_of(PlantedBug bug) {
@@ -157,8 +160,8 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     return failed.empty() ? 1 : 0;
   }
   if (!failed.empty()) {
-    fmt::print("replay one with: kinfs-sim{}{} --trace {}\n", options.files ? " --files" : "",
-               options.members ? " --members" : "", failed.begin()->first);
+    fmt::print("replay one with: kinfs-sim{}{}{} --trace {}\n", options.files ? " --files" : "",
+               options.roaming ? " --roaming" : "", options.members ? " --members" : "", failed.begin()->first);
     return 1;
   }
   const bool thin =
@@ -219,16 +222,16 @@ std::optional<std::pair<std::uint64_t, std::uint64_t>> parse_range(const std::st
 
 int main(int argc, char** argv) {
   CLI::App app("Runs whole clusters from seeds, with faults, and checks what they promise.", "kinfs-sim");
-  std::uint64_t seed = 0;
+  RunOptions options;
   std::string seeds, bug_names;
   bool trace = false, find = false;
   unsigned threads = std::max(1u, std::thread::hardware_concurrency());
-  auto* one = app.add_option("SEED", seed, "one run; a failing one prints its trace");
+  auto* one = app.add_option("SEED", options.seed, "one run; a failing one prints its trace");
   auto* many = app.add_option("--seeds", seeds, "A..B: all of these");
-  bool members = false;
-  app.add_flag("--members", members, "hosts join and leave in each run, not in a quarter of them");
-  bool files = false;
-  app.add_flag("--files", files, "programs work with files in mounts, instead of clients with rows");
+  app.add_flag("--members", options.members, "hosts join and leave in each run, not in a quarter of them");
+  auto* files =
+      app.add_flag("--files", options.files, "programs work with files in mounts, instead of clients with rows");
+  app.add_flag("--roaming", options.roaming, "with --files: some hosts roam, on slow lines")->needs(files);
   app.add_option("--bug", bug_names, "a planted bug, to see that it is found; with --find also several: NAME,NAME");
   app.add_flag("--find", find, "with --bug, and --seeds or --scenario: succeed where each bug is found");
   std::vector<std::string> scenarios;
@@ -243,14 +246,18 @@ int main(int argc, char** argv) {
   }
   const auto bugs = parse_bugs(bug_names);
   if (!bugs) return 2;
-  const auto bug = bugs->front();
+  const auto with = [&options](PlantedBug bug, bool traces) {
+    options.bug = bug;
+    options.trace = traces;
+    return options;
+  };
   if (bugs->size() > 1 && !find) {
     fmt::print(stderr, "kinfs-sim: several bugs take --find\n");
     return 2;
   }
   int rc = 0;
   if (!scenarios.empty()) {
-    for (const auto b : *bugs) rc |= play_all(scenarios, {0, b, trace, members}, find);
+    for (const auto b : *bugs) rc |= play_all(scenarios, with(b, trace), find);
     return rc;
   }
   if (many->count() > 0) {
@@ -259,15 +266,14 @@ int main(int argc, char** argv) {
       fmt::print(stderr, "kinfs-sim: --seeds wants A..B with A <= B, not '{}'\n", seeds);
       return 2;
     }
-    for (const auto b : *bugs)
-      rc |= run_many(range->first, range->second, {0, b, false, members, files}, find, threads);
+    for (const auto b : *bugs) rc |= run_many(range->first, range->second, with(b, false), find, threads);
     return rc;
   }
   if (one->count() == 0) {
     fmt::print(stderr, "kinfs-sim: name a SEED, or --seeds A..B\n");
     return 2;
   }
-  rc = run_one({seed, bug, trace, members, files});
-  if (rc != 0 && !trace) return run_one({seed, bug, true, members, files});
+  rc = run_one(with(bugs->front(), trace));
+  if (rc != 0 && !trace) return run_one(with(bugs->front(), true));
   return rc;
 }

@@ -16,7 +16,14 @@ constexpr std::int64_t kMountTickUs = 250'000;
 
 }  // namespace
 
+Task<Unit> rest(World& world, std::int64_t delay_us) {
+  const Promise<Unit> rested;
+  world.after(delay_us, [rested] { rested.set(Unit{}); });
+  co_return co_await rested;
+}
+
 std::size_t MountClient::host_to_ask(std::size_t attempt) const {
+  if (world_.roams(host_) && world_.bug() != PlantedBug::kAskElsewhere) return host_;
   const auto other = (host_ + attempt) % world_.hosts();
   const bool is_reached = other == host_ || (!world_.is_cut(host_, other) && !world_.is_cut(other, host_));
   return is_reached && world_.up(other) ? other : host_;
@@ -39,9 +46,7 @@ Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
     }
     tried_before |= !answer;
     if (world_.now_us() + 2 * kPauseUs > until_us) co_return fail(Errc::kTimeout, "no host answers");
-    const Promise<Unit> rested;
-    world_.after(kPauseUs, [rested] { rested.set(Unit{}); });
-    co_await rested;
+    co_await rest(world_, kPauseUs);
   }
 }
 
@@ -55,6 +60,11 @@ Task<Result<PutResult>> MountClient::put(VolumeId volume, Bytes partition_key, s
   auto done = co_await RequestClient::put(volume, std::move(partition_key), std::move(rows), options);
   unsure_puts_ += !done || done->degraded;
   co_return done;
+}
+
+Task<Result<Changes>> MountClient::changes(std::uint64_t after) {
+  if (!world_.roams(host_) || is_unmounted_) co_return Changes{};
+  co_return co_await RequestClient::changes(after);
 }
 
 SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows)

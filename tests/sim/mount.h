@@ -16,8 +16,11 @@
 
 namespace kinfs::sim {
 
+/// Ends after `delay_us` of simulated time.
+Task<Unit> rest(World& world, std::int64_t delay_us);
+
 /// Sends requests as the socket client of a mount does: to the own host and, while that gives no answer, to another
-/// host that it reaches.
+/// host that it reaches. The mount of a roaming host turns to no other.
 class MountClient : public cluster::RequestClient {
  public:
   /// Called with each row that an answer shows, and with what this mount puts into one.
@@ -27,6 +30,9 @@ class MountClient : public cluster::RequestClient {
 
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
+  Task<Result<Changes>> changes(std::uint64_t after) override;
+  /// Asks for no more changes.
+  void unmount() { is_unmounted_ = true; }
   /// Counts the puts that reached too few owners, or had no answer.
   std::uint64_t unsure_puts() const { return unsure_puts_; }
 
@@ -44,6 +50,7 @@ class MountClient : public cluster::RequestClient {
   std::size_t host_;
   Shows shows_;
   std::uint64_t unsure_puts_ = 0;
+  bool is_unmounted_ = false;
 };
 
 /// The clocks of a simulated host. Each thread is a process.
@@ -77,6 +84,8 @@ class SimMount {
   /// open(2) of a new file with O_EXCL, and close(2).
   Task<Result<Unit>> make(std::uint64_t directory, std::string name, fs::Caller caller);
 
+  /// Its last request ends within two seconds.
+  void unmount() { client_.unmount(); }
   fs::Filesystem& files() { return files_; }
   std::uint64_t unsure_puts() const { return client_.unsure_puts(); }
 

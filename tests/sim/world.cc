@@ -356,6 +356,7 @@ void World::send(const cluster::Message& message) {
   if (has_block && chance() < options_.slow_blocks) delay_us += between(500'000, 950'000);
   const bool brings_block = has_block || std::holds_alternative<cluster::ReadBlockReply>(message.body);
   delay_us += link.delay_us + (brings_block ? link.block_delay_us : 0);
+  if (options_.roaming_line_us != 0 && (roams(from) || roams(to))) delay_us += options_.roaming_line_us;
   if (link.repeat_us > 0) deliver(to, *received, delay_us + link.repeat_us);
   if (chance() < options_.repeat) {
     ++faults.repeated_messages;

@@ -45,6 +45,7 @@ struct WorldOptions {
   std::size_t roaming = 0;                    // of the hosts, the last ones; where hosts join, any may roam
   bool bit_flips = false;                 // in stored rows and blocks
   bool exclusive = false;                 // some puts are
+  std::int64_t roaming_line_us = 0;       // that each message to or from a roaming host takes more
   bool trace = false;
 };
 
@@ -109,6 +110,7 @@ class World {
   }
   /// Those that vote.
   std::vector<std::size_t> owners(VolumeId volume, const Bytes& partition_key) const;
+  PlantedBug bug() const { return options_.bug; }
   bool may_roam() const { return options_.roaming > 0; }
   /// Whether the host roams. For the checkers its answers are degraded: it gives them alone.
   bool roams(std::size_t host) const;

@@ -19,6 +19,11 @@ std::vector<RowKey> keys_of(const PutRequest& request) {
   return keys;
 }
 
+std::optional<ClientId> writer_of(const PutRequest& request) {
+  if (request.rows.empty() || request.rows.front().add.empty()) return std::nullopt;
+  return request.rows.front().add.front().event.client;
+}
+
 /// Whether `row` shows that an earlier attempt was done, and its version was replaced since.
 bool was_done(const RowPut& put, const Row& row) {
   return std::any_of(put.add.begin(), put.add.end(),
@@ -117,8 +122,12 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   std::size_t bytes = 0;
   for (const auto& [sort_key, row] : made->states) bytes += scan_weight(sort_key, row);
   plan.held = HeldBytes(core_.bytes_held, kOperationBytes + kCopies * bytes);
-  const Target target{id, request.volume, request.partition_key, request.options.sync,
-                      std::make_shared<const States>(std::move(made->states))};
+  const Target target{id,
+                      request.volume,
+                      request.partition_key,
+                      request.options.sync,
+                      std::make_shared<const States>(std::move(made->states)),
+                      writer_of(request)};
   describe(target, plan);
   // 4. Answer after W owners have confirmed, this one among them if it is one.
   const bool is_unsure = request.options.exclusive && !is_exclusive;  // no owner could be asked to do it
@@ -145,7 +154,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
 /// Step 2: saves the rows, with the hints that nobody else can keep.
 void PutCoordinator::save(const Target& target, const Replication::Plan& plan, Batch batch, std::uint64_t origin) {
   hint(target, batch, replication_.hinted_here(plan.preference, plan.keepers));
-  core_.save(origin, std::move(batch));
+  core_.save(origin, std::move(batch), target.writer);
 }
 
 void PutCoordinator::hint(const Target& target, Batch& batch, const std::vector<NodeId>& keepers) {

@@ -33,6 +33,7 @@ class PutCoordinator {
     Bytes partition_key;
     bool sync = false;
     std::shared_ptr<const States> rows;
+    std::optional<ClientId> writer;  // unknown if the put only discards
     RowKey key(const Bytes& sort_key) const { return {volume, partition_key, sort_key}; }
   };
   struct Made {
