@@ -77,6 +77,8 @@ Json shown_host(const cluster::PeerView& peer, cluster::Time now, bool roams, Na
           {"reached_by", names},
           {"hints", peer.hints},
           {"keeps_for_others", up ? peer.owes : 0},
+          {"keeps_for_this", peer.owes_us ? Json(up ? *peer.owes_us : 0) : Json()},
+          {"answers", peer.pongs},
           {"incomplete", up && peer.lacks}};
 }
 
@@ -92,6 +94,39 @@ Json own_host(const Member& member, cluster::Time now, bool full, bool roams) {
   return {{"name", member.name}, {"address", member.address},     {"public_key", to_hex(member.public_key)},
           {"state", "up"},       {"last_seen", utc(now.wall_ms)}, {"full", full},
           {"roaming", roams},    {"reached_by", Json::array()}};
+}
+
+Json disk_of(const Config& config, const StoreUsage& usage, bool full) {
+  return {{"path", config.data_dir},
+          {"total", usage.total_bytes},
+          {"free", usage.free_bytes},
+          {"rows", usage.rows_estimate},
+          {"block_bytes", usage.block_bytes},
+          {"full", full},
+          {"room_after_s", config.reclaim_after_s}};
+}
+
+/// Returns how much of the shared directory a roaming host has.
+Json own_copy_of(const cluster::Node& node, const Pins& pins, const PinProgress& progress) {
+  std::uint32_t percent = 100;
+  for (const auto& peer : node.peers()) {
+    if (node.roams(node.self()) && !node.has_first_copy()) percent = std::min({percent, 99u, peer.given_percent});
+  }
+  Json paths = Json::array();
+  for (const auto& path : pins.paths())
+    paths.push_back({{"path", path}, {"found", !progress.not_found.contains(path)}});
+  const auto room = node.room();
+  const auto& obstacle = progress.obstacle;
+  return {{"first_copy_percent", percent},
+          {"room", room.bytes},
+          {"short_of_room", room.is_short},
+          {"files_not_here", room.files_not_here},
+          {"pins", std::move(paths)},
+          {"pinned_are_here", progress.is_done},
+          {"pinned_files", progress.files},
+          {"pinned_not_here", progress.files_missing},
+          {"obstacle", obstacle ? Json(obstacle->text) : Json()},
+          {"is_stuck", obstacle && (obstacle->code == Errc::kNoSpace || obstacle->code == Errc::kCorrupt)}};
 }
 
 Json scrub_of(const cluster::Node& node) {
@@ -216,12 +251,14 @@ void IdentityPool::give_back(const EventId& event, Use use) {
   if (use == Use::kUnknown) slots_.erase(it);
 }
 
-Admin::Admin(const Config& config, cluster::Node& node, const Store& store, CutSwitch transport,
-             const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
+Admin::Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
+             CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
              Reception::Invite invite)
     : config_(config),
       node_(node),
       store_(store),
+      pins_(pins),
+      pin_keeper_(pin_keeper),
       transport_(std::move(transport)),
       self_(cluster::node_id_of(keys.public_key)),
       client_keys_(cluster::client_keys_of(keys)),
@@ -238,6 +275,7 @@ cluster::Answer Admin::answer(const cluster::AdminRequest& request) {
     if (c == "counters") return counters();
     if (c == "scrub") return scrub();
     if (c == "forget-lost") return node_.forget_lost(), std::string("{}");
+    if (c == "pin" || c == "unpin") return pin(request.arguments, c == "pin");
     if (c == "cut") return set_cut(request.arguments);
     if (c == "heal") return set_cut({});
     if (c == cluster::kIntroductionCommand) return others();
@@ -296,16 +334,10 @@ Result<std::string> Admin::status() const {
       {"under_replicated", hints},
       {"hints", hints},
       {"only_here", node_.only_here()},
+      {"own_copy", own_copy_of(node_, pins_, pin_keeper_.progress())},
       {"conflicts", nullptr},  // not counted by the store: `kinfs conflicts` walks
       {"tasks", tasks_of(node_, [this](NodeId id) { return name_of(id); })},
-      {"disk",
-       {{"path", config_.data_dir},
-        {"total", usage.total_bytes},
-        {"free", usage.free_bytes},
-        {"rows", usage.rows_estimate},
-        {"block_bytes", usage.block_bytes},
-        {"full", full},
-        {"room_after_s", config_.reclaim_after_s}}},
+      {"disk", disk_of(config_, usage, full)},
       {"node",
        {{"name", config_.name}, {"id", fmt::format("{:016x}", value_of(self_))}, {"roaming", node_.roams(self_)}}},
       {"cluster", cluster},
@@ -441,6 +473,22 @@ Result<std::string> Admin::counters() const {
 Result<std::string> Admin::scrub() {
   node_.scrub();
   return text_of(scrub_of(node_));
+}
+
+Result<std::string> Admin::pin(const std::vector<std::string>& arguments, bool on) {
+  if (arguments.size() != 1) return fail(Errc::kInvalid, "pin and unpin take one path");
+  const auto members = node_.members();
+  const auto near =
+      std::count_if(members.begin(), members.end(), [this](const Member& m) { return !node_.roams(m.node); });
+  if (on && !node_.roams(self_) && near > node_.quorum().n) {
+    return fail(Errc::kRefused, fmt::format("{0} is a near host, and keeps only its share of the large files; "
+                                            "`kinfs nodes {0} --roaming yes` lets it pin",
+                                            config_.name));
+  }
+  auto changed = on ? pins_.add(arguments[0]) : pins_.remove(arguments[0]);
+  if (!changed) return pass(std::move(changed));
+  pin_keeper_.set(pins_.paths());
+  return std::string("{}");
 }
 
 Result<std::string> Admin::set_cut(const std::vector<std::string>& names) {

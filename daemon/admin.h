@@ -33,6 +33,8 @@
 #include "cluster/core/node.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/config.h"
+#include "daemon/pin_keeper.h"
+#include "daemon/pins.h"
 #include "daemon/reception.h"
 #include "daemon/runner.h"
 #include "storage/store.h"
@@ -95,8 +97,9 @@ struct CutSwitch {
 
 class Admin {
  public:
-  Admin(const Config& config, cluster::Node& node, const Store& store, CutSwitch transport,
-        const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves, Reception::Invite invite);
+  Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
+        CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
+        Reception::Invite invite);
 
   /// Returns an AdminAnswer, or an Error with a text for the user.
   cluster::Answer answer(const cluster::AdminRequest& request);
@@ -106,6 +109,7 @@ class Admin {
   Result<std::string> ring(const std::vector<std::string>& arguments) const;
   Result<std::string> counters() const;
   Result<std::string> scrub();
+  Result<std::string> pin(const std::vector<std::string>& arguments, bool on);
   Result<std::string> set_cut(const std::vector<std::string>& names);
   std::string others() const;
   Result<std::string> invite(const std::vector<std::string>& arguments);
@@ -122,6 +126,8 @@ class Admin {
   const Config& config_;
   cluster::Node& node_;
   const Store& store_;
+  Pins& pins_;
+  PinKeeper& pin_keeper_;
   CutSwitch transport_;
   NodeId self_;
   cluster::KeyPair client_keys_;

@@ -22,7 +22,7 @@ constexpr std::int64_t kLeastSeconds = 10;
 constexpr std::int64_t kMostSeconds = 30 * 86'400;
 
 const std::vector<std::string> kSections = {"node", "cluster", "quorum", "log"};
-const std::vector<std::string> kNodeKeys = {"name", "listen", "data_dir", "socket", "key_file"};
+const std::vector<std::string> kNodeKeys = {"name", "listen", "data_dir", "socket", "key_file", "room_mib"};
 const std::vector<std::string> kClusterKeys = {"id",  "by_invitation",   "address", "seeds",
                                                "cut", "reclaim_after_s", "member"};
 const std::vector<std::string> kMemberKeys = {"name", "address", "public_key"};
@@ -238,6 +238,12 @@ class Parser {
                                                    cluster::kMaxSocketPath));
     }
     path(t, "node", "key_file", config_.key_file);
+    if (const auto* room = t.get("room_mib")) {
+      constexpr std::int64_t kMostMib = 1ll << 40;
+      const auto mib = room->value_exact<std::int64_t>().value_or(-1);
+      if (mib < 0 || mib > kMostMib) error(room->source(), "node.room_mib must be a number of MiB, such as 20000");
+      config_.room_mib = static_cast<std::uint64_t>(mib);
+    }
   }
 
   void cluster(const toml::table& t) {

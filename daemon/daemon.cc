@@ -29,6 +29,8 @@
 #include "daemon/mending.h"
 #include "daemon/notify.h"
 #include "daemon/own_requests.h"
+#include "daemon/pin_keeper.h"
+#include "daemon/pins.h"
 #include "daemon/reception.h"
 #include "daemon/run_file.h"
 #include "daemon/runner.h"
@@ -135,6 +137,8 @@ struct Daemon::Impl {
   fs::SystemEnv env;
   std::unique_ptr<OwnRequests> own_requests;
   std::unique_ptr<TreeCare> tree_care;
+  std::optional<Pins> pins;
+  std::unique_ptr<PinKeeper> pin_keeper;
   std::unique_ptr<Reception> reception;
   std::unique_ptr<Admin> admin;
   std::unique_ptr<cluster::UnixServer> server;
@@ -190,6 +194,9 @@ Result<void> Daemon::Impl::open_all() {
   announce(*members, *keys);
   self = cluster::node_id_of(keys->public_key);
   if (auto opened = open_store(); !opened) return opened;
+  auto pinned = Pins::open(config.data_dir);
+  if (!pinned) return pass(std::move(pinned));
+  pins = std::move(*pinned);
   auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys}, *members,
                                              [this](cluster::Message m) { runner->receive(std::move(m)); });
   if (!dialled) return pass(std::move(dialled));
@@ -275,7 +282,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
     reception = std::move(*opened);
   }
   admin = std::make_unique<Admin>(
-      config, *node, *store,
+      config, *node, *store, *pins, *pin_keeper,
       CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
                 [this]() -> const std::set<NodeId>& { return transport->cut(); },
                 [this]() -> const cluster::TransportCounters& { return transport->counters(); },
@@ -328,6 +335,7 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
   if (config.by_invitation && !config.members.empty() && !founds) core.layout_number = 0;
   core.quorum = config.quorum;
   core.reclaim_after_ms = config.reclaim_after_s * 1000;
+  if (config.room_mib) core.room_bytes = *config.room_mib << 20;
   core.run = run_file->name();
   core.last_run = std::move(last_run);
   node = std::make_unique<cluster::Node>(std::move(core), *store, random_seed());
@@ -343,6 +351,7 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
               },
               [this](const Batch& batch) {
                 if (tree_care) tree_care->saved(batch);
+                if (pin_keeper) pin_keeper->saved(batch);
               }});
 }
 
@@ -356,6 +365,8 @@ void Daemon::Impl::start_care() {
   const ClientId client{read_be64(bytes_view(md5(w.out())))};
   tree_care = std::make_unique<TreeCare>(*own_requests, env, client, config.name);
   tree_care->started();
+  pin_keeper = std::make_unique<PinKeeper>(*own_requests, [this](auto files) { node->pin(std::move(files)); });
+  pin_keeper->set(pins->paths());
 }
 
 void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
@@ -534,6 +545,7 @@ Result<void> Daemon::run() {
   if (auto ok = d.loop.add(d.signals, EPOLLIN, [&d](std::uint32_t) { d.on_signal(); }); !ok) return ok;
   d.loop.every(Runner::kTickMs, [&d] {
     d.runner->tick();
+    if (!d.stopping_since) d.pin_keeper->tick(EventLoop::mono_ms());
     d.stop_when_idle();
   });
   d.loop.every(kSweepMs, [&d] { d.sweep(); });

@@ -87,6 +87,7 @@ class Core {
   Time now;
   std::size_t bytes_held = 0;        // sum of all HeldBytes
   std::optional<ClientId> follower;  // the mount that is told of changes (rows/change_feed.h)
+  bool is_short_of_room = false;     // changed by Room alone
 
   bool bug(PlantedBug b) const { return config.bug == b; }
   /// Whether this node keeps the rows or the blocks of a partition, as an owner or as another keeper (layout.h).
@@ -97,6 +98,11 @@ class Core {
   /// change, one that begins to roam does not do so yet, and one that ends it still does.
   bool works_alone(std::uint16_t partition) const {
     return placement.reading().roams(config.self) && !lacks(partition);
+  }
+  /// Whether `node`, a keeper, is to get all rows or blocks of a partition without asking for them (upkeep/room.h).
+  bool wants_all(NodeId node, ItemKind kind, std::uint16_t partition) const {
+    const bool is_short = node == config.self ? is_short_of_room : peers.is_short_of_room(node);
+    return kind == ItemKind::kRow || !is_short || placement.owns(node, partition);
   }
   /// Whether near hosts lack something that was written here. It reaches them by the journal alone, in its order.
   bool has_news() const { return roams() && store.hint_count(kJournal) > 0 && !bug(PlantedBug::kPassJournalBy); }
@@ -157,6 +163,7 @@ class Core {
   void save_block(std::uint64_t origin, const BlockKey& key, const SharedBytes& bytes, std::uint64_t age_ms = 0);
   /// The time at which the block was put, as given to Store::put_block; 0 when the block is not here or has no time.
   std::uint64_t put_at(const BlockKey& key) const;
+  bool has_block(const BlockKey& key) const { return put_at(key) != 0 || store.has_block(key).value_or(false); }
   /// Milliseconds since put_at(); 0 when that is not known.
   std::uint64_t age_of(const BlockKey& key) const;
   /// Counts the saves and erasures in that partition.

@@ -136,12 +136,15 @@ struct Ping {
   std::optional<Member> from;
 };
 struct Pong {
-  bool full = false;                 // the sender's disk takes no blocks, or nothing at all
-  std::vector<NodeId> reaches;       // nodes that answered the sender lately, at most kMaxReached
-  std::uint64_t owes = 0;            // rows and blocks that the sender keeps for hosts which lack them
-  bool lacks = false;                // rows or blocks may be missing at the sender
-  std::int64_t wall_ms = 0;          // the sender's clock; 0: an older release, which does not say
-  PlacementRule rule = kCommonRule;  // the latest that the sender knows
+  bool full = false;                           // the sender's disk takes no blocks, or nothing at all
+  std::vector<NodeId> reaches;                 // nodes that answered the sender lately, at most kMaxReached
+  std::uint64_t owes = 0;                      // rows and blocks that the sender keeps for near hosts which lack them
+  bool lacks = false;                          // rows or blocks may be missing at the sender
+  std::int64_t wall_ms = 0;                    // the sender's clock; 0: an older release, which does not say
+  PlacementRule rule = kCommonRule;            // the latest that the sender knows
+  std::optional<std::uint64_t> owes_you = {};  // rows and blocks for the receiver; none: an older release
+  bool is_short_of_room = false;               // see upkeep/room.h
+  std::uint32_t given_percent = 0;             // Node::given() of the sender
 };
 inline constexpr std::size_t kMaxReached = 1024;
 

@@ -27,9 +27,10 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       scrub(core, horizon, sums),
       tree_refs(core),
       reclaimer(core),
+      room(core, anti_entropy, tree_refs),
       membership(core, anti_entropy, horizon),
       volumes(core),
-      heartbeat(core, membership, volumes, horizon),
+      heartbeat(core, membership, volumes, horizon, anti_entropy, outbox),
       transition(core, membership, anti_entropy, replication, reads, blocks),
       forwarder(core, [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }),
       admission(core, membership, replication, reads, blocks, forwarder),
@@ -159,6 +160,7 @@ void Node::tick(Time now) {
   parts_->reaper.tick();
   parts_->tree_refs.tick();
   parts_->reclaimer.tick();
+  parts_->room.tick();
   parts_->scrub.tick();
   parts_->heartbeat.tick();
   parts_->replication.tick();
@@ -261,6 +263,10 @@ bool Node::shows_to(NodeId host) const { return parts_->membership.shows_to(host
 bool Node::roams(NodeId host) const { return parts_->core.placement.head().roams(host); }
 std::uint64_t Node::only_here() const { return parts_->core.store.hint_count(kJournal); }
 bool Node::journal_waits() const { return parts_->core.journal_waits(); }
+RoomView Node::room() const { return parts_->room.view(); }
+void Node::pin(std::optional<std::set<Bytes>> files) { parts_->room.pin(std::move(files)); }
+bool Node::has_block(const BlockKey& key) const { return parts_->core.has_block(key); }
+bool Node::has_first_copy() const { return parts_->core.placement.reading().roams(self()) && incomplete() == 0; }
 double Node::given() const { return parts_->anti_entropy.given(); }
 const std::optional<Obstacle>& Node::obstacle() const { return parts_->anti_entropy.obstacle(); }
 void Node::scrub() { parts_->scrub.hurry(); }

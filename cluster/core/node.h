@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <set>
@@ -98,6 +99,8 @@ enum class PlantedBug : std::uint32_t {
   kHideChanges,           // a mount that follows its daemon is not told of each change
   kHideGap,               // such a mount is not told that it has missed changes
   kAskElsewhere,          // the mount of a roaming host turns to other hosts while its daemon is away
+  kEvictUnconfirmed,      // a roaming host makes room by erasing blocks that their owners lack
+  kKeepWhenShort,         // a host that is short of room keeps the blocks that no version needs
 };
 
 class Layout;
@@ -133,6 +136,7 @@ struct NodeConfig {
   std::size_t crowded_at = 1024;  // unanswered requests; see Node::crowded
   // Blocks are kept for this long after they were put (reclaimer.h) or last needed (tree_refs.h); 0: for ever.
   std::uint32_t reclaim_after_ms = 300'000;
+  std::uint64_t room_bytes = std::numeric_limits<std::uint64_t>::max();  // for blocks, while it roams (upkeep/room.h)
   /// Makes the layouts; without one each node computes its own. A simulation shares each layout among its hosts.
   std::function<std::shared_ptr<const Layout>(const LayoutRecord&)> layout_source;
   PlantedBug bug = PlantedBug::kNone;
@@ -183,6 +187,16 @@ struct PeerView {
   bool lacks = false;                  // whether rows or blocks may be missing there, as it said last
   /// How far its clock was ahead of this node's when it answered last; nullopt: it did not say.
   std::optional<std::int64_t> clock_ahead_ms = {};
+  std::uint64_t pongs = 0;                    // that it has sent since this node started
+  std::optional<std::uint64_t> owes_us = {};  // Pong::owes_you, as it said last
+  std::uint32_t given_percent = 0;            // see Pong
+};
+
+/// The room for blocks on a roaming host (upkeep/room.h).
+struct RoomView {
+  std::uint64_t bytes = 0;
+  bool is_short = false;
+  std::uint64_t files_not_here = 0;  // at least, as counted last; 0 unless the room is short
 };
 
 /// Counts since the start of the node.
@@ -263,6 +277,13 @@ class Node {
   std::uint64_t only_here() const;
   /// Whether these have not moved for some time.
   bool journal_waits() const;
+  /// Whether this host roams, and has been given all rows.
+  bool has_first_copy() const;
+  RoomView room() const;
+  /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
+  void pin(std::optional<std::set<Bytes>> files);
+  /// Whether the block is here, without reading it.
+  bool has_block(const BlockKey& key) const;
   /// The share of the data here that has gone to its new owners while the members change, 0 to 1.
   double given() const;
   /// The last known reason why given() does not reach 1; nullopt when there is none.

@@ -28,6 +28,7 @@
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/reaper.h"
 #include "cluster/core/upkeep/reclaimer.h"
+#include "cluster/core/upkeep/room.h"
 #include "cluster/core/upkeep/scrub.h"
 #include "cluster/core/upkeep/tree_refs.h"
 
@@ -57,6 +58,7 @@ struct NodeParts {
   Scrub scrub;
   TreeRefs tree_refs;
   Reclaimer reclaimer;
+  Room room;
   Membership membership;
   VolumeTable volumes;
   Heartbeat heartbeat;

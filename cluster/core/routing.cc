@@ -91,7 +91,10 @@ void route(NodeParts& node, Message& message) {
                    if (node.anti_entropy.replied(id, from, b) || node.scrub.replied(id, from, b)) return;
                    if (!node.reclaimer.replied(id, from, b)) node.blocks.replied(id, from, b);
                  },
-                 [&](SyncBlocksReply& b) { node.blocks.synced(id, from, b.all); },
+                 [&](SyncBlocksReply& b) {
+                   node.blocks.synced(id, from, b.all);
+                   node.room.synced(id, from, b.all);
+                 },
                  [&](SyncStoreReply& b) {
                    if (node.relay.replied(id, from, b) || node.reaper.replied(id, from, b)) return;
                    node.anti_entropy.replied(id, from, b);

@@ -308,6 +308,9 @@ class Decoder {
     Pong out{in.full(), {}, in.owes(), in.lacks(), in.wall_ms()};
     for (const auto node : in.reaches()) out.reaches.push_back(NodeId{node});
     out.rule = std::clamp(PlacementRule{in.rule()}, kCommonRule, kLatestRule);
+    if (in.has_owes_you()) out.owes_you = in.owes_you();
+    out.is_short_of_room = in.is_short_of_room();
+    out.given_percent = std::min(in.given_percent(), 100u);
     return out;
   }
 

@@ -275,6 +275,9 @@ struct BodyWriter {
     p->set_owes(in.owes);
     p->set_lacks(in.lacks);
     p->set_wall_ms(in.wall_ms);
+    if (in.owes_you) p->set_owes_you(*in.owes_you);
+    p->set_is_short_of_room(in.is_short_of_room);
+    p->set_given_percent(in.given_percent);
     if (in.rule != kCommonRule) p->set_rule(static_cast<std::uint32_t>(in.rule));
   }
   void operator()(wire::NodeHeader* out, const Gossip& in) {

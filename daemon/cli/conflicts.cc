@@ -111,11 +111,7 @@ int conflicts(const ConflictsOptions& options) {
                                                   printable(path))});
     }
     root = mounted->directory;
-    // Ask the daemon that serves this mount, which may be another one than the default.
-    const auto process = mount_process_of(root);
-    if (options.socket.empty() && process && process->options.count("socket") != 0) {
-      socket = process->options.at("socket");
-    }
+    socket = socket_of_mount(root, options.socket);
   }
   auto session = Session::open(socket);
   if (!session) return give_up(session.error());

@@ -13,6 +13,7 @@
 #include "daemon/cli/leave.h"
 #include "daemon/cli/mount.h"
 #include "daemon/cli/nodes.h"
+#include "daemon/cli/pin.h"
 #include "daemon/cli/scrub.h"
 #include "daemon/cli/session.h"
 #include "daemon/cli/setup.h"
@@ -31,6 +32,7 @@ struct Words {
   KvOptions kv;
   StatusOptions status;
   SyncOptions sync;
+  PinOptions pin;
   RingOptions ring;
   ConflictsOptions conflicts;
   MountOptions mount;
@@ -194,6 +196,17 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   c->callback([&] { run = [&] { return conflicts(w.conflicts); }; });
 }
 
+void add_pins(CLI::App& app, Words& w, Run& run) {
+  auto* p = app.add_subcommand("pin", "keep a file or folder on this roaming host, and wait until it is here");
+  p->add_option("PATH", w.pin.path, "a file or folder in a mount");
+  auto* list = p->add_flag("--list", w.pin.list, "print the pinned paths instead");
+  p->add_flag("--json", w.pin.json, "one object a line: path, found")->needs(list);
+  p->callback([&] { run = [&] { return pin(w.pin); }; });
+  auto* u = app.add_subcommand("unpin", "let its large files go when room is short; exit 1 when it has no pin");
+  u->add_option("PATH", w.pin.path, "as `kinfs pin --list` prints it")->required();
+  u->callback([&] { run = [&] { return unpin(w.pin); }; });
+}
+
 void add_mounts(CLI::App& app, Words& w, Run& run) {
   auto* m = app.add_subcommand("mount", "mount a volume of kind fs");
   m->add_option("VOLUME", w.mount.volume, "home")->required();
@@ -254,6 +267,7 @@ int main_of(int argc, char** argv) {
   add_volumes(app, words, run);
   add_typed(app, words, run);
   add_views(app, words, run);
+  add_pins(app, words, run);
   add_mounts(app, words, run);
   add_lab(app, words, run);
   try {
@@ -267,7 +281,7 @@ int main_of(int argc, char** argv) {
   }
   words.kv.socket = words.status.socket = words.ring.socket = words.conflicts.socket = words.mount.socket =
       words.invite.socket = words.leave.socket = words.nodes_of.socket = words.scrub.socket = words.volume.socket =
-          words.typed.socket = words.sync.socket = words.socket;
+          words.typed.socket = words.sync.socket = words.pin.socket = words.socket;
   const int code = run ? run() : kExitUsage;
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
     complain("cannot write to standard output");

@@ -22,6 +22,7 @@
 #include <tuple>
 #include <utility>
 
+#include "daemon/cli/session.h"
 #include "daemon/config.h"
 #include "fs/mount/mount_table.h"
 
@@ -144,6 +145,11 @@ std::optional<MountProcess> mount_process_of(const std::string& directory) {
   auto all = mount_processes_of(directory);
   if (all.empty()) return std::nullopt;
   return std::move(all.back());  // the process of an earlier mount may still publish
+}
+
+std::string socket_of_mount(const std::string& directory, const std::string& option) {
+  const auto process = option.empty() ? mount_process_of(directory) : std::nullopt;
+  return process && process->options.contains("socket") ? process->options.at("socket") : socket_path_of(option);
 }
 
 ProcessId mount_process_in(const std::string& pid_file) {

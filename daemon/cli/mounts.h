@@ -38,6 +38,8 @@ std::vector<MountProcess> mount_processes_of(const std::string& directory);
 /// Returns the process that serves `directory` in this mount namespace; nullopt when there is none, or it is hidden
 /// from this process.
 std::optional<MountProcess> mount_process_of(const std::string& directory);
+/// Returns the socket of the daemon that serves the mount at `directory`, unless `option` (--socket) names one.
+std::string socket_of_mount(const std::string& directory, const std::string& option);
 /// Returns the process whose number is in `pid_file`, if it is still a mount.kinfs; else one with the number 0.
 ProcessId mount_process_in(const std::string& pid_file);
 /// Returns the directories at which kinfs is mounted here through the daemon at `socket`. Leaves out mounts whose

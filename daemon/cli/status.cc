@@ -167,6 +167,32 @@ void print_hosts(const Json& s, const std::string& self) {
   }
 }
 
+void print_own_copy(const Json& s, const std::string& self) {
+  const auto copy = s.value("own_copy", Json::object());
+  const auto number = [&copy](const char* name) { return copy.value(name, std::uint64_t{0}); };
+  if (const auto percent = copy.value("first_copy_percent", 100); percent < 100) {
+    fmt::print("first copy        {} % done; until its end {} works through the other hosts\n", percent, self);
+    return;
+  }
+  fmt::print(
+      "roaming           {} works on its own copy; {} rows and blocks are only here, on their way to the others\n",
+      self, s.value("only_here", std::uint64_t{0}));
+  std::uint64_t coming = 0;
+  for (const auto& h : s.at("hosts")) {
+    if (const auto kept = h.value("keeps_for_this", Json()); kept.is_number()) coming += kept.get<std::uint64_t>();
+  }
+  if (coming != 0) fmt::print("not here          {} rows and blocks, on their way from the others\n", coming);
+  if (copy.value("short_of_room", false)) {
+    fmt::print("not here          at least {} large files, since {} has room for {}; `kinfs pin` chooses\n",
+               number("files_not_here"), self, bytes_words(number("room")));
+  }
+  if (const auto pins = copy.value("pins", Json::array()).size(); pins != 0) {
+    fmt::print("pinned            {} paths with {} large files; {} of these are not here\n", pins,
+               number("pinned_files"), number("pinned_not_here"));
+    if (copy.at("obstacle").is_string()) fmt::print("                  {}\n", printable(text_at(copy, "obstacle")));
+  }
+}
+
 void print_status(const Json& s) {
   const auto self = text_at(s.at("node"), "name");
   print_hosts(s, self);
@@ -183,11 +209,7 @@ void print_status(const Json& s) {
   }
   fmt::print("under-replicated  {} (rows and blocks that {} keeps for hosts that lack them)\n",
              s.at("under_replicated").get<std::uint64_t>(), self);
-  if (s.at("node").value("roaming", false)) {
-    fmt::print(
-        "roaming           {} works on its own copy; {} rows and blocks are only here, on their way to the others\n",
-        self, s.value("only_here", std::uint64_t{0}));
-  }
+  if (s.at("node").value("roaming", false)) print_own_copy(s, self);
   fmt::print("degraded          {} writes and {} reads since {} started, {} s ago\n",
              s.at("degraded_puts").get<std::uint64_t>(), s.at("degraded_reads").get<std::uint64_t>(), self,
              s.at("uptime_s").get<std::uint64_t>());

@@ -3,6 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
+#include <map>
+#include <vector>
 
 #include "daemon/cli/session.h"
 #include "daemon/cli/status.h"
@@ -16,50 +19,98 @@ struct Left {
   bool in_vain = false;
 };
 
-Left left_by(const Json& status) {
-  const auto self = status.at("node").at("name").get<std::string>();
-  const auto& hosts = status.at("hosts");
-  const auto is_up = [&](const Json& h) { return h.at("name") != self && h.at("state") == "up"; };
-  const auto up = std::count_if(hosts.begin(), hosts.end(), is_up);
-  const auto hints = status.at("hints").get<std::uint64_t>();
-  if (up == 0 && hosts.size() > 1) {
-    return {fmt::format("{} reaches no other host; {} rows and blocks that others lack are here", self, hints), true};
+std::string own_name(const Json& status) { return status.at("node").at("name").get<std::string>(); }
+
+std::vector<Json> others_up(const Json& status) {
+  std::vector<Json> out;
+  for (const auto& h : status.at("hosts")) {
+    if (h.at("name") != own_name(status) && h.at("state") == "up") out.push_back(h);
+  }
+  return out;
+}
+
+Left left_of_pins(const Json& status) {
+  const auto copy = status.value("own_copy", Json::object());
+  if (copy.value("pinned_are_here", true)) return {};
+  const auto missing = fmt::format("{} of {} pinned large files are not here", copy.at("pinned_not_here").get<int>(),
+                                   copy.at("pinned_files").get<int>());
+  if (copy.at("obstacle").is_null())
+    return {copy.at("pinned_not_here") == 0 ? "waiting: looking for pinned files" : "waiting: " + missing};
+  if (others_up(status).empty()) return {missing + "; they come when another host is reached", true};
+  const bool is_stuck = copy.at("is_stuck").get<bool>();
+  return {
+      fmt::format("{}{}: {}", is_stuck ? "" : "waiting: ", missing, printable(copy.at("obstacle").get<std::string>())),
+      is_stuck};
+}
+
+Left left_to_give(const Json& status) {
+  const auto up = others_up(status);
+  const auto roams = [](const Json& h) { return h.value("roaming", false); };
+  const bool is_alone = roams(status.at("node")) ? std::all_of(up.begin(), up.end(), roams) : up.empty();
+  if (is_alone && status.at("hosts").size() > 1) {
+    return {fmt::format("{} reaches no {} host; {} rows and blocks that others lack are here", own_name(status),
+                        up.empty() ? "other" : "near", status.at("hints").get<std::uint64_t>()),
+            true};
   }
   // Those for a host that is away stay until it is back.
   std::uint64_t waiting = status.value("only_here", std::uint64_t{0});
-  for (const auto& h : hosts) {
-    if (is_up(h)) waiting += h.value("hints", std::uint64_t{0});
-  }
-  if (waiting != 0) return {fmt::format("waiting: {} rows and blocks are on their way to the others", waiting)};
-  const auto database = status.value("database", Json::object());
-  if (database.value("incomplete", 0) != 0 || database.value("lacks_blocks", false)) {
-    return {fmt::format("waiting: {} is being given what it lacks", self)};
-  }
-  if (static_cast<std::size_t>(up) + 1 < hosts.size()) return {};  // what others keep may be for those that are away
-  for (const auto& h : hosts) {
-    const auto kept = h.value("keeps_for_others", std::uint64_t{0});
-    if (kept == 0) continue;
-    return {fmt::format("waiting: {} rows and blocks are on their way from {}", kept, h.at("name").get<std::string>())};
-  }
-  return {};
+  for (const auto& h : up) waiting += h.value("hints", std::uint64_t{0});
+  if (waiting == 0) return {};
+  return {fmt::format("waiting: {} rows and blocks are on their way to the others", waiting)};
 }
 
-}  // namespace
+/// `answers`: how many each host had given when the command began. The next one may have been on its way then.
+Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answers) {
+  const auto database = status.value("database", Json::object());
+  if (database.value("incomplete", 0) != 0 || database.value("lacks_blocks", false)) {
+    return {fmt::format("waiting: {} is being given what it lacks", own_name(status))};
+  }
+  if (const auto percent = status.value("own_copy", Json::object()).value("first_copy_percent", 100); percent < 100) {
+    return {fmt::format("waiting: the first copy is {} % done", percent)};
+  }
+  const auto up = others_up(status);
+  Left left;
+  for (const auto& h : up) {
+    const auto name = h.at("name").get<std::string>();
+    // An older release says only what it keeps for all others, which may be for those that are away.
+    const auto for_all = up.size() + 1 < status.at("hosts").size() ? 0 : h.value("keeps_for_others", std::uint64_t{0});
+    const auto for_this = h.value("keeps_for_this", Json());
+    if (const auto kept = for_this.is_null() ? for_all : for_this.get<std::uint64_t>(); kept != 0) {
+      return {fmt::format("waiting: {} rows and blocks are on their way from {}", kept, name)};
+    }
+    if (!h.contains("answers")) continue;
+    const auto now = h.at("answers").get<std::uint64_t>();
+    if (now - answers.try_emplace(name, now).first->second < 2) left.words = "waiting: asking the other hosts";
+  }
+  return left;
+}
 
-int sync(const SyncOptions& options) {
-  bool in_vain = false;
+int wait_for_all(const std::string& socket, const std::vector<std::function<Left(const Json&)>>& parts) {
+  Left left;
   try {
-    const auto last = follow_status(socket_path_of(options.socket), [&](const Json& status, Session&) {
-      const auto left = left_by(status);
-      in_vain = left.in_vain;
-      if (in_vain) complain(left.words);
-      return in_vain ? std::string() : left.words;
+    const auto last = follow_status(socket, [&](const Json& status, Session&) {
+      for (const auto& part : parts) {
+        left = part(status);
+        if (!left.words.empty()) break;
+      }
+      return left.in_vain ? std::string() : left.words;
     });
     if (!last) return give_up(last.error());
   } catch (const Json::exception& e) {
     return give_up_unreadable(e);
   }
-  return in_vain ? kExitAttention : kExitDone;
+  if (left.in_vain) complain(left.words);
+  return left.in_vain ? kExitAttention : kExitDone;
 }
+
+}  // namespace
+
+int sync(const SyncOptions& options) {
+  std::map<std::string, std::uint64_t> answers;
+  const auto to_get = [&answers](const Json& status) { return left_to_get(status, answers); };
+  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, left_of_pins});
+}
+
+int wait_for_pinned(const std::string& socket) { return wait_for_all(socket, {left_of_pins}); }
 
 }  // namespace kinfs::daemon

@@ -11,5 +11,7 @@ struct SyncOptions {
 /// Prints what it waits for. Returns kExitAttention at once if no other host can be reached, and something is only
 /// here.
 int sync(const SyncOptions& options);
+/// Waits until the contents of all pinned files are on the host of that socket. Returns the exit code.
+int wait_for_pinned(const std::string& socket);
 
 }  // namespace kinfs::daemon

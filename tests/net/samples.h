@@ -124,7 +124,7 @@ inline std::vector<Message> sample_messages() {
       Pong{},
       Pong{true, {}, 1ull << 40, true},
       Pong{false, {}, 0, false, 1'766'000'000'000},
-      Pong{false, {}, 0, false, 0, kLatestRule},
+      Pong{false, {}, 0, false, 0, kLatestRule, 0, true, 42},
       Pong{false, {NodeId{7}, NodeId{0x1234567890abcdef}}},
       Gossip{{member, announced}, true},
       Gossip{},
@@ -275,7 +275,7 @@ struct Dump {
   std::string operator()(const Ping& v) const { return v.from ? all(*v.from) : "ping"; }
   std::string operator()(const Pong& v) const {
     return all(v.full, v.reaches, v.owes, v.lacks, static_cast<std::uint64_t>(v.wall_ms),
-               static_cast<std::uint64_t>(v.rule));
+               static_cast<std::uint64_t>(v.rule), v.owes_you.value_or(~0ull), v.is_short_of_room, v.given_percent);
   }
   std::string operator()(const Gossip& v) const {
     return all(v.members, v.reply, v.horizons) + encode_layouts(v.layouts) + encode_volumes(v.volumes);

@@ -414,9 +414,24 @@ void History::concluded_absence(std::size_t host, const RowKey& key) {
   violation(fmt::format("host{} is cut off, owns nothing of {}, and says that it is absent", host + 1, name_of(key)));
 }
 
+/// The owners take the place of a roaming host that has evicted a block.
+void History::check_evicted(std::size_t host, const BlockKey& key) {
+  if (!needed().contains(key)) return;
+  std::set<std::size_t> on_disk;
+  for (std::size_t h = 0; h < world_.hosts(); ++h) {
+    if (h != host && world_.store(h).synced(key)) on_disk.insert(h);
+  }
+  if (!world_.are_quorum(key.volume, block_partition_key(key), on_disk)) {
+    violation(fmt::format("host{} has evicted a block that is on the disks of too few owners", host + 1));
+  }
+  auto& holders = blocks_.at(key).holders;
+  if (holders.erase(host) != 0) holders.merge(on_disk);
+}
+
 void History::check_blocks() {
   for (const auto& key : blocks_that_must_be()) {
     for (const auto h : world_.keepers(ItemKind::kBlock, key.volume, block_partition_key(key))) {
+      if (world_.has_little_room(h)) continue;
       if (!world_.store(h).get_block(key)) violation(fmt::format("host{} has no copy of a block that it owns", h + 1));
     }
   }
@@ -492,6 +507,9 @@ void History::saved(std::size_t host, const Batch& batch) {
                               value_of(it->second), static_cast<std::uint64_t>(v.dot.node), v.dot.counter));
       }
     }
+  }
+  for (const auto& key : batch.erase_blocks) {
+    if (world_.has_little_room(host)) check_evicted(host, key);
   }
   for (const auto& [leaf, more] : batch.mend_sums) {
     if (!damaged_leaves_.contains({host, leaf}))

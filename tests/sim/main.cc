@@ -81,6 +81,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"hide-changes", PlantedBug::kHideChanges},
     {"hide-gap", PlantedBug::kHideGap},
     {"ask-elsewhere", PlantedBug::kAskElsewhere},
+    {"evict-unconfirmed", PlantedBug::kEvictUnconfirmed},
+    {"keep-when-short", PlantedBug::kKeepWhenShort},
 };
 
 const std::string& name_of(PlantedBug bug) {

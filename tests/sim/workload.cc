@@ -536,6 +536,8 @@ RunResult run_seed(const RunOptions& options) {
   if (chance() < 0.3) {
     w.rule = kLatestRule;
     w.roaming = 1 + dice() % (w.hosts - 1);
+    // A block that the owners lose after it was evicted is gone.
+    if (chance() < 0.5 && !w.disk_faults && !w.bit_flips) w.room_bytes = dice() % 300;
   }
 
   World world(w);

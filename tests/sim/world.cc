@@ -522,6 +522,7 @@ cluster::NodeConfig World::config_of(std::size_t host) const {
   config.reap_after_ms = options_.reap_after_ms;
   config.reclaim_after_ms = options_.reclaim_after_ms;
   config.scrub_interval_ms = options_.bit_flips ? 2000 : 0;
+  if (options_.room_bytes) config.room_bytes = *options_.room_bytes;
   config.bug = options_.bug;
   return config;
 }

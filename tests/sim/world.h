@@ -46,6 +46,7 @@ struct WorldOptions {
   bool bit_flips = false;                 // in stored rows and blocks
   bool exclusive = false;                 // some puts are
   std::int64_t roaming_line_us = 0;       // that each message to or from a roaming host takes more
+  std::optional<std::uint64_t> room_bytes;  // of roaming hosts
   bool trace = false;
 };
 
@@ -111,6 +112,8 @@ class World {
   /// Those that vote.
   std::vector<std::size_t> owners(VolumeId volume, const Bytes& partition_key) const;
   PlantedBug bug() const { return options_.bug; }
+  /// Whether the host roams, and may have too little room for all blocks.
+  bool has_little_room(std::size_t host) const { return options_.room_bytes && roams(host); }
   bool may_roam() const { return options_.roaming > 0; }
   /// Whether the host roams. For the checkers its answers are degraded: it gives them alone.
   bool roams(std::size_t host) const;

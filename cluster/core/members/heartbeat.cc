@@ -23,7 +23,7 @@ void Heartbeat::heard(const Message& message, const Ping& ping) {
     core_.peers.started(message.from);
     membership_.heard(message.from, Gossip{{*ping.from}, true});
   }
-  core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms, pong());
+  core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms, pong(message.from));
 }
 
 void Heartbeat::heard(const Message& message, const Gossip& gossip) {
@@ -34,12 +34,16 @@ void Heartbeat::heard(const Message& message, const Gossip& gossip) {
   core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms, this->gossip(true));
 }
 
-Pong Heartbeat::pong() const {
+Pong Heartbeat::pong(NodeId to) const {
   Pong out{core_.store.usage().full, core_.peers.reached()};
   for (const auto target : core_.store.hint_targets()) {
-    // A journal that moves is no reason to worry.
-    if (target != kJournal || core_.journal_waits()) out.owes += core_.store.hint_count(target);
+    // A journal that moves is no reason to worry, nor is a roaming host that is away.
+    const bool counts = target == kJournal ? core_.journal_waits() : !core_.placement.head().roams(target);
+    if (counts) out.owes += core_.store.hint_count(target);
   }
+  out.owes_you = core_.store.hint_count(to) + outbox_.count(to);
+  out.is_short_of_room = core_.is_short_of_room;
+  out.given_percent = static_cast<std::uint32_t>(100 * anti_entropy_.given());
   out.lacks = core_.dots.lacks_any() || core_.lacks_blocks();
   out.wall_ms = core_.now.wall_ms;
   out.rule = std::max(core_.config.rule, kCommonRule);

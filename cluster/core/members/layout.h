@@ -13,8 +13,9 @@
 // is cut off has all names and all small files. Only the owners vote. The other hosts are *keepers*: they are given
 // what they miss, as owners are, but no write and no read waits for them.
 //
-// By that rule hosts may *roam*, too. A roaming host is no part of the ring. It keeps all rows and blocks, and serves
-// its own clients from them (Core::works_alone). The others are *near hosts*. If all hosts were to roam, all are near.
+// By that rule hosts may *roam*, too. A roaming host is no part of the ring. It keeps all rows, and all blocks that it
+// has room for, and serves its own clients from them (Core::works_alone). The others are *near hosts*. If all hosts
+// were to roam, all are near.
 #pragma once
 
 #include <algorithm>

@@ -39,6 +39,11 @@ bool Peers::healthy(NodeId node) const {
   return it != peers_.end() && !it->second.suspected;
 }
 
+bool Peers::is_short_of_room(NodeId node) const {
+  const auto it = peers_.find(node);
+  return it != peers_.end() && it->second.pong.is_short_of_room;
+}
+
 bool Peers::is_away_for(NodeId node, std::int64_t ms) const {
   const auto it = peers_.find(node);
   return it != peers_.end() && it->second.suspected && last_tick_ms_ - it->second.answered_ms >= ms;
@@ -110,6 +115,7 @@ void Peers::ponged(NodeId node, std::uint64_t id, Pong pong, Time now) {
     if (before_ms) it->second.clock_ahead_ms = std::abs(*before_ms) < std::abs(ahead_ms) ? *before_ms : ahead_ms;
   }
   it->second.pong = std::move(pong);
+  ++it->second.pongs;
   if (it->second.introduced != 0 && id >= it->second.introduced) it->second.knows_us = true;
 }
 
@@ -204,7 +210,10 @@ std::vector<PeerView> Peers::view() const {
                    {},
                    said.owes,
                    said.lacks,
-                   peer.clock_ahead_ms});
+                   peer.clock_ahead_ms,
+                   peer.pongs,
+                   said.owes_you,
+                   said.given_percent});
     if (peer.suspected) out.back().reached_by = reached_by(id);
   }
   return out;

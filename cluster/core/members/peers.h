@@ -33,6 +33,8 @@ class Peers {
   bool is_member(NodeId node) const { return peers_.contains(node) || node == self_; }
   /// Whether a peer has not answered for `ms`.
   bool is_away_for(NodeId node, std::int64_t ms) const;
+  /// As the peer said last.
+  bool is_short_of_room(NodeId node) const;
 
   struct Probe {
     NodeId to{};
@@ -91,7 +93,8 @@ class Peers {
     std::int64_t heard_ms = -1;
     std::int64_t really_answered_ms = -1;  // answered_ms is moved by the start and by gaps
     std::int64_t probed_ms = 0;
-    Pong pong;                                   // the last one
+    Pong pong;  // the last one
+    std::uint64_t pongs = 0;
     std::optional<std::int64_t> clock_ahead_ms;  // the lesser of the last two differences
     std::optional<std::int64_t> last_ahead_ms;
     bool knows_us = false;         // has answered a ping that described this node, since its last start

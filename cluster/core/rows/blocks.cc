@@ -8,6 +8,7 @@ namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kMostLost = 1000;   // that are remembered
 constexpr std::int64_t kHopeMs = 10'000;  // for a host that does not answer
+constexpr std::int64_t kReadLatelyMs = 2000;
 }  // namespace
 
 void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
@@ -57,7 +58,11 @@ void BlockCoordinator::get(const Asker& asker, const GetBlockRequest& request) {
   auto here = core_.store.get_block(request.key);
   if (here) {
     lost_.erase(request.key);
-    core_.answer(id, asker, BlockFound{std::move(*here)});
+    core_.answer(id, asker, BlockFound{*here});
+    // Saving it again renews its time, by which files are evicted (upkeep/room.h).
+    if (core_.roams() && read_lately_.insert(request.key.file_id).second) {
+      core_.save_block(core_.new_id(), request.key, *here);
+    }
     return;
   }
   UnderWay op{asker, request.key, {}, {}, 0, {}};
@@ -171,6 +176,10 @@ void BlockCoordinator::refused(std::uint64_t id, NodeId from) {
 }
 
 void BlockCoordinator::tick() {
+  if (core_.now.mono_ms - read_since_ms_ > kReadLatelyMs) {
+    read_lately_.clear();
+    read_since_ms_ = core_.now.mono_ms;
+  }
   std::vector<std::uint64_t> late;
   for (const auto& [id, op] : under_way_) {
     if (op.deadline_ms <= core_.now.mono_ms) late.push_back(id);

@@ -54,6 +54,8 @@ class BlockCoordinator {
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
   std::unordered_map<std::uint64_t, Syncing> syncing_;
   std::set<BlockKey> lost_;
+  std::set<Bytes> read_lately_;  // ids of files, on a roaming host
+  std::int64_t read_since_ms_ = 0;
 };
 
 }  // namespace kinfs::cluster

@@ -186,7 +186,7 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
   const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
   UnderWay op;
   op.target = target;
-  op.gone = is_gone(target);
+  op.gone = is_gone(target) || !core_.wants_all(target, ItemKind::kBlock, partition);
   op.block.emplace(partition, hint);
   op.bytes = (*bytes)->size();
   if (!op.gone) op.pending.push_back(target);

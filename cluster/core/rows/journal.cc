@@ -102,9 +102,11 @@ void Journal::send_blocks() {
       continue;
     }
     const auto id = core_.new_id();
-    auto others =
-        core_.placement.keepers(ItemKind::kBlock, partition_of(hint.key.volume, block_partition_key(hint.key)));
-    std::erase_if(others, [&](NodeId node) { return node == core_.config.self || node == *gate_; });
+    const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
+    auto others = core_.placement.keepers(ItemKind::kBlock, partition);
+    std::erase_if(others, [&](NodeId node) {
+      return node == core_.config.self || node == *gate_ || !core_.wants_all(node, ItemKind::kBlock, partition);
+    });
     core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms_),
                WriteBlock{hint.key, *bytes, true, std::move(others), core_.age_of(hint.key)});
     blocks_.emplace(id, SentBlock{hint, (*bytes)->size(), core_.now.mono_ms + patience_ms_});

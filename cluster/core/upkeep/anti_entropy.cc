@@ -36,6 +36,11 @@ void AntiEntropy::members_changed() {
   next_periodic_ms_ = next_surrender_ms_ = core_.now.mono_ms;
 }
 
+void AntiEntropy::compare_all() {
+  started_ = true;
+  next_periodic_ms_ = core_.now.mono_ms;
+}
+
 bool AntiEntropy::give_all() {
   const auto head = core_.placement.head().id();
   if (given_ == head) return true;
@@ -207,6 +212,7 @@ void AntiEntropy::surrender_what_others_have() {
     if (core_.bug(PlantedBug::kSurrenderUnconfirmed)) return false;
     return keepers.empty() || pass_->unreadable.contains({of.kind, of.partition}) ||
            !std::all_of(keepers.begin(), keepers.end(), [&](NodeId keeper) {
+             if (!core_.wants_all(keeper, of.kind, of.partition)) return true;
              return is_sure_of(keeper) && !pass_->not_had_by.contains({keeper, {of.kind, of.partition}});
            });
   });
@@ -346,6 +352,16 @@ bool AntiEntropy::concerns(const Place& place) const {
   return true;
 }
 
+/// The blocks of a host that is short of room always differ from the others'. They are compared only where they may be
+/// the last copies: when that host gives all, and when another one has lost blocks.
+bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
+  const auto [kind, partition] = place;
+  if (kind == ItemKind::kRow) return true;
+  const bool peer_wants = core_.wants_all(peer, kind, partition);
+  if (pass_->only_gives()) return peer_wants;
+  return core_.wants_all(core_.config.self, kind, partition) && (peer_wants || core_.lacks_blocks());
+}
+
 /// Gathers the sums of the partitions; of what this node does not own, the rows' clocks too.
 void AntiEntropy::advance_pass() {
   auto& pass = *pass_;
@@ -370,7 +386,7 @@ void AntiEntropy::advance_pass() {
     for (const auto keeper : core_.placement.keepers(kind, partition)) {
       if (pass.only_gives() && !core_.placement.head().keeps(keeper, kind, partition)) continue;
       auto* peer = peer_of(keeper);
-      if (peer == nullptr) continue;
+      if (peer == nullptr || !concerns({kind, partition}, keeper)) continue;
       ++peer->places;
       peer->sums.push_back(sum);
     }
@@ -429,6 +445,7 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
     peer.deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
     core_.send(peer.asked, node, peer.asked, core_.config.request_timeout_ms, ComparePartitions{peer.compared});
   }
+  while (!peer.differing.empty() && !concerns(peer.differing.front(), node)) peer.differing.pop_front();
   if (!peer.walk && !peer.differing.empty()) {
     peer.walk.emplace();
     peer.walk->place = peer.differing.front();

@@ -49,6 +49,8 @@ class AntiEntropy {
   void came_back(NodeId node);
   /// The owners have changed: a pass begins soon.
   void members_changed();
+  /// A pass begins soon that asks about empty partitions too.
+  void compare_all();
   /// Gives all data here to all owners in the head. Returns true once each of them has it; call it in each tick until
   /// then. Only passes that began after the first call for this head count.
   bool give_all();
@@ -147,6 +149,7 @@ class AntiEntropy {
   bool joins() const;
   Place next_place() const;
   bool concerns(const Place& place) const;
+  bool concerns(const Place& place, NodeId peer) const;
   SyncStore floors_for(NodeId node, const Peer& peer) const;
   void ask_to_sync(NodeId node, Peer& peer);
   bool sync_all();

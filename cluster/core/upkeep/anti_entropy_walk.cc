@@ -115,6 +115,8 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
 
 void AntiEntropy::exchange(NodeId node, Walk& walk) {
   const bool rows = walk.place.first == ItemKind::kRow;
+  if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
+  if (!core_.wants_all(node, walk.place.first, walk.place.second)) walk.give.clear();
   while (!walk.fetch.empty() && walk.under_way.size() < (rows ? kFetches : kBlockFetches)) {
     const Bytes key = std::move(walk.fetch.front());
     walk.fetch.pop_front();

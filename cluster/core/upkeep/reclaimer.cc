@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/core/upkeep/partition_sums.h"
+#include "cluster/core/upkeep/tree_shape.h"
 #include "storage/record_codec.h"
 
 namespace kinfs::cluster {
@@ -17,28 +18,6 @@ constexpr std::int64_t kRestPerPass = 3;     // times as long as the pass
 constexpr std::int64_t kFirstPassIn = 16;    // that part of the time after a start: some hosts never run for long
 constexpr std::int64_t kSleptMs = 10'000;    // between two ticks
 constexpr std::int64_t kSettleMs = 300'000;  // mounts hold what they have open each minute
-constexpr std::size_t kHashBytes = sizeof(Digest256);
-constexpr Digest256 kHole{};
-static_assert(BlockTree::kFanOut * BlockTree::kLeafBytes == kSpanBytes);
-
-/// Spans below one node of that level.
-std::uint64_t spans_below(std::uint8_t level) {
-  std::uint64_t spans = 1;
-  for (; level > 1; --level) spans *= BlockTree::kFanOut;
-  return spans;
-}
-
-/// Where node `index` of a level lies, which is where the content below it begins.
-std::uint64_t span_of(std::uint8_t level, std::uint64_t index) {
-  return level == 0 ? index / BlockTree::kFanOut : index * spans_below(level);
-}
-
-Digest256 child(const Bytes& node, std::uint64_t index) {
-  Digest256 out{};
-  if ((index + 1) * kHashBytes > node.size()) return out;
-  std::copy_n(node.begin() + static_cast<std::ptrdiff_t>(index * kHashBytes), kHashBytes, out.begin());
-  return out;
-}
 
 }  // namespace
 
@@ -48,6 +27,11 @@ bool Reclaimer::all_here() const {
   return !history.changing() && history.is_member(core_.config.self) &&
          std::all_of(hosts.begin(), hosts.end(),
                      [&](NodeId node) { return node == core_.config.self || core_.peers.healthy(node); });
+}
+
+bool Reclaimer::is_first_owner(std::uint16_t partition) const {
+  const auto owners = core_.placement.head().owners(partition);
+  return !owners.empty() && owners.front() == core_.config.self;
 }
 
 /// 0 is not known, and what a start that was not clean has forgotten of the age counts as no time.
@@ -110,10 +94,10 @@ bool Reclaimer::next_work() {
     }
     if (partition_ == 0 && after_.empty()) began_ms_ = core_.now.mono_ms;
     const auto partition = static_cast<std::uint16_t>(partition_);
-    const auto owners = core_.placement.head().owners(partition);
-    const bool is_first = !owners.empty() && owners.front() == core_.config.self;
-    if (is_first) --steps_;
-    const auto page = is_first ? core_.store.items(ItemKind::kBlock, partition, after_, kPageItems) : ItemPage{};
+    const bool looks = is_first_owner(partition) || (core_.is_short_of_room && !core_.bug(PlantedBug::kKeepWhenShort) &&
+                                                     core_.store.sum(ItemKind::kBlock, partition).items != 0);
+    if (looks) --steps_;
+    const auto page = looks ? core_.store.items(ItemKind::kBlock, partition, after_, kPageItems) : ItemPage{};
     if (page) take(page->items);
     if (page && !page->complete) {
       after_ = page->items.back().key;
@@ -261,7 +245,7 @@ void Reclaimer::finish() {
   steps_ -= std::min(steps_, 1 + set.hashes.size() / kBlocksPerStep);
   const auto partition = partition_of(set.volume, block_partition_key(set.key({})));
   for (const auto keeper : core_.placement.head().keepers(ItemKind::kBlock, partition)) {
-    if (keeper == core_.config.self) continue;
+    if (keeper == core_.config.self || !is_first_owner(partition)) continue;
     const auto id = core_.new_id();
     core_.send(id, keeper, id, core_.config.request_timeout_ms, Reclaim{set});
   }

@@ -22,6 +22,7 @@
 //
 // An owner that missed the message still has the block, and anti-entropy gives it to the others again. The block keeps
 // its age, so one of the next passes erases it. Otherwise two owners could give it to each other for ever.
+// A host that is short of room compares no blocks (room.h), so it looks at its own blocks itself.
 //
 // Threading: none.
 #pragma once
@@ -73,6 +74,7 @@ class Reclaimer {
 
   bool all_here() const;
   bool may_go_on() const { return all_here() && core_.now.mono_ms >= settled_ms_; }
+  bool is_first_owner(std::uint16_t partition) const;
   bool is_old(std::uint64_t put_at) const;
   void go_on();
   bool next_work();

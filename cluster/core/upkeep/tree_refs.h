@@ -27,10 +27,10 @@ class TreeRefs {
   /// Keeps the trees of files that a client has open, as if their versions had been replaced now. The client repeats
   /// the request until it closes the files.
   void hold(const Asker& asker, HoldTreesRequest request);
-
- private:
+  /// Whether a version here names the tree.
   bool in_use(const TreeRef& ref) const;
 
+ private:
   Core& core_;
   bool sweeps_ = false;
   bool syncs_ = false;  // the rows that the last sweep read are on their way to the disk

@@ -1,0 +1,197 @@
+#include "cluster/core/upkeep/room.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "cluster/core/upkeep/partition_sums.h"
+#include "cluster/core/upkeep/tree_shape.h"
+#include "storage/record_codec.h"
+
+namespace kinfs::cluster {
+namespace {
+
+constexpr std::uint64_t kMostLeftFree = 4ull << 30;  // of the disk; a tenth of a small one
+constexpr std::uint64_t kMostMargin = 1ull << 30;    // a tenth of a small room
+constexpr std::int64_t kMeasureMs = 100;
+constexpr std::int64_t kSurveyAgainMs = 1000;
+constexpr std::int64_t kSurveyRestPerSpanMs = 5;
+constexpr std::int64_t kOwnersSyncMs = 5000;
+constexpr std::int64_t kCountAgainMs = 1000;
+constexpr std::size_t kRefsCountedAtOnce = 64;
+constexpr std::size_t kMostQuestions = 64;
+constexpr std::size_t kBlocksOfQuestion = 64;
+constexpr std::size_t kMostEvictedAtOnce = 256;  // an owner may read each block that it is asked about
+constexpr std::size_t kMostJournalBlocks = 100'000;
+
+bool is_same_span(const BlockKey& a, const BlockKey& b) {
+  return a.volume == b.volume && a.span == b.span && a.file_id == b.file_id;
+}
+
+}  // namespace
+
+void Room::tick() {
+  if (syncs_) return;
+  if (core_.now.mono_ms >= measure_ms_) {
+    measure_ms_ = core_.now.mono_ms + kMeasureMs;
+    measure();
+    if (core_.is_short_of_room) count_missing();
+  }
+  if (!may_evict()) {
+    survey_.reset();
+    spans_.clear();
+    return questions_.clear();
+  }
+  if (!pinned_) return;
+  if (questions_.empty()) return spans_.empty() ? survey() : ask_owners();
+  const auto is_answered = [](const auto& entry) { return entry.second.pending.empty(); };
+  if (core_.now.mono_ms >= deadline_ms_ || std::all_of(questions_.begin(), questions_.end(), is_answered)) evict();
+}
+
+void Room::measure() {
+  if (!core_.roams()) {
+    core_.is_short_of_room = false;
+    room_bytes_ = to_evict_bytes_ = 0;
+    return;
+  }
+  const auto usage = core_.store.usage();
+  const auto used = usage.block_bytes;
+  room_bytes_ = core_.config.room_bytes;
+  if (usage.total_bytes != 0) {
+    const auto all = used + usage.free_bytes;
+    room_bytes_ = std::min(room_bytes_, all - std::min({all, usage.total_bytes / 10, kMostLeftFree}));
+  }
+  const auto margin = std::min(room_bytes_ / 10, kMostMargin);
+  const auto goal = room_bytes_ - margin / 2;
+  to_evict_bytes_ = used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
+  const bool was_short = core_.is_short_of_room;
+  core_.is_short_of_room = used >= room_bytes_ - (was_short ? 3 : 1) * margin;
+  if (was_short && !core_.is_short_of_room) anti_entropy_.compare_all();
+}
+
+/// Looks at the roots alone, so a file of which a part is here does not count.
+void Room::count_missing() {
+  if (core_.now.mono_ms < count_.next_ms) return;
+  const auto page = core_.store.tree_refs({}, count_.after, kRefsCountedAtOnce);
+  if (!page) return;
+  for (const auto& ref : page->refs) {
+    const auto& tree = ref.tree;
+    count_.missing +=
+        tree.root != kHole && !core_.has_block({ref.row.volume, tree.file_id, 0, tree.root}) && refs_.in_use(ref);
+  }
+  not_here_ = page->complete ? count_.missing : std::max(not_here_, count_.missing);
+  if (page->complete) {
+    count_ = {{}, 0, core_.now.mono_ms + kCountAgainMs};
+  } else {
+    count_.after = tree_ref_key(page->refs.back());
+  }
+}
+
+/// While the members change, this host may be about to own blocks, and their owners may not have them yet.
+bool Room::may_evict() const {
+  return to_evict_bytes_ != 0 && core_.roams() && !core_.placement.history().changing() &&
+         !core_.peers.reached().empty();
+}
+
+void Room::survey() {
+  if (core_.now.mono_ms < survey_ms_) return;
+  if (!survey_) survey_.emplace();
+  auto& [partition, after, spans, used] = *survey_;
+  for (std::size_t items = 0; partition < kPartitions && items < kPageItems;) {
+    const bool is_empty = core_.store.sum(ItemKind::kBlock, partition).items == 0;
+    const auto page =
+        is_empty ? ItemPage{} : core_.store.items(ItemKind::kBlock, partition, after, kPageItems).value_or(ItemPage{});
+    items += page.items.size();
+    for (const auto& item : page.items) {
+      auto key = parse_block_key(item.key);
+      if (!key) continue;
+      auto& last = used[key->file_id];
+      last = std::max(last, item.put_at);
+      if (spans.empty() || !is_same_span(spans.back().first, *key)) spans.push_back({std::move(*key), partition});
+    }
+    after = page.complete ? Bytes() : page.last;
+    if (page.complete) ++partition;
+  }
+  if (partition < kPartitions) return;
+  spans_ = std::move(spans);
+  std::sort(spans_.begin(), spans_.end(), [this](const Span& a, const Span& b) {
+    return std::tie(survey_->used.at(a.first.file_id), a.first) < std::tie(survey_->used.at(b.first.file_id), b.first);
+  });
+  survey_.reset();
+  survey_ms_ = core_.now.mono_ms + kSurveyAgainMs + kSurveyRestPerSpanMs * std::ssize(spans_);
+}
+
+/// Takes at most `most` blocks of the first span.
+BlockSet Room::take_blocks(std::size_t most) {
+  auto& [first, partition] = spans_.front();
+  BlockSet out{first.volume, first.file_id, first.span, {}};
+  auto before = block_key_bytes(first);
+  before.pop_back();
+  const auto page = pinned_->contains(first.file_id)
+                        ? ItemPage{}
+                        : core_.store.items(ItemKind::kBlock, partition, before, most + 1).value_or(ItemPage{});
+  for (const auto& item : page.items) {
+    const auto key = parse_block_key(item.key);
+    if (!key || !is_same_span(*key, first)) break;
+    first.hash = key->hash;
+    if (out.hashes.size() == most) return out;
+    out.hashes.push_back(key->hash);
+  }
+  spans_.pop_front();
+  return out;
+}
+
+void Room::ask_owners() {
+  auto left = std::min<std::size_t>(to_evict_bytes_ / BlockTree::kLeafBytes + 1, kMostEvictedAtOnce);
+  while (left > 0 && !spans_.empty() && questions_.size() < kMostQuestions) {
+    Question question;
+    question.partition = spans_.front().partition;
+    question.blocks = take_blocks(std::min(left, kBlocksOfQuestion));
+    if (question.blocks.hashes.empty()) continue;
+    left -= question.blocks.hashes.size();
+    const auto id = core_.new_id();
+    for (const auto owner : core_.placement.owners(question.partition)) {
+      if (!core_.peers.healthy(owner)) continue;
+      core_.send(id, owner, id, core_.config.request_timeout_ms, SyncBlocks{question.blocks});
+      question.pending.push_back(owner);
+    }
+    questions_.emplace(id, std::move(question));
+  }
+  deadline_ms_ = core_.now.mono_ms + kOwnersSyncMs;
+}
+
+void Room::synced(std::uint64_t id, NodeId from, bool all) {
+  const auto it = questions_.find(id);
+  if (it == questions_.end() || std::erase(it->second.pending, from) == 0) return;
+  if (all) it->second.have.push_back(from);
+  it->second.is_lacked |= !all;
+}
+
+void Room::evict() {
+  const auto questions = std::exchange(questions_, {});
+  // The owners may have such a block from an older version, and be about to reclaim it.
+  const auto journal = core_.store.block_hints(kJournal, 0, kMostJournalBlocks);
+  if (!journal || journal->size() == kMostJournalBlocks) return;
+  std::set<ByteView> on_their_way;
+  for (const auto& hint : *journal) on_their_way.insert(hint.key.file_id);
+  Batch batch;
+  for (const auto& [id, question] : questions) {
+    const auto& blocks = question.blocks;
+    if (pinned_->contains(blocks.file_id) || on_their_way.contains(blocks.file_id)) continue;
+    const bool is_safe = met_by(core_.placement.write_quorums(question.partition), question.have) ||
+                         core_.bug(PlantedBug::kEvictUnconfirmed);
+    for (const auto& hash : blocks.hashes) {
+      if (is_safe) batch.erase_blocks.push_back(blocks.key(hash));
+      if (!is_safe && question.is_lacked) core_.keep_hint(batch, kJournal, blocks.key(hash));
+    }
+  }
+  if (batch.empty()) return;
+  core_.save(core_.new_id(), std::move(batch));
+  syncs_ = true;
+  core_.after_sync(core_.new_id(), [this] {
+    syncs_ = false;
+    measure();
+    if (to_evict_bytes_ == 0) survey_ms_ = 0;  // only a survey that was not enough needs a rest
+  });
+}
+
+}  // namespace kinfs::cluster

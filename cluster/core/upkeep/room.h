@@ -1,0 +1,89 @@
+// Keeps the blocks of a roaming host within its room: NodeConfig::room_bytes, and what its disk can spare.
+//
+// While there is room, the host is given all blocks, like any keeper. When the room is nearly used up, the host is
+// *short of room*, and says so in its pongs. Then it gets only the blocks that it asks for, and compares none.
+//
+// Beyond its room it evicts files, first the one that was read or written longest ago. It never evicts pinned files,
+// nor files with blocks in the journal. A block goes only after W owners have said that it is on their disks. A block
+// that they lack goes into the journal once more.
+//
+// Threading: none.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "cluster/core/core.h"
+#include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/tree_refs.h"
+
+namespace kinfs::cluster {
+
+class Room {
+ public:
+  Room(Core& core, AntiEntropy& anti_entropy, const TreeRefs& refs)
+      : core_(core), anti_entropy_(anti_entropy), refs_(refs) {}
+  /// Call it before anything has saved in this tick.
+  void tick();
+  /// See Node::pin.
+  void pin(std::optional<std::set<Bytes>> files) { pinned_ = std::move(files); }
+  /// An owner has answered a SyncBlocks, perhaps one from here.
+  void synced(std::uint64_t id, NodeId from, bool all);
+  RoomView view() const { return {room_bytes_, core_.is_short_of_room, core_.is_short_of_room ? not_here_ : 0}; }
+
+ private:
+  /// The blocks of one file in one span.
+  struct Span {
+    BlockKey first;  // that has not had its turn
+    std::uint16_t partition = 0;
+  };
+  /// Finds all spans, and when each file was used last.
+  struct Survey {
+    std::uint16_t partition = 0;
+    Bytes after;
+    std::deque<Span> spans;
+    std::map<Bytes, std::uint64_t> used;  // by file id: the latest Item::put_at
+  };
+  struct Question {
+    BlockSet blocks;
+    std::uint16_t partition = 0;
+    std::vector<NodeId> pending, have;
+    bool is_lacked = false;
+  };
+
+  void measure();
+  void count_missing();
+  bool may_evict() const;
+  void survey();
+  BlockSet take_blocks(std::size_t most);
+  void ask_owners();
+  void evict();
+
+  Core& core_;
+  AntiEntropy& anti_entropy_;
+  const TreeRefs& refs_;
+  std::optional<std::set<Bytes>> pinned_ = std::set<Bytes>();
+  std::uint64_t room_bytes_ = 0;
+  std::uint64_t to_evict_bytes_ = 0;
+  std::int64_t measure_ms_ = 0;
+  std::optional<Survey> survey_;
+  std::int64_t survey_ms_ = 0;                   // none begins earlier
+  std::deque<Span> spans_;                       // in the order in which they go
+  std::map<std::uint64_t, Question> questions_;  // by the ids of their messages
+  std::int64_t deadline_ms_ = 0;
+  bool syncs_ = false;  // the last eviction is not on disk yet, and its room not free
+
+  std::uint64_t not_here_ = 0;
+  struct {
+    Bytes after;
+    std::uint64_t missing = 0;
+    std::int64_t next_ms = 0;
+  } count_;
+};
+
+}  // namespace kinfs::cluster
