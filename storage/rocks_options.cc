@@ -5,6 +5,7 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/memtablerep.h>
 #include <rocksdb/options.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 
@@ -73,6 +74,11 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
       o.compression = rocksdb::kLZ4Compression;
     }
   }
+  if (family == kRows || family == kHints) {
+    // Each new file is looked for several times before it is there.
+    o.memtable_whole_key_filtering = true;
+    o.memtable_prefix_bloom_size_ratio = 0.01;
+  }
   if (family == kSums) {
     // Each write changes some of the same few entries. They are updated in place, not kept until the next flush,
     // and found by a hash of the whole key. Only the start reads them all.
@@ -114,6 +120,7 @@ rocksdb::ReadOptions iteration() {
 
 rocksdb::Status open_database(const std::string& path, bool create, std::shared_ptr<rocksdb::EventListener> listener,
                               OpenedDatabase& out) {
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of this thread: it would count each comparison of keys
   auto options = database_options(create);
   options.listeners.push_back(std::move(listener));
   // Readable parts of a damaged database are served. RocksDB refuses writes once it has to rewrite a damaged part.

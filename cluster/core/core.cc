@@ -124,6 +124,12 @@ Result<Row> Core::row(const RowKey& key) const {
   return out;
 }
 
+Result<Row> Core::row_for_round(const RowKey& key) {
+  auto out = row(key);
+  if (out) saved_now_.try_emplace(key, *out);
+  return out;
+}
+
 void Core::met_damage(const RowKey& key) const {
   constexpr std::size_t kMost = 1000;  // more are met again
   if (damaged_.size() < kMost) damaged_.insert(key);

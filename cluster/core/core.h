@@ -155,6 +155,8 @@ class Core {
   std::vector<RowKey> take_changed() { return std::exchange(changed_, {}); }
   /// The row as it will be once this round's saves are carried out: one input may write a row twice.
   Result<Row> row(const RowKey& key) const;
+  /// The same, for a row that this round needs again: the store is read once.
+  Result<Row> row_for_round(const RowKey& key);
   /// Notes that the row is damaged here, so that it is mended soon (row_mender.h).
   void met_damage(const RowKey& key) const;
   /// The rows that were noted since the last call.

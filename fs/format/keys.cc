@@ -30,8 +30,8 @@ std::uint64_t as_node_id(std::uint64_t number) { return number <= kRootNode ? nu
 }  // namespace
 
 DirectoryId root_directory() {
-  CanonicalWriter w;
-  return id_of(w.u64(kForRoot));
+  static const auto id = id_of(CanonicalWriter().u64(kForRoot));
+  return id;
 }
 
 DirectoryId directory_id(const DirectoryId& parent, std::string_view name, std::uint64_t generation) {

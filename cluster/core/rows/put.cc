@@ -43,7 +43,7 @@ bool has_more(const Row& row, const RowPut& put) {
 WriteRowsReply PutCoordinator::look(const PutRequest& request) const {
   WriteRowsReply found;
   for (const auto& put : request.rows) {
-    auto stored = core_.row({request.volume, request.partition_key, put.sort_key});
+    auto stored = core_.row_for_round({request.volume, request.partition_key, put.sort_key});
     if (!stored || was_done(put, *stored) || !has_more(*stored, put)) continue;
     found.unseen.emplace_back(put.sort_key, std::move(*stored));
   }
@@ -139,7 +139,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     core_.answer(origin, asker, result);
   };
   plan.fail = [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); };
-  if (is_exclusive) {
+  if (is_exclusive && !core_.works_alone(partition)) {  // alone, the look above has decided
     claims_.claim(id, std::move(keys));
     contest(target, plan, asker, std::move(request));
     return replication_.begin(std::move(plan));

@@ -179,8 +179,8 @@ bool ReadCoordinator::read_here(UnderWay& op, bool owner) {
     here.page = std::move(*page);
   }
   if (!owner && !op.keeps && !here.lacks && here.page.rows.empty()) return true;  // as is to be expected
-  op.known = digest_of_found(op.request, here.page);
-  op.told = true;
+  op.told = !core_.works_alone(partition);                                        // else nobody is asked
+  if (op.told) op.known = digest_of_found(op.request, here.page);
   op.found.push_back(std::move(here));
   return true;
 }
