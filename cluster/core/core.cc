@@ -42,12 +42,24 @@ void Core::has_their_blocks(const std::set<NodeId>& nodes) {
   if (!dots.lacks_blocks()) return;
   blocks_compared_.insert(nodes.begin(), nodes.end());
   const auto& hosts = placement.hosts();
-  const bool all = std::all_of(hosts.begin(), hosts.end(),
-                               [&](NodeId node) { return node == config.self || blocks_compared_.contains(node); });
+  // Roaming hosts are often away. They count only if they have the only other copies.
+  const bool needs_roaming = placement.history().changing() || (placement.head().replicas() == 1 && !roams());
+  const bool all = std::all_of(hosts.begin(), hosts.end(), [&](NodeId node) {
+    return node == config.self || blocks_compared_.contains(node) || (!needs_roaming && placement.head().roams(node));
+  });
   if (!all || dots.lacks_any()) return;
   Batch batch;
   batch.meta = dots.with_all_blocks();
   save(new_id(), std::move(batch));
+}
+
+std::optional<NodeId> Core::way_to(NodeId target) const {
+  if (peers.healthy(target)) return target;
+  if (!placement.head().roams(target) || placement.history().changing()) return std::nullopt;
+  for (const auto node : peers.reached_by(target)) {
+    if (!placement.head().roams(node)) return node;
+  }
+  return std::nullopt;
 }
 
 void Core::has_older_disk() {

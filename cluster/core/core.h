@@ -104,6 +104,9 @@ class Core {
     const bool is_short = node == config.self ? is_short_of_room : peers.is_short_of_room(node);
     return kind == ItemKind::kRow || !is_short || placement.owns(node, partition);
   }
+  /// The host that gets the hints for `target` now: itself if it answers; for a roaming host, else a near host that
+  /// reaches it.
+  std::optional<NodeId> way_to(NodeId target) const;
   /// Whether near hosts lack something that was written here. It reaches them by the journal alone, in its order.
   bool has_news() const { return roams() && store.hint_count(kJournal) > 0 && !bug(PlantedBug::kPassJournalBy); }
   /// The journal has brought something to the others, or has nothing for them.

@@ -142,7 +142,7 @@ struct Pong {
   bool lacks = false;                          // rows or blocks may be missing at the sender
   std::int64_t wall_ms = 0;                    // the sender's clock; 0: an older release, which does not say
   PlacementRule rule = kCommonRule;            // the latest that the sender knows
-  std::optional<std::uint64_t> owes_you = {};  // rows and blocks for the receiver; none: an older release
+  std::optional<std::uint64_t> owes_you = {};  // rows and blocks that go to the receiver; none: an older release
   bool is_short_of_room = false;               // see upkeep/room.h
   std::uint32_t given_percent = 0;             // Node::given() of the sender
 };
@@ -211,11 +211,12 @@ struct RowsOfKey {
 };
 /// Whole states of rows, of any partitions, that the sender kept while the receiver was away. The receiver merges them
 /// into its own, all or none, and answers with WriteRowsReply. `relay`: the receiver gives them to all keepers, in this
-/// order (rows/relay.h).
+/// order (rows/relay.h). `hint_for`: as in WriteRows.
 struct HandOver {
   std::vector<RowsOfKey> writes;
   bool sync = false;
   bool relay = false;
+  std::vector<NodeId> hint_for = {};
 };
 struct WriteBlock {
   BlockKey key;

@@ -30,7 +30,7 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       room(core, anti_entropy, tree_refs),
       membership(core, anti_entropy, horizon),
       volumes(core),
-      heartbeat(core, membership, volumes, horizon, anti_entropy, outbox),
+      heartbeat(core, membership, volumes, horizon, anti_entropy),
       transition(core, membership, anti_entropy, replication, reads, blocks),
       forwarder(core, [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }),
       admission(core, membership, replication, reads, blocks, forwarder),

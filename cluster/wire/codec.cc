@@ -552,7 +552,7 @@ class Decoder {
   }
 
   HandOver hand_over(wire::HandOver& in) {
-    HandOver out{{}, in.sync(), in.relay()};
+    HandOver out{{}, in.sync(), in.relay(), nodes(in.hint_for())};
     length(in.writes_size(), kMaxRows, "keys");
     for (auto& write : *in.mutable_writes()) {
       if (error_) break;

@@ -339,6 +339,7 @@ struct BodyWriter {
     auto* hand_over = out->mutable_hand_over();
     hand_over->set_sync(in.sync);
     hand_over->set_relay(in.relay);
+    for (const auto node : in.hint_for) hand_over->add_hint_for(raw(node));
     for (const auto& rows : in.writes) {
       auto* write = hand_over->add_writes();
       put_partition(write, rows);

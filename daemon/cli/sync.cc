@@ -59,7 +59,8 @@ Left left_to_give(const Json& status) {
   return {fmt::format("waiting: {} rows and blocks are on their way to the others", waiting)};
 }
 
-/// `answers`: how many each host had given when the command began. The next one may have been on its way then.
+/// `answers`: how many each host had given when the command began. The next one may have been on its way then, and
+/// the one after it may pass on an old answer of a third host.
 Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answers) {
   const auto database = status.value("database", Json::object());
   if (database.value("incomplete", 0) != 0 || database.value("lacks_blocks", false)) {
@@ -80,7 +81,7 @@ Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answe
     }
     if (!h.contains("answers")) continue;
     const auto now = h.at("answers").get<std::uint64_t>();
-    if (now - answers.try_emplace(name, now).first->second < 2) left.words = "waiting: asking the other hosts";
+    if (now - answers.try_emplace(name, now).first->second < 3) left.words = "waiting: asking the other hosts";
   }
   return left;
 }

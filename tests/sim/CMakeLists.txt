@@ -65,6 +65,7 @@ scenario_finds(41_two_put_one_name take-unseen)
 scenario_finds(42_rows_everywhere tell-owners-alone count-keepers)
 scenario_finds(44_roaming_host forget-journal relay-at-once)
 scenario_finds(45_comparing_with_a_roaming_host pass-journal-by)
+scenario_finds(46_one_near_host_in_reach forget-hint)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk

@@ -36,12 +36,14 @@ void Heartbeat::heard(const Message& message, const Gossip& gossip) {
 
 Pong Heartbeat::pong(NodeId to) const {
   Pong out{core_.store.usage().full, core_.peers.reached()};
+  // A roaming host may not reach the hosts from which something is still to come here.
+  out.owes_you = core_.placement.head().roams(to) && !core_.roams() ? core_.peers.owed() : 0;
   for (const auto target : core_.store.hint_targets()) {
     // A journal that moves is no reason to worry, nor is a roaming host that is away.
     const bool counts = target == kJournal ? core_.journal_waits() : !core_.placement.head().roams(target);
     if (counts) out.owes += core_.store.hint_count(target);
+    if (target == to || core_.way_to(target) == to) *out.owes_you += core_.store.hint_count(target);
   }
-  out.owes_you = core_.store.hint_count(to) + outbox_.count(to);
   out.is_short_of_room = core_.is_short_of_room;
   out.given_percent = static_cast<std::uint32_t>(100 * anti_entropy_.given());
   out.lacks = core_.dots.lacks_any() || core_.lacks_blocks();

@@ -6,7 +6,6 @@
 #include "cluster/core/core.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/volume_table.h"
-#include "cluster/core/rows/outbox.h"
 #include "cluster/core/upkeep/anti_entropy.h"
 #include "cluster/core/upkeep/horizon.h"
 
@@ -14,14 +13,8 @@ namespace kinfs::cluster {
 
 class Heartbeat {
  public:
-  Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, const AntiEntropy& anti_entropy,
-            const Outbox& outbox)
-      : core_(core),
-        membership_(membership),
-        volumes_(volumes),
-        horizon_(horizon),
-        anti_entropy_(anti_entropy),
-        outbox_(outbox) {}
+  Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, const AntiEntropy& anti_entropy)
+      : core_(core), membership_(membership), volumes_(volumes), horizon_(horizon), anti_entropy_(anti_entropy) {}
   void tick();
   /// Answers with how this node is, and takes over what the sender says of itself.
   void heard(const Message& message, const Ping& ping);
@@ -37,7 +30,6 @@ class Heartbeat {
   VolumeTable& volumes_;
   Horizon& horizon_;
   const AntiEntropy& anti_entropy_;
-  const Outbox& outbox_;
 };
 
 }  // namespace kinfs::cluster

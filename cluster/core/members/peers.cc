@@ -39,6 +39,12 @@ bool Peers::healthy(NodeId node) const {
   return it != peers_.end() && !it->second.suspected;
 }
 
+std::uint64_t Peers::owed() const {
+  std::uint64_t out = 0;
+  for (const auto& [id, peer] : peers_) out += peer.suspected ? 0 : peer.pong.owes_you.value_or(0);
+  return out;
+}
+
 bool Peers::is_short_of_room(NodeId node) const {
   const auto it = peers_.find(node);
   return it != peers_.end() && it->second.pong.is_short_of_room;

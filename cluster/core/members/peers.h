@@ -33,6 +33,8 @@ class Peers {
   bool is_member(NodeId node) const { return peers_.contains(node) || node == self_; }
   /// Whether a peer has not answered for `ms`.
   bool is_away_for(NodeId node, std::int64_t ms) const;
+  /// Rows and blocks that the healthy peers have for this node, as they said last.
+  std::uint64_t owed() const;
   /// As the peer said last.
   bool is_short_of_room(NodeId node) const;
 

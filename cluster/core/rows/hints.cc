@@ -81,7 +81,7 @@ void HintReplay::tick() {
 
 void HintReplay::go_on(NodeId target, Queue& queue) {
   if (queue.rows_under_way) return;
-  if (!is_gone(target) && !core_.peers.healthy(target)) {
+  if (!is_gone(target) && !core_.way_to(target)) {
     if (queue.blocks_under_way == 0) queue = {};
     return;
   }
@@ -120,7 +120,8 @@ bool HintReplay::send_rows(NodeId target, Queue& queue) {
   UnderWay op;
   op.target = target;
   op.gone = is_gone(target);
-  if (!op.gone) op.pending.push_back(target);
+  op.way = core_.way_to(target).value_or(target);
+  if (!op.gone) op.pending.push_back(op.way);
   Rows rows;
   while (op.rows.empty()) {
     if (!take_rows(target, queue, op, rows)) return false;
@@ -130,8 +131,9 @@ bool HintReplay::send_rows(NodeId target, Queue& queue) {
   const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
   for (const auto node : op.pending) {
     auto writes =
-        rows.of([&](std::uint16_t partition) { return node == target || core_.placement.owns(node, partition); });
-    core_.send(id, node, id, core_.config.request_timeout_ms, HandOver{std::move(writes), sync});
+        rows.of([&](std::uint16_t partition) { return node == op.way || core_.placement.owns(node, partition); });
+    core_.send(id, node, id, core_.config.request_timeout_ms,
+               HandOver{std::move(writes), sync, false, op.hint_for(node)});
   }
   queue.rows_under_way = true;
   begin(id, std::move(op));
@@ -189,12 +191,13 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
   op.gone = is_gone(target) || !core_.wants_all(target, ItemKind::kBlock, partition);
   op.block.emplace(partition, hint);
   op.bytes = (*bytes)->size();
-  if (!op.gone) op.pending.push_back(target);
+  op.way = core_.way_to(target).value_or(target);
+  if (!op.gone) op.pending.push_back(op.way);
   // As for rows: another owner that confirmed it may have lost it since, with what it had not synced.
   ask_owners(op, partition);
   const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
   for (const auto node : op.pending) {
-    core_.send(id, node, id, core_.config.request_timeout_ms, WriteBlock{hint.key, *bytes, sync, {}});
+    core_.send(id, node, id, core_.config.request_timeout_ms, WriteBlock{hint.key, *bytes, sync, op.hint_for(node)});
   }
   ++queue.blocks_under_way;
   queue.bytes_under_way += op.bytes;
@@ -225,13 +228,14 @@ void HintReplay::confirmed(std::uint64_t id, NodeId from) {
   auto& op = it->second;
   if (std::erase(op.pending, from) == 0) return;
   op.holders.push_back(from);
+  if (from == op.way && from != op.target) op.holders.push_back(op.target);
   if (op.pending.empty() || all_held(op)) finish(id);
 }
 
 void HintReplay::refused(std::uint64_t id, NodeId from) {
   const auto it = under_way_.find(id);
   if (it == under_way_.end() || std::erase(it->second.pending, from) == 0) return;
-  it->second.refused |= from == it->second.target;
+  it->second.refused |= from == it->second.way;
   if (it->second.pending.empty()) finish(id);
 }
 

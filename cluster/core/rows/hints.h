@@ -10,6 +10,8 @@
 //
 // When the owner is in no layout any more, its rows and blocks go to the present owners.
 //
+// A roaming host may reach only some near hosts. The others hand their hints for it to one of these.
+//
 // A row that cannot be read here, or is refused there, keeps its hint and waits until all others had their turn.
 #pragma once
 
@@ -37,7 +39,8 @@ class HintReplay {
  private:
   struct UnderWay {
     NodeId target{};
-    bool gone = false;  // the target is in no layout any more
+    NodeId way{};       // see Core::way_to
+    bool gone = false;  // the target is in no layout any more, or has no room for the block
     // Either rows or a block, with their partitions.
     std::vector<std::pair<std::uint16_t, Hint>> rows;
     std::optional<std::pair<std::uint16_t, BlockHint>> block;
@@ -46,6 +49,9 @@ class HintReplay {
     std::vector<NodeId> holders;  // this node, and those that have confirmed
     bool refused = false;         // by the target
     std::int64_t deadline_ms = 0;
+    std::vector<NodeId> hint_for(NodeId to) const {
+      return !gone && to == way && to != target ? std::vector{target} : std::vector<NodeId>();
+    }
   };
   struct Queue {
     bool rows_under_way = false;

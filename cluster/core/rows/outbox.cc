@@ -45,13 +45,6 @@ void Outbox::refused(std::uint64_t id, NodeId from) {
   keep_hints(from, entries);
 }
 
-std::size_t Outbox::count(NodeId to) const {
-  const auto queue = queues_.find(to);
-  auto out = queue == queues_.end() ? 0 : queue->second.size();
-  for (const auto& [id, sent] : sent_) out += sent.to == to ? sent.entries.size() : 0;
-  return out;
-}
-
 void Outbox::tick() {
   for (auto& [to, queue] : std::exchange(queues_, {})) {
     std::vector<Entry> part;

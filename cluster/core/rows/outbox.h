@@ -29,8 +29,6 @@ class Outbox {
   void confirmed(std::uint64_t id, NodeId from);
   void refused(std::uint64_t id, NodeId from);
   void tick();
-  /// The writes that `to` has not confirmed yet.
-  std::size_t count(NodeId to) const;
   /// Whether all is told, or kept as hints.
   bool idle() const { return queues_.empty() && sent_.empty(); }
 

@@ -113,6 +113,10 @@ void Replica::take_over(const Message& message, const HandOver& hand_over) {
   for (const auto& write : hand_over.writes) {
     const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch);
     if (!merged) return refuse(origin, to, merged.error());
+    for (const auto keeper : hand_over.hint_for) {
+      if (!core_.bug(PlantedBug::kForgetHint))
+        core_.keep_hints(batch, keeper, write.volume, write.partition_key, write.rows);
+    }
     if (core_.bug(PlantedBug::kTakeOverFirst)) break;
   }
   save_rows(origin, to, hand_over.sync, std::move(batch));
