@@ -13,6 +13,7 @@
 //                             this host go on without this daemon, see cluster/net/introduction.h
 //   ready                     {ready}: for clients of other hosts, see the same header
 //   scrub                     {passes, done, blocks, rows, damaged, ...}: begins a pass over all rows and blocks
+//   pin PATH, unpin PATH      {}: PATH is from the top of volume home; status has the pins in own_copy{...}
 //   invite SECONDS            {word, expires}: an invitation code, valid for so long
 //   identity ROW              {client, boot, sequence, previous, host, time_ms}: lends an event for one write by the
 //                             command line, see IdentityPool; time_ms as Node::time_ms

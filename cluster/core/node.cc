@@ -16,7 +16,7 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       puts(core, replication, claims, horizon,
            [this](const Asker& asker, PutRequest r) { forwarder.put(asker, std::move(r)); }),
       reads(core, horizon),
-      blocks(core, replication),
+      blocks(core, replication, [this](const BlockKey& key) { return room.may_keep(key); }),
       hints(core),
       journal(core),
       relay(core, outbox),
@@ -106,7 +106,10 @@ Result<void> Node::start(Time now) {
   Batch batch;
   batch.meta = meta;
   core.save(origin, std::move(batch));
-  core.on_save_failure(origin, [this](const Error&) { parts_->membership.not_saved(); });
+  core.on_save_failure(origin, [this](const Error&) {
+ parts_->core.dots.not_reserved();
+ parts_->membership.not_saved();
+ });
   core.after_sync(origin, [this, meta] {
     parts_->core.dots.reserved(meta);
     parts_->membership.started();

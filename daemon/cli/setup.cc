@@ -91,6 +91,8 @@ void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invi
                     "nodes {0} --roaming yes`",
                     config.name, invitation.host));
   }
+  if (is_to_roam)
+    fmt::print("you can work while the first copy comes; `kinfs sync` shows its progress, and waits for it\n");
   const auto line_ms = is_to_roam ? std::nullopt : cluster::round_trip_ms(invitation.address);
   if (!line_ms || *line_ms < kSlowLineMs) return;
   fmt::print(

@@ -96,6 +96,7 @@ class Following(LabTest):
     def test_a_host_that_is_near_again_is_exact(self):
         self.assertEqual(self.lab.kinfs(1, "nodes", "host2", "--roaming", "no").returncode, 0)
         self.addCleanup(self.lab.kinfs, 1, "nodes", "host2", "--roaming", "yes")
+        wait_until(lambda: not self.lab.status(2)["tasks"], 20, "the change has ended")
         self.change()
         self.shows_the_changes()
         self.is_exact(self.path(1))

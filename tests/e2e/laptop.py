@@ -185,9 +185,9 @@ class Room(WithLaptop):
         self.hosts.cut(laptop)
         for name in "abcdefgh":
             self.put(laptop, name, 2 * MIB)
-        self.restart(laptop)
-        self.reads(laptop)  # nobody else has them, so they stay beyond the room
-        self.restart(laptop)
+        laptop.kill("mount.kinfs")
+        laptop.start()
+        self.assertGreater(laptop.status()["disk"]["block_bytes"], 16 * MIB)  # nobody else has them
         self.reads(laptop, "a")
         self.reconnect(laptop)
         laptop.must("kinfs", "sync")
@@ -209,9 +209,9 @@ class Room(WithLaptop):
 
     def test_a_small_disk_joins_and_works(self):
         self.begin(1)
-        for number in range(30):
+        for number in range(20):
             self.put(self.near[0], f"films/{number}", 10 * MIB)
-        laptop = self.add_laptop(disk_mib=256)
+        laptop = self.add_laptop(disk_mib=320)
         self.reads(laptop)
         self.put(laptop, "own", 5 * MIB)
         laptop.must("kinfs", "sync")

@@ -161,7 +161,7 @@ inline std::vector<Message> sample_messages() {
       SyncBlocks{sample_block_set()},
       SyncBlocksReply{true},
       HandOver{{{VolumeId{1}, "dir", {{"b", sample_row()}, {"a", Row{}}}}, {VolumeId{2}, "p", {{"", Row{}}}}}, true},
-      HandOver{{}, false, true},
+      HandOver{{}, false, true, {NodeId{7}}},
       SyncStore{},
       SyncStore{"a run", {{5, Hlc{9}}, {1023, Hlc{8}}}},
       SyncStoreReply{"a run"},
@@ -293,7 +293,7 @@ struct Dump {
     return all(v.volume, v.partition_key, v.rows, v.sync, v.hint_for, v.exclusive);
   }
   std::string operator()(const RowsOfKey& v) const { return all(v.volume, v.partition_key, v.rows); }
-  std::string operator()(const HandOver& v) const { return all(v.writes, v.sync, v.relay); }
+  std::string operator()(const HandOver& v) const { return all(v.writes, v.sync, v.relay, v.hint_for); }
   std::string operator()(const WriteRowsReply& v) const { return all(v.unseen, v.claimed); }
   std::string operator()(const Reap& v) const { return all(std::uint32_t{v.partition}, v.run, v.floor, v.items); }
   std::string operator()(const ListTrees& v) const { return all(v.volume, v.file_id, v.after, v.for_ms); }

@@ -441,9 +441,10 @@ RunResult run_files(const RunOptions& options) {
   w.compare_interval_ms = 4000;
   if (chance() < 0.7) w.reap_after_ms = 2000;
   if (chance() < 0.5) w.rule = kLatestRule;
-  const bool near_are_well = options.roaming && chance() < 0.3;
+  const bool some_roam = chance() < 0.4 || options.roaming;
+  const bool near_are_well = some_roam && chance() < 0.3;
   if (near_are_well) w.loss = w.late = 0;
-  if (options.roaming) {
+  if (some_roam) {
     w.rule = kLatestRule;
     w.roaming = 1 + dice() % 2;
     w.roaming_line_us = static_cast<std::int64_t>(dice() % 50'000);
@@ -471,7 +472,7 @@ RunResult run_files(const RunOptions& options) {
   if (near_are_well) enemy.spare_near_hosts();
   enemy.run_until(load_us);
   BranchChecker branch(world, mounts, near_are_well, result.violations);
-  if (options.roaming) branch.run_until(load_us);
+  if (some_roam) branch.run_until(load_us);
   world.after(world.between(0, load_us / 2), [&enemy] { enemy.cut_off(); });
   world.run_until(load_us);
   const auto is_done = [](const auto& program) { return program->done(); };
@@ -481,7 +482,7 @@ RunResult run_files(const RunOptions& options) {
   }
   judge(world, ledger, menders, mounts, result);
   for (auto& mount : mounts) mount->unmount();
-  if (options.roaming) world.run_until(world.now_us() + 2'000'000);
+  if (some_roam) world.run_until(world.now_us() + 1'100'000);
   result.faults = world.faults;
   result.counters = world.counters();
   return result;

@@ -233,7 +233,7 @@ int main(int argc, char** argv) {
   app.add_flag("--members", options.members, "hosts join and leave in each run, not in a quarter of them");
   auto* files =
       app.add_flag("--files", options.files, "programs work with files in mounts, instead of clients with rows");
-  app.add_flag("--roaming", options.roaming, "with --files: some hosts roam, on slow lines")->needs(files);
+  app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
   app.add_option("--bug", bug_names, "a planted bug, to see that it is found; with --find also several: NAME,NAME");
   app.add_flag("--find", find, "with --bug, and --seeds or --scenario: succeed where each bug is found");
   std::vector<std::string> scenarios;

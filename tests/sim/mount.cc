@@ -97,8 +97,9 @@ Task<Result<Unit>> SimMount::mkdir(std::uint64_t directory, std::string name, fs
 Task<Result<Unit>> SimMount::make(std::uint64_t directory, std::string name, fs::Caller caller) {
   auto created = co_await files_.create(directory, std::move(name), 0644, {.write = true, .exclusive = true}, caller);
   if (!created) co_return pass(std::move(created));
+  auto flushed = co_await files_.flush(created->opened.handle);
   files_.release(created->opened.handle);
-  co_return Unit{};
+  co_return flushed;
 }
 
 Task<Result<SimMount::Open>> SimMount::open(std::uint64_t directory, std::string name, fs::OpenFlags flags,

@@ -84,7 +84,7 @@ class SimMount {
   /// open(2) of a new file with O_EXCL, and close(2).
   Task<Result<Unit>> make(std::uint64_t directory, std::string name, fs::Caller caller);
 
-  /// Its last request ends within two seconds.
+  /// Its last request ends within about a second.
   void unmount() { client_.unmount(); }
   fs::Filesystem& files() { return files_; }
   std::uint64_t unsure_puts() const { return client_.unsure_puts(); }

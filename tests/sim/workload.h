@@ -17,7 +17,7 @@ struct RunOptions {
   bool trace = false;
   bool members = false;  // they change; else they do in a quarter of the runs
   bool files = false;    // see file_workload.h
-  bool roaming = false;  // of a run with files: some hosts roam
+  bool roaming = false;  // with files: some hosts roam; else they do in two of five runs
 };
 
 struct RunResult {

@@ -114,7 +114,7 @@ void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockRep
   }
   lost_.erase(op.key);
   core_.answer(id, op.asker, BlockFound{reply.bytes});
-  if (core_.keeps(ItemKind::kBlock, partition)) {  // read repair
+  if (core_.keeps(ItemKind::kBlock, partition) && may_keep_(op.key)) {  // read repair
     const auto repair = core_.new_id();
     ++core_.counters.repairs;
     core_.save_block(repair, op.key, reply.bytes);

@@ -2,6 +2,7 @@
 // and there is nothing to reconcile.
 #pragma once
 
+#include <functional>
 #include <set>
 #include <unordered_map>
 #include <vector>
@@ -12,7 +13,8 @@ namespace kinfs::cluster {
 
 class BlockCoordinator {
  public:
-  BlockCoordinator(Core& core, Replication& replication) : core_(core), replication_(replication) {}
+  /// `may_keep` is Room::may_keep.
+  BlockCoordinator(Core& core, Replication& replication, std::function<bool(const BlockKey&)> may_keep) : core_(core), replication_(replication), may_keep_(std::move(may_keep)) {}
   void put(const Asker& asker, PutBlockRequest request);
   void get(const Asker& asker, const GetBlockRequest& request);
   /// Answers whether W owners have all of these blocks on disk. Asks only healthy owners, and sends no blocks: when the
@@ -51,6 +53,7 @@ class BlockCoordinator {
 
   Core& core_;
   Replication& replication_;
+  const std::function<bool(const BlockKey&)> may_keep_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
   std::unordered_map<std::uint64_t, Syncing> syncing_;
   std::set<BlockKey> lost_;

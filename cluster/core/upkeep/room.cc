@@ -10,6 +10,7 @@
 namespace kinfs::cluster {
 namespace {
 
+constexpr std::uint64_t kLeastLeftFree = 192 << 20;  // the store refuses blocks below 128 MiB
 constexpr std::uint64_t kMostLeftFree = 4ull << 30;  // of the disk; a tenth of a small one
 constexpr std::uint64_t kMostMargin = 1ull << 30;    // a tenth of a small room
 constexpr std::int64_t kMeasureMs = 100;
@@ -22,6 +23,8 @@ constexpr std::size_t kMostQuestions = 64;
 constexpr std::size_t kBlocksOfQuestion = 64;
 constexpr std::size_t kMostEvictedAtOnce = 256;  // an owner may read each block that it is asked about
 constexpr std::size_t kMostJournalBlocks = 100'000;
+
+std::uint64_t left_free(const StoreUsage& usage) { return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree); }
 
 bool is_same_span(const BlockKey& a, const BlockKey& b) {
   return a.volume == b.volume && a.span == b.span && a.file_id == b.file_id;
@@ -58,7 +61,8 @@ void Room::measure() {
   room_bytes_ = core_.config.room_bytes;
   if (usage.total_bytes != 0) {
     const auto all = used + usage.free_bytes;
-    room_bytes_ = std::min(room_bytes_, all - std::min({all, usage.total_bytes / 10, kMostLeftFree}));
+    room_bytes_ =
+        std::min(room_bytes_, all - std::min(all, left_free(usage)));
   }
   const auto margin = std::min(room_bytes_ / 10, kMostMargin);
   const auto goal = room_bytes_ - margin / 2;
@@ -66,6 +70,12 @@ void Room::measure() {
   const bool was_short = core_.is_short_of_room;
   core_.is_short_of_room = used >= room_bytes_ - (was_short ? 3 : 1) * margin;
   if (was_short && !core_.is_short_of_room) anti_entropy_.compare_all();
+}
+
+bool Room::may_keep(const BlockKey& key) const {
+  if (!core_.roams() || !pinned_ || pinned_->contains(key.file_id)) return true;
+  const auto usage = core_.store.usage();
+  return usage.total_bytes == 0 || usage.free_bytes >= left_free(usage) / 8 * 7;
 }
 
 /// Looks at the roots alone, so a file of which a part is here does not count.

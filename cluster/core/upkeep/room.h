@@ -32,6 +32,9 @@ class Room {
   void tick();
   /// See Node::pin.
   void pin(std::optional<std::set<Bytes>> files) { pinned_ = std::move(files); }
+  /// Whether a block that was read from another host may be saved. Reading can be faster than evicting, and must leave
+  /// space for what programs write.
+  bool may_keep(const BlockKey& key) const;
   /// An owner has answered a SyncBlocks, perhaps one from here.
   void synced(std::uint64_t id, NodeId from, bool all);
   RoomView view() const { return {room_bytes_, core_.is_short_of_room, core_.is_short_of_room ? not_here_ : 0}; }
