@@ -106,6 +106,7 @@ struct FileContent::Impl {
   std::set<BlockName> unsynced;  // confirmed, but not fsynced
   bool unsynced_below = false;   // other blocks below the root may not be fsynced either
   bool puts_again = false;       // sends every block, also those that the ring has
+  Self live;                     // but not those of this tree, if there is one
   AsyncSemaphore slots{kBlocksInFlight};
   std::optional<Error> send_error;
   bool send_synced = false;
@@ -344,6 +345,10 @@ Task<Result<Unit>> FileContent::Impl::write_piece(Self self, std::uint64_t offse
   if (!self->buffers.contains(block) && start < self->size && !replaces_all) {
     auto loaded = co_await load_buffer(self, block);
     if (!loaded) co_return loaded;
+  } else if (!self->buffers.contains(block) && self->height > 0) {
+    // The block cannot be published without its parent. Many programs would not look at an error of close(2).
+    auto parent = co_await ensure_node(self, NodeName{1, block / kFanOut});
+    if (!parent) co_return parent;
   }
   auto& buffer = self->buffers[block];
   if (buffer.bytes.size() < from) buffer.bytes.resize(from);
@@ -636,6 +641,10 @@ Task<Result<Unit>> FileContent::Impl::sync_blocks(Self self) {
 /// have it.
 Task<Result<Unit>> FileContent::Impl::sync_tree(Self self, NodeName at, Digest256 hash) {
   if (hash == kHole) co_return Unit{};
+  if (self->live) {
+    const auto theirs = co_await hash_of(self->live, at);
+    if (theirs && *theirs == hash) co_return Unit{};
+  }
   const BlockName name{span_of(at.first, at.second), hash};
   BlockSet set{self->volume, self->file_id, name.first, {hash}};
   std::vector<Digest256> children;
@@ -646,7 +655,7 @@ Task<Result<Unit>> FileContent::Impl::sync_tree(Self self, NodeName at, Digest25
     if (!node) co_return pass(std::move(node));
     children = std::move(node->children);
   }
-  if (at.first == 1) {  // leaves have the span of their node
+  if (at.first == 1 && !self->live) {  // leaves have the span of their node
     std::copy_if(children.begin(), children.end(), std::back_inserter(set.hashes),
                  [](const Digest256& h) { return h != kHole; });
     children.clear();
@@ -710,6 +719,7 @@ Task<Result<Unit>> FileContent::Impl::put_again(Self self) {
   auto put = co_await sync_tree(self, NodeName{self->height, 0}, self->root);
   co_await self->slots.drained();
   self->puts_again = self->send_synced = false;
+  self->live.reset();
   if (put && self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
   co_return put;
 }
@@ -756,7 +766,10 @@ Task<Result<Unit>> FileContent::write(std::uint64_t offset, Bytes data) {
 Task<Result<Unit>> FileContent::truncate(std::uint64_t size) { return Impl::truncate(impl_, size); }
 Task<Result<Unit>> FileContent::seal(Entry& entry, bool sync) { return Impl::seal(impl_, &entry, sync); }
 
-Task<Result<Unit>> FileContent::put_again() { return Impl::put_again(impl_); }
+Task<Result<Unit>> FileContent::put_again(const Entry* live) {
+  if (live != nullptr) impl_->live = FileContent(impl_->client, impl_->cache, impl_->volume, *live).impl_;
+  return Impl::put_again(impl_);
+}
 
 Task<Result<Unit>> FileContent::send_written() {
   if (impl_->size <= kInlineBytes) co_return Unit{};

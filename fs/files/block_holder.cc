@@ -68,7 +68,15 @@ Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
   const std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);
   if (!entry.root || for_ms == 0 || now_ms - file->blocks_ms <= for_ms / 2) co_return Unit{};
   FileContent whole(shared_.client, shared_.blocks, shared_.volume, entry);
-  auto put = co_await whole.put_again();
+  // The version that was opened keeps its own blocks while the row has it. A roaming host may not have them.
+  RowPtr row;
+  if (shared_.rows.follows()) {
+    const auto now = co_await shared_.rows.row(file->at, Freshness::kNow);
+    row = now.value_or(nullptr);
+  }
+  const auto* base = row && file->shown ? shown_with(*row, file->shown->version.event) : nullptr;
+  const auto* live = base != nullptr && base->entry.file_id == entry.file_id ? &base->entry : nullptr;
+  auto put = co_await whole.put_again(live);
   if (put) file->blocks_ms = now_ms;
   co_return put;
 }

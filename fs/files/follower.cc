@@ -30,9 +30,8 @@ Task<Unit> Follower::follow() {
 void Follower::begin_anew(bool follows) {
   shared_.rows.follow(follows);
   if (kernel_ == nullptr) return;
-  const auto now_ms = shared_.env.mono_ms();
   for (const auto& [node, inode] : shared_.inodes.all()) {
-    if (inode.kept_until_ms <= now_ms || !inode.bound) continue;
+    if (!inode.is_kept_long || !inode.bound) continue;
     kernel_->drop_attributes(node);
     kernel_->drop_name(shared_.name_of(inode));
   }

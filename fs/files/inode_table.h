@@ -54,7 +54,7 @@ struct Inode : Place {
   EventId cached{};        // the version of the bytes that the kernel may hold; zero: it may keep none
   EventId sized{};         // the version of the size that the kernel may hold; zero: unknown
   ToldAttributes attributes;
-  std::int64_t kept_until_ms = 0;  // the kernel may keep its name or attributes until then, since its row was followed
+  bool is_kept_long = false;  // by the kernel, perhaps: its row was followed. That time stands still in a sleep
   bool directory() const { return type == FileType::kDirectory; }
 };
 

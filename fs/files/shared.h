@@ -25,7 +25,7 @@ struct Shared {
   Result<DirectoryId> directory_of(std::uint64_t node);
   /// Notes that the kernel may keep the name or the attributes of `inode` for `valid_ms`.
   void kernel_keeps(Inode& inode, std::uint32_t valid_ms) {
-    if (valid_ms > FreshnessRules::kKernelMs) inode.kept_until_ms = env.mono_ms() + valid_ms;
+    if (valid_ms > FreshnessRules::kKernelMs) inode.is_kept_long = true;
   }
   StaleName name_of(const Inode& inode) const { return {inodes.node_of(inode.at.directory), inode.name}; }
 

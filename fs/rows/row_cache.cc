@@ -106,8 +106,9 @@ void RowCache::store_directory(const DirectoryId& id, std::optional<Row> row, co
 void RowCache::store_own(const DirectoryId& id, Row row, const DirectoryAttributes& attributes,
                          std::optional<Moment> empty, std::uint32_t made_by) {
   auto& d = directories_[id];
-  d.row = std::move(row);
-  d.attributes = attributes;
+  // Another host's change may have been heard of and fetched while the put was under way.
+  d.row = d.is_followed ? merge(d.row, row) : std::move(row);
+  d.attributes = d.is_followed ? merge_attributes(d.row) : attributes;
   if (!empty) return;
   d.as_of = *empty;
   d.complete = *empty;

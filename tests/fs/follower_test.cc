@@ -1,0 +1,78 @@
+// A mount that follows the daemon of a roaming host.
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "fs/format/keys.h"
+#include "mount_fixture.h"
+
+namespace kinfs::fs::test {
+namespace {
+
+constexpr OpenFlags kWriting{true, true, false, false};
+
+class Following : public Hosts {
+ protected:
+  void SetUp() override {
+    MUST(b.write("f", "old"));
+    a.client.roams = true;
+    later();
+    tell({1, true});
+    EXPECT_EQ(a.read("f"), "old");
+  }
+  void TearDown() override {
+    if (a.client.roams) lose_daemon();
+  }
+  void tell(const Changes& changes) {
+    a.client.tell(changes);
+    later();
+  }
+  void lose_daemon() {
+    a.client.roams = false;
+    tell({});
+  }
+};
+
+TEST_F(Following, ARowIsAskedForOnlyAfterItHasChanged) {
+  later(5000);
+  cluster.calls = {};
+  EXPECT_EQ(a.read("f"), "old");
+  EXPECT_EQ(cluster.calls.round_trips(), 0u);
+  MUST(b.write("f", "new"));
+  tell({2, false, {{partition_key(root_directory()), sort_key("f")}}});
+  EXPECT_EQ(a.read("f"), "new");
+}
+
+TEST_F(Following, AGapOutdatesAllRows) {
+  MUST(b.write("f", "new"));
+  tell({9, true});
+  EXPECT_EQ(a.read("f"), "new");
+}
+
+TEST_F(Following, WithoutChangesItAsksAgain) {
+  MUST(b.write("f", "new"));
+  lose_daemon();
+  EXPECT_EQ(a.read("f"), "new");
+}
+
+TEST_F(Following, AnEditAfterASleepNeedsNoUnchangedBlocks) {
+  cluster.hold_for_ms = 300'000;
+  std::string bytes;
+  while (bytes.size() < 2'000'000) bytes += std::to_string(bytes.size());
+  MUST(b.write("f", bytes));
+  tell({2, true});
+  const auto file = a.open("f", kWriting);
+  MUST(file);
+  MUST(a.write_at(*file, 0, "changed"));
+  cluster.advance_ms(3'600'000);
+  cluster.fail_block_gets(Errc::kUnavailable, 1000);
+  MUST(a.close(*file));
+  cluster.fail_block_gets(Errc::kUnavailable, 0);
+  const auto elsewhere = c.open("f", kWriting);
+  MUST(elsewhere);
+  EXPECT_TRUE(c.read_at(*elsewhere, 0, bytes.size()) == bytes.replace(0, 7, "changed"));
+  MUST(c.close(*elsewhere));
+}
+
+}  // namespace
+}  // namespace kinfs::fs::test
