@@ -107,9 +107,9 @@ Result<void> Node::start(Time now) {
   batch.meta = meta;
   core.save(origin, std::move(batch));
   core.on_save_failure(origin, [this](const Error&) {
- parts_->core.dots.not_reserved();
- parts_->membership.not_saved();
- });
+    parts_->core.dots.not_reserved();
+    parts_->membership.not_saved();
+  });
   core.after_sync(origin, [this, meta] {
     parts_->core.dots.reserved(meta);
     parts_->membership.started();

@@ -198,7 +198,10 @@ struct Dump {
   std::string operator()(bool v) const { return v ? "yes" : "no"; }
   std::string operator()(const Error& v) const { return fmt::format("{}: {}", errc_name(v.code), v.text); }
   std::string operator()(const Version& v) const { return to_hex(encode_version(v)); }
-  std::string operator()(const std::pair<Bytes, Row>& v) const { return all(v.first, v.second); }
+  template <class T>
+  std::string operator()(const std::pair<Bytes, T>& v) const {
+    return all(v.first, v.second);
+  }
   template <class T>
   std::string operator()(const std::vector<T>& list) const {
     std::string out = "[";

@@ -66,6 +66,7 @@ scenario_finds(42_rows_everywhere tell-owners-alone count-keepers)
 scenario_finds(44_roaming_host forget-journal relay-at-once)
 scenario_finds(45_comparing_with_a_roaming_host pass-journal-by)
 scenario_finds(46_one_near_host_in_reach forget-hint)
+scenario_finds(48_no_room_for_blocks evict-unconfirmed keep-when-short)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk
@@ -81,8 +82,8 @@ set(file_bugs ack-before-save prefix-supersede retry-is-new-event
 string(REPLACE ";" "," file_bugs "${file_bugs}")
 add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..800 --bug ${file_bugs})
 add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)
-add_test(NAME sim_roaming_find_bugs
-         COMMAND kinfs-sim --files --roaming --find --seeds 1..800 --bug hide-changes,hide-gap,ask-elsewhere,take-unseen)
+add_test(NAME sim_roaming_find_bugs COMMAND kinfs-sim --files --roaming --find --seeds 1..800
+         --bug hide-changes,hide-gap,ask-elsewhere,take-unseen)
 set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs
                      PROPERTIES TIMEOUT 600 PROCESSORS 8)
 

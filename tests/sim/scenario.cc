@@ -187,6 +187,8 @@ Result<void> Scenario::hosts(const Words& w) {
     } else if (w[i] == "roaming") {
       options.rule = kLatestRule;
       options.roaming = 1;
+    } else if (w[i] == "cramped") {
+      options.room_bytes = 4;
     } else if (w[i] == "reclaiming") {
       options.reclaim_after_ms = 12'000;
     } else if (w[i] != "comparing") {

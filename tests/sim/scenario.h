@@ -8,6 +8,7 @@
 //       joining                         host 1 is alone at first
 //       keeping                         each host has all rows
 //       roaming                         and the last one roams
+//       cramped                         a roaming host has room for one block with a name of four letters
 //   key KEY                             names the owners of KEY owner1, owner2, ... and the first other host other
 //   put VALUE to KEY [and VALUE to KEY ...] via HOST [over V ...] [with BLOCK] [as CLIENT] [synced] [is OUTCOME]
 //                                       over: replaces V of what the last get of KEY showed. with: the version needs

@@ -129,18 +129,28 @@ void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
   // it takes to tell it.
   const std::int64_t timeout_ms = core_.config.request_timeout_ms;
   const auto patience_ms = std::max(asker.deadline_ms - core_.now.mono_ms - timeout_ms, timeout_ms);
-  const bool alone = core_.works_alone(partition);
-  const auto owners = alone ? std::vector{core_.config.self} : core_.placement.owners(partition);
+  auto owners = core_.placement.owners(partition);
   Syncing op{asker, {}, {}, core_.placement.write_quorums(partition), core_.now.mono_ms + patience_ms};
-  if (alone) op.quorums = {{owners, 1}};
+  auto own = blocks;
+  auto theirs = blocks;
+  if (core_.works_alone(partition)) {  // the owners answer only for the blocks that are not here
+    std::erase_if(own.hashes, [&](const Digest256& hash) { return !core_.has_block(blocks.key(hash)); });
+    std::erase_if(theirs.hashes, [&](const Digest256& hash) { return core_.has_block(blocks.key(hash)); });
+    if (theirs.hashes.empty()) {
+      owners.clear();
+      op.quorums.clear();
+    }
+    owners.push_back(core_.config.self);
+    op.quorums.push_back({{core_.config.self}, 1});
+  }
   for (const auto owner : owners) {
     if (owner != core_.config.self && !core_.peers.healthy(owner)) continue;
     if (owner == core_.config.self) {
-      const auto here = has_all(core_, blocks);
+      const auto here = has_all(core_, own);
       if (!here || !*here) continue;
       core_.after_sync(id, [this, id] { synced(id, core_.config.self, true); }, op.deadline_ms);
     } else {
-      core_.send(id, owner, id, static_cast<std::uint32_t>(timeout_ms), SyncBlocks{blocks});
+      core_.send(id, owner, id, static_cast<std::uint32_t>(timeout_ms), SyncBlocks{theirs});
     }
     op.asked.push_back(owner);
   }

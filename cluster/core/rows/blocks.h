@@ -14,7 +14,8 @@ namespace kinfs::cluster {
 class BlockCoordinator {
  public:
   /// `may_keep` is Room::may_keep.
-  BlockCoordinator(Core& core, Replication& replication, std::function<bool(const BlockKey&)> may_keep) : core_(core), replication_(replication), may_keep_(std::move(may_keep)) {}
+  BlockCoordinator(Core& core, Replication& replication, std::function<bool(const BlockKey&)> may_keep)
+      : core_(core), replication_(replication), may_keep_(std::move(may_keep)) {}
   void put(const Asker& asker, PutBlockRequest request);
   void get(const Asker& asker, const GetBlockRequest& request);
   /// Answers whether W owners have all of these blocks on disk. Asks only healthy owners, and sends no blocks: when the

@@ -88,11 +88,11 @@ class HintReplay {
     const auto& hosts = core_.placement.hosts();
     return !hosts.contains(target) || !hosts.contains(core_.config.self);
   }
-  /// Whether the rows of `op` go to a keeper without a vote on `partition`.
+  /// Whether `op` goes to a keeper without a vote on `partition`. The owners have hints of their own.
   bool is_for_keeper(const UnderWay& op, std::uint16_t partition) const {
     const auto& placement = core_.placement;
-    return !op.gone && !op.block && placement.keeps(op.target, ItemKind::kRow, partition) &&
-           !placement.owns(op.target, partition);
+    if (op.block) return placement.head().roams(op.target) && !placement.history().changing();
+    return !op.gone && placement.keeps(op.target, ItemKind::kRow, partition) && !placement.owns(op.target, partition);
   }
   /// Whether the target and W owners of `partition` have confirmed the rows or the block of `op` in it.
   bool held(const UnderWay& op, std::uint16_t partition) const;

@@ -24,7 +24,9 @@ constexpr std::size_t kBlocksOfQuestion = 64;
 constexpr std::size_t kMostEvictedAtOnce = 256;  // an owner may read each block that it is asked about
 constexpr std::size_t kMostJournalBlocks = 100'000;
 
-std::uint64_t left_free(const StoreUsage& usage) { return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree); }
+std::uint64_t left_free(const StoreUsage& usage) {
+  return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree);
+}
 
 bool is_same_span(const BlockKey& a, const BlockKey& b) {
   return a.volume == b.volume && a.span == b.span && a.file_id == b.file_id;
@@ -61,8 +63,7 @@ void Room::measure() {
   room_bytes_ = core_.config.room_bytes;
   if (usage.total_bytes != 0) {
     const auto all = used + usage.free_bytes;
-    room_bytes_ =
-        std::min(room_bytes_, all - std::min(all, left_free(usage)));
+    room_bytes_ = std::min(room_bytes_, all - std::min(all, left_free(usage)));
   }
   const auto margin = std::min(room_bytes_ / 10, kMostMargin);
   const auto goal = room_bytes_ - margin / 2;
@@ -155,14 +156,18 @@ void Room::ask_owners() {
   while (left > 0 && !spans_.empty() && questions_.size() < kMostQuestions) {
     Question question;
     question.partition = spans_.front().partition;
+    question.pending = core_.placement.owners(question.partition);
+    std::erase_if(question.pending, [this](NodeId owner) { return !core_.peers.healthy(owner); });
+    if (!met_by(core_.placement.write_quorums(question.partition), question.pending)) {
+      spans_.pop_front();
+      continue;
+    }
     question.blocks = take_blocks(std::min(left, kBlocksOfQuestion));
     if (question.blocks.hashes.empty()) continue;
     left -= question.blocks.hashes.size();
     const auto id = core_.new_id();
-    for (const auto owner : core_.placement.owners(question.partition)) {
-      if (!core_.peers.healthy(owner)) continue;
+    for (const auto owner : question.pending) {
       core_.send(id, owner, id, core_.config.request_timeout_ms, SyncBlocks{question.blocks});
-      question.pending.push_back(owner);
     }
     questions_.emplace(id, std::move(question));
   }
@@ -189,9 +194,10 @@ void Room::evict() {
     if (pinned_->contains(blocks.file_id) || on_their_way.contains(blocks.file_id)) continue;
     const bool is_safe = met_by(core_.placement.write_quorums(question.partition), question.have) ||
                          core_.bug(PlantedBug::kEvictUnconfirmed);
+    const bool is_only_here = question.is_lacked && question.have.empty();  // else they give it to each other
     for (const auto& hash : blocks.hashes) {
       if (is_safe) batch.erase_blocks.push_back(blocks.key(hash));
-      if (!is_safe && question.is_lacked) core_.keep_hint(batch, kJournal, blocks.key(hash));
+      if (!is_safe && is_only_here) core_.keep_hint(batch, kJournal, blocks.key(hash));
     }
   }
   if (batch.empty()) return;
