@@ -123,6 +123,7 @@ Json own_copy_of(const cluster::Node& node, const Pins& pins, const PinProgress&
           {"files_not_here", room.files_not_here},
           {"pins", std::move(paths)},
           {"pinned_are_here", progress.is_done},
+          {"pin_passes", progress.passes},
           {"pinned_files", progress.files},
           {"pinned_not_here", progress.files_missing},
           {"obstacle", obstacle ? Json(obstacle->text) : Json()},

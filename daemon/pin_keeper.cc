@@ -14,6 +14,7 @@ constexpr std::size_t kMostFetches = 4;
 constexpr std::uint32_t kFetchMs = 15'000;
 constexpr std::int64_t kLeastRestMs = 200;  // after a pass
 constexpr std::int64_t kRestAfterErrorMs = 1000;
+constexpr std::int64_t kMostUnwalkedMs = 30'000;
 constexpr std::size_t kRowsPerRestMs = 10;
 
 }  // namespace
@@ -22,15 +23,28 @@ void PinKeeper::set(std::set<std::string> paths) {
   paths_ = std::move(paths);
   is_due_ = has_new_paths_ = true;
   progress_.obstacle.reset();
-  pin_(std::nullopt);
+  files_.reset();
+  tell_node();
+}
+
+void PinKeeper::tell_node() {
+  if (files_) files_->insert(saved_.begin(), saved_.end());
+  pin_(has_new_directory_ ? std::nullopt : files_);
 }
 
 void PinKeeper::saved(const Batch& batch) {
   const auto matters = [](const Version& v) { return v.tree || v.tombstone || fs::may_be_directory(v.value); };
+  const auto before = std::pair(saved_.size(), has_new_directory_);
   for (const auto& [key, row] : batch.rows) {
-    if (is_due_ || key.volume != kVolumeHome || !watched_.contains(key.partition_key)) continue;
-    is_due_ = !progress_.not_found.empty() || std::any_of(row.versions.begin(), row.versions.end(), matters);
+    if (key.volume != kVolumeHome || !watched_.contains(key.partition_key)) continue;
+    is_due_ |= !progress_.not_found.empty() || std::any_of(row.versions.begin(), row.versions.end(), matters);
+    // The next pass may be far off. What it may find pinned must stay until then.
+    for (const auto& version : row.versions) {
+      if (version.tree) saved_.insert(version.tree->file_id);
+      has_new_directory_ |= fs::may_be_directory(version.value);
+    }
   }
+  if (before != std::pair(saved_.size(), has_new_directory_)) tell_node();
 }
 
 PinProgress PinKeeper::progress() const {
@@ -47,14 +61,20 @@ void PinKeeper::tick(std::int64_t now_ms) {
     whole_.clear();
     is_due_ = has_new_paths_ = true;
   }
+  // Nothing is evicted until a new directory has been walked, and fetching may take hours.
+  has_new_paths_ |= has_new_directory_ && pass_ && pass_->is_walked && now_ms >= pass_->walked_ms + kMostUnwalkedMs;
   if (has_new_paths_ && pass_ && pass_->under_way != 0) return;
   if (has_rows && (has_new_paths_ || (!pass_ && is_due_ && now_ms >= next_ms_))) begin();
   if (!pass_ || !has_rows) return;
-  if (!pass_->is_walked) return walk();
+  if (!pass_->is_walked) {
+    pass_->walked_ms = now_ms;
+    return walk();
+  }
   fetch();
   if (!pass_->blocks.empty() || pass_->under_way != 0) return;
   progress_.obstacle = std::move(pass_->obstacle);
   is_due_ |= progress_.obstacle.has_value();
+  if (!progress_.obstacle) ++progress_.passes;
   next_ms_ = now_ms + (progress_.obstacle ? kRestAfterErrorMs : kLeastRestMs) +
              static_cast<std::int64_t>(pass_->rows / kRowsPerRestMs);
   pass_.reset();
@@ -63,7 +83,9 @@ void PinKeeper::tick(std::int64_t now_ms) {
 // --- Which files are pinned ---
 
 void PinKeeper::begin() {
-  is_due_ = has_new_paths_ = false;
+  if (has_new_directory_) files_.reset();
+  is_due_ = has_new_paths_ = has_new_directory_ = false;
+  saved_.clear();
   pass_.emplace();
   watched_.clear();
   progress_.not_found.clear();
@@ -139,7 +161,8 @@ void PinKeeper::end_walk() {
   }
   progress_.files = pass_->trees.size();
   // A directory that cannot be read may have any file.
-  pin_(pass_->obstacle ? std::nullopt : std::optional(std::move(files)));
+  files_ = pass_->obstacle ? std::nullopt : std::optional(std::move(files));
+  tell_node();
 }
 
 // --- Their blocks ---

@@ -22,6 +22,7 @@ namespace kinfs::daemon {
 
 struct PinProgress {
   bool is_done = true;              // all pinned contents are here
+  std::uint64_t passes = 0;         // that have ended with all they found here
   std::size_t files = 0;            // large ones, as the last pass found them
   std::size_t files_missing = 0;    // of these
   std::optional<Error> obstacle;    // of the last pass
@@ -52,6 +53,7 @@ class PinKeeper {
     std::set<fs::DirectoryId> seen;
     std::size_t rows = 0;
     bool is_walked = false;
+    std::int64_t walked_ms = 0;
     std::map<BlockTree, std::size_t> trees;  // with the number of their blocks that are not known to be here
     std::vector<Block> blocks;               // to look for, the last first
     std::size_t under_way = 0;
@@ -63,6 +65,7 @@ class PinKeeper {
   void take(const fs::Shown& shown);
   void walk();
   void end_walk();
+  void tell_node();
   void fetch();
   void fetched(const Block& block, const BlockKey& key, const std::optional<cluster::Answer>& answer);
   void is_here(const Block& block);
@@ -74,8 +77,11 @@ class PinKeeper {
   bool has_new_paths_ = false;
   std::int64_t next_ms_ = 0;
   std::optional<Pass> pass_;
-  std::set<Bytes> watched_;    // partition keys of the directories on the pinned paths, and below them
-  std::set<BlockTree> whole_;  // pinned, and here
+  std::set<Bytes> watched_;               // partition keys of the directories on the pinned paths, and below them
+  std::optional<std::set<Bytes>> files_;  // what the node was told last; nullopt: it evicts nothing
+  std::set<Bytes> saved_;                 // files that came into watched directories since the last pass began
+  bool has_new_directory_ = false;        // likewise
+  std::set<BlockTree> whole_;             // pinned, and here
   PinProgress progress_;
 };
 

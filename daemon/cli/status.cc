@@ -189,6 +189,10 @@ void print_own_copy(const Json& s, const std::string& self) {
   if (const auto pins = copy.value("pins", Json::array()).size(); pins != 0) {
     fmt::print("pinned            {} paths with {} large files; {} of these are not here\n", pins,
                number("pinned_files"), number("pinned_not_here"));
+    for (const auto& pin : copy.at("pins")) {
+      if (!pin.value("found", true))
+        fmt::print("                  {} is not there now\n", printable(text_at(pin, "path")));
+    }
     if (copy.at("obstacle").is_string()) fmt::print("                  {}\n", printable(text_at(copy, "obstacle")));
   }
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "daemon/cli/session.h"
@@ -29,9 +30,16 @@ std::vector<Json> others_up(const Json& status) {
   return out;
 }
 
-Left left_of_pins(const Json& status) {
+/// `passes`: how many had ended at the first call. In a busy folder another is always due, so one that began after
+/// that call is enough.
+Left left_of_pins(const Json& status, std::optional<std::uint64_t>& passes) {
   const auto copy = status.value("own_copy", Json::object());
-  if (copy.value("pinned_are_here", true)) return {};
+  const auto ended = copy.value("pin_passes", std::uint64_t{0});
+  passes = std::min(ended, passes.value_or(ended));
+  if (copy.value("pinned_are_here", true) || ended >= *passes + 2) return {};
+  if (copy.value("first_copy_percent", 100) < 100 && others_up(status).empty()) {
+    return {"the first copy is not done; pinned files come when another host is reached", true};
+  }
   const auto missing = fmt::format("{} of {} pinned large files are not here", copy.at("pinned_not_here").get<int>(),
                                    copy.at("pinned_files").get<int>());
   if (copy.at("obstacle").is_null())
@@ -41,6 +49,21 @@ Left left_of_pins(const Json& status) {
   return {
       fmt::format("{}{}: {}", is_stuck ? "" : "waiting: ", missing, printable(copy.at("obstacle").get<std::string>())),
       is_stuck};
+}
+
+std::function<Left(const Json&)> pins_part() {
+  return [passes = std::optional<std::uint64_t>()](const Json& status) mutable { return left_of_pins(status, passes); };
+}
+
+/// Says what a wait that ended well does not cover.
+void print_limits(const Json& status) {
+  for (const auto& h : status.at("hosts")) {
+    if (h.at("state") == "up") continue;
+    complain(h.at("name").get<std::string>() + " is away; changes are exchanged when it is back");
+  }
+  if (status.value("own_copy", Json::object()).value("files_not_here", 0) != 0) {
+    complain("some large files are not here for lack of room; `kinfs pin` chooses");
+  }
 }
 
 Left left_to_give(const Json& status) {
@@ -88,12 +111,15 @@ Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answe
 
 int wait_for_all(const std::string& socket, const std::vector<std::function<Left(const Json&)>>& parts) {
   Left left;
+  bool has_waited = false;
   try {
     const auto last = follow_status(socket, [&](const Json& status, Session&) {
       for (const auto& part : parts) {
         left = part(status);
         if (!left.words.empty()) break;
       }
+      has_waited |= !left.words.empty();
+      if (left.words.empty()) print_limits(status);
       return left.in_vain ? std::string() : left.words;
     });
     if (!last) return give_up(last.error());
@@ -101,6 +127,7 @@ int wait_for_all(const std::string& socket, const std::vector<std::function<Left
     return give_up_unreadable(e);
   }
   if (left.in_vain) complain(left.words);
+  if (!left.in_vain && has_waited) complain("done");
   return left.in_vain ? kExitAttention : kExitDone;
 }
 
@@ -109,9 +136,9 @@ int wait_for_all(const std::string& socket, const std::vector<std::function<Left
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
   const auto to_get = [&answers](const Json& status) { return left_to_get(status, answers); };
-  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, left_of_pins});
+  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, pins_part()});
 }
 
-int wait_for_pinned(const std::string& socket) { return wait_for_all(socket, {left_of_pins}); }
+int wait_for_pinned(const std::string& socket) { return wait_for_all(socket, {pins_part()}); }
 
 }  // namespace kinfs::daemon

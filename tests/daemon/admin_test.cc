@@ -7,16 +7,29 @@
 namespace kinfs::daemon {
 namespace {
 
+/// A node that answers no request.
+struct Access : NodeAccess {
+  const cluster::Node* of = nullptr;
+  const Reader* disk = nullptr;
+  const cluster::Node* node() override { return of; }
+  const Reader& store() override { return *disk; }
+  void request(cluster::Request, std::uint32_t, std::function<void(std::optional<cluster::Answer>)> answered) override {
+    answered(std::nullopt);
+  }
+};
+
 class AdminTest : public cluster::GivingTest {
  protected:
   void SetUp() override {
     GivingTest::SetUp();
     const auto of_clients = [this]() -> const cluster::UnixServerCounters& { return clients; };
-    admin.emplace(own, *node, disk,
-                  CutSwitch{[](std::set<NodeId>) {}, [this]() -> const std::set<NodeId>& { return cut; },
-                            [this]() -> const cluster::TransportCounters& { return transport; }, of_clients,
-                            of_clients},
-                  cluster::make_key_pair(), "run", [] { return FailedSaves{}; }, Reception::Invite{});
+    access.of = &*node;
+    access.disk = &disk;
+    admin.emplace(
+        own, *node, disk, pins, pin_keeper,
+        CutSwitch{[](std::set<NodeId>) {}, [this]() -> const std::set<NodeId>& { return cut; },
+                  [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
+        cluster::make_key_pair(), "run", [] { return FailedSaves{}; }, Reception::Invite{});
   }
   Json task() {
     const auto answer = admin->answer({"status", {}});
@@ -27,6 +40,9 @@ class AdminTest : public cluster::GivingTest {
   const std::set<NodeId> cut;
   const cluster::TransportCounters transport{};
   const cluster::UnixServerCounters clients{};
+  Access access;
+  Pins pins = Pins::open("/nonexistent").value();
+  PinKeeper pin_keeper{access, [](const auto&) {}};
   std::optional<Admin> admin;
 };
 

@@ -106,7 +106,7 @@ class Days(WithLaptop):
             write(on(self.laptop, "note"), "awake")
             wait_until(lambda: read(on(away, "note")) == b"awake", 5, "its change, through the other gate")
             write(on(away, "other"), "later")
-            wait_until(lambda: read(on(self.laptop, "other")) == b"later", 2, "a change of a host that it does not reach")
+            wait_until(lambda: read(on(self.laptop, "other")) == b"later", 2, "a change of a host out of reach")
             self.reconnect(self.laptop)
 
     def test_many_changes_on_both_sides(self):
@@ -199,6 +199,8 @@ class Room(WithLaptop):
         with self.assertRaises(OSError) as raised:
             self.reads(laptop, "b")
         self.assertEqual(raised.exception.errno, errno.EHOSTUNREACH)
+        self.assertNotEqual(laptop.run("bash", "-c", f"echo more >> {SHARED}/b").returncode, 0)  # ignores close(2)
+        self.assertEqual(os.path.getsize(on(laptop, "b")), 2 * MIB)
         done = laptop.run("kinfs", "pin", f"{SHARED}/b")
         self.assertEqual(done.returncode, ATTENTION)
         self.assertIn(b"they come when another host is reached", done.stderr)
@@ -206,6 +208,33 @@ class Room(WithLaptop):
         laptop.must("kinfs", "sync")
         self.hosts.cut(laptop)
         self.reads(laptop, "b")
+
+    def test_fsync_does_not_fetch_the_file(self):
+        self.begin(1)
+        laptop = self.add_laptop(room_mib=1)
+        self.put(self.near[0], "log", 20 * MIB)
+        laptop.must("kinfs", "sync")
+        self.fits(laptop, 1)
+        received = ("cat", "/proc/net/dev")
+        before = int(laptop.must(*received).split("eth0:")[1].split()[0])
+        laptop.must("sh", "-c", f"printf more | dd of={SHARED}/log oflag=append conv=notrunc,fsync status=none")
+        self.assertLess(int(laptop.must(*received).split("eth0:")[1].split()[0]) - before, 2 * MIB)
+        self.files["log"] += b"more"
+        laptop.must("kinfs", "sync")
+        self.reads(self.near[0])
+
+    def test_sync_ends_while_an_owner_is_off(self):
+        self.begin(2)
+        laptops = [self.add_laptop(), self.add_laptop(room_mib=1)]
+        self.put(self.near[0], "first", 2 * MIB)
+        for host in (*laptops, self.near[1]):
+            host.must("kinfs", "sync")
+            self.hosts.cut(host)
+        self.put(self.near[0], "second", 8 * MIB)
+        for laptop in laptops:
+            self.hosts.heal(laptop)
+            wait_until(lambda: laptop.run("timeout", "10", "kinfs", "sync").returncode == DONE, 10, "the end of sync")
+            self.reads(laptop)
 
     def test_a_small_disk_joins_and_works(self):
         self.begin(1)
