@@ -118,6 +118,10 @@ rocksdb::ReadOptions iteration() {
   return options;
 }
 
+void empty_cache(const rocksdb::DB& db) {
+  db.GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache->EraseUnRefEntries();
+}
+
 rocksdb::Status open_database(const std::string& path, bool create, std::shared_ptr<rocksdb::EventListener> listener,
                               OpenedDatabase& out) {
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of this thread: it would count each comparison of keys

@@ -27,6 +27,9 @@ inline ByteView view(const rocksdb::Slice& s) { return {s.data(), s.size()}; }
 /// open, and reports success. Rows behind that point would be taken for absent, and removed on the other hosts too.
 rocksdb::ReadOptions iteration();
 
+/// Empties the cache that all tables of `db` share.
+void empty_cache(const rocksdb::DB& db);
+
 struct OpenedDatabase {
   std::unique_ptr<rocksdb::DB> db;
   std::vector<rocksdb::ColumnFamilyHandle*> families;  // in the order of Family, then the default one

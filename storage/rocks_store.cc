@@ -34,7 +34,6 @@ namespace {
 using rocksdb::Slice;
 
 constexpr ByteView kMetaKey = "node";
-
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
 
 // The reserve: enough to flush all buffers; a quarter of a smaller disk.
@@ -93,6 +92,7 @@ class Rocks : public Store {
   LeafSums leaf_sums(ItemKind kind, std::uint16_t p) const override { return items_->leaf_sums(kind, p); }
   Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const override;
   StoreUsage usage() const override;
+  void forget_cached() const override { empty_cache(*db_); }
   Result<void> apply(const Batch& batch) override;
   Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) override;
   Result<void> sync() override;

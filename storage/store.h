@@ -211,6 +211,8 @@ class Reader {
   /// `limit`.
   virtual Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const = 0;
   virtual StoreUsage usage() const = 0;
+  /// Makes the next reads go to the files, so that they meet any damage there.
+  virtual void forget_cached() const {}
 };
 
 class Store : public Reader {

@@ -282,6 +282,7 @@ class DamagedTable(LabTest):
 
     def test_changed_while_it_runs(self):
         whole = self.mended()
+        self.holds_all([2])  # the daemon has the good rows in its memory now
         damage_table(self.lab, 2)
         self.scrub()
         wait_until(whole, 60, lambda: f"host 2 is mended: {self.log()[-3000:]}")

@@ -22,6 +22,7 @@ void Scrub::start() {
 }
 
 void Scrub::hurry() {
+  core_.store.forget_cached();
   hurries_ = true;
   next_ms_ = core_.now.mono_ms;
 }
