@@ -3,6 +3,7 @@ import os
 import re
 import signal
 import stat
+from concurrent.futures import ThreadPoolExecutor
 
 import lab as e2e
 from lab import LabTest, must, read, wait_until, write
@@ -105,8 +106,9 @@ class Following(LabTest):
         for number in range(100):
             write(os.path.join(other, "edited"), str(number))
             self.assertEqual(read(self.path(2, "edited")).decode(), str(number))
-        with open(self.path(2, "lock"), "xb"), self.assertRaises(FileExistsError):
-            open(os.path.join(other, "lock"), "xb")
+        # Another thread: the one that has just made a directory fills it without asking; see kinfs(7).
+        with open(self.path(2, "lock"), "xb"), ThreadPoolExecutor() as pool, self.assertRaises(FileExistsError):
+            pool.submit(open, os.path.join(other, "lock"), "xb").result()
 
     def test_two_mounts_of_one_host_are_exact(self):
         second = self.lab.at("second")

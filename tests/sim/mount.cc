@@ -46,7 +46,10 @@ Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
     }
     tried_before |= !answer;
     if (world_.now_us() + 2 * kPauseUs > until_us) co_return fail(Errc::kTimeout, "no host answers");
-    co_await rest(world_, kPauseUs);
+    // A mount may find its restarted daemon late, and miss changes meanwhile.
+    const bool follows = std::holds_alternative<cluster::ChangesRequest>(request);
+    const auto most_us = std::min(kSilenceUs, until_us - world_.now_us() - kPauseUs);
+    co_await rest(world_, follows ? world_.between(kPauseUs, most_us) : kPauseUs);
   }
 }
 
