@@ -27,7 +27,7 @@ class AdminTest : public cluster::GivingTest {
     access.disk = &disk;
     admin.emplace(
         own, *node, disk, pins, pin_keeper,
-        CutSwitch{[](std::set<NodeId>) {}, [this]() -> const std::set<NodeId>& { return cut; },
+        CutSwitch{[](const std::set<NodeId>&) {}, [this]() -> const std::set<NodeId>& { return cut; },
                   [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
         cluster::make_key_pair(), "run", [] { return FailedSaves{}; }, Reception::Invite{});
   }
