@@ -43,7 +43,7 @@ class FileContent {
   /// says that they are synced. After an error all content is still here and dirty: call seal() again.
   Task<Result<Unit>> seal(Entry& entry, bool sync);
   /// Puts all blocks once more, fsynced at W, as they were sealed last. Needed when no row has named them for long.
-  /// Skips those that `live` has at the same place: a version of this file that a row still names, or null.
+  /// Skips those that `live` has at the same place: a version of this file whose blocks are kept, or null.
   Task<Result<Unit>> put_again(const Entry* live = nullptr);
   /// Sends the data written to blocks that are not full yet. A later write reads such a block again. Content that
   /// fits into the row stays here. Errors as for write().

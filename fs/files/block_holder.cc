@@ -77,6 +77,13 @@ Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
   const auto* base = row && file->shown ? shown_with(*row, file->shown->version.event) : nullptr;
   const auto* live = base != nullptr && base->entry.file_id == entry.file_id ? &base->entry : nullptr;
   auto put = co_await whole.put_again(live);
+  if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown && !file->is_overwritten) {
+    // Nothing is reclaimed while a member is out of reach. So waiting for the unchanged blocks saves none of them, and
+    // puts the changes at risk. If some are gone, their version was replaced, and this one stands beside the new one.
+    const Entry opened = file->shown->entry;
+    FileContent changed(shared_.client, shared_.blocks, shared_.volume, entry);
+    if (opened.file_id == entry.file_id) put = co_await changed.put_again(&opened);
+  }
   if (put) file->blocks_ms = now_ms;
   co_return put;
 }

@@ -126,6 +126,9 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
     auto content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
     const auto end = content->size();
     auto written = co_await content->write(end, std::move(*added));
+    // The end of the other version may be out of reach for weeks, or damaged.
+    if (!written && (written.error().code == Errc::kUnavailable || written.error().code == Errc::kCorrupt))
+      co_return false;
     if (!written) co_return pass(std::move(written));
     file->appended_from = end;
     file->content = std::move(content);

@@ -160,6 +160,59 @@ TEST_F(Holding, AfterHoursWithoutItAllIsPutAgainBeforeTheVersion) {
   MUST(c.close(*elsewhere));
 }
 
+class OutOfReach : public Holding {
+ protected:
+  /// The contents of all files, once their blocks can be had again.
+  std::set<std::string> contents() {
+    cluster.fail_block_gets(Errc::kUnavailable, 0);
+    later();
+    std::set<std::string> out;
+    for (const auto& name : c.ls()) {
+      const auto file = c.open(name, kReading).value();
+      out.insert(c.read_at(file, 0, 1'000'000));
+      EXPECT_TRUE(c.close(file));
+    }
+    return out;
+  }
+  std::string first = bytes_of(900'000);
+  const std::string second = bytes_of(700'000, 'b');
+};
+
+TEST_F(OutOfReach, AnEditOfAReplacedVersionIsSavedAfterASleep) {
+  MUST(b.write("f", first));
+  const auto file = a.open("f", kWriting);
+  MUST(file);
+  MUST(a.write_at(*file, 0, "changed"));
+  MUST(b.write("f", second));
+  cluster.advance_ms(10 * kHour);
+  cluster.fail_block_gets(Errc::kUnavailable, 1000);
+  MUST(a.close(*file));
+  EXPECT_TRUE(contents() == std::set({first.replace(0, 7, "changed"), second}));
+}
+
+TEST_F(OutOfReach, AnEditIsSavedAfterItsFsyncHasFailed) {
+  MUST(b.write("f", first));
+  const auto file = a.open("f", kWriting);
+  MUST(file);
+  MUST(a.write_at(*file, 0, "changed"));
+  cluster.forget_sync(true);
+  cluster.fail_block_gets(Errc::kUnavailable, 1000);
+  EXPECT_FALSE(cluster.wait(a.fs.fsync(file->handle)));
+  MUST(a.close(*file));
+  EXPECT_TRUE(contents() == std::set({first.replace(0, 7, "changed")}));
+}
+
+TEST_F(OutOfReach, AnAppendThatCannotGoOnTopBecomesASibling) {
+  MUST(b.write("f", first));
+  const auto file = a.open("f", kWriting);
+  MUST(file);
+  MUST(a.write_at(*file, first.size(), "added", /*append=*/true));
+  MUST(b.write("f", second));
+  cluster.fail_block_gets(Errc::kUnavailable, 1000);
+  MUST(a.close(*file));
+  EXPECT_TRUE(contents() == std::set({first + "added", second}));
+}
+
 TEST_F(Holding, APutThatWasTriedForHoursPutsItsBlocksAgain) {
   const auto bytes = bytes_of(600'000);
   const auto file = a.create("f");
