@@ -106,6 +106,11 @@ bool AntiEntropy::joins() const {
   return !base.contains(core_.config.self);
 }
 
+/// This disk may have lost blocks while that host was away, and one that is short of room offers none by itself.
+bool AntiEntropy::may_have_last_copies(NodeId peer) const {
+  return !core_.roams() && core_.peers.is_short_of_room(peer) && !blocks_taken_.contains(peer);
+}
+
 void AntiEntropy::abandon_pass() {
   if (!pass_) return;
   if (!pass_->only_gives()) wanted_.merge(pass_->with);
@@ -240,7 +245,10 @@ void AntiEntropy::end_pass() {
       surrender_is_next_ = true;
       std::erase_if(pass_->with, [&](NodeId n) { return !peers_.contains(n) || pass_->not_taken.contains(n); });
       if (pass_->with_empty) core_.has_what_they_have(pass_->with);
-      if (pass_->with_empty && !pass_->rows_alone) core_.has_their_blocks(pass_->with);
+      if (pass_->with_empty && !pass_->rows_alone) {
+        core_.has_their_blocks(pass_->with);
+        blocks_taken_.insert(pass_->with.begin(), pass_->with.end());
+      }
       started_ |= pass_->rows_alone;
       if (pass_->rows_alone && !pass_->with.empty()) {  // the blocks follow
         next_pass_ms_ = now_ms;
@@ -282,7 +290,9 @@ void AntiEntropy::begin_pass(Aim aim) {
     pass_->with_empty = std::exchange(started_, false) || core_.dots.lacks_any() || core_.dots.lacks_blocks();
     // A peer that cannot be reached now is wanted again when it is back.
     for (const auto node : std::exchange(wanted_, {})) {
-      if (core_.peers.healthy(node)) pass_->with.insert(node);
+      if (!core_.peers.healthy(node)) continue;
+      pass_->with.insert(node);
+      pass_->with_empty |= may_have_last_copies(node);
     }
     // Not again for one of them that does not answer: the others' blocks would wait for it.
     pass_->rows_alone =
@@ -353,13 +363,14 @@ bool AntiEntropy::concerns(const Place& place) const {
 }
 
 /// The blocks of a host that is short of room always differ from the others'. They are compared only where they may be
-/// the last copies: when that host gives all, and when another one has lost blocks.
+/// the last copies: when that host gives all, and when another one may have lost blocks.
 bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
   const auto [kind, partition] = place;
   if (kind == ItemKind::kRow) return true;
   const bool peer_wants = core_.wants_all(peer, kind, partition);
   if (pass_->only_gives()) return peer_wants;
-  return core_.wants_all(core_.config.self, kind, partition) && (peer_wants || core_.lacks_blocks());
+  return core_.wants_all(core_.config.self, kind, partition) &&
+         (peer_wants || core_.lacks_blocks() || may_have_last_copies(peer));
 }
 
 /// Gathers the sums of the partitions; of what this node does not own, the rows' clocks too.

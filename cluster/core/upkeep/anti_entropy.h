@@ -147,6 +147,7 @@ class AntiEntropy {
   std::optional<Aim> next_aim();
   std::int64_t some_interval_ms();
   bool joins() const;
+  bool may_have_last_copies(NodeId peer) const;
   Place next_place() const;
   bool concerns(const Place& place) const;
   bool concerns(const Place& place, NodeId peer) const;
@@ -181,6 +182,7 @@ class AntiEntropy {
   std::map<NodeId, Peer> peers_;  // of the pass
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;  // peers for the next pass
+  std::set<NodeId> blocks_taken_;  // peers whose blocks were all compared since the start
   std::int64_t next_pass_ms_ = 0;
   std::int64_t next_periodic_ms_ = 0;
   bool lacked_ = false;  // rows may have been missing here in the last tick
