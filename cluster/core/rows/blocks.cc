@@ -134,8 +134,9 @@ void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
   auto own = blocks;
   auto theirs = blocks;
   if (core_.works_alone(partition)) {  // the owners answer only for the blocks that are not here
-    std::erase_if(own.hashes, [&](const Digest256& hash) { return !core_.has_block(blocks.key(hash)); });
-    std::erase_if(theirs.hashes, [&](const Digest256& hash) { return core_.has_block(blocks.key(hash)); });
+    own.hashes.clear();
+    theirs.hashes.clear();
+    for (const auto& hash : blocks.hashes) (core_.has_block(blocks.key(hash)) ? own : theirs).hashes.push_back(hash);
     if (theirs.hashes.empty()) {
       owners.clear();
       op.quorums.clear();
