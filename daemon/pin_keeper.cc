@@ -85,13 +85,19 @@ void PinKeeper::tick(std::int64_t now_ms) {
 void PinKeeper::begin() {
   if (has_new_directory_) files_.reset();
   is_due_ = has_new_paths_ = has_new_directory_ = false;
-  saved_.clear();
+  saved_.clear();  // files_ has them
   pass_.emplace();
-  watched_.clear();
   progress_.not_found.clear();
   for (const auto& path : paths_) {
     if (!find(path)) progress_.not_found.insert(path);
   }
+}
+
+/// Returns the directory's partition key.
+const Bytes& PinKeeper::watch(const fs::DirectoryId& directory) {
+  const auto& key = *pass_->watched.insert(fs::partition_key(directory)).first;
+  watched_.insert(key);
+  return key;
 }
 
 /// Takes what is at `path`, with its siblings. Returns whether there is anything.
@@ -106,7 +112,7 @@ bool PinKeeper::find(const std::string& path) {
     if (const auto sibling = fs::parse_sibling_name(name)) rows.push_back(sibling->plain_name);
     for (const auto& above : std::exchange(found, {})) {
       if (above.entry.type != fs::FileType::kDirectory) continue;
-      const auto& key = *watched_.insert(fs::partition_key(above.entry.directory_id)).first;
+      const auto& key = watch(above.entry.directory_id);
       for (const auto& plain : rows) {
         const auto row = access_.store().get({kVolumeHome, key, fs::sort_key(plain)});
         if (!row) pass_->obstacle = row.error();
@@ -134,7 +140,7 @@ void PinKeeper::walk() {
   for (const auto end = pass_->rows + kLooksAtOnce; pass_->rows < end && !pages.empty(); ++pass_->rows) {
     const auto [id, from] = std::move(pages.back());
     pages.pop_back();
-    const auto& key = *watched_.insert(fs::partition_key(id)).first;
+    const auto& key = watch(id);
     const auto page = access_.store().scan(kVolumeHome, key, from, {.rows = kLooksAtOnce});
     if (!page) {
       pass_->obstacle = page.error();
@@ -153,6 +159,7 @@ void PinKeeper::walk() {
 
 void PinKeeper::end_walk() {
   pass_->is_walked = true;
+  watched_ = std::move(pass_->watched);
   std::erase_if(whole_, [this](const BlockTree& tree) { return !pass_->trees.contains(tree); });
   std::set<Bytes> files;
   for (const auto& [tree, missing] : pass_->trees) {

@@ -51,6 +51,7 @@ class PinKeeper {
   struct Pass {
     std::vector<std::pair<fs::DirectoryId, Bytes>> pages;  // to read, from that sort key on
     std::set<fs::DirectoryId> seen;
+    std::set<Bytes> watched;  // replaces watched_ at the end of the walk
     std::size_t rows = 0;
     bool is_walked = false;
     std::int64_t walked_ms = 0;
@@ -61,6 +62,7 @@ class PinKeeper {
   };
 
   void begin();
+  const Bytes& watch(const fs::DirectoryId& directory);
   bool find(const std::string& path);
   void take(const fs::Shown& shown);
   void walk();

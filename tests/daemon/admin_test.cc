@@ -3,20 +3,10 @@
 
 #include "../cluster/giving_fixture.h"
 #include "daemon/cli/status.h"
+#include "silent_access.h"
 
 namespace kinfs::daemon {
 namespace {
-
-/// A node that answers no request.
-struct Access : NodeAccess {
-  const cluster::Node* of = nullptr;
-  const Reader* disk = nullptr;
-  const cluster::Node* node() override { return of; }
-  const Reader& store() override { return *disk; }
-  void request(cluster::Request, std::uint32_t, std::function<void(std::optional<cluster::Answer>)> answered) override {
-    answered(std::nullopt);
-  }
-};
 
 class AdminTest : public cluster::GivingTest {
  protected:
@@ -40,7 +30,7 @@ class AdminTest : public cluster::GivingTest {
   const std::set<NodeId> cut;
   const cluster::TransportCounters transport{};
   const cluster::UnixServerCounters clients{};
-  Access access;
+  SilentAccess access;
   Pins pins = Pins::open("/nonexistent").value();
   PinKeeper pin_keeper{access, [](const auto&) {}};
   std::optional<Admin> admin;
