@@ -92,6 +92,10 @@ void add_nodes(CLI::App& app, Words& w, Run& run) {
   auto* zone =
       n->add_option("--zone", w.nodes_of.zone, "copies are kept in different zones where there are any; '' for none");
   n->add_option("--roaming", w.nodes_of.roaming, "yes: it works on its own copy, for a host on the move; or no")
+      ->check([](const std::string& word) {
+        bool roams = false;
+        return CLI::detail::lexical_cast(word, roams) ? "" : "say yes or no, not '" + printable(word) + "'";
+      })
       ->excludes(weight, zone);
   n->add_flag("--json", w.nodes_of.json, "one list");
   n->callback([&] { run = [&] { return nodes(w.nodes_of); }; });

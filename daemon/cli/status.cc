@@ -187,8 +187,8 @@ void print_own_copy(const Json& s, const std::string& self) {
                number("files_not_here"), self, bytes_words(number("room")));
   }
   if (const auto pins = copy.value("pins", Json::array()).size(); pins != 0) {
-    fmt::print("pinned            {} paths with {} large files; {} of these are not here\n", pins,
-               number("pinned_files"), number("pinned_not_here"));
+    fmt::print("pinned            {} {} with {} large files; {} of these are not here\n", pins,
+               pins == 1 ? "path" : "paths", number("pinned_files"), number("pinned_not_here"));
     for (const auto& pin : copy.at("pins")) {
       if (!pin.value("found", true))
         fmt::print("                  {} is not there now\n", printable(text_at(pin, "path")));
@@ -211,6 +211,7 @@ void print_status(const Json& s) {
     fmt::print("                  {} are wanted, and there are no more hosts{}: `kinfs invite` adds one\n", wanted,
                s.at("hosts").size() == 1 ? fmt::format("; all is on {}'s disk alone", self) : "");
   }
+  if (roaming != 0) fmt::print("                  n counts near hosts alone; roaming hosts have further copies\n");
   fmt::print("under-replicated  {} (rows and blocks that {} keeps for hosts that lack them)\n",
              s.at("under_replicated").get<std::uint64_t>(), self);
   if (s.at("node").value("roaming", false)) print_own_copy(s, self);

@@ -55,8 +55,8 @@ std::function<Left(const Json&)> pins_part() {
   return [passes = std::optional<std::uint64_t>()](const Json& status) mutable { return left_of_pins(status, passes); };
 }
 
-/// Says what a wait that ended well does not cover.
-void print_limits(const Json& status) {
+/// The last part of `sync`: says what the wait does not cover.
+Left print_limits(const Json& status) {
   for (const auto& h : status.at("hosts")) {
     if (h.at("state") == "up") continue;
     complain(h.at("name").get<std::string>() + " is away; changes are exchanged when it is back");
@@ -64,6 +64,7 @@ void print_limits(const Json& status) {
   if (status.value("own_copy", Json::object()).value("files_not_here", 0) != 0) {
     complain("some large files are not here for lack of room; `kinfs pin` chooses");
   }
+  return {};
 }
 
 Left left_to_give(const Json& status) {
@@ -119,7 +120,6 @@ int wait_for_all(const std::string& socket, const std::vector<std::function<Left
         if (!left.words.empty()) break;
       }
       has_waited |= !left.words.empty();
-      if (left.words.empty()) print_limits(status);
       return left.in_vain ? std::string() : left.words;
     });
     if (!last) return give_up(last.error());
@@ -136,7 +136,7 @@ int wait_for_all(const std::string& socket, const std::vector<std::function<Left
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
   const auto to_get = [&answers](const Json& status) { return left_to_get(status, answers); };
-  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, pins_part()});
+  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, pins_part(), print_limits});
 }
 
 int wait_for_pinned(const std::string& socket) { return wait_for_all(socket, {pins_part()}); }

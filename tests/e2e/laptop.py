@@ -163,7 +163,9 @@ class Room(WithLaptop):
         for laptop in laptops:
             laptop.must("kinfs", "sync")
             self.fits(laptop, 8)
-            laptop.must("kinfs", "pin", f"{SHARED}/work")
+            done = laptop.run("kinfs", "pin", f"{SHARED}/work")
+            self.assertEqual(done.returncode, DONE)
+            self.assertNotIn(b"lack of room", done.stderr)
         self.put(self.near[2], "work/below/new", MIB)
         self.put(laptops[1], "work/from the road", MIB)
         for laptop in reversed(laptops):
@@ -178,6 +180,7 @@ class Room(WithLaptop):
             self.reads(host, ("small", "work"))
             self.reconnect(host)
         self.assertRegex(laptops[0].run("kinfs", "status").stdout.decode(), r"not here +at least [1-9]\d* large files")
+        self.assertIn(b"lack of room", laptops[0].run("kinfs", "sync").stderr)
 
     def test_files_that_were_used_last_stay(self):
         self.begin(1)
@@ -263,6 +266,7 @@ class Room(WithLaptop):
         self.assertEqual(laptop.must("kinfs", "pin", "--list"), f"{SHARED}/\n{SHARED}/a b\n")
         for words, code, said in ((["pin"], USAGE, "--list"), (["pin", "/etc"], REFUSED, "no mount of kinfs"),
                                   (["pin", f"{SHARED}/none"], ATTENTION, "there is no"),
+                                  (["nodes", laptop.name, "--roaming", "maybe"], USAGE, "yes or no"),
                                   (["unpin", f"{SHARED}/a b/file"], ATTENTION, "no pin of its own")):
             done = laptop.run("kinfs", *words)
             self.assertEqual(done.returncode, code, words)
