@@ -181,7 +181,7 @@ class AntiEntropy {
   Surrender surrender_;
   std::map<NodeId, Peer> peers_;  // of the pass
   std::optional<Pass> pass_;
-  std::set<NodeId> wanted_;  // peers for the next pass
+  std::set<NodeId> wanted_;        // peers for the next pass
   std::set<NodeId> blocks_taken_;  // peers whose blocks were all compared since the start
   std::int64_t next_pass_ms_ = 0;
   std::int64_t next_periodic_ms_ = 0;
