@@ -439,6 +439,12 @@ Task<Result<std::string>> SocketClient::admin(std::string command, std::vector<s
   co_return std::move(answer->json);
 }
 
+Result<void> SocketClient::watch(int fd, std::function<bool()> readable) {
+  return impl_->watch(fd, std::move(readable));
+}
+
+void SocketClient::unwatch() { impl_->unwatch(); }
+
 void SocketClient::vouch_from(std::uint64_t previous) { impl_->own_events_ = OwnEvents(previous); }
 
 EventId SocketClient::next_event() { return {impl_->options_.client, impl_->options_.boot, ++impl_->sequence_}; }

@@ -61,6 +61,13 @@ class SocketClient : public Client {
   /// Goes to the own daemon alone when it changes something.
   Task<Result<Volumes>> volumes(VolumesRequest what);
 
+  /// Has the I/O thread call `readable`, outside of the strand, whenever `fd` can be read, until it returns false. That
+  /// must not block. Meanwhile the thread polls before it sleeps (eager_wait.h). One descriptor at a time; fails with
+  /// kIo if it cannot be watched. The caller must not hold the strand.
+  Result<void> watch(int fd, std::function<bool()> readable);
+  /// Returns when `readable` does not run, and will not be called again. The caller must not hold the strand.
+  void unwatch();
+
   /// For a client whose identity was lent: call it before the first put. `previous` is the last event of that client of
   /// which nothing is known; later ones were on other rows.
   void vouch_from(std::uint64_t previous);

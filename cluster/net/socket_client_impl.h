@@ -1,9 +1,10 @@
 // The state of SocketClient, shared by socket_client.cc (calls, inside the strand) and socket_client_io.cc (the I/O
 // thread).
 //
-// Ownership: `io_` and `elsewhere_` belong to the I/O thread, all other members to the strand. Only the I/O thread
-// connects, reads and closes. It reads without the strand, and takes the strand to change the other members. A calling
-// thread only writes to the own daemon's socket, or adds requests for another daemon to `outbox_`.
+// Ownership: `io_` and `elsewhere_` belong to the I/O thread, `watched_` has its own lock, and all other members belong
+// to the strand. Only the I/O thread connects, reads and closes. It reads without the strand, and takes the strand to
+// change the other members. A calling thread only writes to the own daemon's socket, or adds requests for another
+// daemon to `outbox_`.
 //
 // Requests go to the own daemon while `writer_` is set, to another host's daemon while `away_` is true, and else
 // nowhere. Whenever that changes, all unanswered requests are sent again unchanged: from their events a daemon sees
@@ -31,6 +32,9 @@ struct SocketClient::Impl {
   ~Impl();
   Result<void> start();
 
+  Result<void> watch(int fd, std::function<bool()> readable);
+  void unwatch();
+
   Promise<Answer> call(Request request);
   template <class T>
   Task<Result<T>> ask(Request request);
@@ -47,7 +51,7 @@ struct SocketClient::Impl {
   } sent_;
 
  private:
-  enum : std::uint64_t { kWakeEvent, kTimerEvent, kSocketEvent, kTrialEvent, kLineEvent, kMonitorEvent };
+  enum : std::uint64_t { kWakeEvent, kTimerEvent, kSocketEvent, kTrialEvent, kLineEvent, kMonitorEvent, kWatchedEvent };
 
   void count(const Request& request);
   void vouch(PutRequest& put);
@@ -68,6 +72,7 @@ struct SocketClient::Impl {
   // The I/O thread.
   void run();
   void on_event(std::uint64_t event, std::uint32_t what);
+  void serve_watched();
   void connect_home();
   void read_socket();
   void complete(std::vector<Received<ClientFrame>> frames);
@@ -108,6 +113,11 @@ struct SocketClient::Impl {
   int wake_fd_ = -1;
   int timer_fd_ = -1;
   std::atomic<bool> quit_{false};
+  struct {
+    std::mutex mutex;  // held while `readable` runs; taken before the strand
+    std::atomic<int> fd{-1};
+    std::function<bool()> readable;
+  } watched_;
   struct {  // the I/O thread's own
     int fd = -1;
     std::optional<FrameReader> reader;

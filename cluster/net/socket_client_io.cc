@@ -15,6 +15,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "cluster/net/eager_wait.h"
 #include "cluster/net/event_loop.h"
 #include "cluster/net/socket_client_impl.h"
 #include "cluster/net/unix_path.h"
@@ -77,6 +78,10 @@ int SocketClient::Impl::wait_ms(std::int64_t now_ms) const {
 
 void SocketClient::Impl::run() {
   std::array<epoll_event, 8> events{};
+  const std::function look = [&](int timeout_ms) {
+    return ::epoll_wait(epoll_fd_, events.data(), static_cast<int>(events.size()), timeout_ms);
+  };
+  EagerWait eager(mono_us);
   while (!quit_) {
     const auto now_ms = EventLoop::mono_ms();
     if (io_.fd < 0) {
@@ -87,7 +92,7 @@ void SocketClient::Impl::run() {
       introduce();
       flush();
     }
-    const int n = ::epoll_wait(epoll_fd_, events.data(), static_cast<int>(events.size()), wait_ms(now_ms));
+    const int n = watched_.fd >= 0 ? eager.wait(wait_ms(now_ms), look) : look(wait_ms(now_ms));
     for (int i = 0; i < n && !quit_; ++i) {
       const auto& event = events[static_cast<std::size_t>(i)];
       on_event(event.data.u64, event.events);
@@ -125,9 +130,39 @@ void SocketClient::Impl::on_event(std::uint64_t event, std::uint32_t what) {
     case kMonitorEvent:
       if (io_.away) hear_elsewhere();
       break;
+    case kWatchedEvent:
+      serve_watched();
+      break;
     default:
       break;
   }
+}
+
+// --- A descriptor of the client's owner ---
+
+Result<void> SocketClient::Impl::watch(int fd, std::function<bool()> readable) {
+  const std::lock_guard lock(watched_.mutex);
+  epoll_event event{EPOLLIN, {.u64 = kWatchedEvent}};
+  if (::epoll_ctl(epoll_fd_, EPOLL_CTL_ADD, fd, &event) != 0) {
+    return fail(Errc::kIo, fmt::format("cannot watch descriptor {}: {}", fd, std::strerror(errno)));
+  }
+  watched_.readable = std::move(readable);
+  watched_.fd = fd;
+  return {};
+}
+
+void SocketClient::Impl::unwatch() {
+  // Before the lock: a busy I/O thread would take that again and again.
+  if (const int fd = watched_.fd.exchange(-1); fd >= 0) ::epoll_ctl(epoll_fd_, EPOLL_CTL_DEL, fd, nullptr);
+  const std::lock_guard lock(watched_.mutex);
+  watched_.readable = nullptr;
+}
+
+void SocketClient::Impl::serve_watched() {
+  std::unique_lock lock(watched_.mutex);
+  if (!watched_.readable || watched_.readable()) return;
+  lock.unlock();
+  unwatch();
 }
 
 // --- The own daemon ---

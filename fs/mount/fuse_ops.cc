@@ -7,24 +7,21 @@
 #include <linux/fs.h>
 #include <linux/fuse.h>
 #include <poll.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <cstdlib>
 #include <optional>
 #include <string_view>
 #include <unordered_map>
 
 #include "fs/format/entry.h"
 #include "fs/format/file_time.h"
-#include "fs/mount/mount_table.h"
+#include "fs/mount/connection.h"
 #include "fs/mount/notice_thread.h"
 #include "fs/mount/system_env.h"
 
@@ -160,8 +157,8 @@ struct FuseServer::Impl final : KernelCache {
   FuseOptions options;
   fuse_session* session = nullptr;
   std::function<void()> ready;
-  std::atomic<bool> stopped{false};
-  std::atomic<pthread_t> server{};
+  int connection = -1;  // no request is read from this one, so that it may outlive the process
+  fuse_buf request{};
   bool mounted = false;
   bool resumed = false;
 
@@ -601,26 +598,6 @@ Result<fuse_session*> new_session(Server& server) {
   return session;
 }
 
-/// Ends all requests to the mount at `directory`, and detaches it. Without the first, a program waits for ever if its
-/// request is not read any more, while some thread still has the connection.
-void unmount_now(const std::string& directory) {
-  if (::umount2(directory.c_str(), MNT_FORCE | MNT_DETACH) == 0) return;
-  // Only root may do that. Others have a file for the first, and the program that libfuse mounts with for the second.
-  if (const auto there = mounted_at(directory); there && there->type == "fuse.kinfs") {
-    const auto minor = there->device.substr(there->device.find(':') + 1);
-    const int abort = ::open(("/sys/fs/fuse/connections/" + minor + "/abort").c_str(), O_WRONLY | O_CLOEXEC);
-    if (abort >= 0) {
-      (void)!::write(abort, "1", 1);
-      ::close(abort);
-    }
-  }
-  std::array<std::string, 5> words{"fusermount3", "-u", "-q", "-z", directory};
-  std::array<char*, 6> argv{};
-  for (std::size_t i = 0; i < words.size(); ++i) argv[i] = words[i].data();
-  pid_t child = 0;
-  if (::posix_spawnp(&child, "fusermount3", nullptr, nullptr, argv.data(), environ) == 0) ::waitpid(child, nullptr, 0);
-}
-
 /// Tells libfuse what the kernel said when the connection began. The kernel says it only once, to a process that has
 /// died since. libfuse answers, and the kernel ignores that, because it has no request with this number.
 void repeat_init(fuse_session* session) {
@@ -645,15 +622,18 @@ void repeat_init(fuse_session* session) {
 }  // namespace
 
 FuseServer::FuseServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
-  impl_->names.emplace(connection());
-  impl_->pages.emplace(connection());
+  ::fcntl(requests(), F_SETFL, O_NONBLOCK);  // a request is taken back when its program is killed
+  impl_->names.emplace(connection(), requests());
+  impl_->pages.emplace(connection(), requests());
 }
 
 FuseServer::~FuseServer() {
   unmount();
   impl_->names.reset();
   impl_->pages.reset();
-  if (impl_->session != nullptr) fuse_session_destroy(impl_->session);
+  fuse_session_destroy(impl_->session);
+  ::close(impl_->connection);
+  std::free(impl_->request.mem);
 }
 
 Result<std::unique_ptr<FuseServer>> FuseServer::mount(Filesystem& filesystem, std::mutex& strand,
@@ -669,7 +649,11 @@ Result<std::unique_ptr<FuseServer>> FuseServer::mount(Filesystem& filesystem, st
                                ": the kernel refused (is /dev/fuse there, and may this user mount?)");
   }
   impl->mounted = true;
-  return std::unique_ptr<FuseServer>(new FuseServer(std::move(impl)));
+  impl->connection = clone_connection(fuse_session_fd(impl->session));
+  auto server = std::unique_ptr<FuseServer>(new FuseServer(std::move(impl)));
+  if (server->connection() < 0)
+    return fail(Errc::kIo, "cannot mount: too many open files; raise the limit (ulimit -n)");
+  return server;
 }
 
 Result<std::unique_ptr<FuseServer>> FuseServer::resume(Filesystem& filesystem, std::mutex& strand, FuseOptions options,
@@ -678,7 +662,9 @@ Result<std::unique_ptr<FuseServer>> FuseServer::resume(Filesystem& filesystem, s
   auto session = new_session(*impl);
   if (!session) return pass(std::move(session));
   impl->session = *session;
-  if (fuse_session_mount(impl->session, ("/dev/fd/" + std::to_string(connection)).c_str()) != 0) {
+  impl->connection = connection;
+  const int device = clone_connection(connection);
+  if (device < 0 || fuse_session_mount(impl->session, ("/dev/fd/" + std::to_string(device)).c_str()) != 0) {
     fuse_session_destroy(impl->session);
     return fail(Errc::kIo, "the connection to the kernel cannot be continued");
   }
@@ -686,47 +672,38 @@ Result<std::unique_ptr<FuseServer>> FuseServer::resume(Filesystem& filesystem, s
   return std::unique_ptr<FuseServer>(new FuseServer(std::move(impl)));
 }
 
-int FuseServer::connection() const { return fuse_session_fd(impl_->session); }
+int FuseServer::connection() const { return impl_->connection; }
 
-bool FuseServer::serve(std::function<void()> ready) {
+int FuseServer::requests() const { return fuse_session_fd(impl_->session); }
+
+void FuseServer::begin(std::function<void()> ready) {
   impl_->ready = std::move(ready);
   if (impl_->resumed) repeat_init(impl_->session);
-  const auto tell = [this](KernelCache* kernel) {
-    const std::lock_guard lock(impl_->strand);
-    impl_->filesystem.tell(kernel);
-  };
-  tell(impl_.get());
-  // The handler does nothing: stop() uses the signal to interrupt the sleep of the thread below.
-  struct sigaction wake {};
-  wake.sa_handler = [](int) {};
-  sigaction(SIGUSR2, &wake, nullptr);
-  impl_->server = pthread_self();
-  auto* config = fuse_loop_cfg_create();
-  fuse_loop_cfg_set_clone_fd(config, 1);
-  fuse_loop_cfg_set_max_threads(config, impl_->options.threads);
-  fuse_loop_cfg_set_idle_threads(config, impl_->options.threads);
-  fuse_session_loop_mt(impl_->session, config);
-  fuse_loop_cfg_destroy(config);
-  tell(nullptr);
-  return !impl_->stopped;
+  const std::lock_guard lock(impl_->strand);
+  impl_->filesystem.tell(impl_.get());
 }
 
-void FuseServer::stop() {
-  impl_->stopped = true;
-  fuse_session_exit(impl_->session);
-  if (impl_->server.load() != pthread_t{}) pthread_kill(impl_->server, SIGUSR2);
+bool FuseServer::serve_next() {
+  const int size = fuse_session_receive_buf(impl_->session, &impl_->request);
+  if (size == -EINTR || size == -EAGAIN) return true;
+  if (size <= 0) return false;
+  fuse_session_process_buf(impl_->session, &impl_->request);
+  return fuse_session_exited(impl_->session) == 0;
+}
+
+void FuseServer::end() {
+  const std::lock_guard lock(impl_->strand);
+  impl_->filesystem.tell(nullptr);
 }
 
 void FuseServer::unmount() {
   if (!std::exchange(impl_->mounted, false)) return;
   // If the kernel has ended this mount already, another one may be in its place.
-  pollfd device{fuse_session_fd(impl_->session), 0, 0};
+  pollfd device{requests(), 0, 0};
   const bool is_over = ::poll(&device, 1, 0) == 1 && (device.revents & POLLERR) != 0;
   if (!is_over) unmount_now(impl_->options.directory);
   fuse_session_unmount(impl_->session);
 }
-
-void FuseServer::detach(const std::string& directory) { unmount_now(directory); }
 
 void FuseServer::invalidate(const std::vector<std::uint64_t>& nodes) {
   const std::lock_guard lock(impl_->strand);

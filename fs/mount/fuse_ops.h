@@ -1,7 +1,7 @@
 // The kernel's side of a mount: reads requests, calls Filesystem and sends the replies. Only this file and its
 // source know libfuse.
 //
-// Threading: worker threads read requests, take the strand, start the call and release the strand. The thread that
+// Threading: serve_next() reads a request, takes the strand, starts the call and releases the strand. The thread that
 // ends the call replies, still inside the strand. So a call that waits for the ring holds no thread and no lock.
 // Two threads of their own make the kernel drop names and pages (notice_thread.h).
 //
@@ -28,7 +28,6 @@ struct FuseOptions {
   std::string directory;
   std::vector<std::string> kernel_options;  // ro, nosuid, … as mount(8) has them
   bool allow_other = false;
-  unsigned threads = 4;
   bool debug = false;
 };
 
@@ -41,18 +40,19 @@ class FuseServer {
                                                     int connection);
   /// Returns the descriptor of the FUSE connection. While a process has it, the kernel keeps the mount.
   int connection() const;
-  /// Unmounts if the directory is still mounted. Call it without the strand, after serve() has returned.
+  /// Unmounts if the directory is still mounted. Call it without the strand, after end().
   ~FuseServer();
 
-  /// Serves requests until the directory is unmounted (returns true) or stop() is called (returns false). Calls
-  /// `ready` once the kernel has begun.
-  bool serve(std::function<void()> ready);
-  /// Ends serve(). Any thread may call it. Repeat the call until serve() has returned: a wake-up may come before
-  /// the sleep.
-  void stop();
+  /// Call it once before serve_next(), without the strand. `ready` is called once the kernel has begun.
+  void begin(std::function<void()> ready);
+  /// Returns a descriptor that is readable while there is work for serve_next().
+  int requests() const;
+  /// Starts the call for the next request, if there is one; it never waits. Returns false once the directory is
+  /// unmounted. Only one thread may call it, without the strand.
+  bool serve_next();
+  /// Call it after the last serve_next(), without the strand. The kernel is told of no further changes.
+  void end();
   void unmount();
-  /// Detaches the kinfs mount at `directory`, also for a user who is not root.
-  static void detach(const std::string& directory);
   /// Makes the kernel drop its pages of these nodes, and the names that lead elsewhere, soon. Call it without the
   /// strand.
   void invalidate(const std::vector<std::uint64_t>& nodes);

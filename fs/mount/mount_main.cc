@@ -23,6 +23,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <charconv>
 #include <climits>
@@ -34,11 +35,11 @@
 #include <optional>
 #include <sstream>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "cluster/net/socket_client.h"
 #include "fs/files/filesystem.h"
+#include "fs/mount/connection.h"
 #include "fs/mount/directory_log.h"
 #include "fs/mount/fuse_ops.h"
 #include "fs/mount/guardian.h"
@@ -295,7 +296,7 @@ struct Mount {
   std::unique_ptr<DirectoryLog> directories;
   std::unique_ptr<Filesystem> filesystem;
   std::unique_ptr<FuseServer> server;
-  std::atomic<bool> served{false};
+  std::atomic<bool> is_unmounted{false};
 };
 
 void log_counters(Mount& mount) {
@@ -310,18 +311,17 @@ void log_counters(Mount& mount) {
   spdlog::default_logger()->flush();
 }
 
-/// Runs the timer and handles signals, which are blocked in all other threads.
-void watch(Mount& mount, const sigset_t& signals) {
+/// Runs the timer and handles signals, which are blocked in all threads. Returns when the directory is unmounted, or
+/// when a signal asks for that.
+void run_timer(Mount& mount, const sigset_t& signals) {
   const timespec pause{0, kTickMs * 1'000'000};
-  bool stopping = false;
-  while (!mount.served) {
+  while (!mount.is_unmounted) {
     const int signal = sigtimedwait(&signals, nullptr, &pause);
     if (signal == SIGUSR1) log_counters(mount);
     if (signal == SIGTERM || signal == SIGINT) {
       spdlog::info("signal {}: unmounting", signal);
-      stopping = true;
+      return;
     }
-    if (stopping) mount.server->stop();
     std::vector<std::uint64_t> stale;
     std::vector<std::string> given_up;
     {
@@ -334,6 +334,23 @@ void watch(Mount& mount, const sigset_t& signals) {
     mount.server->invalidate(stale);
     mount.server->end_dying();
   }
+}
+
+/// Has the client's I/O thread serve the kernel while run_timer() runs. A call then begins and ends on one thread.
+void serve_kernel(Mount& mount, const sigset_t& signals) {
+  const auto served = mount.client->watch(mount.server->requests(), [&mount] {
+    if (mount.server->serve_next()) return true;
+    mount.is_unmounted = true;
+    ::kill(::getpid(), SIGUSR2);  // ends the pause of run_timer()
+    return false;
+  });
+  if (served) {
+    run_timer(mount, signals);
+  } else {
+    spdlog::error("{}", served.error().text);
+  }
+  mount.client->unwatch();
+  mount.server->end();
 }
 
 /// Puts all unpublished changes, and returns whether that succeeded.
@@ -441,7 +458,7 @@ std::optional<Refusal> open_log(const Options& options) {
 int serve(const Options& options, Launch launch, const Shift& shift) {
   sigset_t signals;
   sigemptyset(&signals);
-  for (const int signal : {SIGTERM, SIGINT, SIGUSR1}) sigaddset(&signals, signal);
+  for (const int signal : {SIGTERM, SIGINT, SIGUSR1, SIGUSR2}) sigaddset(&signals, signal);
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
   signal(SIGHUP, SIG_IGN);
@@ -464,13 +481,12 @@ int serve(const Options& options, Launch launch, const Shift& shift) {
     file << ::getpid() << '\n';
     if (!file.flush()) spdlog::warn("cannot write {}", options.pidfile);
   }
-  std::thread watcher([&] { watch(mount, signals); });
   if (continues) {
     spdlog::error("{}; process {} continues the mount at {}", shift.died, ::getpid(), options.directory);
   } else {
     spdlog::info("{} mounted at {}, served by process {}", options.volume, options.directory, ::getpid());
   }
-  const bool unmounted = mount.server->serve([&] {
+  mount.server->begin([&] {
     if (continues) return;
     if (!enlarge_read_ahead(options.directory, kReadAheadBytes)) {
       spdlog::info("the kernel reads ahead as far as it usually does: that cannot be changed here");
@@ -478,15 +494,14 @@ int serve(const Options& options, Launch launch, const Shift& shift) {
     launch.tell(kDone, "");
     if (!options.foreground) launch.let_go();
   });
-  mount.served = true;
-  watcher.join();
+  serve_kernel(mount, signals);
   const bool all = publish_everything(mount);
   log_counters(mount);
   mount.client.reset();  // ends all calls; those that waited still reply, so the other objects must still exist
   mount.server.reset();
   mount.filesystem.reset();
   if (names_this_process(options.pidfile)) ::unlink(options.pidfile.c_str());
-  spdlog::info("{} {}", options.directory, unmounted ? "was unmounted from outside" : "is unmounted");
+  spdlog::info("{} {}", options.directory, mount.is_unmounted ? "was unmounted from outside" : "is unmounted");
   if (!continues) launch.tell(kInternal, "the kernel did not begin");
   return all ? kDone : kUnreachable;
 }
@@ -498,7 +513,7 @@ int serve_guarded(const Options& options, Launch launch) {
     if (!options.foreground) launch.let_go();
   };
   return guard([&](const Shift& shift) { return serve(options, launch, shift); },
-               {mounted, [&] { FuseServer::detach(options.directory); }});
+               {mounted, [&] { unmount_now(options.directory); }});
 }
 
 /// Starts the processes of the mount, and returns once it answers or has failed.

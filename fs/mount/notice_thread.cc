@@ -24,12 +24,13 @@ void NoticeThread::add(std::function<void()> notice) {
   wake_.notify_one();
 }
 
-void NoticeThread::run(unsigned device) {
+void NoticeThread::run(int connection, int device) {
   // If this process is killed while this thread waits in the kernel for a program, and that program for an answer, the
-  // kernel ends the program's request only once nobody has the workers' descriptors. So this thread has none of them.
+  // kernel ends the program's request only once nobody has the descriptor that it was read from.
   if (::unshare(CLONE_FILES) == 0) {
-    if (device > 0) ::close_range(0, device - 1, 0);
-    ::close_range(device + 1, ~0U, 0);
+    ::dup2(connection, device);
+    if (device > 0) ::close_range(0, static_cast<unsigned>(device) - 1, 0);
+    ::close_range(static_cast<unsigned>(device) + 1, ~0U, 0);
   }
   for (;;) {
     std::unique_lock lock(mutex_);

@@ -14,15 +14,16 @@ namespace kinfs::fs {
 
 class NoticeThread {
  public:
-  /// `device`: the descriptor of the FUSE connection. Notices can use no other descriptor.
-  explicit NoticeThread(int device) : thread_([this, device] { run(static_cast<unsigned>(device)); }) {}
+  /// `connection`: the descriptor of the FUSE connection that no request is read from. Notices find it under the number
+  /// `device`, and can use no other descriptor.
+  NoticeThread(int connection, int device) : thread_([this, connection, device] { run(connection, device); }) {}
   /// Waits for the present notice, and drops the others. Unmount first: that ends what a notice waits for.
   ~NoticeThread();
   /// Calls `notice` soon, after those that were added before.
   void add(std::function<void()> notice);
 
  private:
-  void run(unsigned device);
+  void run(int connection, int device);
 
   std::mutex mutex_;
   std::condition_variable wake_;

@@ -1,6 +1,7 @@
 // mount_fake DIRECTORY: the file layer mounted over a ring within this process, until it is unmounted or interrupted.
 // What a program costs here is the kernel's and the file layer's share; the ring's is none.
 #include <fmt/format.h>
+#include <poll.h>
 #include <signal.h>
 #include <time.h>
 
@@ -41,10 +42,8 @@ int run(const char* directory) {
   std::atomic<bool> served{false};
   std::thread timer([&] {
     const timespec pause{0, kTickNs};
-    bool stopping = false;
     while (!served) {
-      stopping = sigtimedwait(&signals, nullptr, &pause) > 0 || stopping;
-      if (stopping) (*server)->stop();
+      if (sigtimedwait(&signals, nullptr, &pause) > 0) served = true;
       std::vector<std::uint64_t> stale;
       {
         const std::lock_guard lock(strand);
@@ -56,7 +55,10 @@ int run(const char* directory) {
       (*server)->invalidate(stale);
     }
   });
-  (*server)->serve([] { fmt::print("serving\n"); });
+  (*server)->begin([] { fmt::print("serving\n"); });
+  pollfd device{(*server)->requests(), POLLIN, 0};
+  while (!served && (*server)->serve_next()) ::poll(&device, 1, kTickNs / 1'000'000);
+  (*server)->end();
   served = true;
   timer.join();
   for (const auto& [name, count] : (*server)->counters()) fmt::print("{}={} ", name, count);

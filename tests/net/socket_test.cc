@@ -1,11 +1,13 @@
 // The Unix socket between a client and its daemon: what each end does when the other misbehaves or goes away.
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <fstream>
 
 #include "cluster/net/frame_stream.h"
@@ -98,6 +100,30 @@ TEST(SocketClient, SaysWhenThereIsNoDaemon) {
   ASSERT_FALSE(client);
   EXPECT_EQ(client.error().code, Errc::kUnavailable);
   EXPECT_NE(client.error().text.find("is it running"), std::string::npos);
+}
+
+TEST(SocketClient, AWatchedDescriptorAndAnswersTakeTurns) {
+  TempDir dir;
+  FakeDaemon daemon(dir / "s", [](const Request&) { return Answer{StoreUsage{1, 2, 3, 4}}; });
+  TestClient client(dir / "s");
+  const int always_readable = ::eventfd(1, EFD_CLOEXEC);
+  const auto calls_during_two_answers = [&](const std::atomic<int>& calls) {
+    const int before = calls;
+    for (int i = 0; i < 2; ++i) EXPECT_TRUE(client.wait(client.client->usage()));
+    return calls - before;
+  };
+  std::atomic<int> calls{0};
+  ASSERT_TRUE(client.client->watch(always_readable, [&] { return ++calls > 0; }));
+  EXPECT_GT(calls_during_two_answers(calls), 0);
+  client.client->unwatch();
+  EXPECT_EQ(calls_during_two_answers(calls), 0);
+
+  calls = 0;
+  ASSERT_TRUE(client.client->watch(always_readable, [&] { return ++calls < 0; }));
+  calls_during_two_answers(calls);
+  EXPECT_EQ(calls, 1);
+  ::close(always_readable);
+  EXPECT_FALSE(client.client->watch(-1, [] { return true; }));
 }
 
 TEST(SocketClient, EveryCallReachesTheDaemonAndItsAnswerComesBack) {

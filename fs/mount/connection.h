@@ -1,0 +1,16 @@
+// The kernel's connection of a FUSE mount, as far as libfuse has no call for it.
+#pragma once
+
+#include <string>
+
+namespace kinfs::fs {
+
+/// Returns another descriptor of the connection that `device` belongs to, or -1. Closing a descriptor ends the requests
+/// that were read from it, with ECONNABORTED. The connection lasts while any descriptor is open.
+int clone_connection(int device);
+
+/// Ends all requests to the mount at `directory`, and detaches it, also for a user who is not root. Without the first,
+/// a program waits for ever if its request is not read any more, while some thread still has the connection.
+void unmount_now(const std::string& directory);
+
+}  // namespace kinfs::fs
