@@ -79,7 +79,7 @@ Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
   auto put = co_await whole.put_again(live);
   if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown && !file->is_overwritten) {
     // Nothing is reclaimed while a member is out of reach. So waiting for the unchanged blocks saves none of them, and
-    // puts the changes at risk. If some are gone, their version was replaced, and this one stands beside the new one.
+    // puts the changes at risk. Some may be gone if this process alone was stopped: see kinfs-reclaim(7).
     const Entry opened = file->shown->entry;
     FileContent changed(shared_.client, shared_.blocks, shared_.volume, entry);
     if (opened.file_id == entry.file_id) put = co_await changed.put_again(&opened);
