@@ -532,13 +532,13 @@ Admin::Reach Admin::reach() const {
 }
 
 /// Lists hosts that are up first. The order differs from host to host, to spread the clients. The clients of a roaming
-/// host turn to no other: what they have written may not be there yet.
+/// host turn to no other, and no client turns to a roaming host: their own writes may not be there yet.
 std::string Admin::others() const {
   if (node_.roams(self_)) return cluster::encode_introduction({client_keys_, {}, /*ready=*/true, /*roams=*/true});
   std::vector<std::pair<std::pair<bool, std::uint64_t>, cluster::OtherHost>> ranked;
   for (const auto& peer : node_.peers()) {
     const auto& m = peer.member;
-    if (m.node == self_) continue;
+    if (m.node == self_ || node_.roams(m.node)) continue;
     const bool down = peer.last_answered_ms < 0 || peer.suspected;
     ranked.push_back({{down, value_of(m.node) - value_of(self_)}, {m.name, m.address, m.public_key}});
   }

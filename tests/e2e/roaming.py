@@ -59,6 +59,19 @@ class Roaming(LabTest):
         self.assertEqual(self.lab.status(3)["only_here"], 0)
         self.agree_on(files)
 
+    def test_a_near_mount_turns_to_no_roaming_host(self):
+        write(self.path(1, "file"), "old")
+        self.agree_on({"file": "old"})
+        self.lab.cut(2, 3)
+        write(self.path(1, "file"), "new")
+        self.lab.lab("kill", "--daemon", 1)
+        self.lab.heal()
+        with subprocess.Popen(["cat", self.path(1, "file")], stdout=subprocess.PIPE) as reads:
+            with self.assertRaises(subprocess.TimeoutExpired):
+                reads.wait(3)
+            self.lab.lab("start", 1)
+            self.assertEqual(reads.stdout.read(), b"new")
+
     def test_a_branch_never_comes_before_its_commits(self):
         git = ("git", "-C", self.path(3), "-c", "user.name=a", "-c", "user.email=a@b", "-c", "safe.directory=*")
         must(*git, "init", "-q", "-b", "main")
