@@ -72,8 +72,8 @@ Left left_to_give(const Json& status) {
   const auto roams = [](const Json& h) { return h.value("roaming", false); };
   const bool is_alone = roams(status.at("node")) ? std::all_of(up.begin(), up.end(), roams) : up.empty();
   if (is_alone && status.at("hosts").size() > 1) {
-    return {fmt::format("{} reaches no {} host; {} rows and blocks that others lack are here", own_name(status),
-                        up.empty() ? "other" : "near", status.at("hints").get<std::uint64_t>()),
+    return {fmt::format("{} reaches no {} host, so it cannot exchange changes; {} rows and blocks wait here",
+                        own_name(status), up.empty() ? "other" : "near", status.at("hints").get<std::uint64_t>()),
             true};
   }
   // Those for a host that is away stay until it is back.
