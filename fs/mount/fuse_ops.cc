@@ -14,7 +14,9 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
+#include <future>
 #include <optional>
 #include <string_view>
 #include <unordered_map>
@@ -32,6 +34,7 @@ namespace {
 constexpr std::size_t kMaxTransfer = 1 << 20;
 constexpr unsigned kMaxBackground = 64;
 constexpr std::size_t kBlockSize = 512;
+constexpr std::chrono::seconds kWriteBackTime{10};
 
 /// The kind of request, on which the errno for an error depends.
 enum class About { kName, kNode, kChange, kNodeChange };
@@ -170,6 +173,7 @@ struct FuseServer::Impl final : KernelCache {
     bool registered = false;   // libfuse has ended the registration, and no longer holds the request for it
   };
   std::unordered_map<std::uint64_t, Interruptible> interruptible;  // requests that may end early
+  std::unordered_map<std::uint64_t, std::uint64_t> mappable;       // handle -> node, if a shared map may write to it
   std::atomic<std::uint64_t> next_ticket{1};
 
   // A name waits for the lock of its directory, which a program holds while it creates a name there. Pages must not
@@ -390,6 +394,10 @@ void op_rename(fuse_req_t req, fuse_ino_t from, const char* name, fuse_ino_t to,
 // The rows cannot hold hard links yet. Programs that try one fall back at EPERM.
 void op_link(fuse_req_t req, fuse_ino_t, fuse_ino_t, const char*) { fuse_reply_err(req, EPERM); }
 
+void note_open(Server& server, std::uint64_t node, const fuse_file_info& info) {
+  if ((info.flags & O_ACCMODE) == O_RDWR) server.mappable.emplace(info.fh, node);
+}
+
 void op_open(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   const auto info = *fi;
   run(req, kOpen, About::kNode,
@@ -400,7 +408,8 @@ void op_open(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
         out.keep_cache = opened.keep_cache;
         out.noflush = (info.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
         if (opened.other_size) server.drop_attributes(node);  // the reply drops the pages
-        if (fuse_reply_open(r, &out) != 0) server.filesystem.release(opened.handle);
+        if (fuse_reply_open(r, &out) == 0) return note_open(server, node, out);
+        server.filesystem.release(opened.handle);
       });
 }
 
@@ -414,7 +423,7 @@ void op_create(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
         out.fh = created.opened.handle;
         out.keep_cache = created.opened.keep_cache;
         const auto entry = entry_of(created.found);
-        if (fuse_reply_create(r, &entry, &out) == 0) return;
+        if (fuse_reply_create(r, &entry, &out) == 0) return note_open(server, entry.ino, out);
         server.filesystem.release(created.opened.handle);
         server.filesystem.forget(created.found.attr.node, 1);
       });
@@ -448,6 +457,7 @@ void op_release(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
   {
     const std::lock_guard lock(server.strand);
     ++server.counts[kRelease];
+    server.mappable.erase(fi->fh);
     server.filesystem.release(fi->fh);
   }
   fuse_reply_err(req, 0);
@@ -711,6 +721,19 @@ void FuseServer::invalidate(const std::vector<std::uint64_t>& nodes) {
   for (const auto node : nodes) {
     impl_->pages->add([session = impl_->session, node] { fuse_lowlevel_notify_inval_inode(session, node, 0, 0); });
   }
+}
+
+bool FuseServer::write_back_maps() {
+  std::vector<std::uint64_t> nodes;
+  {
+    const std::lock_guard lock(impl_->strand);
+    for (const auto& [handle, node] : impl_->mappable) nodes.push_back(node);
+  }
+  invalidate(nodes);  // the kernel writes a changed page before it drops it
+  const auto done = std::make_shared<std::promise<void>>();
+  const auto is_done = done->get_future();
+  impl_->pages->add([done] { done->set_value(); });
+  return is_done.wait_for(kWriteBackTime) == std::future_status::ready;
 }
 
 void FuseServer::end_dying() {

@@ -56,6 +56,9 @@ class FuseServer {
   /// Makes the kernel drop its pages of these nodes, and the names that lead elsewhere, soon. Call it without the
   /// strand.
   void invalidate(const std::vector<std::uint64_t>& nodes);
+  /// Has the kernel write what programs have changed through shared memory maps. Returns false if that takes longer
+  /// than ten seconds. Call it without the strand, while another thread calls serve_next().
+  bool write_back_maps();
   /// Answers the requests of programs that are being killed. Call it several times a second, without the strand.
   void end_dying();
   /// Returns (name, number of requests so far) for each kind of request that came. Call it inside the strand.

@@ -320,6 +320,7 @@ void run_timer(Mount& mount, const sigset_t& signals) {
     if (signal == SIGUSR1) log_counters(mount);
     if (signal == SIGTERM || signal == SIGINT) {
       spdlog::info("signal {}: unmounting", signal);
+      if (!mount.server->write_back_maps()) spdlog::error("changes through shared memory maps may be lost");
       return;
     }
     std::vector<std::uint64_t> stale;

@@ -3,6 +3,8 @@ two seconds, also in a working directory below the mount.
 
     takeover.py [--kills N]
 """
+import contextlib
+import mmap
 import os
 import signal
 import threading
@@ -82,11 +84,24 @@ class Takeover(LabTest):
             os.close(opened)
         self.assertIn("continues the mount", read(self.lab.state("host1", "mount.log")).decode())
 
+    def test_sigterm_saves_a_shared_map(self):
+        write(self.path(1, "mapped"), bytes(50_000))
+        with contextlib.suppress(OSError), open(self.path(1, "mapped"), "r+b") as file:  # closing fails
+            with mmap.mmap(file.fileno(), 0) as mapped:
+                mapped[:7] = b"changed"
+                os.kill(self.process(), signal.SIGTERM)
+                self.wait_for_the_end()
+        self.lab.lab("start", 1)
+        self.assertEqual(read(self.path(2, "mapped"))[:7], b"changed")
+
+    def wait_for_the_end(self):
+        wait_until(lambda: not [a for _, a in e2e.processes_of(self.lab.root) if self.lab.at(1) in a.split()], 5,
+                   lambda: str(e2e.processes_of(self.lab.root)))
+
     def test_unmounting_ends_both_processes(self):
         self.kill()
         e2e.must(e2e.program("kinfs"), "umount", self.lab.at(1))
-        wait_until(lambda: not [a for _, a in e2e.processes_of(self.lab.root) if self.lab.at(1) in a.split()], 5,
-                   lambda: str(e2e.processes_of(self.lab.root)))
+        self.wait_for_the_end()
         self.lab.lab("start", 1)
 
 
