@@ -105,12 +105,12 @@ def measure(laptop: Host, column: str, source: Source, scale: float, figures: Fi
 def one_round(options: argparse.Namespace, source: Source, figures: Figures) -> None:
     with Hosts(options.near + 1) as hosts:
         first, laptop = hosts[1], hosts[options.near + 1]
-        first.must("kinfs", "init", "--mount", SHARED)
-        for host in hosts.all[1:]:
-            host.must("kinfs", "join", first.must("kinfs", "invite").strip(), "--mount", SHARED,
-                      *(["--roaming"] if host is laptop else []))
-        laptop.must("kinfs", "sync")
+        # TCP would go by the fast line for ten seconds, if the laptop joined first.
         with slow_line(hosts, laptop, options.ms):
+            first.must("kinfs", "init", "--mount", SHARED)
+            for host in hosts.all[1:]:
+                host.must("kinfs", "join", first.must("kinfs", "invite").strip(), "--mount", SHARED,
+                          *(["--roaming"] if host is laptop else []))
             laptop.must("kinfs", "sync")
             measure(laptop, "connected", source, options.scale, figures)
             figures["stream", "way"].append(longest_way(laptop, first))
