@@ -35,6 +35,20 @@ TEST_F(JournalTest, AWriteWaitsForNobodyAndGoesToOneHost) {
   EXPECT_EQ(node->only_here(), 0u);
 }
 
+TEST_F(JournalTest, RowsGatherOnlyWhenNoFullBatchWaits) {
+  for (int i = 0; i < 100; ++i) put(std::to_string(i), {}, {version(Bytes(16 << 10, 'x'))});
+  const auto full = part();
+  ASSERT_TRUE(full);
+  receive(full->to, full->id, WriteRowsReply{});
+  const auto rest = part(2);
+  ASSERT_TRUE(rest);
+  receive(rest->to, rest->id, WriteRowsReply{});
+  EXPECT_EQ(node->only_here(), 0u);
+  put("later", {}, {version("v")});
+  EXPECT_FALSE(part(10));
+  EXPECT_TRUE(part());
+}
+
 TEST_F(JournalTest, WhatOneHostRefusesTheOtherGets) {
   put("k", {}, {version("v")});
   const auto first = part();

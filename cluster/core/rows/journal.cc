@@ -126,17 +126,17 @@ void Journal::send_rows() {
   }
   HandOver out{{}, true, true};
   SentRows sent;
-  fill(*page, first_block->empty() ? std::numeric_limits<std::uint64_t>::max() : first_block->front().sequence, out,
-       sent.hints);
+  const auto before = first_block->empty() ? std::numeric_limits<std::uint64_t>::max() : first_block->front().sequence;
+  const bool is_full = fill(*page, before, out, sent.hints) > kMostRowBytes || sent.hints.size() == kMostRows;
   if (sent.hints.empty()) return;
   sent.id = core_.new_id();
   sent.deadline_ms = core_.now.mono_ms + patience_ms_;
   core_.send(sent.id, *gate_, sent.id, static_cast<std::uint32_t>(patience_ms_), std::move(out));
-  next_rows_ms_ = core_.now.mono_ms + kGatherMs;
+  next_rows_ms_ = core_.now.mono_ms + (is_full ? 0 : kGatherMs);
   rows_ = std::move(sent);
 }
 
-void Journal::fill(const std::vector<Hint>& page, std::uint64_t before, HandOver& out, std::vector<Hint>& sent) {
+std::size_t Journal::fill(const std::vector<Hint>& page, std::uint64_t before, HandOver& out, std::vector<Hint>& sent) {
   const bool is_patient = held_since_ms_ == 0 || core_.now.mono_ms - held_since_ms_ < kMostHoldMs;
   std::size_t bytes = 0;
   std::uint64_t last = 0;
@@ -160,6 +160,7 @@ void Journal::fill(const std::vector<Hint>& page, std::uint64_t before, HandOver
   }
   if (!holds) held_since_ms_ = 0;
   if (holds && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
+  return bytes;
 }
 
 void Journal::confirmed(std::uint64_t id, NodeId from) {

@@ -9,7 +9,7 @@
 // place. Only what can never be taken, such as a row whose copies are damaged, lets others pass.
 //
 // The first row goes at once. While more are written, they gather for kGatherMs: many files are written several times
-// in a row, and go once.
+// in a row, and go once. After a full batch, the next one does not wait for that.
 //
 // A row goes after the blocks that were put before it. A large file must not hold up all else: after kMostHoldMs rows
 // without blocks of their own go first.
@@ -51,7 +51,8 @@ class Journal {
   void send_blocks();
   void send_rows();
   /// Adds the rows of `page` to `out`, and their hints to `sent`. `before`: the number of the first block that waits.
-  void fill(const std::vector<Hint>& page, std::uint64_t before, HandOver& out, std::vector<Hint>& sent);
+  /// Returns the bytes of the rows.
+  std::size_t fill(const std::vector<Hint>& page, std::uint64_t before, HandOver& out, std::vector<Hint>& sent);
 
   Core& core_;
   std::optional<NodeId> gate_;
