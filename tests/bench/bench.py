@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures file systems beside each other: kinfs, GlusterFS with three replicas, a FUSE pass-through.
+"""Measures file systems beside each other: kinfs near and roaming, GlusterFS with three replicas, a FUSE pass-through.
 
-    tests/bench/run [--rounds 3] [--scale 0.25] [--peers kinfs,glusterfs,passthrough] [--only NAME,...] [--out FOLDER]
+    tests/bench/run [--rounds 3] [--scale 0.25] [--peers kinfs,roaming,...] [--only NAME,...] [--out FOLDER]
 
 In each round every peer is brought up afresh, measured and taken down before the next has its turn, each round another
 one first, so that what the machine does meanwhile meets all of them. A figure counts only when it is true on all hosts:
@@ -30,8 +30,10 @@ import time
 from workloads import WORKLOADS, Place
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PEERS = {"kinfs": os.path.join(HERE, "peer-script"), "glusterfs": os.path.join(HERE, "peers", "glusterfs"),
+PEERS = {"kinfs": os.path.join(HERE, "peer-script"), "roaming": os.path.join(HERE, "peer-script"),
+         "glusterfs": os.path.join(HERE, "peers", "glusterfs"),
          "passthrough": os.path.join(HERE, "peers", "passthrough")}
+SETTINGS = {"roaming": {"KINFS_BENCH_ROAMING": "1"}}  # for the program of a peer
 READS = {"ls-lR-cold", "ls-lR-warm", "cat-all-cold", "cat-all-warm", "git-status", "read-1M-cold",
          "read-4k-random-cold", "stat"}
 
@@ -44,7 +46,7 @@ class Peer:
 
     def ask(self, word, timeout=120):
         done = subprocess.run([self.program, word], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=timeout, check=False)
+                              timeout=timeout, check=False, env=os.environ | SETTINGS.get(self.name, {}))
         if done.returncode != 0:
             raise RuntimeError(f"{self.name} {word} returned {done.returncode}: {(done.stdout + done.stderr)[-500:]}")
         return done.stdout.strip()
