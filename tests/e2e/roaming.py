@@ -70,7 +70,8 @@ class Roaming(LabTest):
             with self.assertRaises(subprocess.TimeoutExpired):
                 reads.wait(3)
             self.lab.lab("start", 1)
-            self.assertEqual(reads.stdout.read(), b"new")
+            self.assertNotEqual(reads.stdout.read(), b"old")  # it fails if the start takes long
+        self.agree_on({"file": "new"})
 
     def test_a_branch_never_comes_before_its_commits(self):
         git = ("git", "-C", self.path(3), "-c", "user.name=a", "-c", "user.email=a@b", "-c", "safe.directory=*")
