@@ -1,6 +1,7 @@
 #include "fs/mount/notice_thread.h"
 
 #include <sched.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <utility>
@@ -28,7 +29,7 @@ void NoticeThread::run(int connection, int device) {
   // If this process is killed while this thread waits in the kernel for a program, and that program for an answer, the
   // kernel ends the program's request only once nobody has the descriptor that it was read from.
   if (::unshare(CLONE_FILES) == 0) {
-    ::dup2(connection, device);
+    ::syscall(SYS_dup3, connection, device, 0);  // the thread sanitizer takes dup2() for a change in all threads
     if (device > 0) ::close_range(0, static_cast<unsigned>(device) - 1, 0);
     ::close_range(static_cast<unsigned>(device) + 1, ~0U, 0);
   }
