@@ -190,6 +190,15 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
 /// Says under the old name where the file is, whatever is there now: a mender takes that to the new name.
 Task<Result<bool>> Renames::leave_to_menders(Ends ends) {
   auto removal = names_.removal(ends.from, ends.to.at);
+  // If this call has taken an earlier marker back, the moved version is here again. It may be so as a new file, which
+  // menders leave. No other call of this mount can have put it: this one has the row's lock.
+  if (const auto now = shared_.rows.known(ends.from.at)) {
+    const auto own = removal.put.add.front().event.client;
+    for (const auto& version : now->row.versions) {
+      const bool is_back = version.event.client == own && version.value == ends.from.shown->version.value;
+      if (is_back && !version.tombstone) removal.put.base.context.add(version.event);
+    }
+  }
   auto done = co_await shared_.rows.put_row(ends.from.at.directory, std::move(removal));
   if (!done) co_return pass(std::move(done));
   co_return true;

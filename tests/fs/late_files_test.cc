@@ -141,6 +141,24 @@ TEST_F(LateEdits, LeaveNoMarkerEachTime) {
   MUST(b.close(*file));
 }
 
+// The marker under the old name is taken back, which brings the moved version back there. But the move stands.
+TEST_F(LateEdits, BesideAMoveThatIsRepeated) {
+  MUST(a.mkdir("to"));
+  MUST(a.write("f", "one,"));
+  later();
+  cut(c);
+  append(c, "f", "late,");
+  append(a, "f", "moved,");
+  before_put(2, [this] {
+    cluster.before_repeat = [this] {
+      MUST(b.rm("to/f"));
+      heal();
+    };
+  });
+  MUST(a.mv("f", "to/f"));
+  all_have({{"to/f", "one,late,"}});
+}
+
 // Host c overwrites a file whose move has failed, and that is to be taken back. What had been there comes back.
 TEST_F(LateEdits, OfAFileWhoseMoveIsTakenBack) {
   MUST(a.mkdir("to"));
