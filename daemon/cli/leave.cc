@@ -61,7 +61,7 @@ int leave(const LeaveOptions& options) {
     const bool leaves_already =
         self_leaves && cluster.at("knows_members").get<bool>() && !cluster.at("is_member").get<bool>();
     if (!leaves_already) {
-      auto changed = session->call([&](cluster::SocketClient& c) { return c.change_member(request); });
+      auto changed = session->change_member(request);
       if (!changed) return give_up(changed.error());
     }
     if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());

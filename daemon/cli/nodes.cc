@@ -58,7 +58,7 @@ int change(const NodesOptions& options, Session& session, const Json& ring, cons
   const auto request = request_of(options, ring);
   if (!request) return give_up(request.error());
   if (*request) {
-    auto changed = session.call([&](cluster::SocketClient& c) { return c.change_member(**request); });
+    auto changed = session.change_member(**request);
     if (!changed) return give_up(changed.error());
   }
   if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());

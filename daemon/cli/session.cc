@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "daemon/cli/process.h"
 #include "daemon/config.h"
 
 namespace kinfs::daemon {
@@ -125,6 +126,16 @@ void Session::give_back(std::vector<std::string> how) {
 
 Session::~Session() {
   if (client_ != nullptr) give_back({"unused"});
+}
+
+Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) {
+  constexpr int kAttempts = 20;
+  constexpr int kPauseMs = 100;
+  for (int attempt = 1;; ++attempt) {
+    auto changed = call([&](cluster::SocketClient& c) { return c.change_member(change); });
+    if (changed || changed.error().code != Errc::kBusy || attempt == kAttempts) return changed;
+    detail::pause_ms(kPauseMs);
+  }
 }
 
 Result<Json> Session::admin(const std::string& command, std::vector<std::string> arguments) {

@@ -43,6 +43,8 @@ class Session {
 
   /// Sends an AdminRequest (daemon/admin.h) and returns the answer.
   Result<Json> admin(const std::string& command, std::vector<std::string> arguments = {});
+  /// Asks again for two seconds while the daemon is busy: it may be saving a step of another change.
+  Result<void> change_member(const cluster::ChangeMemberRequest& change);
 
   /// Calls `start(client)` inside the strand, and waits for its result.
   template <class F>
