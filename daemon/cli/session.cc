@@ -129,13 +129,13 @@ Session::~Session() {
 }
 
 Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) {
-  constexpr int kAttempts = 20;
-  constexpr int kPauseMs = 100;
-  for (int attempt = 1;; ++attempt) {
-    auto changed = call([&](cluster::SocketClient& c) { return c.change_member(change); });
-    if (changed || changed.error().code != Errc::kBusy || attempt == kAttempts) return changed;
-    detail::pause_ms(kPauseMs);
-  }
+  constexpr std::int64_t kPatienceMs = 2000;
+  Result<void> changed;
+  wait_until(kPatienceMs, [&] {
+    changed = call([&](cluster::SocketClient& c) { return c.change_member(change); });
+    return changed || changed.error().code != Errc::kBusy;
+  });
+  return changed;
 }
 
 Result<Json> Session::admin(const std::string& command, std::vector<std::string> arguments) {
