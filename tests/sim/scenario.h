@@ -22,6 +22,7 @@
 //   hints on HOST for HOST are N
 //   block BLOCK                         names the owners of BLOCK keeper1, keeper2, ...
 //   store BLOCK via HOST [synced] [is OUTCOME] | fetch BLOCK via HOST
+//   keeps HOST BLOCK                    the block lies on its disk
 //   cut HOST ... | cut HOST to HOST     messages are lost
 //   slow HOST to HOST MS                each message takes MS more
 //   slow-blocks HOST to HOST MS         each message with a block takes MS more

@@ -8,7 +8,6 @@ namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kMostLost = 1000;   // that are remembered
 constexpr std::int64_t kHopeMs = 10'000;  // for a host that does not answer
-constexpr std::int64_t kReadLatelyMs = 2000;
 }  // namespace
 
 void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
@@ -59,11 +58,7 @@ void BlockCoordinator::get(const Asker& asker, const GetBlockRequest& request) {
   if (here) {
     lost_.erase(request.key);
     core_.answer(id, asker, BlockFound{*here});
-    // Saving it again renews its time, by which files are evicted (upkeep/room.h).
-    if (core_.roams() && read_lately_.insert(request.key.file_id).second) {
-      core_.save_block(core_.new_id(), request.key, *here);
-    }
-    return;
+    return room_.was_read(request.key, *here);
   }
   UnderWay op{asker, request.key, {}, {}, 0, {}};
   const auto partition = partition_of(request.key.volume, block_partition_key(request.key));
@@ -114,7 +109,7 @@ void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockRep
   }
   lost_.erase(op.key);
   core_.answer(id, op.asker, BlockFound{reply.bytes});
-  if (core_.keeps(ItemKind::kBlock, partition) && may_keep_(op.key)) {  // read repair
+  if (core_.keeps(ItemKind::kBlock, partition) && room_.may_keep(op.key)) {  // read repair
     const auto repair = core_.new_id();
     ++core_.counters.repairs;
     core_.save_block(repair, op.key, reply.bytes);
@@ -187,10 +182,6 @@ void BlockCoordinator::refused(std::uint64_t id, NodeId from) {
 }
 
 void BlockCoordinator::tick() {
-  if (core_.now.mono_ms - read_since_ms_ > kReadLatelyMs) {
-    read_lately_.clear();
-    read_since_ms_ = core_.now.mono_ms;
-  }
   std::vector<std::uint64_t> late;
   for (const auto& [id, op] : under_way_) {
     if (op.deadline_ms <= core_.now.mono_ms) late.push_back(id);

@@ -13,9 +13,13 @@ namespace kinfs::cluster {
 
 class BlockCoordinator {
  public:
-  /// `may_keep` is Room::may_keep.
-  BlockCoordinator(Core& core, Replication& replication, std::function<bool(const BlockKey&)> may_keep)
-      : core_(core), replication_(replication), may_keep_(std::move(may_keep)) {}
+  /// The functions of Room that have these names.
+  struct RoomCalls {
+    std::function<bool(const BlockKey&)> may_keep;
+    std::function<void(const BlockKey&, const SharedBytes&)> was_read;
+  };
+  BlockCoordinator(Core& core, Replication& replication, RoomCalls room)
+      : core_(core), replication_(replication), room_(std::move(room)) {}
   void put(const Asker& asker, PutBlockRequest request);
   void get(const Asker& asker, const GetBlockRequest& request);
   /// Answers whether W owners have all of these blocks on disk. Asks only healthy owners, and sends no blocks: when the
@@ -54,12 +58,10 @@ class BlockCoordinator {
 
   Core& core_;
   Replication& replication_;
-  const std::function<bool(const BlockKey&)> may_keep_;
+  const RoomCalls room_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
   std::unordered_map<std::uint64_t, Syncing> syncing_;
   std::set<BlockKey> lost_;
-  std::set<Bytes> read_lately_;  // ids of files, on a roaming host
-  std::int64_t read_since_ms_ = 0;
 };
 
 }  // namespace kinfs::cluster

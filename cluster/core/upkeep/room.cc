@@ -18,6 +18,7 @@ constexpr std::int64_t kSurveyAgainMs = 1000;
 constexpr std::int64_t kSurveyRestPerSpanMs = 5;
 constexpr std::int64_t kOwnersSyncMs = 5000;
 constexpr std::int64_t kCountAgainMs = 1000;
+constexpr std::int64_t kReadLatelyMs = 2000;
 constexpr std::size_t kRefsCountedAtOnce = 64;
 constexpr std::size_t kMostQuestions = 64;
 constexpr std::size_t kBlocksOfQuestion = 64;
@@ -74,9 +75,23 @@ void Room::measure() {
 }
 
 bool Room::may_keep(const BlockKey& key) const {
-  if (!core_.roams() || !pinned_ || pinned_->contains(key.file_id)) return true;
+  return !core_.roams() || !pinned_ || pinned_->contains(key.file_id) || !is_disk_tight();
+}
+
+void Room::was_read(const BlockKey& key, const SharedBytes& bytes) {
+  if (!core_.roams()) return;
+  if (core_.now.mono_ms - read_lately_since_ms_ > kReadLatelyMs) {
+    read_lately_.clear();
+    read_lately_since_ms_ = core_.now.mono_ms;
+  }
+  if (!read_lately_.insert(key.file_id).second) return;
+  core_.save_block(core_.new_id(), key, bytes);  // renews its time
+  if (may_evict()) read_since_survey_.insert(key.file_id);
+}
+
+bool Room::is_disk_tight() const {
   const auto usage = core_.store.usage();
-  return usage.total_bytes == 0 || usage.free_bytes >= left_free(usage) / 8 * 7;
+  return usage.total_bytes != 0 && usage.free_bytes < left_free(usage) / 8 * 7;
 }
 
 /// Looks at the roots alone, so a file of which a part is here does not count.
@@ -105,7 +120,10 @@ bool Room::may_evict() const {
 
 void Room::survey() {
   if (core_.now.mono_ms < survey_ms_) return;
-  if (!survey_) survey_.emplace();
+  if (!survey_) {
+    survey_.emplace();
+    read_since_survey_.clear();
+  }
   auto& [partition, after, spans, used] = *survey_;
   for (std::size_t items = 0; partition < kPartitions && items < kPageItems;) {
     const bool is_empty = core_.store.sum(ItemKind::kBlock, partition).items == 0;
@@ -128,6 +146,7 @@ void Room::survey() {
     return std::tie(survey_->used.at(a.first.file_id), a.first) < std::tie(survey_->used.at(b.first.file_id), b.first);
   });
   survey_.reset();
+  waiting_bytes_ = 0;
   survey_ms_ = core_.now.mono_ms + kSurveyAgainMs + kSurveyRestPerSpanMs * std::ssize(spans_);
 }
 
@@ -137,7 +156,7 @@ BlockSet Room::take_blocks(std::size_t most) {
   BlockSet out{first.volume, first.file_id, first.span, {}};
   auto before = block_key_bytes(first);
   before.pop_back();
-  const auto page = pinned_->contains(first.file_id)
+  const auto page = stays(first.file_id)
                         ? ItemPage{}
                         : core_.store.items(ItemKind::kBlock, partition, before, most + 1).value_or(ItemPage{});
   for (const auto& item : page.items) {
@@ -152,7 +171,9 @@ BlockSet Room::take_blocks(std::size_t most) {
 }
 
 void Room::ask_owners() {
-  auto left = std::min<std::size_t>(to_evict_bytes_ / BlockTree::kLeafBytes + 1, kMostEvictedAtOnce);
+  const auto goes_later = is_disk_tight() ? 0 : waiting_bytes_;
+  if (goes_later >= to_evict_bytes_) return spans_.clear();
+  auto left = std::min<std::size_t>((to_evict_bytes_ - goes_later) / BlockTree::kLeafBytes + 1, kMostEvictedAtOnce);
   while (left > 0 && !spans_.empty() && questions_.size() < kMostQuestions) {
     Question question;
     question.partition = spans_.front().partition;
@@ -185,15 +206,18 @@ void Room::evict() {
   const auto questions = std::exchange(questions_, {});
   // The owners may have such a block from an older version, and be about to reclaim it.
   const auto journal = core_.store.block_hints(kJournal, 0, kMostJournalBlocks);
-  if (!journal || journal->size() == kMostJournalBlocks) return;
+  if (!journal || journal->size() == kMostJournalBlocks) return spans_.clear();
   std::set<ByteView> on_their_way;
   for (const auto& hint : *journal) on_their_way.insert(hint.key.file_id);
   Batch batch;
   for (const auto& [id, question] : questions) {
     const auto& blocks = question.blocks;
-    if (pinned_->contains(blocks.file_id) || on_their_way.contains(blocks.file_id)) continue;
+    if (stays(blocks.file_id)) continue;
+    const bool is_on_its_way = on_their_way.contains(blocks.file_id);
     const bool is_safe = met_by(core_.placement.write_quorums(question.partition), question.have) ||
                          core_.bug(PlantedBug::kEvictUnconfirmed);
+    if (is_on_its_way || !is_safe) waiting_bytes_ += blocks.hashes.size() * BlockTree::kLeafBytes;
+    if (is_on_its_way) continue;
     const bool is_only_here = question.is_lacked && question.have.empty();  // else they give it to each other
     for (const auto& hash : blocks.hashes) {
       if (is_safe) batch.erase_blocks.push_back(blocks.key(hash));

@@ -5,7 +5,8 @@
 //
 // Beyond its room it evicts files, first the one that was read or written longest ago. It never evicts pinned files,
 // nor files with blocks in the journal. A block goes only after W owners have said that it is on their disks. A block
-// that they lack goes into the journal once more.
+// that they lack goes into the journal once more. No file that was used later goes in place of such a block, unless the
+// disk is nearly full.
 //
 // Threading: none.
 #pragma once
@@ -35,6 +36,8 @@ class Room {
   /// Whether a block that was read from another host may be saved. Reading can be faster than evicting, and must leave
   /// space for what programs write.
   bool may_keep(const BlockKey& key) const;
+  /// A client has read this block from here. Its file now goes last, also if the order was found before.
+  void was_read(const BlockKey& key, const SharedBytes& bytes);
   /// An owner has answered a SyncBlocks, perhaps one from here.
   void synced(std::uint64_t id, NodeId from, bool all);
   RoomView view() const { return {room_bytes_, core_.is_short_of_room, core_.is_short_of_room ? not_here_ : 0}; }
@@ -61,7 +64,9 @@ class Room {
 
   void measure();
   void count_missing();
+  bool is_disk_tight() const;
   bool may_evict() const;
+  bool stays(const Bytes& file_id) const { return pinned_->contains(file_id) || read_since_survey_.contains(file_id); }
   void survey();
   BlockSet take_blocks(std::size_t most);
   void ask_owners();
@@ -77,9 +82,14 @@ class Room {
   std::optional<Survey> survey_;
   std::int64_t survey_ms_ = 0;                   // none begins earlier
   std::deque<Span> spans_;                       // in the order in which they go
+  std::uint64_t waiting_bytes_ = 0;              // have had their turn since the survey, and cannot go yet
   std::map<std::uint64_t, Question> questions_;  // by the ids of their messages
   std::int64_t deadline_ms_ = 0;
   bool syncs_ = false;  // the last eviction is not on disk yet, and its room not free
+
+  // Ids of files.
+  std::set<Bytes> read_lately_, read_since_survey_;
+  std::int64_t read_lately_since_ms_ = 0;
 
   std::uint64_t not_here_ = 0;
   struct {
