@@ -67,6 +67,7 @@ scenario_finds(44_roaming_host forget-journal relay-at-once)
 scenario_finds(45_comparing_with_a_roaming_host pass-journal-by)
 scenario_finds(46_one_near_host_in_reach forget-hint)
 scenario_finds(48_no_room_for_blocks evict-unconfirmed keep-when-short)
+scenario_finds(50_name_taken_meanwhile look-once)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk
@@ -87,7 +88,8 @@ add_test(NAME sim_roaming_find_bugs COMMAND kinfs-sim --files --roaming --find -
 set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs
                      PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
-# Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds.
+# Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario
+# finds look-once: that bug lets a degraded put stand, and the checkers allow a degraded put to be a second winner.
 add_test(NAME sim_seeds_long COMMAND kinfs-sim --seeds 1..2000)
 add_test(NAME sim_files_long COMMAND kinfs-sim --files --seeds 101..2000)
 set_tests_properties(sim_seeds_long sim_files_long PROPERTIES TIMEOUT 3600 LABELS "sim;long" RUN_SERIAL ON)
@@ -99,7 +101,7 @@ list(APPEND bugs forget-hint reuse-dots skip-absent-repair vouch-for-lost-dots c
                  forget-block-hint trust-old-disk compare-skips-absent adopt-peers-row conclude-absence
                  answer-before-hint forward-twice take-over-first surrender-unconfirmed vouch-for-erased-dots
                  scrub-looks-away no-floor reclaim-asks-owners reclaim-young mend-from-one read-incomplete
-                 show-before-kept look-once vouch-for-contested)
+                 show-before-kept vouch-for-contested)
 foreach(bug ${bugs})
   search_for(${bug})
 endforeach()
