@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <map>
 #include <optional>
@@ -13,6 +14,10 @@
 
 namespace kinfs::daemon {
 namespace {
+
+using Clock = std::chrono::steady_clock;
+// A laptop that has just woken up finds the others within that time.
+constexpr auto kObstacleMayLast = std::chrono::seconds(5);
 
 /// The reason in a host's status why it cannot go away yet.
 struct Left {
@@ -113,6 +118,7 @@ Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answe
 int wait_for_all(const std::string& socket, const std::vector<std::function<Left(const Json&)>>& parts) {
   Left left;
   bool has_waited = false;
+  std::optional<Clock::time_point> in_vain_since;
   try {
     const auto last = follow_status(socket, [&](const Json& status, Session&) {
       for (const auto& part : parts) {
@@ -120,14 +126,18 @@ int wait_for_all(const std::string& socket, const std::vector<std::function<Left
         if (!left.words.empty()) break;
       }
       has_waited |= !left.words.empty();
-      return left.in_vain ? std::string() : left.words;
+      if (!left.in_vain) {
+        in_vain_since.reset();
+        return left.words;
+      }
+      if (!in_vain_since) in_vain_since = Clock::now();
+      return Clock::now() - *in_vain_since < kObstacleMayLast ? left.words : std::string();
     });
     if (!last) return give_up(last.error());
   } catch (const Json::exception& e) {
     return give_up_unreadable(e);
   }
-  if (left.in_vain) complain(left.words);
-  if (!left.in_vain && has_waited) complain("done");
+  if (has_waited) complain(left.in_vain ? "not done; run this again later" : "done");
   return left.in_vain ? kExitAttention : kExitDone;
 }
 

@@ -8,8 +8,7 @@ namespace kinfs::daemon {
 struct SyncOptions {
   std::string socket;
 };
-/// Prints what it waits for. Returns kExitAttention at once if no other host can be reached, and something is only
-/// here.
+/// Prints what it waits for. Returns kExitAttention if no other host can be reached for five seconds.
 int sync(const SyncOptions& options);
 /// Waits until the contents of all pinned files are on the host of that socket. Returns the exit code.
 int wait_for_pinned(const std::string& socket);

@@ -57,8 +57,12 @@ class WithLaptop(unittest.TestCase):
         host.start()
 
     def reconnect(self, host):
+        """Waits for new answers: just after a short cut the others count as up, and are suspected only then."""
+        def answers():
+            return {h["name"]: h["answers"] for h in host.status()["hosts"] if h["name"] != host.name}
+        before = answers()
         self.hosts.heal(host)
-        wait_until(lambda: all(h["state"] == "up" for h in host.status()["hosts"]), 10, f"{host.name} is back")
+        wait_until(lambda: all(count > before[name] for name, count in answers().items()), 10, f"{host.name} is back")
 
 
 class Days(WithLaptop):

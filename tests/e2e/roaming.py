@@ -4,7 +4,7 @@ import subprocess
 import threading
 
 import lab as e2e
-from lab import LabTest, must, read, wait_until, write
+from lab import LabTest, must, program, read, wait_until, write
 
 DONE, ATTENTION = 0, 1
 
@@ -53,9 +53,13 @@ class Roaming(LabTest):
         done = self.lab.kinfs(3, "sync")
         self.assertEqual(done.returncode, ATTENTION)
         self.assertIn(b"host3 reaches no other host", done.stderr)
-        self.lab.heal()
-        done = self.lab.kinfs(3, "sync")
-        self.assertEqual(done.returncode, DONE, done.stderr)
+        # The line comes back just after the command has begun, as when a laptop wakes up.
+        command = [program("kinfs"), "--socket", self.lab.state("host3", "kinfsd.sock"), "sync"]
+        with subprocess.Popen(command, stderr=subprocess.PIPE) as syncs:
+            self.assertIn(b"host3 reaches no other host", syncs.stderr.readline())
+            self.lab.heal()
+            said = syncs.stderr.read()
+        self.assertEqual(syncs.returncode, DONE, said)
         self.assertEqual(self.lab.status(3)["only_here"], 0)
         self.agree_on(files)
 
