@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cluster/net/introduction.h"
+#include "daemon/attention.h"
 #include "daemon/clocks.h"
 #include "daemon/runner.h"
 #include "storage/damage.h"
@@ -82,14 +83,6 @@ Json shown_host(const cluster::PeerView& peer, cluster::Time now, bool roams, Na
           {"incomplete", up && peer.lacks}};
 }
 
-/// Roaming hosts come and go, so one that is away is well. Nor does a roaming host need the others.
-bool is_well(const cluster::Node& node, const cluster::PeerView& peer, bool is_up) {
-  const bool roams = node.roams(peer.member.node);
-  // Data that only one host has does not show in the counters of the others.
-  return (is_up || roams || node.roams(node.self())) && (peer.hints == 0 || roams) && !peer.full && peer.owes == 0 &&
-         !peer.lacks;
-}
-
 Json own_host(const Member& member, cluster::Time now, bool full, bool roams) {
   return {{"name", member.name}, {"address", member.address},     {"public_key", to_hex(member.public_key)},
           {"state", "up"},       {"last_seen", utc(now.wall_ms)}, {"full", full},
@@ -152,11 +145,6 @@ Json database_of(const cluster::Node& node, const std::string& data_dir) {
           {"partitions", kPartitions},
           {"lacks_blocks", node.lacks_blocks()},
           {"kept", kept_databases(data_dir)}};
-}
-
-bool has_all_it_should(const cluster::Node& node, const Json& database) {
-  return database["damage"] == "" && database["kept"].empty() && node.counters().rows_lost == 0 &&
-         node.incomplete() + node.beyond_repair() + node.rows_waiting() == 0 && !node.lacks_blocks();
 }
 
 /// Returns the hosts whose clock is wrong, and with which clock theirs was compared.
@@ -305,14 +293,12 @@ Result<std::string> Admin::status() const {
   const auto usage = store_.usage();
   Json hosts = Json::array();
   std::uint64_t hints = node_.only_here();
-  bool all_well = true;
   for (const auto& m : node_.members()) {
     if (m.node == self_) hosts.push_back(own_host(m, now, usage.full, node_.roams(self_)));
   }
   for (const auto& peer : node_.peers()) {
     if (peer.member.node == self_) continue;
     const auto shown = shown_host(peer, now, node_.roams(peer.member.node), [this](NodeId id) { return name_of(id); });
-    all_well = all_well && is_well(node_, peer, shown["state"] == "up");
     hints += peer.hints;
     hosts.push_back(shown);
   }
@@ -324,12 +310,16 @@ Result<std::string> Admin::status() const {
   const auto quorum = node_.quorum();
   const auto database = database_of(node_, config_.data_dir);
   const auto cluster = cluster_of(node_, config_, self_);
-  const bool is_member = cluster.at("is_member").get<bool>();
   const auto clocks = clocks_of(node_, config_.name);
+  const auto attention = needs_attention(node_, config_.name,
+                                         {.is_disk_full = full,
+                                          .saves_fail = saves_fail(saves, now.mono_ms),
+                                          .is_database_damaged = database["damage"] != "",
+                                          .has_kept_database = !database["kept"].empty(),
+                                          .is_clock_wrong = !clocks.at("wrong").empty()});
   const Json out = {
-      {"safe", is_member && !node_.layouts().changing() && all_well && !node_.journal_waits() && !full &&
-                   c.dot_clashes == 0 && clocks.at("wrong").empty() && has_all_it_should(node_, database) &&
-                   !saves_fail(saves, now.mono_ms)},
+      {"safe", attention.empty()},
+      {"attention", attention},
       {"hosts", std::move(hosts)},
       // Each hint is one row or block that an owner is known to lack.
       {"under_replicated", hints},

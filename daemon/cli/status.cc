@@ -197,6 +197,12 @@ void print_own_copy(const Json& s, const std::string& self) {
   }
 }
 
+void print_verdict(const Json& s) {
+  fmt::print("\n{}\n", s.at("safe").get<bool>() ? "Everything is as it should be." : "This needs attention.");
+  // An older daemon gives no reasons.
+  for (const auto& reason : s.value("attention", std::vector<std::string>())) fmt::print("- {}\n", printable(reason));
+}
+
 void print_status(const Json& s) {
   const auto self = text_at(s.at("node"), "name");
   print_hosts(s, self);
@@ -248,7 +254,7 @@ void print_status(const Json& s) {
   print_lost(s);
   print_lost_files(s.value("lost_files", std::vector<std::string>()));
   print_clocks(s);
-  fmt::print("\n{}\n", s.at("safe").get<bool>() ? "Everything is as it should be." : "This needs attention.");
+  print_verdict(s);
 }
 
 }  // namespace
@@ -281,7 +287,10 @@ int status(const StatusOptions& options) {
   auto lost = lost_files(*session, *s);
   if (!lost) complain("files with lost parts cannot be named now: " + lost.error().text);
   try {
-    if (!lost || !lost->empty()) (*s)["safe"] = false;
+    if (!lost || !lost->empty()) {
+      (*s)["safe"] = false;
+      (*s)["attention"].push_back(lost ? "files have lost parts" : "files may have lost parts");
+    }
     (*s)["lost_files"] = lost.value_or(std::vector<std::string>());
     const bool safe = s->at("safe").get<bool>();
     if (options.json) {

@@ -185,6 +185,7 @@ class CommandLine(DaemonTest):
         self.assertEqual(set(status["hosts"][0]), {"name", "address", "public_key", "state", "last_seen", "full",
                                                    "roaming", "reached_by"})
         self.assertTrue(status["safe"])
+        self.assertEqual(status["attention"], [])
         self.says(self.kinfs(1, "status"), DONE, "h1 *", "up", "Everything is as it should be.")
         ring = json.loads(self.says(self.kinfs(1, "ring", "--json", "--key", "k"), DONE))
         self.assertEqual(ring["partitions"], 1024)

@@ -63,7 +63,7 @@ class ThreeHosts(DaemonTest):
         self.kill(2)
         self.sees(1, (1, 3))
         self.put(1, "k", b"without 2")
-        self.says(self.kinfs(1, "status"), ATTENTION, "down", "needs attention")
+        self.says(self.kinfs(1, "status"), ATTENTION, "needs attention", "- h2 is down")
         self.start(2, hosts=3)
         self.sees(1, ALL)
         self.assertEqual(self.get(2, "k"), b"without 2")

@@ -253,7 +253,8 @@ class Trouble(Joining):
         # Only the end of the change waits for host2.
         self.says(three.run("kinfs", "join", self.invite(one), "--mount", SHARED), ATTENTION, "has joined",
                   "host2 cannot be reached")
-        self.says(one.run("kinfs", "status"), ATTENTION, "members           are changing", "waits for host2")
+        self.says(one.run("kinfs", "status"), ATTENTION, "members           are changing", "waits for host2",
+                  "- the members are changing")
         self.says(three.run("kinfs", "put", "key", stdin=b"value"), DONE)
         write(self.on(three, "note"), "written at once\n")
         self.assertEqual(os.listdir(self.on(three, "")), ["note"])

@@ -106,7 +106,7 @@ class Leaving(Joining):
         one.run("timeout", "0.05", "kinfs", "leave")  # the change continues after the interrupt
         for _ in range(2):
             self.says(one.run("kinfs", "leave"), DONE, "host1 has left cluster")
-        self.says(one.run("kinfs", "status"), ATTENTION, "host1 is none any more")
+        self.says(one.run("kinfs", "status"), ATTENTION, "host1 is none any more", "- host1 is no member")
         self.says(one.run("kinfs", "put", "key", stdin=b"value"), None, "has left")
         one.kill("kinfsd")
         rest = [two, three, four, five]

@@ -113,7 +113,8 @@ class FullDisk(Shortly):
         write(self.on(one, "small"), "kept\n")
         names = self.fill()
         self.assertGreater(len(names), 10)
-        self.says(one.run("kinfs", "status"), ATTENTION, "full: remove files", "after 10 seconds")
+        self.says(one.run("kinfs", "status"), ATTENTION, "full: remove files", "after 10 seconds",
+                  "- host1 has a full disk")
         for name in names:
             os.unlink(self.on(one, name))
         wait_until(lambda: one.status()["disk"]["block_bytes"] < MIB, 120, lambda: str(one.status()["disk"]))
