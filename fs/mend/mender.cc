@@ -88,15 +88,49 @@ void Mender::saved(const Batch& batch) {
       continue;
     }
     if (is_of_interest(*id)) look_at(*id, turn());
-    if (LateFiles::may_concern(row)) look_at_file({*id, std::string(name)}, turn());
-    for (const auto& version : row.versions) {
-      if (version.tombstone || !may_be_directory(version.value)) continue;
-      const auto entry = decode_entry(version.value);
-      const auto now = entry && entry->type == FileType::kDirectory ? turn() : std::nullopt;
-      if (!now) continue;
-      names_[entry->directory_id].insert({*id, std::string(name)});
-      look_at(entry->directory_id, now);
+    const RowId at{*id, std::string(name)};
+    if (LateFiles::may_concern(row)) look_at_file(at, turn());
+    auto named = taken_back(at, row);
+    const auto names = directories_in(row);
+    for (const auto& one : names) named.push_back(one.id);
+    const auto now = named.empty() ? std::nullopt : turn();
+    note_moved_in(at, now ? names : std::vector<Named>());
+    for (const auto& directory : named) {
+      if (now) names_[directory].insert(at);
+      look_at(directory, now);
     }
+  }
+}
+
+std::vector<Mender::Named> Mender::directories_in(const Row& row) {
+  std::vector<Named> out;
+  for (const auto& version : row.versions) {
+    if (version.tombstone || !may_be_directory(version.value)) continue;
+    const auto entry = decode_entry(version.value);
+    if (!entry || entry->type != FileType::kDirectory) continue;
+    out.push_back({entry->directory_id, version.event, moved_at(version) != Hlc{}});
+  }
+  return out;
+}
+
+/// Returns the directories that had been moved to the row, and of whose names it has no trace now.
+std::vector<DirectoryId> Mender::taken_back(const RowId& at, const Row& row) const {
+  std::vector<DirectoryId> out;
+  for (auto [it, end] = moved_in_.equal_range(RowHash()(at)); it != end; ++it) {
+    const auto is_trace = [event = it->second.event](const Version& version) {
+      const auto events = own_events(version);
+      return std::find(events.begin(), events.end(), event) != events.end();
+    };
+    if (std::none_of(row.versions.begin(), row.versions.end(), is_trace)) out.push_back(it->second.id);
+  }
+  return out;
+}
+
+void Mender::note_moved_in(const RowId& at, const std::vector<Named>& names) {
+  const auto hash = RowHash()(at);
+  moved_in_.erase(hash);
+  for (const auto& one : names) {
+    if (one.was_moved) moved_in_.emplace(hash, one);
   }
 }
 
@@ -139,7 +173,9 @@ void Mender::look_through_some() {
     const std::string name(name_of(key->sort_key));
     if (name.empty()) continue;
     const auto row = host_.store().get(*key);
-    if (row && LateFiles::may_concern(*row)) look_at_file({*id, name}, turn);
+    if (!row) continue;
+    if (LateFiles::may_concern(*row)) look_at_file({*id, name}, turn);
+    note_moved_in({*id, name}, directories_in(*row));
   }
 }
 

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -56,9 +57,18 @@ class Mender {
 
  private:
   using Names = std::map<RowId, RowPtr>;
+  /// A version that leads to a directory.
+  struct Named {
+    DirectoryId id{};
+    EventId event;
+    bool was_moved = false;  // from another name
+  };
 
   /// `turn`: see MenderHost::turn(); nullopt: others look at it.
   void look_at(const DirectoryId& id, std::optional<std::size_t> turn);
+  static std::vector<Named> directories_in(const Row& row);
+  std::vector<DirectoryId> taken_back(const RowId& at, const Row& row) const;
+  void note_moved_in(const RowId& at, const std::vector<Named>& names);
   void look_through_some();
   void look_at_file(const RowId& at, std::optional<std::size_t> turn);
   bool is_of_interest(const DirectoryId& id);
@@ -95,6 +105,9 @@ class Mender {
   Schedule<DirectoryId> directories_;
   std::map<DirectoryId, std::set<RowId>> names_;                // that led to a directory when they were saved
   std::map<DirectoryId, std::pair<Hlc, std::int64_t>> making_;  // directories that programs may be making, since when
+  /// Directories by the RowHash of the name that they were moved to. A move may be taken back after the directory's own
+  /// row has learned of it, and then no row says whose name has gone.
+  std::unordered_multimap<std::size_t, Named> moved_in_;
   Schedule<RowId> files_;
   std::unordered_set<DirectoryId, DirectoryHash> settled_;  // that are not of interest; not all of them
   std::uint16_t next_partition_ = kPartitions;              // of look_through()

@@ -40,10 +40,6 @@ class Races : public Hosts {
     ASSERT_NE(shown, nullptr);
     MUST(cluster.wait(rows.put_row(root_directory(), rows.removal(*row, name, *shown, std::move(to)))));
   }
-  /// Calls it before exclusive put `number` from now on.
-  void before_put(int number, const std::function<void()>& call) {
-    cluster.before_name = number == 1 ? call : [this, number, call] { before_put(number - 1, call); };
-  }
 };
 
 TEST_F(Races, AMenderRemovesADirectorysNameBeforeRmdirDoes) {

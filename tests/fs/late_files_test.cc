@@ -1,7 +1,6 @@
 // Edits under a file's old name: menders and programs bring them to where the file is, at the same time.
 #include "fs/mend/late_files.h"
 
-#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -58,10 +57,6 @@ class LateEdits : public Hosts {
       for (const auto& name : host->ls("to")) found["to/" + name] = host->read("to/" + name);
       EXPECT_EQ(found, texts) << "on " << host->client.host();
     }
-  }
-  /// Calls it before exclusive put `number` from now on.
-  void before_put(int number, const std::function<void()>& call) {
-    cluster.before_name = number == 1 ? call : [this, number, call] { before_put(number - 1, call); };
   }
 };
 

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -217,6 +218,10 @@ class Hosts : public ::testing::Test {
   void heal() {
     cluster.heal();
     later();
+  }
+  /// Calls it before exclusive put `number` from now on.
+  void before_put(int number, const std::function<void()>& call) {
+    cluster.before_name = number == 1 ? call : [this, number, call] { before_put(number - 1, call); };
   }
   /// All hosts list `names` in `path`.
   void agree(const std::vector<std::string>& names, const std::string& path = "") {
