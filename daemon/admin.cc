@@ -314,7 +314,7 @@ Result<std::string> Admin::status() const {
   const auto attention = needs_attention(node_, config_.name,
                                          {.is_disk_full = full,
                                           .saves_fail = saves_fail(saves, now.mono_ms),
-                                          .is_database_damaged = database["damage"] != "",
+                                          .is_database_damaged = !database["damage"].get<std::string>().empty(),
                                           .has_kept_database = !database["kept"].empty(),
                                           .is_clock_wrong = !clocks.at("wrong").empty()});
   const Json out = {
