@@ -83,6 +83,9 @@ class Following(LabTest):
             self.assertEqual(os.readlink(f"/proc/self/fd/{kept.fileno()}"), self.path(2, "chmod"))
 
     def test_changes_while_the_daemon_was_down(self):
+        # A row that is still on its way would make the mount forget what it knows, with no daemon left to ask.
+        self.assertEqual(self.lab.kinfs(2, "sync").returncode, 0)
+        wait_until(self.is_in_memory, 5, "the mount asks for nothing")
         self.lab.lab("kill", "--daemon", 2)
         self.assertEqual(read(self.path(2, "edited")), b"old")
         self.change()
