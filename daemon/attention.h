@@ -10,7 +10,7 @@
 
 namespace kinfs::daemon {
 
-/// What the daemon knows of its host, and the node does not.
+/// The daemon knows of these troubles, and the node does not.
 struct HostTroubles {
   bool is_disk_full = false;
   bool saves_fail = false;
