@@ -12,6 +12,7 @@
 #include "cluster/net/introduction.h"
 #include "daemon/attention.h"
 #include "daemon/clocks.h"
+#include "daemon/held_blocks.h"
 #include "daemon/runner.h"
 #include "storage/damage.h"
 
@@ -265,6 +266,7 @@ cluster::Answer Admin::answer(const cluster::AdminRequest& request) {
     if (c == "scrub") return scrub();
     if (c == "forget-lost") return node_.forget_lost(), std::string("{}");
     if (c == "pin" || c == "unpin") return pin(request.arguments, c == "pin");
+    if (c == "has-blocks") return has_blocks(request.arguments);
     if (c == "cut") return set_cut(request.arguments);
     if (c == "heal") return set_cut({});
     if (c == cluster::kIntroductionCommand) return others();
@@ -480,6 +482,25 @@ Result<std::string> Admin::pin(const std::vector<std::string>& arguments, bool o
   if (!changed) return pass(std::move(changed));
   pin_keeper_.set(pins_.paths());
   return std::string("{}");
+}
+
+Result<std::string> Admin::has_blocks(const std::vector<std::string>& arguments) const {
+  const Error wrong{Errc::kInvalid, "has-blocks takes the id of a file, a level, an index and a hash"};
+  if (arguments.size() != 4) return tl::unexpected(wrong);
+  const auto file_id = from_hex(arguments[0]), hash = from_hex(arguments[3]);
+  Subtree subtree;
+  const bool good = file_id && hash && hash->size() == subtree.hash.size() &&
+                    parse_number(arguments[1], subtree.level) && subtree.level <= BlockTree::kMostLevels &&
+                    parse_number(arguments[2], subtree.index);
+  if (!good) return tl::unexpected(wrong);
+  std::copy(hash->begin(), hash->end(), subtree.hash.begin());
+  const auto found = look_for_blocks(node_, store_, *file_id, subtree);
+  Json left = Json::array();
+  for (const auto& below : found.value_or(std::vector<Subtree>())) {
+    left.push_back(
+        {arguments[0], std::to_string(below.level), std::to_string(below.index), to_hex(bytes_view(below.hash))});
+  }
+  return text_of({{"has", found.has_value()}, {"left", std::move(left)}});
 }
 
 Result<std::string> Admin::set_cut(const std::vector<std::string>& names) {

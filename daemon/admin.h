@@ -14,6 +14,9 @@
 //   ready                     {ready}: for clients of other hosts, see the same header
 //   scrub                     {passes, done, blocks, rows, damaged, ...}: begins a pass over all rows and blocks
 //   pin PATH, unpin PATH      {}: PATH is from the top of volume home; status has the pins in own_copy{...}
+//   has-blocks FILE LEVEL INDEX HASH
+//                             {has, left[]}: see held_blocks.h; FILE and HASH are hexadecimal. This host has the whole
+//                             subtree if `has` is true here, and for each list of arguments in `left`
 //   invite SECONDS            {word, expires}: an invitation code, valid for so long
 //   identity ROW              {client, boot, sequence, previous, host, time_ms}: lends an event for one write by the
 //                             command line, see IdentityPool; time_ms as Node::time_ms
@@ -111,6 +114,7 @@ class Admin {
   Result<std::string> counters() const;
   Result<std::string> scrub();
   Result<std::string> pin(const std::vector<std::string>& arguments, bool on);
+  Result<std::string> has_blocks(const std::vector<std::string>& arguments) const;
   Result<std::string> set_cut(const std::vector<std::string>& names);
   std::string others() const;
   Result<std::string> invite(const std::vector<std::string>& arguments);

@@ -5,14 +5,9 @@
 
 #include <cstdint>
 #include <utility>
-#include <vector>
 
-#include "daemon/cli/mounts.h"
-#include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
-#include "daemon/cli/tree_walk.h"
 #include "fs/format/entry.h"
-#include "fs/format/keys.h"
 #include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
@@ -60,60 +55,12 @@ void print_conflict(const fs::View& view, const std::string& path, std::string_v
   fmt::print("\n");
 }
 
-/// Returns the subdirectory `name` of `directory`.
-Result<fs::DirectoryId> step(Session& session, const fs::DirectoryId& directory, const std::string& name,
-                             const std::string& path) {
-  auto got =
-      session.call([&](auto& c) { return c.get(kVolumeHome, fs::partition_key(directory), fs::sort_key(name)); });
-  if (!got) return pass(std::move(got));
-  const auto view = fs::view_of(got->row, name);
-  const auto* shown = view.plain();
-  if (shown == nullptr) return fail(Errc::kNotFound, fmt::format("there is no {}", printable(path)));
-  if (shown->entry.type != fs::FileType::kDirectory) {
-    return fail(Errc::kNotDirectory, fmt::format("{} is no folder", printable(path)));
-  }
-  return shown->entry.directory_id;
-}
-
-Result<void> walk_path(Session& session, TreeWalk& walk, const std::string& root, const std::string& path) {
-  std::vector<std::string> names;
-  for (std::size_t at = root.size(); at < path.size();) {
-    const auto begin = path.find_first_not_of('/', at);
-    if (begin == std::string::npos) break;
-    at = std::min(path.find('/', begin), path.size());
-    names.push_back(path.substr(begin, at - begin));
-  }
-  auto directory = fs::root_directory();
-  auto so_far = root;
-  if (names.empty()) return walk.tree(directory, so_far);
-  for (std::size_t i = 0; i + 1 < names.size(); ++i) {
-    const auto next = join_path(so_far, names[i]);
-    auto below = step(session, directory, names[i], next);
-    if (!below) return pass(std::move(below));
-    directory = *below;
-    so_far = next;
-  }
-  return walk.entry(directory, so_far, names.back());
-}
-
 }  // namespace
 
-int conflicts(const ConflictsOptions& options) {
-  std::string socket = socket_path_of(options.socket);
-  std::string root = "/";
-  std::string path = "/";
-  if (options.path) {
-    path = absolute_path(*options.path);
-    const auto mounted = mount_above(path);
-    if (!mounted) {
-      return give_up({Errc::kRefused, fmt::format("{} lies in no mount of kinfs; without a path, all of volume home is "
-                                                  "looked through",
-                                                  printable(path))});
-    }
-    root = mounted->directory;
-    socket = socket_of_mount(root, options.socket);
-  }
-  auto session = Session::open(socket);
+int conflicts(const WalkOptions& options) {
+  const auto start = start_of_walk(options);
+  if (!start) return give_up(start.error());
+  auto session = Session::open(start->socket);
   if (!session) return give_up(session.error());
   std::uint64_t count = 0;
   TreeWalk walk(*session, [&](const fs::View& view, const std::string& folder, std::string_view name) {
@@ -121,7 +68,7 @@ int conflicts(const ConflictsOptions& options) {
     ++count;
     print_conflict(view, join_path(folder, name), name, options.json);
   });
-  if (auto done = walk_path(*session, walk, root, path); !done) return give_up(done.error());
+  if (auto done = walk.from(*start); !done) return give_up(done.error());
   if (walk.degraded()) {
     complain("note: fewer hosts than the volume's r answered; the others may know of more");
   }

@@ -13,6 +13,7 @@
 #include "daemon/cli/leave.h"
 #include "daemon/cli/mount.h"
 #include "daemon/cli/nodes.h"
+#include "daemon/cli/not_here.h"
 #include "daemon/cli/pin.h"
 #include "daemon/cli/scrub.h"
 #include "daemon/cli/session.h"
@@ -34,7 +35,7 @@ struct Words {
   SyncOptions sync;
   PinOptions pin;
   RingOptions ring;
-  ConflictsOptions conflicts;
+  WalkOptions walk;
   MountOptions mount;
   UmountOptions umount;
   InitOptions init;
@@ -195,9 +196,9 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   auto* scrubs = app.add_subcommand("scrub", "read all rows and blocks here now; exit 1 when one was damaged");
   scrubs->callback([&] { run = [&] { return scrub(w.scrub); }; });
   auto* c = app.add_subcommand("conflicts", "names with more than one version; exit 1 when there are any");
-  c->add_option("PATH", w.conflicts.path, "a file or folder in a mount; without it, all of volume home");
-  c->add_flag("--json", w.conflicts.json, "one object a line: path, plain, siblings[{name, host, time, type, size}]");
-  c->callback([&] { run = [&] { return conflicts(w.conflicts); }; });
+  c->add_option("PATH", w.walk.path, "a file or folder in a mount; without it, all of volume home");
+  c->add_flag("--json", w.walk.json, "one object a line: path, plain, siblings[{name, host, time, type, size}]");
+  c->callback([&] { run = [&] { return conflicts(w.walk); }; });
 }
 
 void add_pins(CLI::App& app, Words& w, Run& run) {
@@ -209,6 +210,10 @@ void add_pins(CLI::App& app, Words& w, Run& run) {
   auto* u = app.add_subcommand("unpin", "let its large files go when room is short; exit 1 when it has no pin");
   u->add_option("PATH", w.pin.path, "as `kinfs pin --list` prints it")->required();
   u->callback([&] { run = [&] { return unpin(w.pin); }; });
+  auto* n = app.add_subcommand("not-here", "large files that this host lacks; exit 1 when there are any");
+  n->add_option("PATH", w.walk.path, "a file or folder in a mount; without it, all of volume home");
+  n->add_flag("--json", w.walk.json, "one object a line: path, size");
+  n->callback([&] { run = [&] { return not_here(w.walk); }; });
 }
 
 void add_mounts(CLI::App& app, Words& w, Run& run) {
@@ -283,7 +288,7 @@ int main_of(int argc, char** argv) {
                usage_error(app, e, std::vector<std::string>(argv + 1, argv + argc)));
     return kExitUsage;
   }
-  words.kv.socket = words.status.socket = words.ring.socket = words.conflicts.socket = words.mount.socket =
+  words.kv.socket = words.status.socket = words.ring.socket = words.walk.socket = words.mount.socket =
       words.invite.socket = words.leave.socket = words.nodes_of.socket = words.scrub.socket = words.volume.socket =
           words.typed.socket = words.sync.socket = words.pin.socket = words.socket;
   const int code = run ? run() : kExitUsage;

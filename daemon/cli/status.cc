@@ -18,15 +18,6 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string bytes_words(std::uint64_t n) {
-  if (n < 10'000) return fmt::format("{} B", n);
-  constexpr std::string_view kUnits[] = {"KiB", "MiB", "GiB", "TiB", "PiB"};
-  double v = static_cast<double>(n);
-  std::size_t unit = 0;
-  for (v /= 1024; v >= 1000 && unit + 1 < std::size(kUnits); ++unit) v /= 1024;
-  return fmt::format("{:.1f} {}", v, kUnits[unit]);
-}
-
 std::string text_at(const Json& json, const char* key, const std::string& none = "-") {
   const auto found = json.find(key);
   return found != json.end() && found->is_string() ? found->get<std::string>() : none;
@@ -183,7 +174,7 @@ void print_own_copy(const Json& s, const std::string& self) {
   }
   if (coming != 0) fmt::print("not here          {} rows and blocks, on their way from the others\n", coming);
   if (copy.value("short_of_room", false)) {
-    fmt::print("not here          at least {} large files, since {} has room for {}; `kinfs pin` chooses\n",
+    fmt::print("not here          at least {} large files, since {} has room for {}; see `kinfs not-here`\n",
                number("files_not_here"), self, bytes_words(number("room")));
   }
   if (const auto pins = copy.value("pins", Json::array()).size(); pins != 0) {
@@ -258,6 +249,15 @@ void print_status(const Json& s) {
 }
 
 }  // namespace
+
+std::string bytes_words(std::uint64_t n) {
+  if (n < 10'000) return fmt::format("{} B", n);
+  constexpr std::string_view kUnits[] = {"KiB", "MiB", "GiB", "TiB", "PiB"};
+  double v = static_cast<double>(n);
+  std::size_t unit = 0;
+  for (v /= 1024; v >= 1000 && unit + 1 < std::size(kUnits); ++unit) v /= 1024;
+  return fmt::format("{:.1f} {}", v, kUnits[unit]);
+}
 
 std::string obstacle_of(const Json& task) {
   if (!task.contains("obstacle")) return "";

@@ -1,6 +1,7 @@
 // kinfs status and kinfs ring: print the daemon's view of the cluster, as tables or as JSON.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -13,6 +14,9 @@ struct StatusOptions {
   std::string socket;
   bool json = false;
 };
+
+/// Returns a size as people read it, such as "1.5 MiB".
+std::string bytes_words(std::uint64_t n);
 
 /// Returns what keeps a task of the status from ending, and the host that reported it. Empty when nothing is known.
 std::string obstacle_of(const Json& task);

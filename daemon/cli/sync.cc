@@ -67,7 +67,7 @@ Left print_limits(const Json& status) {
     complain(h.at("name").get<std::string>() + " is away; changes are exchanged when it is back");
   }
   if (status.value("own_copy", Json::object()).value("files_not_here", 0) != 0) {
-    complain("some large files are not here for lack of room; `kinfs pin` chooses");
+    complain("some large files are not here for lack of room; `kinfs not-here` lists them");
   }
   return {};
 }

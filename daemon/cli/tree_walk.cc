@@ -2,12 +2,68 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "daemon/cli/mounts.h"
+#include "daemon/cli/process.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::daemon {
+namespace {
+
+/// Returns the subdirectory `name` of `directory`.
+Result<fs::DirectoryId> step(Session& session, const fs::DirectoryId& directory, const std::string& name,
+                             const std::string& path) {
+  auto got =
+      session.call([&](auto& c) { return c.get(kVolumeHome, fs::partition_key(directory), fs::sort_key(name)); });
+  if (!got) return pass(std::move(got));
+  const auto view = fs::view_of(got->row, name);
+  const auto* shown = view.plain();
+  if (shown == nullptr) return fail(Errc::kNotFound, fmt::format("there is no {}", printable(path)));
+  if (shown->entry.type != fs::FileType::kDirectory) {
+    return fail(Errc::kNotDirectory, fmt::format("{} is no folder", printable(path)));
+  }
+  return shown->entry.directory_id;
+}
+
+}  // namespace
 
 std::string join_path(const std::string& folder, std::string_view name) {
   return folder + (folder.ends_with('/') ? "" : "/") + std::string(name);
+}
+
+Result<WalkStart> start_of_walk(const WalkOptions& options) {
+  if (!options.path) return WalkStart{socket_path_of(options.socket)};
+  const auto path = absolute_path(*options.path);
+  const auto mounted = mount_above(path);
+  if (!mounted) {
+    return fail(Errc::kRefused,
+                fmt::format("{} lies in no mount of kinfs; without a path, all of volume home is looked through",
+                            printable(path)));
+  }
+  return WalkStart{socket_of_mount(mounted->directory, options.socket), mounted->directory, path};
+}
+
+Result<void> TreeWalk::from(const WalkStart& start) {
+  const auto& path = start.path;
+  std::vector<std::string> names;
+  for (std::size_t at = start.top.size(); at < path.size();) {
+    const auto begin = path.find_first_not_of('/', at);
+    if (begin == std::string::npos) break;
+    at = std::min(path.find('/', begin), path.size());
+    names.push_back(path.substr(begin, at - begin));
+  }
+  auto directory = fs::root_directory();
+  auto so_far = start.top;
+  if (names.empty()) return tree(directory, so_far);
+  for (std::size_t i = 0; i + 1 < names.size(); ++i) {
+    const auto next = join_path(so_far, names[i]);
+    auto below = step(session_, directory, names[i], next);
+    if (!below) return pass(std::move(below));
+    directory = *below;
+    so_far = next;
+  }
+  return entry(directory, so_far, names.back());
 }
 
 Result<void> TreeWalk::tree(const kinfs::fs::DirectoryId& directory, const std::string& path) {

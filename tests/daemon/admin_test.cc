@@ -2,6 +2,7 @@
 #include "daemon/admin.h"
 
 #include "../cluster/giving_fixture.h"
+#include "cluster/core/upkeep/tree_shape.h"
 #include "daemon/cli/status.h"
 #include "silent_access.h"
 
@@ -44,11 +45,31 @@ TEST_F(AdminTest, ATaskSaysWhatKeepsItFromItsEnd) {
 }
 
 TEST_F(AdminTest, ARequestWithoutItsArgumentsIsRefused) {
-  for (const std::string command : {"identity", "identity-done"}) {
+  for (const std::string command : {"identity", "identity-done", "has-blocks"}) {
     const auto answer = admin->answer({command, {}});
     const auto* error = std::get_if<Error>(&answer);
     ASSERT_NE(error, nullptr) << command;
     EXPECT_EQ(error->code, Errc::kInvalid) << error->text;
+  }
+}
+
+TEST_F(AdminTest, HasBlocksNamesTheSubtreesThatAreLeft) {
+  const auto ask = [this](const Json& arguments) {
+    const auto answer = admin->answer({"has-blocks", arguments.get<std::vector<std::string>>()});
+    const auto* found = std::get_if<cluster::AdminAnswer>(&answer);
+    return found != nullptr ? Json::parse(found->json) : Json();
+  };
+  const auto below = sha256("a node that is not here");
+  const auto root = Bytes(bytes_view(cluster::kHole)) + Bytes(bytes_view(below));
+  ASSERT_TRUE(disk.put_block({kVolumeHome, "file", 0, sha256(root)}, share(root)));
+  const auto file = to_hex("file"), hash = to_hex(bytes_view(sha256(root)));
+  const auto top = ask({file, "2", "0", hash});
+  EXPECT_EQ(top.at("has"), true);
+  ASSERT_EQ(top.at("left"), Json::array({{file, "1", "1", to_hex(bytes_view(below))}}));
+  EXPECT_EQ(ask(top.at("left").at(0)).at("has"), false);
+  for (const auto& wrong : {Json{"x", "2", "0", hash}, Json{file, "9", "0", hash}, Json{file, "2", "-1", hash},
+                            Json{file, "2", "0", hash + "00"}}) {
+    EXPECT_TRUE(ask(wrong).is_null()) << wrong;
   }
 }
 

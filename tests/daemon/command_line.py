@@ -39,7 +39,7 @@ class CommandLine(DaemonTest):
     def test_no_daemon(self):
         nobody = self.at("nobody.sock")
         for arguments in (["status"], ["ring"], ["get", "k"], ["put", "k"], ["del", "k"], ["conflicts"],
-                          ["mount", "home", self.directory]):
+                          ["not-here"], ["mount", "home", self.directory]):
             with self.subTest(arguments):
                 text = self.says(run(program("kinfs"), "--socket", nobody, *arguments), UNREACHABLE, nobody,
                                  "kinfsd --config")
@@ -63,6 +63,7 @@ class CommandLine(DaemonTest):
                                  (["umount", self.directory], [self.directory, "nothing is mounted"]),
                                  (["umount", "/proc"], ["/proc", "not kinfs"]),
                                  (["conflicts", self.directory], [self.directory, "no mount of kinfs"]),
+                                 (["not-here", self.directory], [self.directory, "no mount of kinfs"]),
                                  (["lab", "up", self.at("full")], [self.at("full"), "not empty", "thesis.txt"]),
                                  (["lab", "up", self.at("file")], [self.at("file")]),
                                  (["lab", "up", self.at("no", "parent")], [self.at("no"), "mkdir -p"]),

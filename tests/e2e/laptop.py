@@ -3,6 +3,7 @@
     laptop.py [--rounds N] [--changes N]
 """
 import errno
+import json
 import os
 import signal
 import time
@@ -215,6 +216,36 @@ class Room(WithLaptop):
         laptop.must("kinfs", "sync")
         self.hosts.cut(laptop)
         self.reads(laptop, "b")
+
+    def test_not_here_lists_the_files_that_cannot_be_read(self):
+        self.begin(1)
+        laptop = self.add_laptop(room_mib=6)
+        for name in ("films/a", "films/b", "films/c", "films/d", "work/plan"):
+            self.put(self.near[0], name, 2 * MIB)
+        self.put(self.near[0], "small", 1000)
+        self.assertEqual(self.near[0].must("kinfs", "not-here"), "")
+        laptop.must("kinfs", "sync")
+        laptop.must("kinfs", "pin", f"{SHARED}/work")
+        with open(on(self.near[0], "sparse"), "wb") as file:  # two levels of nodes
+            for offset in (0, 200 * MIB):
+                os.pwrite(file.fileno(), os.urandom(8 * MIB), offset)
+        laptop.must("kinfs", "sync")
+        laptop.must("head", "-c", "1", f"{SHARED}/sparse")
+        self.fits(laptop, 6)
+        self.hosts.cut(laptop)
+        self.restart(laptop)
+        done = laptop.run("kinfs", "not-here")
+        self.assertEqual(done.returncode, ATTENTION)
+        self.assertIn(b"kinfs pin", done.stderr)
+        paths = [f"{SHARED}/{name}" for name in (*self.files, "sparse")]
+        unreadable = [path for path in paths if laptop.run("md5sum", path).returncode != 0]
+        self.assertCountEqual(done.stdout.decode().splitlines(), unreadable)
+        self.assertEqual(json.loads(laptop.run("kinfs", "not-here", "--json", f"{SHARED}/sparse").stdout),
+                         {"path": f"{SHARED}/sparse", "size": 208 * MIB})
+        self.assertEqual(laptop.must("kinfs", "not-here", f"{SHARED}/work"), "")
+        self.reconnect(laptop)
+        laptop.must("kinfs", "pin", SHARED)
+        self.assertEqual(laptop.must("kinfs", "not-here"), "")
 
     def test_fsync_does_not_fetch_the_file(self):
         self.begin(1)
