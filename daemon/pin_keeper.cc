@@ -196,6 +196,9 @@ void PinKeeper::fetched(const Block& block, const BlockKey& key, const std::opti
   if (found == nullptr) {
     const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
     pass_->obstacle = error != nullptr ? *error : Error{Errc::kTimeout, "no host has sent a block in time"};
+    if (pass_->obstacle->code == Errc::kCorrupt) {
+      pass_->obstacle->text = "a part of a pinned file is on no host; `kinfs scrub` names the file";
+    }
     return;
   }
   if (!access_.node()->has_block(key)) {

@@ -23,6 +23,7 @@ constexpr auto kObstacleMayLast = std::chrono::seconds(5);
 struct Left {
   std::string words;  // empty: nothing
   bool in_vain = false;
+  bool needs_a_person = false;  // waiting longer does not help
 };
 
 std::string own_name(const Json& status) { return status.at("node").at("name").get<std::string>(); }
@@ -53,7 +54,7 @@ Left left_of_pins(const Json& status, std::optional<std::uint64_t>& passes) {
   const bool is_stuck = copy.at("is_stuck").get<bool>();
   return {
       fmt::format("{}{}: {}", is_stuck ? "" : "waiting: ", missing, printable(copy.at("obstacle").get<std::string>())),
-      is_stuck};
+      is_stuck, is_stuck};
 }
 
 std::function<Left(const Json&)> pins_part() {
@@ -137,8 +138,12 @@ int wait_for_all(const std::string& socket, const std::vector<std::function<Left
   } catch (const Json::exception& e) {
     return give_up_unreadable(e);
   }
-  if (has_waited) complain(left.in_vain ? "not done; run this again later" : "done");
-  return left.in_vain ? kExitAttention : kExitDone;
+  if (left.in_vain) {
+    complain(left.needs_a_person ? "not done" : "not done; run this again later");
+    return kExitAttention;
+  }
+  if (has_waited) complain("done");
+  return kExitDone;
 }
 
 }  // namespace

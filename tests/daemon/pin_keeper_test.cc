@@ -92,5 +92,14 @@ TEST_F(PinKeeperTest, AMissingBlockIsSoughtUntilItIsHere) {
   EXPECT_EQ(keeper.progress().files_missing, 0u);
 }
 
+TEST_F(PinKeeperTest, ALostBlockIsReportedWithAWayOut) {
+  add_file(work, "file");
+  access.answer = Error{Errc::kCorrupt, "block 00 is on none of its hosts"};
+  work_for(10);
+  const auto obstacle = keeper.progress().obstacle.value_or(Error{});
+  EXPECT_EQ(obstacle.code, Errc::kCorrupt);
+  EXPECT_NE(obstacle.text.find("`kinfs scrub`"), std::string::npos) << obstacle.text;
+}
+
 }  // namespace
 }  // namespace kinfs::daemon

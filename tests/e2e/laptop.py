@@ -286,6 +286,7 @@ class Room(WithLaptop):
         done = laptop.run("kinfs", "pin", f"{SHARED}/films")
         self.assertEqual(done.returncode, ATTENTION)
         self.assertIn(b"no room for all that is pinned", done.stderr)
+        self.assertNotIn(b"again later", done.stderr)
         self.put(laptop, "small", 1000)
         laptop.must("kinfs", "unpin", f"{SHARED}/films")
         for host in self.hosts.all:
