@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <set>
@@ -25,7 +26,14 @@ class Disk : public MemStore {
   std::set<Bytes> corrupt;  // sort keys
   bool full = false;
   mutable int looks = 0;
+  std::uint64_t size_bytes = 0;  // only blocks fill it; 0: not bounded
 
+  StoreUsage usage() const override {
+    auto out = MemStore::usage();
+    out.total_bytes = size_bytes;
+    out.free_bytes = size_bytes - std::min(size_bytes, out.block_bytes);
+    return out;
+  }
   Result<SharedBytes> get_block(const BlockKey& key) const override {
     if (block_error) return fail(*block_error, "as the test says");
     return MemStore::get_block(key);

@@ -1,0 +1,55 @@
+// Tests which files a roaming host evicts when its disk is nearly full. The simulator's disks have no size.
+#include "core_fixture.h"
+
+namespace kinfs::cluster {
+namespace {
+
+constexpr std::uint64_t kMiB = 1 << 20;
+
+class RoomTest : public CoreTest {
+ protected:
+  /// The host has two files, and room for one. The one that was used earlier is in the journal, and stays there.
+  RoomTest() {
+    config.roaming = {config.self};
+    config.room_bytes = BlockTree::kLeafBytes * 3 / 2;
+    EXPECT_TRUE(disk.apply({.add_block_hints = {{kJournal, 1, earlier}}}));
+    start();
+  }
+  BlockKey add_file(const Bytes& id, std::uint64_t used_at) {
+    const Bytes bytes(BlockTree::kLeafBytes, id.front());
+    const BlockKey key{kVolumeHome, id, 0, sha256(bytes)};
+    EXPECT_TRUE(disk.put_block(key, share(bytes), used_at));
+    return key;
+  }
+  /// Plays the near hosts for ten seconds. They take nothing of the journal.
+  void owners_say(bool have_blocks) {
+    for (int turn = 0; turn < 1000; ++turn) {
+      if (const auto asked = next<SyncBlocks>(1)) receive(asked->to, asked->id, SyncBlocksReply{have_blocks});
+    }
+  }
+  bool has(const BlockKey& key) const { return disk.has_block(key).value(); }
+
+  const BlockKey earlier = add_file("earlier", 1);
+  const BlockKey later = add_file("later", 2);
+};
+
+TEST_F(RoomTest, ALaterFileGoesFirstOnlyWhenTheDiskIsNearlyFull) {
+  disk.size_bytes = 1024 * kMiB;
+  owners_say(/*have_blocks=*/true);
+  EXPECT_TRUE(has(later));
+  disk.size_bytes = 160 * kMiB;
+  owners_say(/*have_blocks=*/true);
+  EXPECT_FALSE(has(later));
+  EXPECT_TRUE(has(earlier));
+}
+
+TEST_F(RoomTest, ANearlyFullDiskKeepsWhatTheOwnersLack) {
+  disk.size_bytes = 160 * kMiB;
+  owners_say(/*have_blocks=*/false);
+  EXPECT_TRUE(has(later));
+  EXPECT_TRUE(has(earlier));
+  EXPECT_EQ(node.value().only_here(), 2u);
+}
+
+}  // namespace
+}  // namespace kinfs::cluster
