@@ -101,6 +101,26 @@ def drop_caches():
         return False
 
 
+class StolenTime:
+    """Measures the share of processor time that the host of this virtual machine gives to others.
+
+    A call to kinfs wakes several processes, and a sleeping processor wakes late on a crowded host. So the figures fall
+    by much more than this share.
+    """
+
+    def __init__(self) -> None:
+        self.began = self.ticks()
+
+    @staticmethod
+    def ticks() -> list[int]:
+        with open("/proc/stat", encoding="ascii") as file:
+            return [int(word) for word in file.readline().split()[1:9]]  # the last one is the stolen time
+
+    def __str__(self) -> str:
+        passed = [now - began for now, began in zip(self.ticks(), self.began)]
+        return f"{100 * passed[-1] / max(1, sum(passed)):.0f} % of the processor time"
+
+
 def compare_hosts(peer, place_name):
     if peer.can("settle"):
         peer.ask("settle", timeout=300)
@@ -155,6 +175,7 @@ def run_rounds(peers, options, scratch):
     source = Source(scratch, options.scale)
     print(f"tree: {source.files} files, {source.bytes / 1e6:.1f} MB", file=sys.stderr)
     record = {"machine": machine(), "tree": {"files": source.files, "bytes": source.bytes}, "versions": {}, "runs": []}
+    stolen = StolenTime()
     for round_number in range(1, options.rounds + 1):
         first = round_number % len(peers)  # who comes later finds the machine busier
         for peer in peers[first:] + peers[:first]:
@@ -170,6 +191,7 @@ def run_rounds(peers, options, scratch):
                 with contextlib.suppress(RuntimeError, subprocess.SubprocessError):
                     peer.ask("down", timeout=300)
             record["runs"].append({"round": round_number, "peer": peer.name, "wrong": wrong, "results": results})
+            record["machine"]["stolen"] = str(stolen)
             with open(os.path.join(options.out, "results.json"), "w", encoding="utf-8") as file:
                 json.dump(record, file, indent=1)
             for text in [wrong] + [f"{r['name']}: {r['wrong']}" for r in results if "wrong" in r]:

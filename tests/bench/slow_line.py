@@ -21,7 +21,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Iterator
 
-from bench import Source, short
+from bench import Source, StolenTime, short
 from workloads import WORKLOADS, Place, put
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
@@ -128,6 +128,7 @@ def main() -> None:
     if not all(map(shutil.which, ("git", "vde_switch", "wirefilter"))):
         parser.error("to be installed first: apt-get install git vde-switch vde-wirefilter")
     figures: Figures = collections.defaultdict(list)
+    stolen = StolenTime()
     with tempfile.TemporaryDirectory(prefix="kinfs-bench-scratch-", dir="/var/tmp") as scratch:
         source = Source(scratch, options.scale)
         for _ in range(options.rounds):
@@ -138,6 +139,7 @@ def main() -> None:
         cells = connected, alone, connected / alone, max(figures[name, "handed over"])
         print(f"| {name} | {' | '.join(map(short, cells))} |")
     print(f"\nfrom close(2) to a near host: {short(max(figures['stream', 'way']))} s")
+    print(f"stolen by the host of this machine: {stolen}")
 
 
 if __name__ == "__main__":
