@@ -92,6 +92,10 @@ Hlc Row::oldest() const {
   return out;
 }
 
+bool Row::has_blocks() const {
+  return std::any_of(versions.begin(), versions.end(), [](const Version& v) { return v.tree.has_value(); });
+}
+
 bool Row::is_grave() const {
   return !empty() &&
          std::all_of(versions.begin(), versions.end(), [](const Version& v) { return v.tombstone && v.value.empty(); });

@@ -5,6 +5,24 @@
 #include "storage/record_codec.h"
 
 namespace kinfs::cluster {
+namespace {
+
+/// Whether the message, or its answer, takes a noticeable time on a thin line.
+bool loads_line(const Body& body) {
+  constexpr std::size_t kLargeBytes = 32 << 10;
+  std::size_t bytes = 0;
+  if (const auto* write = std::get_if<WriteBlock>(&body)) bytes = write->bytes->size();
+  if (const auto* found = std::get_if<ReadBlockReply>(&body); found != nullptr && found->bytes)
+    bytes = found->bytes->size();
+  if (const auto* batch = std::get_if<HandOver>(&body)) {
+    for (const auto& write : batch->writes) {
+      for (const auto& [sort_key, row] : write.rows) bytes += scan_weight(sort_key, row);
+    }
+  }
+  return bytes >= kLargeBytes || std::holds_alternative<ReadBlock>(body);
+}
+
+}  // namespace
 
 void Core::adopt(LayoutHistory history, const std::vector<Member>& members) {
   const auto before = peers.members();
@@ -149,6 +167,10 @@ void Core::met_damage(const RowKey& key) const {
 
 void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout) {
   ++counters.messages_out;
+  if (is_far(to) && loads_line(body)) {
+    peers.loaded(to, now);
+    ttl_ms = std::max(ttl_ms, patience_ms(to));
+  }
   effects_.push_back({origin, Send{Message{config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)}}});
 }
 

@@ -87,6 +87,7 @@ class Core {
   Time now;
   std::size_t bytes_held = 0;        // sum of all HeldBytes
   std::optional<ClientId> follower;  // the mount that is told of changes (rows/change_feed.h)
+  std::set<RowKey> replaced_large;   // rows in the journal that had blocks before (rows/journal.h)
   bool is_short_of_room = false;     // changed by Room alone
 
   bool bug(PlantedBug b) const { return config.bug == b; }
@@ -107,6 +108,21 @@ class Core {
   /// The host that gets the hints for `target` now: itself if it answers; for a roaming host, else a near host that
   /// reaches it.
   std::optional<NodeId> way_to(NodeId target) const;
+  /// Whether this node or `node` roams. The line between them may then be thin.
+  bool is_far(NodeId node) const {
+    return (roams() || placement.head().roams(node)) && !bug(PlantedBug::kFloodThinLine);
+  }
+  /// Whether messages to `node` have waited noticeably of late.
+  bool lags(NodeId node) const { return is_far(node) && peers.lag(node).ms() > config.request_timeout_ms / 3; }
+  /// The time limit for an answer of `node`, where no client's write waits for it.
+  std::uint32_t patience_ms(NodeId node) const {
+    const auto usual_ms = config.request_timeout_ms;
+    return is_far(node) ? static_cast<std::uint32_t>(peers.lag(node).patience_ms(usual_ms)) : usual_ms;
+  }
+  /// The time to live of probes and answers to `node`. These do no harm if they are late.
+  std::uint32_t probe_ttl_ms(NodeId node, std::uint32_t usual_ms) const {
+    return is_far(node) ? std::max<std::uint32_t>(usual_ms, LineLag::kMostMs) : usual_ms;
+  }
   /// Whether near hosts lack something that was written here. It reaches them by the journal alone, in its order.
   bool has_news() const { return roams() && store.hint_count(kJournal) > 0 && !bug(PlantedBug::kPassJournalBy); }
   /// The journal has brought something to the others, or has nothing for them.

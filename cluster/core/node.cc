@@ -99,6 +99,7 @@ Result<void> Node::start(Time now) {
   parts_->volumes.start(meta);
   core.peers.start(core.now);
   if (auto started = parts_->hints.start(); !started) return started;
+  parts_->journal.start();
   parts_->sums.start();
   parts_->anti_entropy.start();
   parts_->horizon.start();
@@ -274,6 +275,7 @@ bool Node::has_block(const BlockKey& key) const { return parts_->core.has_block(
 bool Node::has_first_copy() const { return parts_->core.placement.reading().roams(self()) && incomplete() == 0; }
 double Node::given() const { return parts_->anti_entropy.given(); }
 const std::optional<Obstacle>& Node::obstacle() const { return parts_->anti_entropy.obstacle(); }
+CatchUp Node::catch_up(std::int64_t since_ms) { return parts_->anti_entropy.catch_up(since_ms); }
 void Node::scrub() { parts_->scrub.hurry(); }
 void Node::forget_lost() { parts_->blocks.forget_lost(); }
 double Node::scrubbed() const { return parts_->scrub.done(); }

@@ -101,6 +101,9 @@ enum class PlantedBug : std::uint32_t {
   kAskElsewhere,          // the mount of a roaming host turns to other hosts while its daemon is away
   kEvictUnconfirmed,      // a roaming host makes room by erasing blocks that their owners lack
   kKeepWhenShort,         // a host that is short of room keeps the blocks that no version needs
+  kFloodThinLine,         // the line of a roaming host is taken for a fast one
+  kRemoveFirst,           // a removal leaves a roaming host before the large file that takes its place
+  kTrustHints,            // a host takes itself for up to date as soon as the hosts in reach have no hints for it
 };
 
 class Layout;
@@ -232,6 +235,13 @@ struct Obstacle {
   Error error;
 };
 
+/// See Node::catch_up.
+struct CatchUp {
+  /// Near hosts in reach. A roaming host that has compared with none also waits for those that are away.
+  std::vector<NodeId> left;
+  std::optional<Obstacle> obstacle;  // a damaged disk that has kept a comparison from its end
+};
+
 struct NodeParts;
 
 class Node {
@@ -288,6 +298,9 @@ class Node {
   double given() const;
   /// The last known reason why given() does not reach 1; nullopt when there is none.
   const std::optional<Obstacle>& obstacle() const;
+  /// Compares with the near hosts until all that they had at `since_ms` (Time::mono_ms) is here; call it again until no
+  /// host is left. Hints do not tell this: their host may be away.
+  CatchUp catch_up(std::int64_t since_ms);
   /// Begins to read all rows and blocks now, as fast as other work allows.
   void scrub();
   /// The share of the present scrub that is done, 0 to 1.

@@ -33,6 +33,16 @@ SharedBytes BlockCache::find(const Digest256& hash) {
   return bytes != nullptr ? bytes : streamed_.find(hash);
 }
 
+Task<Result<SharedBytes>> BlockCache::get_block(Client& client, BlockKey key) {
+  constexpr int kMostTries = 12;
+  for (int tries = 1;; ++tries) {
+    const auto before = arrived_;
+    auto got = co_await client.get_block(key);
+    if (got) ++arrived_;
+    if (got || got.error().code != Errc::kTimeout || arrived_ == before || tries == kMostTries) co_return got;
+  }
+}
+
 void BlockCache::insert(const Digest256& hash, SharedBytes bytes, BlockUse use) {
   (use == BlockUse::kStreamed ? streamed_ : kept_).insert(hash, std::move(bytes));
 }

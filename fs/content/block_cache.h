@@ -8,6 +8,7 @@
 #include <list>
 #include <unordered_map>
 
+#include "client/client.h"
 #include "client/task.h"
 #include "storage/bytes.h"
 
@@ -28,6 +29,9 @@ class BlockCache {
   SharedBytes find(const Digest256& hash);
   void insert(const Digest256& hash, SharedBytes bytes, BlockUse use);
   std::size_t bytes() const { return kept_.bytes() + streamed_.bytes(); }
+  /// As Client::get_block; does not use the cache. On a thin line a block may wait for others longer than one call
+  /// lasts. So a call that times out is repeated, some times, as long as other blocks arrive.
+  Task<Result<SharedBytes>> get_block(Client& client, BlockKey key);
 
   AsyncSemaphore slots{kAllBlocksInFlight};  // for blocks that are sent
 
@@ -54,6 +58,7 @@ class BlockCache {
   };
 
   Recent kept_, streamed_;
+  std::uint64_t arrived_ = 0;  // through get_block
 };
 
 }  // namespace kinfs::fs

@@ -176,7 +176,7 @@ Task<Result<SharedBytes>> FileContent::Impl::fetch(Self self, BlockName name, Bl
     co_return shared;
   }
   self->fetching.emplace(name, FetchWaiters{});
-  auto got = co_await self->client.get_block(self->key_of(name));
+  auto got = co_await self->cache.get_block(self->client, self->key_of(name));
   if (got && (*got == nullptr || (*got)->size() > kBlockBytes)) {
     got = fail(Errc::kCorrupt, "block " + to_hex(bytes_view(name.second)) + " is larger than blocks are");
   }

@@ -11,6 +11,18 @@ class JournalTest : public CoreTest {
     start();
     hear_peers();
   }
+  BlockKey store_block() {
+    const Bytes bytes = "many bytes";
+    BlockKey key{VolumeId{2}, "file", 0, sha256(bytes)};
+    node.value().request(1, PutBlockRequest{key, share(bytes), {}}, 4000, now);
+    run();
+    return key;
+  }
+  void remove(const Bytes& key) {
+    auto marker = version("");
+    marker.tombstone = true;
+    ASSERT_TRUE(std::holds_alternative<PutResult>(put(key, {}, {marker})));
+  }
   /// The next part of the journal.
   std::optional<Message> part(int ticks = 100) {
     auto message = next<HandOver>(ticks);
@@ -36,7 +48,7 @@ TEST_F(JournalTest, AWriteWaitsForNobodyAndGoesToOneHost) {
 }
 
 TEST_F(JournalTest, RowsGatherOnlyWhenNoFullBatchWaits) {
-  for (int i = 0; i < 100; ++i) put(std::to_string(i), {}, {version(Bytes(16 << 10, 'x'))});
+  for (int i = 0; i < 40; ++i) put(std::to_string(i), {}, {version(Bytes(16 << 10, 'x'))});
   const auto full = part();
   ASSERT_TRUE(full);
   receive(full->to, full->id, WriteRowsReply{});
@@ -85,10 +97,7 @@ TEST_F(JournalTest, WhatIsNeverTakenKeepsTheOthersNotForLong) {
 }
 
 TEST_F(JournalTest, ALargeFileHoldsUpSmallOnesForTenSeconds) {
-  const Bytes bytes = "many bytes";
-  const BlockKey key{VolumeId{2}, "file", 0, sha256(bytes)};
-  node->request(1, PutBlockRequest{key, share(bytes), {}}, 4000, now);
-  run();
+  const auto key = store_block();
   auto large = version("large");
   large.tree = BlockTree{"file", 0, key.hash};
   put("large", {}, {large});
@@ -97,6 +106,24 @@ TEST_F(JournalTest, ALargeFileHoldsUpSmallOnesForTenSeconds) {
   EXPECT_FALSE(part(900));
   const auto rows = part(300);
   EXPECT_EQ(keys_of(rows), std::vector<Bytes>{"small"});
+}
+
+TEST_F(JournalTest, ASmallFilePassesThousandsOfRemovals) {
+  store_block();
+  for (int i = 0; i < 5000; ++i) remove(std::to_string(i));
+  put("small", {}, {version("v")});
+  EXPECT_EQ(keys_of(part(1200)), std::vector<Bytes>{"small"});
+}
+
+// The row with the new name may have changed again, and stand behind that block.
+TEST_F(JournalTest, ARemovalWaitsForALaterBlock) {
+  remove("old name");
+  store_block();
+  const auto block = next<WriteBlock>();
+  ASSERT_TRUE(block);
+  EXPECT_FALSE(part(50));
+  receive(block->to, block->id, WriteBlockReply{});
+  EXPECT_EQ(keys_of(part()), std::vector<Bytes>{"old name"});
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ class RoomTest : public CoreTest {
   }
   BlockKey add_file(const Bytes& id, std::uint64_t used_at) {
     const Bytes bytes(BlockTree::kLeafBytes, id.front());
-    const BlockKey key{kVolumeHome, id, 0, sha256(bytes)};
+    BlockKey key{kVolumeHome, id, 0, sha256(bytes)};
     EXPECT_TRUE(disk.put_block(key, share(bytes), used_at));
     return key;
   }

@@ -68,6 +68,9 @@ scenario_finds(45_comparing_with_a_roaming_host pass-journal-by)
 scenario_finds(46_one_near_host_in_reach forget-hint)
 scenario_finds(48_no_room_for_blocks evict-unconfirmed keep-when-short)
 scenario_finds(50_name_taken_meanwhile look-once)
+scenario_finds(52_thin_line flood-thin-line)
+scenario_finds(53_removals_wait remove-first)
+scenario_finds(54_catching_up trust-hints)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk

@@ -528,7 +528,8 @@ void History::saved(std::size_t host, const Batch& batch) {
 }
 
 /// A near host is about to have `v`, which a roaming host has written. If it replaces something, W owners have all that
-/// was written before it there, but for what was replaced in its turn.
+/// was written before it there, but for what was replaced in its turn. Only a small value that replaces a small one may
+/// pass writes that have waited for blocks for ten seconds.
 void History::check_order(const Version& v) {
   const auto id = id_of(v);
   if (id == 0 || id > writes_.size() || writes_[id - 1].superseded.empty()) return;
@@ -536,10 +537,16 @@ void History::check_order(const Version& v) {
   constexpr std::int64_t kNoticedUs = 3'000'000;
   const bool is_calm = std::max(last_loss_us_, last_disk_loss_us_) < 0 && world_.now_us() - trouble_us_ > kNoticedUs;
   if (!is_calm || !at_near_hosts_.insert(id).second) return;
+  constexpr std::int64_t kHeldUs = 10'000'000;
+  const auto& replaced = writes_[id - 1].superseded;
+  const auto has_blocks = [this](WriteId write) { return !writes_[write - 1].blocks.empty(); };
+  const bool may_pass = !v.tombstone && !v.tree && std::none_of(replaced.begin(), replaced.end(), has_blocks) &&
+                        !world_.store(world_.host_of(v.dot.node)).block_hints(kJournal, 0, 1)->empty();
   for (auto it = dots_.lower_bound({v.dot.node, 0}); it != dots_.lower_bound(v.dot); ++it) {
     const auto before = it->second;
     const auto& w = writes_[before - 1];
     if (w.begun_us == writes_[id - 1].begun_us || superseded_by_.contains(before)) continue;
+    if (may_pass && world_.now_us() - w.begun_us >= kHeldUs) continue;
     if (world_.are_quorum(w.key.volume, w.key.partition_key, holders_of(before))) continue;
     violation(fmt::format("a near host has {} of {}, and {} of {} was written before it and is on too few",
                           value_of(id), name_of(writes_[id - 1].key), value_of(before), name_of(w.key)));

@@ -83,6 +83,9 @@ const std::map<std::string, PlantedBug> kBugs{
     {"ask-elsewhere", PlantedBug::kAskElsewhere},
     {"evict-unconfirmed", PlantedBug::kEvictUnconfirmed},
     {"keep-when-short", PlantedBug::kKeepWhenShort},
+    {"flood-thin-line", PlantedBug::kFloodThinLine},
+    {"remove-first", PlantedBug::kRemoveFirst},
+    {"trust-hints", PlantedBug::kTrustHints},
 };
 
 const std::string& name_of(PlantedBug bug) {

@@ -89,6 +89,7 @@ class Scenario {
   Result<void> store(const Words& w);
   Result<void> fetch(const std::string& block, std::size_t host);
   Result<void> whole(std::size_t host);
+  Result<void> catch_up(std::size_t host);
   Result<void> keeps(std::size_t host, const std::string& block);
 
   std::vector<std::size_t> that_have(const RowKey& key) const;
@@ -102,8 +103,11 @@ class Scenario {
     if (slash == std::string::npos) return {VolumeId{2}, name, ""};
     return {VolumeId{2}, name.substr(0, slash), name.substr(slash + 1)};
   }
-  /// The only one of its file, which is called like it, and has its name for content.
-  static BlockKey block_of(const std::string& name) { return {VolumeId{2}, name, 0, sha256(name)}; }
+  static Bytes content_of(const std::string& block) {
+    return block.starts_with("full") ? block + Bytes(BlockTree::kLeafBytes - block.size(), '.') : block;
+  }
+  /// The only one of its file, which is called like it.
+  static BlockKey block_of(const std::string& name) { return {VolumeId{2}, name, 0, sha256(content_of(name))}; }
   static std::string name_of(const Version& v) { return v.tombstone ? v.host : v.value; }
   static Result<void> same(std::multiset<std::string> expected, const Row& row);
 
@@ -134,6 +138,7 @@ Result<void> Scenario::line(const Words& w) {
   if (w[0] == "store" && w.size() >= 4) return store(w);
   if (is("fetch", 4)) return with_host(w[3], [&](std::size_t host) { return fetch(w[1], host); });
   if (is("whole", 2)) return with_host(w[1], [&](std::size_t host) { return whole(host); });
+  if (is("catch-up", 2)) return with_host(w[1], [&](std::size_t host) { return catch_up(host); });
   if (is("keeps", 3)) return with_host(w[1], [&](std::size_t host) { return keeps(host, w[2]); });
   if (is("hints", 7)) return hints(w);
   if (is("key", 2)) return name("owner", world_->owners(VolumeId{2}, key_of(w[1]).partition_key)), Result<void>();
@@ -233,6 +238,7 @@ Result<void> Scenario::step_of_one_word(const std::string& what) {
 }
 
 // cut HOST to HOST | slow HOST to HOST MS | slow-blocks HOST to HOST MS | repeat HOST to HOST MS
+// | thin HOST to HOST KBIT
 Result<void> Scenario::links(const Words& w) {
   return with_hosts(w[1], w[3], [&](std::size_t from, std::size_t to) -> Result<void> {
     auto& link = world_->link(from, to);
@@ -242,6 +248,8 @@ Result<void> Scenario::links(const Words& w) {
       link.delay_us = std::stol(w[4]) * 1000;
     } else if (w[0] == "slow-blocks" && w.size() == 5) {
       link.block_delay_us = std::stol(w[4]) * 1000;
+    } else if (w[0] == "thin" && w.size() == 5) {
+      link.kbit_per_s = std::stol(w[4]);
     } else if (w[0] == "repeat" && w.size() == 5) {
       link.repeat_us = std::stol(w[4]) * 1000;
     } else {
@@ -565,7 +573,7 @@ Result<void> Scenario::store(const Words& w) {
   if (w.size() != rest && !says_outcome) return bad("what is " + w[rest] + "?");
   return with_host(w[3], [&](std::size_t host) {
     const auto key = block_of(w[1]);
-    const auto bytes = share(w[1]);
+    const auto bytes = share(content_of(w[1]));
     history_->begin_block(key, bytes);
     return expect(host, cluster::PutBlockRequest{key, bytes, {sync}}, says_outcome ? w.back() : "ok",
                   [this, key, sync](const std::optional<cluster::Answer>& answer) {
@@ -595,6 +603,16 @@ Result<void> Scenario::whole(std::size_t host) {
     world_->run_until(world_->now_us() + 10'000);
   }
   return bad("it still says that something may be missing");
+}
+
+// catch-up HOST
+Result<void> Scenario::catch_up(std::size_t host) {
+  const auto since_us = world_->now_us();
+  while (!world_->catch_up(host, since_us)) {
+    if (world_->now_us() - since_us > 60'000'000) return bad("it has not caught up after a minute");
+    world_->run_until(world_->now_us() + 200'000);
+  }
+  return {};
 }
 
 // keeps HOST BLOCK

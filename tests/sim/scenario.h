@@ -22,12 +22,14 @@
 //   hints on HOST for HOST are N
 //   block BLOCK                         names the owners of BLOCK keeper1, keeper2, ...
 //   store BLOCK via HOST [synced] [is OUTCOME] | fetch BLOCK via HOST
+//                                       a BLOCK whose name begins with "full" has 256 KiB
 //   keeps HOST BLOCK                    the block lies on its disk
 //   cut HOST ... | cut HOST to HOST     messages are lost
 //   slow HOST to HOST MS                each message takes MS more
 //   slow-blocks HOST to HOST MS         each message with a block takes MS more
 //   repeat HOST to HOST MS              each message arrives once more, MS later
-//   heal                                ends these four
+//   thin HOST to HOST KBIT              messages queue for a line of KBIT kbit/s
+//   heal                                ends these five
 //   kill HOST ... | lose-power HOST ... | start HOST ...    lose-power: with all that was not synced
 //   fill HOST ... | free HOST ...       its disk is full, or has room again
 //   damage KEY on HOST                  its copy of the row cannot be read any more
@@ -42,6 +44,7 @@
 //   kept KEY                            in half a minute some host still has something of it
 //   wait MS
 //   compare                             hosts compare what they have, twice
+//   catch-up HOST                       waits as `kinfs sync` does until it has all that the near hosts have
 //   notice                              waits until suspicion has settled
 //   settle                              waits until nothing is under way and all hints are handed over
 //   recover                             ends every fault; then the checkers look at all disks, rows and blocks, as at

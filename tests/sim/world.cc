@@ -351,7 +351,13 @@ void World::send(const cluster::Message& message) {
     ++faults.late_messages;
     delay_us += between(1000, 2'000'000);
   }
-  const auto& link = this->link(from, to);
+  auto& link = this->link(from, to);
+  if (link.kbit_per_s != 0) {
+    const auto encoded = cluster::encode(message);
+    const auto bytes = std::ssize(encoded.header) + (encoded.payload ? std::ssize(*encoded.payload) : 0);
+    link.busy_until_us = std::max(link.busy_until_us, now_us_) + bytes * 8000 / link.kbit_per_s;
+    delay_us += link.busy_until_us - now_us_;
+  }
   const bool has_block = std::holds_alternative<cluster::WriteBlock>(message.body);
   if (has_block && chance() < options_.slow_blocks) delay_us += between(500'000, 950'000);
   const bool brings_block = has_block || std::holds_alternative<cluster::ReadBlockReply>(message.body);
@@ -380,6 +386,10 @@ void World::tick(std::size_t host, std::uint64_t epoch) {
   if (hosts_[host].epoch != epoch) return;
   if (!hosts_[host].paused) input(host, [](cluster::Node& node, cluster::Time now) { node.tick(now); });
   after(kTickUs, [this, host, epoch] { tick(host, epoch); });
+}
+
+bool World::catch_up(std::size_t host, std::int64_t since_us) {
+  return hosts_[host].node->catch_up(since_us / 1000).left.empty();
 }
 
 void World::isolate(std::size_t host) {

@@ -141,6 +141,8 @@ class World {
     std::int64_t delay_us = 0;        // beside what each message takes
     std::int64_t block_delay_us = 0;  // and what one with a block takes: bytes take time
     std::int64_t repeat_us = 0;       // delivers it once more, that much later; 0: it does not
+    std::int64_t kbit_per_s = 0;      // messages queue for it; 0: no limit
+    std::int64_t busy_until_us = 0;
   };
   Link& link(std::size_t from, std::size_t to) { return links_[from * hosts_.size() + to]; }
   const Link& link(std::size_t from, std::size_t to) const { return links_[from * hosts_.size() + to]; }
@@ -184,6 +186,8 @@ class World {
   const Member& member(std::size_t host) const { return members_[host]; }
   /// It was taken in, and starts, knowing `members`.
   void join(std::size_t host, std::vector<Member> members);
+  /// As Node::catch_up, for the time `since_us`. Returns whether no host is left.
+  bool catch_up(std::size_t host, std::int64_t since_us);
   void pause(std::size_t host, bool paused);
   void fill_disk(std::size_t host, bool full);
   /// Whether the host could not write all the time since then.

@@ -14,7 +14,16 @@ void Heartbeat::tick() {
       body = Ping{core_.peers.own()};
       core_.peers.introduced(probe.to, id);
     }
-    core_.send(id, probe.to, id, core_.config.suspect_after_ms, std::move(body));
+    const bool is_ping = std::holds_alternative<Ping>(body);
+    if (!core_.is_far(probe.to)) {
+      core_.peers.forget_lag(probe.to);
+    } else if (is_ping) {
+      core_.peers.measure(probe.to, id, core_.now);
+    }
+    const auto ttl_ms = core_.config.suspect_after_ms;
+    core_.send(id, probe.to, id,
+               is_ping ? core_.probe_ttl_ms(probe.to, ttl_ms) : std::max(ttl_ms, core_.patience_ms(probe.to)),
+               std::move(body));
   }
 }
 
@@ -23,7 +32,8 @@ void Heartbeat::heard(const Message& message, const Ping& ping) {
     core_.peers.started(message.from);
     membership_.heard(message.from, Gossip{{*ping.from}, true});
   }
-  core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms, pong(message.from));
+  core_.send(core_.new_id(), message.from, message.id,
+             core_.probe_ttl_ms(message.from, core_.config.request_timeout_ms), pong(message.from));
 }
 
 void Heartbeat::heard(const Message& message, const Gossip& gossip) {
@@ -31,7 +41,7 @@ void Heartbeat::heard(const Message& message, const Gossip& gossip) {
   membership_.heard(message.from, gossip);
   volumes_.heard(gossip.volumes);
   if (gossip.reply) return;
-  core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms, this->gossip(true));
+  core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), this->gossip(true));
 }
 
 Pong Heartbeat::pong(NodeId to) const {

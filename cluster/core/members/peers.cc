@@ -50,6 +50,28 @@ bool Peers::is_short_of_room(NodeId node) const {
   return it != peers_.end() && it->second.pong.is_short_of_room;
 }
 
+const LineLag& Peers::lag(NodeId node) const {
+  static const LineLag none;
+  const auto it = peers_.find(node);
+  return it == peers_.end() ? none : it->second.lag;
+}
+
+void Peers::measure(NodeId node, std::uint64_t id, Time now) {
+  const auto it = peers_.find(node);
+  // A ping to a host that is away waits for its return.
+  if (it != peers_.end() && !it->second.suspected) it->second.lag.asked(id, now.mono_ms);
+}
+
+void Peers::forget_lag(NodeId node) {
+  const auto it = peers_.find(node);
+  if (it != peers_.end()) it->second.lag = {};
+}
+
+void Peers::loaded(NodeId node, Time now) {
+  const auto it = peers_.find(node);
+  if (it != peers_.end() && !it->second.suspected) it->second.lag.loaded(now.mono_ms);
+}
+
 bool Peers::is_away_for(NodeId node, std::int64_t ms) const {
   const auto it = peers_.find(node);
   return it != peers_.end() && it->second.suspected && last_tick_ms_ - it->second.answered_ms >= ms;
@@ -71,8 +93,12 @@ std::vector<Peers::Probe> Peers::tick(Time now, std::mt19937_64& random) {
   const auto patience_ms = std::int64_t{suspect_after_ms_} * (kMostSlowness + slowness_) / kMostSlowness;
   for (auto& [id, peer] : peers_) {
     if (peer.silent()) continue;
-    if (stopped) peer.answered_ms += gap;
-    if (now.mono_ms - peer.answered_ms > patience_ms) peer.suspected = true;
+    if (stopped) {
+      peer.answered_ms += gap;
+      peer.lag.forget_probes();
+    }
+    if (now.mono_ms - peer.answered_ms > peer.lag.patience_ms(patience_ms)) peer.suspected = true;
+    if (peer.suspected) peer.lag.unloaded();
     if (now.mono_ms - peer.probed_ms < probe_interval_ms_) continue;
     peer.probed_ms = now.mono_ms;
     out.push_back({id, false, !peer.knows_us});
@@ -114,6 +140,7 @@ void Peers::introduced(NodeId node, std::uint64_t id) {
 void Peers::ponged(NodeId node, std::uint64_t id, Pong pong, Time now) {
   const auto it = peers_.find(node);
   if (it == peers_.end()) return;
+  it->second.lag.answered(id, now.mono_ms);
   if (pong.wall_ms != 0) {
     // An answer that waited for long tells a wrong difference. The next one does not.
     const auto ahead_ms = pong.wall_ms - now.wall_ms;
@@ -128,8 +155,8 @@ void Peers::ponged(NodeId node, std::uint64_t id, Pong pong, Time now) {
 std::vector<NodeId> Peers::reached() const {
   std::vector<NodeId> out;
   for (const auto& [id, peer] : peers_) {
-    const bool of_late =
-        peer.really_answered_ms >= 0 && last_tick_ms_ - peer.really_answered_ms <= suspect_after_ms_ / 2;
+    const bool of_late = peer.really_answered_ms >= 0 &&
+                         last_tick_ms_ - peer.really_answered_ms <= peer.lag.patience_ms(suspect_after_ms_) / 2;
     if (of_late && !peer.suspected && !peer.gone && out.size() < kMaxReached) out.push_back(id);
   }
   return out;

@@ -5,7 +5,7 @@
 //
 // A peer is healthy while it answers the probes of *this* node, so that a cut in one direction counts as a cut. This
 // steers requests and never changes ownership. A node that is slow itself suspects others later (Lifeguard, Dadgar et
-// al. 2018, section IV-A).
+// al. 2018, section IV-A). So does one whose line to a roaming host lags (line_lag.h).
 //
 // Every node probes every other, so none needs another to probe for it as in SWIM (Das et al. 2002, section 3.1). The
 // answer to a probe names the nodes that its sender reaches: a suspected peer that others reach is cut off from here,
@@ -19,6 +19,7 @@
 #include <set>
 #include <vector>
 
+#include "cluster/core/members/line_lag.h"
 #include "cluster/core/message.h"
 #include "cluster/core/node.h"
 
@@ -38,6 +39,9 @@ class Peers {
   /// As the peer said last.
   bool is_short_of_room(NodeId node) const;
 
+  /// It is 0 unless measure() was called for that peer.
+  const LineLag& lag(NodeId node) const;
+
   struct Probe {
     NodeId to{};
     bool gossip = false;      // else a ping
@@ -54,6 +58,12 @@ class Peers {
   void started(NodeId node);
   /// A ping that describes this node was sent under this id.
   void introduced(NodeId node, std::uint64_t id);
+  /// A ping was sent under this id, and its round trip counts for lag().
+  void measure(NodeId node, std::uint64_t id, Time now);
+  /// Neither this node nor `node` roams, or not any more.
+  void forget_lag(NodeId node);
+  /// See LineLag::loaded. Does nothing for a suspected peer.
+  void loaded(NodeId node, Time now);
   /// `node` has answered the ping with that id.
   void ponged(NodeId node, std::uint64_t id, Pong pong, Time now);
   /// The peers that answered lately, within half of the time after which a peer is suspected.
@@ -95,6 +105,7 @@ class Peers {
     std::int64_t heard_ms = -1;
     std::int64_t really_answered_ms = -1;  // answered_ms is moved by the start and by gaps
     std::int64_t probed_ms = 0;
+    LineLag lag;
     Pong pong;  // the last one
     std::uint64_t pongs = 0;
     std::optional<std::int64_t> clock_ahead_ms;  // the lesser of the last two differences

@@ -8,6 +8,23 @@ namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kMostLost = 1000;   // that are remembered
 constexpr std::int64_t kHopeMs = 10'000;  // for a host that does not answer
+constexpr std::int64_t kPauseMs = 10'000;  // after that long without a block, the line may be another one
+
+/// Returns the roaming keepers of `plan`, and leaves them out of it. They get blocks as hints, at the pace of their
+/// lines.
+std::vector<NodeId> take_out_roaming(const Core& core, std::uint16_t partition, Replication::Plan& plan) {
+  std::vector<NodeId> out;
+  for (auto i = plan.keepers; i-- > 0;) {
+    const auto keeper = plan.preference[i];
+    if (core.roams() || !core.is_far(keeper) || !core.peers.healthy(keeper) || core.placement.owns(keeper, partition))
+      continue;
+    out.push_back(keeper);
+    plan.preference.erase(plan.preference.begin() + static_cast<std::ptrdiff_t>(i));
+    --plan.keepers;
+  }
+  return out;
+}
+
 }  // namespace
 
 void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
@@ -22,7 +39,9 @@ void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
   const auto hint_all = [key = request.key, this](Batch& batch, const std::vector<NodeId>& owners) {
     for (const auto owner : owners) core_.keep_hint(batch, owner, key);
   };
-  const auto here = replication_.hinted_here(plan.preference, plan.keepers);
+  const auto roaming = take_out_roaming(core_, partition, plan);
+  auto here = replication_.hinted_here(plan.preference, plan.keepers);
+  here.insert(here.end(), roaming.begin(), roaming.end());
   if (plan.self_keeps || !here.empty()) core_.save_block(id, request.key, request.bytes);
   Batch batch;
   hint_all(batch, here);
@@ -53,16 +72,37 @@ void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
 
 void BlockCoordinator::get(const Asker& asker, const GetBlockRequest& request) {
   ++core_.counters.blocks_got;
-  const auto id = core_.new_id();
   auto here = core_.store.get_block(request.key);
   if (here) {
     lost_.erase(request.key);
-    core_.answer(id, asker, BlockFound{*here});
+    core_.answer(core_.new_id(), asker, BlockFound{*here});
     return room_.was_read(request.key, *here);
   }
-  UnderWay op{asker, request.key, {}, {}, 0, {}};
-  const auto partition = partition_of(request.key.volume, block_partition_key(request.key));
-  if (is_lost(here.error())) op.without.push_back(core_.config.self);
+  if (!core_.roams()) return begin(asker, request.key, is_lost(here.error()));
+  if (core_.now.mono_ms - fetched_ms_ > kPauseMs) window_ = {};
+  queued_.push_back({asker, request.key, is_lost(here.error())});
+  begin_queued();
+}
+
+void BlockCoordinator::begin_queued() {
+  // Reads that are bound to fail do not wait for each other.
+  const auto is_paced = [this](const auto& entry) {
+    return core_.is_far(entry.second.asked) && core_.peers.healthy(entry.second.asked);
+  };
+  while (!queued_.empty()) {
+    const auto paced = static_cast<std::size_t>(std::count_if(under_way_.begin(), under_way_.end(), is_paced));
+    if (!window_.is_open(paced * BlockTree::kLeafBytes)) return;
+    const auto next = std::move(queued_.front());
+    queued_.pop_front();
+    if (core_.now.mono_ms < next.asker.deadline_ms) begin(next.asker, next.key, next.is_lacked_here);
+  }
+}
+
+void BlockCoordinator::begin(const Asker& asker, const BlockKey& key, bool is_lacked_here) {
+  const auto id = core_.new_id();
+  UnderWay op{asker, key, {}, {}, 0, {}};
+  const auto partition = partition_of(key.volume, block_partition_key(key));
+  if (is_lacked_here) op.without.push_back(core_.config.self);
   // Healthy ones first, then those that are suspected since a moment: suspicion may be wrong, and a block has no other
   // source.
   for (const bool healthy : {false, true}) {
@@ -91,18 +131,20 @@ void BlockCoordinator::ask_next(std::uint64_t id) {
   }
   op.asked = op.left.back();
   op.left.pop_back();
-  op.deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-  core_.send(id, op.asked, id, core_.config.request_timeout_ms, ReadBlock{op.key});
+  core_.send(id, op.asked, id, core_.patience_ms(op.asked), ReadBlock{op.key});
+  op.asked_ms = core_.now.mono_ms;
+  op.deadline_ms = op.asked_ms + core_.patience_ms(op.asked);
 }
 
 void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) {
   const auto it = under_way_.find(id);
-  if (it == under_way_.end() || it->second.asked != from) return;
+  if (it == under_way_.end()) return;
   auto& op = it->second;
   const auto partition = partition_of(op.key.volume, block_partition_key(op.key));
   // The hash, not the replica, says that these are the bytes.
   const bool good = reply.bytes != nullptr && sha256(*reply.bytes) == op.key.hash;
   if (!good) {
+    if (op.asked != from) return;  // late: the next host has been asked
     op.without.push_back(from);
     ask_next(id);
     return;
@@ -114,7 +156,10 @@ void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockRep
     ++core_.counters.repairs;
     core_.save_block(repair, op.key, reply.bytes);
   }
+  fetched_ms_ = core_.now.mono_ms;
+  window_.confirmed(reply.bytes->size(), fetched_ms_ - op.asked_ms);
   under_way_.erase(it);
+  begin_queued();
 }
 
 void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
@@ -188,6 +233,7 @@ void BlockCoordinator::tick() {
   }
   std::sort(late.begin(), late.end());
   for (const auto id : late) ask_next(id);
+  begin_queued();
   late.clear();
   for (const auto& [id, op] : syncing_) late.push_back(id);
   std::sort(late.begin(), late.end());

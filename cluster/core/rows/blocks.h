@@ -1,12 +1,16 @@
 // Coordinates reads and writes of blocks. A block never changes and is named by its hash, so any replica may serve it,
 // and there is nothing to reconcile.
+//
+// A roaming host asks for only as many blocks at once as its line carries (block_window.h). The other reads queue here.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <set>
 #include <unordered_map>
 #include <vector>
 
+#include "cluster/core/rows/block_window.h"
 #include "cluster/core/rows/replication.h"
 
 namespace kinfs::cluster {
@@ -29,7 +33,7 @@ class BlockCoordinator {
   void synced(std::uint64_t id, NodeId from, bool all);
   void refused(std::uint64_t id, NodeId from);
   void tick();
-  std::size_t size() const { return under_way_.size() + syncing_.size(); }
+  std::size_t size() const { return queued_.size() + under_way_.size() + syncing_.size(); }
   /// Whether a sync with a lower id than `id` is under way.
   bool syncs_before(std::uint64_t id) const;
   /// Blocks that were asked for, and are on none of their hosts.
@@ -45,6 +49,12 @@ class BlockCoordinator {
     NodeId asked{};
     std::int64_t deadline_ms = 0;
     std::vector<NodeId> without;  // have answered that they lack the block
+    std::int64_t asked_ms = 0;
+  };
+  struct Queued {
+    Asker asker;
+    BlockKey key;
+    bool is_lacked_here = false;
   };
   struct Syncing {
     Asker asker;
@@ -53,6 +63,8 @@ class BlockCoordinator {
     OwnerQuorums quorums;
     std::int64_t deadline_ms = 0;
   };
+  void begin_queued();
+  void begin(const Asker& asker, const BlockKey& key, bool is_lacked_here);
   void ask_next(std::uint64_t id);
   void settle_sync(std::uint64_t id);
 
@@ -62,6 +74,9 @@ class BlockCoordinator {
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
   std::unordered_map<std::uint64_t, Syncing> syncing_;
   std::set<BlockKey> lost_;
+  std::deque<Queued> queued_;
+  BlockWindow window_;
+  std::int64_t fetched_ms_ = 0;  // when the last block came
 };
 
 }  // namespace kinfs::cluster

@@ -81,6 +81,7 @@ void HintReplay::tick() {
 
 void HintReplay::go_on(NodeId target, Queue& queue) {
   if (queue.rows_under_way) return;
+  if (!core_.peers.healthy(target)) queue.window = {};
   if (!is_gone(target) && !core_.way_to(target)) {
     if (queue.blocks_under_way == 0) queue = {};
     return;
@@ -132,8 +133,7 @@ bool HintReplay::send_rows(NodeId target, Queue& queue) {
   for (const auto node : op.pending) {
     auto writes =
         rows.of([&](std::uint16_t partition) { return node == op.way || core_.placement.owns(node, partition); });
-    core_.send(id, node, id, core_.config.request_timeout_ms,
-               HandOver{std::move(writes), sync, false, op.hint_for(node)});
+    core_.send(id, node, id, core_.patience_ms(node), HandOver{std::move(writes), sync, false, op.hint_for(node)});
   }
   queue.rows_under_way = true;
   begin(id, std::move(op));
@@ -156,6 +156,8 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
     queue.blocks_after = *std::exchange(queue.again_after, std::nullopt);
   }
   const auto is_open = [&] {
+    if (core_.is_far(target) && core_.peers.healthy(target) && !queue.window.is_open(queue.bytes_under_way))
+      return false;
     return queue.blocks_under_way < kBlocksUnderWay && queue.bytes_under_way < kBlockBytesUnderWay;
   };
   // A hint that asks no host ends at once, and leaves the window open. So the looks are limited too.
@@ -197,7 +199,7 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
   ask_owners(op, partition);
   const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
   for (const auto node : op.pending) {
-    core_.send(id, node, id, core_.config.request_timeout_ms, WriteBlock{hint.key, *bytes, sync, op.hint_for(node)});
+    core_.send(id, node, id, core_.patience_ms(node), WriteBlock{hint.key, *bytes, sync, op.hint_for(node)});
   }
   ++queue.blocks_under_way;
   queue.bytes_under_way += op.bytes;
@@ -206,7 +208,8 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
 
 void HintReplay::begin(std::uint64_t id, UnderWay op) {
   op.holders.push_back(core_.config.self);
-  op.deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
+  op.sent_ms = core_.now.mono_ms;
+  op.deadline_ms = op.sent_ms + core_.patience_ms(op.way);
   const bool asks_nobody = op.pending.empty();
   under_way_.emplace(id, std::move(op));
   if (asks_nobody) finish(id);
@@ -251,6 +254,7 @@ void HintReplay::finish(std::uint64_t id) {
   if (op.block) {
     --queue.blocks_under_way;
     queue.bytes_under_way -= op.bytes;
+    if (!op.gone && op.way == op.target) queue.window.confirmed(op.bytes, core_.now.mono_ms - op.sent_ms);
     if (held(op, op.block->first)) {
       batch.drop_block_hints.push_back(std::move(op.block->second));
       op.block.reset();

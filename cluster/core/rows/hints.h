@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/rows/block_window.h"
 
 namespace kinfs::cluster {
 
@@ -48,7 +49,7 @@ class HintReplay {
     std::vector<NodeId> pending;  // no answer yet
     std::vector<NodeId> holders;  // this node, and those that have confirmed
     bool refused = false;         // by the target
-    std::int64_t deadline_ms = 0;
+    std::int64_t sent_ms = 0, deadline_ms = 0;
     std::vector<NodeId> hint_for(NodeId to) const {
       return !gone && to == way && to != target ? std::vector{target} : std::vector<NodeId>();
     }
@@ -56,6 +57,7 @@ class HintReplay {
   struct Queue {
     bool rows_under_way = false;
     std::size_t blocks_under_way = 0, bytes_under_way = 0;
+    BlockWindow window;  // of the line to the target, if one of the two roams
     std::int64_t next_ms = 0;
     int silences = 0;  // batches in a row that the target did not answer
     // Hints up to these sequences had their turn in this pass: they failed, or are under way.

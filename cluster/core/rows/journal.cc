@@ -1,7 +1,6 @@
 #include "cluster/core/rows/journal.h"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "cluster/core/rows/replica.h"
@@ -10,18 +9,15 @@
 namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kMostRows = 4096;  // of a batch
+constexpr std::size_t kLeastRowBytes = 256 << 10;  // that a batch may have; twice the last one if the line is fast
 constexpr std::size_t kMostRowBytes = 1 << 20;
 constexpr std::int64_t kGatherMs = 300;
 constexpr std::size_t kMostBlocks = 16;  // under way
-constexpr std::size_t kMostBlockBytes = 4 << 20;
-constexpr std::int64_t kMostPatienceMs = 10'000;
 constexpr std::int64_t kPauseMs = 500;  // after a refusal
 constexpr std::int64_t kMostHoldMs = 10'000;
-
-bool has_blocks(const Row& row) {
-  return std::any_of(row.versions.begin(), row.versions.end(), [](const Version& v) { return v.tree.has_value(); });
-}
-
+constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
+constexpr std::size_t kManyBlocks = 32;         // that wait
+constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
 }  // namespace
 
 bool Journal::idle() const {
@@ -54,11 +50,18 @@ std::optional<NodeId> Journal::choose_gate() const {
   return best;
 }
 
+std::int64_t Journal::patience_ms() const {
+  return std::max<std::int64_t>(patience_ms_, core_.patience_ms(gate_.value()));
+}
+
 void Journal::tick() {
   if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
     rows_.reset();
     blocks_.clear();
     bytes_under_way_ = 0;
+    window_ = {};
+    last_row_bytes_ = 0;
+    if (core_.is_carried_out()) core_.replaced_large.clear();
     return core_.journal_moves();
   }
   expire();
@@ -82,16 +85,19 @@ void Journal::expire() {
   });
   if (blocks_.size() + (rows_ ? 1 : 0) == before) return;
   blocks_after_ = 0;
-  if (!is_gone) patience_ms_ = std::min(2 * patience_ms_, kMostPatienceMs);
+  window_ = {};
+  last_row_bytes_ = 0;
+  if (!is_gone) patience_ms_ = std::min(2 * patience_ms_, LineLag::kMostMs);
 }
 
 void Journal::send_blocks() {
   if (blocks_.empty()) blocks_after_ = 0;
   const auto page = core_.store.block_hints(kJournal, blocks_after_, kMostBlocks - blocks_.size());
   if (!page) return;
+  if (page->empty() && blocks_.empty()) window_ = {};
   Batch lost;
   for (const auto& hint : *page) {
-    if (bytes_under_way_ >= kMostBlockBytes) break;
+    if (core_.is_far(*gate_) && !window_.is_open(bytes_under_way_)) break;
     const bool is_under_way = std::any_of(blocks_.begin(), blocks_.end(),
                                           [&](const auto& entry) { return entry.second.hint.key == hint.key; });
     blocks_after_ = hint.sequence;
@@ -107,9 +113,9 @@ void Journal::send_blocks() {
     std::erase_if(others, [&](NodeId node) {
       return node == core_.config.self || node == *gate_ || !core_.wants_all(node, ItemKind::kBlock, partition);
     });
-    core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms_),
+    core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms()),
                WriteBlock{hint.key, *bytes, true, std::move(others), core_.age_of(hint.key)});
-    blocks_.emplace(id, SentBlock{hint, (*bytes)->size(), core_.now.mono_ms + patience_ms_});
+    blocks_.emplace(id, SentBlock{hint, (*bytes)->size(), core_.now.mono_ms, core_.now.mono_ms + patience_ms()});
     bytes_under_way_ += (*bytes)->size();
   }
   core_.save(core_.new_id(), std::move(lost));
@@ -118,49 +124,84 @@ void Journal::send_blocks() {
 void Journal::send_rows() {
   const auto limit = most_rows_ == 0 ? kMostRows : most_rows_;
   const auto page = core_.store.hints(kJournal, rows_after_, limit);
-  const auto first_block = core_.store.block_hints(kJournal, 0, 1);
-  if (!page || !first_block) return;
+  const auto blocks = core_.store.block_hints(kJournal, 0, kManyBlocks);
+  if (!page || !blocks) return;
   if (page->empty() && rows_after_ != 0) {  // those that were refused have their turn again
     rows_after_ = 0;
     next_ms_ = core_.now.mono_ms + kPauseMs;
   }
-  HandOver out{{}, true, true};
-  SentRows sent;
-  const auto before = first_block->empty() ? std::numeric_limits<std::uint64_t>::max() : first_block->front().sequence;
-  const bool is_full = fill(*page, before, out, sent.hints) > kMostRowBytes || sent.hints.size() == kMostRows;
-  if (sent.hints.empty()) return;
-  sent.id = core_.new_id();
-  sent.deadline_ms = core_.now.mono_ms + patience_ms_;
-  core_.send(sent.id, *gate_, sent.id, static_cast<std::uint32_t>(patience_ms_), std::move(out));
-  next_rows_ms_ = core_.now.mono_ms + (is_full ? 0 : kGatherMs);
-  rows_ = std::move(sent);
+  Part part;
+  const auto held = take_in_order(*page, *blocks, part);
+  if (held == 0) held_since_ms_ = 0;
+  if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
+  if (held > earlier_until_ && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
+    take_passing(held, limit, part);
+  if (part.hints.empty()) {
+    next_rows_ms_ = core_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
+    return;
+  }
+  const auto id = core_.new_id();
+  core_.send(id, gate_.value(), id, static_cast<std::uint32_t>(patience_ms()),
+             HandOver{std::move(part.writes), true, true});
+  next_rows_ms_ = core_.now.mono_ms + (is_full(part) ? 0 : kGatherMs);
+  last_row_bytes_ = part.bytes;
+  rows_ = SentRows{id, std::move(part.hints), core_.now.mono_ms + patience_ms()};
 }
 
-std::size_t Journal::fill(const std::vector<Hint>& page, std::uint64_t before, HandOver& out, std::vector<Hint>& sent) {
-  const bool is_patient = held_since_ms_ == 0 || core_.now.mono_ms - held_since_ms_ < kMostHoldMs;
-  std::size_t bytes = 0;
-  std::uint64_t last = 0;
-  bool holds = false;
-  for (const auto& hint : page) {
-    // Rows of one put have numbers without a gap (PutCoordinator::hint), and go as one write.
-    const bool is_same_put = !out.writes.empty() && hint.sequence == last + 1;
-    if (!is_same_put && bytes > kMostRowBytes) break;
+bool Journal::is_full(const Part& part) const {
+  const auto most_bytes = core_.lags(gate_.value()) ? 0 : std::min(2 * last_row_bytes_, kMostRowBytes);
+  return part.bytes > std::max(most_bytes, kLeastRowBytes) || part.hints.size() >= kMostRows;
+}
+
+void Journal::Part::add(Put put) {
+  if (put.hints.empty()) return;
+  for (const auto& [sort_key, row] : put.write.rows) bytes += scan_weight(sort_key, row);
+  writes.push_back(std::move(put.write));
+  hints.insert(hints.end(), put.hints.begin(), put.hints.end());
+}
+
+/// Rows of one put have numbers without a gap (PutCoordinator::hint).
+Journal::Put Journal::read_put(const std::vector<Hint>& page, std::size_t& at) const {
+  Put put{{page[at].key.volume, page[at].key.partition_key, {}}};
+  bool leaves_a_version = false;
+  do {
+    const auto& hint = page[at++];
     auto row = core_.store.get(hint.key);
     if (!row) continue;  // corrupt here: a read of it may yet repair it
-    if (hint.sequence > before && (is_patient || has_blocks(*row))) {
-      holds = true;
-      if (is_patient) break;
-      continue;
-    }
-    last = hint.sequence;
-    bytes += scan_weight(hint.key.sort_key, *row);
-    if (!is_same_put) out.writes.push_back({hint.key.volume, hint.key.partition_key, {}});
-    out.writes.back().rows.emplace_back(hint.key.sort_key, std::move(*row));
-    sent.push_back(hint);
+    put.has_blocks |= row->has_blocks();
+    put.is_removal |= core_.replaced_large.contains(hint.key);
+    leaves_a_version |=
+        std::any_of(row->versions.begin(), row->versions.end(), [](const Version& v) { return !v.tombstone; });
+    put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
+    put.hints.push_back(hint);
+  } while (at < page.size() && page[at].sequence == page[at - 1].sequence + 1);
+  put.is_removal = (put.is_removal || !leaves_a_version) && !put.hints.empty() && !core_.bug(PlantedBug::kRemoveFirst);
+  return put;
+}
+
+std::uint64_t Journal::take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks,
+                                     Part& part) const {
+  const bool blocks_are_slow =
+      !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || core_.lags(gate_.value()) ||
+                          core_.age_of(blocks.front().key) > kSlowBlockMs);
+  for (std::size_t at = 0; at < page.size() && !is_full(part);) {
+    const auto sequence = page[at].sequence;
+    if (!blocks.empty() && sequence > blocks.front().sequence) return sequence;
+    auto put = read_put(page, at);
+    if (put.is_removal && blocks_are_slow) return sequence;
+    part.add(std::move(put));
   }
-  if (!holds) held_since_ms_ = 0;
-  if (holds && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
-  return bytes;
+  return 0;
+}
+
+void Journal::take_passing(std::uint64_t held, std::size_t limit, Part& part) {
+  passing_after_ = std::max(passing_after_, held - 1);
+  const auto page = core_.store.hints(kJournal, passing_after_, limit).value_or(std::vector<Hint>());
+  for (std::size_t at = 0; at < page.size() && !is_full(part);) {
+    auto put = read_put(page, at);
+    if (!put.has_blocks && !put.is_removal) part.add(std::move(put));
+    if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
+  }
 }
 
 void Journal::confirmed(std::uint64_t id, NodeId from) {
@@ -175,6 +216,7 @@ void Journal::confirmed(std::uint64_t id, NodeId from) {
     most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
   } else if (const auto block = blocks_.extract(id)) {
     bytes_under_way_ -= block.mapped().bytes;
+    window_.confirmed(block.mapped().bytes, core_.now.mono_ms - block.mapped().sent_ms);
     batch.drop_block_hints.push_back(block.mapped().hint);
   }
   core_.counters.hints_delivered += batch.drop_hints.size() + batch.drop_block_hints.size();

@@ -11,8 +11,13 @@
 // The first row goes at once. While more are written, they gather for kGatherMs: many files are written several times
 // in a row, and go once. After a full batch, the next one does not wait for that.
 //
-// A row goes after the blocks that were put before it. A large file must not hold up all else: after kMostHoldMs rows
-// without blocks of their own go first.
+// A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes the
+// blocks from a row. It also waits for later blocks that are slow to go: the removed data may live on in a row that has
+// changed again, and stands behind these blocks now.
+//
+// A large file must not hold up all else: after kMostHoldMs puts without blocks go first. Removals never do, or the
+// near hosts would have neither the old data nor its new form, as after `gzip` or `git gc`. Only the memory knows which
+// rows had blocks, so nothing passes a row from before this start.
 #pragma once
 
 #include <cstdint>
@@ -22,12 +27,15 @@
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/rows/block_window.h"
 
 namespace kinfs::cluster {
 
 class Journal {
  public:
   explicit Journal(Core& core) : core_(core), patience_ms_(core.config.request_timeout_ms) {}
+  /// Call it after HintReplay::start.
+  void start() { earlier_until_ = core_.last_hint_sequence(); }
   void tick();
   void confirmed(std::uint64_t id, NodeId from);
   void refused(std::uint64_t id, NodeId from, const Error& error);
@@ -43,16 +51,36 @@ class Journal {
   struct SentBlock {
     BlockHint hint;
     std::size_t bytes = 0;
-    std::int64_t deadline_ms = 0;
+    std::int64_t sent_ms = 0, deadline_ms = 0;
+  };
+  /// The entries of one put.
+  struct Put {
+    RowsOfKey write;
+    std::vector<Hint> hints;
+    bool has_blocks = false;
+    bool is_removal = false;
+  };
+  /// The rows of one message.
+  struct Part {
+    std::vector<RowsOfKey> writes;
+    std::vector<Hint> hints;
+    std::size_t bytes = 0;
+    void add(Put put);
   };
   std::vector<NodeId> near_hosts() const;
   std::optional<NodeId> choose_gate() const;
   void expire();
   void send_blocks();
   void send_rows();
-  /// Adds the rows of `page` to `out`, and their hints to `sent`. `before`: the number of the first block that waits.
-  /// Returns the bytes of the rows.
-  std::size_t fill(const std::vector<Hint>& page, std::uint64_t before, HandOver& out, std::vector<Hint>& sent);
+  /// Reads the put that begins at `page[at]`, and moves `at` past it.
+  Put read_put(const std::vector<Hint>& page, std::size_t& at) const;
+  /// Adds the puts of `page` to `part`, up to the first one that waits for `blocks`, the first blocks of the journal.
+  /// Returns the number of that put; 0 if none waits.
+  std::uint64_t take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks, Part& part) const;
+  /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
+  void take_passing(std::uint64_t held, std::size_t limit, Part& part);
+  bool is_full(const Part& part) const;
+  std::int64_t patience_ms() const;
 
   Core& core_;
   std::optional<NodeId> gate_;
@@ -60,6 +88,10 @@ class Journal {
   std::optional<SentRows> rows_;
   std::map<std::uint64_t, SentBlock> blocks_;  // by the ids of their messages
   std::size_t bytes_under_way_ = 0;
+  BlockWindow window_;
+  std::size_t last_row_bytes_ = 0;   // of the last batch
+  std::uint64_t earlier_until_ = 0;  // entries up to this one are from before this start
+  std::uint64_t passing_after_ = 0;  // no row up to this one may pass others
   std::uint64_t blocks_after_ = 0;  // blocks up to this one are under way, or were refused
   std::uint64_t rows_after_ = 0;    // rows up to this one were refused, one by one
   std::size_t most_rows_ = 0;       // of the next batch; 0: as many as usual

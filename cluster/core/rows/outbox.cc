@@ -7,6 +7,7 @@
 namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kMostBytes = 256 << 10;  // of a message, about
+constexpr std::size_t kMostBytesUnderWay = 512 << 10;  // to a roaming host; the rest goes as hints
 }  // namespace
 
 void Outbox::add(std::uint64_t write, NodeId to, Entry entry) { queues_[to].emplace_back(write, std::move(entry)); }
@@ -17,13 +18,15 @@ void Outbox::forget(std::uint64_t write) {
   }
 }
 
-void Outbox::send(NodeId to, std::vector<Entry> entries) {
-  if (!core_.peers.healthy(to)) return keep_hints(to, entries);
+void Outbox::send(NodeId to, std::vector<Entry> entries, std::size_t bytes) {
+  std::size_t under_way = 0;
+  for (const auto& [id, sent] : sent_) under_way += sent.to == to ? sent.bytes : 0;
+  if (!core_.peers.healthy(to) || (core_.is_far(to) && under_way >= kMostBytesUnderWay)) return keep_hints(to, entries);
   HandOver out;
   for (const auto& entry : entries) out.writes.push_back({entry.volume, entry.partition_key, *entry.rows});
   const auto id = core_.new_id();
-  core_.send(id, to, id, core_.config.request_timeout_ms, std::move(out));
-  sent_.emplace(id, Sent{to, std::move(entries), core_.now.mono_ms + core_.config.request_timeout_ms});
+  core_.send(id, to, id, core_.patience_ms(to), std::move(out));
+  sent_.emplace(id, Sent{to, std::move(entries), core_.now.mono_ms + core_.patience_ms(to), bytes});
 }
 
 void Outbox::keep_hints(NodeId to, const std::vector<Entry>& entries) {
@@ -53,10 +56,9 @@ void Outbox::tick() {
       for (const auto& [sort_key, row] : *entry.rows) bytes += scan_weight(sort_key, row);
       part.push_back(std::move(entry));
       if (bytes < kMostBytes) continue;
-      send(to, std::exchange(part, {}));
-      bytes = 0;
+      send(to, std::exchange(part, {}), std::exchange(bytes, 0));
     }
-    if (!part.empty()) send(to, std::move(part));
+    if (!part.empty()) send(to, std::move(part), bytes);
   }
   std::vector<std::pair<std::uint64_t, NodeId>> late;
   for (const auto& [id, sent] : sent_) {

@@ -37,8 +37,9 @@ class Outbox {
     NodeId to{};
     std::vector<Entry> entries;
     std::int64_t deadline_ms = 0;
+    std::size_t bytes = 0;
   };
-  void send(NodeId to, std::vector<Entry> entries);
+  void send(NodeId to, std::vector<Entry> entries, std::size_t bytes);
   void keep_hints(NodeId to, const std::vector<Entry>& entries);
 
   Core& core_;

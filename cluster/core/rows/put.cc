@@ -221,6 +221,7 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     Row row = *stored;
     auto result = make_row(partition_of(request.volume, request.partition_key), put, row);
     if (!result) return pass(std::move(result));
+    if (stored->has_blocks() && !row.has_blocks() && core_.roams()) core_.replaced_large.insert(key);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);
     made.states.emplace_back(put.sort_key, std::move(row));
     made.result.rows.push_back(std::move(*result));

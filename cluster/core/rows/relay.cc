@@ -157,7 +157,7 @@ void Relay::sync(std::uint64_t id, Part& part) {
     const auto done = parts_.extract(id);
     if (!done) return;
     const auto& to = done.mapped().to;
-    core_.send(core_.new_id(), to.node, to.id, core_.config.request_timeout_ms, WriteRowsReply{});
+    core_.send(core_.new_id(), to.node, to.id, core_.patience_ms(to.node), WriteRowsReply{});
   });
 }
 
@@ -177,7 +177,7 @@ void Relay::fail(std::uint64_t id, const Error& error) {
   const auto failed = parts_.extract(id);
   if (!failed) return;
   const auto& to = failed.mapped().to;
-  core_.send(core_.new_id(), to.node, to.id, core_.config.request_timeout_ms, Refusal{error});
+  core_.send(core_.new_id(), to.node, to.id, core_.patience_ms(to.node), Refusal{error});
 }
 
 void Relay::tick() {

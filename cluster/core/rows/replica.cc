@@ -207,11 +207,11 @@ void Replica::confirm(std::uint64_t origin, ReturnTo to, bool sync, Body body) {
   if (!sync || core_.bug(PlantedBug::kConfirmBeforeSync)) return reply(origin, to, std::move(body));
   core_.after_sync(
       origin, [this, origin, to, body = std::move(body)] { reply(origin, to, body); },
-      core_.now.mono_ms + core_.config.request_timeout_ms);
+      core_.now.mono_ms + core_.patience_ms(to.node));
 }
 
 void Replica::reply(std::uint64_t origin, ReturnTo to, Body body) {
-  core_.send(origin, to.node, to.id, core_.config.request_timeout_ms, std::move(body));
+  core_.send(origin, to.node, to.id, core_.probe_ttl_ms(to.node, core_.config.request_timeout_ms), std::move(body));
 }
 
 void Replica::refuse(std::uint64_t origin, ReturnTo to, Error error) {

@@ -13,6 +13,7 @@ constexpr std::int64_t kAfterStartMs = 1000;
 constexpr std::int64_t kAfterReturnMs = 3000;     // hints go first, and may be all that there is
 constexpr std::int64_t kAgainMs = 5000;           // after a pass that left something over
 constexpr std::int64_t kSoonMs = 1000;            // the same, where something may be missing
+constexpr std::int64_t kCatchUpRestMs = 200;      // the same, while somebody waits
 constexpr std::int64_t kSyncMs = 5000;            // a disk that has much to write; asked again after that
 constexpr std::int64_t kSyncPatienceMs = 60'000;  // of a pass for which nobody waits
 
@@ -39,6 +40,33 @@ void AntiEntropy::members_changed() {
 void AntiEntropy::compare_all() {
   started_ = true;
   next_periodic_ms_ = core_.now.mono_ms;
+}
+
+CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
+  if (core_.config.compare_interval_ms == 0 || joins() || core_.bug(PlantedBug::kTrustHints)) return {};
+  CatchUp out;
+  std::vector<NodeId> away;
+  bool has_some = false;
+  for (const auto node : core_.placement.hosts()) {
+    if (node == core_.config.self || core_.placement.head().roams(node)) continue;
+    const auto taken = taken_since_ms_.find(node);
+    const bool is_taken = taken != taken_since_ms_.end() && taken->second >= since_ms;
+    has_some |= is_taken;
+    if (!is_taken) (core_.peers.healthy(node) ? out.left : away).push_back(node);
+  }
+  if (out.left.empty() && !has_some && core_.roams()) out.left = std::move(away);
+  if (unlisted_ && unlisted_ms_ >= since_ms) out.obstacle = unlisted_;
+  if (out.left.empty() || (pass_ && pass_->with_empty && pass_->began_ms >= since_ms)) return out;
+  wanted_.insert(out.left.begin(), out.left.end());
+  started_ = true;
+  next_pass_ms_ = std::min(next_pass_ms_, ended_ms_ + kCatchUpRestMs);
+  return out;
+}
+
+void AntiEntropy::cannot_list(NodeId node, const Error& error) {
+  if (error.code != Errc::kCorrupt && error.code != Errc::kIo) return;
+  unlisted_ = Obstacle{node, error};
+  unlisted_ms_ = core_.now.mono_ms;
 }
 
 bool AntiEntropy::give_all() {
@@ -238,7 +266,7 @@ void AntiEntropy::end_giving() {
 }
 
 void AntiEntropy::end_pass() {
-  const auto now_ms = core_.now.mono_ms;
+  const auto now_ms = ended_ms_ = core_.now.mono_ms;
   switch (pass_->aim) {
     case Aim::kEqual:
       if (!pass_->rows_alone) ++core_.counters.compare_passes;
@@ -248,6 +276,7 @@ void AntiEntropy::end_pass() {
       if (pass_->with_empty && !pass_->rows_alone) {
         core_.has_their_blocks(pass_->with);
         blocks_taken_.insert(pass_->with.begin(), pass_->with.end());
+        for (const auto node : pass_->with) taken_since_ms_[node] = pass_->began_ms;
       }
       started_ |= pass_->rows_alone;
       if (pass_->rows_alone && !pass_->with.empty()) {  // the blocks follow
@@ -278,6 +307,7 @@ void AntiEntropy::end_pass() {
 void AntiEntropy::begin_pass(Aim aim) {
   pass_.emplace();
   pass_->aim = aim;
+  pass_->began_ms = core_.now.mono_ms;
   pass_->head = core_.placement.head().id();
   if (aim == Aim::kSurrender) horizon_.look_begins();
   for (std::uint16_t p = 0; aim == Aim::kGiveAll && p < kPartitions; ++p) pass_->floors.push_back(core_.dots.floor(p));
@@ -332,7 +362,7 @@ void AntiEntropy::ask_to_sync(NodeId node, Peer& peer) {
     peer.syncs_from_ms = core_.now.mono_ms;
   }
   peer.syncs_until_ms = core_.now.mono_ms + kSyncMs;
-  core_.send(peer.syncs, node, peer.syncs, core_.config.request_timeout_ms, floors_for(node, peer));
+  core_.send(peer.syncs, node, peer.syncs, core_.patience_ms(node), floors_for(node, peer));
 }
 
 /// Asks the peers to sync, since a power cut there may still lose the data. Returns true once all have, without those
@@ -409,7 +439,7 @@ void AntiEntropy::expire() {
   const auto now_ms = core_.now.mono_ms;
   std::vector<std::pair<std::uint64_t, NodeId>> late;
   for (const auto& [id, exchange] : exchanges_) {
-    if (now_ms - exchange.sent_ms >= core_.config.request_timeout_ms) late.emplace_back(id, exchange.peer);
+    if (now_ms - exchange.sent_ms >= core_.patience_ms(exchange.peer)) late.emplace_back(id, exchange.peer);
   }
   std::sort(late.begin(), late.end());
   for (const auto& [id, node] : late) {
@@ -453,8 +483,8 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
     peer.compared.assign(peer.sums.begin(), end);
     peer.sums.erase(peer.sums.begin(), end);
     peer.asked = core_.new_id();
-    peer.deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-    core_.send(peer.asked, node, peer.asked, core_.config.request_timeout_ms, ComparePartitions{peer.compared});
+    peer.deadline_ms = core_.now.mono_ms + core_.patience_ms(node);
+    core_.send(peer.asked, node, peer.asked, core_.patience_ms(node), ComparePartitions{peer.compared});
   }
   while (!peer.differing.empty() && !concerns(peer.differing.front(), node)) peer.differing.pop_front();
   if (!peer.walk && !peer.differing.empty()) {
@@ -502,6 +532,7 @@ void AntiEntropy::refused(std::uint64_t id, NodeId from, const Error& error) {
   }
   if (peer == nullptr) return;
   if (peer->walk && peer->walk->asked == id) {
+    cannot_list(from, error);
     leave_over(from, error);
     lacks(from, peer->walk->place);
     peer->walk.reset();

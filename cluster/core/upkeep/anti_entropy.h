@@ -51,6 +51,8 @@ class AntiEntropy {
   void members_changed();
   /// A pass begins soon that asks about empty partitions too.
   void compare_all();
+  /// See Node::catch_up.
+  CatchUp catch_up(std::int64_t since_ms);
   /// Gives all data here to all owners in the head. Returns true once each of them has it; call it in each tick until
   /// then. Only passes that began after the first call for this head count.
   bool give_all();
@@ -110,6 +112,7 @@ class AntiEntropy {
   struct Pass {
     Aim aim = Aim::kEqual;
     LayoutId head;  // when it began
+    std::int64_t began_ms = 0;
     std::set<NodeId> with;
     std::size_t next = 0;        // index of the next place
     bool with_empty = false;     // also compares partitions that are empty here
@@ -136,6 +139,7 @@ class AntiEntropy {
   void leave_over(NodeId node, bool lacks = true, bool took_all = false);
   void leave_over(NodeId node, const Error& error, bool lacks = true, bool took_all = false);
   void cannot_give(NodeId to, const Place& place, const Error& error);
+  void cannot_list(NodeId node, const Error& error);
   void lacks(NodeId node, const Place& place);
   void lacks_compared(NodeId node, const Peer& peer);
   void abandon_pass();
@@ -164,6 +168,7 @@ class AntiEntropy {
   void advance_pass();
   void expire();
   void step(NodeId node, Peer& peer, bool all_sums);
+  bool blocks_fill_line(NodeId node, bool with_own_pass) const;
   void go_on(NodeId node, Peer& peer);
   void ask_for_items(NodeId node, Walk& walk);
   Result<void> compare_page(Walk& walk);
@@ -183,6 +188,10 @@ class AntiEntropy {
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;        // peers for the next pass
   std::set<NodeId> blocks_taken_;  // peers whose blocks were all compared since the start
+  std::map<NodeId, std::int64_t> taken_since_ms_;  // all that the peer had at that time is here
+  std::optional<Obstacle> unlisted_;               // the last disk that could not list its items
+  std::int64_t unlisted_ms_ = 0;
+  std::int64_t ended_ms_ = 0;  // of the last pass
   std::int64_t next_pass_ms_ = 0;
   std::int64_t next_periodic_ms_ = 0;
   bool lacked_ = false;  // rows may have been missing here in the last tick

@@ -26,9 +26,25 @@ LeafSet set_of(const std::vector<std::uint32_t>& leaves) {
 
 }  // namespace
 
+/// Whether this node roams, its line lags, and blocks are being sent already. Comparing would send them once more for
+/// each near host.
+bool AntiEntropy::blocks_fill_line(NodeId node, bool with_own_pass) const {
+  if (!core_.roams() || core_.placement.history().changing()) return false;
+  const auto ids = core_.peers.reached();
+  if (!core_.lags(node) && std::none_of(ids.begin(), ids.end(), [this](NodeId id) { return core_.lags(id); }))
+    return false;
+  const auto journal = core_.store.block_hints(kJournal, 0, 1);
+  return (journal && !journal->empty()) || core_.peers.owed() != 0 || (with_own_pass && pass_);
+}
+
 /// When nothing is under way of what was found before.
 void AntiEntropy::go_on(NodeId node, Peer& peer) {
   auto& walk = *peer.walk;
+  const bool is_equal_pass = !pass_->only_gives();
+  if (is_equal_pass && walk.place.first == ItemKind::kBlock && blocks_fill_line(node, /*with_own_pass=*/false)) {
+    leave_over(node);
+    return peer.walk.reset();
+  }
   exchange(node, walk);
   if (!walk.under_way.empty() || !walk.fetch.empty() || !walk.give.empty()) return;
   if (walk.to_end) {
@@ -39,6 +55,7 @@ void AntiEntropy::go_on(NodeId node, Peer& peer) {
   if (!walk.theirs) return ask_for_items(node, walk);
   const auto compared = compare_page(walk);
   if (compared) return exchange(node, walk);
+  cannot_list(core_.config.self, compared.error());
   leave_over(node);
   lacks(node, walk.place);
   if (pass_->aim == Aim::kGiveAll) obstacle_ = Obstacle{core_.config.self, compared.error()};
@@ -51,8 +68,8 @@ void AntiEntropy::ask_for_items(NodeId node, Walk& walk) {
   const auto here = core_.store.leaf_sums(kind, partition);
   for (const auto& leaf : here) compare.leaves.push_back(short_of(leaf));
   walk.asked = core_.new_id();
-  walk.deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-  core_.send(walk.asked, node, walk.asked, core_.config.request_timeout_ms, std::move(compare));
+  walk.deadline_ms = core_.now.mono_ms + core_.patience_ms(node);
+  core_.send(walk.asked, node, walk.asked, core_.patience_ms(node), std::move(compare));
 }
 
 void AntiEntropy::replied(std::uint64_t id, NodeId from, CompareItemsReply reply) {
@@ -117,7 +134,8 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
   const bool rows = walk.place.first == ItemKind::kRow;
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
   if (!core_.wants_all(node, walk.place.first, walk.place.second)) walk.give.clear();
-  while (!walk.fetch.empty() && walk.under_way.size() < (rows ? kFetches : kBlockFetches)) {
+  const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
+  while (!walk.fetch.empty() && walk.under_way.size() < (rows ? kFetches : most_blocks)) {
     const Bytes key = std::move(walk.fetch.front());
     walk.fetch.pop_front();
     fetch(node, walk, key);
@@ -159,12 +177,16 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
     if (!row_key) return;
     const auto here = core_.row(*row_key);
     const auto id = begin_exchange(node, walk, {.key = key, .only_theirs = here && here->empty()});
-    core_.send(id, node, id, core_.config.request_timeout_ms, ReadRow{std::move(*row_key)});
+    core_.send(id, node, id, core_.patience_ms(node), ReadRow{std::move(*row_key)});
   } else {
     auto block_key = parse_block_key(key);
-    if (!block_key) return;
+    if (!block_key || core_.put_at(*block_key) != 0) return;  // it has come meanwhile
+    const auto is_asked_for = [&key](const auto& entry) { return !entry.second.gift && entry.second.key == key; };
+    if (core_.lags(node) && std::any_of(exchanges_.begin(), exchanges_.end(), is_asked_for)) {
+      return leave_over(node, false);
+    }
     const auto id = begin_exchange(node, walk, {.key = key, .only_theirs = true});
-    core_.send(id, node, id, core_.config.request_timeout_ms, ReadBlock{std::move(*block_key), true});
+    core_.send(id, node, id, core_.patience_ms(node), ReadBlock{std::move(*block_key), true});
   }
 }
 
@@ -173,7 +195,7 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
   if (core_.has_news()) {
     walk.give.clear();
     lacks(node, walk.place);
-    return leave_over(node);
+    return leave_over(node, true, true);
   }
   WriteRows write;
   std::size_t bytes = 0;
@@ -198,7 +220,7 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
   if (write.rows.empty()) return;
   core_.counters.rows_exchanged += write.rows.size();
   const auto id = begin_exchange(node, walk, {.gift = true});
-  core_.send(id, node, id, core_.config.request_timeout_ms, std::move(write));
+  core_.send(id, node, id, core_.patience_ms(node), std::move(write));
 }
 
 void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
@@ -209,7 +231,7 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   ++core_.counters.blocks_exchanged;
   const auto id = begin_exchange(node, walk, {.gift = true});
   const auto age_ms = core_.age_of(*block_key);
-  core_.send(id, node, id, core_.config.request_timeout_ms,
+  core_.send(id, node, id, core_.patience_ms(node),
              WriteBlock{std::move(*block_key), std::move(*bytes), false, {}, age_ms});
 }
 
@@ -240,14 +262,14 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
   auto* peer = peer_of(from);
   if (merged == reply.row || peer == nullptr || !peer->walk) return true;
   if (core_.has_news()) {
-    leave_over(from);
+    leave_over(from, true, true);
     return true;
   }
   ++core_.counters.rows_exchanged;
   WriteRows write{key->volume, std::move(key->partition_key), {}, false, {}};
   write.rows.emplace_back(std::move(key->sort_key), std::move(merged));
   const auto gift = begin_exchange(from, *peer->walk, {.gift = true});
-  core_.send(gift, from, gift, core_.config.request_timeout_ms, std::move(write));
+  core_.send(gift, from, gift, core_.patience_ms(from), std::move(write));
   return true;
 }
 
@@ -285,10 +307,14 @@ void AntiEntropy::compare_partitions(const Message& message, const ComparePartit
     const auto& sum = theirs.sums[i];
     if (sums_.of(sum.kind, sum.partition) != sum) reply.differing.push_back(i);
   }
-  core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms, std::move(reply));
+  core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), std::move(reply));
 }
 
 void AntiEntropy::compare_items(const Message& message, const CompareItems& theirs) {
+  if (theirs.kind == ItemKind::kBlock && blocks_fill_line(message.from, /*with_own_pass=*/true)) {
+    return core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from),
+                      Refusal{Error{Errc::kBusy, "blocks are on their way over a thin line"}});
+  }
   CompareItemsReply reply;
   const auto here = core_.store.leaf_sums(theirs.kind, theirs.partition);
   for (std::uint32_t i = 0; i < std::min(kLeaves, theirs.leaves.size()); ++i) {
@@ -298,14 +324,14 @@ void AntiEntropy::compare_items(const Message& message, const CompareItems& thei
     auto page = core_.store.items(theirs.kind, theirs.partition, theirs.after, kAnswerItems, set_of(reply.differing));
     if (!page) {
       ++core_.counters.refused;
-      return core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms,
+      return core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from),
                         Refusal{page.error()});
     }
     reply.items = std::move(page->items);
     reply.all = page->complete;
     if (!reply.all) reply.last = std::move(page->last);
   }
-  core_.send(core_.new_id(), message.from, message.id, core_.config.request_timeout_ms, std::move(reply));
+  core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), std::move(reply));
 }
 
 }  // namespace kinfs::cluster

@@ -188,7 +188,7 @@ void Room::ask_owners() {
     left -= question.blocks.hashes.size();
     const auto id = core_.new_id();
     for (const auto owner : question.pending) {
-      core_.send(id, owner, id, core_.config.request_timeout_ms, SyncBlocks{question.blocks});
+      core_.send(id, owner, id, core_.patience_ms(owner), SyncBlocks{question.blocks});
     }
     questions_.emplace(id, std::move(question));
   }
