@@ -266,6 +266,7 @@ cluster::Answer Admin::answer(const cluster::AdminRequest& request) {
     if (c == "scrub") return scrub();
     if (c == "forget-lost") return node_.forget_lost(), std::string("{}");
     if (c == "pin" || c == "unpin") return pin(request.arguments, c == "pin");
+    if (c == "catch-up") return catch_up(request.arguments);
     if (c == "has-blocks") return has_blocks(request.arguments);
     if (c == "cut") return set_cut(request.arguments);
     if (c == "heal") return set_cut({});
@@ -482,6 +483,20 @@ Result<std::string> Admin::pin(const std::vector<std::string>& arguments, bool o
   if (!changed) return pass(std::move(changed));
   pin_keeper_.set(pins_.paths());
   return std::string("{}");
+}
+
+Result<std::string> Admin::catch_up(const std::vector<std::string>& arguments) {
+  const auto now_ms = Runner::now().mono_ms;
+  auto since_ms = now_ms;
+  if (!arguments.empty() && (!parse_number(arguments[0], since_ms) || since_ms > now_ms)) {
+    return fail(Errc::kInvalid, "catch-up takes the time that its first answer has named");
+  }
+  Json left = Json::array();
+  const auto [hosts, obstacle] = node_.catch_up(since_ms);
+  for (const auto node : hosts) left.push_back(name_of(node));
+  Json out = {{"since", std::to_string(since_ms)}, {"left", std::move(left)}};
+  if (obstacle) out["obstacle"] = {{"host", name_of(obstacle->node)}, {"error", obstacle->error.text}};
+  return text_of(out);
 }
 
 Result<std::string> Admin::has_blocks(const std::vector<std::string>& arguments) const {

@@ -14,6 +14,8 @@
 //   ready                     {ready}: for clients of other hosts, see the same header
 //   scrub                     {passes, done, blocks, rows, damaged, ...}: begins a pass over all rows and blocks
 //   pin PATH, unpin PATH      {}: PATH is from the top of volume home; status has the pins in own_copy{...}
+//   catch-up [SINCE]          {since, left[], obstacle{host,error}}: see Node::catch_up. SINCE is the `since` of the
+//                             first answer; without it, now
 //   has-blocks FILE LEVEL INDEX HASH
 //                             {has, left[]}: see held_blocks.h; FILE and HASH are hexadecimal. This host has the whole
 //                             subtree if `has` is true here, and for each list of arguments in `left`
@@ -114,6 +116,7 @@ class Admin {
   Result<std::string> counters() const;
   Result<std::string> scrub();
   Result<std::string> pin(const std::vector<std::string>& arguments, bool on);
+  Result<std::string> catch_up(const std::vector<std::string>& arguments);
   Result<std::string> has_blocks(const std::vector<std::string>& arguments) const;
   Result<std::string> set_cut(const std::vector<std::string>& names);
   std::string others() const;

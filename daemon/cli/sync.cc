@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "daemon/cli/session.h"
@@ -24,7 +25,11 @@ struct Left {
   std::string words;  // empty: nothing
   bool in_vain = false;
   bool needs_a_person = false;  // waiting longer does not help
+  std::uint64_t count = 0;      // of rows and blocks; while it falls, the wait is not in vain after all
 };
+
+/// One condition of the wait.
+using Part = std::function<Left(const Json& status, Session& session)>;
 
 std::string own_name(const Json& status) { return status.at("node").at("name").get<std::string>(); }
 
@@ -34,6 +39,21 @@ std::vector<Json> others_up(const Json& status) {
     if (h.at("name") != own_name(status) && h.at("state") == "up") out.push_back(h);
   }
   return out;
+}
+
+/// Returns the first of these hosts whose disk is full; empty if there is none.
+std::string full_among(const Json& status, const std::vector<std::string>& names) {
+  for (const auto& h : status.at("hosts")) {
+    auto name = h.at("name").get<std::string>();
+    if (h.value("full", false) && std::find(names.begin(), names.end(), name) != names.end()) return name;
+  }
+  return {};
+}
+
+/// `full`: a host whose full disk may keep the wait from its end, or empty.
+Left waiting_for(const std::string& words, std::uint64_t count, const std::string& full) {
+  if (full.empty()) return {"waiting: " + words};
+  return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
 }
 
 /// `passes`: how many had ended at the first call. In a busy folder another is always due, so one that began after
@@ -57,15 +77,20 @@ Left left_of_pins(const Json& status, std::optional<std::uint64_t>& passes) {
       is_stuck, is_stuck};
 }
 
-std::function<Left(const Json&)> pins_part() {
-  return [passes = std::optional<std::uint64_t>()](const Json& status) mutable { return left_of_pins(status, passes); };
+Part pins_part() {
+  return [passes = std::optional<std::uint64_t>()](const Json& status, Session&) mutable {
+    return left_of_pins(status, passes);
+  };
 }
 
 /// The last part of `sync`: says what the wait does not cover.
-Left print_limits(const Json& status) {
+Left print_limits(const Json& status, Session& /*session*/) {
   for (const auto& h : status.at("hosts")) {
     if (h.at("state") == "up") continue;
     complain(h.at("name").get<std::string>() + " is away; changes are exchanged when it is back");
+  }
+  if (status.at("disk").value("full", false)) {
+    complain(own_name(status) + " has a full disk; files that programs could not save are not included");
   }
   if (status.value("own_copy", Json::object()).value("files_not_here", 0) != 0) {
     complain("some large files are not here for lack of room; `kinfs not-here` lists them");
@@ -73,7 +98,7 @@ Left print_limits(const Json& status) {
   return {};
 }
 
-Left left_to_give(const Json& status) {
+Left left_to_give(const Json& status, Session& /*session*/) {
   const auto up = others_up(status);
   const auto roams = [](const Json& h) { return h.value("roaming", false); };
   const bool is_alone = roams(status.at("node")) ? std::all_of(up.begin(), up.end(), roams) : up.empty();
@@ -84,9 +109,18 @@ Left left_to_give(const Json& status) {
   }
   // Those for a host that is away stay until it is back.
   std::uint64_t waiting = status.value("only_here", std::uint64_t{0});
-  for (const auto& h : up) waiting += h.value("hints", std::uint64_t{0});
+  const bool needs_gate = waiting != 0 && std::all_of(up.begin(), up.end(), [&](const Json& h) {
+                            return roams(h) || h.value("full", false);
+                          });
+  std::vector<std::string> needed{own_name(status)};
+  for (const auto& h : up) {
+    const auto hints = h.value("hints", std::uint64_t{0});
+    waiting += hints;
+    if (hints != 0 || (needs_gate && !roams(h))) needed.push_back(h.at("name").get<std::string>());
+  }
   if (waiting == 0) return {};
-  return {fmt::format("waiting: {} rows and blocks are on their way to the others", waiting)};
+  return waiting_for(fmt::format("{} rows and blocks are on their way to the others", waiting), waiting,
+                     full_among(status, needed));
 }
 
 /// `answers`: how many each host had given when the command began. The next one may have been on its way then, and
@@ -107,7 +141,8 @@ Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answe
     const auto for_all = up.size() + 1 < status.at("hosts").size() ? 0 : h.value("keeps_for_others", std::uint64_t{0});
     const auto for_this = h.value("keeps_for_this", Json());
     if (const auto kept = for_this.is_null() ? for_all : for_this.get<std::uint64_t>(); kept != 0) {
-      return {fmt::format("waiting: {} rows and blocks are on their way from {}", kept, name)};
+      return waiting_for(fmt::format("{} rows and blocks are on their way from {}", kept, name), kept,
+                         full_among(status, {own_name(status), name}));
     }
     if (!h.contains("answers")) continue;
     const auto now = h.at("answers").get<std::uint64_t>();
@@ -116,23 +151,45 @@ Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answe
   return left;
 }
 
-int wait_for_all(const std::string& socket, const std::vector<std::function<Left(const Json&)>>& parts) {
+/// Hints do not cover all: the host that keeps them may be switched off, while another one has the data.
+class CatchingUp {
+ public:
+  Left operator()(const Json& status, Session& session) {
+    const auto answer = session.admin("catch-up", since_);
+    if (!answer && answer.error().code == Errc::kUnsupported) return {};  // the daemon of an older release
+    if (!answer) return {answer.error().text, true};
+    since_ = {answer->at("since").get<std::string>()};
+    // `status` is older than the answer, so the first answer without hosts is not the end.
+    const bool was_done = std::exchange(is_done_, answer->at("left").empty());
+    if (was_done && is_done_) return {};
+    const auto words = fmt::format("{} compares its files with the others", own_name(status));
+    if (is_done_) return {"waiting: " + words};
+    if (answer->contains("obstacle")) return {fmt::format("{} in vain: {}", words, obstacle_of(*answer)), true, true};
+    return waiting_for(words, 0, full_among(status, {own_name(status)}));
+  }
+
+ private:
+  std::vector<std::string> since_;
+  bool is_done_ = false;
+};
+
+int wait_for_all(const std::string& socket, const std::vector<Part>& parts) {
   Left left;
   bool has_waited = false;
-  std::optional<Clock::time_point> in_vain_since;
+  auto moved = Clock::now();
+  std::uint64_t least = 0;  // of the counts since then
   try {
-    const auto last = follow_status(socket, [&](const Json& status, Session&) {
-      for (const auto& part : parts) {
-        left = part(status);
-        if (!left.words.empty()) break;
+    const auto last = follow_status(socket, [&](const Json& status, Session& session) {
+      const bool was_in_vain = std::exchange(left, {}).in_vain;
+      for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
+        left = (*part)(status, session);
       }
       has_waited |= !left.words.empty();
-      if (!left.in_vain) {
-        in_vain_since.reset();
-        return left.words;
+      if (!was_in_vain || left.count < least) {
+        least = left.count;
+        moved = Clock::now();
       }
-      if (!in_vain_since) in_vain_since = Clock::now();
-      return Clock::now() - *in_vain_since < kObstacleMayLast ? left.words : std::string();
+      return left.in_vain && Clock::now() - moved >= kObstacleMayLast ? std::string() : left.words;
     });
     if (!last) return give_up(last.error());
   } catch (const Json::exception& e) {
@@ -150,8 +207,8 @@ int wait_for_all(const std::string& socket, const std::vector<std::function<Left
 
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
-  const auto to_get = [&answers](const Json& status) { return left_to_get(status, answers); };
-  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, pins_part(), print_limits});
+  const auto to_get = [&answers](const Json& status, Session&) { return left_to_get(status, answers); };
+  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, CatchingUp(), pins_part(), print_limits});
 }
 
 int wait_for_pinned(const std::string& socket) { return wait_for_all(socket, {pins_part()}); }

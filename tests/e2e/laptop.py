@@ -30,8 +30,8 @@ def seconds_until(holds, most, what):
 
 
 class WithLaptop(unittest.TestCase):
-    def begin(self, near):
-        self.hosts = self.enterContext(Hosts(near))
+    def begin(self, near, disk_mib=0):
+        self.hosts = self.enterContext(Hosts(near, disk_mib))
         self.near = list(self.hosts.all)
         self.hosts[1].must("kinfs", "init", "--mount", SHARED)
         for host in self.near[1:]:

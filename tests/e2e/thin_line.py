@@ -1,0 +1,116 @@
+"""Tests a laptop on a line that needs a second for each block, and what `kinfs sync` promises.
+
+    thin_line.py [--mib N]
+"""
+import os
+import signal
+import time
+from typing import Callable
+
+import lab as e2e
+from hosts import SHARED, Host
+from lab import SLACK, read, wait_until, write
+from laptop import ATTENTION, DONE, MIB, WithLaptop, on
+
+FILE_BYTES = e2e.number_of("--mib", 3) * MIB
+BITS_PER_S = 2_000_000
+SHAPE = ("root", "tbf", "rate", f"{BITS_PER_S}bit", "burst", "32k", "latency", "100ms")
+
+
+def bytes_sent(host: Host) -> int:
+    return int(host.must("cat", "/proc/net/dev").split("eth0:")[1].split()[8])
+
+
+def bytes_received(host: Host) -> int:
+    return int(host.must("cat", "/proc/net/dev").split("eth0:")[1].split()[0])
+
+
+def switch_off(host: Host) -> None:
+    host.signal(signal.SIGTERM, "kinfsd")
+    wait_until(lambda: not host.pids("kinfsd"), 15, f"{host.name} is off")
+
+
+class ThinLine(WithLaptop):
+    def setUp(self) -> None:
+        self.begin(2)
+        self.server, self.desktop = self.near
+        self.laptop = self.add_laptop()
+        self.data = os.urandom(FILE_BYTES)
+
+    def sync(self, count_bytes: Callable[[Host], int], what: str) -> None:
+        """The line must not carry the file twice."""
+        before, began = count_bytes(self.laptop), time.monotonic()
+        self.laptop.must("kinfs", "sync", timeout=60 + 16 * FILE_BYTES / BITS_PER_S)
+        carried = (count_bytes(self.laptop) - before) / FILE_BYTES
+        print(f"{what}: {time.monotonic() - began:.1f} s for {8 * FILE_BYTES / BITS_PER_S:.1f} s of the line, "
+              f"which carried {carried:.2f} times the file")
+        self.assertLess(carried, 2)
+
+    def test_a_large_file_goes_out(self) -> None:
+        self.laptop.must("tc", "qdisc", "add", "dev", "eth0", *SHAPE)
+        write(on(self.laptop, "film"), self.data)
+        self.sync(bytes_sent, "out")
+        self.hosts.cut(self.laptop)
+        self.assertTrue(read(on(self.server, "film")) == self.data)
+
+    def test_a_large_file_comes_in(self) -> None:
+        self.hosts.at_switch("tc", "qdisc", "add", "dev", f"port{self.laptop.number}", *SHAPE)
+        write(on(self.desktop, "film"), self.data)
+        self.sync(bytes_received, "in")
+        self.hosts.cut(self.laptop)
+        self.assertTrue(read(on(self.laptop, "film")) == self.data)
+
+    def test_a_program_reads_a_file_that_is_not_here(self) -> None:
+        """The kernel and the mount ask for more at once than the line carries in the time of one call."""
+        laptop = self.add_laptop(room_mib=1)
+        write(on(self.desktop, "first"), os.urandom(2 * MIB))
+        laptop.must("kinfs", "sync")
+        wait_until(lambda: laptop.status()["own_copy"]["short_of_room"], 10, "the room is used up")
+        laptop.must("kinfs", "sync")
+        data = os.urandom(5 * MIB)
+        write(on(self.desktop, "film"), data)
+        laptop.must("kinfs", "sync")
+        self.hosts.at_switch("tc", "qdisc", "add", "dev", f"port{laptop.number}", *SHAPE)
+        self.assertTrue(read(on(laptop, "film")) == data)
+
+    def test_sync_fetches_what_a_host_wrote_that_is_off(self) -> None:
+        self.hosts.cut(self.laptop)
+        write(on(self.desktop, "film"), self.data)
+        wait_until(lambda: self.desktop.run("kinfs", "sync").returncode == DONE, 15, "the server has the film")
+        switch_off(self.desktop)
+        self.hosts.at_switch("tc", "qdisc", "add", "dev", f"port{self.laptop.number}", *SHAPE)
+        self.hosts.heal(self.laptop)
+        self.sync(bytes_received, "from the host that is left")
+        self.hosts.cut(self.laptop)
+        self.assertTrue(read(on(self.laptop, "film")) == self.data)
+
+
+class FullServer(WithLaptop):
+    def test_removals_wait_for_large_files(self) -> None:
+        self.begin(1, disk_mib=300)
+        server, laptop = self.near[0], self.add_laptop()
+        server.must("sh", "-ec", f"cd {SHARED}; mkdir -p tree/below; echo one >tree/below/file; echo one >note; "
+                                 "for name in thesis data log; do head -c 200K /dev/urandom >$name; done")
+        laptop.must("kinfs", "sync")
+        listing = ("sh", "-c", f"cd {SHARED}; find . | sort; find . -type f -exec md5sum {{}} + | sort")
+        large = {name: read(on(server, name)) for name in ("thesis", "data", "log")}
+        filler = "/var/lib/kinfs/filler"
+        server.must("sh", "-c", f"cat /dev/zero >{filler}; truncate -s -100M {filler}")
+        wait_until(lambda: any(host["full"] for host in laptop.status()["hosts"]), 10, "the server is full")
+        laptop.must("sh", "-ec", f"cd {SHARED}; head -c 1M /dev/urandom >film; mv thesis final; gzip data; "
+                                 "mv log log.1; echo new >log; rm -r tree; echo two >.new; mv .new note")
+        done = laptop.run("kinfs", "sync", timeout=30)
+        self.assertEqual(done.returncode, ATTENTION)
+        self.assertIn(f"{server.name} has a full disk".encode(), done.stderr)
+        wait_until(lambda: read(on(server, "note")) == b"two\n", 10 + 5 * SLACK, "the small edit has passed")
+        for name, data in large.items():
+            self.assertTrue(read(on(server, name)) == data, name)
+        os.unlink(server.path(filler))
+        wait_until(lambda: laptop.run("kinfs", "sync").returncode == DONE, 15, "the server has all")
+        wait_until(lambda: server.must(*listing) == laptop.must(*listing) and not os.path.exists(on(server, "tree")),
+                   15, lambda: f"the same files, and no tree: {server.must(*listing)}")
+        self.assertTrue(read(on(server, "final")) == large["thesis"])
+
+
+if __name__ == "__main__":
+    e2e.main()
