@@ -230,7 +230,7 @@ class Room(WithLaptop):
             for offset in (0, 200 * MIB):
                 os.pwrite(file.fileno(), os.urandom(8 * MIB), offset)
         laptop.must("kinfs", "sync")
-        laptop.must("head", "-c", "1", f"{SHARED}/sparse")
+        laptop.must("od", "-N", "1", f"{SHARED}/sparse")
         self.fits(laptop, 6)
         self.hosts.cut(laptop)
         self.restart(laptop)
