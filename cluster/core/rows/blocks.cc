@@ -6,8 +6,8 @@
 
 namespace kinfs::cluster {
 namespace {
-constexpr std::size_t kMostLost = 1000;   // that are remembered
-constexpr std::int64_t kHopeMs = 10'000;  // for a host that does not answer
+constexpr std::size_t kMostLost = 1000;    // that are remembered
+constexpr std::int64_t kHopeMs = 10'000;   // for a host that does not answer
 constexpr std::int64_t kPauseMs = 10'000;  // after that long without a block, the line may be another one
 
 /// Returns the roaming keepers of `plan`, and leaves them out of it. They get blocks as hints, at the pace of their
@@ -189,7 +189,8 @@ void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
     if (owner == core_.config.self) {
       const auto here = has_all(core_, own);
       if (!here || !*here) continue;
-      core_.after_sync(id, [this, id] { synced(id, core_.config.self, true); }, op.deadline_ms);
+      core_.after_sync(
+          id, [this, id] { synced(id, core_.config.self, true); }, op.deadline_ms);
     } else {
       core_.send(id, owner, id, static_cast<std::uint32_t>(timeout_ms), SyncBlocks{theirs});
     }
@@ -240,9 +241,8 @@ void BlockCoordinator::tick() {
   for (const auto id : late) {
     auto& op = syncing_.at(id);
     const bool given_up = op.deadline_ms <= core_.now.mono_ms;
-    std::erase_if(op.asked, [&](NodeId node) {
-      return given_up || (node != core_.config.self && !core_.peers.healthy(node));
-    });
+    std::erase_if(op.asked,
+                  [&](NodeId node) { return given_up || (node != core_.config.self && !core_.peers.healthy(node)); });
     settle_sync(id);
   }
 }

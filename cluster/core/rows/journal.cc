@@ -8,12 +8,12 @@
 
 namespace kinfs::cluster {
 namespace {
-constexpr std::size_t kMostRows = 4096;  // of a batch
+constexpr std::size_t kMostRows = 4096;            // of a batch
 constexpr std::size_t kLeastRowBytes = 256 << 10;  // that a batch may have; twice the last one if the line is fast
 constexpr std::size_t kMostRowBytes = 1 << 20;
 constexpr std::int64_t kGatherMs = 300;
 constexpr std::size_t kMostBlocks = 16;  // under way
-constexpr std::int64_t kPauseMs = 500;  // after a refusal
+constexpr std::int64_t kPauseMs = 500;   // after a refusal
 constexpr std::int64_t kMostHoldMs = 10'000;
 constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
 constexpr std::size_t kManyBlocks = 32;         // that wait

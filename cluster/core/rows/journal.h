@@ -92,10 +92,10 @@ class Journal {
   std::size_t last_row_bytes_ = 0;   // of the last batch
   std::uint64_t earlier_until_ = 0;  // entries up to this one are from before this start
   std::uint64_t passing_after_ = 0;  // no row up to this one may pass others
-  std::uint64_t blocks_after_ = 0;  // blocks up to this one are under way, or were refused
-  std::uint64_t rows_after_ = 0;    // rows up to this one were refused, one by one
-  std::size_t most_rows_ = 0;       // of the next batch; 0: as many as usual
-  std::int64_t held_since_ms_ = 0;  // since when rows wait for blocks; 0: none do
+  std::uint64_t blocks_after_ = 0;   // blocks up to this one are under way, or were refused
+  std::uint64_t rows_after_ = 0;     // rows up to this one were refused, one by one
+  std::size_t most_rows_ = 0;        // of the next batch; 0: as many as usual
+  std::int64_t held_since_ms_ = 0;   // since when rows wait for blocks; 0: none do
   std::int64_t next_ms_ = 0;
   std::int64_t next_rows_ms_ = 0;
   std::int64_t patience_ms_;  // with a message; doubled each time one is late, since it may be lost, or take long

@@ -6,7 +6,7 @@
 
 namespace kinfs::cluster {
 namespace {
-constexpr std::size_t kMostBytes = 256 << 10;  // of a message, about
+constexpr std::size_t kMostBytes = 256 << 10;          // of a message, about
 constexpr std::size_t kMostBytesUnderWay = 512 << 10;  // to a roaming host; the rest goes as hints
 }  // namespace
 
