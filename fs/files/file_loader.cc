@@ -230,6 +230,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   const auto moved = co_await find_moved(at.directory, file->entry.file_id);
   if (!moved || !may()) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
+  file->is_overwritten = false;  // the program did not overwrite what is under this name
   shared_.inodes.move(file->node, Place{file->entry.type, file->entry.file_id, moved->at, moved->shown.name,
                                         moved->shown.version.event});
   shared_.stale_names.push_back(old);

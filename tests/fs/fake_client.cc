@@ -146,6 +146,7 @@ PutRowResult FakeCluster::put_row(std::size_t host, const RowKey& key, const Row
 
 Result<PutResult> FakeCluster::put(std::size_t host, VolumeId volume, const Bytes& partition_key,
                                    const std::vector<RowPut>& rows, PutOptions options) {
+  if (before_any_put) std::exchange(before_any_put, nullptr)();
   if (before_name && options.exclusive && !rows.front().sort_key.empty()) std::exchange(before_name, nullptr)();
   if (const auto meanwhile = std::exchange(before_repeat, nullptr)) {
     (void)put(host, volume, partition_key, rows, options);

@@ -68,6 +68,8 @@ class FakeCluster {
   void fail_block_puts(Errc code, std::size_t times) { block_failures_.assign(times, code); }
   /// Called once, right before the next exclusive put of a name.
   std::function<void()> before_name{};
+  /// The same for the next put of any kind.
+  std::function<void()> before_any_put{};
   /// The answer to the next put of rows is lost. This is called once, and then the put is repeated.
   std::function<void()> before_repeat{};
   /// From now on no set of blocks is known to be on disk.

@@ -1,6 +1,7 @@
 // Tests open files that other hosts change, writes that the cluster refuses for good, and files of a later release.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -103,6 +104,23 @@ TEST_F(Elsewhere, AFileThatAnotherHostMovedIsWrittenUnderItsNewName) {
   everywhere("log.1", "old,line 1,line 2,");
   everywhere("log", "begun anew");
   agree({"log", "log.1"});
+}
+
+TEST_F(Elsewhere, ASaveLeavesWhatWasWrittenUnderTheNewName) {
+  MUST(a.write("draft", "old,"));
+  later();
+  const auto draft = a.open("draft", {.write = true, .truncate = true});
+  MUST(draft);
+  MUST(b.mv("draft", "final"));
+  later();
+  MUST(a.write_at(*draft, 0, "another draft"));
+  cluster.before_any_put = [&] { MUST(b.write("final", "old, and finished")); };
+  MUST(a.close(*draft));
+  later();
+  std::vector<std::string> texts;
+  for (const auto& name : c.ls()) texts.push_back(c.read(name));
+  std::sort(texts.begin(), texts.end());
+  EXPECT_EQ(texts, (std::vector<std::string>{"another draft", "old, and finished"}));
 }
 
 TEST_F(Elsewhere, AWriteKeepsTheModeThatAnotherHostHasSet) {
