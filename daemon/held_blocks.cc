@@ -1,7 +1,5 @@
 #include "daemon/held_blocks.h"
 
-#include "cluster/core/upkeep/tree_shape.h"
-
 namespace kinfs::daemon {
 
 std::optional<std::vector<Subtree>> look_for_blocks(const cluster::Node& node, const Reader& store,
@@ -13,10 +11,7 @@ std::optional<std::vector<Subtree>> look_for_blocks(const cluster::Node& node, c
   if (subtree.level == 0) return node.has_block(key_of(subtree)) ? std::optional(left) : std::nullopt;
   const auto hashes = store.get_block(key_of(subtree));
   if (!hashes) return std::nullopt;
-  for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) {
-    const Subtree below{static_cast<std::uint8_t>(subtree.level - 1), subtree.index * BlockTree::kFanOut + i,
-                        cluster::child(**hashes, i)};
-    if (below.hash == cluster::kHole) continue;
+  for (const auto& below : cluster::children(subtree, **hashes)) {
     if (below.level > 0) {
       left.push_back(below);
     } else if (!node.has_block(key_of(below))) {

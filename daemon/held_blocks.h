@@ -5,21 +5,16 @@
 // Threading: the thread of the node.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <vector>
 
 #include "cluster/core/node.h"
+#include "cluster/core/upkeep/tree_shape.h"
 #include "storage/store.h"
 
 namespace kinfs::daemon {
 
-/// A node or a leaf of a BlockTree.
-struct Subtree {
-  std::uint8_t level = 0;   // 0: a leaf
-  std::uint64_t index = 0;  // among those of its level
-  Digest256 hash{};
-};
+using cluster::Subtree;
 
 /// Looks for the top block of `subtree` in volume home, and for the leaves right below it. Returns nullopt if one of
 /// them is missing, or the top block cannot be read. Otherwise returns the subtrees that are still to be looked at.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <sstream>
 
-#include "cluster/core/upkeep/tree_shape.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::daemon {
@@ -164,7 +163,7 @@ void PinKeeper::end_walk() {
   std::set<Bytes> files;
   for (const auto& [tree, missing] : pass_->trees) {
     files.insert(tree.file_id);
-    if (!whole_.contains(tree)) pass_->blocks.push_back({&tree, tree.level, 0, tree.root});
+    if (!whole_.contains(tree)) pass_->blocks.push_back({&tree, {tree.level, 0, tree.root}});
   }
   progress_.files = pass_->trees.size();
   // A directory that cannot be read may have any file.
@@ -179,8 +178,9 @@ void PinKeeper::fetch() {
   for (std::size_t looks = 0; looks < kLooksAtOnce && !blocks.empty() && pass_->under_way < kMostFetches; ++looks) {
     const auto block = blocks.back();
     blocks.pop_back();
-    const BlockKey key{kVolumeHome, block.tree->file_id, cluster::span_of(block.level, block.index), block.hash};
-    if (block.level == 0 && access_.node()->has_block(key)) {
+    const auto& top = block.top;
+    const BlockKey key{kVolumeHome, block.tree->file_id, cluster::span_of(top.level, top.index), top.hash};
+    if (top.level == 0 && access_.node()->has_block(key)) {
       is_here(block);
       continue;
     }
@@ -205,12 +205,9 @@ void PinKeeper::fetched(const Block& block, const BlockKey& key, const std::opti
     pass_->obstacle = Error{Errc::kNoSpace, "the disk has no room for all that is pinned; free some, or unpin a path"};
     return pass_->blocks.clear();
   }
-  for (std::uint64_t i = 0; block.level > 0 && i < BlockTree::kFanOut; ++i) {
-    const auto hash = cluster::child(*found->bytes, i);
-    if (hash == cluster::kHole) continue;
+  for (const auto& below : cluster::children(block.top, *found->bytes)) {
     ++pass_->trees.at(*block.tree);
-    pass_->blocks.push_back(
-        {block.tree, static_cast<std::uint8_t>(block.level - 1), block.index * BlockTree::kFanOut + i, hash});
+    pass_->blocks.push_back({block.tree, below});
   }
   is_here(block);
   if (!has_new_paths_) fetch();

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/core/upkeep/tree_shape.h"
 #include "daemon/tree_care.h"
 
 namespace kinfs::daemon {
@@ -44,9 +45,7 @@ class PinKeeper {
  private:
   struct Block {
     const BlockTree* tree = nullptr;  // of Pass::trees
-    std::uint8_t level = 0;
-    std::uint64_t index = 0;  // among the nodes of its level
-    Digest256 hash{};
+    cluster::Subtree top;
   };
   struct Pass {
     std::vector<std::pair<fs::DirectoryId, Bytes>> pages;  // to read, from that sort key on

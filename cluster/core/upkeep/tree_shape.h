@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <vector>
 
 #include "storage/key.h"
 #include "storage/version.h"
@@ -30,6 +31,24 @@ inline Digest256 child(const Bytes& node, std::uint64_t index) {
   Digest256 out{};
   if ((index + 1) * out.size() > node.size()) return out;
   std::copy_n(node.begin() + static_cast<std::ptrdiff_t>(index * out.size()), out.size(), out.begin());
+  return out;
+}
+
+/// A node or a leaf of a BlockTree.
+struct Subtree {
+  std::uint8_t level = 0;   // 0: a leaf
+  std::uint64_t index = 0;  // among those of its level
+  Digest256 hash{};
+};
+
+/// Lists what lies right below `top`, whose block holds `bytes`. Holes are left out, and a leaf has no children.
+inline std::vector<Subtree> children(const Subtree& top, const Bytes& bytes) {
+  std::vector<Subtree> out;
+  for (std::uint64_t i = 0; top.level > 0 && i < BlockTree::kFanOut; ++i) {
+    const auto hash = child(bytes, i);
+    if (hash == kHole) continue;
+    out.push_back({static_cast<std::uint8_t>(top.level - 1), top.index * BlockTree::kFanOut + i, hash});
+  }
   return out;
 }
 
