@@ -136,7 +136,7 @@ bool AntiEntropy::joins() const {
 
 /// This disk may have lost blocks while that host was away, and one that is short of room offers none by itself.
 bool AntiEntropy::may_have_last_copies(NodeId peer) const {
-  return !core_.roams() && core_.peers.is_short_of_room(peer) && !blocks_taken_.contains(peer);
+  return !core_.roams() && core_.peers.is_short_of_room(peer) && !taken_since_ms_.contains(peer);
 }
 
 void AntiEntropy::abandon_pass() {
@@ -275,7 +275,6 @@ void AntiEntropy::end_pass() {
       if (pass_->with_empty) core_.has_what_they_have(pass_->with);
       if (pass_->with_empty && !pass_->rows_alone) {
         core_.has_their_blocks(pass_->with);
-        blocks_taken_.insert(pass_->with.begin(), pass_->with.end());
         for (const auto node : pass_->with) taken_since_ms_[node] = pass_->began_ms;
       }
       started_ |= pass_->rows_alone;

@@ -187,8 +187,7 @@ class AntiEntropy {
   std::map<NodeId, Peer> peers_;  // of the pass
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;                        // peers for the next pass
-  std::set<NodeId> blocks_taken_;                  // peers whose blocks were all compared since the start
-  std::map<NodeId, std::int64_t> taken_since_ms_;  // all that the peer had at that time is here
+  std::map<NodeId, std::int64_t> taken_since_ms_;  // all rows and blocks that the peer had at that time are here
   std::optional<Obstacle> unlisted_;               // the last disk that could not list its items
   std::int64_t unlisted_ms_ = 0;
   std::int64_t ended_ms_ = 0;  // of the last pass
