@@ -51,7 +51,9 @@ class GivingTest : public CoreTest {
           }
           receive(peer, m.id, reply);
         }
-        if (const auto* items = std::get_if<CompareItems>(&m.body)) {
+        if (const auto* items = std::get_if<CompareItems>(&m.body); items != nullptr && cannot_list) {
+          receive(peer, m.id, Refusal{*cannot_list});
+        } else if (items != nullptr) {
           CompareItemsReply reply;
           for (std::uint32_t i = 0; i < items->leaves.size(); ++i) reply.differing.push_back(i);
           receive(peer, m.id, reply);
@@ -68,6 +70,7 @@ class GivingTest : public CoreTest {
     }
   }
   bool is_synced() const { return node->layouts().has(config.self, LayoutHistory::Step::kSynced); }
+  std::optional<Error> cannot_list;  // the peer's answer when it is asked for its items
   std::set<Bytes> given;
   std::size_t syncs = 0;   // that were asked of the peer
   std::size_t floors = 0;  // that it was told with them

@@ -377,6 +377,43 @@ TEST_F(MembersTest, AHostThatIsSlowItselfSuspectsLater) {
   EXPECT_TRUE(node->peers().front().suspected);
 }
 
+TEST_F(MembersTest, TheLagOfALineIsForgottenWhenItsHostBecomesNear) {
+  config.members_grow = true;
+  config.quorum = {3, 0, 0};
+  config.roaming = {NodeId{3}};
+  start();
+  const auto hear_for = [&](int ms) {
+    for (; ms > 0; ms -= 10) {
+      hear_peers();
+      tick();
+    }
+  };
+  const auto suspects_after = [&](int ms) {
+    for (; ms > 0; ms -= 10) tick();
+    return node.value().peers().back().suspected;
+  };
+  hear_for(1000);
+  std::uint64_t probe = 0;
+  for (int i = 0; i < 100 && probe == 0; ++i) {
+    now.mono_ms += 10;
+    node.value().tick(now);
+    for (const auto& effect : node.value().take_effects()) {
+      const auto* send = std::get_if<Send>(&effect.what);
+      if (send == nullptr || send->message.to != NodeId{3}) continue;
+      if (std::holds_alternative<Ping>(send->message.body)) probe = send->message.id;
+    }
+  }
+  hear_for(900);
+  receive(NodeId{3}, probe, Pong{});
+  EXPECT_FALSE(suspects_after(1500));
+  hear_for(100);
+  node.value().request(1, ChangeMemberRequest{"host3", ChangeMemberRequest::Change::kStay, false, 1, ""}, 4000, now);
+  run();
+  ASSERT_FALSE(node.value().roams(NodeId{3}));
+  hear_for(1000);
+  EXPECT_TRUE(suspects_after(1500));
+}
+
 // What is on the disk happens: that it could not be saved once more does not undo it.
 TEST_F(MembersTest, AChangeThatIsOnTheDiskIsNotAnsweredAsRefused) {
   config.members_grow = true;

@@ -44,6 +44,17 @@ TEST_F(AdminTest, ATaskSaysWhatKeepsItFromItsEnd) {
   EXPECT_EQ(obstacle_of(task()), "host2 says: the disk is full");
 }
 
+TEST_F(AdminTest, CatchingUpNamesADamagedDisk) {
+  const auto ask = [this] {
+    return Json::parse(std::get<cluster::AdminAnswer>(admin.value().answer({"catch-up", {"0"}})).json);
+  };
+  EXPECT_FALSE(ask().contains("obstacle"));
+  cannot_list = Error{Errc::kCorrupt, "a table is damaged"};
+  play();
+  EXPECT_EQ(ask().at("left"), Json::array({"host2"}));
+  EXPECT_EQ(obstacle_of(ask()), "host2 says: a table is damaged");
+}
+
 TEST_F(AdminTest, ARequestWithoutItsArgumentsIsRefused) {
   for (const std::string command : {"identity", "identity-done", "has-blocks"}) {
     const auto answer = admin->answer({command, {}});

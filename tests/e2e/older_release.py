@@ -148,6 +148,9 @@ class TwoReleases(LabTest):
                 name = f"{host}-{size}"
                 contents[name] = name.encode() * (size // len(name))
                 write(self.path(host, folder, name), contents[name])
+        for host in self.lab.each():  # older daemons lack requests that this command makes
+            done = self.lab.kinfs(host, "sync")
+            self.assertEqual(done.returncode, 0, done.stderr)
         place = os.path.join(self.folder, folder)
         self.lab.hold(contents, place)
         for host in self.lab.each():
