@@ -100,6 +100,8 @@ class Core {
   bool works_alone(std::uint16_t partition) const {
     return placement.reading().roams(config.self) && !lacks(partition);
   }
+  /// Whether this node roams, and still has to ask others for rows. They fill its line meanwhile.
+  bool awaits_copy() const { return roams() && (!placement.reading().roams(config.self) || dots.lacks_any()); }
   /// Whether `node`, a keeper, is to get all rows or blocks of a partition without asking for them (upkeep/room.h).
   bool wants_all(NodeId node, ItemKind kind, std::uint16_t partition) const {
     const bool is_short = node == config.self ? is_short_of_room : peers.is_short_of_room(node);

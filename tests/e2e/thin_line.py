@@ -14,6 +14,7 @@ from laptop import ATTENTION, DONE, MIB, WithLaptop, on
 
 FILE_BYTES = e2e.number_of("--mib", 3) * MIB
 BITS_PER_S = 2_000_000
+FILLER = "/var/lib/kinfs/filler"
 SHAPE = ("root", "tbf", "rate", f"{BITS_PER_S}bit", "burst", "32k", "latency", "100ms")
 
 
@@ -84,8 +85,49 @@ class ThinLine(WithLaptop):
         self.hosts.cut(self.laptop)
         self.assertTrue(read(on(self.laptop, "film")) == self.data)
 
+    def test_programs_work_during_the_first_copy(self) -> None:
+        files = {f"{number % 30}/{number}": os.urandom(10_000) for number in range(900)}
+        for name, data in files.items():
+            os.makedirs(os.path.dirname(on(self.server, "mail", name)), exist_ok=True)
+            write(on(self.server, "mail", name), data)
+        write(on(self.server, "note"), "before")
+        laptop = self.hosts.add(self.laptop.number + 1)
+        line = ("dev", f"port{laptop.number}")
+        self.hosts.at_switch("tc", "qdisc", "add", *line, *SHAPE)
+        laptop.must("kinfs", "join", self.server.must("kinfs", "invite").strip(), "--mount", SHARED, "--roaming")
+        for name in list(files)[:3]:
+            self.assertCountEqual(os.listdir(on(laptop)), ["mail", "note"])
+            self.assertTrue(read(on(laptop, "mail", name)) == files[name], name)
+            write(on(laptop, "note"), name)
+            self.assertEqual(read(on(laptop, "note")), name.encode())
+        done = laptop.run("kinfs", "not-here", f"{SHARED}/note")
+        self.assertEqual(done.returncode, ATTENTION, done.stderr)
+        self.assertIn(b"still being given names and small files", done.stderr)
+        self.hosts.at_switch("tc", "qdisc", "del", *line, "root")
+        laptop.must("kinfs", "sync")
+        self.assertEqual(laptop.must("kinfs", "not-here"), "")
 
-class FullServer(WithLaptop):
+
+class FullDisks(WithLaptop):
+    def test_sync_names_the_full_disk_of_a_laptop(self) -> None:
+        self.begin(1)
+        server, laptop = self.near[0], self.add_laptop(disk_mib=320)
+        self.hosts.cut(laptop)
+        film = os.urandom(3 * MIB)
+        write(on(laptop, "film"), film)
+        laptop.run("dd", "if=/dev/zero", f"of={FILLER}", "bs=1M")
+        write(on(server, "note"), "from the server")
+        self.reconnect(laptop)
+        for host in (laptop, server):
+            done = host.run("kinfs", "sync", timeout=30)
+            self.assertEqual(done.returncode, ATTENTION, done.stderr)
+            self.assertIn(f"{laptop.name} has a full disk".encode(), done.stderr)
+        os.unlink(laptop.path(FILLER))
+        wait_until(lambda: laptop.run("kinfs", "sync").returncode == DONE, 30, "the end of sync")
+        self.hosts.cut(laptop)
+        self.assertTrue(read(on(server, "film")) == film)
+        self.assertEqual(read(on(laptop, "note")), b"from the server")
+
     def test_removals_wait_for_large_files(self) -> None:
         self.begin(1, disk_mib=300)
         server, laptop = self.near[0], self.add_laptop()
@@ -94,18 +136,17 @@ class FullServer(WithLaptop):
         laptop.must("kinfs", "sync")
         listing = ("sh", "-c", f"cd {SHARED}; find . | sort; find . -type f -exec md5sum {{}} + | sort")
         large = {name: read(on(server, name)) for name in ("thesis", "data", "log")}
-        filler = "/var/lib/kinfs/filler"
-        server.must("sh", "-c", f"cat /dev/zero >{filler}; truncate -s -100M {filler}")
+        server.must("sh", "-c", f"cat /dev/zero >{FILLER}; truncate -s -100M {FILLER}")
         wait_until(lambda: any(host["full"] for host in laptop.status()["hosts"]), 10, "the server is full")
         laptop.must("sh", "-ec", f"cd {SHARED}; head -c 1M /dev/urandom >film; mv thesis final; gzip data; "
                                  "mv log log.1; echo new >log; rm -r tree; echo two >.new; mv .new note")
         done = laptop.run("kinfs", "sync", timeout=30)
-        self.assertEqual(done.returncode, ATTENTION)
+        self.assertEqual(done.returncode, ATTENTION, done.stderr)
         self.assertIn(f"{server.name} has a full disk".encode(), done.stderr)
         wait_until(lambda: read(on(server, "note")) == b"two\n", 10 + 5 * SLACK, "the small edit has passed")
         for name, data in large.items():
             self.assertTrue(read(on(server, name)) == data, name)
-        os.unlink(server.path(filler))
+        os.unlink(server.path(FILLER))
         wait_until(lambda: laptop.run("kinfs", "sync").returncode == DONE, 15, "the server has all")
         wait_until(lambda: server.must(*listing) == laptop.must(*listing) and not os.path.exists(on(server, "tree")),
                    15, lambda: f"the same files, and no tree: {server.must(*listing)}")

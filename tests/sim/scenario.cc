@@ -80,6 +80,7 @@ class Scenario {
   Result<void> volumes(const Words& w);
   Result<PutWords> parse_put(const Words& w) const;
   Result<void> put(const Words& w);
+  Result<void> put_many(const Words& w);
   ClientId client_of(const PutWords& words, std::size_t host);
   std::size_t add_row(Put& put, const std::string& name, const PutWords& words, std::size_t host, Version v);
   Result<void> send(const Put& put, std::size_t host, const std::string& outcome);
@@ -129,6 +130,7 @@ Result<void> Scenario::line(const Words& w) {
   if (world_ == nullptr) return bad("the first command is `hosts N`");
   if (w.size() == 1) return step_of_one_word(w[0]);
   if (w[0] == "put" || w[0] == "remove") return put(w);
+  if (is("many", 6)) return put_many(w);
   if (is("again", 4) || is("again", 6)) {
     if (!puts_.contains(w[1])) return bad("nobody has put " + w[1]);
     return with_host(w[3], [&](std::size_t host) { return send(puts_.at(w[1]), host, w.size() == 6 ? w[5] : "ok"); });
@@ -322,13 +324,14 @@ Result<void> Scenario::kept(const RowKey& key) {
 
 Result<void> Scenario::change(const std::string& what, std::size_t host, std::size_t by) {
   using Change = cluster::ChangeMemberRequest::Change;
-  const bool joins = what == "join" || what == "admit" || what == "join-roaming";
+  const bool roams = what == "join-roaming" || what == "admit-roaming";
+  const bool joins = what == "join" || what == "admit" || roams;
   const std::map<std::string, Change> changes{{"leave", Change::kLeave},
                                               {"dismiss", Change::kLeave},
                                               {"excuse", Change::kExcuse},
                                               {"roam", Change::kRoam},
                                               {"stay", Change::kStay}};
-  cluster::Request request = cluster::AdmitRequest{world_->member(host), what == "join-roaming"};
+  cluster::Request request = cluster::AdmitRequest{world_->member(host), roams};
   if (const auto change = changes.find(what); change != changes.end()) {
     request = cluster::ChangeMemberRequest{world_->member(host).name, change->second, true, 1, ""};
   } else if (!joins) {
@@ -350,7 +353,7 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
     return bad("the change was refused: " + (error != nullptr ? error->text : "no answer"));
   }
   if (joins) world_->join(host, std::move(admitted->members));
-  if (what == "admit" || what == "dismiss") return {};
+  if (what.starts_with("admit") || what == "dismiss") return {};
   const auto done = [&] {
     for (std::size_t h = 0; h < world_->hosts(); ++h) {
       const bool counts = world_->up(h) && !world_->given_up(h);
@@ -461,6 +464,15 @@ Result<void> Scenario::put(const Words& w) {
     for (const auto& [value, key] : words->values) puts_[value] = put;
     return send(put, host, words->outcome);
   });
+}
+
+// many N in DIRECTORY via HOST
+Result<void> Scenario::put_many(const Words& w) {
+  for (long i = std::stol(w[1]); i > 0; --i) {
+    const auto key = fmt::format("{}/{}", w[3], i);
+    if (auto done = put({"put", key + Bytes(10'000, '.'), "to", key, "via", w[5]}); !done) return done;
+  }
+  return {};
 }
 
 /// Each host has a client of its own, and some have names.

@@ -15,6 +15,7 @@
 //                                       that block. OUTCOME: ok, degraded, refused, unknown when no host can say,
 //                                       or pending when the next steps come before the answer
 //   remove NAME to KEY via HOST ...     a tombstone, called NAME where versions are named; else as put
+//   many N in DIRECTORY via HOST        puts N rows of 10 kB
 //   again VALUE via HOST [is OUTCOME]   the client sends the put of VALUE once more
 //   get KEY via HOST shows V ... [degraded]    "nothing" for absent
 //   get KEY via HOST is refused
@@ -38,6 +39,7 @@
 //   join HOST via HOST | leave HOST via HOST | excuse HOST via HOST   and that change comes to its end
 //   admit HOST via HOST | dismiss HOST via HOST    as join and leave, and the change may still be under way
 //   join-roaming HOST via HOST | roam HOST via HOST | stay HOST via HOST    with roaming hosts
+//   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
 //   create NAME TYPE via HOST | set NAME TYPE via HOST   a volume
 //   volumes are NAME TYPE ...           within a minute, on the disks of all hosts that run
 //   reaped KEY                          within a minute no host has anything of it

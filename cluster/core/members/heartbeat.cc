@@ -19,6 +19,7 @@ void Heartbeat::tick() {
       core_.peers.forget_lag(probe.to);
     } else if (is_ping) {
       core_.peers.measure(probe.to, id, core_.now);
+      if (core_.awaits_copy()) core_.peers.loaded(probe.to, core_.now);
     }
     const auto ttl_ms = core_.config.suspect_after_ms;
     core_.send(id, probe.to, id,

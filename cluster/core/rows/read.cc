@@ -10,6 +10,11 @@
 namespace kinfs::cluster {
 namespace {
 
+// A roaming host asks others only until its copy is complete. Their answers wait behind that copy, on a line that may
+// be thin, and each of them sends a page.
+constexpr std::uint32_t kFarTimeoutMs = 8000;  // less than a client waits
+constexpr std::size_t kFarPageBytes = 64 << 10;
+
 const Bytes& partition_key_of(const std::variant<GetRequest, ScanRequest>& request) {
   return std::visit([](const auto& r) -> const Bytes& { return r.partition_key; }, request);
 }
@@ -92,7 +97,13 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   const bool owner = (alone || layout.owns(core_.config.self, partition)) && has_all;
   op.keeps = !owner && has_all && core_.placement.head().keeps(core_.config.self, ItemKind::kRow, partition);
   op.asked_ms = core_.now.mono_ms;
-  op.deadline_ms = std::min(op.asker.deadline_ms, core_.now.mono_ms + core_.config.request_timeout_ms);
+  auto timeout_ms = core_.config.request_timeout_ms;
+  if (core_.roams() && !alone) {
+    timeout_ms = std::max(timeout_ms, kFarTimeoutMs);
+    if (auto* scan = std::get_if<ScanRequest>(&op.request))
+      scan->limit.bytes = std::min(scan->limit.bytes, kFarPageBytes);
+  }
+  op.deadline_ms = std::min(op.asker.deadline_ms, core_.now.mono_ms + timeout_ms);
   const bool here = read_here(op, owner);
   if (alone && here) {
     op.owners = op.keepers = {core_.config.self};

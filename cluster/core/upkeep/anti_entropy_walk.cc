@@ -135,12 +135,14 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
   if (!core_.wants_all(node, walk.place.first, walk.place.second)) walk.give.clear();
   const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
-  while (!walk.fetch.empty() && walk.under_way.size() < (rows ? kFetches : most_blocks)) {
+  const auto& window = peers_.at(node).row_window;
+  const auto may_send = [&](std::size_t most) { return walk.under_way.size() < most && window.is_open(); };
+  while (!walk.fetch.empty() && may_send(rows ? kFetches : most_blocks)) {
     const Bytes key = std::move(walk.fetch.front());
     walk.fetch.pop_front();
     fetch(node, walk, key);
   }
-  while (!walk.give.empty() && walk.under_way.size() < pacer_of(node, walk.place.first).window()) {
+  while (!walk.give.empty() && may_send(pacer_of(node, walk.place.first).window())) {
     if (rows) {
       give_rows(node, walk);
       continue;
@@ -156,6 +158,8 @@ std::uint64_t AntiEntropy::begin_exchange(NodeId node, Walk& walk, Exchange exch
   exchange.peer = node;
   exchange.place = walk.place;
   exchange.sent_ms = core_.now.mono_ms;
+  if (!core_.is_far(node)) exchange.row_bytes = 0;
+  peers_.at(node).row_window.sent(exchange.row_bytes);
   exchanges_.emplace(id, std::move(exchange));
   walk.under_way.insert(id);
   return id;
@@ -166,7 +170,10 @@ std::optional<AntiEntropy::Exchange> AntiEntropy::end_exchange(std::uint64_t id,
   if (it == exchanges_.end() || it->second.peer != from) return std::nullopt;
   auto out = std::move(it->second);
   exchanges_.erase(it);
-  if (auto* peer = peer_of(from); peer != nullptr && peer->walk) peer->walk->under_way.erase(id);
+  auto* peer = peer_of(from);
+  if (peer == nullptr) return out;
+  if (peer->walk) peer->walk->under_way.erase(id);
+  if (out.row_bytes != 0) peer->row_window.ended(out.row_bytes, core_.now.mono_ms - out.sent_ms);
   return out;
 }
 
@@ -176,7 +183,8 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
     auto row_key = parse_row_key(key);
     if (!row_key) return;
     const auto here = core_.row(*row_key);
-    const auto id = begin_exchange(node, walk, {.key = key, .only_theirs = here && here->empty()});
+    const auto id = begin_exchange(
+        node, walk, {.key = key, .only_theirs = here && here->empty(), .row_bytes = RowWindow::kFullRowBytes});
     core_.send(id, node, id, core_.patience_ms(node), ReadRow{std::move(*row_key)});
   } else {
     auto block_key = parse_block_key(key);
@@ -199,7 +207,9 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
   }
   WriteRows write;
   std::size_t bytes = 0;
-  while (!walk.give.empty() && write.rows.size() < kRowsPerGift && bytes < kBytesPerGift) {
+  const auto most_bytes =
+      core_.is_far(node) ? std::min(peers_.at(node).row_window.message_bytes(), kBytesPerGift) : kBytesPerGift;
+  while (!walk.give.empty() && write.rows.size() < kRowsPerGift && bytes < most_bytes) {
     auto key = parse_row_key(walk.give.front());
     const bool fits =
         key && (write.rows.empty() || (key->volume == write.volume && key->partition_key == write.partition_key));
@@ -219,7 +229,7 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
   }
   if (write.rows.empty()) return;
   core_.counters.rows_exchanged += write.rows.size();
-  const auto id = begin_exchange(node, walk, {.gift = true});
+  const auto id = begin_exchange(node, walk, {.gift = true, .row_bytes = bytes});
   core_.send(id, node, id, core_.patience_ms(node), std::move(write));
 }
 
