@@ -12,7 +12,7 @@ namespace {
 
 // A roaming host asks others only until its copy is complete. Their answers wait behind that copy, on a line that may
 // be thin, and each of them sends a page.
-constexpr std::uint32_t kFarTimeoutMs = 8000;  // less than a client waits
+constexpr std::int64_t kFarTimeoutMs = 8000;
 constexpr std::size_t kFarPageBytes = 64 << 10;
 
 const Bytes& partition_key_of(const std::variant<GetRequest, ScanRequest>& request) {
@@ -97,11 +97,12 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   const bool owner = (alone || layout.owns(core_.config.self, partition)) && has_all;
   op.keeps = !owner && has_all && core_.placement.head().keeps(core_.config.self, ItemKind::kRow, partition);
   op.asked_ms = core_.now.mono_ms;
-  auto timeout_ms = core_.config.request_timeout_ms;
+  std::int64_t timeout_ms = core_.config.request_timeout_ms;
   if (core_.roams() && !alone) {
-    timeout_ms = std::max(timeout_ms, kFarTimeoutMs);
-    if (auto* scan = std::get_if<ScanRequest>(&op.request))
-      scan->limit.bytes = std::min(scan->limit.bytes, kFarPageBytes);
+    // The asker must still get the degraded answer.
+    timeout_ms = std::max(timeout_ms, std::min(kFarTimeoutMs, (op.asker.deadline_ms - op.asked_ms) * 4 / 5));
+    auto* scan = std::get_if<ScanRequest>(&op.request);
+    if (scan != nullptr) scan->limit.bytes = std::min(scan->limit.bytes, kFarPageBytes);
   }
   op.deadline_ms = std::min(op.asker.deadline_ms, core_.now.mono_ms + timeout_ms);
   const bool here = read_here(op, owner);
@@ -158,7 +159,8 @@ void ReadCoordinator::ask(std::uint64_t id, UnderWay& op, NodeId node) {
     const auto& scan = std::get<ScanRequest>(op.request);
     body = ReadPage{scan.volume, scan.partition_key, scan.from, scan.limit, known};
   }
-  core_.send(id, node, id, core_.config.request_timeout_ms, std::move(body), op.layout);
+  const auto ttl_ms = std::max<std::int64_t>(core_.config.request_timeout_ms, op.deadline_ms - core_.now.mono_ms);
+  core_.send(id, node, id, static_cast<std::uint32_t>(ttl_ms), std::move(body), op.layout);
   op.pending.push_back({node, core_.now.mono_ms});
 }
 

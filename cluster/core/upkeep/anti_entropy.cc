@@ -442,7 +442,7 @@ void AntiEntropy::expire() {
   }
   std::sort(late.begin(), late.end());
   for (const auto& [id, node] : late) {
-    const auto exchange = end_exchange(id, node);
+    const auto exchange = end_exchange(id, node, /*is_lost=*/true);
     if (!exchange) continue;
     if (exchange->gift) pacer_of(node, exchange->place.first).lost();
     lacks(node, exchange->place);
@@ -518,7 +518,7 @@ void AntiEntropy::replied(std::uint64_t id, NodeId from, const SyncStoreReply& r
 }
 
 void AntiEntropy::refused(std::uint64_t id, NodeId from, const Error& error) {
-  if (const auto exchange = end_exchange(id, from)) {
+  if (const auto exchange = end_exchange(id, from, /*is_lost=*/true)) {
     leave_over(from, error, !exchange->only_theirs, exchange->gift || error.code == Errc::kCorrupt);
     lacks(from, exchange->place);
   }

@@ -181,7 +181,7 @@ class AntiEntropy {
   void give_rows(NodeId node, Walk& walk);
   void give_block(NodeId node, Walk& walk, const Bytes& key);
   std::uint64_t begin_exchange(NodeId node, Walk& walk, Exchange exchange);
-  std::optional<Exchange> end_exchange(std::uint64_t id, NodeId from);
+  std::optional<Exchange> end_exchange(std::uint64_t id, NodeId from, bool is_lost = false);
 
   Core& core_;
   PartitionSums& sums_;

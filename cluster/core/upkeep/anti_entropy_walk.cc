@@ -165,7 +165,7 @@ std::uint64_t AntiEntropy::begin_exchange(NodeId node, Walk& walk, Exchange exch
   return id;
 }
 
-std::optional<AntiEntropy::Exchange> AntiEntropy::end_exchange(std::uint64_t id, NodeId from) {
+std::optional<AntiEntropy::Exchange> AntiEntropy::end_exchange(std::uint64_t id, NodeId from, bool is_lost) {
   const auto it = exchanges_.find(id);
   if (it == exchanges_.end() || it->second.peer != from) return std::nullopt;
   auto out = std::move(it->second);
@@ -173,7 +173,12 @@ std::optional<AntiEntropy::Exchange> AntiEntropy::end_exchange(std::uint64_t id,
   auto* peer = peer_of(from);
   if (peer == nullptr) return out;
   if (peer->walk) peer->walk->under_way.erase(id);
-  if (out.row_bytes != 0) peer->row_window.ended(out.row_bytes, core_.now.mono_ms - out.sent_ms);
+  if (out.row_bytes == 0) return out;
+  if (is_lost) {
+    peer->row_window.lost(out.row_bytes);
+  } else {
+    peer->row_window.answered(out.row_bytes, core_.now.mono_ms - out.sent_ms);
+  }
   return out;
 }
 
@@ -183,8 +188,9 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
     auto row_key = parse_row_key(key);
     if (!row_key) return;
     const auto here = core_.row(*row_key);
-    const auto id = begin_exchange(
-        node, walk, {.key = key, .only_theirs = here && here->empty(), .row_bytes = RowWindow::kFullRowBytes});
+    const auto row_bytes = peers_.at(node).row_window.fetch_bytes();
+    const auto id =
+        begin_exchange(node, walk, {.key = key, .only_theirs = here && here->empty(), .row_bytes = row_bytes});
     core_.send(id, node, id, core_.patience_ms(node), ReadRow{std::move(*row_key)});
   } else {
     auto block_key = parse_block_key(key);
@@ -208,7 +214,7 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
   WriteRows write;
   std::size_t bytes = 0;
   const auto most_bytes =
-      core_.is_far(node) ? std::min(peers_.at(node).row_window.message_bytes(), kBytesPerGift) : kBytesPerGift;
+      core_.is_far(node) ? std::min(peers_.at(node).row_window.gift_bytes(), kBytesPerGift) : kBytesPerGift;
   while (!walk.give.empty() && write.rows.size() < kRowsPerGift && bytes < most_bytes) {
     auto key = parse_row_key(walk.give.front());
     const bool fits =
@@ -250,6 +256,7 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
   if (!exchange) return false;
   auto key = parse_row_key(exchange->key);
   if (!key || reply.row.empty()) return true;
+  if (auto* peer = peer_of(from)) peer->row_window.fetched(scan_weight(key->sort_key, reply.row));
   auto stored = core_.row(*key);
   if (!stored) {
     leave_over(from, true, true);  // damaged here: an error, and not absent
