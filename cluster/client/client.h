@@ -46,8 +46,8 @@ struct RowPut {
   std::vector<std::uint64_t> previous;
 };
 
-/// Numbers of concurrent versions of one row: from kManySiblings on users are warned, and no write may make more than
-/// kMostSiblings. Repair may bring together more.
+/// Numbers of concurrent versions of one row: from kManySiblings on users are warned, and no write may give a key more
+/// than kMostSiblings. Repair may bring together more. Files are bounded by the size of their row alone.
 inline constexpr std::size_t kManySiblings = 25;
 inline constexpr std::size_t kMostSiblings = 100;
 

@@ -219,7 +219,7 @@ void print_status(const Json& s) {
   if (const auto n = s.value("puts_beside_many", std::uint64_t{0}); n != 0) {
     fmt::print(
         "                  {} writes here found {} or more versions of one file or key, or made them; no write "
-        "adds one to {}\n",
+        "gives a key more than {}\n",
         n, kManySiblings, kMostSiblings);
   }
   fmt::print("disk              {}: {} of {} free, about {} rows, {} in blocks\n", text_at(disk, "path"),

@@ -161,6 +161,15 @@ TEST_F(CoreTest, NoWriteMakesMoreVersionsThanPeopleCanResolve) {
   EXPECT_EQ(stored().versions.size(), 1u);
 }
 
+TEST_F(CoreTest, TheSaveOfAFileWithManySiblingsIsNotRefused) {
+  start();
+  for (std::size_t i = 0; i <= kMostSiblings; ++i) {
+    node.value().request(1, PutRequest{kVolumeHome, "p", {RowPut{"k", {}, {version("v")}, {}}}, {}}, 4000, now);
+    run();
+  }
+  EXPECT_EQ(disk.get({kVolumeHome, "p", "k"}).value().versions.size(), kMostSiblings + 1);
+}
+
 TEST_F(CoreTest, WhoIsAskedForSumsSaysWhichDiffer) {
   hint_row("a", 1, "p");
   hint_row("b", 2, "q");

@@ -219,7 +219,7 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     auto stored = core_.row(key);
     if (!stored) return pass(std::move(stored));
     Row row = *stored;
-    auto result = make_row(partition_of(request.volume, request.partition_key), put, row);
+    auto result = make_row(request.volume, partition_of(request.volume, request.partition_key), put, row);
     if (!result) return pass(std::move(result));
     if (stored->has_blocks() && !row.has_blocks() && core_.roams()) core_.replaced_large.insert(key);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);
@@ -240,9 +240,10 @@ struct Before {
   std::size_t versions = 0;
 };
 
-Result<void> check_growth(const RowPut& put, const Before& before, const Row& row) {
+Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& before, const Row& row) {
   const auto bytes = scan_weight(put.sort_key, row);
-  if (row.versions.size() > kMostSiblings && row.versions.size() > before.versions) {
+  // A save adds a version only when it loses a race. To refuse it would discard the save, and bound nothing.
+  if (volume != kVolumeHome && row.versions.size() > kMostSiblings && row.versions.size() > before.versions) {
     return fail(Errc::kTooLarge, fmt::format("with this write there would be {} concurrent versions of it, over {}; "
                                              "resolve its conflicts first",
                                              row.versions.size(), kMostSiblings));
@@ -256,7 +257,7 @@ Result<void> check_growth(const RowPut& put, const Before& before, const Row& ro
 
 }  // namespace
 
-Result<PutRowResult> PutCoordinator::make_row(std::uint16_t partition, const RowPut& put, Row& row) {
+Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t partition, const RowPut& put, Row& row) {
   // The base says what the writer was shown and did not mean to replace; merging it removes exactly the rest,
   // also from replicas that never saw what was superseded.
   Before before{scan_weight(put.sort_key, row), row.versions.size()};
@@ -296,7 +297,7 @@ Result<PutRowResult> PutCoordinator::make_row(std::uint16_t partition, const Row
     add_version(row, std::move(made), *dot, dot_after, event_after);
     result.added.push_back(*dot);
   }
-  if (auto ok = check_growth(put, before, row); !ok) return pass(std::move(ok));
+  if (auto ok = check_growth(volume, put, before, row); !ok) return pass(std::move(ok));
   result.context = row.context;
   result.gone = row.gone;
   for (const auto& v : row.versions) result.live.push_back(v.dot);
