@@ -92,6 +92,10 @@ Hlc Row::oldest() const {
   return out;
 }
 
+bool Row::is_live() const {
+  return std::any_of(versions.begin(), versions.end(), [](const Version& v) { return !v.tombstone; });
+}
+
 bool Row::has_blocks() const {
   return std::any_of(versions.begin(), versions.end(), [](const Version& v) { return v.tree.has_value(); });
 }

@@ -151,6 +151,8 @@ struct Row {
   /// Whether the row holds only the fact of a removal. Such a row can be dropped once no host can bring the removed
   /// versions back. A tombstone with a value says more, and is kept.
   bool is_grave() const;
+  /// Whether a version is no tombstone.
+  bool is_live() const;
   /// Whether a version refers to blocks.
   bool has_blocks() const;
   bool operator==(const Row&) const = default;

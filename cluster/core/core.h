@@ -18,6 +18,7 @@
 #include "cluster/core/members/peers.h"
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
+#include "cluster/core/rows/save_watch.h"
 
 namespace kinfs::cluster {
 
@@ -83,6 +84,7 @@ class Core {
   DotSource dots;
   HlcClock clock;
   Counters counters;
+  SaveWatch saves;
   std::mt19937_64 random;
   Time now;
   std::size_t bytes_held = 0;        // sum of all HeldBytes

@@ -104,6 +104,7 @@ enum class PlantedBug : std::uint32_t {
   kFloodThinLine,         // the line of a roaming host is taken for a fast one
   kRemoveFirst,           // a removal leaves a roaming host before the large file that takes its place
   kTrustHints,            // a host takes itself for up to date as soon as the hosts in reach have no hints for it
+  kSendMidSave,           // a batch for the other side of a roaming host's line does not wait for the end of a save
 };
 
 class Layout;

@@ -1,4 +1,5 @@
 // Tests the journal of a roaming host, for what the simulator meets too seldom: refusals, and large files.
+#include "cluster/core/rows/save_watch.h"
 #include "core_fixture.h"
 
 namespace kinfs::cluster {
@@ -59,6 +60,16 @@ TEST_F(JournalTest, RowsGatherOnlyWhenNoFullBatchWaits) {
   put("later", {}, {version("v")});
   EXPECT_FALSE(part(10));
   EXPECT_TRUE(part());
+}
+
+TEST_F(JournalTest, NewNamesWithoutEndHoldUpABatchOnlyBriefly) {
+  int ticks = 0;
+  for (; ticks < 100 && !part(0); ++ticks) {
+    put(std::to_string(ticks), {}, {version("v")});
+    hear_peers();
+    tick(10);
+  }
+  EXPECT_EQ(ticks, 1 + SaveWatch::kMostWaitMs / 10);
 }
 
 TEST_F(JournalTest, WhatOneHostRefusesTheOtherGets) {

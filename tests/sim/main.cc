@@ -86,6 +86,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"flood-thin-line", PlantedBug::kFloodThinLine},
     {"remove-first", PlantedBug::kRemoveFirst},
     {"trust-hints", PlantedBug::kTrustHints},
+    {"send-mid-save", PlantedBug::kSendMidSave},
 };
 
 const std::string& name_of(PlantedBug bug) {

@@ -86,6 +86,7 @@ class Scenario {
   Result<void> send(const Put& put, std::size_t host, const std::string& outcome);
   Result<void> get(const Words& w);
   Result<void> replica(const Words& w);
+  Result<void> hidden(const Words& w);
   Result<void> hints(const Words& w);
   Result<void> store(const Words& w);
   Result<void> fetch(const std::string& block, std::size_t host);
@@ -137,6 +138,7 @@ Result<void> Scenario::line(const Words& w) {
   }
   if (w[0] == "get" && w.size() >= 6) return get(w);
   if (w[0] == "replica" && w.size() >= 6) return replica(w);
+  if (is("hidden", 6)) return hidden(w);
   if (w[0] == "store" && w.size() >= 4) return store(w);
   if (is("fetch", 4)) return with_host(w[3], [&](std::size_t host) { return fetch(w[1], host); });
   if (is("whole", 2)) return with_host(w[1], [&](std::size_t host) { return whole(host); });
@@ -564,6 +566,15 @@ Result<void> Scenario::replica(const Words& w) {
     const auto row = world_->store(host).get(key_of(w.back()));
     if (!row) return bad(row.error().text);
     return same({w.begin() + 3, w.end() - 2}, *row);
+  });
+}
+
+// hidden KEY on HOST for MS
+Result<void> Scenario::hidden(const Words& w) {
+  return with_host(w[3], [&](std::size_t host) -> Result<void> {
+    const auto is_live = [&] { return world_->store(host).get(key_of(w[1])).value_or(Row{}).is_live(); };
+    if (world_->run_until(is_live, std::stol(w[5]) * 1000)) return bad("it has come there");
+    return {};
   });
 }
 

@@ -20,6 +20,7 @@
 //   get KEY via HOST shows V ... [degraded]    "nothing" for absent
 //   get KEY via HOST is refused
 //   replica HOST has V ... of KEY       what lies on its disk; "nothing" for none
+//   hidden KEY on HOST for MS           waits; at no moment does its disk have more of KEY than tombstones
 //   hints on HOST for HOST are N
 //   block BLOCK                         names the owners of BLOCK keeper1, keeper2, ...
 //   store BLOCK via HOST [synced] [is OUTCOME] | fetch BLOCK via HOST

@@ -69,7 +69,9 @@ void Journal::tick() {
   if (!rows_ && blocks_.empty()) gate_ = choose_gate();
   if (!gate_) return;
   send_blocks();
-  if (!rows_ && core_.now.mono_ms >= next_rows_ms_) send_rows();
+  if (rows_ || core_.now.mono_ms < next_rows_ms_) return;
+  const bool follows_large_batch = last_row_bytes_ > kLeastRowBytes;
+  if (follows_large_batch || !core_.saves.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
 }
 
 /// Forgets what is not answered in time, or went to a gate that is away: it goes once more.
@@ -170,8 +172,7 @@ Journal::Put Journal::read_put(const std::vector<Hint>& page, std::size_t& at) c
     if (!row) continue;  // corrupt here: a read of it may yet repair it
     put.has_blocks |= row->has_blocks();
     put.is_removal |= core_.replaced_large.contains(hint.key);
-    leaves_a_version |=
-        std::any_of(row->versions.begin(), row->versions.end(), [](const Version& v) { return !v.tombstone; });
+    leaves_a_version |= row->is_live();
     put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
     put.hints.push_back(hint);
   } while (at < page.size() && page[at].sequence == page[at - 1].sequence + 1);

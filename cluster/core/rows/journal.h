@@ -9,7 +9,8 @@
 // place. Only what can never be taken, such as a row whose copies are damaged, lets others pass.
 //
 // The first row goes at once. While more are written, they gather for kGatherMs: many files are written several times
-// in a row, and go once. After a full batch, the next one does not wait for that.
+// in a row, and go once. A batch also waits for the end of a save (save_watch.h). After a full batch, the next one
+// waits for neither.
 //
 // A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes the
 // blocks from a row. It also waits for later blocks that are slow to go: the removed data may live on in a row that has
@@ -98,6 +99,7 @@ class Journal {
   std::int64_t held_since_ms_ = 0;   // since when rows wait for blocks; 0: none do
   std::int64_t next_ms_ = 0;
   std::int64_t next_rows_ms_ = 0;
+  std::optional<std::int64_t> waits_since_ms_;  // for SaveWatch
   std::int64_t patience_ms_;  // with a message; doubled each time one is late, since it may be lost, or take long
 };
 

@@ -10,11 +10,13 @@ constexpr std::size_t kMostBytes = 256 << 10;          // of a message, about
 constexpr std::size_t kMostBytesUnderWay = 512 << 10;  // to a roaming host; the rest goes as hints
 }  // namespace
 
-void Outbox::add(std::uint64_t write, NodeId to, Entry entry) { queues_[to].emplace_back(write, std::move(entry)); }
+void Outbox::add(std::uint64_t write, NodeId to, Entry entry) {
+  queues_[to].entries.emplace_back(write, std::move(entry));
+}
 
 void Outbox::forget(std::uint64_t write) {
   for (auto& [to, queue] : queues_) {
-    std::erase_if(queue, [write](const auto& entry) { return entry.first == write; });
+    std::erase_if(queue.entries, [write](const auto& entry) { return entry.first == write; });
   }
 }
 
@@ -48,18 +50,23 @@ void Outbox::refused(std::uint64_t id, NodeId from) {
   keep_hints(from, entries);
 }
 
-void Outbox::tick() {
-  for (auto& [to, queue] : std::exchange(queues_, {})) {
-    std::vector<Entry> part;
-    std::size_t bytes = 0;
-    for (auto& [write, entry] : queue) {
-      for (const auto& [sort_key, row] : *entry.rows) bytes += scan_weight(sort_key, row);
-      part.push_back(std::move(entry));
-      if (bytes < kMostBytes) continue;
-      send(to, std::exchange(part, {}), std::exchange(bytes, 0));
-    }
-    if (!part.empty()) send(to, std::move(part), bytes);
+void Outbox::send_from(Queue& queue, NodeId to) {
+  std::vector<Entry> part;
+  std::size_t bytes = 0;
+  for (const auto& [write, entry] : queue.entries) {
+    for (const auto& [sort_key, row] : *entry.rows) bytes += scan_weight(sort_key, row);
+    part.push_back(entry);
+    if (bytes < kMostBytes) continue;
+    send(to, std::exchange(part, {}), std::exchange(bytes, 0));
   }
+  if (!part.empty() && !(core_.is_far(to) && core_.saves.holds_back(queue.waits_since_ms, core_.now.mono_ms)))
+    send(to, std::exchange(part, {}), bytes);
+  queue.entries.erase(queue.entries.begin(), queue.entries.end() - std::ssize(part));
+}
+
+void Outbox::tick() {
+  for (auto& [to, queue] : queues_) send_from(queue, to);
+  std::erase_if(queues_, [](const auto& entry) { return entry.second.entries.empty(); });
   std::vector<std::pair<std::uint64_t, NodeId>> late;
   for (const auto& [id, sent] : sent_) {
     if (sent.deadline_ms <= core_.now.mono_ms || !core_.peers.healthy(sent.to)) late.emplace_back(id, sent.to);

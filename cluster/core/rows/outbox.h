@@ -1,12 +1,14 @@
 // Tells hosts without a vote (members/layout.h) what was written: many rows in one message.
 //
-// No write waits for it. What such a host does not take is kept for it as hints. What is here when the process dies, up
-// to a tick's worth, that host gets by comparing.
+// No write waits for it. What such a host does not take is kept for it as hints. Rows go at the next tick; those for a
+// roaming host may wait for the end of a save (save_watch.h). What is here when the process dies, that host gets by
+// comparing.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -39,12 +41,18 @@ class Outbox {
     std::int64_t deadline_ms = 0;
     std::size_t bytes = 0;
   };
+  struct Queue {
+    std::vector<std::pair<std::uint64_t, Entry>> entries;  // with their writes
+    std::optional<std::int64_t> waits_since_ms;            // for SaveWatch
+  };
+  /// Sends the entries, and takes them from the queue. Those of a last, small message may stay.
+  void send_from(Queue& queue, NodeId to);
   void send(NodeId to, std::vector<Entry> entries, std::size_t bytes);
   void keep_hints(NodeId to, const std::vector<Entry>& entries);
 
   Core& core_;
-  std::map<NodeId, std::vector<std::pair<std::uint64_t, Entry>>> queues_;  // with their writes
-  std::map<std::uint64_t, Sent> sent_;                                     // by the ids of the messages
+  std::map<NodeId, Queue> queues_;
+  std::map<std::uint64_t, Sent> sent_;  // by the ids of the messages
 };
 
 }  // namespace kinfs::cluster
