@@ -121,7 +121,8 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   entry = entry_on_top(std::move(entry), &file->base->view, shown);
   auto version = shared_.rows.version(file->base, file->dots, shown, entry);
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
-  file->pending = shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version));
+  file->pending =
+      shared_.rows.keeping_names(shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version)));
   file->pending_entry = std::move(entry);
   file->pending_changes = changes;
   file->perhaps_put = false;

@@ -164,7 +164,7 @@ Task<Result<bool>> Renames::move_within_row(Ends ends) {
   auto put = shared_.rows.row_put(row, ends.from.at.name, dots, version);
   if (marker) put.put.add.push_back(std::move(*marker));
   std::vector<RowChange> rows;
-  rows.push_back(std::move(put));
+  rows.push_back(shared_.rows.keeping_names(std::move(put)));
   auto done = co_await shared_.rows.put_over_known(ends.from_directory, std::move(rows));
   if (!done) co_return pass(std::move(done));
   if (done->empty()) co_return false;
@@ -227,7 +227,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   say_moved_here(version, to == nullptr);
   if (entry.type == FileType::kDirectory) say_place(version, {ends.from.at.directory, ends.from.at.name});
   std::vector<RowChange> rows;
-  rows.push_back(shared_.rows.row_put(ends.to.row, ends.to.at.name, dots, version));
+  rows.push_back(shared_.rows.keeping_names(shared_.rows.row_put(ends.to.row, ends.to.at.name, dots, version)));
   const bool same_directory = ends.from_directory == ends.to_directory;
   if (same_directory) rows.push_back(names_.removal(ends.from, ends.to.at));
   std::optional<RowChange> placed;

@@ -49,8 +49,7 @@ struct Branch {
   /// Lineages are cut. Without `base`, the first event of the other branch could not be found once this lineage no
   /// longer reaches the fork.
   EventId base{};
-  /// The plain name was removed, and the version stayed under its sibling name. It keeps that name, whoever writes
-  /// to it.
+  /// A marker has left the version under its sibling name. It keeps that name, whoever writes to it.
   bool left = false;
   bool operator==(const Branch&) const = default;
 };
@@ -101,7 +100,9 @@ struct DirectoryAttributes {
 /// bytes, and the row is forgotten some time later. This also cleans up the temporary names that editors rename
 /// away.
 struct Marker {
-  std::vector<EventId> left;     // first events of the branches that stay under their sibling names
+  /// First events of the branches that stay under their sibling names: one for each of `left_dots`, in their order.
+  /// Older releases wrote one for each name.
+  std::vector<EventId> left;
   std::vector<Dot> left_dots;    // the dots of these versions at the time of the removal
   std::uint64_t generation = 0;  // the greatest directory generation ever seen in the row
   bool operator==(const Marker&) const = default;

@@ -4,6 +4,19 @@
 #include <iterator>
 
 namespace kinfs::fs {
+namespace {
+
+/// Whether each version has the name that it had `before`, and no sibling's name is new.
+bool keeps_names(const View& before, const View& after) {
+  return std::all_of(after.names.begin(), after.names.end(), [&](const Shown& now) {
+    const auto had_it = std::find_if(before.names.begin(), before.names.end(), [&](const Shown& old) {
+      return std::binary_search(old.dots.begin(), old.dots.end(), now.version.dot);
+    });
+    return had_it != before.names.end() ? had_it->name == now.name : now.plain || before.find(now.name) != nullptr;
+  });
+}
+
+}  // namespace
 
 std::vector<Dot> superseded_by_write(const View& view, const Shown* shown) {
   std::vector<Dot> dots;
@@ -32,10 +45,19 @@ Marker marker_for(const View& view, const Shown* removed) {
   marker.generation = view.generation;
   for (const auto& s : view.names) {
     if (removed != nullptr && s.name == removed->name) continue;
-    marker.left.push_back(s.branch.event);
+    marker.left.insert(marker.left.end(), s.dots.size(), s.branch.event);
     marker.left_dots.insert(marker.left_dots.end(), s.dots.begin(), s.dots.end());
   }
   return marker;
+}
+
+std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::string_view plain_name) {
+  if (keeps_names(view, view_of(after, plain_name))) return std::nullopt;
+  auto marker = marker_for(view, view.plain());
+  auto& version = after.versions.emplace_back();
+  version.tombstone = true;
+  version.value = encode(marker);
+  return keeps_names(view, view_of(after, plain_name)) ? std::optional(std::move(marker)) : std::nullopt;
 }
 
 }  // namespace kinfs::fs

@@ -1,6 +1,8 @@
 // Builds the parts of a put from the view of a row. Pure functions.
 #pragma once
 
+#include <optional>
+#include <string_view>
 #include <vector>
 
 #include "fs/format/entry.h"
@@ -19,5 +21,9 @@ Entry entry_on_top(Entry entry, const View* view, const Shown* shown);
 
 /// Returns the marker for the removal of `removed`. It lists the siblings that stay.
 Marker marker_for(const View& view, const Shown* removed);
+
+/// A name may depend on the row's other versions, and change when these go. Returns a marker that prevents this when
+/// the row of `view` becomes `after`; nullopt if all names stay without one, or if it would not help.
+std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::string_view plain_name);
 
 }  // namespace kinfs::fs

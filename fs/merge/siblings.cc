@@ -7,6 +7,7 @@
 #include "fs/merge/siblings.h"
 
 #include <algorithm>
+#include <map>
 #include <numeric>
 #include <tuple>
 
@@ -76,8 +77,7 @@ struct Group {
   std::vector<EventId> events;       // of the members and their ancestors, sorted
   Branch own;                        // the branch that the lineage alone gives
   Branch branch;
-  bool forked = false;  // another version continues the branch on which this one was
-  bool left = false;    // see Shown::left
+  bool left = false;  // see Shown::left
   const Part& latest() const { return *members.front(); }
   bool is_directory() const { return latest().entry.type == FileType::kDirectory; }
   bool has_parts() const { return !is_directory() && !latest().entry.unreadable; }
@@ -198,7 +198,7 @@ Branch branch_by_lineage(const Group& g, const std::vector<Group>& groups) {
   return oldest;
 }
 
-/// Returns the branch that `g` had when a removal of the plain name left it. The marker has the branch's first
+/// Returns the branch that `g` had when a marker left it under its name. The marker has the branch's first
 /// event, whatever else has gone from the row.
 std::optional<Branch> branch_left(const Group& g, const std::vector<EventId>& left) {
   for (const Part* member : g.members) {
@@ -221,7 +221,7 @@ std::optional<Branch> branch_written(const Group& g) {
 }
 
 /// If two hosts edit the same sibling apart, two branches have one first event. The later edit keeps the name. Each
-/// other edit becomes a branch of its own with the same rank, so that the plain name stays where it is.
+/// other edit becomes a branch of its own that ranks just below, so that the plain name stays where it is.
 void split_forked(std::vector<Group>& groups) {
   const std::vector<Group> before = groups;
   for (std::size_t i = 0; i < groups.size(); ++i) {
@@ -230,10 +230,8 @@ void split_forked(std::vector<Group>& groups) {
              rank(before[i].own) < rank(other.own);
     });
     if (goes_on) continue;
-    const Hlc inherited = before[i].branch.hlc;
     groups[i].branch = before[i].own;
-    groups[i].branch.hlc = inherited;
-    groups[i].forked = true;
+    groups[i].branch.hlc = Hlc{std::max<std::uint64_t>(before[i].branch.hlc.value, 1) - 1};
   }
   for (std::size_t i = 0; i < groups.size();
        ++i) {  // two cut lineages may give one first event; the event of a version is unique
@@ -248,14 +246,32 @@ void split_forked(std::vector<Group>& groups) {
 struct Left {
   std::vector<EventId> events;  // sorted
   std::vector<Dot> dots;
+  std::map<Dot, EventId> branches;  // of these dots, where a marker says which is whose
+
+  void add(const Marker& marker) {
+    events.insert(events.end(), marker.left.begin(), marker.left.end());
+    dots.insert(dots.end(), marker.left_dots.begin(), marker.left_dots.end());
+    if (marker.left.size() != marker.left_dots.size()) return;
+    for (std::size_t i = 0; i < marker.left.size(); ++i) {
+      auto& event = branches.try_emplace(marker.left_dots[i], marker.left[i]).first->second;
+      event = std::min(event, marker.left[i]);
+    }
+  }
 };
+
+/// Returns the branch that a marker gives to this very version. For a fork it is not the one that the version carries.
+std::optional<Branch> branch_kept(const Group& g, const Left& left, const std::optional<Branch>& written) {
+  const auto it = left.branches.find(g.latest().version->dot);
+  if (it == left.branches.end() || (written && written->event == it->second)) return std::nullopt;
+  return branch_left(g, {it->second});
+}
 
 void find_branches(std::vector<Group>& groups, const Left& left) {
   for (auto& g : groups) {
     const auto by_marker = branch_left(g, left.events);
     const auto written = branch_written(g);
     g.own = branch_by_lineage(g, groups);
-    g.branch = written ? *written : by_marker ? *by_marker : g.own;
+    g.branch = branch_kept(g, left, written).value_or(written.value_or(by_marker.value_or(g.own)));
     g.left = by_marker || (written && (written->left || has(left.events, written->event))) ||
              std::any_of(g.members.begin(), g.members.end(), [&](const Part* m) {
                return std::find(left.dots.begin(), left.dots.end(), m->version->dot) != left.dots.end();
@@ -294,9 +310,7 @@ bool beats(const Group& a, const Group& b) {
   if (a.is_directory() && a.latest().entry.directory_id != b.latest().entry.directory_id) {
     return a.latest().entry.directory_id < b.latest().entry.directory_id;
   }
-  // A fork has the rank of the branch that it left, and loses only to that branch.
-  return std::tie(b.branch.hlc, a.forked, b.branch.host, b.branch.event) <
-         std::tie(a.branch.hlc, b.forked, a.branch.host, a.branch.event);
+  return rank(b.branch) < rank(a.branch);
 }
 
 std::vector<Shown> show(const std::vector<Group>& groups) {
@@ -375,8 +389,7 @@ View view_of(const Row& row, std::string_view plain_name) {
       if (!marker) continue;
       view.hidden.push_back(v.dot);
       view.generation = std::max(view.generation, marker->generation);
-      left.events.insert(left.events.end(), marker->left.begin(), marker->left.end());
-      left.dots.insert(left.dots.end(), marker->left_dots.begin(), marker->left_dots.end());
+      left.add(*marker);
       removals.push_back({&v, std::move(*marker)});
       continue;
     }

@@ -144,6 +144,15 @@ RowChange RowClient::row_put(const RowPtr& shown, const std::string& name, const
   return {std::move(put), shown};
 }
 
+RowChange RowClient::keeping_names(RowChange change) {
+  if (!change.before || !change.before->view.has_siblings()) return change;
+  auto after = change.put.base;
+  after.versions.insert(after.versions.end(), change.put.add.begin(), change.put.add.end());
+  const auto marker = marker_to_keep_names(change.before->view, std::move(after), name_of(change.put.sort_key));
+  if (marker) change.put.add.push_back(version(change.before, {}, nullptr, encode(*marker), true));
+  return change;
+}
+
 Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, Bytes value,
                            bool tombstone) {
   Version v;
@@ -181,11 +190,11 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
   const auto& view = shown->view;
   auto dots = what.dots;
   if (!what.plain) {
-    if (!to) return row_put(shown, name, dots, std::nullopt);
+    if (!to) return keeping_names(row_put(shown, name, dots, std::nullopt));
     // The marker says nothing of the row's other files. But another host that moves this one too is refused by it.
     Marker marker;
     marker.generation = view.generation;
-    return row_put(shown, name, dots, version(shown, dots, &what, encode(marker), true));
+    return keeping_names(row_put(shown, name, dots, version(shown, dots, &what, encode(marker), true)));
   }
   // A late edit that moves leaves what says where its file went last: a mender brings both together.
   const auto stays = to && !what.leads_away.empty() ? what.leads_away.front() : Dot{};

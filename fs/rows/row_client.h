@@ -59,6 +59,8 @@ class RowClient {
   /// `add` on top of `shown`, superseding `dots` of it.
   RowChange row_put(const RowPtr& shown, const std::string& name, const std::vector<Dot>& dots,
                     std::optional<Version> add) const;
+  /// Returns `change`, with a marker as its last version if siblings would get other names without one.
+  RowChange keeping_names(RowChange change);
   /// A version with a new event and a clock beyond all of `dots` of `shown`. `parent`: what it was made from, for its
   /// lineage; may be null.
   Version version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, Bytes value, bool tombstone);
