@@ -282,6 +282,11 @@ Bytes encode(const Marker& marker) {
     to.set_counter(dot.counter);
   }
   out.set_generation(marker.generation);
+  for (const auto& [event, branch] : marker.kept) {
+    auto& to = *out.add_kept();
+    write_event(event, *to.mutable_version());
+    write_branch(branch, *to.mutable_branch());
+  }
   return serialize(out);
 }
 
@@ -300,6 +305,10 @@ Result<Marker> decode_marker(ByteView bytes) {
     m.left_dots.push_back({NodeId{dot.node()}, dot.counter()});
   }
   m.generation = in.generation();
+  for (const auto& kept : in.kept()) {
+    if (has_unknown(kept) || has_unknown(kept.branch())) return too_new("a removal");
+    m.kept.emplace(read_event(kept.version()), read_branch(kept.branch()));
+  }
   return m;
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -49,7 +50,8 @@ struct Branch {
   /// Lineages are cut. Without `base`, the first event of the other branch could not be found once this lineage no
   /// longer reaches the fork.
   EventId base{};
-  /// A marker has left the version under its sibling name. It keeps that name, whoever writes to it.
+  /// The plain name was removed, and the version stayed under its sibling name. It keeps that name, whoever writes
+  /// to it.
   bool left = false;
   bool operator==(const Branch&) const = default;
 };
@@ -100,11 +102,11 @@ struct DirectoryAttributes {
 /// bytes, and the row is forgotten some time later. This also cleans up the temporary names that editors rename
 /// away.
 struct Marker {
-  /// First events of the branches that stay under their sibling names: one for each of `left_dots`, in their order.
-  /// Older releases wrote one for each name.
-  std::vector<EventId> left;
+  std::vector<EventId> left;     // first events of the branches that stay under their sibling names
   std::vector<Dot> left_dots;    // the dots of these versions at the time of the removal
   std::uint64_t generation = 0;  // the greatest directory generation ever seen in the row
+  /// The branches of versions, by their events, as if these versions carried them. A marker with these removes nothing.
+  std::map<EventId, Branch> kept;
   bool operator==(const Marker&) const = default;
 };
 

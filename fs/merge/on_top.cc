@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "fs/merge/lineage.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -45,7 +47,7 @@ Marker marker_for(const View& view, const Shown* removed) {
   marker.generation = view.generation;
   for (const auto& s : view.names) {
     if (removed != nullptr && s.name == removed->name) continue;
-    marker.left.insert(marker.left.end(), s.dots.size(), s.branch.event);
+    marker.left.push_back(s.branch.event);
     marker.left_dots.insert(marker.left_dots.end(), s.dots.begin(), s.dots.end());
   }
   return marker;
@@ -53,7 +55,9 @@ Marker marker_for(const View& view, const Shown* removed) {
 
 std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::string_view plain_name) {
   if (keeps_names(view, view_of(after, plain_name))) return std::nullopt;
-  auto marker = marker_for(view, view.plain());
+  Marker marker;
+  for (const auto& shown : view.names) marker.kept.emplace(shown.version.event, shown.branch);
+  std::erase_if(after.versions, only_keeps_names);
   auto& version = after.versions.emplace_back();
   version.tombstone = true;
   version.value = encode(marker);

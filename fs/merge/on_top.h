@@ -23,7 +23,8 @@ Entry entry_on_top(Entry entry, const View* view, const Shown* shown);
 Marker marker_for(const View& view, const Shown* removed);
 
 /// A name may depend on the row's other versions, and change when these go. Returns a marker that prevents this when
-/// the row of `view` becomes `after`; nullopt if all names stay without one, or if it would not help.
+/// the row of `view` becomes `after`, in the place of earlier such markers. Returns nullopt if all names stay without
+/// it, or if it would not help.
 std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::string_view plain_name);
 
 }  // namespace kinfs::fs

@@ -198,26 +198,63 @@ Branch branch_by_lineage(const Group& g, const std::vector<Group>& groups) {
   return oldest;
 }
 
-/// Returns the branch that `g` had when a marker left it under its name. The marker has the branch's first
-/// event, whatever else has gone from the row.
-std::optional<Branch> branch_left(const Group& g, const std::vector<EventId>& left) {
-  for (const Part* member : g.members) {
-    const Version& v = *member->version;
-    if (has(left, v.event)) return Branch{v.event, v.hlc, v.host, {}};
-    for (const auto& a : v.lineage) {
-      if (has(left, a.event)) return Branch{a.event, a.hlc, v.host, {}};
+/// What the markers of a row say of its versions.
+struct Marks {
+  std::vector<EventId> left;  // sorted
+  std::vector<Dot> left_dots;
+  std::map<EventId, Branch> kept;
+
+  void add(const Marker& marker) {
+    left.insert(left.end(), marker.left.begin(), marker.left.end());
+    std::sort(left.begin(), left.end());
+    left_dots.insert(left_dots.end(), marker.left_dots.begin(), marker.left_dots.end());
+    for (const auto& [event, branch] : marker.kept) {
+      auto& known = kept.try_emplace(event, branch).first->second;
+      if (rank(known) < rank(branch)) known = branch;
     }
+  }
+};
+
+/// Returns the branch that `v` had when a removal of the plain name left it. The marker has the branch's first
+/// event, whatever else has gone from the row.
+std::optional<Branch> branch_left(const Version& v, const Marks& marks) {
+  if (has(marks.left, v.event)) return Branch{v.event, v.hlc, v.host, {}};
+  for (const auto& a : v.lineage) {
+    if (has(marks.left, a.event)) return Branch{a.event, a.hlc, v.host, {}};
   }
   return std::nullopt;
 }
 
-std::optional<Branch> branch_written(const Group& g) {
-  std::optional<Branch> out;
+bool is_left(const Part& part, const Marks& marks) {
+  const auto& written = part.entry.branch;
+  return branch_left(*part.version, marks) || (written && (written->left || has(marks.left, written->event))) ||
+         std::find(marks.left_dots.begin(), marks.left_dots.end(), part.version->dot) != marks.left_dots.end();
+}
+
+/// The bytes of a sibling that was left may have been written to the plain name since. Then that version counts.
+void find_left(Group& g, const Marks& marks) {
+  const auto left =
+      std::stable_partition(g.members.begin(), g.members.end(), [&](const Part* m) { return !is_left(*m, marks); });
+  g.left = left == g.members.begin();
+  if (g.left) return;
+  g.older.insert(g.older.end(), left, g.members.end());
+  g.members.erase(left, g.members.end());
+}
+
+/// Returns the branch that `g` was given, by a marker or by its writers; else the one that its lineage gives. Equal
+/// bytes on several branches have the best of them: a copy of a sibling to the plain name keeps that name.
+Branch branch_of(const Group& g, const Marks& marks) {
+  if (const auto kept = marks.kept.find(g.latest().version->event); kept != marks.kept.end()) return kept->second;
+  std::optional<Branch> written;
   for (const Part* member : g.members) {
     const auto& b = member->entry.branch;
-    if (b && (!out || rank(*b) < rank(*out))) out = b;
+    if (b && (!written || rank(*written) < rank(*b))) written = b;
   }
-  return out;
+  if (written) return *written;
+  for (const Part* member : g.members) {
+    if (auto left = branch_left(*member->version, marks)) return *left;
+  }
+  return g.own;
 }
 
 /// If two hosts edit the same sibling apart, two branches have one first event. The later edit keeps the name. Each
@@ -243,39 +280,11 @@ void split_forked(std::vector<Group>& groups) {
   }
 }
 
-struct Left {
-  std::vector<EventId> events;  // sorted
-  std::vector<Dot> dots;
-  std::map<Dot, EventId> branches;  // of these dots, where a marker says which is whose
-
-  void add(const Marker& marker) {
-    events.insert(events.end(), marker.left.begin(), marker.left.end());
-    dots.insert(dots.end(), marker.left_dots.begin(), marker.left_dots.end());
-    if (marker.left.size() != marker.left_dots.size()) return;
-    for (std::size_t i = 0; i < marker.left.size(); ++i) {
-      auto& event = branches.try_emplace(marker.left_dots[i], marker.left[i]).first->second;
-      event = std::min(event, marker.left[i]);
-    }
-  }
-};
-
-/// Returns the branch that a marker gives to this very version. For a fork it is not the one that the version carries.
-std::optional<Branch> branch_kept(const Group& g, const Left& left, const std::optional<Branch>& written) {
-  const auto it = left.branches.find(g.latest().version->dot);
-  if (it == left.branches.end() || (written && written->event == it->second)) return std::nullopt;
-  return branch_left(g, {it->second});
-}
-
-void find_branches(std::vector<Group>& groups, const Left& left) {
+void find_branches(std::vector<Group>& groups, const Marks& marks) {
+  for (auto& g : groups) find_left(g, marks);
   for (auto& g : groups) {
-    const auto by_marker = branch_left(g, left.events);
-    const auto written = branch_written(g);
     g.own = branch_by_lineage(g, groups);
-    g.branch = branch_kept(g, left, written).value_or(written.value_or(by_marker.value_or(g.own)));
-    g.left = by_marker || (written && (written->left || has(left.events, written->event))) ||
-             std::any_of(g.members.begin(), g.members.end(), [&](const Part* m) {
-               return std::find(left.dots.begin(), left.dots.end(), m->version->dot) != left.dots.end();
-             });
+    g.branch = branch_of(g, marks);
   }
   split_forked(groups);
 }
@@ -291,7 +300,8 @@ void take_removed(std::vector<Group>& groups, const std::vector<Removal>& remova
                   std::vector<Dot>& hidden) {
   std::erase_if(groups, [&](const Group& g) {
     const auto removes = [&](const Removal& removal) {
-      const auto& [left, left_dots, generation] = removal.marker;
+      const auto& left = removal.marker.left;
+      const auto& left_dots = removal.marker.left_dots;
       return std::all_of(g.members.begin(), g.members.end(), [&](const Part* part) {
         return known.is_removed(*part, *removal.version) &&
                std::find(left_dots.begin(), left_dots.end(), part->version->dot) == left_dots.end() &&
@@ -381,7 +391,7 @@ View view_of(const Row& row, std::string_view plain_name) {
   View view;
   std::vector<Part> live;
   std::vector<Removal> removals;
-  Left left;
+  Marks marks;
   live.reserve(row.versions.size());
   for (const auto& v : row.versions) {
     if (v.tombstone) {
@@ -389,7 +399,7 @@ View view_of(const Row& row, std::string_view plain_name) {
       if (!marker) continue;
       view.hidden.push_back(v.dot);
       view.generation = std::max(view.generation, marker->generation);
-      left.add(*marker);
+      marks.add(*marker);
       removals.push_back({&v, std::move(*marker)});
       continue;
     }
@@ -400,14 +410,13 @@ View view_of(const Row& row, std::string_view plain_name) {
     live.push_back({&v, std::move(*entry), digest});
   }
   if (live.empty()) return view;
-  std::sort(left.events.begin(), left.events.end());
   auto groups = make_groups(live);
   if (row.versions.size() > 1) {
     const KnownContents known(row);
     join_parts(groups, known);
     take_removed(groups, removals, known, view.hidden);
   }
-  find_branches(groups, left);
+  find_branches(groups, marks);
   view.names = show(groups);
   std::sort(removals.begin(), removals.end(),
             [](const Removal& a, const Removal& b) { return went_at(*b.version) < went_at(*a.version); });

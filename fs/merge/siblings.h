@@ -24,7 +24,7 @@ struct Shown {
   Entry entry;                // of `version`
   Version version;            // the version with the greatest clock among those behind this name
   Branch branch;              // the branch that the version continues
-  bool left = false;          // a marker has left this version under its sibling name
+  bool left = false;          // the plain name was removed, and this version stayed under its sibling name
   bool keeps_number = false;  // the oldest branch of a file keeps the file's undiverged node id
   std::vector<Dot> dots;      // all versions behind this name; a write on top of it supersedes them
   /// Markers that say that the file went elsewhere, the latest first. A write on top leaves them: it is to go there

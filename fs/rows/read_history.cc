@@ -41,7 +41,7 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
   for (std::size_t i = 0; i < result.added.size(); ++i) {
     if (result.added[i] == Dot{}) continue;  // a retry of what has been superseded since
     const auto& added = put.add.at(i);
-    if (added.tombstone && is_first(added)) continue;  // it only keeps the names of siblings
+    if (only_keeps_names(added)) continue;
     for (auto& open : it->second.all) {
       // A change of mode, say, may stand on what another host has saved since.
       const bool upon =

@@ -149,7 +149,11 @@ RowChange RowClient::keeping_names(RowChange change) {
   auto after = change.put.base;
   after.versions.insert(after.versions.end(), change.put.add.begin(), change.put.add.end());
   const auto marker = marker_to_keep_names(change.before->view, std::move(after), name_of(change.put.sort_key));
-  if (marker) change.put.add.push_back(version(change.before, {}, nullptr, encode(*marker), true));
+  if (!marker) return change;
+  auto earlier = change.before->view.hidden;
+  std::erase_if(earlier, [&](const Dot& dot) { return !only_keeps_names(*change.before->row.find(dot)); });
+  change.put.base = superseding(change.put.base, earlier);
+  change.put.add.push_back(version(change.before, earlier, nullptr, encode(*marker), true));
   return change;
 }
 
@@ -206,7 +210,7 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
   } else {
     say_unlinked(marker);
   }
-  return row_put(shown, name, dots, std::move(marker));
+  return keeping_names(row_put(shown, name, dots, std::move(marker)));
 }
 
 Task<Result<std::vector<RowPtr>>> RowClient::put(DirectoryId id, std::vector<RowChange> rows, bool sync) {

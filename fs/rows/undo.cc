@@ -54,7 +54,9 @@ Undo undo_of(const RowChange& change, const Row& now) {
     again.lineage.clear();
     if (is_apart) continue;
     again.lineage = lineage_over(version, root_of(*entry, &*entry));
-    for (const auto& added : change.put.add) say_back(again, added);
+    for (const auto& added : change.put.add) {
+      if (!only_keeps_names(added)) say_back(again, added);
+    }
   }
   return undo;
 }

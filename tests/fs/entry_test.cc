@@ -67,6 +67,8 @@ TEST(Entry, GoldenBytes) {
   EXPECT_EQ(to_hex(encode(marker)), marked);
   // An earlier one also said where the name had gone.
   EXPECT_EQ(*decode_marker("\x0a\x03new" + encode(marker)), marker);
+  const Marker keeps{{}, {}, 0, {{event(1, 2), Branch{event(3, 4), Hlc{5}, "h"}}}};
+  EXPECT_EQ(*decode_marker(encode(keeps)), keeps);
   EXPECT_EQ(encode(Marker{}), "") << "what says no more than that a name was removed is forgotten in time";
 }
 

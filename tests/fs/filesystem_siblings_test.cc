@@ -92,8 +92,9 @@ TEST_F(Siblings, ALateSaveGoesOnWithThePlainNameAndTheOtherLeavesIt) {
   ASSERT_EQ(names.size(), 3u);
   EXPECT_EQ(b.read("f.txt"), "on what a was shown");
   EXPECT_EQ(b.read(sibling), "by a");
-  const auto left = names[0] == "f.txt" ? names[1] == sibling ? names[2] : names[1] : names[0] == sibling ? names[1]
-                                                                                                        : names[0];
+  const auto left = names[0] == "f.txt"   ? names[1] == sibling ? names[2] : names[1]
+                      : names[0] == sibling ? names[1]
+                                          : names[0];
   EXPECT_EQ(left.rfind("f.+host3-", 0), 0u) << left;
   EXPECT_EQ(b.read(left), "c again");
   agree(names);
@@ -149,6 +150,34 @@ TEST_F(Siblings, RmOfThePlainNameLeavesTheSibling) {
   MUST(a.mv(sibling, "a.c"));
   agree({"a.c"});
   everywhere("a.c", "one");
+}
+
+TEST_F(Siblings, ACopyOfTheLastSiblingHasThePlainName) {
+  const auto sibling = apart("a.c", "one", "three");
+  MUST(b.rm("a.c"));
+  MUST(b.write("a.c", b.read(sibling)));
+  agree({"a.c"});
+  everywhere("a.c", "one");
+}
+
+TEST_F(Siblings, AForkThatIsChosenHasThePlainNameAlthoughAnotherHostTidiesUp) {
+  const auto sibling = apart("f", "one", "three");
+  cut(c);
+  MUST(a.write(sibling, "fork"));
+  cluster.advance_ms(10);
+  MUST(c.write(sibling, "later"));
+  heal();
+  const auto names = c.ls();
+  ASSERT_EQ(names.size(), 3u);
+  const auto fork = *std::find_if(names.begin(), names.end(), [&](const auto& name) { return c.read(name) == "fork"; });
+  EXPECT_EQ(a.read(sibling), "later");
+  cut(c);
+  MUST(a.rm(sibling));
+  EXPECT_EQ(a.read(fork), "fork");
+  MUST(c.mv(fork, "f"));
+  heal();
+  agree({"f"});
+  everywhere("f", "fork");
 }
 
 TEST_F(Siblings, TheLastSiblingBecomesThePlainOneByMv) {

@@ -7,13 +7,14 @@
 #include <map>
 #include <random>
 #include <string>
+#include <utility>
 
 #include "mount_fixture.h"
 
 namespace kinfs::fs::test {
 namespace {
 
-enum class Command : std::uint8_t { kWrite, kSave, kRemove, kMoveAway, kMoveOverSibling };
+enum class Command : std::uint8_t { kWrite, kSave, kRemove, kMoveAway, kMoveOverSibling, kCopyToPlain };
 using Files = std::map<std::string, std::string>;  // name -> content
 
 class SeedsOfSiblings : public Hosts, public testing::WithParamInterface<int> {
@@ -30,8 +31,12 @@ class SeedsOfSiblings : public Hosts, public testing::WithParamInterface<int> {
   void run(Mount& host, Command command, const std::string& name, Files& files) {
     const auto text = std::to_string(++texts_);
     const auto path = "d/" + name;
-    files[name] = text;
-    if (command == Command::kWrite) {
+    const auto before = std::exchange(files[name], text);
+    if (command == Command::kCopyToPlain) {
+      MUST(host.write("d/f", before));
+      files.erase(name);
+      files["f"] = before;
+    } else if (command == Command::kWrite) {
       MUST(host.write(path, text));
     } else if (command == Command::kSave) {
       MUST(host.write(text, text));
@@ -80,7 +85,7 @@ TEST_P(SeedsOfSiblings, ACommandChangesOnlyTheNameThatItIsGiven) {
       continue;
     }
     const auto name = random_() % 8 == 0 && !files.contains("f") ? "f" : any_of(files);
-    const auto command = static_cast<Command>(random_() % (files.contains(name) ? 5 : 2));
+    const auto command = static_cast<Command>(random_() % (files.contains(name) ? 6 : 2));
     ASSERT_NO_FATAL_FAILURE(run(b, command, name, files));
     later();
     ASSERT_EQ(files_on(c), files) << "command " << static_cast<int>(command) << " on " << name;

@@ -70,8 +70,7 @@ void Journal::tick() {
   if (!gate_) return;
   send_blocks();
   if (rows_ || core_.now.mono_ms < next_rows_ms_) return;
-  const bool follows_large_batch = last_row_bytes_ > kLeastRowBytes;
-  if (follows_large_batch || !core_.saves.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
+  if (was_full_ || !core_.saves.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
 }
 
 /// Forgets what is not answered in time, or went to a gate that is away: it goes once more.
@@ -145,7 +144,8 @@ void Journal::send_rows() {
   const auto id = core_.new_id();
   core_.send(id, gate_.value(), id, static_cast<std::uint32_t>(patience_ms()),
              HandOver{std::move(part.writes), true, true});
-  next_rows_ms_ = core_.now.mono_ms + (is_full(part) ? 0 : kGatherMs);
+  was_full_ = is_full(part);
+  next_rows_ms_ = core_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
   last_row_bytes_ = part.bytes;
   rows_ = SentRows{id, std::move(part.hints), core_.now.mono_ms + patience_ms()};
 }

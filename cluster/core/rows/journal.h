@@ -8,9 +8,8 @@
 // If a gate refuses something, the next near host becomes the gate. If all refuse, it is tried again, and keeps its
 // place. Only what can never be taken, such as a row whose copies are damaged, lets others pass.
 //
-// The first row goes at once. While more are written, they gather for kGatherMs: many files are written several times
-// in a row, and go once. A batch also waits for the end of a save (save_watch.h). After a full batch, the next one
-// waits for neither.
+// A batch waits for the end of a save (save_watch.h). While more rows are written, they gather for kGatherMs: many
+// files are written several times in a row, and go once. After a full batch, the next one waits for neither.
 //
 // A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes the
 // blocks from a row. It also waits for later blocks that are slow to go: the removed data may live on in a row that has
@@ -91,6 +90,7 @@ class Journal {
   std::size_t bytes_under_way_ = 0;
   BlockWindow window_;
   std::size_t last_row_bytes_ = 0;   // of the last batch
+  bool was_full_ = false;            // the last batch
   std::uint64_t earlier_until_ = 0;  // entries up to this one are from before this start
   std::uint64_t passing_after_ = 0;  // no row up to this one may pass others
   std::uint64_t blocks_after_ = 0;   // blocks up to this one are under way, or were refused
