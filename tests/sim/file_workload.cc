@@ -343,11 +343,14 @@ class Program {
 /// Each file with its text, as one mount shows them.
 Task<Result<std::map<Bytes, Bytes>>> all_files(SimMount& mount) {
   constexpr fs::Caller kNobody{};
+  constexpr std::ptrdiff_t kDeepest = 200;  // more than a run makes
   std::map<Bytes, Bytes> found;
   std::vector<std::pair<Bytes, std::uint64_t>> directories{{"", fs::kRootNode}};
   while (!directories.empty()) {
     const auto [path, directory] = std::move(directories.back());
     directories.pop_back();
+    if (std::count(path.begin(), path.end(), '/') > kDeepest)
+      co_return fail(Errc::kCorrupt, "a directory is in itself: " + path.substr(0, 80));
     auto names = co_await mount.list(directory);
     if (!names) co_return pass(std::move(names));
     for (const auto& name : *names) {
