@@ -198,7 +198,7 @@ Branch branch_by_lineage(const Group& g, const std::vector<Group>& groups) {
   return oldest;
 }
 
-/// What the markers of a row say of its versions.
+/// The markers of a row leave these versions under their sibling names, and keep these branches.
 struct Marks {
   std::vector<EventId> left;  // sorted
   std::vector<Dot> left_dots;

@@ -92,9 +92,8 @@ TEST_F(Siblings, ALateSaveGoesOnWithThePlainNameAndTheOtherLeavesIt) {
   ASSERT_EQ(names.size(), 3u);
   EXPECT_EQ(b.read("f.txt"), "on what a was shown");
   EXPECT_EQ(b.read(sibling), "by a");
-  const auto left = names[0] == "f.txt"   ? names[1] == sibling ? names[2] : names[1]
-                      : names[0] == sibling ? names[1]
-                                          : names[0];
+  const auto left = names[0] == "f.txt" ? names[1] == sibling ? names[2] : names[1] : names[0] == sibling ? names[1]
+                                                                                                        : names[0];
   EXPECT_EQ(left.rfind("f.+host3-", 0), 0u) << left;
   EXPECT_EQ(b.read(left), "c again");
   agree(names);
