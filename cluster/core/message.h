@@ -30,7 +30,7 @@ struct ScanRequest {
   ScanLimit limit;
 };
 /// The limit for a row with all of its versions. A put that makes a row larger is refused; repairs and discards are
-/// not.
+/// not, nor are changes of files that make no further sibling.
 inline constexpr std::size_t kMaxRowBytes = 4 << 20;
 struct PutRequest {
   VolumeId volume{};

@@ -170,6 +170,35 @@ TEST_F(CoreTest, TheSaveOfAFileWithManySiblingsIsNotRefused) {
   EXPECT_EQ(disk.get({kVolumeHome, "p", "k"}).value().versions.size(), kMostSiblings + 1);
 }
 
+TEST_F(CoreTest, SiblingsCanBeResolvedInARowThatIsOverItsLimit) {
+  config.quorum = {1, 1, 1};
+  config.members.resize(1);
+  start();
+  Row row;
+  for (std::uint64_t i = 1; i <= 3; ++i) add_version(row, version("small"), {NodeId{2}, i});
+  for (std::uint64_t i = 4; i <= 300; ++i) add_version(row, version(Bytes(16'000, 'v')), {NodeId{2}, i});
+  Batch batch;
+  batch.rows.emplace_back(RowKey{kVolumeHome, "p", "k"}, row);
+  ASSERT_TRUE(disk.apply(batch));
+  const auto stored = [&] { return disk.get({kVolumeHome, "p", "k"}).value(); };
+  const auto is_done = [&](Row base, std::vector<Version> add) {
+    const RowPut change{"k", std::move(base), std::move(add), {}};
+    node.value().request(1, PutRequest{kVolumeHome, "p", {change}, {}}, 4000, now);
+    run();
+    return stored().has_event(change.add.back().event);
+  };
+  const auto marker = [&] {  // it lists all siblings, so it is larger than a small one
+    auto made = version(Bytes(12'000, 'm'));
+    made.tombstone = true;
+    return made;
+  };
+  EXPECT_TRUE(is_done(superseding(stored(), {{NodeId{2}, 1}}), {marker()}));
+  EXPECT_TRUE(is_done(superseding(stored(), {{NodeId{2}, 2}}), {version("saved"), marker()}));
+  EXPECT_TRUE(is_done(superseding(stored(), {{NodeId{2}, 3}}), {version(Bytes(16'000, 'w'))}));
+  EXPECT_TRUE(is_done({}, {marker()}));
+  EXPECT_FALSE(is_done({}, {version("one more")}));
+}
+
 TEST_F(CoreTest, WhoIsAskedForSumsSaysWhichDiffer) {
   hint_row("a", 1, "p");
   hint_row("b", 2, "q");

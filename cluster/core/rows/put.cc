@@ -240,7 +240,12 @@ constexpr std::size_t kContextBytes = 64;
 struct Before {
   std::size_t bytes = 0;
   std::size_t versions = 0;
+  std::size_t live = 0;  // versions that are no tombstones
 };
+
+std::size_t count_live(const std::vector<Version>& versions) {
+  return static_cast<std::size_t>(std::ranges::count(versions, false, &Version::tombstone));
+}
 
 Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& before, const Row& row) {
   const auto bytes = scan_weight(put.sort_key, row);
@@ -251,6 +256,8 @@ Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& befo
                                              row.versions.size(), kMostSiblings));
   }
   if (bytes <= kMaxRowBytes || bytes <= before.bytes + kContextBytes) return {};
+  // People must be able to resolve siblings, and the marker of a removal may be larger than the file that goes.
+  if (volume == kVolumeHome && (count_live(put.add) == 0 || count_live(row.versions) <= before.live)) return {};
   return fail(Errc::kTooLarge,
               fmt::format("with this put its row would have {} versions and {} KiB, over {} KiB; resolve its "
                           "conflicts first",
@@ -262,9 +269,10 @@ Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& befo
 Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t partition, const RowPut& put, Row& row) {
   // The base says what the writer was shown and did not mean to replace; merging it removes exactly the rest,
   // also from replicas that never saw what was superseded.
-  Before before{scan_weight(put.sort_key, row), row.versions.size()};
+  Before before{scan_weight(put.sort_key, row), row.versions.size(), count_live(row.versions)};
   // A put that replaces one of many versions leaves as many as there were.
   before.versions = std::max(before.versions, put.base.versions.size() + std::min<std::size_t>(1, put.add.size()));
+  before.live = std::max(before.live, count_live(put.base.versions) + 1);
   Row base = put.base;
   if (core_.bug(PlantedBug::kPrefixSupersede)) base.versions.clear();
   row = merge(FlooredRow{row, core_.floor(partition)}, FlooredRow{base, {}});
