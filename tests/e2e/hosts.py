@@ -224,14 +224,17 @@ class Hosts:
 
     def __exit__(self, kind, *what):
         if kind:
-            self.tell()
+            print(self.state(), flush=True)
         self.end()
 
-    def tell(self):
-        """Prints the state of each host after a failed test."""
+    def state(self):
+        """Returns the processes, connections and logs of all hosts, for the report of a failed test."""
+        parts = []
         for host in self.all:
             pids = {name: host.pids(name) for name in ("kinfsd", "mount.kinfs")}
-            print(f"--- {host.name}: {pids}; its log ends:\n{host.log()[-3000:]}", flush=True)
+            network = host.run("sh", "-c", "ip neighbour; ss -tano").stdout.decode()
+            parts.append(f"--- {host.name}: {pids}\n{network}its log ends:\n{host.log()[-3000:]}")
+        return "\n".join(parts)
 
     def end(self):
         for namespace in self.all + ([self.switch] if self.switch else []):

@@ -63,7 +63,8 @@ class WithLaptop(unittest.TestCase):
             return {h["name"]: h["answers"] for h in host.status()["hosts"] if h["name"] != host.name}
         before = answers()
         self.hosts.heal(host)
-        wait_until(lambda: all(count > before[name] for name, count in answers().items()), 10, f"{host.name} is back")
+        wait_until(lambda: all(count > before[name] for name, count in answers().items()), 10,
+                   lambda: f"{host.name} is back\n{self.hosts.state()}")
 
 
 class Days(WithLaptop):
