@@ -197,6 +197,7 @@ TEST_F(CoreTest, SiblingsCanBeResolvedInARowThatIsOverItsLimit) {
   EXPECT_TRUE(is_done(superseding(stored(), {{NodeId{2}, 3}}), {version(Bytes(16'000, 'w'))}));
   EXPECT_TRUE(is_done({}, {marker()}));
   EXPECT_FALSE(is_done({}, {version("one more")}));
+  EXPECT_FALSE(is_done(stored(), {version("one more")}));
 }
 
 TEST_F(CoreTest, WhoIsAskedForSumsSaysWhichDiffer) {

@@ -272,7 +272,6 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t par
   Before before{scan_weight(put.sort_key, row), row.versions.size(), count_live(row.versions)};
   // A put that replaces one of many versions leaves as many as there were.
   before.versions = std::max(before.versions, put.base.versions.size() + std::min<std::size_t>(1, put.add.size()));
-  before.live = std::max(before.live, count_live(put.base.versions) + 1);
   Row base = put.base;
   if (core_.bug(PlantedBug::kPrefixSupersede)) base.versions.clear();
   row = merge(FlooredRow{row, core_.floor(partition)}, FlooredRow{base, {}});
