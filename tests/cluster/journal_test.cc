@@ -72,6 +72,19 @@ TEST_F(JournalTest, NewNamesWithoutEndHoldUpABatchOnlyBriefly) {
   EXPECT_EQ(ticks, 1 + SaveWatch::kMostWaitMs / 10);
 }
 
+TEST_F(CoreTest, NewNamesWithoutEndHoldUpRowsForARoamingHostOnlyBriefly) {
+  config.roaming = {NodeId{2}, NodeId{3}};
+  start();
+  hear_peers();
+  int ticks = 0;
+  for (; ticks < 100 && !next<HandOver>(0); ++ticks) {
+    put(std::to_string(ticks), {}, {version("v")});
+    hear_peers();
+    tick(10);
+  }
+  EXPECT_EQ(ticks, 1 + SaveWatch::kMostWaitMs / 10);
+}
+
 TEST_F(JournalTest, WhatOneHostRefusesTheOtherGets) {
   put("k", {}, {version("v")});
   const auto first = part();

@@ -173,7 +173,31 @@ class TwoReleases(LabTest):
         wait_until(lambda: all(len(self.lab.names(h, place)) == len(names) + 1 and
                                self.lab.names(h, place) == self.lab.names(1, place) for h in self.lab.each()), 20,
                    "the same siblings everywhere")
+        self.fork(folder, set(names))
         must("rm", "-r", self.path(2, folder))
+
+    def fork(self, folder, others):
+        """Two hosts edit one sibling apart, and the later edit is removed. That leaves a marker for names, which
+        747a78c does not know: the earlier edit may have another name there, but each host must show it."""
+        place = os.path.join(self.folder, folder)
+
+        def texts(host):
+            return sorted(read(self.path(host, folder, name)) for name in set(self.lab.names(host, place)) - others)
+
+        def hold(*wanted):
+            wait_until(lambda: all(texts(h) == sorted(wanted) for h in self.lab.each()), 20,
+                       lambda: f"{wanted} on all hosts: {[texts(h) for h in self.lab.each()]}")
+        (sibling,) = set(self.lab.names(1, place)) - others
+        self.lab.cut(3)
+        write(self.path(1, folder, sibling), "earlier")
+        write(self.path(3, folder, sibling), "later")
+        self.lab.heal()
+        hold(b"earlier", b"later")
+        os.unlink(self.path(3, folder, sibling))
+        hold(b"earlier")
+        (left,) = set(self.lab.names(1, place)) - others
+        write(self.path(1, folder, left), "edited")
+        hold(b"edited")
 
 
 if __name__ == "__main__":
