@@ -53,10 +53,20 @@ Marker marker_for(const View& view, const Shown* removed) {
   return marker;
 }
 
+Marker marker_of_names(const View& view, const std::map<EventId, EventId>& put_anew) {
+  Marker marker;
+  for (const auto& shown : view.names) {
+    const auto anew = put_anew.find(shown.version.event);
+    auto branch = shown.branch;
+    branch.left = shown.left;
+    marker.kept.emplace(anew == put_anew.end() ? shown.version.event : anew->second, std::move(branch));
+  }
+  return marker;
+}
+
 std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::string_view plain_name) {
   if (keeps_names(view, view_of(after, plain_name))) return std::nullopt;
-  Marker marker;
-  for (const auto& shown : view.names) marker.kept.emplace(shown.version.event, shown.branch);
+  auto marker = marker_of_names(view, {});
   std::erase_if(after.versions, only_keeps_names);
   auto& version = after.versions.emplace_back();
   version.tombstone = true;

@@ -1,6 +1,7 @@
 // Builds the parts of a put from the view of a row. Pure functions.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,10 @@ Entry entry_on_top(Entry entry, const View* view, const Shown* shown);
 
 /// Returns the marker for the removal of `removed`. It lists the siblings that stay.
 Marker marker_for(const View& view, const Shown* removed);
+
+/// Returns a marker that gives each version of `view` its present name. `put_anew` maps the event of a version to that
+/// of a copy which takes its place.
+Marker marker_of_names(const View& view, const std::map<EventId, EventId>& put_anew);
 
 /// A name may depend on the row's other versions, and change when these go. Returns a marker that prevents this when
 /// the row of `view` becomes `after`, in the place of earlier such markers. Returns nullopt if all names stay without

@@ -227,6 +227,8 @@ std::optional<Branch> branch_left(const Version& v, const Marks& marks) {
 
 bool is_left(const Part& part, const Marks& marks) {
   const auto& written = part.entry.branch;
+  if (const auto kept = marks.kept.find(part.version->event); kept != marks.kept.end() && kept->second.left)
+    return true;
   return branch_left(*part.version, marks) || (written && (written->left || has(marks.left, written->event))) ||
          std::find(marks.left_dots.begin(), marks.left_dots.end(), part.version->dot) != marks.left_dots.end();
 }
@@ -245,12 +247,13 @@ void find_left(Group& g, const Marks& marks) {
 /// bytes on several branches have the best of them: a copy of a sibling to the plain name keeps that name.
 Branch branch_of(const Group& g, const Marks& marks) {
   if (const auto kept = marks.kept.find(g.latest().version->event); kept != marks.kept.end()) return kept->second;
-  std::optional<Branch> written;
+  std::optional<Branch> given;
   for (const Part* member : g.members) {
-    const auto& b = member->entry.branch;
-    if (b && (!written || rank(*written) < rank(*b))) written = b;
+    const auto kept = marks.kept.find(member->version->event);
+    const auto b = kept != marks.kept.end() ? std::optional(kept->second) : member->entry.branch;
+    if (b && (!given || rank(*given) < rank(*b))) given = b;
   }
-  if (written) return *written;
+  if (given) return *given;
   for (const Part* member : g.members) {
     if (auto left = branch_left(*member->version, marks)) return *left;
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "fs/format/keys.h"
+#include "fs/merge/on_top.h"
 #include "fs/rows/row_client.h"
 #include "fs/rows/undo.h"
 
@@ -49,6 +50,10 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
       version.hlc = std::max(client_.next_hlc(), Hlc{version.hlc.value + 1});
     }
     back.put.add = std::move(undo.again);
+    if (change.before && change.before->view.has_siblings()) {
+      const auto names = marker_of_names(change.before->view, owed->events);
+      back.put.add.push_back(rows_.version(nullptr, {}, nullptr, encode(names), true));
+    }
     for (const auto& version : change.put.add) back.put.base.context.add(version.event);
     // An exclusive put also succeeds on a full host, if the others have room.
     PutOptions options;

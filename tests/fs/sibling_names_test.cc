@@ -14,7 +14,16 @@
 namespace kinfs::fs::test {
 namespace {
 
-enum class Command : std::uint8_t { kWrite, kSave, kRemove, kMoveAway, kMoveOverSibling, kCopyToPlain };
+enum class Command : std::uint8_t {
+  kWrite,
+  kSave,
+  kRemove,
+  kMoveAway,
+  kMoveOverSibling,
+  kCopyToPlain,
+  kCopyFromPlain,
+  kUndo
+};
 using Files = std::map<std::string, std::string>;  // name -> content
 
 class SeedsOfSiblings : public Hosts, public testing::WithParamInterface<int> {
@@ -27,8 +36,18 @@ class SeedsOfSiblings : public Hosts, public testing::WithParamInterface<int> {
   std::string any_of(const Files& files) {
     return std::next(files.begin(), static_cast<std::ptrdiff_t>(random_() % files.size()))->first;
   }
+  /// A removal meets another host's put, and is undone. The call is then tried again: `name` must mean the same file.
+  void remove_and_undo(const std::string& name) {
+    const auto row = [&](const RowId& id) { return cluster.wait(rows_.row(id, Freshness::kNow)).value(); };
+    const auto directory = row({root_directory(), "d"})->view.names.front().entry.directory_id;
+    const auto before = row({directory, "f"});
+    const auto change = rows_.removal(before, "f", *before->view.find(name), std::nullopt);
+    if (random_() % 4 != 0) MUST(cluster.wait(rows_.put_row(directory, change)));
+    cluster.wait(rows_.undoer().take_back_always(directory, change));
+  }
   /// Does it on `host`, and in `files`.
   void run(Mount& host, Command command, const std::string& name, Files& files) {
+    if (command == Command::kUndo) return remove_and_undo(name);
     const auto text = std::to_string(++texts_);
     const auto path = "d/" + name;
     const auto before = std::exchange(files[name], text);
@@ -36,6 +55,9 @@ class SeedsOfSiblings : public Hosts, public testing::WithParamInterface<int> {
       MUST(host.write("d/f", before));
       files.erase(name);
       files["f"] = before;
+    } else if (command == Command::kCopyFromPlain && name != "f" && files.contains("f")) {
+      MUST(host.write(path, files["f"]));
+      files.erase(name);
     } else if (command == Command::kWrite) {
       MUST(host.write(path, text));
     } else if (command == Command::kSave) {
@@ -68,6 +90,7 @@ class SeedsOfSiblings : public Hosts, public testing::WithParamInterface<int> {
     heal();
   }
 
+  RowClient rows_{b.client, b.env, kVolumeHome};
   std::mt19937 random_{static_cast<std::uint32_t>(GetParam())};
   int texts_ = 0;
 };
@@ -85,7 +108,7 @@ TEST_P(SeedsOfSiblings, ACommandChangesOnlyTheNameThatItIsGiven) {
       continue;
     }
     const auto name = random_() % 8 == 0 && !files.contains("f") ? "f" : any_of(files);
-    const auto command = static_cast<Command>(random_() % (files.contains(name) ? 6 : 2));
+    const auto command = static_cast<Command>(random_() % (files.contains(name) ? 8 : 2));
     ASSERT_NO_FATAL_FAILURE(run(b, command, name, files));
     later();
     ASSERT_EQ(files_on(c), files) << "command " << static_cast<int>(command) << " on " << name;
