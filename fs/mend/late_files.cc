@@ -130,13 +130,16 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
     if (!end) co_return pass(std::move(end));
     ends.push_back(std::move(*end));
   }
+  // A file never goes to a place that is older than its own: a mender would bring it back from there, without end.
+  const bool is_somewhere = std::any_of(ends.begin(), ends.end(), [](const End& end) { return end.file.has_value(); });
   std::vector<Shown> here;
   for (const auto& shown : row->view.names) {
     // A sibling that stayed when the plain name went is a file of its own.
     if (!may_move(shown) || shown.left || !is_same_file(shown.version, marker)) continue;
     here.push_back(shown);
     const auto placed = placed_at(shown.version);
-    if (placed >= went_at(marker)) ends.push_back({at, placed, row, shown});  // it has come back since
+    const bool has_come_back = placed >= went_at(marker);
+    if (has_come_back || is_somewhere) ends.push_back({at, placed, row, shown});
   }
   // A move wins over a removal somewhere else.
   const End last = *std::max_element(ends.begin(), ends.end(), [](const End& a, const End& b) {

@@ -115,6 +115,24 @@ TEST_F(LateEdits, OfAMovedFileWhoseOldNameOthersHaveRemoved) {
 }
 
 // A program goes on writing to an open file that another host has moved, so the file comes back under its old name.
+// The latest move ends in a removal. The edit is then at a later place than the other move leads to.
+TEST_F(LateEdits, DoNotGoToAnOlderPlace) {
+  MUST(a.write("f", "one,"));
+  later();
+  cut(c);
+  MUST(c.mv("f", "older"));
+  later();
+  MUST(a.mv("f", "away"));
+  MUST(a.mv("away", "f"));
+  later();
+  cut(b);
+  append(b, "f", "two,");
+  MUST(a.mv("f", "removed"));
+  MUST(a.rm("removed"));
+  heal();
+  all_have({{"f", "one,two,"}});
+}
+
 TEST_F(LateEdits, LeaveNoMarkerEachTime) {
   constexpr int kLines = 20;
   constexpr std::size_t kMostVersions = 3;
