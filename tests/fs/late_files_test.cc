@@ -114,7 +114,6 @@ TEST_F(LateEdits, OfAMovedFileWhoseOldNameOthersHaveRemoved) {
   all_have({{"to/g", "text"}});
 }
 
-// A program goes on writing to an open file that another host has moved, so the file comes back under its old name.
 // The latest move ends in a removal. The edit is then at a later place than the other move leads to.
 TEST_F(LateEdits, DoNotGoToAnOlderPlace) {
   MUST(a.write("f", "one,"));
@@ -133,6 +132,7 @@ TEST_F(LateEdits, DoNotGoToAnOlderPlace) {
   all_have({{"f", "one,two,"}});
 }
 
+// A program goes on writing to an open file that another host has moved, so the file comes back under its old name.
 TEST_F(LateEdits, LeaveNoMarkerEachTime) {
   constexpr int kLines = 20;
   constexpr std::size_t kMostVersions = 3;
