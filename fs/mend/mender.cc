@@ -264,7 +264,9 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
   if (!read) co_return pass(std::move(read));
   learn(id, out.names, out.place);
   if (out.place.now() == nullptr) co_return Directory{};  // it is where it was made
-  if (left_out_ != LeftOut::kLoops) {
+  // A directory that goes back to its first place may close another loop there.
+  const bool has_moved = out.place.now()->clock != Hlc{} || !out.place.void_moves.empty();
+  if (has_moved && left_out_ != LeftOut::kLoops) {
     auto loop = co_await find_loop(id, *out.place.now());
     if (!loop) co_return pass(std::move(loop));
     if (*loop && (*loop)->moved == id) make_void((*loop)->latest, &out.place);
@@ -282,6 +284,18 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
   co_return out;
 }
 
+/// Puts the name of a directory that comes back anew, if it is still there: its removal may be on its way, and says
+/// nothing that would make a mender look again. Returns false if that cannot be done now.
+Task<bool> Mender::renew_name(DirectoryId id, const Directory* directory) {
+  const auto* now = directory->place.now();
+  const auto name = directory->names.find({now->parent, now->name});
+  if (name == directory->names.end() || name_of(*name->second, id) == nullptr) co_return true;
+  std::vector<RowChange> rows;
+  rows.push_back(new_name(id, name->first, name->second, now->clock));
+  const auto done = co_await rows_.put_over_known(now->parent, std::move(rows));
+  co_return done && !done->empty();
+}
+
 /// Returns false if something is still to be done.
 Task<bool> Mender::correct(DirectoryId id, Directory directory) {
   if (directory.loop) {
@@ -290,6 +304,10 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
     make_void(latest, &place);
     auto done = co_await rows_.put_place(moved, std::move(state), std::move(place));
     if (!done) co_return false;
+  }
+  if (directory.known.place.life.removed && !directory.place.life.removed) {
+    const bool is_renewed = co_await renew_name(id, &directory);
+    if (!is_renewed) co_return false;
   }
   if (directory.place != directory.known.place) {
     auto done = co_await rows_.put_place(id, directory.known, directory.place);
@@ -309,9 +327,8 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
   co_return true;
 }
 
-/// Returns the loop that the directory is in since its move `now`; nullopt if there is none.
+/// Returns the loop that the directory is in since its move `now`; nullopt if there is none that a move has closed.
 Task<Result<std::optional<Mender::Loop>>> Mender::find_loop(DirectoryId id, Move now) {
-  if (now.clock == Hlc{}) co_return std::nullopt;
   Loop loop{now, id, {}};
   DirectoryId above = now.parent;
   for (int depth = 0; above != id; ++depth) {
@@ -324,6 +341,7 @@ Task<Result<std::optional<Mender::Loop>>> Mender::find_loop(DirectoryId id, Move
     if (loop.latest < *move) loop = {*move, above, std::move(*known)};
     above = next;
   }
+  if (loop.latest.clock == Hlc{}) co_return std::nullopt;
   co_return loop;
 }
 

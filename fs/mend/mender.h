@@ -91,6 +91,7 @@ class Mender {
   Task<bool> mend(DirectoryId id, std::set<RowId> names);
   Task<Result<Directory>> look(DirectoryId id, std::set<RowId> names);
   Task<Result<Unit>> read_names(const DirectoryPlace& place, Names* names);
+  Task<bool> renew_name(DirectoryId id, const Directory* directory);
   Task<bool> correct(DirectoryId id, Directory directory);
   Task<Result<std::optional<Loop>>> find_loop(DirectoryId id, Move now);
   bool is_being_made(const Directory& directory, const DirectoryId& id);

@@ -69,7 +69,18 @@ class Mending : public Hosts {
     mend();
     agree({"to"});
   }
+  RowPtr row(const DirectoryId& parent, const std::string& name) {
+    return cluster.wait(rows.row({parent, name}, Freshness::kNow)).value();
+  }
+  DirectoryId id_of(const DirectoryId& parent, const std::string& name) {
+    return row(parent, name)->view.names.front().entry.directory_id;
+  }
+  /// The directory's place arrives from another host, without the names that belong to it.
+  void place_arrives(const DirectoryId& id, const DirectoryPlace& place) {
+    MUST(cluster.wait(rows.put_place(id, {}, place)));
+  }
 
+  RowClient rows{b.client, b.env, kVolumeHome};
   Daemon daemon;
   std::unique_ptr<Mender> mender = std::make_unique<Mender>(c.client, c.env, kVolumeHome, daemon);
 };
@@ -101,6 +112,48 @@ TEST_F(Mending, NorIfTheDaemonHasStartedMeanwhile) {
   MUST(a.mkdir("to"));
   move_twice(true);
   everywhere("to/d/f", "text");
+}
+
+TEST_F(Mending, ADirectoryThatHasComeBackSurvivesTheLateRemovalOfItsName) {
+  MUST(a.mkdir("d"));
+  MUST(a.write("d/f", "text"));
+  later();
+  const auto name = row(root_directory(), "d");
+  const auto removal = rows.removal(name, "d", name->view.names.front(), std::nullopt);
+  DirectoryPlace removed;
+  removed.add({Hlc{}, root_directory(), "d"});
+  removed.life = {b.client.next_hlc(), 0, true};
+  place_arrives(id_of(root_directory(), "d"), removed);
+  mend();
+  MUST(cluster.wait(rows.put_row(root_directory(), removal)));
+  mend();
+  agree({"d"});
+  everywhere("d/f", "text");
+}
+
+TEST_F(Mending, ADirectoryThatGoesBackClosesNoOtherLoop) {
+  MUST(a.mkdir("outer"));
+  MUST(a.mkdir("outer/inner"));
+  MUST(a.write("outer/inner/f", "text"));
+  later();
+  mend();
+  const auto outer = id_of(root_directory(), "outer");
+  const auto inner = id_of(outer, "inner");
+  const auto name = row(root_directory(), "outer");
+  const auto& shown = name->view.names.front();
+  const auto moved = rows.version(nullptr, {}, nullptr, shown.entry);
+  MUST(cluster.wait(rows.put_row(inner, rows.row_put(nullptr, "outer", {}, moved))));
+  MUST(cluster.wait(rows.put_row(root_directory(), rows.removal(name, "outer", shown, RowId{inner, "outer"}))));
+  DirectoryPlace of_outer, of_inner;
+  of_outer.add({Hlc{}, root_directory(), "outer"});
+  of_outer.add({b.client.next_hlc(), inner, "outer"});
+  of_inner.add({Hlc{}, outer, "inner"});
+  of_inner.add({b.client.next_hlc(), outer, "renamed"});
+  place_arrives(outer, of_outer);
+  place_arrives(inner, of_inner);
+  mend();
+  agree({"outer"});
+  everywhere("outer/inner/f", "text");
 }
 
 }  // namespace
