@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "fs/format/keys.h"
+#include "fs/merge/lineage.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/row_client.h"
 #include "fs/rows/undo.h"
@@ -41,6 +42,13 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
     for (const auto& [old, event] : owed->events) undone.push_back(event);
     if (!owed->always && is_continued(change, (*now)->row, undone)) co_return Settled::kStays;
     auto undo = undo_of(change, (*now)->row);
+    const bool has_siblings = change.before && change.before->view.has_siblings();
+    if (has_siblings) {  // the new marker for names takes the place of those that the put had seen
+      std::erase_if(undo.again, only_keeps_names);
+      for (const auto& dot : change.before->view.hidden) {
+        if (only_keeps_names(*change.before->row.find(dot))) undo.gone.push_back(dot);
+      }
+    }
     auto back = rows_.row_put(*now, name, undo.gone, std::nullopt);
     for (auto& version : undo.again) {
       const auto [event, is_new] = owed->events.try_emplace(version.event);
@@ -50,7 +58,7 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
       version.hlc = std::max(client_.next_hlc(), Hlc{version.hlc.value + 1});
     }
     back.put.add = std::move(undo.again);
-    if (change.before && change.before->view.has_siblings()) {
+    if (has_siblings) {
       const auto names = marker_of_names(change.before->view, owed->events);
       back.put.add.push_back(rows_.version(nullptr, {}, nullptr, encode(names), true));
     }

@@ -44,6 +44,24 @@ TEST_F(Undone, AFileThatAnotherHostHasRemovedStaysAway) {
   EXPECT_TRUE(undo_of(change, row()->row).again.empty());
 }
 
+TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
+  later();
+  cut(c);
+  MUST(a.write("f", "by a"));
+  MUST(c.write("f", "by c"));
+  heal();
+  const auto names = a.ls();
+  ASSERT_EQ(names.size(), 2u);
+  for (int i = 0; i < 10; ++i) {
+    const auto before = row();
+    const auto change = rows.removal(before, "f", *before->view.find(names.back()), std::nullopt);
+    MUST(cluster.wait(rows.put_row(root_directory(), change)));
+    cluster.wait(rows.undoer().take_back_always(root_directory(), change));
+  }
+  agree(names);
+  EXPECT_EQ(row()->row.versions.size(), 3u);
+}
+
 // The mender takes its copy back when it sees the removal. If it has ended before, the next one must find the file.
 TEST_F(Undone, AFileThatAMenderHasTakenAwayComesBack) {
   const auto change = removal();
