@@ -198,6 +198,16 @@ TEST_F(CoreTest, SiblingsCanBeResolvedInARowThatIsOverItsLimit) {
   EXPECT_TRUE(is_done({}, {marker()}));
   EXPECT_FALSE(is_done({}, {version("one more")}));
   EXPECT_FALSE(is_done(stored(), {version("one more")}));
+  // A move is taken back: its new name goes, so the old one must return.
+  auto moved = marker();
+  moved.lineage.push_back({stored().find({NodeId{2}, 4})->event, Hlc{1}, {}});
+  ASSERT_TRUE(is_done(superseding(stored(), {{NodeId{2}, 4}}), {moved}));
+  const auto dot = [&] {
+    const auto held = stored();
+    return std::ranges::find(held.versions, moved.event, &Version::event)->dot;
+  }();
+  EXPECT_FALSE(is_done(stored(), {version(Bytes(16'000, 'v'))}));
+  EXPECT_TRUE(is_done(superseding(stored(), {dot}), {version(Bytes(16'000, 'v'))}));
 }
 
 TEST_F(CoreTest, WhoIsAskedForSumsSaysWhichDiffer) {

@@ -240,11 +240,18 @@ constexpr std::size_t kContextBytes = 64;
 struct Before {
   std::size_t bytes = 0;
   std::size_t versions = 0;
-  std::size_t live = 0;  // versions that are no tombstones
+  std::size_t live = 0;  // versions that are no tombstones, and those that the put may bring back
 };
 
 std::size_t count_live(const std::vector<Version>& versions) {
   return static_cast<std::size_t>(std::ranges::count(versions, false, &Version::tombstone));
+}
+
+/// Counts the removals in `stored` that `put` goes over. A mount that takes back a move puts the file in their place.
+std::size_t count_taken_back(const Row& stored, const RowPut& put) {
+  return static_cast<std::size_t>(std::ranges::count_if(stored.versions, [&](const Version& v) {
+    return v.tombstone && !v.lineage.empty() && put.base.context.covers(v.dot) && put.base.find(v.dot) == nullptr;
+  }));
 }
 
 Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& before, const Row& row) {
@@ -269,7 +276,8 @@ Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& befo
 Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t partition, const RowPut& put, Row& row) {
   // The base says what the writer was shown and did not mean to replace; merging it removes exactly the rest,
   // also from replicas that never saw what was superseded.
-  Before before{scan_weight(put.sort_key, row), row.versions.size(), count_live(row.versions)};
+  Before before{scan_weight(put.sort_key, row), row.versions.size(),
+                count_live(row.versions) + count_taken_back(row, put)};
   // A put that replaces one of many versions leaves as many as there were.
   before.versions = std::max(before.versions, put.base.versions.size() + std::min<std::size_t>(1, put.add.size()));
   Row base = put.base;
