@@ -64,6 +64,12 @@ Marker marker_of_names(const View& view, const std::map<EventId, EventId>& put_a
   return marker;
 }
 
+std::vector<Dot> markers_of_names(const Row& row, const View& view) {
+  auto dots = view.hidden;
+  std::erase_if(dots, [&](const Dot& dot) { return !only_keeps_names(*row.find(dot)); });
+  return dots;
+}
+
 std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::string_view plain_name) {
   if (keeps_names(view, view_of(after, plain_name))) return std::nullopt;
   auto marker = marker_of_names(view, {});

@@ -27,6 +27,9 @@ Marker marker_for(const View& view, const Shown* removed);
 /// of a copy which takes its place.
 Marker marker_of_names(const View& view, const std::map<EventId, EventId>& put_anew);
 
+/// Returns the dots of the markers in `row` that only keep names. A new such marker takes their place.
+std::vector<Dot> markers_of_names(const Row& row, const View& view);
+
 /// A name may depend on the row's other versions, and change when these go. Returns a marker that prevents this when
 /// the row of `view` becomes `after`, in the place of earlier such markers. Returns nullopt if all names stay without
 /// it, or if it would not help.

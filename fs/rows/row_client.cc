@@ -150,8 +150,7 @@ RowChange RowClient::keeping_names(RowChange change) {
   after.versions.insert(after.versions.end(), change.put.add.begin(), change.put.add.end());
   const auto marker = marker_to_keep_names(change.before->view, std::move(after), name_of(change.put.sort_key));
   if (!marker) return change;
-  auto earlier = change.before->view.hidden;
-  std::erase_if(earlier, [&](const Dot& dot) { return !only_keeps_names(*change.before->row.find(dot)); });
+  const auto earlier = markers_of_names(change.before->row, change.before->view);
   change.put.base = superseding(change.put.base, earlier);
   change.put.add.push_back(version(change.before, earlier, nullptr, encode(*marker), true));
   return change;

@@ -12,12 +12,12 @@
 namespace kinfs::fs {
 
 Task<bool> Undoer::take_back(DirectoryId id, RowChange change) {
-  Owed owed{id, std::move(change), false, {}};
+  Owed owed{id, std::move(change), false, {}, {}};
   co_return co_await take_back(std::move(owed));
 }
 
 Task<Unit> Undoer::take_back_always(DirectoryId id, RowChange change) {
-  Owed owed{id, std::move(change), true, {}};
+  Owed owed{id, std::move(change), true, {}, {}};
   co_await take_back(std::move(owed));
   co_return Unit{};
 }
@@ -45,9 +45,8 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
     const bool has_siblings = change.before && change.before->view.has_siblings();
     if (has_siblings) {  // the new marker for names takes the place of those that the put had seen
       std::erase_if(undo.again, only_keeps_names);
-      for (const auto& dot : change.before->view.hidden) {
-        if (only_keeps_names(*change.before->row.find(dot))) undo.gone.push_back(dot);
-      }
+      const auto earlier = markers_of_names(change.before->row, change.before->view);
+      undo.gone.insert(undo.gone.end(), earlier.begin(), earlier.end());
     }
     auto back = rows_.row_put(*now, name, undo.gone, std::nullopt);
     for (auto& version : undo.again) {
@@ -60,7 +59,8 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
     back.put.add = std::move(undo.again);
     if (has_siblings) {
       const auto names = marker_of_names(change.before->view, owed->events);
-      back.put.add.push_back(rows_.version(nullptr, {}, nullptr, encode(names), true));
+      if (!owed->marker) owed->marker = rows_.version(nullptr, {}, nullptr, encode(names), true);
+      back.put.add.push_back(*owed->marker);
     }
     for (const auto& version : change.put.add) back.put.base.context.add(version.event);
     // An exclusive put also succeeds on a full host, if the others have room.

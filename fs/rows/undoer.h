@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,7 @@ class Undoer {
     RowChange change;
     bool always = false;
     std::map<EventId, EventId> events;  // of what it had replaced, and of what puts that anew: a repeat has the same
+    std::optional<Version> marker;      // that keeps the names of siblings: a repeat has the same
   };
   enum class Settled : std::uint8_t { kTakenBack, kStays, kNotYet };
   Task<bool> take_back(Owed owed);

@@ -62,6 +62,24 @@ TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
   EXPECT_EQ(row()->row.versions.size(), 3u);
 }
 
+TEST_F(Undone, NorDoesAnUndoThatIsRepeated) {
+  later();
+  cut(c);
+  MUST(a.write("f", "by a"));
+  MUST(c.write("f", "by c"));
+  heal();
+  const auto names = a.ls();
+  const auto before = row();
+  const auto change = rows.removal(before, "f", *before->view.find(names.back()), std::nullopt);
+  MUST(cluster.wait(rows.put_row(root_directory(), change)));
+  cluster.lose_put_answers(5);
+  cluster.wait(rows.undoer().take_back_always(root_directory(), change));
+  for (int i = 0; i < 5; ++i) cluster.wait(rows.undoer().settle());
+  EXPECT_TRUE(rows.undoer().owed().empty());
+  agree(names);
+  EXPECT_EQ(row()->row.versions.size(), 3u);
+}
+
 // The mender takes its copy back when it sees the removal. If it has ended before, the next one must find the file.
 TEST_F(Undone, AFileThatAMenderHasTakenAwayComesBack) {
   const auto change = removal();
