@@ -119,6 +119,22 @@ Task<Result<Unit>> LateFiles::remove(RowId at, RowPtr row, Moved moved) {
   co_return fail(Errc::kBusy, "a program has changed the file meanwhile");
 }
 
+/// Returns the markers among `moves` that lead from the only file of `row` to its removal. They must go if the file
+/// stays, or its next change would follow them. Each move has its end at the same index of `ends`.
+std::vector<Dot> LateFiles::dead_ends(const RowState& row, const std::vector<Version>& moves,
+                                      const std::vector<End>& ends) {
+  std::vector<Dot> out;
+  const auto* file = row.view.plain();
+  // A marker may also keep the names of siblings, or the row's generation.
+  if (file == nullptr || row.view.has_siblings() || file->entry.generation < row.view.generation) return out;
+  for (std::size_t i = 0; i < moves.size(); ++i) {
+    const bool has_arrived = !ends[i].row->row.versions.empty();
+    const bool leads_away = std::ranges::count(file->leads_away, moves[i].dot) > 0;
+    if (leads_away && has_arrived && !ends[i].file) out.push_back(moves[i].dot);
+  }
+  return out;
+}
+
 /// Brings the file that `moves` took away from row `at` to where it was placed last. Returns what is then to be removed
 /// from `row`.
 Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, std::vector<Version> moves) {
@@ -156,7 +172,10 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
     if (!removed) co_return pass(std::move(removed));
   }
   Moved out;
-  if (last.at == at) co_return out;
+  if (last.at == at) {
+    out.gone = dead_ends(*row, moves, ends);
+    co_return out;
+  }
   for (const auto& shown : here) {
     // A symbolic link, say, has only taken the name.
     if (last.file && last.file->entry.type != shown.entry.type) continue;

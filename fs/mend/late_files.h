@@ -41,6 +41,8 @@ class LateFiles {
   };
   Task<Result<Moved>> bring_together(RowId at, RowPtr row, std::vector<Version> moves);
   Task<Result<End>> follow(Version marker);
+  static std::vector<Dot> dead_ends(const RowState& row, const std::vector<Version>& moves,
+                                    const std::vector<End>& ends);
   void leave(const RowPtr& row, const Shown& file, const End& to, Moved* out);
   Task<Result<std::vector<Copy>>> copy(Shown file, End end);
   Task<Result<Unit>> remove(RowId at, RowPtr row, Moved moved);

@@ -1,6 +1,7 @@
 // Edits under a file's old name: menders and programs bring them to where the file is, at the same time.
 #include "fs/mend/late_files.h"
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -24,6 +25,22 @@ class LateEdits : public Hosts {
     append(c, "f", "two,");
     heal();
     ASSERT_EQ(b.read("f"), "one,two,");
+  }
+  /// The latest move of `f` ends in a removal. The `change` on host b is at a later place than the other move leads to.
+  void move_twice_and_remove(const std::function<void()>& change) {
+    MUST(a.write("f", "one,"));
+    later();
+    cut(c);
+    MUST(c.mv("f", "older"));
+    later();
+    MUST(a.mv("f", "away"));
+    MUST(a.mv("away", "f"));
+    later();
+    cut(b);
+    change();
+    MUST(a.mv("f", "removed"));
+    MUST(a.rm("removed"));
+    heal();
   }
   void append(Mount& host, const std::string& path, const std::string& text) {
     const auto file = host.open(path, kAppend);
@@ -114,22 +131,17 @@ TEST_F(LateEdits, OfAMovedFileWhoseOldNameOthersHaveRemoved) {
   all_have({{"to/g", "text"}});
 }
 
-// The latest move ends in a removal. The edit is then at a later place than the other move leads to.
 TEST_F(LateEdits, DoNotGoToAnOlderPlace) {
-  MUST(a.write("f", "one,"));
-  later();
-  cut(c);
-  MUST(c.mv("f", "older"));
-  later();
-  MUST(a.mv("f", "away"));
-  MUST(a.mv("away", "f"));
-  later();
-  cut(b);
-  append(b, "f", "two,");
-  MUST(a.mv("f", "removed"));
-  MUST(a.rm("removed"));
-  heal();
+  move_twice_and_remove([this] { append(b, "f", "two,"); });
   all_have({{"f", "one,two,"}});
+}
+
+TEST_F(LateEdits, StayThereAtTheNextChange) {
+  move_twice_and_remove([this] { append(b, "f", "two,"); });
+  mend();
+  later();
+  append(b, "f", "three,");
+  all_have({{"f", "one,two,three,"}});
 }
 
 // A program goes on writing to an open file that another host has moved, so the file comes back under its old name.
