@@ -193,12 +193,12 @@ Task<Result<Unit>> NameChanges::remove(std::uint64_t parent, std::string name, b
     auto settled = co_await publisher_.put_pending(first->file, false);
     if (!settled) co_return pass(std::move(settled));
   }
-  std::optional<Version> meant;
+  std::optional<Shown> meant;
   for (;;) {
     auto located = co_await lookup_.locate_told(directory, name);
     if (!located) co_return pass(std::move(located));
     const auto* shown = located->shown;
-    const bool is_it = !meant || (shown != nullptr && is_same_file(shown->version, *meant));
+    const bool is_it = !meant || (shown != nullptr && is_same_thing(*shown, *meant));
     if (!located->exists() || located->at != first->at || !is_it) {
       co_return fail(Errc::kNotFound, name + " is no longer there");
     }
@@ -209,7 +209,7 @@ Task<Result<Unit>> NameChanges::remove(std::uint64_t parent, std::string name, b
       files_.detach(located->file);
       co_return Unit{};
     }
-    meant = shown->version;
+    meant = *shown;
     auto removing = is_directory ? remove_directory(std::move(*located), name) : remove_file(std::move(*located));
     auto done = co_await removing;
     if (!done) co_return pass(std::move(done));

@@ -29,12 +29,12 @@ Task<Result<Unit>> Renames::rename(std::uint64_t from, std::string name, std::ui
   ends.to_directory = *to_directory;
   ends.name = name;
   ends.new_name = new_name;
-  std::optional<Version> meant;
+  std::optional<Shown> meant;
   for (int tries = 1;; ++tries) {
     ends.is_last_try = tries >= kMostTries;
     auto source = co_await lookup_.locate_told(ends.from_directory, name);
     if (!source) co_return pass(std::move(source));
-    const bool is_it = !meant || (source->shown != nullptr && is_same_file(source->shown->version, *meant));
+    const bool is_it = !meant || (source->shown != nullptr && is_same_thing(*source->shown, *meant));
     if (!source->exists() || !is_it) co_return fail(Errc::kNotFound, name + " is not there");
     auto target = co_await lookup_.locate_told(ends.to_directory, new_name);
     if (!target) co_return pass(std::move(target));
@@ -64,7 +64,7 @@ Task<Result<Unit>> Renames::rename(std::uint64_t from, std::string name, std::ui
       co_return fail(Errc::kNotFound, name + " is no longer there");
     }
     if (ends.to.at != target->at) continue;
-    meant = ends.from.shown->version;
+    meant = *ends.from.shown;
     auto done = co_await rename_locked(ends, flags, caller);
     if (!done) co_return pass(std::move(done));
     if (*done) co_return Unit{};
@@ -179,9 +179,8 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
   if (*removed || names_.has_gone_to(ends.from, ends.to.at)) co_return true;
   const auto row = shared_.rows.known(from);
   const auto names = row ? row->view.names : std::vector<Shown>();
-  const bool is_there = std::any_of(names.begin(), names.end(), [&](const Shown& shown) {
-    return is_same_file(shown.version, ends.from.shown->version);
-  });
+  const bool is_there = std::any_of(names.begin(), names.end(),
+                                    [&](const Shown& shown) { return is_same_thing(shown, *ends.from.shown); });
   if (!is_there) co_return fail(Errc::kNotFound, ends.name + " is no longer there");
   if (!ends.is_last_try) co_return false;
   co_return co_await leave_to_menders(ends);

@@ -11,12 +11,17 @@ namespace {
 
 constexpr int kMostRead = 1000;  // moves of one version, and void ones
 
-/// Keeps `all` ascending and unique, and its last kMostMoves.
+Hlc clock_of(const Move& move) { return move.clock; }
+Hlc clock_of(Hlc void_move) { return void_move; }
+
+/// Keeps `all` ascending and unique, and its last kMostMoves. The first place stays: all other moves may become void.
 template <class T>
 void settle(std::vector<T>& all) {
   std::sort(all.begin(), all.end());
   all.erase(std::unique(all.begin(), all.end()), all.end());
-  if (all.size() > kMostMoves) all.erase(all.begin(), all.end() - kMostMoves);
+  if (all.size() <= kMostMoves) return;
+  const auto from = all.begin() + (clock_of(all.front()) == Hlc{} ? 1 : 0);
+  all.erase(from, from + static_cast<std::ptrdiff_t>(all.size() - kMostMoves));
 }
 
 bool is_of_later_release(const format::DirectoryPlace& in) {

@@ -27,7 +27,7 @@ struct Move {
 };
 
 struct DirectoryPlace {
-  std::vector<Move> moves;      // ascending, the last kMostMoves
+  std::vector<Move> moves;      // ascending, at most kMostMoves: the first place, and the last moves
   std::vector<Hlc> void_moves;  // the clocks of moves that would make a loop; ascending
   /// The last word on whether the directory is there. The greater one of two counts.
   struct Life {

@@ -63,12 +63,16 @@ void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, Director
   if (removed > std::max(now->clock, place.life.changed)) place.life = {removed, 0, true};
 }
 
+/// Sends a directory whose moves are all void to the top. No earlier place is known if an older release has moved it.
+void give_a_place(DirectoryPlace* place) {
+  if (place->now() == nullptr && !place->moves.empty()) place->add({Hlc{}, root_directory(), place->moves.back().name});
+}
+
 /// Makes the move that has closed a loop void. It stays so.
 void make_void(const Move& latest, DirectoryPlace* place) {
   place->void_moves.push_back(latest.clock);
   std::sort(place->void_moves.begin(), place->void_moves.end());
-  // No earlier place is known if an older release has moved it.
-  if (place->now() == nullptr) place->add({Hlc{}, root_directory(), latest.name});
+  give_a_place(place);
 }
 
 }  // namespace
@@ -222,6 +226,15 @@ bool Mender::Directory::is_wrong(const DirectoryId& id) const {
          });
 }
 
+bool Mender::Directory::comes_back(const DirectoryId& id) const {
+  if (place.life.removed) return false;
+  return known.place.life.removed || std::any_of(place.moves.begin(), place.moves.end(), [&](const Move& move) {
+           const auto name = names.find({move.parent, move.name});
+           const bool is_void = *place.now() < move;
+           return is_void && name != names.end() && !is_right(name->first) && name_of(*name->second, id) != nullptr;
+         });
+}
+
 /// mkdir(2) says that a directory is there again before it puts the name.
 bool Mender::is_being_made(const Directory& directory, const DirectoryId& id) {
   const auto& life = directory.place.life;
@@ -263,6 +276,7 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
   auto read = co_await read_names(out.place, &out.names);
   if (!read) co_return pass(std::move(read));
   learn(id, out.names, out.place);
+  give_a_place(&out.place);
   if (out.place.now() == nullptr) co_return Directory{};  // it is where it was made
   // A directory that goes back to its first place may close another loop there.
   const bool has_moved = out.place.now()->clock != Hlc{} || !out.place.void_moves.empty();
@@ -305,7 +319,7 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
     auto done = co_await rows_.put_place(moved, std::move(state), std::move(place));
     if (!done) co_return false;
   }
-  if (directory.known.place.life.removed && !directory.place.life.removed) {
+  if (directory.comes_back(id)) {
     const bool is_renewed = co_await renew_name(id, &directory);
     if (!is_renewed) co_return false;
   }
@@ -349,8 +363,9 @@ RowChange Mender::new_name(const DirectoryId& id, const RowId& at, const RowPtr&
   Entry entry;
   entry.type = FileType::kDirectory;
   entry.directory_id = id;
-  entry = entry_on_top(std::move(entry), &row->view, nullptr);
-  const auto dots = superseded_by_write(row->view, nullptr);
+  const auto* earlier = name_of(*row, id);
+  entry = entry_on_top(std::move(entry), &row->view, earlier);
+  const auto dots = superseded_by_write(row->view, earlier);
   auto version = rows_.version(row, dots, nullptr, entry);
   version.lineage = {Ancestor{EventId{}, moved, {}}};
   return rows_.row_put(row, at.name, dots, std::move(version));

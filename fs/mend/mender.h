@@ -86,6 +86,8 @@ class Mender {
 
     bool is_right(const RowId& at) const;
     bool is_wrong(const DirectoryId& id) const;
+    /// Whether it returns to a name that a program has left: from its removal, or from the name of a void move.
+    bool comes_back(const DirectoryId& id) const;
   };
   /// `names` led to the directory when they were saved. Returns false if it is to be looked at again.
   Task<bool> mend(DirectoryId id, std::set<RowId> names);

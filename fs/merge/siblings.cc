@@ -436,6 +436,12 @@ View view_of(const Row& row, std::string_view plain_name) {
   return view;
 }
 
+bool is_same_thing(const Shown& a, const Shown& b) {
+  const auto is_directory = [](const Entry& entry) { return entry.type == FileType::kDirectory && !entry.unreadable; };
+  return is_same_file(a.version, b.version) ||
+         (is_directory(a.entry) && is_directory(b.entry) && a.entry.directory_id == b.entry.directory_id);
+}
+
 std::string sibling_name(std::string_view plain_name, std::string_view host, std::string_view tag) {
   const auto at = extension_at(plain_name);
   const auto extension = plain_name.substr(at);

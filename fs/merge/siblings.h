@@ -32,6 +32,9 @@ struct Shown {
   std::vector<Dot> leads_away;
 };
 
+/// Whether two names lead to one file, or to one directory. A name that a mender has put has no lineage.
+bool is_same_thing(const Shown& a, const Shown& b);
+
 struct View {
   std::vector<Shown> names;      // the plain name first, if the row shows it; then the siblings by name
   std::vector<Dot> hidden;       // markers of removals, and versions that they have removed; see superseded_by_write

@@ -2,6 +2,7 @@
 #include "fs/mend/mender.h"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -79,6 +80,59 @@ class Mending : public Hosts {
   void place_arrives(const DirectoryId& id, const DirectoryPlace& place) {
     MUST(cluster.wait(rows.put_place(id, {}, place)));
   }
+  /// Host b has removed the directory, and knew nothing of its files. The place says so, but the name is still there.
+  void removal_arrives(const std::string& name) {
+    DirectoryPlace removed;
+    removed.add({Hlc{}, root_directory(), name});
+    removed.life = {b.client.next_hlc(), 0, true};
+    place_arrives(id_of(root_directory(), name), removed);
+  }
+  /// The mender hears that `d` was removed, and brings it back before its name goes.
+  void remove_name_late(
+      const std::function<void()>& before_mending, const std::function<void()>& after = [] {}) {
+    MUST(a.mkdir("d"));
+    MUST(a.write("d/f", "text"));
+    later();
+    const auto name = row(root_directory(), "d");
+    const auto removal = rows.removal(name, "d", name->view.names.front(), std::nullopt);
+    removal_arrives("d");
+    before_mending();
+    mend();
+    after();
+    MUST(cluster.wait(rows.put_row(root_directory(), removal)));
+    mend();
+    agree({"d"});
+    everywhere("d/f", "text");
+  }
+  /// The mender puts the name and then the place. The second put fails so many times.
+  void refuse_each_place(int times) {
+    if (times == 0) return;
+    before_put(2, [this, times] {
+      cluster.fail_puts(Errc::kBusy, 1);
+      refuse_each_place(times - 1);
+    });
+  }
+  /// Host b has moved `outer` into `outer/inner`, and others have renamed `inner` so many times. Returns the removal of
+  /// the name `outer`, which has not arrived.
+  RowChange close_loop(std::size_t renames) {
+    EXPECT_TRUE(a.mkdir("outer") && a.mkdir("outer/inner") && a.write("outer/inner/f", "text"));
+    later();
+    mend();
+    const auto outer = id_of(root_directory(), "outer");
+    const auto inner = id_of(outer, "inner");
+    const auto name = row(root_directory(), "outer");
+    const auto& shown = name->view.names.front();
+    const auto moved = rows.version(nullptr, {}, nullptr, shown.entry);
+    EXPECT_TRUE(cluster.wait(rows.put_row(inner, rows.row_put(nullptr, "outer", {}, moved))));
+    DirectoryPlace of_outer, of_inner;
+    of_outer.add({Hlc{}, root_directory(), "outer"});
+    of_outer.add({b.client.next_hlc(), inner, "outer"});
+    of_inner.add({Hlc{}, outer, "inner"});
+    for (std::size_t i = 0; i < renames; ++i) of_inner.add({b.client.next_hlc(), outer, "name" + std::to_string(i)});
+    place_arrives(outer, of_outer);
+    place_arrives(inner, of_inner);
+    return rows.removal(name, "outer", shown, RowId{inner, "outer"});
+  }
 
   RowClient rows{b.client, b.env, kVolumeHome};
   Daemon daemon;
@@ -115,45 +169,92 @@ TEST_F(Mending, NorIfTheDaemonHasStartedMeanwhile) {
 }
 
 TEST_F(Mending, ADirectoryThatHasComeBackSurvivesTheLateRemovalOfItsName) {
+  remove_name_late([] {});
+}
+
+TEST_F(Mending, AlsoIfTheMendersPutIsRefused) {
+  remove_name_late([this] { cluster.fail_puts(Errc::kBusy, 1); });
+}
+
+TEST_F(Mending, AlsoIfTheAnswerToItsPutIsLost) {
+  remove_name_late([this] { cluster.lose_put_answers(1); });
+}
+
+TEST_F(Mending, AMenderThatTriesAgainLeavesOneName) {
+  remove_name_late([this] { refuse_each_place(5); },
+                   [this] { EXPECT_EQ(row(root_directory(), "d")->row.versions.size(), 1u); });
+}
+
+TEST_F(Mending, ProgramsMoveADirectoryWhoseNameIsPutAnew) {
+  MUST(a.mkdir("to"));
+  for (const std::string to : {"e", "to/e"}) {
+    MUST(a.mkdir("d"));
+    MUST(a.write("d/f", "text"));
+    later();
+    mend();
+    removal_arrives("d");
+    before_put(to == "e" ? 1 : 2, [this] { mend(); });
+    MUST(a.mv("d", to));
+    mend();
+    everywhere(to + "/f", "text");
+  }
+  agree({"e", "to"});
+}
+
+TEST_F(Mending, NorDoTheyTakeItForGone) {
   MUST(a.mkdir("d"));
-  MUST(a.write("d/f", "text"));
   later();
-  const auto name = row(root_directory(), "d");
-  const auto removal = rows.removal(name, "d", name->view.names.front(), std::nullopt);
-  DirectoryPlace removed;
-  removed.add({Hlc{}, root_directory(), "d"});
-  removed.life = {b.client.next_hlc(), 0, true};
-  place_arrives(id_of(root_directory(), "d"), removed);
   mend();
-  MUST(cluster.wait(rows.put_row(root_directory(), removal)));
+  cut(b);
+  MUST(b.write("d/f", "text"));
+  before_put(2, [this] {
+    heal();
+    mend();
+  });
+  REFUSED(a.rmdir("d"), Errc::kNotEmpty);
   mend();
-  agree({"d"});
   everywhere("d/f", "text");
 }
 
-TEST_F(Mending, ADirectoryThatGoesBackClosesNoOtherLoop) {
-  MUST(a.mkdir("outer"));
-  MUST(a.mkdir("outer/inner"));
-  MUST(a.write("outer/inner/f", "text"));
-  later();
+TEST_F(Mending, ADirectoryThatGoesBackSurvivesTheLateRemovalOfItsName) {
+  const auto removal = close_loop(0);
   mend();
-  const auto outer = id_of(root_directory(), "outer");
-  const auto inner = id_of(outer, "inner");
-  const auto name = row(root_directory(), "outer");
-  const auto& shown = name->view.names.front();
-  const auto moved = rows.version(nullptr, {}, nullptr, shown.entry);
-  MUST(cluster.wait(rows.put_row(inner, rows.row_put(nullptr, "outer", {}, moved))));
-  MUST(cluster.wait(rows.put_row(root_directory(), rows.removal(name, "outer", shown, RowId{inner, "outer"}))));
-  DirectoryPlace of_outer, of_inner;
-  of_outer.add({Hlc{}, root_directory(), "outer"});
-  of_outer.add({b.client.next_hlc(), inner, "outer"});
-  of_inner.add({Hlc{}, outer, "inner"});
-  of_inner.add({b.client.next_hlc(), outer, "renamed"});
-  place_arrives(outer, of_outer);
-  place_arrives(inner, of_inner);
+  MUST(cluster.wait(rows.put_row(root_directory(), removal)));
   mend();
   agree({"outer"});
   everywhere("outer/inner/f", "text");
+}
+
+TEST_F(Mending, ADirectoryThatGoesBackClosesNoOtherLoop) {
+  MUST(cluster.wait(rows.put_row(root_directory(), close_loop(1))));
+  mend();
+  agree({"outer"});
+  everywhere("outer/inner/f", "text");
+}
+
+TEST_F(Mending, NorAfterMoreMovesThanAreRemembered) {
+  MUST(cluster.wait(rows.put_row(root_directory(), close_loop(kMostMoves + 1))));
+  mend();
+  agree({"outer"});
+  everywhere("outer/inner/f", "text");
+}
+
+// An older release forgets the first place after so many moves.
+TEST_F(Mending, ADirectoryWithVoidMovesAloneGoesToTheTop) {
+  MUST(a.mkdir("to"));
+  MUST(a.mkdir("to/d"));
+  MUST(a.write("to/d/f", "text"));
+  later();
+  const auto to = id_of(root_directory(), "to");
+  DirectoryPlace place;
+  while (place.moves.size() < kMostMoves) {
+    place.add({b.client.next_hlc(), to, "d"});
+    place.void_moves.push_back(place.moves.back().clock);
+  }
+  place_arrives(id_of(to, "d"), place);
+  mend();
+  agree({"d", "to"});
+  everywhere("d/f", "text");
 }
 
 }  // namespace

@@ -81,6 +81,14 @@ TEST(Place, TheLastMovesAreRemembered) {
   EXPECT_EQ(place.now()->clock, Hlc{3 * kMostMoves});
 }
 
+TEST(Place, SoIsTheFirstPlace) {
+  DirectoryPlace place;
+  for (std::uint64_t i = 0; i <= 3 * kMostMoves; ++i) place.add(to(i, "name " + std::to_string(i)));
+  EXPECT_EQ(place.moves.size(), kMostMoves);
+  EXPECT_EQ(place.moves.front().name, "name 0");
+  EXPECT_EQ(place.now()->clock, Hlc{3 * kMostMoves});
+}
+
 TEST(Place, TheRowComesBeforeAllNamesAndIsNone) {
   EXPECT_LT(Bytes(), place_key());
   EXPECT_LT(place_key(), sort_key("a"));
