@@ -128,7 +128,7 @@ std::vector<Dot> LateFiles::dead_ends(const RowState& row, const std::vector<Ver
   // A marker may also keep the names of siblings, or the row's generation.
   if (file == nullptr || row.view.has_siblings() || file->entry.generation < row.view.generation) return out;
   for (std::size_t i = 0; i < moves.size(); ++i) {
-    const bool has_arrived = !ends[i].row->row.versions.empty();
+    const bool has_arrived = ends[i].row->row.latest() >= ends[i].clock;
     const bool leads_away = std::ranges::count(file->leads_away, moves[i].dot) > 0;
     if (leads_away && has_arrived && !ends[i].file) out.push_back(moves[i].dot);
   }
