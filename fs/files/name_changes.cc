@@ -229,7 +229,11 @@ bool NameChanges::has_gone_to(const Located& what, const RowId& to) const {
   const auto row = shared_.rows.known(what.at);
   const auto versions = row ? row->row.versions : std::vector<Version>();
   return std::any_of(versions.begin(), versions.end(), [&](const Version& version) {
-    return moved_to(version) == NamePlace{to.directory, to.name} && is_same_file(version, what.shown->version);
+    if (moved_to(version) != NamePlace{to.directory, to.name}) return false;
+    // A mender may have put a directory's name anew before it removed it. The digest is that of the directory's id.
+    return is_same_file(version, what.shown->version) ||
+           (what.type() == FileType::kDirectory &&
+            content_in(version.lineage.front()) == content_digest(what.shown->entry));
   });
 }
 

@@ -100,6 +100,8 @@ void say_made_over(Version& version, const Version& marker) {
 
 bool is_first(const Version& version) { return version.lineage.empty() || is_note(version.lineage.front()); }
 
+bool is_name_by_mender(const Version& version) { return version.lineage.size() == 1 && is_first(version); }
+
 void say_back(Version& version, const Version& undone) {
   version.lineage.insert(version.lineage.begin(), {undone.event, undone.hlc, kUndone});
   version.lineage.resize(std::min(version.lineage.size(), kMaxLineage));

@@ -49,6 +49,8 @@ Hlc placed_at(const Version& version);
 void say_made_over(Version& version, const Version& marker);
 /// Whether the version was made from no other one.
 bool is_first(const Version& version);
+/// Whether the version is a directory's name that a mender has put. Its lineage is one note: when the directory came.
+bool is_name_by_mender(const Version& version);
 /// Whether the version is a marker that removes nothing: see marker_to_keep_names().
 inline bool only_keeps_names(const Version& version) { return version.tombstone && version.lineage.empty(); }
 

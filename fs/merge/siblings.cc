@@ -436,10 +436,11 @@ View view_of(const Row& row, std::string_view plain_name) {
   return view;
 }
 
-bool is_same_thing(const Shown& a, const Shown& b) {
+bool is_same_thing(const Shown& now, const Shown& before) {
   const auto is_directory = [](const Entry& entry) { return entry.type == FileType::kDirectory && !entry.unreadable; };
-  return is_same_file(a.version, b.version) ||
-         (is_directory(a.entry) && is_directory(b.entry) && a.entry.directory_id == b.entry.directory_id);
+  if (is_same_file(now.version, before.version)) return true;
+  return is_name_by_mender(now.version) && is_directory(now.entry) && is_directory(before.entry) &&
+         now.entry.directory_id == before.entry.directory_id;
 }
 
 std::string sibling_name(std::string_view plain_name, std::string_view host, std::string_view tag) {

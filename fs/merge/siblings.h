@@ -32,8 +32,9 @@ struct Shown {
   std::vector<Dot> leads_away;
 };
 
-/// Whether two names lead to one file, or to one directory. A name that a mender has put has no lineage.
-bool is_same_thing(const Shown& a, const Shown& b);
+/// Whether `now` is still the file or directory of `before`, also if a mender has put its name anew. A directory that a
+/// program has made again is another one, although it has the same id.
+bool is_same_thing(const Shown& now, const Shown& before);
 
 struct View {
   std::vector<Shown> names;      // the plain name first, if the row shows it; then the siblings by name

@@ -216,6 +216,38 @@ TEST_F(Mending, NorDoTheyTakeItForGone) {
   everywhere("d/f", "text");
 }
 
+TEST_F(Mending, NorIfAMenderHasAlsoRemovedTheNewEntry) {
+  MUST(a.mkdir("to"));
+  MUST(a.mkdir("d"));
+  MUST(a.write("d/f", "text"));
+  later();
+  mend();
+  removal_arrives("d");
+  before_put(1, [this] {
+    mend();
+    before_put(1, [this] { mend(); });
+  });
+  MUST(a.mv("d", "to/e"));
+  mend();
+  agree({"to"});
+  everywhere("to/e/f", "text");
+}
+
+// The directory has the same id when it is made again.
+TEST_F(Mending, ASlowRmdirLeavesTheLockThatAnotherHostHasTakenSince) {
+  MUST(a.mkdir("lock"));
+  later();
+  mend();
+  before_put(2, [this] {
+    mend();
+    later();
+    MUST(b.mkdir("lock"));
+  });
+  REFUSED(a.rmdir("lock"), Errc::kNotFound);
+  mend();
+  agree({"lock"});
+}
+
 TEST_F(Mending, ADirectoryThatGoesBackSurvivesTheLateRemovalOfItsName) {
   const auto removal = close_loop(0);
   mend();
