@@ -1,7 +1,7 @@
 // Edits under a file's old name: menders and programs bring them to where the file is, at the same time.
 #include "fs/mend/late_files.h"
 
-#include <functional>
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -26,8 +26,8 @@ class LateEdits : public Hosts {
     heal();
     ASSERT_EQ(b.read("f"), "one,two,");
   }
-  /// The latest move of `f` ends in a removal. The `change` on host b is at a later place than the other move leads to.
-  void move_twice_and_remove(const std::function<void()>& change) {
+  /// Host c moves `f`. Later host a moves it away and back, and host b edits it there. No host hears of the others.
+  void move_twice_and_edit() {
     MUST(a.write("f", "one,"));
     later();
     cut(c);
@@ -37,7 +37,11 @@ class LateEdits : public Hosts {
     MUST(a.mv("away", "f"));
     later();
     cut(b);
-    change();
+    append(b, "f", "two,");
+  }
+  /// The latest move ends in a removal. The edit is then at a later place than the other move leads to.
+  void move_twice_and_remove() {
+    move_twice_and_edit();
     MUST(a.mv("f", "removed"));
     MUST(a.rm("removed"));
     heal();
@@ -132,16 +136,35 @@ TEST_F(LateEdits, OfAMovedFileWhoseOldNameOthersHaveRemoved) {
 }
 
 TEST_F(LateEdits, DoNotGoToAnOlderPlace) {
-  move_twice_and_remove([this] { append(b, "f", "two,"); });
+  move_twice_and_remove();
   all_have({{"f", "one,two,"}});
 }
 
 TEST_F(LateEdits, StayThereAtTheNextChange) {
-  move_twice_and_remove([this] { append(b, "f", "two,"); });
+  move_twice_and_remove();
   mend();
   later();
   append(b, "f", "three,");
   all_have({{"f", "one,two,three,"}});
+}
+
+// The new name has an old tombstone, and the moved file has not arrived there.
+TEST_F(LateEdits, StillLeadToAMoveThatIsOnItsWay) {
+  MUST(a.write("late", "old"));
+  MUST(a.rm("late"));
+  later();
+  move_twice_and_edit();
+  RowClient rows(a.client, a.env, kVolumeHome);
+  const auto row = [&] { return cluster.wait(rows.row({root_directory(), "f"}, Freshness::kNow)).value(); };
+  const auto before = row();
+  const RowId to{root_directory(), "late"};
+  MUST(cluster.wait(rows.put_row(root_directory(), rows.removal(before, "f", before->view.names.front(), to))));
+  heal();
+  all_have({{"f", "one,two,"}});
+  const auto after = row();
+  EXPECT_TRUE(std::any_of(after->row.versions.begin(), after->row.versions.end(), [&](const Version& version) {
+    return moved_to(version) == NamePlace{to.directory, to.name};
+  }));
 }
 
 // A program goes on writing to an open file that another host has moved, so the file comes back under its old name.

@@ -17,6 +17,13 @@ class Undone : public Hosts {
     EXPECT_TRUE(found);
     return found ? *found : nullptr;
   }
+  void make_sibling() {
+    later();
+    cut(c);
+    MUST(a.write("f", "by a"));
+    MUST(c.write("f", "by c"));
+    heal();
+  }
   /// Removes the file, but does not put that yet.
   RowChange removal() {
     const auto now = row();
@@ -45,11 +52,7 @@ TEST_F(Undone, AFileThatAnotherHostHasRemovedStaysAway) {
 }
 
 TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
-  later();
-  cut(c);
-  MUST(a.write("f", "by a"));
-  MUST(c.write("f", "by c"));
-  heal();
+  make_sibling();
   const auto names = a.ls();
   ASSERT_EQ(names.size(), 2u);
   for (int i = 0; i < 10; ++i) {
@@ -63,11 +66,7 @@ TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
 }
 
 TEST_F(Undone, NorDoesAnUndoThatIsRepeated) {
-  later();
-  cut(c);
-  MUST(a.write("f", "by a"));
-  MUST(c.write("f", "by c"));
-  heal();
+  make_sibling();
   const auto names = a.ls();
   const auto before = row();
   const auto change = rows.removal(before, "f", *before->view.find(names.back()), std::nullopt);
