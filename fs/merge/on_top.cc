@@ -27,7 +27,7 @@ std::vector<Dot> superseded_by_write(const View& view, const Shown* shown) {
   if (siblings) return dots;
   std::copy_if(view.hidden.begin(), view.hidden.end(), std::back_inserter(dots), [&](const Dot& dot) {
     return shown == nullptr ||
-           std::find(shown->leads_away.begin(), shown->leads_away.end(), dot) == shown->leads_away.end();
+           std::ranges::count(shown->leads_away, dot) + std::ranges::count(shown->of_other_files, dot) == 0;
   });
   return dots;
 }

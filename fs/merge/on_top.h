@@ -12,8 +12,8 @@
 namespace kinfs::fs {
 
 /// Returns the versions that a write to `shown` supersedes: those behind its name. If the row has no siblings, the
-/// write also supersedes the markers of removals, but for Shown::leads_away; otherwise siblings that stayed on purpose
-/// may depend on the markers. A null `shown` means that the name is new.
+/// write also supersedes the markers of removals, but for Shown::leads_away and of_other_files; otherwise siblings that
+/// stayed on purpose may depend on the markers. A null `shown` means that the name is new.
 std::vector<Dot> superseded_by_write(const View& view, const Shown* shown);
 
 /// Returns `entry` prepared for a put on top of `shown` in `view`: it keeps the branch if there are siblings, and

@@ -426,8 +426,12 @@ View view_of(const Row& row, std::string_view plain_name) {
   for (auto& shown : view.names) {
     for (const auto& removal : removals) {
       const auto& marker = *removal.version;
-      const bool is_late = moved_to(marker) && placed_at(shown.version) < went_at(marker);
-      if (is_late && is_same_file(shown.version, marker)) shown.leads_away.push_back(marker.dot);
+      if (!moved_to(marker)) continue;
+      if (!is_same_file(shown.version, marker)) {
+        if (!view.has_siblings()) shown.of_other_files.push_back(marker.dot);
+      } else if (placed_at(shown.version) < went_at(marker)) {
+        shown.leads_away.push_back(marker.dot);
+      }
     }
   }
   name_siblings(view.names, plain_name);

@@ -46,6 +46,24 @@ class LateEdits : public Hosts {
     MUST(a.rm("removed"));
     heal();
   }
+  /// Host a moves `f` to `g`, and host c, which is cut off, edits it. Another file arrives as `f`, as from a mender
+  /// that knows nothing of the move.
+  void bring_another_file() {
+    MUST(a.write("f", "one,"));
+    later();
+    cut(c);
+    append(c, "f", "two,");
+    MUST(a.mv("f", "g"));
+    Entry entry;
+    entry.file_id = file_id(b.client.next_event());
+    entry.content = "other,";
+    entry.size = entry.content.size();
+    RowClient rows(b.client, b.env, kVolumeHome);
+    const auto other = rows.version(nullptr, {}, nullptr, entry);
+    MUST(cluster.wait(rows.put_row(root_directory(), rows.row_put(nullptr, "f", {}, other))));
+    later();
+    ASSERT_EQ(a.read("f"), "other,");
+  }
   void append(Mount& host, const std::string& path, const std::string& text) {
     const auto file = host.open(path, kAppend);
     MUST(file);
@@ -146,6 +164,21 @@ TEST_F(LateEdits, StayThereAtTheNextChange) {
   later();
   append(b, "f", "three,");
   all_have({{"f", "one,two,three,"}});
+}
+
+TEST_F(LateEdits, FindTheirFileAfterAnotherOneWasUnderItsName) {
+  bring_another_file();
+  MUST(a.rm("f"));
+  heal();
+  all_have({{"g", "one,two,"}});
+}
+
+TEST_F(LateEdits, AlsoIfThatOneWasEditedAndMoved) {
+  bring_another_file();
+  append(a, "f", "more,");
+  MUST(a.mv("f", "i"));
+  heal();
+  all_have({{"g", "one,two,"}, {"i", "other,more,"}});
 }
 
 // The new name has an old tombstone, and the moved file has not arrived there.
