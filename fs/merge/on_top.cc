@@ -26,8 +26,7 @@ std::vector<Dot> superseded_by_write(const View& view, const Shown* shown) {
   const bool siblings = std::any_of(view.names.begin(), view.names.end(), [](const Shown& s) { return !s.plain; });
   if (siblings) return dots;
   std::copy_if(view.hidden.begin(), view.hidden.end(), std::back_inserter(dots), [&](const Dot& dot) {
-    return shown == nullptr ||
-           std::ranges::count(shown->leads_away, dot) + std::ranges::count(shown->of_other_files, dot) == 0;
+    return shown == nullptr || (dot != shown->of_other_file && std::ranges::count(shown->leads_away, dot) == 0);
   });
   return dots;
 }

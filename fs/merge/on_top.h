@@ -12,7 +12,7 @@
 namespace kinfs::fs {
 
 /// Returns the versions that a write to `shown` supersedes: those behind its name. If the row has no siblings, the
-/// write also supersedes the markers of removals, but for Shown::leads_away and of_other_files; otherwise siblings that
+/// write also supersedes the markers of removals, but for Shown::leads_away and of_other_file; otherwise siblings that
 /// stayed on purpose may depend on the markers. A null `shown` means that the name is new.
 std::vector<Dot> superseded_by_write(const View& view, const Shown* shown);
 

@@ -428,7 +428,10 @@ View view_of(const Row& row, std::string_view plain_name) {
       const auto& marker = *removal.version;
       if (!moved_to(marker)) continue;
       if (!is_same_file(shown.version, marker)) {
-        if (!view.has_siblings()) shown.of_other_files.push_back(marker.dot);
+        // A marker that lists siblings would never be forgotten.
+        const bool may_stay =
+            !view.has_siblings() && shown.entry.type != FileType::kDirectory && removal.marker.left.empty();
+        if (may_stay && !shown.of_other_file) shown.of_other_file = marker.dot;
       } else if (placed_at(shown.version) < went_at(marker)) {
         shown.leads_away.push_back(marker.dot);
       }

@@ -30,9 +30,9 @@ struct Shown {
   /// Markers that say that the file went elsewhere, the latest first. A write on top leaves them: it is to go there
   /// too.
   std::vector<Dot> leads_away;
-  /// Markers that say where another file of this name went. A write or a removal leaves them to the late edits of that
-  /// file. A row with siblings has none: it would collect them without end.
-  std::vector<Dot> of_other_files;
+  /// The latest marker that says where another file of this name went. A write or a removal leaves it to the late edits
+  /// of that file. Only a file without siblings has one.
+  std::optional<Dot> of_other_file;
 };
 
 /// Whether `now` is still the file or directory of `before`, also if a mender has put its name anew. A directory that a

@@ -202,7 +202,7 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
   // A late edit that moves leaves what says where its file went last: a mender brings both together.
   const auto stays = to && !what.leads_away.empty() ? what.leads_away.front() : Dot{};
   std::copy_if(view.hidden.begin(), view.hidden.end(), std::back_inserter(dots),
-               [&](const Dot& dot) { return dot != stays && std::ranges::count(what.of_other_files, dot) == 0; });
+               [&](const Dot& dot) { return dot != stays && dot != what.of_other_file; });
   auto marker = version(shown, dots, &what, encode(marker_for(view, &what)), true);  // names the siblings that stay
   if (to) {
     say_place(marker, {to->directory, to->name});

@@ -181,6 +181,27 @@ TEST_F(LateEdits, AlsoIfThatOneWasEditedAndMoved) {
   all_have({{"g", "one,two,"}, {"i", "other,more,"}});
 }
 
+TEST_F(LateEdits, FollowAFileThatComesBackOverThatOne) {
+  bring_another_file();
+  MUST(a.mv("g", "f"));
+  const auto& row = cluster.rows(0).at({kVolumeHome, partition_key(root_directory()), sort_key("f")});
+  EXPECT_EQ(row.versions.size(), 1u);  // no marker leads back to `g`
+}
+
+TEST_F(LateEdits, KeepOneMarkerForOtherFiles) {
+  bring_another_file();
+  RowClient rows(b.client, b.env, kVolumeHome);
+  for (const std::string name : {"one", "two", "three"}) {
+    MUST(b.write(name, name));
+    const auto file = cluster.wait(rows.row({root_directory(), name}, Freshness::kNow)).value();
+    auto went = rows.removal(file, name, file->view.names.front(), RowId{root_directory(), name});
+    MUST(cluster.wait(rows.put_row(root_directory(), rows.row_put(nullptr, "f", {}, went.put.add.front()))));
+  }
+  later();
+  append(a, "f", "more,");
+  EXPECT_EQ(cluster.rows(0).at({kVolumeHome, partition_key(root_directory()), sort_key("f")}).versions.size(), 2u);
+}
+
 // The new name has an old tombstone, and the moved file has not arrived there.
 TEST_F(LateEdits, StillLeadToAMoveThatIsOnItsWay) {
   MUST(a.write("late", "old"));
