@@ -64,6 +64,10 @@ class LateEdits : public Hosts {
     later();
     ASSERT_EQ(a.read("f"), "other,");
   }
+  /// Counts the versions and markers that host a has under a name at the top.
+  std::size_t versions_of(const std::string& name) {
+    return cluster.rows(0).at({kVolumeHome, partition_key(root_directory()), sort_key(name)}).versions.size();
+  }
   void append(Mount& host, const std::string& path, const std::string& text) {
     const auto file = host.open(path, kAppend);
     MUST(file);
@@ -181,11 +185,37 @@ TEST_F(LateEdits, AlsoIfThatOneWasEditedAndMoved) {
   all_have({{"g", "one,two,"}, {"i", "other,more,"}});
 }
 
-TEST_F(LateEdits, FollowAFileThatComesBackOverThatOne) {
+TEST_F(LateEdits, KeepNoMarkerOfAFileThatComesBack) {
   bring_another_file();
   MUST(a.mv("g", "f"));
-  const auto& row = cluster.rows(0).at({kVolumeHome, partition_key(root_directory()), sort_key("f")});
-  EXPECT_EQ(row.versions.size(), 1u);  // no marker leads back to `g`
+  EXPECT_EQ(versions_of("f"), 1u);
+}
+
+TEST_F(LateEdits, KeepNoMarkerBesideADirectory) {
+  cut(c);
+  MUST(c.mkdir("f"));
+  MUST(a.write("f", "text"));
+  MUST(a.mv("f", "g"));
+  heal();
+  ASSERT_EQ(versions_of("f"), 2u);
+  MUST(a.rmdir("f"));
+  EXPECT_EQ(versions_of("f"), 1u);
+}
+
+TEST_F(LateEdits, KeepNoMarkerThatListsSiblings) {
+  cut(c);
+  MUST(a.write("f", "by a"));
+  MUST(c.write("f", "by c"));
+  heal();
+  const auto names = a.ls();
+  ASSERT_EQ(names.size(), 2u);
+  ASSERT_EQ(a.read("f"), "by c");  // a move takes the file that the kernel has looked up last
+  MUST(a.mv("f", "g"));
+  MUST(a.write("f", "new"));
+  MUST(a.rm(names.front() == "f" ? names.back() : names.front()));
+  ASSERT_GT(versions_of("f"), 1u);
+  append(a, "f", "er");
+  EXPECT_EQ(versions_of("f"), 1u);
 }
 
 TEST_F(LateEdits, KeepOneMarkerForOtherFiles) {
@@ -199,7 +229,7 @@ TEST_F(LateEdits, KeepOneMarkerForOtherFiles) {
   }
   later();
   append(a, "f", "more,");
-  EXPECT_EQ(cluster.rows(0).at({kVolumeHome, partition_key(root_directory()), sort_key("f")}).versions.size(), 2u);
+  EXPECT_EQ(versions_of("f"), 2u);
 }
 
 // The new name has an old tombstone, and the moved file has not arrived there.

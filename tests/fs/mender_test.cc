@@ -271,7 +271,7 @@ TEST_F(Mending, NorAfterMoreMovesThanAreRemembered) {
   everywhere("outer/inner/f", "text");
 }
 
-// An older release forgets the first place after so many moves.
+// The place has lost its first move.
 TEST_F(Mending, ADirectoryWithVoidMovesAloneGoesToTheTop) {
   MUST(a.mkdir("to"));
   MUST(a.mkdir("to/d"));
