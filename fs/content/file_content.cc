@@ -154,9 +154,9 @@ struct FileContent::Impl {
   static Task<Result<Unit>> sync_blocks(Self self);
   static Task<Result<Unit>> sync_tree(Self self, NodeName at, Digest256 hash);
   static Task<Result<Unit>> put_again(Self self);
-  static Task<Result<Unit>> seal(Self self, Entry* entry, bool sync);
+  static Task<Result<Unit>> seal(Self self, Entry* entry, SyncedBlocks synced);
   static Task<Result<Unit>> seal_inline(Self self, Entry* entry);
-  static Task<Result<Unit>> seal_tree(Self self, Entry* entry);
+  static Task<Result<Unit>> seal_tree(Self self, Entry* entry, bool syncs_below);
   std::size_t failed() const;
   void note_unsynced(const BlockName& name);
 };
@@ -670,7 +670,7 @@ Task<Result<Unit>> FileContent::Impl::sync_tree(Self self, NodeName at, Digest25
   co_return Unit{};
 }
 
-Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry) {
+Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry, bool syncs_below) {
   co_await send_failed(self);
   auto sent = co_await send_buffers(self);
   if (sent) sent = co_await send_nodes(self);
@@ -678,7 +678,7 @@ Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry) {
   co_await self->slots.drained();
   if (self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
   if (self->send_synced) {
-    if (self->unsynced_below) {
+    if (self->unsynced_below && syncs_below) {
       auto below = co_await sync_tree(self, NodeName{self->height, 0}, self->root);
       if (!below) co_return below;
     }
@@ -688,15 +688,15 @@ Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry) {
       // Some of these blocks may have been replaced hours ago and reclaimed since, which cannot be told while a
       // host is away. Only the blocks that the tree names count.
       self->unsynced.clear();
-      self->unsynced_below = true;
+      self->unsynced_below = syncs_below = true;
       synced = co_await sync_tree(self, NodeName{self->height, 0}, self->root);
       co_await self->slots.drained();
     }
     if (!synced) co_return synced;
     if (self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
-    self->unsynced_below = false;
+    if (syncs_below) self->unsynced_below = false;
   }
-  entry->blocks_synced = self->send_synced;
+  entry->blocks_synced = self->send_synced && !self->unsynced_below;
   entry->content.clear();
   entry->root = TreeRoot{self->height, self->root};
   co_return Unit{};
@@ -724,11 +724,11 @@ Task<Result<Unit>> FileContent::Impl::put_again(Self self) {
   co_return put;
 }
 
-Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, bool sync) {
+Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, SyncedBlocks synced) {
   const bool is_inline = self->size <= kInlineBytes;
   // Blocks sent from here on are synced at once. Blocks streamed earlier are synced in sets afterwards.
-  self->send_synced = sync;
-  auto sealing = is_inline ? seal_inline(self, entry) : seal_tree(self, entry);
+  self->send_synced = synced != SyncedBlocks::kNone;
+  auto sealing = is_inline ? seal_inline(self, entry) : seal_tree(self, entry, synced == SyncedBlocks::kAll);
   auto sealed = co_await sealing;
   self->send_synced = false;
   if (!sealed) co_return sealed;
@@ -764,7 +764,7 @@ Task<Result<Unit>> FileContent::write(std::uint64_t offset, Bytes data) {
   return Impl::write(impl_, offset, std::move(data));
 }
 Task<Result<Unit>> FileContent::truncate(std::uint64_t size) { return Impl::truncate(impl_, size); }
-Task<Result<Unit>> FileContent::seal(Entry& entry, bool sync) { return Impl::seal(impl_, &entry, sync); }
+Task<Result<Unit>> FileContent::seal(Entry& entry, SyncedBlocks synced) { return Impl::seal(impl_, &entry, synced); }
 
 Task<Result<Unit>> FileContent::put_again(const Entry* live) {
   if (live != nullptr) impl_->live = FileContent(impl_->client, impl_->cache, impl_->volume, *live).impl_;

@@ -21,6 +21,13 @@ namespace kinfs::fs {
 
 inline constexpr std::size_t kBlocksInFlight = 16;  // of one file
 
+/// Which blocks are fsynced at W when a content is sealed.
+enum class SyncedBlocks : std::uint8_t {
+  kNone,
+  kWritten,  // those that this FileContent has sent
+  kAll,      // also those that another host wrote, unless the entry says that they are synced
+};
+
 class FileContent {
  public:
   /// The content that `entry` describes.
@@ -39,9 +46,11 @@ class FileContent {
   /// Cuts the file, or extends it with a hole.
   Task<Result<Unit>> truncate(std::uint64_t size);
   /// Sends all dirty blocks, waits until every block is confirmed, and fills in size, content or root, and
-  /// blocks_synced. With `sync`, the blocks are fsynced at W, also those that another host wrote, unless the entry
-  /// says that they are synced. After an error all content is still here and dirty: call seal() again.
-  Task<Result<Unit>> seal(Entry& entry, bool sync);
+  /// blocks_synced. After an error all content is still here and dirty: call seal() again.
+  Task<Result<Unit>> seal(Entry& entry, SyncedBlocks synced);
+  Task<Result<Unit>> seal(Entry& entry, bool sync) {
+    return seal(entry, sync ? SyncedBlocks::kAll : SyncedBlocks::kNone);
+  }
   /// Puts all blocks once more, fsynced at W, as they were sealed last. Needed when no row has named them for long.
   /// Skips those that `live` has at the same place: a version of this file whose blocks are kept, or null.
   Task<Result<Unit>> put_again(const Entry* live = nullptr);

@@ -9,6 +9,7 @@ namespace {
 
 constexpr std::int64_t kHoldAgainMs = 1'000;  // after holding failed
 constexpr std::size_t kCopyBytes = 1 << 20;
+constexpr std::int64_t kSyncedAfterNs = 120'000'000'000;  // hosts sync unasked long before, and so do their kernels
 
 }  // namespace
 
@@ -44,7 +45,7 @@ Task<Result<Unit>> BlockHolder::hold_open() {
       if (!file->attached && file->content->dirty()) {
         const Use use(file);
         const auto guard = co_await file->writing.lock();
-        (void)co_await files_.seal(file, false);  // after an error, the next round tries again
+        (void)co_await files_.seal(file, SyncedBlocks::kNone);  // after an error, the next round tries again
       }
       add(file->entry);
       if (file->pending) add(file->pending_entry);
@@ -78,14 +79,25 @@ Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
   const auto* live = base != nullptr && base->entry.file_id == entry.file_id ? &base->entry : nullptr;
   auto put = co_await whole.put_again(live);
   if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown && !file->is_overwritten) {
-    // Nothing is reclaimed while a member is out of reach. So waiting for the unchanged blocks saves none of them, and
-    // puts the changes at risk. Some may be gone if this process alone was stopped: see kinfs-reclaim(7).
+    // The hosts that are out of reach keep what this host needed. So waiting for the unchanged blocks saves none of
+    // them, and puts the changes at risk. Some may be gone if this process alone was stopped: see kinfs-reclaim(7).
     const Entry opened = file->shown->entry;
     FileContent changed(shared_.client, shared_.blocks, shared_.volume, entry);
     if (opened.file_id == entry.file_id) put = co_await changed.put_again(&opened);
   }
   if (put) file->blocks_ms = now_ms;
   co_return put;
+}
+
+Task<Result<Unit>> BlockHolder::sync_before_move(Shown moving) {
+  auto& entry = moving.entry;
+  if (!entry.root || entry.blocks_synced || synced_before_put(true) == SyncedBlocks::kNone) co_return Unit{};
+  // Owners read old blocks to vouch for them. For a huge file that would take minutes, and gain nothing.
+  if (entry.size > kSpanBytes && shared_.env.wall_ns() - moving.version.time_ns > kSyncedAfterNs) co_return Unit{};
+  FileContent content(shared_.client, shared_.blocks, shared_.volume, entry);
+  auto synced = co_await content.seal(entry, SyncedBlocks::kAll);
+  if (!synced && synced.error().code == Errc::kUnavailable) co_return Unit{};  // a cut must not prevent the move
+  co_return synced;
 }
 
 Task<Result<Entry>> BlockHolder::copy(Entry entry, FileId id) {
@@ -115,7 +127,7 @@ Task<Result<Entry>> BlockHolder::copy(Entry entry, FileId id) {
     }
     const bool is_whole = at >= source.size();
     if (!is_whole && shared_.env.mono_ms() - held_ms < hold_every_ms()) continue;
-    auto sealed = co_await blocks.seal(entry, false);
+    auto sealed = co_await blocks.seal(entry, synced_before_put(true));  // the copy replaces the sibling
     if (!sealed) co_return pass(std::move(sealed));
     if (is_whole && !is_late()) break;
     std::vector<BlockTree> trees;

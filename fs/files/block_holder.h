@@ -5,6 +5,10 @@
 // this class tells the ring each minute which blocks open files need. If that failed for long, for example because
 // this process was stopped, the next put of such a file puts its blocks again first.
 //
+// A version that replaces another one must not outlive its blocks. A near host sends rows to other hosts at once, and
+// these may keep a row while a power cut takes the blocks. So such a put waits until its blocks are synced. A roaming
+// host needs no wait: its disk loses no block before a later row, and its journal sends blocks first, with sync.
+//
 // Threading: inside the strand.
 #pragma once
 
@@ -25,6 +29,12 @@ class BlockHolder {
   void tick();
   /// Puts the blocks of `entry` again if some may be gone. Call it before a put of `entry`.
   Task<Result<Unit>> keep(FilePtr file, Entry entry);
+  /// Which blocks to sync before a put without fsync. `has_had_file`: the name has a file, or had one of late.
+  SyncedBlocks synced_before_put(bool has_had_file) const {
+    return has_had_file && !shared_.rows.follows() ? SyncedBlocks::kWritten : SyncedBlocks::kNone;
+  }
+  /// Syncs the blocks of `moving`, which is about to be moved to a name that has a file, or had one of late.
+  Task<Result<Unit>> sync_before_move(Shown moving);
   /// Returns `entry` as a new file with id `id`. Blocks are stored under their file's id, so they are copied, which
   /// may take hours. Meanwhile the blocks of both files are held.
   Task<Result<Entry>> copy(Entry entry, FileId id);

@@ -104,11 +104,11 @@ void OpenFiles::count_written(OpenFile& file) {
   file.written_bytes = now;
 }
 
-Task<Result<Unit>> OpenFiles::seal(FilePtr file, bool sync) {
+Task<Result<Unit>> OpenFiles::seal(FilePtr file, SyncedBlocks synced) {
   Entry entry = file->entry;
   const auto since_ms = file->content->dirty() ? std::min(file->blocks_ms, file->unsealed_ms) : file->blocks_ms;
   const auto content = file->content;
-  auto sealed = co_await content->seal(entry, sync);
+  auto sealed = co_await content->seal(entry, synced);
   count_written(*file);
   if (!sealed) co_return pass(std::move(sealed));
   if (file->content != content) co_return Unit{};  // the file was clean, and has moved to another version meanwhile

@@ -46,7 +46,7 @@ class OpenFiles {
   /// Bytes of all files that are written and not sent.
   std::size_t written_bytes() const { return written_bytes_; }
   /// Sends the written data and enters the result into file->entry (FileContent::seal). The caller holds `writing`.
-  Task<Result<Unit>> seal(FilePtr file, bool sync);
+  Task<Result<Unit>> seal(FilePtr file, SyncedBlocks synced);
 
  private:
   void unlist(const FilePtr& file);

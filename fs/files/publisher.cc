@@ -79,7 +79,7 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
     const auto guard = co_await file->writing.lock();
     // If a write came first, this also seals its data for the next put.
     if (file->content == content) {
-      auto sealed = co_await files_.seal(file, true);
+      auto sealed = co_await files_.seal(file, SyncedBlocks::kAll);
       if (!sealed) co_return pass(std::move(sealed));
     } else {
       Entry entry = file->entry;
@@ -107,8 +107,10 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
     changes = file->changes;
     ctime_ns = file->ctime_ns;
     entry = file->entry;
+    const bool has_had_file = file->shown || !file->base || !file->base->row.empty();
+    const auto synced = sync ? SyncedBlocks::kAll : holder_.synced_before_put(has_had_file);
     if (entry.type == FileType::kRegular && (sync || file->content->dirty())) {
-      auto sealed = co_await files_.seal(file, sync);
+      auto sealed = co_await files_.seal(file, synced);
       if (!sealed) co_return pass(std::move(sealed));
       entry = file->entry;
     }

@@ -220,6 +220,10 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   // The marker of another file goes too: that file may be the one that comes back.
   if (ends.to.shown != nullptr && ends.to.shown->of_other_file) dots.push_back(*ends.to.shown->of_other_file);
   const bool keeps_id = from->plain || from->entry.unreadable;
+  if (keeps_id && !ends.to.row->row.empty()) {
+    auto synced = co_await holder_.sync_before_move(*from);
+    if (!synced) co_return pass(std::move(synced));
+  }
   auto own = co_await holder_.copy(from->entry, keeps_id ? from->entry.file_id : file_id(shared_.client.next_event()));
   if (!own) co_return pass(std::move(own));
   const Entry entry = entry_on_top(std::move(*own), &view, to);
