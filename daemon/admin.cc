@@ -14,6 +14,7 @@
 #include "daemon/clocks.h"
 #include "daemon/held_blocks.h"
 #include "daemon/runner.h"
+#include "daemon/serve/space.h"
 #include "storage/damage.h"
 
 namespace kinfs::daemon {
@@ -332,6 +333,7 @@ Result<std::string> Admin::status() const {
       {"conflicts", nullptr},  // not counted by the store: `kinfs conflicts` walks
       {"tasks", tasks_of(node_, [this](NodeId id) { return name_of(id); })},
       {"disk", disk_of(config_, usage, full)},
+      {"space", space_of(node_)},
       {"node",
        {{"name", config_.name}, {"id", fmt::format("{:016x}", value_of(self_))}, {"roaming", node_.roams(self_)}}},
       {"cluster", cluster},

@@ -227,8 +227,8 @@ Result<Bytes> Daemon::Impl::look_at_last_run() {
   if (mended == Mended::kDone) return believed;
   spdlog::info(
       "since it last ran the machine was started anew, or a disk failed or was put back: what was not synced "
-      "then may be gone, and comes back from the other hosts; so do {} blocks that did not come to the disk",
-      *lost);
+      "then may be gone, and comes back from the other hosts if they have it{}",
+      *lost == 0 ? "" : fmt::format("; so do {} blocks that did not come to the disk", *lost));
   return believed;
 }
 

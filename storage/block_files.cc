@@ -12,6 +12,7 @@
 #include <charconv>
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 #include <system_error>
 #include <vector>
 
@@ -64,10 +65,13 @@ std::optional<std::uint32_t> segment_of(std::string_view name) {
   return segment;
 }
 
-/// The number and its checksum: a damaged SYNCED file is ignored.
-std::string mark_line(std::uint32_t clean_below) {
-  const std::string number = fmt::format("{:010}", clean_below);
-  return fmt::format("{} {}\n", number, to_hex(bytes_view(md5(number))));
+/// Numbers and their checksum: a damaged line of SYNCED is ignored.
+std::string mark_line(const std::string& numbers) {
+  return fmt::format("{} {}\n", numbers, to_hex(bytes_view(md5(numbers))));
+}
+std::string segment_line(std::uint32_t segment) { return mark_line(fmt::format("{:010}", segment)); }
+std::string position_line(std::uint32_t segment, std::uint64_t offset) {
+  return mark_line(fmt::format("{:010} {:020}", segment, offset));
 }
 
 }  // namespace
@@ -99,24 +103,31 @@ Result<std::unique_ptr<BlockFiles>> BlockFiles::open(std::string directory, std:
 void BlockFiles::read_mark() {
   std::ifstream file(mark_path(), std::ios::binary);
   std::string line;
+  Position at;
   if (!std::getline(file, line)) return;
-  std::uint32_t clean_below = 0;
-  const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), clean_below);
-  if (error == std::errc{} && mark_line(clean_below) == line + "\n") clean_below_ = clean_below;
+  if (std::istringstream(line) >> at.first && segment_line(at.first) == line + "\n") doubt_from_ = at.first;
+  if (!std::getline(file, line)) return;
+  // An earlier release renews the first line alone.
+  if (std::istringstream(line) >> at.first >> at.second && position_line(doubt_from_, at.second) == line + "\n") {
+    lost_from_ = marked_ = at;
+  }
 }
 
-void BlockFiles::write_mark(std::uint32_t clean_below) {
-  if (clean_below <= clean_below_) return;
+/// Called with sync_mutex_ held. If it fails, the older mark holds.
+bool BlockFiles::write_mark(bool with_sync) {
+  if (!synced_) return false;
   const int fd = ::open(mark_path().c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) return;  // the older one holds
-  const std::string line = mark_line(clean_below);
-  if (write_fully(fd, line, 0) == 0) clean_below_ = clean_below;
-  ::close(fd);
+  if (fd < 0) return false;
+  const File file(fd);
+  const auto [segment, offset] = *synced_;
+  if (write_fully(fd, segment_line(segment) + position_line(segment, offset), 0) != 0) return false;
+  if (with_sync && ::fdatasync(fd) != 0) return false;
+  marked_ = synced_;
+  return true;
 }
 
 Result<void> BlockFiles::find_segments() {
   read_mark();
-  doubt_from_ = clean_below_;
   std::error_code error;
   for (std::filesystem::directory_iterator it(directory_, error), end; !error && it != end; it.increment(error)) {
     const auto segment = segment_of(it->path().filename().native());
@@ -127,7 +138,7 @@ Result<void> BlockFiles::find_segments() {
     const auto taken = static_cast<std::uint64_t>(st.st_blocks) * 512;
     sizes_[*segment] = size;
     freed_bytes_ += size - std::min(size, taken);
-    if (*segment >= clean_below_) dirty_[*segment] = nullptr;
+    if (*segment >= doubt_from_) dirty_[*segment] = nullptr;
   }
   if (error) return file_error("cannot list", directory_, error.value());
   if (sizes_.empty()) return {};
@@ -249,6 +260,10 @@ bool BlockFiles::in_doubt(const BlockLocation& at) const {
   return at.segment >= doubt_from_ && at.segment < first_own_;
 }
 
+bool BlockFiles::may_be_lost(const BlockLocation& at) const {
+  return lost_from_ && Position(at.segment, at.offset) >= *lost_from_;
+}
+
 void BlockFiles::doubt_cache() {
   std::vector<std::uint32_t> segments;
   {
@@ -281,13 +296,34 @@ Result<SharedBytes> BlockFiles::read(const BlockLocation& at, const Digest256& h
 
 Result<void> BlockFiles::sync() {
   const std::lock_guard one_at_a_time(sync_mutex_);
+  auto end = sync_segments();
+  if (!end) return pass(std::move(end));
+  synced_ = *end;
+  // Without any mark on the disk, the next start could not tell lost blocks from freed ones.
+  if (synced_ != marked_) write_mark(/*with_sync=*/!marked_);
+  return {};
+}
+
+Result<void> BlockFiles::write_out() {
+  const std::lock_guard one_at_a_time(sync_mutex_);
+  auto end = sync_segments();
+  return end ? Result<void>() : pass(std::move(end));
+}
+
+bool BlockFiles::sync_mark() {
+  const std::lock_guard one_at_a_time(sync_mutex_);
+  return write_mark(/*with_sync=*/true);
+}
+
+/// Called with sync_mutex_ held. Returns the end of what is synced.
+Result<BlockFiles::Position> BlockFiles::sync_segments() {
   std::map<std::uint32_t, std::shared_ptr<File>> dirty;
-  std::uint32_t current = 0;  // nothing is appended below it any more
+  Position end;  // nothing is appended below it any more
   {
     const std::lock_guard lock(mutex_);
     if (sync_failure_) return tl::unexpected<Error>(*sync_failure_);
     dirty.swap(dirty_);
-    current = current_;
+    if (current_ != 0) end = {current_, sizes_[current_]};
   }
   for (auto& [segment, file] : dirty) {
     if (file == nullptr) {
@@ -303,8 +339,7 @@ Result<void> BlockFiles::sync() {
     sync_failure_ = failure.value();
     return failure;
   }
-  write_mark(current);
-  return {};
+  return end;
 }
 
 void BlockFiles::free(const BlockLocation& at) {

@@ -11,7 +11,7 @@
 // A process that died may have left bytes in the kernel that no sync() covers any more. The file SYNCED names a
 // segment below which all bytes are synced. The first sync() after an open syncs all other segments. SYNCED is
 // written after the sync that it records, so it never claims too much. Without the file, all segments are synced
-// again.
+// again. Its second line says up to which byte the last sync reached; earlier releases did not write that line.
 //
 // Why blocks are not in RocksDB (tests/bench/block_bench.cc, 128 MiB in blocks of 256 KiB, a sync every 8 MiB,
 // ext4; bytes written for each byte of data, and speed): block files 1.00, 198 MB/s; plain values 3.00, 139; BlobDB
@@ -27,6 +27,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "storage/bytes.h"
@@ -54,6 +55,9 @@ class BlockFiles {
   /// Whether a power cut before open() may have taken the block: an earlier process appended it, and SYNCED does
   /// not cover it.
   bool in_doubt(const BlockLocation& at) const;
+  /// Whether the block lies behind the last sync that SYNCED records. If its bytes are wrong then, a power cut has
+  /// taken them. False if SYNCED does not say where that sync ended: the block may have been freed.
+  bool may_be_lost(const BlockLocation& at) const;
   /// Makes read() fetch bytes in doubt from the disk from now on. After a failed fsync, the kernel may show data
   /// that it could not write, and call the pages clean.
   void doubt_cache();
@@ -61,6 +65,11 @@ class BlockFiles {
   /// every later call fails too: the kernel may have dropped the data that it could not write, and would report the
   /// next fdatasync as done.
   Result<void> sync();
+  /// Does the same, and records nothing in SYNCED: entries of lost blocks may still stand in the caller's log.
+  Result<void> write_out();
+  /// Brings SYNCED itself to the disk. Call it after sync() and before free(), so that may_be_lost() is false for each
+  /// freed block, also after a power cut. Returns false if it failed.
+  bool sync_mark();
   /// Returns the space of a block to the file system, as far as it fills whole blocks of the disk. No index entry
   /// may point to the block any more, on disk neither. Nothing moves. Does nothing where holes are not supported.
   void free(const BlockLocation& at);
@@ -71,6 +80,7 @@ class BlockFiles {
 
  private:
   class File;
+  using Position = std::pair<std::uint32_t, std::uint64_t>;  // segment and offset
 
   BlockFiles(std::string directory, std::uint64_t segment_bytes)
       : directory_(std::move(directory)), segment_bytes_(segment_bytes) {}
@@ -78,7 +88,8 @@ class BlockFiles {
   std::string path_of(std::uint32_t segment) const;
   std::string mark_path() const { return directory_ + "/SYNCED"; }
   void read_mark();
-  void write_mark(std::uint32_t clean_below);
+  bool write_mark(bool with_sync);
+  Result<Position> sync_segments();
   Result<void> find_segments();
   Result<std::shared_ptr<File>> file_of(std::uint32_t segment) const;
   Result<std::shared_ptr<File>> start_segment(std::uint32_t segment);
@@ -96,11 +107,13 @@ class BlockFiles {
   std::map<std::uint32_t, std::shared_ptr<File>> dirty_;          // not synced; null: of an earlier process
   IntervalSet<std::uint32_t> freed_;                              // freed by this object: (offset, end] of each segment
   std::uint64_t freed_bytes_ = 0;                                 // includes the holes of earlier processes
-  std::uint32_t clean_below_ = 0;                                 // the segment that SYNCED names
   std::uint32_t doubt_from_ = 0;                                  // the segment that SYNCED named at the open
   std::uint32_t current_ = 0;                                     // the newest segment; 0: none yet
   std::uint32_t first_own_ = 1;                                   // the first segment of this object
   std::optional<Error> sync_failure_;
+  std::optional<Position> lost_from_;  // the second line of SYNCED at the open
+  // Guarded by sync_mutex_ alone: where the last sync() ended, and what SYNCED says of that.
+  std::optional<Position> synced_, marked_;
 };
 
 }  // namespace kinfs

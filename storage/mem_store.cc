@@ -197,7 +197,8 @@ Result<ItemPage> MemStore::items(ItemKind kind, std::uint16_t partition, ByteVie
     collect(block_keys_, [&](const Bytes& bytes_of_key, const BlockKey& key) -> std::optional<Item> {
       const auto found = blocks_.find(key);
       if (found == blocks_.end()) return std::nullopt;
-      return Item{.key = bytes_of_key, .digest = item_digest(bytes_of_key), .put_at = found->second.put_at};
+      const auto& [content, put_at] = found->second;
+      return Item{bytes_of_key, item_digest(bytes_of_key), {}, {}, put_at, static_cast<std::uint32_t>(content->size())};
     });
   }
   return page;
@@ -458,6 +459,17 @@ void MemStore::crash_keeping(std::size_t keep) {
 std::size_t MemStore::unsynced() const {
   const std::lock_guard lock(mutex_);
   return undo_ends_.size();
+}
+
+std::vector<std::pair<std::size_t, BlockKey>> MemStore::unsynced_blocks() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::pair<std::size_t, BlockKey>> out;
+  for (std::size_t write = 0; write < undo_ends_.size(); ++write) {
+    const std::size_t first = write == 0 ? 0 : undo_ends_[write - 1];
+    const auto* block = first < undo_ends_[write] ? std::get_if<BlockUndo>(&undo_[first]) : nullptr;
+    if (block != nullptr && block->before.bytes == nullptr) out.emplace_back(write, block->key);
+  }
+  return out;
 }
 
 Row MemStore::synced(const RowKey& key) const {

@@ -54,6 +54,8 @@ class MemStore : public Store {
   void crash_keeping(std::size_t keep);
   /// Returns the number of apply() and put_block() calls since the last sync().
   std::size_t unsynced() const;
+  /// Returns the new blocks among these, each with the number of unsynced writes before it.
+  std::vector<std::pair<std::size_t, BlockKey>> unsynced_blocks() const;
   /// Returns what a power cut now would leave of the row or block, at least.
   Row synced(const RowKey& key) const;
   bool synced(const BlockKey& key) const;

@@ -535,12 +535,21 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   return meta;
 }
 
+/// Earlier releases refuse new fields. They take this for a client's reference, and let it run out.
+static Bytes stored_holder(const TreeRef& ref) {
+  Bytes out = ref.holder;
+  if (ref.holder != kMemberHolder) return out;
+  append_be64(out, static_cast<std::uint64_t>(ref.named_by));
+  append_be64(out, static_cast<std::uint64_t>(ref.kept_for));
+  return out;
+}
+
 Bytes encode_tree_ref(const TreeRef& ref) {
   record::TreeRef p;
   to_proto(ref.tree, *p.mutable_tree());
   p.set_partition_key(ref.row.partition_key);
   p.set_sort_key(ref.row.sort_key);
-  p.set_holder(ref.holder);
+  p.set_holder(stored_holder(ref));
   p.set_unused_since(ref.unused_since);
   return serialize(p);
 }
@@ -551,10 +560,15 @@ Result<TreeRef> decode_tree_ref(VolumeId volume, ByteView bytes) {
   if (auto ok = known(p, "reference to blocks"); !ok) return pass(std::move(ok));
   auto tree = from_proto(*p.mutable_tree());
   if (!tree) return pass(std::move(tree));
-  return TreeRef{std::move(*tree),
-                 {volume, std::move(*p.mutable_partition_key()), std::move(*p.mutable_sort_key())},
-                 std::move(*p.mutable_holder()),
-                 p.unused_since()};
+  TreeRef ref{std::move(*tree),
+              {volume, std::move(*p.mutable_partition_key()), std::move(*p.mutable_sort_key())},
+              std::move(*p.mutable_holder()),
+              p.unused_since()};
+  if (!ref.holder.starts_with(kMemberHolder) || ref.holder.size() != kMemberHolder.size() + 16) return ref;
+  ref.named_by = NodeId{read_be64(ref.holder, kMemberHolder.size())};
+  ref.kept_for = NodeId{read_be64(ref.holder, kMemberHolder.size() + 8)};
+  ref.holder = kMemberHolder;
+  return ref;
 }
 
 Bytes encode_location(const BlockLocation& location) {
@@ -727,7 +741,7 @@ Bytes tree_ref_prefix(VolumeId volume, ByteView file_id) {
 Bytes tree_ref_key(const TreeRef& ref) {
   CanonicalWriter w;
   w.u64(ref.tree.level).bytes(bytes_view(ref.tree.root));
-  w.bytes(ref.row.partition_key).bytes(ref.row.sort_key).bytes(ref.holder);
+  w.bytes(ref.row.partition_key).bytes(ref.row.sort_key).bytes(stored_holder(ref));
   return tree_ref_prefix(ref.row.volume, ref.tree.file_id).append(bytes_view(short_sha256(w.out())));
 }
 

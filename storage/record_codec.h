@@ -46,12 +46,14 @@ Result<Version> decode_version(ByteView bytes);
 Bytes encode_context(const CausalContext& context);
 Result<CausalContext> decode_context(ByteView bytes);
 
+/// Without NodeMeta::contacts (model/contact.h).
 Bytes encode_meta(const NodeMeta& meta);
 Result<NodeMeta> decode_meta(ByteView bytes);
 
 Bytes encode_layouts(const Layouts& layouts);
 Result<Layouts> decode_layouts(ByteView bytes);
 
+/// Without TreeRef::born.
 Bytes encode_tree_ref(const TreeRef& ref);
 /// `volume` comes from the key.
 Result<TreeRef> decode_tree_ref(VolumeId volume, ByteView bytes);

@@ -20,7 +20,9 @@ Item item_of(ItemKind kind, const Slice& key, const Slice& value) {
   Item item{.key = Bytes(view(key))};
   item.digest = item_digest(item.key);  // also for an unreadable row, which then differs from every other replica's
   if (kind == ItemKind::kBlock) {
-    if (const auto at = decode_location(view(value))) item.put_at = at->put_at;
+    const auto at = decode_location(view(value)).value_or(BlockLocation{});
+    item.put_at = at.put_at;
+    item.bytes = at.length;
   } else if (const auto row = decode_row(view(value))) {
     item.digest = item_digest(item.key, *row);
     if (row->is_grave()) item.grave = row->latest();

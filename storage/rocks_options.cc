@@ -112,6 +112,8 @@ rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& 
 
 }  // namespace
 
+const char* name_of(Family family) { return kFamilyNames[family]; }
+
 rocksdb::ReadOptions iteration() {
   rocksdb::ReadOptions options;
   options.ignore_range_deletions = true;
@@ -122,11 +124,11 @@ void empty_cache(const rocksdb::DB& db) {
   db.GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache->EraseUnRefEntries();
 }
 
-rocksdb::Status open_database(const std::string& path, bool create, std::shared_ptr<rocksdb::EventListener> listener,
-                              OpenedDatabase& out) {
+rocksdb::Status open_database(const std::string& path, bool create, DatabaseHooks hooks, OpenedDatabase& out) {
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of this thread: it would count each comparison of keys
   auto options = database_options(create);
-  options.listeners.push_back(std::move(listener));
+  options.listeners = std::move(hooks.listeners);
+  options.wal_filter = hooks.log_filter;
   // Readable parts of a damaged database are served. RocksDB refuses writes once it has to rewrite a damaged part.
   const bool rewrites = noted_damage(path).empty();
   auto status = open_with(options, path, rewrites, out);

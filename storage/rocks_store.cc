@@ -21,6 +21,9 @@
 #include "storage/block_files.h"
 #include "storage/damage.h"
 #include "storage/data_directory.h"
+#include "storage/disk/rocks_errors.h"
+#include "storage/disk/rocks_order.h"
+#include "storage/disk/rocks_refs.h"
 #include "storage/manifest_mark.h"
 #include "storage/record_codec.h"
 #include "storage/rocks_hooks.h"
@@ -33,7 +36,8 @@ namespace {
 
 using rocksdb::Slice;
 
-constexpr ByteView kMetaKey = "node";
+// Keys in kMeta. Earlier releases read the first alone, and refuse new fields in their records.
+constexpr ByteView kMetaKey = "node", kContactsKey = "contacts";
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
 
 // The reserve: enough to flush all buffers; a quarter of a smaller disk.
@@ -41,29 +45,6 @@ constexpr std::uint64_t kReserveBytes = 64 << 20;
 constexpr std::uint64_t kBlockReserves = 2;  // blocks must leave twice the reserve free, so that rows still fit
 
 std::uint64_t reserve_of(std::uint64_t total_bytes) { return std::min(kReserveBytes, total_bytes / 4); }
-
-Error error_of(const rocksdb::Status& status, const std::string& path) {
-  const std::string said = status.ToString();
-  if (status.IsNoSpace())
-    return {Errc::kNoSpace, fmt::format("{}: the disk is full; free some space ({})", path, said)};
-  if (status.IsCorruption()) {
-    return {Errc::kCorrupt,
-            fmt::format("{}: its database is damaged: {}. Nothing was deleted. {}", path, said, kBeginEmpty)};
-  }
-  if (status.IsIOError()) return {Errc::kIo, fmt::format("{}: {}", path, said)};
-  return {Errc::kInternal, fmt::format("{}: {}", path, said)};
-}
-
-/// Returns the error of a write or sync. Only a corruption counts as damage on disk.
-tl::unexpected<Error> write_fail(const rocksdb::Status& status, const std::string& path) {
-  if (status.IsCorruption()) note_damage(path, status.ToString());
-  return tl::unexpected<Error>(error_of(status, path));
-}
-
-tl::unexpected<Error> rocks_fail(const rocksdb::Status& status, const std::string& path) {
-  if (is_damage(status)) note_damage(path, status.ToString());
-  return tl::unexpected<Error>(error_of(status, path));
-}
 
 class Rocks : public Store {
  public:
@@ -139,6 +120,7 @@ class Rocks : public Store {
   std::array<rocksdb::ColumnFamilyHandle*, kFamilies> families_{};
   rocksdb::ColumnFamilyHandle* unused_ = nullptr;
   std::unique_ptr<BlockFiles> blocks_;
+  std::unique_ptr<LogUpToLostBlock> log_filter_;
   std::unique_ptr<RocksItems> items_;
   // Held while RocksDB writes, and guards these fields.
   std::mutex log_mutex_;
@@ -195,7 +177,10 @@ Result<void> Rocks::start() {
   const auto mark = std::make_shared<ManifestMark>(db_path, path() + "/MARK");
   if (auto ok = mark->check(); !ok) return ok;
   OpenedDatabase opened;
-  const auto status = open_database(path(), directory_.fresh(), std::make_shared<MarkKeeper>(mark, path()), opened);
+  log_filter_ = std::make_unique<LogUpToLostBlock>(*blocks_);
+  DatabaseHooks hooks{{std::make_shared<MarkKeeper>(mark, path()), std::make_shared<BlocksBeforeTables>(*blocks_)},
+                      log_filter_.get()};
+  const auto status = open_database(path(), directory_.fresh(), std::move(hooks), opened);
   if (!status.ok()) {
     Error error = error_of(status, path());
     // Missing files, or files that name other families, are damage too: FORMAT says that they were complete.
@@ -218,14 +203,15 @@ Result<void> Rocks::start() {
 
 /// Updates the node's record after a log was cut: other hosts may rely on the lost batches.
 Result<void> Rocks::mark_what_was_cut() {
-  if (!has_cut_log(path())) return {};
+  if (!has_cut_log(path()) && !log_filter_->has_cut()) return {};
   auto known = meta();
   if (!known) return pass(std::move(known));
   if (*known) {
     std::set<std::uint16_t> all;
     for (std::uint16_t p = 0; p < kPartitions; ++p) all.insert(p);
     Batch batch;
-    batch.meta = after_damage(std::move(**known), all);
+    (**known).run.clear();  // this disk does not have all that the last run wrote
+    batch.meta = has_cut_log(path()) ? after_damage(std::move(**known), all) : std::move(**known);
     if (auto ok = apply(batch); !ok) return ok;
     if (auto ok = sync(); !ok) return ok;
   }
@@ -396,6 +382,8 @@ Result<std::optional<NodeMeta>> Rocks::meta() const {
   if (!*value) return std::nullopt;
   auto meta = decode_meta(**value);
   if (!meta) return pass(std::move(meta));
+  const auto contacts = read(kMeta, kContactsKey).value_or(std::nullopt);
+  meta->contacts = decode_contacts(contacts.value_or(Bytes()), meta->boot);
   return std::move(*meta);
 }
 
@@ -434,25 +422,7 @@ Result<ItemPage> Rocks::items(ItemKind kind, std::uint16_t partition, ByteView a
 }
 
 Result<TreeRefPage> Rocks::tree_refs(ByteView prefix, ByteView after, std::size_t limit) const {
-  auto options = iteration();
-  options.fill_cache = false;
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, families_[kRefs]));
-  TreeRefPage page;
-  it->Seek(after.empty() ? slice(prefix) : slice(after));
-  if (it->Valid() && view(it->key()) == after) it->Next();
-  for (; it->Valid() && view(it->key()).starts_with(prefix); it->Next()) {
-    if (page.refs.size() >= limit) {
-      page.complete = false;
-      break;
-    }
-    auto volume = volume_of_tree_ref(view(it->key()));
-    if (!volume) return pass(std::move(volume));
-    auto ref = decode_tree_ref(*volume, view(it->value()));
-    if (!ref) return pass(std::move(ref));
-    page.refs.push_back(std::move(*ref));
-  }
-  if (!it->status().ok()) return rocks_fail(it->status(), path());
-  return page;
+  return read_refs(*db_, {families_[kRefs], families_[kMeta]}, path(), prefix, after, limit);
 }
 
 StoreUsage Rocks::usage() const {
@@ -639,9 +609,11 @@ Result<void> Rocks::apply(const Batch& batch) {
   if (auto ok = erase_blocks(out, batch.erase_blocks, sums, freed); !ok) return ok;
   HintChanges changes;
   if (auto ok = gather_hints(out, batch, changes); !ok) return ok;
-  for (const TreeRef& ref : batch.put_refs) out.Put(families_[kRefs], tree_ref_key(ref), encode_tree_ref(ref));
-  for (const TreeRef& ref : batch.drop_refs) out.Delete(families_[kRefs], tree_ref_key(ref));
-  if (batch.meta) out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
+  write_refs(batch, {families_[kRefs], families_[kMeta]}, out);
+  if (batch.meta) {
+    out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
+    out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
+  }
   if (auto ok = write(out, batch.makes_room(), sums); !ok) return ok;
   note_hints(batch, changes);
   to_free(freed);
@@ -722,6 +694,7 @@ Result<void> Rocks::sync() {
   const auto status = db_->SyncWAL();
   if (!status.ok()) return write_fail(status, path());
   // No entry points to these blocks any more, even after a power cut.
+  if (!freed.empty() && !blocks_->sync_mark()) to_free(std::exchange(freed, {}));
   for (const auto& at : freed) blocks_->free(at);
   return {};
 }
@@ -750,7 +723,7 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
   if (auto ok = count == 0 ? Result<void>() : write(lost, true, sums); !ok) return pass(std::move(ok));
   // Damaged parts of the index may point to more blocks, so free nothing then.
   const bool has_all = noted_damage(path()).empty() && !has_damaged_database(path()) && kept_databases(path()).empty();
-  if (has_all && sync()) blocks_->free_all_but(std::move(there));
+  if (has_all && sync() && blocks_->sync_mark()) blocks_->free_all_but(std::move(there));
   return count;
 }
 

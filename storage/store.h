@@ -19,6 +19,7 @@
 #include "storage/item_sum.h"
 #include "storage/key.h"
 #include "storage/layouts.h"
+#include "storage/model/contact.h"
 #include "storage/result.h"
 #include "storage/version.h"
 #include "storage/volumes.h"
@@ -98,6 +99,7 @@ struct NodeMeta {
   /// Bits as in erased_in: rows may be missing here that other owners have. If it is not empty, blocks may be too, also
   /// if no bit is set.
   Bytes incomplete;
+  ContactBook contacts;
   bool operator==(const NodeMeta&) const = default;
 };
 
@@ -109,8 +111,14 @@ struct TreeRef {
   RowKey row;                      // the row with a version that uses the tree; for a holder, the volume alone
   Bytes holder = {};               // the holder, if the user is no row
   std::uint64_t unused_since = 0;  // age of this node (NodeMeta::age_ms) when the end of use was noticed; 0: in use
+  /// ContactBook::departures when a version here first named the tree; 0 if no member was away then.
+  std::uint64_t born = 0;
+  NodeId named_by = {};  // if the holder is kMemberHolder: the member whose inventory has named the tree,
+  NodeId kept_for = {};  // and the one that needs it
   bool operator==(const TreeRef&) const = default;
 };
+
+inline constexpr ByteView kMemberHolder = "member";
 
 struct TreeRefPage {
   std::vector<TreeRef> refs;  // ascending by tree_ref_key (record_codec.h)
@@ -153,6 +161,7 @@ struct Item {
   Hlc grave = {};            // Row::latest() of a row that is_grave(); else 0
   Hlc oldest = {};           // Row::oldest() of a row; 0 for blocks, and when the stored row cannot be read
   std::uint64_t put_at = 0;  // of a block, see Store::put_block
+  std::uint32_t bytes = 0;   // of a block
   bool operator==(const Item&) const = default;
 };
 

@@ -45,7 +45,9 @@ PYTHON_SLEEP = ("sleep", r"\btime\.sleep\s*\(", "tests/e2e/lab.py", "wait_until(
 ADAPTERS = {  # start of an include -> the files that may
     "rocksdb/": {"storage/rocks_store.cc", "storage/rocks_items.cc", "storage/rocks_items.h", "storage/rocks_hooks.h",
                  "storage/rocks_options.cc", "storage/rocks_options.h", "storage/rocks_salvage.cc",
-                 "storage/rocks_salvage.h", "tests/bench/block_bench.cc",
+                 "storage/rocks_salvage.h", "storage/disk/rocks_errors.h", "storage/disk/rocks_order.cc",
+                 "storage/disk/rocks_order.h", "storage/disk/rocks_refs.cc", "storage/disk/rocks_refs.h",
+                 "tests/bench/block_bench.cc",
                  "tests/storage/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_ops.cc"},

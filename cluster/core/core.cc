@@ -95,6 +95,16 @@ bool Core::has_what_is_in_reach(std::uint16_t partition) const {
   return some;
 }
 
+TreeRef Core::reference_to(const BlockTree& tree, const RowKey& row) const {
+  TreeRef ref{tree, row};
+  const auto& book = dots.contacts();
+  const auto is_present = [](const auto& member) { return member.second.left == Contact::kPresent; };
+  if (std::ranges::all_of(book.members, is_present)) return ref;
+  const auto known = store.tree_refs(tree_ref_key(ref), {}, 1);
+  if (known) ref.born = known->refs.empty() ? book.departures : known->refs.front().born;
+  return ref;
+}
+
 void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer) {
   if (batch.empty()) return;
   const auto note_change = [&](const RowKey& key) {
@@ -108,7 +118,7 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
     saved_clocks_[partition].add(row.oldest(), row.is_grave() ? row.latest() : Hlc{});
     for (const auto& version : row.versions) {
       if (!version.tree || (version.dot.node != config.self && bug(PlantedBug::kForgetTreeRef))) continue;
-      batch.put_refs.push_back({*version.tree, key});
+      batch.put_refs.push_back(reference_to(*version.tree, key));
     }
   }
   for (const auto& key : batch.erase_rows) {
@@ -116,14 +126,22 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
     saved_now_.insert_or_assign(key, Row{});
     ++row_changes_[partition_of(key.volume, key.partition_key)];
   }
-  for (const auto& key : batch.erase_blocks) ++block_changes_[partition_of(key.volume, block_partition_key(key))];
+  row_saves_ += !batch.rows.empty() || !batch.erase_rows.empty();
+  for (const auto& ref : batch.drop_refs) changed_files.add(ref.tree.file_id);
+  for (const auto& key : batch.erase_blocks) {
+    ++block_changes_[partition_of(key.volume, block_partition_key(key))];
+    changed_files.add(key.file_id);
+  }
+  if (!unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
   effects_.push_back({origin, Save{std::move(batch)}});
 }
 
 void Core::save_block(std::uint64_t origin, const BlockKey& key, const SharedBytes& bytes, std::uint64_t age_ms) {
   ++block_changes_[partition_of(key.volume, block_partition_key(key))];
+  changed_files.add(key.file_id);
   // 0 would say that it is not known, and keep it for ever.
   const auto put_at = age_ms < this->age_ms() ? this->age_ms() - age_ms : 1;
+  if (!unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
   effects_.push_back({origin, SaveBlock{key, bytes, put_at}});
 }
 
@@ -192,6 +210,7 @@ void Core::after_sync(std::uint64_t origin, std::function<void()> then, std::int
   const auto token = new_id();
   syncs_.emplace(token, AfterSync{origin, std::move(then), until_ms});
   effects_.push_back({origin, Sync{token}});
+  unsynced_since_ms_.reset();
   if (bug(PlantedBug::kSyncBeforeDisk)) synced(token);
 }
 
@@ -208,7 +227,8 @@ bool Core::awaits_sync(std::uint64_t token) {
 
 void Core::save_failed(std::uint64_t origin, const Error& error) {
   // The runner skipped this origin's Sync: nobody will report it.
-  std::erase_if(syncs_, [&](const auto& entry) { return entry.second.origin == origin; });
+  const auto skipped = std::erase_if(syncs_, [&](const auto& entry) { return entry.second.origin == origin; });
+  if (skipped != 0 && !unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
   if (auto node = failures_.extract(origin)) node.mapped()(error);
 }
 

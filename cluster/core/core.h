@@ -19,6 +19,7 @@
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
 #include "cluster/core/rows/save_watch.h"
+#include "cluster/core/upkeep/changed_files.h"
 
 namespace kinfs::cluster {
 
@@ -91,6 +92,8 @@ class Core {
   std::optional<ClientId> follower;  // the mount that is told of changes (rows/change_feed.h)
   std::set<RowKey> replaced_large;   // rows in the journal that had blocks before (rows/journal.h)
   bool is_short_of_room = false;     // changed by Room alone
+  std::uint32_t needs_stamp = 1;     // see Pong; changed by TreeRefs alone
+  ChangedFiles changed_files;
 
   bool bug(PlantedBug b) const { return config.bug == b; }
   /// Whether this node keeps the rows or the blocks of a partition, as an owner or as another keeper (layout.h).
@@ -193,6 +196,8 @@ class Core {
   std::uint64_t age_of(const BlockKey& key) const;
   /// Counts the saves and erasures in that partition.
   std::uint64_t changes(ItemKind kind, std::uint16_t partition) const { return changes_of(kind)[partition]; }
+  /// Counts the saves that had rows, or erased some.
+  std::uint64_t row_saves() const { return row_saves_; }
   /// The lowest clocks of the rows that were saved in that partition since the last call.
   RowClocks take_saved_clocks(std::uint16_t partition) { return std::exchange(saved_clocks_[partition], {}); }
   /// Whether the store shows everything that was saved: false once this round has saved something.
@@ -207,6 +212,8 @@ class Core {
   /// Runs `then` once everything saved so far is on disk. Forgets it when the disk has not synced by `until_ms`.
   void after_sync(std::uint64_t origin, std::function<void()> then,
                   std::int64_t until_ms = std::numeric_limits<std::int64_t>::max());
+  /// The time of the first save that no Sync has followed; nullopt: there is none.
+  std::optional<std::int64_t> unsynced_since_ms() const { return unsynced_since_ms_; }
   /// The number of the present input. Each input begins a round.
   std::uint64_t round() const { return round_; }
   /// Runs `then` if a Save of `origin` fails in this round. A later call for the same origin replaces it.
@@ -240,6 +247,8 @@ class Core {
   void save_failed(std::uint64_t origin, const Error& error);
 
  private:
+  TreeRef reference_to(const BlockTree& tree, const RowKey& row) const;
+
   std::vector<Effect> effects_;
   std::map<RowKey, Row> saved_now_;
   std::vector<RowKey> changed_;
@@ -254,8 +263,10 @@ class Core {
   std::set<NodeId> blocks_compared_;  // see has_their_blocks()
   std::uint64_t last_id_ = 0;
   std::uint64_t round_ = 0;
+  std::uint64_t row_saves_ = 0;
   std::uint64_t last_hint_sequence_ = 0;
   std::int64_t journal_moved_ms_ = 0;
+  std::optional<std::int64_t> unsynced_since_ms_;
   struct AfterSync {
     std::uint64_t origin;
     std::function<void()> then;

@@ -99,6 +99,12 @@ class DotSource {
     meta_.volumes = std::move(volumes);
     return meta_;
   }
+  /// Sets the contacts, and returns the record to save.
+  NodeMeta with_contacts(ContactBook contacts) {
+    meta_.contacts = std::move(contacts);
+    return meta_;
+  }
+  const ContactBook& contacts() const { return meta_.contacts; }
   /// For the planted bug alone: also where the last numbers ended, or no row would take the new ones.
   void forget() {
     next_ = 1;

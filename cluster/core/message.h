@@ -145,6 +145,7 @@ struct Pong {
   std::optional<std::uint64_t> owes_you = {};  // rows and blocks that go to the receiver; none: an older release
   bool is_short_of_room = false;               // see upkeep/room.h
   std::uint32_t given_percent = 0;             // Node::given() of the sender
+  std::uint32_t needs_stamp = 0;               // changes when the sender needs fewer trees; 0: an older release
 };
 inline constexpr std::size_t kMaxReached = 1024;
 
@@ -308,21 +309,47 @@ struct ListTrees {
   Bytes file_id;
   Bytes after;               // from the answer before; empty: from the beginning
   std::uint32_t for_ms = 0;  // the sender's reclaim_after_ms: a node with another one refuses
+  BlockSet blocks = {};      // of that file, which the sender would erase; it may have no hashes
 };
 struct ListTreesReply {
   std::vector<BlockTree> trees;  // without the file's id; one may come twice
   Bytes after;                   // for the next question; empty: there are no more
+  std::vector<Digest256> kept = {};  // those of ListTrees::blocks whose version may be still to come (contacts.h)
+};
+/// Asks for a page of the receiver's references to trees of blocks, of all files (upkeep/inventory.h).
+struct ListNeeds {
+  Bytes after;               // ListNeedsReply::last of the page before; empty: from the beginning
+  std::uint32_t for_ms = 0;  // as in ListTrees
+  bool with_live = false;    // the answer names the trees of live versions too
+};
+struct Need {
+  VolumeId volume{};
+  BlockTree tree;
+  NodeId member = {};  // that needs the tree: the sender, or a member for which the sender keeps it
+  auto operator<=>(const Need&) const = default;
+};
+/// A node's contact with the member `node`, by the clock of that member; see Contact.
+struct ContactClocks {
+  NodeId node{};
+  Hlc listed, left;
+};
+inline constexpr std::size_t kMostNeeds = 8192;  // of one answer
+struct ListNeedsReply {
+  std::vector<Need> needs = {};
+  Digest128 live{};  // over the references of live versions on this page
+  Bytes last = {};   // the key at which the page ends; empty: there are no more
+  std::vector<ContactClocks> contacts = {};
 };
 /// Tells an owner to erase blocks that nothing needs, but for those that were put there lately. Not answered.
 struct Reclaim {
   BlockSet blocks;
 };
 
-using Body =
-    std::variant<Ping, Pong, Gossip, ReadRow, ReadRowReply, ReadPage, ReadPageReply, WriteRows, WriteRowsReply,
-                 WriteBlock, WriteBlockReply, ReadBlock, ReadBlockReply, Forward, ForwardReply, Refusal,
-                 ComparePartitions, ComparePartitionsReply, CompareItems, CompareItemsReply, SyncBlocks,
-                 SyncBlocksReply, HandOver, SyncStore, SyncStoreReply, Reap, ListTrees, ListTreesReply, Reclaim>;
+using Body = std::variant<Ping, Pong, Gossip, ReadRow, ReadRowReply, ReadPage, ReadPageReply, WriteRows, WriteRowsReply,
+                          WriteBlock, WriteBlockReply, ReadBlock, ReadBlockReply, Forward, ForwardReply, Refusal,
+                          ComparePartitions, ComparePartitionsReply, CompareItems, CompareItemsReply, SyncBlocks,
+                          SyncBlocksReply, HandOver, SyncStore, SyncStoreReply, Reap, ListTrees, ListTreesReply,
+                          Reclaim, ListNeeds, ListNeedsReply>;
 
 template <class... T>
 bool is_one_of(const Body& body) {
@@ -333,8 +360,8 @@ bool is_one_of(const Body& body) {
 inline bool is_answer(const Body& body) {
   if (const auto* gossip = std::get_if<Gossip>(&body)) return gossip->reply;
   return is_one_of<Pong, ReadRowReply, ReadPageReply, WriteRowsReply, WriteBlockReply, ReadBlockReply, ForwardReply,
-                   Refusal, ComparePartitionsReply, CompareItemsReply, SyncBlocksReply, SyncStoreReply, ListTreesReply>(
-      body);
+                   Refusal, ComparePartitionsReply, CompareItemsReply, SyncBlocksReply, SyncStoreReply, ListTreesReply,
+                   ListNeedsReply>(body);
 }
 
 struct Message {

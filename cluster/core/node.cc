@@ -27,8 +27,10 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       reaper(core, sums, horizon),
       anti_entropy(core, sums, horizon),
       scrub(core, horizon, sums),
-      tree_refs(core),
-      reclaimer(core),
+      contacts(core),
+      tree_refs(core, contacts),
+      inventory(core, contacts, tree_refs),
+      reclaimer(core, contacts, tree_refs),
       room(core, anti_entropy, tree_refs),
       membership(core, anti_entropy, horizon),
       volumes(core),
@@ -69,6 +71,7 @@ void note_sender(NodeParts& node, const Message& message) {
   core.peers.heard(message.from, core.now);
   core.clock.observe(message.hlc, core.now.wall_ms);
   node.horizon.clock_of(message.from, message.hlc);
+  node.contacts.heard(message.from, message.hlc);
   if (is_answer(message.body) && core.peers.answered(message.from, core.now)) {
     node.anti_entropy.came_back(message.from);
   }
@@ -98,6 +101,7 @@ Result<void> Node::start(Time now) {
   membership.start(meta);
   parts_->volumes.start(meta);
   core.peers.start(core.now);
+  parts_->contacts.start(meta, /*is_new=*/!*stored);
   if (auto started = parts_->hints.start(); !started) return started;
   parts_->journal.start();
   parts_->sums.start();
@@ -165,10 +169,12 @@ void Node::tick(Time now) {
   parts_->anti_entropy.tick();
   parts_->reaper.tick();
   parts_->tree_refs.tick();
+  parts_->inventory.tick();
   parts_->reclaimer.tick();
   parts_->room.tick();
   parts_->scrub.tick();
   parts_->heartbeat.tick();
+  parts_->contacts.tick();
   parts_->replication.tick();
   parts_->puts.tick();
   parts_->reads.tick();
@@ -184,6 +190,7 @@ void Node::tick(Time now) {
   parts_->transition.tick();
   parts_->horizon.tick();
   parts_->reservation.tick();
+  parts_->background_sync.tick();
   // No other host has what is missing here.
   if (core.dots.lacks_any() && parts_->membership.is_alone()) core.has_what_they_have({});
   if (core.dots.lacks_blocks() && parts_->membership.is_alone()) core.has_their_blocks({});
@@ -269,6 +276,7 @@ bool Node::shows_to(NodeId host) const { return parts_->membership.shows_to(host
 bool Node::roams(NodeId host) const { return parts_->core.placement.head().roams(host); }
 std::uint64_t Node::only_here() const { return parts_->core.store.hint_count(kJournal); }
 bool Node::journal_waits() const { return parts_->core.journal_waits(); }
+SpaceView Node::space() const { return parts_->reclaimer.view(); }
 RoomView Node::room() const { return parts_->room.view(); }
 void Node::pin(std::optional<std::set<Bytes>> files) { parts_->room.pin(std::move(files)); }
 bool Node::has_block(const BlockKey& key) const { return parts_->core.has_block(key); }

@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <limits>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -105,6 +106,9 @@ enum class PlantedBug : std::uint32_t {
   kRemoveFirst,           // a removal leaves a roaming host before the large file that takes its place
   kTrustHints,            // a host takes itself for up to date as soon as the hosts in reach have no hints for it
   kSendMidSave,           // a batch for the other side of a roaming host's line does not wait for the end of a save
+  kRowsOutliveBlocks,     // after a power cut, a disk keeps the rows that were written after a lost block
+  kForgetAbsent,          // nothing is kept for a host that is away
+  kSkipInventory,         // a host takes it for granted that another one needs only the live versions
 };
 
 class Layout;
@@ -134,6 +138,7 @@ struct NodeConfig {
   std::uint32_t compare_interval_ms = 600'000;    // about, between two passes of anti-entropy; 0: no passes
   std::uint32_t scrub_interval_ms = 604'800'000;  // about, for one scrub of all rows and blocks; 0: no scrubs
   std::uint32_t reap_after_ms = 600'000;  // how far horizons stay behind the clocks (horizon.h); 0: nothing is reaped
+  std::uint32_t sync_after_ms = 3000;     // after a write, the store is synced unasked; 0: never
   // More requests than this, or requests that keep more bytes in memory, are refused with kBusy.
   std::size_t max_under_way = 20'000;
   std::size_t max_bytes_under_way = 96 << 20;
@@ -201,6 +206,13 @@ struct RoomView {
   std::uint64_t bytes = 0;
   bool is_short = false;
   std::uint64_t files_not_here = 0;  // at least, as counted last; 0 unless the room is short
+};
+
+/// Blocks that no file needs any more, and that stay because of members that are away (upkeep/contacts.h).
+struct SpaceView {
+  std::map<NodeId, std::uint64_t> kept_bytes;  // as counted last; a block may count for several members
+  std::vector<NodeId> waits_for;               // no block at all is erased until these are back
+  std::optional<NodeId> older_member;          // the reason for that: it runs an older release; none: too many hosts
 };
 
 /// Counts since the start of the node.
@@ -291,6 +303,7 @@ class Node {
   /// Whether this host roams, and has been given all rows.
   bool has_first_copy() const;
   RoomView room() const;
+  SpaceView space() const;
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
   void pin(std::optional<std::set<Bytes>> files);
   /// Whether the block is here, without reading it.

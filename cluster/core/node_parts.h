@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "cluster/core/admission.h"
+#include "cluster/core/background_sync.h"
 #include "cluster/core/core.h"
 #include "cluster/core/deferred_messages.h"
 #include "cluster/core/dot_reservation.h"
@@ -24,7 +25,9 @@
 #include "cluster/core/rows/replica.h"
 #include "cluster/core/rows/replication.h"
 #include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/horizon.h"
+#include "cluster/core/upkeep/inventory.h"
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/reaper.h"
 #include "cluster/core/upkeep/reclaimer.h"
@@ -56,7 +59,9 @@ struct NodeParts {
   Reaper reaper;
   AntiEntropy anti_entropy;
   Scrub scrub;
+  Contacts contacts;
   TreeRefs tree_refs;
+  Inventory inventory;
   Reclaimer reclaimer;
   Room room;
   Membership membership;
@@ -68,6 +73,7 @@ struct NodeParts {
   Admission admission;
   DeferredMessages deferred;
   DotReservation reservation;
+  BackgroundSync background_sync{core};
 };
 
 }  // namespace kinfs::cluster

@@ -48,6 +48,7 @@ void deliver_refusal(NodeParts& node, std::uint64_t id, NodeId from, const Error
   node.reaper.refused(id, from);
   node.scrub.refused(id, from, error);
   node.reclaimer.refused(id, from);
+  node.inventory.refused(id, from);
   node.forwarder.refused(id, from);
 }
 
@@ -70,7 +71,10 @@ void route(NodeParts& node, Message& message) {
                    if (b.relay) return node.relay.take(message, std::move(b));
                    node.replica.take_over(message, b);
                  },
-                 [&](WriteBlock& b) { node.replica.write_block(message, b); },
+                 [&](WriteBlock& b) {
+                   node.contacts.sent_block(from, b.age_ms);
+                   node.replica.write_block(message, b);
+                 },
                  [&](ReadBlock& b) { node.replica.read_block(message, b); },
                  [&](SyncBlocks& b) { node.replica.sync_blocks(message, b); },
                  [&](SyncStore& b) {
@@ -112,6 +116,8 @@ void route(NodeParts& node, Message& message) {
                  [&](ListTrees& b) { node.reclaimer.list_trees(message, b); },
                  [&](ListTreesReply& b) { node.reclaimer.replied(id, from, b); },
                  [&](Reclaim& b) { node.reclaimer.reclaim(message, b); },
+                 [&](ListNeeds& b) { node.inventory.list_needs(message, b); },
+                 [&](ListNeedsReply& b) { node.inventory.replied(message, b); },
              },
              message.body);
 }

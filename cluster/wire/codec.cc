@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "cluster/wire/failure_codes.h"
 #include "cluster/wire/hop.h"
 #include "cluster/wire/wire.pb.h"
 #include "storage/record_codec.h"
@@ -31,55 +32,6 @@ constexpr int kMaxSums = 4 * kPartitions;  // rows and blocks, with room
 constexpr int kMaxItems = 64 << 10;
 constexpr int kMaxTrees = 4096;
 constexpr std::size_t kMaxItemKeyBytes = 3 * kMaxKeyBytes + 64;  // an escaped partition key and a sort key
-
-std::optional<Errc> errc_of(int code) {
-  switch (code) {
-    case wire::FAILURE_NOT_FOUND:
-      return Errc::kNotFound;
-    case wire::FAILURE_EXISTS:
-      return Errc::kExists;
-    case wire::FAILURE_INVALID:
-      return Errc::kInvalid;
-    case wire::FAILURE_NAME_TOO_LONG:
-      return Errc::kNameTooLong;
-    case wire::FAILURE_TOO_LARGE:
-      return Errc::kTooLarge;
-    case wire::FAILURE_NOT_DIRECTORY:
-      return Errc::kNotDirectory;
-    case wire::FAILURE_IS_DIRECTORY:
-      return Errc::kIsDirectory;
-    case wire::FAILURE_NOT_EMPTY:
-      return Errc::kNotEmpty;
-    case wire::FAILURE_NOT_PERMITTED:
-      return Errc::kNotPermitted;
-    case wire::FAILURE_ACCESS:
-      return Errc::kAccess;
-    case wire::FAILURE_UNAVAILABLE:
-      return Errc::kUnavailable;
-    case wire::FAILURE_TIMEOUT:
-      return Errc::kTimeout;
-    case wire::FAILURE_BUSY:
-      return Errc::kBusy;
-    case wire::FAILURE_CANCELLED:
-      return Errc::kCancelled;
-    case wire::FAILURE_NO_SPACE:
-      return Errc::kNoSpace;
-    case wire::FAILURE_CORRUPT:
-      return Errc::kCorrupt;
-    case wire::FAILURE_FORMAT:
-      return Errc::kFormat;
-    case wire::FAILURE_REFUSED:
-      return Errc::kRefused;
-    case wire::FAILURE_UNSUPPORTED:
-      return Errc::kUnsupported;
-    case wire::FAILURE_IO:
-      return Errc::kIo;
-    case wire::FAILURE_INTERNAL:
-      return Errc::kInternal;
-    default:
-      return std::nullopt;
-  }
-}
 
 /// Reads one header. The first thing that is wrong is kept; what is read after it means nothing and is thrown away.
 class Decoder {
@@ -231,6 +183,14 @@ class Decoder {
         return SyncBlocks{block_set(*in.mutable_sync_blocks())};
       case wire::NodeHeader::kSyncBlocksReply:
         return SyncBlocksReply{in.sync_blocks_reply().all()};
+      default:
+        return upkeep_body(in);
+    }
+  }
+
+  /// The messages by which removed rows and unused blocks are erased.
+  Body upkeep_body(wire::NodeHeader& in) {
+    switch (in.body_case()) {
       case wire::NodeHeader::kSyncStore:
         return sync_store(*in.mutable_sync_store());
       case wire::NodeHeader::kSyncStoreReply:
@@ -243,7 +203,11 @@ class Decoder {
         return list_trees_reply(*in.mutable_list_trees_reply());
       case wire::NodeHeader::kReclaim:
         return Reclaim{block_set(*in.mutable_reclaim())};
-      case wire::NodeHeader::BODY_NOT_SET:
+      case wire::NodeHeader::kListNeeds:
+        return list_needs(*in.mutable_list_needs());
+      case wire::NodeHeader::kListNeedsReply:
+        return list_needs_reply(*in.mutable_list_needs_reply());
+      default:
         break;
     }
     unknown("message");
@@ -311,6 +275,7 @@ class Decoder {
     if (in.has_owes_you()) out.owes_you = in.owes_you();
     out.is_short_of_room = in.is_short_of_room();
     out.given_percent = std::min(in.given_percent(), 100u);
+    out.needs_stamp = in.needs_stamp();
     return out;
   }
 
@@ -621,7 +586,8 @@ class Decoder {
 
   ListTrees list_trees(wire::ListTrees& in) {
     return {VolumeId{in.volume()}, bounded(in.mutable_file_id(), kMaxFileIdBytes, "a file id"),
-            bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms()};
+            bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(),
+            in.has_blocks() ? block_set(*in.mutable_blocks()) : BlockSet{}};
   }
 
   ListTreesReply list_trees_reply(wire::ListTreesReply& in) {
@@ -630,6 +596,27 @@ class Decoder {
     length(in.level_size(), kMaxTrees, "trees of blocks");
     for (int i = 0; i < in.level_size() && !error_; ++i) out.trees.push_back(tree({}, in.level(i), in.root(i)));
     out.after = bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list");
+    length(in.kept_size(), static_cast<int>(kMaxBlocksOfSet), "blocks");
+    for (int i = 0; i < in.kept_size() && !error_; ++i) out.kept.push_back(block_hash(in.kept(i)));
+    return out;
+  }
+
+  ListNeeds list_needs(wire::ListNeeds& in) {
+    return {bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(), in.with_live()};
+  }
+
+  ListNeedsReply list_needs_reply(wire::ListNeedsReply& in) {
+    ListNeedsReply out{{}, known(in.live()).value_or(Digest128{})};
+    out.last = bounded(in.mutable_last(), kMaxItemKeyBytes, "a place in a list");
+    length(in.need_size(), static_cast<int>(kMostNeeds), "trees of blocks");
+    length(in.contact_size(), kMaxMembers, "contacts");
+    if (error_) return out;
+    for (auto& need : *in.mutable_need()) {
+      auto id = bounded(need.mutable_file_id(), kMaxFileIdBytes, "a file id");
+      out.needs.push_back(
+          {VolumeId{need.volume()}, tree(std::move(id), need.level(), need.root()), node(need.member())});
+    }
+    for (const auto& c : in.contact()) out.contacts.push_back({node(c.node()), {c.listed()}, {c.left()}});
     return out;
   }
 

@@ -278,6 +278,7 @@ struct BodyWriter {
     if (in.owes_you) p->set_owes_you(*in.owes_you);
     p->set_is_short_of_room(in.is_short_of_room);
     p->set_given_percent(in.given_percent);
+    p->set_needs_stamp(in.needs_stamp);
     if (in.rule != kCommonRule) p->set_rule(static_cast<std::uint32_t>(in.rule));
   }
   void operator()(wire::NodeHeader* out, const Gossip& in) {
@@ -422,6 +423,7 @@ struct BodyWriter {
     list->set_file_id(in.file_id);
     list->set_after(in.after);
     list->set_for_ms(in.for_ms);
+    if (!in.blocks.hashes.empty()) put(list->mutable_blocks(), in.blocks);
   }
   void operator()(wire::NodeHeader* out, const ListTreesReply& in) {
     auto* reply = out->mutable_list_trees_reply();
@@ -430,6 +432,32 @@ struct BodyWriter {
       reply->add_root(Bytes(bytes_view(tree.root)));
     }
     reply->set_after(in.after);
+    for (const auto& hash : in.kept) reply->add_kept(Bytes(bytes_view(hash)));
+  }
+  void operator()(wire::NodeHeader* out, const ListNeeds& in) {
+    auto* list = out->mutable_list_needs();
+    list->set_after(in.after);
+    list->set_for_ms(in.for_ms);
+    list->set_with_live(in.with_live);
+  }
+  void operator()(wire::NodeHeader* out, const ListNeedsReply& in) {
+    auto* reply = out->mutable_list_needs_reply();
+    for (const auto& need : in.needs) {
+      auto* to = reply->add_need();
+      to->set_volume(static_cast<std::uint32_t>(need.volume));
+      to->set_file_id(need.tree.file_id);
+      to->set_level(need.tree.level);
+      to->set_root(Bytes(bytes_view(need.tree.root)));
+      to->set_member(raw(need.member));
+    }
+    reply->set_live(Bytes(bytes_view(in.live)));
+    reply->set_last(in.last);
+    for (const auto& contact : in.contacts) {
+      auto* to = reply->add_contact();
+      to->set_node(raw(contact.node));
+      to->set_listed(contact.listed.value);
+      to->set_left(contact.left.value);
+    }
   }
   void operator()(wire::NodeHeader* out, const Reclaim& in) { put(out->mutable_reclaim(), in.blocks); }
   void operator()(wire::NodeHeader* out, const SyncBlocks& in) { put(out->mutable_sync_blocks(), in.blocks); }

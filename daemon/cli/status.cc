@@ -56,6 +56,22 @@ void print_removals(const Json& s, const std::string& self) {
   }
 }
 
+void print_space(const Json& s, const std::string& self) {
+  const auto space = s.value("space", Json::object());
+  for (const auto& kept : space.value("kept", Json::array())) {
+    fmt::print(
+        "space kept        {0} on {1} for {2}, which is away and may have edited versions that were replaced since; if "
+        "it is gone for good, run: kinfs leave --lost {2}\n",
+        bytes_words(kept.at("bytes").get<std::uint64_t>()), self, text_at(kept, "host"));
+  }
+  const auto away = space.value("waits_for", std::vector<std::string>());
+  if (away.empty()) return;
+  const auto older = text_at(space, "older_host", "");
+  fmt::print("space kept        all of it, until {} {} back, since {}\n", fmt::join(away, ", "),
+             away.size() == 1 ? "is" : "are",
+             older.empty() ? "there are more than eight near hosts" : older + " runs an older kinfs: upgrade it");
+}
+
 void print_damage(const Json& s, const std::string& self) {
   if (const auto n = s.value("unreadable", std::uint64_t{0}); n != 0) {
     fmt::print(
@@ -228,7 +244,7 @@ void print_status(const Json& s) {
   if (const auto after_s = disk.value("room_after_s", std::uint64_t{0}); disk.value("full", false) && after_s != 0) {
     fmt::print(
         "                  full: remove files, on another host if that fails here; their room is free again some time "
-        "after {}, once all hosts are up\n",
+        "after {}\n",
         seconds_words(after_s));
   }
   print_members(s, self);
@@ -241,6 +257,7 @@ void print_status(const Json& s) {
     fmt::print("damaged history   {}: two versions under one number; was a data directory copied?\n", n);
   }
   print_removals(s, self);
+  print_space(s, self);
   print_damage(s, self);
   print_lost(s);
   print_lost_files(s.value("lost_files", std::vector<std::string>()));

@@ -263,6 +263,7 @@ TEST_F(CoreTest, AReplicaSaysThatItHasTheSame) {
 
 TEST_F(CoreTest, ASyncForWhichNobodyWaitsAnyMoreIsForgotten) {
   start();
+  hear_peers();  // a first contact is synced too
   syncs = false;
   receive(NodeId{2}, 5, SyncStore{});
   ASSERT_EQ(unsynced.size(), 1u);

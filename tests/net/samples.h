@@ -114,6 +114,19 @@ inline std::vector<Body> sample_writes() {
   };
 }
 
+inline std::vector<Body> sample_reclaiming() {
+  return {ListTrees{VolumeId{1}, "file-id-16-bytes", "after", 14'400'000},
+          ListTreesReply{{{{}, 2, sha256("root")}, {{}, 0, Digest256{}}}, "after"},
+          ListTreesReply{},
+          ListTrees{VolumeId{1}, "file-id-16-bytes", {}, 300'000, sample_block_set()},
+          ListTreesReply{{}, {}, {sha256("kept")}},
+          ListNeeds{"after", 300'000, true},
+          ListNeedsReply{},
+          ListNeedsReply{
+              {{VolumeId{1}, {"file", 2, sha256("root")}, NodeId{7}}}, md5("live"), "last", {{NodeId{8}, {5}, {6}}}},
+          Reclaim{sample_block_set()}};
+}
+
 inline std::vector<Message> sample_messages() {
   Member member{NodeId{3}, "host3", "tcp://127.0.0.1:7946", Bytes(32, '\x9c'), 5, "zone-b", 17};
   auto announced = member;
@@ -124,7 +137,7 @@ inline std::vector<Message> sample_messages() {
       Pong{},
       Pong{true, {}, 1ull << 40, true},
       Pong{false, {}, 0, false, 1'766'000'000'000},
-      Pong{false, {}, 0, false, 0, kLatestRule, 0, true, 42},
+      Pong{false, {}, 0, false, 0, kLatestRule, 0, true, 42, 7},
       Pong{false, {NodeId{7}, NodeId{0x1234567890abcdef}}},
       Gossip{{member, announced}, true},
       Gossip{},
@@ -166,11 +179,8 @@ inline std::vector<Message> sample_messages() {
       SyncStore{"a run", {{5, Hlc{9}}, {1023, Hlc{8}}}},
       SyncStoreReply{"a run"},
       Reap{},
-      Reap{5, "a run", Hlc{9}, {{"k", md5("d")}, {Bytes("k\0", 2), {}}}},
-      ListTrees{VolumeId{1}, "file-id-16-bytes", "after", 14'400'000},
-      ListTreesReply{{{{}, 2, sha256("root")}, {{}, 0, Digest256{}}}, "after"},
-      ListTreesReply{},
-      Reclaim{sample_block_set()}};
+      Reap{5, "a run", Hlc{9}, {{"k", md5("d")}, {Bytes("k\0", 2), {}}}}};
+  for (auto& body : sample_reclaiming()) bodies.push_back(std::move(body));
   for (auto& write : sample_writes()) bodies.push_back(std::move(write));
   for (auto& request : sample_requests()) bodies.push_back(Forward{std::move(request)});
   for (auto& answer : sample_answers()) bodies.push_back(ForwardReply{std::move(answer)});
@@ -278,7 +288,8 @@ struct Dump {
   std::string operator()(const Ping& v) const { return v.from ? all(*v.from) : "ping"; }
   std::string operator()(const Pong& v) const {
     return all(v.full, v.reaches, v.owes, v.lacks, static_cast<std::uint64_t>(v.wall_ms),
-               static_cast<std::uint64_t>(v.rule), v.owes_you.value_or(~0ull), v.is_short_of_room, v.given_percent);
+               static_cast<std::uint64_t>(v.rule), v.owes_you.value_or(~0ull), v.is_short_of_room, v.given_percent,
+               v.needs_stamp);
   }
   std::string operator()(const Gossip& v) const {
     return all(v.members, v.reply, v.horizons) + encode_layouts(v.layouts) + encode_volumes(v.volumes);
@@ -299,9 +310,15 @@ struct Dump {
   std::string operator()(const HandOver& v) const { return all(v.writes, v.sync, v.relay, v.hint_for); }
   std::string operator()(const WriteRowsReply& v) const { return all(v.unseen, v.claimed); }
   std::string operator()(const Reap& v) const { return all(std::uint32_t{v.partition}, v.run, v.floor, v.items); }
-  std::string operator()(const ListTrees& v) const { return all(v.volume, v.file_id, v.after, v.for_ms); }
+  std::string operator()(const ListTrees& v) const { return all(v.volume, v.file_id, v.after, v.for_ms, v.blocks); }
   std::string operator()(const BlockTree& v) const { return all(v.file_id, std::uint32_t{v.level}, v.root); }
-  std::string operator()(const ListTreesReply& v) const { return all(v.trees, v.after); }
+  std::string operator()(const ListTreesReply& v) const { return all(v.trees, v.after, v.kept); }
+  std::string operator()(const ListNeeds& v) const { return all(v.after, v.for_ms, v.with_live); }
+  std::string operator()(const Need& v) const { return all(v.volume, v.tree, v.member); }
+  std::string operator()(const ContactClocks& v) const { return all(v.node, v.listed, v.left); }
+  std::string operator()(const ListNeedsReply& v) const {
+    return all(v.needs, Bytes(bytes_view(v.live)), v.last, v.contacts);
+  }
   std::string operator()(const Reclaim& v) const { return all(v.blocks); }
   std::string operator()(const Hlc& v) const { return std::to_string(v.value); }
   std::string operator()(const WriteBlock& v) const { return all(v.key, v.bytes, v.sync, v.hint_for, v.age_ms); }

@@ -1,7 +1,7 @@
 kinfs_layer_root(sim tests/sim)
 add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc tree_menders.cc
-            file_workload.cc branch_checker.cc)
+            file_workload.cc branch_checker.cc document_workload.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
@@ -90,7 +90,10 @@ add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..80
 add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)
 add_test(NAME sim_roaming_find_bugs COMMAND kinfs-sim --files --roaming --find --seeds 1..800
          --bug hide-changes,hide-gap,ask-elsewhere,take-unseen)
-set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs
+add_test(NAME sim_power COMMAND kinfs-sim --files --power --seeds 1..100)
+add_test(NAME sim_power_find_bugs COMMAND kinfs-sim --files --power --find --seeds 1..800
+         --bug rows-outlive-blocks,forget-absent,skip-inventory)
+set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs sim_power sim_power_find_bugs
                      PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario

@@ -67,6 +67,10 @@ struct Describe {
     return fmt::format("reaps {} rows of partition {} up to {} ms", r.items.size(), r.partition, r.floor.physical_ms());
   }
   std::string operator()(const cluster::ListTrees& l) const { return "which trees has " + l.file_id; }
+  std::string operator()(const cluster::ListNeeds& l) const { return l.with_live ? "which trees, all" : "which trees"; }
+  std::string operator()(const cluster::ListNeedsReply& r) const {
+    return fmt::format("needs {} trees", r.needs.size());
+  }
   std::string operator()(const cluster::ListTreesReply& r) const { return fmt::format("has {} trees", r.trees.size()); }
   std::string operator()(const cluster::Reclaim& r) const {
     return fmt::format("nobody needs {} blocks of {}", r.blocks.hashes.size(), r.blocks.file_id);

@@ -439,8 +439,9 @@ void History::check_blocks() {
 
 void History::check_tree_refs() {
   const auto is_known = [](const MemStore& store, const RowKey& key, const BlockTree& tree) {
-    const TreeRef ref{tree, key};
+    TreeRef ref{tree, key};
     const auto page = store.tree_refs(tree_ref_key(ref), {}, 1);
+    if (page && !page->refs.empty()) ref.born = page->refs.front().born;  // says when, and not whether
     return page && page->refs == std::vector{ref};
   };
   for (std::size_t host = 0; host < world_.hosts(); ++host) {

@@ -15,6 +15,7 @@
 #include <thread>
 #include <vector>
 
+#include "sim/document_workload.h"
 #include "sim/file_workload.h"
 #include "sim/scenario.h"
 #include "sim/workload.h"
@@ -87,6 +88,9 @@ const std::map<std::string, PlantedBug> kBugs{
     {"remove-first", PlantedBug::kRemoveFirst},
     {"trust-hints", PlantedBug::kTrustHints},
     {"send-mid-save", PlantedBug::kSendMidSave},
+    {"rows-outlive-blocks", PlantedBug::kRowsOutliveBlocks},
+    {"forget-absent", PlantedBug::kForgetAbsent},
+    {"skip-inventory", PlantedBug::kSkipInventory},
 };
 
 const std::string& name_of(PlantedBug bug) {
@@ -95,7 +99,10 @@ const std::string& name_of(PlantedBug bug) {
   return it == kBugs.end() ? none : it->first;
 }
 
-RunResult run(const RunOptions& options) { return options.files ? run_files(options) : run_seed(options); }
+RunResult run(const RunOptions& options) {
+  if (options.power) return run_documents(options);
+  return options.files ? run_files(options) : run_seed(options);
+}
 
 int run_one(const RunOptions& options) {
   const auto seed = options.seed;
@@ -166,8 +173,9 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     return failed.empty() ? 1 : 0;
   }
   if (!failed.empty()) {
-    fmt::print("replay one with: kinfs-sim{}{}{} --trace {}\n", options.files ? " --files" : "",
-               options.roaming ? " --roaming" : "", options.members ? " --members" : "", failed.begin()->first);
+    fmt::print("replay one with: kinfs-sim{}{}{}{} --trace {}\n", options.files ? " --files" : "",
+               options.power ? " --power" : "", options.roaming ? " --roaming" : "",
+               options.members ? " --members" : "", failed.begin()->first);
     return 1;
   }
   const bool thin =
@@ -238,6 +246,7 @@ int main(int argc, char** argv) {
   auto* files =
       app.add_flag("--files", options.files, "programs work with files in mounts, instead of clients with rows");
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
+  app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
   app.add_option("--bug", bug_names, "a planted bug, to see that it is found; with --find also several: NAME,NAME");
   app.add_flag("--find", find, "with --bug, and --seeds or --scenario: succeed where each bug is found");
   std::vector<std::string> scenarios;

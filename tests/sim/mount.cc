@@ -33,6 +33,7 @@ Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
   const auto until_us = world_.now_us() + kPatienceUs;
   bool tried_before = false;
   for (std::size_t attempt = 0;; ++attempt) {
+    if (is_dead_) co_return fail(Errc::kTimeout, "the mount has ended");
     const auto wait_us = std::min(kSilenceUs, until_us - world_.now_us());
     const Promise<std::optional<cluster::Answer>> answered;
     world_.request(host_to_ask(attempt), request, static_cast<std::uint32_t>(wait_us / 1000),
@@ -70,9 +71,9 @@ Task<Result<Changes>> MountClient::changes(std::uint64_t after) {
   co_return co_await RequestClient::changes(after);
 }
 
-SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows)
+SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows, std::size_t number)
     : world_(world),
-      client_(world, host, ClientId{1000 + host}, std::move(shows)),
+      client_(world, host, ClientId{1000 + host + 10'000 * number}, std::move(shows)),
       env_(world, host),
       files_(client_, env_, kVolumeHome) {
   tick();
@@ -80,6 +81,7 @@ SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows)
 
 void SimMount::tick() {
   world_.after(kMountTickUs, [this] {
+    if (client_.is_dead()) return;
     files_.tick();
     tick();
   });

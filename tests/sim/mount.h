@@ -33,6 +33,9 @@ class MountClient : public cluster::RequestClient {
   Task<Result<Changes>> changes(std::uint64_t after) override;
   /// Asks for no more changes.
   void unmount() { is_unmounted_ = true; }
+  /// Sends nothing any more: all calls fail.
+  void die() { is_unmounted_ = is_dead_ = true; }
+  bool is_dead() const { return is_dead_; }
   /// Counts the puts that reached too few owners, or had no answer.
   std::uint64_t unsure_puts() const { return unsure_puts_; }
 
@@ -51,6 +54,7 @@ class MountClient : public cluster::RequestClient {
   Shows shows_;
   std::uint64_t unsure_puts_ = 0;
   bool is_unmounted_ = false;
+  bool is_dead_ = false;
 };
 
 /// The clocks of a simulated host. Each thread is a process.
@@ -69,7 +73,12 @@ class MountEnv : public fs::Env {
 /// A mounted directory, with names where the kernel has node ids. Directories are named by their node.
 class SimMount {
  public:
-  SimMount(World& world, std::size_t host, MountClient::Shows shows);
+  struct Open {
+    std::uint64_t node = 0;
+    std::uint64_t handle = 0;
+  };
+  /// `number`: tells the mounts of one host apart.
+  SimMount(World& world, std::size_t host, MountClient::Shows shows, std::size_t number = 0);
 
   /// Returns 0 if there is no such name.
   Task<Result<std::uint64_t>> find(std::uint64_t directory, std::string name, fs::Caller caller);
@@ -83,19 +92,17 @@ class SimMount {
 
   /// open(2) of a new file with O_EXCL, and close(2).
   Task<Result<Unit>> make(std::uint64_t directory, std::string name, fs::Caller caller);
+  /// Opens a file as the kernel does: it looks a name up anew, once, if its node is gone.
+  Task<Result<Open>> open(std::uint64_t directory, std::string name, fs::OpenFlags flags, fs::Caller caller);
 
+  /// As in a power cut: what the mount has not sent is never sent.
+  void die() { client_.die(); }
   /// Its last request ends within about a second.
   void unmount() { client_.unmount(); }
   fs::Filesystem& files() { return files_; }
   std::uint64_t unsure_puts() const { return client_.unsure_puts(); }
 
  private:
-  struct Open {
-    std::uint64_t node = 0;
-    std::uint64_t handle = 0;
-  };
-  /// Opens a file as the kernel does: it looks a name up anew, once, if its node is gone.
-  Task<Result<Open>> open(std::uint64_t directory, std::string name, fs::OpenFlags flags, fs::Caller caller);
   /// write(2), fstat(2) and close(2). Returns whether the file has a name.
   Task<Result<bool>> write_and_close(Open file, Bytes text, bool append);
   void tick();

@@ -400,6 +400,25 @@ void World::isolate(std::size_t host) {
   }
 }
 
+std::size_t World::lose_writes(MemStore& store) {
+  const auto spared = options_.spares_tails ? static_cast<std::int64_t>(store.unsynced()) : 0;
+  auto keep = static_cast<std::size_t>(between(0, spared));
+  // Blocks lie in other files than the log. A store ends its log at the first one that is gone
+  // (storage/disk/rocks_order.h).
+  Batch lost;
+  for (const auto& [write, key] : store.unsynced_blocks()) {
+    if (!options_.writes_in_any_order || write >= keep || chance() < 0.8) continue;
+    if (options_.bug == PlantedBug::kRowsOutliveBlocks) {
+      lost.erase_blocks.push_back(key);
+    } else {
+      keep = write;
+    }
+  }
+  store.crash_keeping(keep);
+  if (!lost.empty() && store.apply(lost)) (void)store.sync();
+  return keep;
+}
+
 void World::crash(std::size_t host, bool power_cut) {
   auto& h = hosts_[host];
   if (!up(host)) return;
@@ -412,9 +431,7 @@ void World::crash(std::size_t host, bool power_cut) {
     ++faults.power_cuts;
     ++h.losses;
     const auto unsynced = h.store->unsynced();
-    const auto spared = options_.spares_tails ? static_cast<std::int64_t>(unsynced) : 0;
-    const auto keep = static_cast<std::size_t>(between(0, spared));
-    h.store->crash_keeping(keep);
+    const auto keep = lose_writes(*h.store);
     if (keep < unsynced) {
       ++faults.power_cuts_that_lost;
       if (observer_ != nullptr) observer_->lost_tail(host);
@@ -531,6 +548,7 @@ cluster::NodeConfig World::config_of(std::size_t host) const {
   config.compare_interval_ms = options_.compare_interval_ms;
   config.reap_after_ms = options_.reap_after_ms;
   config.reclaim_after_ms = options_.reclaim_after_ms;
+  config.sync_after_ms = options_.sync_after_ms;
   config.scrub_interval_ms = options_.bit_flips ? 2000 : 0;
   if (options_.room_bytes) config.room_bytes = *options_.room_bytes;
   config.bug = options_.bug;

@@ -36,6 +36,8 @@ struct WorldOptions {
   double late = 0;                        // of each message, by up to 2 s
   double crash_in_effects = 0;            // between any two effects
   bool spares_tails = true;               // a power cut leaves some of what was not synced, or all of it
+  bool writes_in_any_order = false;       // it may also take blocks, and spare what was written after them
+  std::uint32_t sync_after_ms = 0;        // see NodeConfig
   bool disk_faults = false;               // disks are emptied, and restored from backups
   std::uint32_t compare_interval_ms = 0;  // of anti-entropy; 0: none
   std::uint32_t reap_after_ms = 0;        // 0: nothing is reaped
@@ -280,6 +282,8 @@ class World {
   /// It left, and all know; or it is lost.
   void retire(std::size_t host);
   void replace_disk(std::size_t host, std::unique_ptr<MemStore> disk, bool emptied);
+  /// Returns how many of the unsynced writes are left.
+  std::size_t lose_writes(MemStore& store);
   void tick(std::size_t host, std::uint64_t epoch);
   cluster::NodeConfig config_of(std::size_t host) const;
 

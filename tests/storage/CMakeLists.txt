@@ -14,7 +14,7 @@ gtest_discover_tests(version-test PROPERTIES TIMEOUT 120 ENVIRONMENT "RC_PARAMS=
 
 # The stores.
 add_executable(store-test store_contract_test.cc store_fixture.cc mem_store_test.cc rocks_store_test.cc damage_test.cc
-               older_format_test.cc raw_database.cc child.cc)
+               older_format_test.cc raw_database.cc child.cc power_cut_test.cc)
 target_link_libraries(store-test PRIVATE kinfs_storage GTest::gtest Threads::Threads)
 gtest_discover_tests(store-test PROPERTIES TIMEOUT 300)
 

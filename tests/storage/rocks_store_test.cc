@@ -135,9 +135,10 @@ TEST(RocksStore, ASyncCoversTheBlocksOfAProcessThatDied) {
   const TempDirectory tmp;
   const std::string path = tmp / "data";
   ASSERT_EQ(Child("apply-and-exit", path).wait(), 0);
-  const auto store = open_rocks(path);
-  ASSERT_TRUE(store->put_block(block_key(block_bytes(10)), share(block_bytes(10))).has_value());  // known already
   const SyncWatch watch;
+  const auto store = open_rocks(path);
+  EXPECT_EQ(watch.count(".blocks"), 1U) << "before the log becomes a table";
+  ASSERT_TRUE(store->put_block(block_key(block_bytes(10)), share(block_bytes(10))).has_value());  // known already
   ASSERT_TRUE(store->sync().has_value());
   EXPECT_EQ(watch.count(".blocks"), 1u);
   ASSERT_TRUE(store->sync().has_value());
@@ -467,6 +468,7 @@ TEST(RocksStore, BlocksThatAPowerCutTookAreForgottenAtTheStart) {
   store.reset();
   const std::string segment = path + "/blocks/0000000001.blocks";
   stdfs::resize_file(segment, stdfs::file_size(segment) - block_bytes(6).size() - 1);  // the last two
+  stdfs::resize_file(path + "/blocks/SYNCED", 44);  // as an earlier release leaves it; else see power_cut_test.cc
   store = open_rocks(path);
   EXPECT_EQ(store->written(), written);
   EXPECT_EQ(items(), 6u);

@@ -331,7 +331,7 @@ TEST_P(StoreContract, BlocksAreItemsOfTheirOwnKind) {
   const auto page = store().items(ItemKind::kBlock, partition, "", 10);
   ASSERT_TRUE(page.has_value());
   const Bytes name = block_key_bytes(key);
-  EXPECT_EQ(page->items, (std::vector<Item>{{name, item_digest(name)}}));
+  EXPECT_EQ(page->items, (std::vector<Item>{{.key = name, .digest = item_digest(name), .bytes = 10}}));
   EXPECT_TRUE(page->complete);
   EXPECT_TRUE(store().items(ItemKind::kRow, partition, "", 10)->items.empty());
   EXPECT_TRUE(store().items(ItemKind::kBlock, partition, name, 10)->items.empty());

@@ -56,6 +56,7 @@ Pong Heartbeat::pong(NodeId to) const {
     if (target == to || core_.way_to(target) == to) *out.owes_you += core_.store.hint_count(target);
   }
   out.is_short_of_room = core_.is_short_of_room;
+  out.needs_stamp = std::max<std::uint32_t>(core_.needs_stamp, 1);
   out.given_percent = static_cast<std::uint32_t>(100 * anti_entropy_.given());
   out.lacks = core_.dots.lacks_any() || core_.lacks_blocks();
   out.wall_ms = core_.now.wall_ms;

@@ -38,6 +38,11 @@ class Peers {
   std::uint64_t owed() const;
   /// As the peer said last.
   bool is_short_of_room(NodeId node) const;
+  /// Pong::needs_stamp, as the peer said last; nullopt: it has sent no pong since this start.
+  std::optional<std::uint32_t> needs_stamp(NodeId node) const {
+    const auto it = peers_.find(node);
+    return it == peers_.end() || it->second.pongs == 0 ? std::nullopt : std::optional(it->second.pong.needs_stamp);
+  }
 
   /// It is 0 unless measure() was called for that peer.
   const LineLag& lag(NodeId node) const;

@@ -16,22 +16,49 @@ constexpr std::size_t kRefsPerAnswer = 512;
 constexpr std::int64_t kPassesPerTime = 2;
 constexpr std::int64_t kRestPerPass = 3;     // times as long as the pass
 constexpr std::int64_t kFirstPassIn = 16;    // that part of the time after a start: some hosts never run for long
-constexpr std::int64_t kSleptMs = 10'000;    // between two ticks
-constexpr std::int64_t kSettleMs = 300'000;  // mounts hold what they have open each minute
 
 }  // namespace
 
-bool Reclaimer::all_here() const {
-  const auto& history = core_.placement.history();
-  const auto& hosts = core_.placement.hosts();
-  return !history.changing() && history.is_member(core_.config.self) &&
-         std::all_of(hosts.begin(), hosts.end(),
-                     [&](NodeId node) { return node == core_.config.self || core_.peers.healthy(node); });
+std::vector<NodeId> Reclaimer::away() const {
+  std::vector<NodeId> out;
+  for (const auto node : core_.placement.hosts()) {
+    if (!core_.peers.healthy(node)) out.push_back(node);
+  }
+  return out;
 }
 
+bool Reclaimer::may_go_on() const {
+  const auto& history = core_.placement.history();
+  if (history.changing() || !history.is_member(core_.config.self) || refs_.has_just_woken()) return false;
+  // A disk that has lost rows may have lost references for members that are away.
+  if (contacts_.are_kept() && !core_.dots.lacks_any()) return true;
+  return away().empty() && core_.now.mono_ms >= settled_ms_;
+}
+
+/// Among the owners in reach.
 bool Reclaimer::is_first_owner(std::uint16_t partition) const {
   const auto owners = core_.placement.head().owners(partition);
-  return !owners.empty() && owners.front() == core_.config.self;
+  const auto first = std::ranges::find_if(owners, [this](NodeId node) { return core_.peers.healthy(node); });
+  return first != owners.end() && *first == core_.config.self;
+}
+
+bool Reclaimer::looks_at(std::uint16_t partition) const {
+  if (core_.store.sum(ItemKind::kBlock, partition).items == 0) return false;
+  if (is_first_owner(partition)) return true;
+  if (core_.is_short_of_room) return !core_.bug(PlantedBug::kKeepWhenShort);
+  return contacts_.are_kept() && core_.keeps(ItemKind::kBlock, partition);
+}
+
+SpaceView Reclaimer::view() const {
+  SpaceView out;
+  for (const auto& [file_id, members] : kept_) {
+    for (const auto& [node, bytes] : members) {
+      if (core_.placement.hosts().contains(node) && !core_.peers.healthy(node)) out.kept_bytes[node] += bytes;
+    }
+  }
+  if (!contacts_.are_kept() && core_.config.reclaim_after_ms != 0) out.waits_for = away();
+  out.older_member = contacts_.older_member();
+  return out;
 }
 
 /// 0 is not known, and what a start that was not clean has forgotten of the age counts as no time.
@@ -43,10 +70,10 @@ bool Reclaimer::is_old(std::uint64_t put_at) const {
 void Reclaimer::tick() {
   const std::int64_t after_ms = core_.config.reclaim_after_ms;
   if (after_ms == 0) return;
-  // The age goes on while a machine sleeps, and what its mounts hold runs out: they come first when it wakes.
-  const auto now_ms = core_.now.mono_ms;
-  const bool slept = now_ms - std::exchange(last_tick_ms_, now_ms) > kSleptMs;
-  if (slept || !all_here()) settled_ms_ = now_ms + std::min(kSettleMs, after_ms / 4);
+  const bool is_changing = core_.placement.history().changing();
+  if (is_changing || !away().empty()) settled_ms_ = core_.now.mono_ms + refs_.settle_ms();
+  // Then this host may become the one that looks at a block, without any change to the file.
+  if (is_changing || !contacts_.are_kept()) core_.changed_files.add_all();
   if (next_ms_ == 0) next_ms_ = core_.now.mono_ms + after_ms / kFirstPassIn;
   if (work_ && !may_go_on()) give_up();
   if (work_ && work_->deadline_ms != 0 && work_->deadline_ms <= core_.now.mono_ms) {
@@ -64,14 +91,16 @@ void Reclaimer::go_on() {
     if (!work_ && (!may_go_on() || !next_work())) return;
     if (!work_) continue;
     if (work_->unmet.empty()) {
-      give_up();  // all of them are needed
+      // All of them are needed. A reference here says when that ends, and one on another host does not.
+      if (work_->asked) core_.changed_files.add(work_->of.file_id);
+      work_.reset();
     } else if (work_->fetch) {
       return;
     } else if (!work_->paths.empty()) {
       follow_path();
     } else if (!work_->lists.empty()) {
       return;
-    } else if (!work_->asked_all) {
+    } else if (!work_->asked) {
       ask_all();
     } else {
       finish();
@@ -85,20 +114,22 @@ void Reclaimer::go_on() {
 bool Reclaimer::next_work() {
   while (queue_.empty()) {
     if (core_.now.mono_ms < next_ms_ || steps_ == 0) return false;
+    if (!files_) {
+      // The store must show each change that the pass takes over.
+      if (core_.changed_files.empty() || !core_.is_carried_out()) return false;
+      files_ = core_.changed_files.take();
+      began_ms_ = core_.now.mono_ms;
+    }
     if (partition_ == kPartitions) {
-      partition_ = 0;
-      const std::int64_t after_ms = core_.config.reclaim_after_ms;
-      const auto rest_ms = std::min((core_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
-      next_ms_ = core_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
+      end_pass();
       return false;
     }
-    if (partition_ == 0 && after_.empty()) began_ms_ = core_.now.mono_ms;
     const auto partition = static_cast<std::uint16_t>(partition_);
-    const bool looks = is_first_owner(partition) || (core_.is_short_of_room && !core_.bug(PlantedBug::kKeepWhenShort) &&
-                                                     core_.store.sum(ItemKind::kBlock, partition).items != 0);
+    const bool looks = looks_at(partition);
     if (looks) --steps_;
     const auto page = looks ? core_.store.items(ItemKind::kBlock, partition, after_, kPageItems) : ItemPage{};
     if (page) take(page->items);
+    if (!page) core_.changed_files.add_all();
     if (page && !page->complete) {
       after_ = page->items.back().key;
     } else {
@@ -111,63 +142,114 @@ bool Reclaimer::next_work() {
   return true;
 }
 
+void Reclaimer::end_pass() {
+  std::erase_if(kept_, [this](const auto& entry) { return files_->contains(entry.first); });
+  kept_.merge(std::exchange(kept_in_pass_, {}));
+  files_.reset();
+  partition_ = 0;
+  const std::int64_t after_ms = core_.config.reclaim_after_ms;
+  const auto rest_ms = std::min((core_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
+  next_ms_ = core_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
+}
+
 void Reclaimer::take(const std::vector<Item>& items) {
   for (const auto& item : items) {
-    if (!is_old(item.put_at)) continue;
     auto key = parse_block_key(item.key);
-    if (!key) continue;
-    const bool fits = !queue_.empty() && queue_.back().volume == key->volume && queue_.back().span == key->span &&
-                      queue_.back().file_id == key->file_id && queue_.back().hashes.size() < kMaxBlocksOfSet;
-    if (!fits) queue_.push_back({key->volume, std::move(key->file_id), key->span, {}});
-    queue_.back().hashes.push_back(key->hash);
+    if (!key || item.put_at == 0 || !files_->contains(key->file_id)) continue;
+    if (!is_old(item.put_at)) {
+      core_.changed_files.add(key->file_id);
+      continue;
+    }
+    const auto* last = queue_.empty() ? nullptr : &queue_.back();
+    const bool fits = last != nullptr && last->of.volume == key->volume && last->of.span == key->span &&
+                      last->of.file_id == key->file_id && last->unmet.size() < kMaxBlocksOfSet;
+    if (!fits) queue_.push_back({.of = {key->volume, std::move(key->file_id), key->span, {}}});
+    queue_.back().unmet.emplace(key->hash, item.bytes);
   }
 }
 
 // --- Who needs it ---
 
-void Reclaimer::begin(BlockSet set) {
-  work_.emplace();
-  work_->unmet.insert(set.hashes.begin(), set.hashes.end());
-  set.hashes.clear();
-  work_->of = std::move(set);
-  // This host's own references are enough for most files that exist.
+void Reclaimer::begin(Work work) {
+  work_ = std::move(work);
+  // This host's own references are enough for most files that exist. Those for members that are away come last: only
+  // the blocks that nothing else needs count as kept for them.
+  std::map<BlockTree, std::set<NodeId>> kept;
   for (Bytes after;;) {
     const auto page =
         core_.store.tree_refs(tree_ref_prefix(work_->of.volume, work_->of.file_id), after, kRefsPerAnswer);
     if (!page) return give_up();
-    for (const auto& ref : page->refs) add(ref.tree);
-    if (page->complete) return;
+    for (const auto& ref : page->refs) {
+      if (ref.unused_since == 0) {
+        add(ref.tree);
+        continue;
+      }
+      auto& members = kept[ref.tree];
+      for (const auto node : contacts_.keepers_of(ref)) {
+        if (!core_.peers.healthy(node)) members.insert(node);
+      }
+    }
+    if (page->complete) break;
     after = tree_ref_key(page->refs.back());
+  }
+  for (const bool is_for_members : {true, false}) {
+    for (const auto& [tree, members] : kept) {
+      if (members.empty() != is_for_members) add(tree, {members.begin(), members.end()});
+    }
   }
 }
 
-void Reclaimer::add(const BlockTree& tree) {
-  if (tree.root != kHole && work_->trees.insert(tree).second) work_->paths.push_back({tree.level, 0, tree.root});
+void Reclaimer::give_up() {
+  core_.changed_files.add(work_->of.file_id);
+  work_.reset();
+}
+
+void Reclaimer::add(const BlockTree& tree, std::vector<NodeId> kept_for) {
+  if (tree.root == kHole || !work_->trees.insert(tree).second) return;
+  work_->paths.push_back({tree.level, 0, tree.root, std::move(kept_for)});
+}
+
+/// The block is needed.
+void Reclaimer::meet(const Digest256& hash, const std::vector<NodeId>& kept_for) {
+  const auto block = work_->unmet.extract(hash);
+  if (!block) return;
+  for (const auto node : kept_for) kept_in_pass_[work_->of.file_id][node] += block.mapped();
+}
+
+BlockSet Reclaimer::unmet_blocks() const {
+  auto out = work_->of;
+  for (const auto& [hash, bytes] : work_->unmet) out.hashes.push_back(hash);
+  return out;
 }
 
 void Reclaimer::ask_all() {
-  work_->asked_all = true;
-  auto asked = core_.placement.hosts();
-  if (core_.bug(PlantedBug::kReclaimAsksOwners)) {
-    const auto owners = core_.placement.owners(partition_of(work_->of.volume, block_partition_key(work_->of.key({}))));
-    asked = {owners.begin(), owners.end()};
+  const auto partition = partition_of(work_->of.volume, block_partition_key(work_->of.key({})));
+  work_->asked.emplace();
+  for (const auto& hash : unmet_blocks().hashes) {
+    const auto senders = contacts_.senders_of(core_.put_at(work_->of.key(hash)));
+    if (!senders.empty()) meet(hash, senders);
   }
-  for (const auto node : asked) {
-    if (node != core_.config.self) ask_for_trees(node, {});
+  for (const auto node : core_.placement.hosts()) {
+    if (node == core_.config.self || !core_.peers.healthy(node) || work_->unmet.empty()) continue;
+    work_->asked->push_back(node);
+    if (core_.placement.owns(node, partition) || !core_.bug(PlantedBug::kReclaimAsksOwners)) ask_for_trees(node, {});
   }
 }
 
 void Reclaimer::ask_for_trees(NodeId node, Bytes after) {
   const auto id = core_.new_id();
   work_->lists.insert({id, node});
-  work_->deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-  core_.send(id, node, id, core_.config.request_timeout_ms,
-             ListTrees{work_->of.volume, work_->of.file_id, std::move(after), core_.config.reclaim_after_ms});
+  work_->deadline_ms = std::max(work_->deadline_ms, core_.now.mono_ms + core_.patience_ms(node));
+  auto blocks = after.empty() ? unmet_blocks() : BlockSet{};
+  core_.send(id, node, id, core_.patience_ms(node),
+             ListTrees{work_->of.volume, work_->of.file_id, std::move(after), core_.config.reclaim_after_ms,
+                       std::move(blocks)});
 }
 
 void Reclaimer::replied(std::uint64_t id, NodeId from, const ListTreesReply& reply) {
   if (!work_ || work_->lists.erase({id, from}) == 0) return;
   for (const auto& tree : reply.trees) add({work_->of.file_id, tree.level, tree.root});
+  for (const auto& hash : reply.kept) meet(hash, {});
   if (!reply.after.empty()) ask_for_trees(from, reply.after);
   if (work_->lists.empty() && !work_->fetch) work_->deadline_ms = 0;
   go_on();
@@ -183,14 +265,14 @@ void Reclaimer::refused(std::uint64_t id, NodeId from) {
 void Reclaimer::follow_path() {
   const auto path = work_->paths.front();
   const auto span = span_of(path.level, path.index);
-  if (span == work_->of.span) work_->unmet.erase(path.hash);
+  if (span == work_->of.span) meet(path.hash, path.kept_for);
   if (path.level == 0 || work_->unmet.empty()) return work_->paths.pop_front();
   --steps_;
   const BlockKey key{work_->of.volume, work_->of.file_id, span, path.hash};
   if (const auto node = core_.store.get_block(key)) return follow(**node);
   work_->left.clear();
   for (const auto owner : core_.placement.owners(partition_of(key.volume, block_partition_key(key)))) {
-    if (owner != core_.config.self) work_->left.push_back(owner);
+    if (owner != core_.config.self && core_.peers.healthy(owner)) work_->left.push_back(owner);
   }
   fetch_next();
 }
@@ -201,13 +283,13 @@ void Reclaimer::follow(const Bytes& node) {
   const auto span = work_->of.span;
   if (path.level == 1) {
     if (path.index != span) return;
-    for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) work_->unmet.erase(child(node, i));
+    for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) meet(child(node, i), path.kept_for);
     return;
   }
   const auto index = span / spans_below(static_cast<std::uint8_t>(path.level - 1));
   if (index / BlockTree::kFanOut != path.index) return;
   const auto hash = child(node, index % BlockTree::kFanOut);
-  if (hash != kHole) work_->paths.push_front({static_cast<std::uint8_t>(path.level - 1), index, hash});
+  if (hash != kHole) work_->paths.push_front({static_cast<std::uint8_t>(path.level - 1), index, hash, path.kept_for});
 }
 
 /// The node of the first path, from who may have it. What is nowhere may lead to all that there is.
@@ -239,13 +321,13 @@ bool Reclaimer::replied(std::uint64_t id, NodeId from, const ReadBlockReply& rep
 // --- Nobody ---
 
 void Reclaimer::finish() {
-  auto set = std::move(work_->of);
-  set.hashes.assign(work_->unmet.begin(), work_->unmet.end());
-  work_.reset();
+  const auto set = unmet_blocks();
+  const auto asked = *work_->asked;
+  give_up();  // the next pass looks at the blocks that are left
   steps_ -= std::min(steps_, 1 + set.hashes.size() / kBlocksPerStep);
   const auto partition = partition_of(set.volume, block_partition_key(set.key({})));
   for (const auto keeper : core_.placement.head().keepers(ItemKind::kBlock, partition)) {
-    if (keeper == core_.config.self || !is_first_owner(partition)) continue;
+    if (!contains(asked, keeper) || !is_first_owner(partition)) continue;
     const auto id = core_.new_id();
     core_.send(id, keeper, id, core_.config.request_timeout_ms, Reclaim{set});
   }
@@ -256,7 +338,8 @@ void Reclaimer::erase(const BlockSet& set) {
   Batch batch;
   for (const auto& hash : set.hashes) {
     auto key = set.key(hash);
-    if (is_old(core_.put_at(key))) batch.erase_blocks.push_back(std::move(key));
+    const auto put_at = core_.put_at(key);
+    if (is_old(put_at) && contacts_.senders_of(put_at).empty()) batch.erase_blocks.push_back(std::move(key));
   }
   if (batch.empty()) return;
   core_.counters.blocks_reclaimed += batch.erase_blocks.size();
@@ -272,7 +355,7 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   const auto& history = core_.placement.history();
   const auto origin = core_.new_id();
   const auto answer = [&](Body body) {
-    core_.send(origin, message.from, message.id, core_.config.request_timeout_ms, std::move(body));
+    core_.send(origin, message.from, message.id, core_.patience_ms(message.from), std::move(body));
   };
   if (history.changing() || history.head().id != message.layout) {
     return answer(Refusal{Error{Errc::kRefused, "the members are changing"}});
@@ -285,6 +368,10 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   ListTreesReply reply;
   for (const auto& ref : page->refs) reply.trees.push_back({{}, ref.tree.level, ref.tree.root});
   if (!page->complete) reply.after = tree_ref_key(page->refs.back());
+  // Else the asker would erase these, and anti-entropy would give them back, again and again.
+  for (const auto& hash : of.blocks.hashes) {
+    if (!contacts_.senders_of(core_.put_at(of.blocks.key(hash))).empty()) reply.kept.push_back(hash);
+  }
   answer(std::move(reply));
 }
 
@@ -292,8 +379,11 @@ void Reclaimer::reclaim(const Message& message, const Reclaim& what) {
   const auto& history = core_.placement.history();
   const auto partition = partition_of(what.blocks.volume, block_partition_key(what.blocks.key({})));
   const auto owners = core_.placement.head().owners(partition);
+  // While hosts may be away, any owner may be the first one in the sender's reach.
+  const bool is_first =
+      contacts_.are_kept() ? core_.placement.owns(message.from, partition) : owners.front() == message.from;
   const bool knows = !history.changing() && history.head().id == message.layout &&
-                     core_.keeps(ItemKind::kBlock, partition) && owners.front() == message.from;
+                     core_.keeps(ItemKind::kBlock, partition) && is_first;
   if (knows) erase(what.blocks);
 }
 

@@ -10,6 +10,8 @@ namespace {
 constexpr std::size_t kRefsPerTick = 64;  // of which each reads a row
 constexpr std::int64_t kSweepsPerTime = 8;
 constexpr std::int64_t kRestPerSweep = 3;  // times as long as the sweep: a large store must not keep its disk busy
+constexpr std::uint64_t kSleptMs = 10'000;   // between two ticks
+constexpr std::int64_t kSettleMs = 300'000;  // mounts hold what they have open each minute
 const Bytes kHolder = "client";  // whichever: they differ in nothing but when they were here last
 }  // namespace
 
@@ -28,39 +30,97 @@ void TreeRefs::hold(const Asker& asker, HoldTreesRequest request) {
   for (auto& tree : request.trees) {
     if (core_.config.reclaim_after_ms == 0) break;
     batch.put_refs.push_back({std::move(tree), {request.volume, {}, {}}, kHolder, core_.age_ms()});
+    is_wanted_ = true;
   }
   core_.on_save_failure(origin, [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); });
   core_.save(origin, std::move(batch));
   core_.answer(origin, asker, TreesHeld{core_.config.reclaim_after_ms});
 }
 
+std::int64_t TreeRefs::settle_ms() const {
+  return std::min<std::int64_t>(kSettleMs, core_.config.reclaim_after_ms / 4);
+}
+
+/// The age goes on while a machine sleeps, and what its mounts hold runs out: they come first when it wakes.
+void TreeRefs::notice_sleep() {
+  const auto before = std::exchange(tick_at_, core_.age_ms());
+  if (before != 0 && tick_at_ - before > kSleptMs) {
+    asleep_at_ = asleep_at_.value_or(before);
+    settled_ms_ = core_.now.mono_ms + settle_ms();
+  }
+  if (core_.now.mono_ms >= settled_ms_) asleep_at_.reset();
+}
+
+bool TreeRefs::has_run_out(const TreeRef& ref, std::uint64_t after_ms) const {
+  return ref.unused_since != 0 && ref.unused_since + after_ms <= asleep_at_.value_or(tick_at_);
+}
+
+/// A mount that has not held a file for half of the time puts its blocks again (fs/files/block_holder.h).
+bool TreeRefs::may_be_open(const TreeRef& ref) const {
+  const auto after_ms = core_.config.reclaim_after_ms;
+  return ref.kept_for == NodeId{} && !has_run_out(ref, ref.holder.empty() ? after_ms / 2 : after_ms);
+}
+
+void TreeRefs::sweep_again(bool at_once) {
+  is_wanted_ = true;
+  if (at_once) next_ms_ = 0;
+}
+
+void TreeRefs::listed(NodeId node, bool has_changed) {
+  kept_.replaced.erase(node);
+  core_.needs_stamp += has_changed;
+  is_wanted_ = true;
+}
+
 void TreeRefs::tick() {
+  if (core_.config.reclaim_after_ms == 0) return;
+  notice_sleep();
+  if (!sweep_) {
+    if (syncs_ || core_.now.mono_ms < next_ms_) return;
+    const auto& book = core_.dots.contacts();
+    if (!is_wanted_ && saves_ == core_.row_saves() && book == swept_book_) return;
+    sweep_ = Sweep{{}, core_.now.mono_ms, book.departures != swept_book_.departures, {}};
+    is_wanted_ = false;
+    saves_ = core_.row_saves();
+    swept_book_ = book;
+  }
+  auto page = core_.store.tree_refs({}, sweep_->after, kRefsPerTick);
+  if (!page) {
+    is_wanted_ = true;
+    return end_sweep();
+  }
+  if (!page->complete) sweep_->after = tree_ref_key(page->refs.back());
+  Batch batch;
+  for (auto& ref : page->refs) sweep(std::move(ref), batch);
+  is_wanted_ |= !batch.empty();  // the save may fail
+  core_.needs_stamp += !batch.empty();
+  core_.save(core_.new_id(), std::move(batch));
+  if (page->complete) end_sweep();
+}
+
+void TreeRefs::sweep(TreeRef ref, Batch& batch) {
+  const auto since = in_use(ref) ? 0 : ref.unused_since == 0 ? core_.age_ms() : ref.unused_since;
+  const bool has_changed = std::exchange(ref.unused_since, since) != since;
+  const bool is_named = ref.kept_for != NodeId{};
+  const auto keepers = contacts_.keepers_of(ref);
+  const bool has_time = !is_named && !has_run_out(ref, core_.config.reclaim_after_ms);
+  if (!has_time && keepers.empty()) return batch.drop_refs.push_back(std::move(ref));
+  // A row that is missing here counts as in use, and may turn out to be removed without any save.
+  is_wanted_ |= has_time && (since != 0 || core_.dots.lacks_any());
+  (is_named ? sweep_->kept.named : sweep_->kept.replaced).insert(keepers.begin(), keepers.end());
+  if (is_named) sweep_->kept.named.insert(ref.named_by);
+  // The reclaimer counts what is kept for members that are away.
+  if (!keepers.empty() && (has_changed || sweep_->has_departure)) core_.changed_files.add(ref.tree.file_id);
+  if (has_changed) batch.put_refs.push_back(std::move(ref));
+}
+
+void TreeRefs::end_sweep() {
   const std::int64_t after_ms = core_.config.reclaim_after_ms;
-  if (after_ms == 0) return;
-  if (!sweeps_ && (syncs_ || core_.now.mono_ms < next_ms_)) return;
-  if (!std::exchange(sweeps_, true)) began_ms_ = core_.now.mono_ms;
-  const auto page = core_.store.tree_refs({}, after_, kRefsPerTick);
-  if (page) {
-    Batch batch;
-    for (auto ref : page->refs) {
-      const auto since = in_use(ref) ? 0 : ref.unused_since == 0 ? core_.age_ms() : ref.unused_since;
-      if (since != 0 && since + static_cast<std::uint64_t>(after_ms) <= core_.age_ms()) {
-        batch.drop_refs.push_back(std::move(ref));
-      } else if (since != ref.unused_since) {
-        ref.unused_since = since;
-        batch.put_refs.push_back(std::move(ref));
-      }
-    }
-    core_.save(core_.new_id(), std::move(batch));
-  }
-  if (page && !page->complete) {
-    after_ = tree_ref_key(page->refs.back());
-    return;
-  }
-  sweeps_ = false;
-  after_.clear();
-  const auto rest_ms = std::min((core_.now.mono_ms - began_ms_) * kRestPerSweep, after_ms);
+  const auto rest_ms = std::min((core_.now.mono_ms - sweep_->began_ms) * kRestPerSweep, after_ms);
   next_ms_ = core_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kSweepsPerTime, rest_ms});
+  kept_ = std::move(sweep_->kept);
+  sweep_.reset();
+  ++sweeps_;
   syncs_ = true;
   core_.after_sync(core_.new_id(), [this] { syncs_ = false; });
 }

@@ -4,24 +4,34 @@
 // from time to time that a row names a tree no more, and marks the reference. A later sweep drops it, reclaim_after_ms
 // after that: a program may have opened the file before, and write on top of the content that it read. So each member
 // has a reference to every tree that one of its versions names, or has named not long ago. The store is synced between
-// the two sweeps, so that no power cut brings the version back without its reference.
+// the two sweeps, so that no power cut brings the version back without its reference. A reference stays for longer
+// while another member may need it (contacts.h). There are no sweeps while nothing changes and nothing runs out.
 //
 // Times are of the node's age (NodeMeta::age_ms). Setting the clock does not change it, and it stands still while the
 // node does not run. So a reference may stay for longer than reclaim_after_ms, never for less. The age goes on while
-// the machine sleeps; Reclaimer then waits until clients have renewed their references.
+// the machine sleeps; nothing runs out then until clients have had the time to renew their references.
 //
 // Threading: none.
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <set>
 
 #include "cluster/core/core.h"
+#include "cluster/core/upkeep/contacts.h"
 
 namespace kinfs::cluster {
 
 class TreeRefs {
  public:
-  explicit TreeRefs(Core& core) : core_(core) {}
+  /// The members for which the last sweep found references.
+  struct Kept {
+    std::set<NodeId> replaced;  // of versions that were live here since the member's last inventory
+    std::set<NodeId> named;     // that an inventory has named for the member, or that the member has named
+  };
+
+  TreeRefs(Core& core, const Contacts& contacts) : core_(core), contacts_(contacts) {}
   /// Call it before anything has saved in this tick.
   void tick();
   /// Keeps the trees of files that a client has open, as if their versions had been replaced now. The client repeats
@@ -29,14 +39,46 @@ class TreeRefs {
   void hold(const Asker& asker, HoldTreesRequest request);
   /// Whether a version here names the tree.
   bool in_use(const TreeRef& ref) const;
+  /// Whether a program of this host may write on top of the tree of a reference that is not live.
+  bool may_be_open(const TreeRef& ref) const;
+  /// Whether this host has just woken, and its mounts may not have named their open files yet.
+  bool has_just_woken() const { return asleep_at_.has_value(); }
+  /// The time that mounts get for that.
+  std::int64_t settle_ms() const;
+
+  /// Asks for a sweep although nothing may have changed: at the usual time, or `at_once`.
+  void sweep_again(bool at_once);
+  /// An inventory of `node` is complete. `has_changed`: it has made or dropped references.
+  void listed(NodeId node, bool has_changed);
+  /// Counts the sweeps that have ended.
+  std::uint64_t sweeps() const { return sweeps_; }
+  const Kept& kept() const { return kept_; }
 
  private:
+  struct Sweep {
+    Bytes after;  // references up to this key are swept
+    std::int64_t began_ms = 0;
+    bool has_departure = false;  // a member has left since the last sweep
+    Kept kept;
+  };
+  void notice_sleep();
+  bool has_run_out(const TreeRef& ref, std::uint64_t after_ms) const;
+  void sweep(TreeRef ref, Batch& batch);
+  void end_sweep();
+
   Core& core_;
-  bool sweeps_ = false;
-  bool syncs_ = false;  // the rows that the last sweep read are on their way to the disk
-  Bytes after_;         // references up to this key are swept
+  const Contacts& contacts_;
+  std::optional<Sweep> sweep_;
+  bool syncs_ = false;       // the rows that the last sweep read are on their way to the disk
+  bool is_wanted_ = true;    // a sweep, even if no row has changed
+  std::uint64_t saves_ = 0;  // Core::row_saves when the last sweep began
+  ContactBook swept_book_;   // the contacts at that time
+  std::uint64_t sweeps_ = 0;
+  Kept kept_;
   std::int64_t next_ms_ = 0;
-  std::int64_t began_ms_ = 0;  // the present sweep
+  std::optional<std::uint64_t> asleep_at_;  // the age before the last sleep, until settled_ms_
+  std::uint64_t tick_at_ = 0;               // the age in the last tick
+  std::int64_t settled_ms_ = 0;
 };
 
 }  // namespace kinfs::cluster

@@ -1,0 +1,38 @@
+// The ids of the files whose blocks the reclaimer has to look at again (reclaimer.h). At first these are all files.
+#pragma once
+
+#include <cstddef>
+#include <set>
+#include <utility>
+
+#include "storage/bytes.h"
+
+namespace kinfs::cluster {
+
+class ChangedFiles {
+ public:
+  void add(const Bytes& file_id) {
+    if (!is_all_) ids_.insert(file_id);
+    if (ids_.size() > kMost) add_all();
+  }
+  void add_all() {
+    is_all_ = true;
+    ids_.clear();
+  }
+  bool contains(const Bytes& file_id) const { return is_all_ || ids_.contains(file_id); }
+  bool empty() const { return !is_all_ && ids_.empty(); }
+  /// Returns the files so far, and begins anew with none.
+  ChangedFiles take() {
+    ChangedFiles out;
+    out.is_all_ = std::exchange(is_all_, false);
+    out.ids_.swap(ids_);
+    return out;
+  }
+
+ private:
+  static constexpr std::size_t kMost = 20'000;
+  bool is_all_ = true;
+  std::set<Bytes> ids_;
+};
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,172 @@
+#include "cluster/core/upkeep/contacts.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+namespace kinfs::cluster {
+namespace {
+
+// The record on disk is renewed at least this often. So a start after a crash has forgotten less than this of the age.
+constexpr std::uint64_t kForgottenAgeMs = DotSource::kClockAheadMs;
+constexpr std::uint64_t kMostSentStepMs = 500, kSentStepsPerTime = 64;
+
+Hlc later_by(Hlc clock, std::int64_t ms) { return {clock.value + Hlc::from_ms(ms).value}; }
+
+std::uint64_t earlier_by(std::uint64_t age_ms, std::uint64_t ms) { return age_ms > ms ? age_ms - ms : 1; }
+
+}  // namespace
+
+void Contacts::start(NodeMeta& meta, bool is_new) {
+  book_ = meta.contacts;
+  for (auto& [node, contact] : book_.members) {
+    if (contact.left != Contact::kPresent) continue;
+    contact.left = next_departure();
+    contact.left_clock = std::max(contact.left_clock, core_.clock.last());  // above all that the last run has seen
+  }
+  if (!book_.is_kept && may_be_kept()) begin(core_.clock.last(), !is_new);
+  meta = core_.dots.with_contacts(book_);
+}
+
+/// Numbers go by the age, so that they still grow after a damaged disk has lost the book.
+std::uint64_t Contacts::next_departure() {
+  book_.departures = std::max(book_.departures + 1, core_.age_ms());
+  return book_.departures;
+}
+
+std::optional<NodeId> Contacts::older_member() const {
+  for (const auto node : core_.placement.hosts()) {
+    if (core_.peers.needs_stamp(node) == 0U) return node;
+  }
+  return std::nullopt;
+}
+
+bool Contacts::may_be_kept() const {
+  return core_.config.reclaim_after_ms != 0 && core_.placement.head().near_hosts() <= kMostKeepers && !older_member();
+}
+
+/// `has_past`: members may have learned of anything here. `clock` is above what they have sent so far.
+void Contacts::begin(Hlc clock, bool has_past) {
+  book_.is_kept = true;
+  for (const auto node : core_.placement.hosts()) {
+    if (!has_past || node == core_.config.self) continue;
+    book_.members[node] = {0, next_departure(), {}, clock, 1, core_.age_ms() + kForgottenAgeMs};
+  }
+}
+
+void Contacts::tick() {
+  bool has_changed = book_.is_kept != may_be_kept();
+  if (has_changed && book_.is_kept) {
+    book_ = {book_.departures, false, {}};
+  } else if (has_changed) {
+    begin(core_.clock.last(), true);
+  }
+  const auto& hosts = core_.placement.hosts();
+  has_changed |= std::erase_if(book_.members, [&](const auto& entry) { return !hosts.contains(entry.first); }) != 0;
+  for (auto& [node, contact] : book_.members) {
+    if (contact.left != Contact::kPresent || core_.peers.healthy(node)) continue;
+    // A member that is heard and does not answer still learns of versions: this node answers it.
+    const auto& heard = heard_.at(node);
+    const auto silent_ms = core_.now.mono_ms - heard.mono_ms;
+    if (silent_ms < core_.config.suspect_after_ms) continue;
+    contact.left = next_departure();
+    contact.left_clock = later_by(heard.clock, silent_ms + core_.config.request_timeout_ms);
+    has_changed = true;
+  }
+  if (has_changed) save(core_.new_id());
+}
+
+void Contacts::heard(NodeId node, Hlc clock) {
+  if (!book_.is_kept || !core_.placement.hosts().contains(node)) return;
+  auto& heard = heard_[node];
+  heard = {std::max(heard.clock, clock), core_.now.mono_ms};
+  auto& contact = book_.members[node];
+  if (std::exchange(contact.left, Contact::kPresent) == Contact::kPresent) return;
+  contact.left_clock = heard.clock;
+  const auto origin = core_.new_id();
+  save(origin);
+  core_.after_sync(origin, [] {});  // a power cut must not hide that the member was here
+}
+
+void Contacts::sent_block(NodeId node, std::uint64_t age_ms) {
+  const auto it = book_.members.find(node);
+  if (it == book_.members.end()) return;
+  auto& contact = it->second;
+  const auto put_at = earlier_by(core_.age_ms(), age_ms);
+  if (contact.sent_from <= put_at && put_at <= contact.sent_until) return;
+  // The record precedes the block on the disk. It takes in a little more, so that most blocks need no save.
+  const auto step_ms = std::min<std::uint64_t>(kMostSentStepMs, core_.config.reclaim_after_ms / kSentStepsPerTime);
+  if (contact.sent_until == 0 || put_at < contact.sent_from) contact.sent_from = earlier_by(put_at, step_ms);
+  contact.sent_until = std::max(contact.sent_until, put_at + step_ms);
+  save(core_.new_id());
+}
+
+void Contacts::listed(NodeId node, std::uint64_t began_at, Hlc clock, const std::vector<ContactClocks>& theirs,
+                      Batch batch) {
+  const auto before = book_;
+  auto& contact = book_.members[node];
+  contact.listed_at = began_at;
+  contact.listed_clock = clock;
+  // A version comes within reclaim_after_ms of its blocks. So the inventory has the trees of all earlier blocks.
+  contact.sent_from = std::max(contact.sent_from, earlier_by(began_at, core_.config.reclaim_after_ms));
+  contact.sent_until = std::min(contact.sent_until, core_.age_ms());
+  if (contact.sent_until < contact.sent_from) contact.sent_from = contact.sent_until = 0;
+  for (const auto& other : theirs) {
+    const auto own = book_.members.find(other.node);
+    if (own == book_.members.end() || own->second.left == Contact::kPresent) continue;
+    if (other.listed > own->second.left_clock) book_.members.erase(own);
+  }
+  const auto origin = core_.new_id();
+  core_.on_save_failure(origin, [this, before](const Error&) {
+    book_ = before;
+    (void)core_.dots.with_contacts(book_);
+  });
+  save(origin, std::move(batch));
+}
+
+void Contacts::save(std::uint64_t origin, Batch batch) {
+  batch.meta = core_.dots.with_contacts(book_);
+  core_.save(origin, std::move(batch));
+}
+
+std::vector<ContactClocks> Contacts::clocks() const {
+  constexpr Hlc kNever{std::numeric_limits<std::uint64_t>::max()};
+  std::vector<ContactClocks> out;
+  out.reserve(book_.members.size());
+  for (const auto& [node, contact] : book_.members) {
+    out.push_back({node, contact.listed_clock, contact.left == Contact::kPresent ? kNever : contact.left_clock});
+  }
+  return out;
+}
+
+bool Contacts::knows_better(const ContactClocks& theirs) const {
+  const auto own = book_.members.find(theirs.node);
+  return own != book_.members.end() && own->second.listed_clock > theirs.left;
+}
+
+std::vector<NodeId> Contacts::keepers_of(const TreeRef& ref) const {
+  std::vector<NodeId> out;
+  if (!book_.is_kept || ref.unused_since == 0 || core_.bug(PlantedBug::kForgetAbsent)) return out;
+  if (ref.kept_for != NodeId{}) {
+    // One that a third member has named outlives that member: nobody else may know of it.
+    const bool stays = ref.named_by == ref.kept_for ? book_.members.contains(ref.kept_for)
+                                                    : core_.placement.hosts().contains(ref.kept_for);
+    if (stays) out.push_back(ref.kept_for);
+  } else if (ref.holder.empty()) {
+    for (const auto& [node, contact] : book_.members) {
+      if (ref.born < contact.left && ref.unused_since >= contact.listed_at) out.push_back(node);
+    }
+  }
+  return out;
+}
+
+std::vector<NodeId> Contacts::senders_of(std::uint64_t put_at) const {
+  std::vector<NodeId> out;
+  for (const auto& [node, contact] : book_.members) {
+    const bool is_theirs = put_at != 0 && contact.sent_from <= put_at && put_at <= contact.sent_until;
+    if (is_theirs && !core_.bug(PlantedBug::kForgetAbsent)) out.push_back(node);
+  }
+  return out;
+}
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,176 @@
+#include "cluster/core/upkeep/inventory.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "storage/record_codec.h"
+
+namespace kinfs::cluster {
+namespace {
+
+constexpr std::size_t kRefsPerPage = 512;
+constexpr std::int64_t kTriesPerTime = 32;   // in reclaim_after_ms, after a failure
+constexpr std::int64_t kRestPerNeedMs = 20;  // a tree takes 70 bytes, and a thin line must carry them
+
+bool is_live(const TreeRef& ref) { return ref.holder.empty() && ref.unused_since == 0; }
+
+/// The keys of references end with a hash, and are equal on all hosts that have the same version in the same row.
+void add_to(Digest128& sum, const Bytes& key) {
+  const auto hash = ByteView(key).substr(key.size() - sum.size());
+  for (std::size_t i = 0; i < sum.size(); ++i) sum[i] ^= static_cast<Digest128::value_type>(hash[i]);
+}
+
+}  // namespace
+
+void Inventory::tick() {
+  const bool is_swept = std::exchange(sweeps_, refs_.sweeps()) != refs_.sweeps();
+  const auto& contacts = contacts_.all();
+  const auto is_present = [&](NodeId node) {
+    const auto it = contacts.find(node);
+    return it != contacts.end() && it->second.left == Contact::kPresent && core_.peers.healthy(node);
+  };
+  std::erase_if(members_, [&](const auto& entry) { return !is_present(entry.first); });
+  for (const auto& [node, contact] : contacts) {
+    const auto stamp = core_.peers.needs_stamp(node);
+    if (!is_present(node) || !stamp || core_.placement.history().changing()) continue;
+    auto& member = members_[node];
+    if (member.walk && member.walk->deadline_ms <= core_.now.mono_ms) give_up(member);
+    if (member.walk || core_.now.mono_ms < member.next_ms || !is_due(node, member)) continue;
+    if (!is_swept) {
+      refs_.sweep_again(/*at_once=*/!member.stamp);  // a laptop may stay for only a moment
+      continue;
+    }
+    member.walk = Walk{.began_at = core_.age_ms() + 1, .stamp = *stamp};  // after all marks of that sweep
+    member.walk->question.for_ms = core_.config.reclaim_after_ms;
+    ask(node, *member.walk);
+  }
+}
+
+bool Inventory::is_due(NodeId node, const Member& member) const {
+  if (!member.stamp || contacts_.all().at(node).sent_until != 0 || refs_.kept().replaced.contains(node)) return true;
+  return refs_.kept().named.contains(node) && member.stamp != core_.peers.needs_stamp(node);
+}
+
+void Inventory::ask(NodeId node, Walk& walk) {
+  walk.id = core_.new_id();
+  walk.deadline_ms = core_.now.mono_ms + core_.patience_ms(node);
+  core_.send(walk.id, node, walk.id, core_.patience_ms(node), walk.question);
+}
+
+void Inventory::give_up(Member& member) const {
+  member.walk.reset();
+  member.next_ms = core_.now.mono_ms + core_.config.reclaim_after_ms / kTriesPerTime;
+}
+
+void Inventory::refused(std::uint64_t id, NodeId from) {
+  const auto it = members_.find(from);
+  if (it != members_.end() && it->second.walk && it->second.walk->id == id) give_up(it->second);
+}
+
+void Inventory::replied(const Message& message, const ListNeedsReply& reply) {
+  const auto it = members_.find(message.from);
+  if (it == members_.end() || !it->second.walk || it->second.walk->id != message.id) return;
+  auto& member = it->second;
+  auto& walk = *member.walk;
+  if (!reply.last.empty() && reply.last <= walk.question.after) return give_up(member);  // it would never end
+  auto own = read_own(message.from, walk, reply.last);
+  if (!own) return give_up(member);
+  if (walk.clock == Hlc{}) {
+    walk.clock = message.hlc;
+    walk.contacts = reply.contacts;
+  }
+  if (own->live != reply.live && !std::exchange(walk.question.with_live, true)) return ask(message.from, walk);
+  take_needs(walk, reply, *own);
+  walk.kept.insert(walk.kept.end(), own->kept.begin(), own->kept.end());
+  if (reply.last.empty()) return finish(message.from, member);
+  walk.question.after = reply.last;
+  walk.question.with_live = false;
+  ask(message.from, walk);
+}
+
+/// Reads from the question's place up to the key `last`; empty: to the end.
+Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, const Bytes& last) const {
+  OwnPage out;
+  for (Bytes after = walk.question.after;;) {
+    auto page = core_.store.tree_refs({}, after, kRefsPerPage);
+    if (!page) return pass(std::move(page));
+    for (auto& ref : page->refs) {
+      after = tree_ref_key(ref);
+      if (!last.empty() && after > last) return out;
+      if (is_live(ref)) {
+        add_to(out.live, after);
+        out.live_trees.insert({ref.row.volume, std::move(ref.tree)});
+      } else if (ref.named_by == node || (ref.kept_for == node && ref.unused_since < walk.began_at)) {
+        out.kept.push_back(std::move(ref));
+      }
+    }
+    if (page->complete) return out;
+  }
+}
+
+void Inventory::take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own) const {
+  if (core_.bug(PlantedBug::kSkipInventory)) return;
+  for (const auto& need : reply.needs) {
+    const auto is_outdated = [&](const ContactClocks& c) { return c.node == need.member && contacts_.knows_better(c); };
+    if (need.member == core_.config.self || std::ranges::any_of(reply.contacts, is_outdated)) continue;
+    if (!own.live_trees.contains({need.volume, need.tree})) walk.named.insert(need);
+  }
+}
+
+void Inventory::finish(NodeId node, Member& member) {
+  auto walk = std::move(*member.walk);
+  member = {std::nullopt, walk.stamp, core_.now.mono_ms};
+  member.next_ms += std::min<std::int64_t>(kRestPerNeedMs * std::ssize(walk.named), core_.config.reclaim_after_ms);
+  Batch batch;
+  for (auto& ref : walk.kept) {
+    const bool is_named = ref.named_by == node && walk.named.erase({ref.row.volume, ref.tree, ref.kept_for}) != 0;
+    if (!is_named) batch.drop_refs.push_back(std::move(ref));
+  }
+  for (const auto& need : walk.named) {
+    batch.put_refs.push_back(
+        {need.tree, {need.volume, {}, {}}, Bytes(kMemberHolder), core_.age_ms(), 0, node, need.member});
+  }
+  refs_.listed(node, /*has_changed=*/!batch.empty());
+  contacts_.listed(node, walk.began_at, walk.clock, walk.contacts, std::move(batch));
+}
+
+// --- Asked by another member ---
+
+/// For a reference that is not live: this node, or the members for which it keeps the reference.
+std::vector<NodeId> Inventory::needers_of(const TreeRef& ref) const {
+  if (ref.named_by != ref.kept_for) return {};
+  if (refs_.may_be_open(ref)) return {core_.config.self};
+  return contacts_.keepers_of(ref);
+}
+
+void Inventory::list_needs(const Message& message, const ListNeeds& question) {
+  const auto answer = [&](Body body) {
+    core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), std::move(body));
+  };
+  if (question.for_ms != core_.config.reclaim_after_ms) {
+    return answer(Refusal{Error{Errc::kRefused, "references are kept for another time here"}});
+  }
+  const auto page = core_.store.tree_refs({}, question.after, kRefsPerPage);
+  if (!page) return answer(Refusal{page.error()});
+  ListNeedsReply reply{.contacts = contacts_.clocks()};
+  bool is_complete = page->complete;
+  for (const auto& ref : page->refs) {
+    if (reply.needs.size() >= kMostNeeds / 2) {
+      is_complete = false;
+      break;
+    }
+    reply.last = tree_ref_key(ref);
+    if (is_live(ref)) {
+      add_to(reply.live, reply.last);
+      if (question.with_live) reply.needs.push_back({ref.row.volume, ref.tree, core_.config.self});
+      continue;
+    }
+    for (const auto member : needers_of(ref)) {
+      if (member != message.from) reply.needs.push_back({ref.row.volume, ref.tree, member});
+    }
+  }
+  if (is_complete) reply.last.clear();
+  answer(std::move(reply));
+}
+
+}  // namespace kinfs::cluster

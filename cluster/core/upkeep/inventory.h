@@ -1,0 +1,77 @@
+// Asks each member that is present which trees of blocks it needs, so that this node can do without the member later
+// (contacts.h).
+//
+// An inventory goes through the member's references, page by page. Nearly all of them are live, and equal to those
+// here; one digest stands for these. The member names the others: trees that its programs may have open, and trees that
+// it keeps for third members. Each named tree that is not live here gets a reference (TreeRef::kept_for), which the
+// next inventory drops again. A member passes on only what was named to it first-hand, so no tree is kept in a circle.
+//
+// An inventory is taken when a member comes, and later only while something here is kept for it. It follows a sweep
+// (tree_refs.h), which has noticed all versions that have gone until then.
+//
+// Threading: none.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "cluster/core/core.h"
+#include "cluster/core/upkeep/contacts.h"
+#include "cluster/core/upkeep/tree_refs.h"
+
+namespace kinfs::cluster {
+
+class Inventory {
+ public:
+  Inventory(Core& core, Contacts& contacts, TreeRefs& refs) : core_(core), contacts_(contacts), refs_(refs) {}
+  /// Call it after TreeRefs::tick.
+  void tick();
+  void replied(const Message& message, const ListNeedsReply& reply);
+  void refused(std::uint64_t id, NodeId from);
+  /// Answers the question of another node.
+  void list_needs(const Message& message, const ListNeeds& question);
+
+ private:
+  /// One inventory under way.
+  struct Walk {
+    std::uint64_t began_at = 0;  // age of this node
+    std::uint32_t stamp = 0;     // Pong::needs_stamp at that time
+    ListNeeds question;
+    std::uint64_t id = 0;
+    std::int64_t deadline_ms = 0;
+    Hlc clock;                            // of the first answer
+    std::vector<ContactClocks> contacts;  // in the first answer
+    std::set<Need> named;                 // and not live here
+    std::vector<TreeRef> kept;            // references here that this inventory replaces
+  };
+  struct Member {
+    std::optional<Walk> walk;
+    std::optional<std::uint32_t> stamp;  // Walk::stamp of the last complete inventory; none: none since it came
+    std::int64_t next_ms = 0;
+  };
+  /// The references here in the range of one answer.
+  struct OwnPage {
+    Digest128 live{};
+    std::set<Need> live_trees;  // without a member
+    std::vector<TreeRef> kept;  // see Walk
+  };
+
+  bool is_due(NodeId node, const Member& member) const;
+  void ask(NodeId node, Walk& walk);
+  Result<OwnPage> read_own(NodeId node, const Walk& walk, const Bytes& last) const;
+  void take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own) const;
+  void finish(NodeId node, Member& member);
+  void give_up(Member& member) const;
+  std::vector<NodeId> needers_of(const TreeRef& ref) const;
+
+  Core& core_;
+  Contacts& contacts_;
+  TreeRefs& refs_;
+  std::map<NodeId, Member> members_;  // that are present
+  std::uint64_t sweeps_ = 0;          // TreeRefs::sweeps in the last tick
+};
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,194 @@
+// While a member is away, the blocks that it may need stay, and all others go.
+#include <map>
+
+#include "core_fixture.h"
+#include "storage/record_codec.h"
+
+namespace kinfs::cluster {
+namespace {
+
+constexpr NodeId kDesktop{2}, kLaptop{3};
+
+/// Node 1 of three. The desktop writes, and the laptop comes and goes.
+class ContactsTest : public CoreTest {
+ protected:
+  void SetUp() override {
+    config.reclaim_after_ms = 8000;
+    config.compare_interval_ms = 0;
+    start();
+    play(2);
+  }
+  static BlockKey key_of(const Bytes& content) { return {VolumeId{2}, "file", 0, sha256(content)}; }
+  static Need need(const Bytes& content, NodeId member) { return {VolumeId{2}, {"file", 0, sha256(content)}, member}; }
+  bool has(const Bytes& content) { return disk.has_block(key_of(content)).value(); }
+  void put_block(const Bytes& content, NodeId from) {
+    receive(from, 1'000'000 + ++events, WriteBlock{key_of(content), share(content), false, {}});
+  }
+  /// Replaces the one file.
+  void save(const Bytes& content) {
+    put_block(content, kDesktop);
+    row = superseding(row, row.versions.empty() ? std::vector<Dot>() : std::vector{row.versions.front().dot});
+    auto next = version(content);
+    next.tree = need(content, {}).tree;
+    add_version(row, std::move(next), {kDesktop, ++events});
+    receive(kDesktop, 1'000'000 + events, WriteRows{VolumeId{2}, "p", {{"k", row}}, false, {}});
+  }
+  void play(int seconds = 40) {
+    for (int i = 0; i < seconds * 10; ++i) {
+      peers_clock = Hlc::from_ms(now.wall_ms);
+      for (const auto member : present) receive(member, 0, Pong{.needs_stamp = stamps[member]});
+      tick(100);
+      for (; !sent.empty(); sent.pop_front()) answer(Message(sent.front()));
+    }
+  }
+  void answer(const Message& m) {
+    if (!present.contains(m.to)) return;
+    if (std::holds_alternative<ListTrees>(m.body)) receive(m.to, m.id, ListTreesReply{});
+    if (!std::holds_alternative<ListNeeds>(m.body)) return;
+    ++inventories;
+    receive(m.to, m.id, replies[m.to]);
+  }
+  void leave(NodeId member) {
+    present.erase(member);
+    play(3);
+  }
+  ListNeedsReply inventory_for(NodeId asker) {
+    sent.clear();
+    receive(asker, 7, ListNeeds{{}, config.reclaim_after_ms});
+    return std::get<ListNeedsReply>(sent.back().body);
+  }
+
+  Row row;
+  std::set<NodeId> present{kDesktop, kLaptop};
+  std::map<NodeId, std::uint32_t> stamps{{kDesktop, 1}, {kLaptop, 1}};
+  std::map<NodeId, ListNeedsReply> replies;
+  int inventories = 0;
+};
+
+TEST_F(ContactsTest, OnlyWhatWasLiveWhenItLeftStays) {
+  save("long before");
+  save("when it left");
+  play();
+  leave(kLaptop);
+  for (int i = 0; i < 500; ++i) save("save " + std::to_string(i));
+  play();
+  EXPECT_TRUE(has("when it left"));
+  EXPECT_TRUE(has("save 499"));
+  EXPECT_EQ(disk.block_keys().size(), 2U);
+  EXPECT_EQ(node->space().kept_bytes, (std::map<NodeId, std::uint64_t>{{kLaptop, 12}}));
+  present.insert(kLaptop);
+  play(1);  // a short visit is enough
+  leave(kLaptop);
+  play();
+  EXPECT_FALSE(has("when it left"));
+  EXPECT_TRUE(node->space().kept_bytes.empty());
+}
+
+TEST_F(ContactsTest, DailyRestartsKeepNoMore) {
+  save("when it left");
+  leave(kLaptop);
+  for (int day = 0; day < 30; ++day) {
+    save("day " + std::to_string(day));
+    play(2);
+    start();
+    play(2);
+  }
+  play();
+  EXPECT_TRUE(has("when it left"));
+  EXPECT_EQ(disk.block_keys().size(), 2U);
+}
+
+TEST_F(ContactsTest, AMemberThatLeftWhileThisHostWasOffCounts) {
+  save("when it left");
+  present.erase(kLaptop);
+  start();
+  save("later");
+  play();
+  EXPECT_TRUE(has("when it left"));
+}
+
+TEST_F(ContactsTest, ARowThatIsSavedAgainKeepsTheBirthOfItsTree) {
+  save("when it left");
+  leave(kLaptop);
+  row.context.add(Dot{kDesktop, ++events});
+  receive(kDesktop, 1'000'000 + events, WriteRows{VolumeId{2}, "p", {{"k", row}}, false, {}});
+  save("later");
+  play();
+  EXPECT_TRUE(has("when it left"));
+}
+
+TEST_F(ContactsTest, ANamedTreeStaysUntilItIsNamedNoMore) {
+  replies[kLaptop].needs = {need("open there", kLaptop)};
+  save("open there");
+  save("later");
+  play(3);
+  leave(kLaptop);
+  play();
+  EXPECT_TRUE(has("open there"));
+  replies[kLaptop] = {};
+  present.insert(kLaptop);
+  play();
+  EXPECT_FALSE(has("open there"));
+}
+
+TEST_F(ContactsTest, BlocksWhoseVersionIsStillToComeStay) {
+  put_block("half a file", kLaptop);
+  leave(kLaptop);
+  put_block("of a refused put", kDesktop);
+  play();
+  EXPECT_TRUE(has("half a file"));
+  EXPECT_FALSE(has("of a refused put"));
+}
+
+TEST_F(ContactsTest, ATreeIsPassedOnOnceAndNotInACircle) {
+  replies[kLaptop].needs = {need("first-hand", kLaptop), need("second-hand", kDesktop)};
+  leave(kLaptop);
+  present.insert(kLaptop);
+  play(1);
+  EXPECT_EQ(inventory_for(kDesktop).needs, std::vector{need("first-hand", kLaptop)});
+  EXPECT_TRUE(inventory_for(kLaptop).needs.empty());
+}
+
+TEST_F(ContactsTest, ALaterInventoryByAnotherMemberEndsTheOwnRecord) {
+  save("when it left");
+  leave(kLaptop);
+  save("later");
+  replies[kDesktop].contacts = {{kLaptop, Hlc::from_ms(now.wall_ms - 5000), {}}};
+  play();
+  EXPECT_TRUE(has("when it left"));
+  replies[kDesktop].contacts = {{kLaptop, Hlc::from_ms(now.wall_ms), {}}};
+  save("still later");
+  play();
+  EXPECT_FALSE(has("when it left"));
+}
+
+TEST_F(ContactsTest, AnIdleClusterTakesNoInventories) {
+  save("one");
+  save("two");
+  play();
+  inventories = 0;
+  play(100);
+  EXPECT_EQ(inventories, 0);
+}
+
+TEST_F(ContactsTest, BesideAnOlderReleaseAllMembersMustAnswer) {
+  stamps[kDesktop] = 0;
+  leave(kLaptop);
+  save("one");
+  save("two");
+  play();
+  EXPECT_TRUE(has("one"));
+  EXPECT_EQ(node->space().waits_for, std::vector{kLaptop});
+  EXPECT_EQ(node->space().older_member, kDesktop);
+  stamps[kDesktop] = 1;  // it is upgraded; the laptop may have learned of anything so far
+  play(70);
+  save("three");
+  save("four");
+  play();
+  EXPECT_TRUE(has("one"));
+  EXPECT_FALSE(has("three"));
+  EXPECT_TRUE(node->space().waits_for.empty());
+}
+
+}  // namespace
+}  // namespace kinfs::cluster
