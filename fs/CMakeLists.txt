@@ -11,7 +11,8 @@ add_library(kinfs_fs STATIC
             files/attributes.cc files/block_holder.cc files/file_loader.cc files/filesystem.cc files/inode_table.cc
             files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc files/open_file.cc
             files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
-            mount/directory_log.cc mount/mount_table.cc mount/system_env.cc)
+            mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
+            files/writers.cc format/access.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client)
 kinfs_proto(kinfs_fs fs/format format)

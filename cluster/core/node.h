@@ -109,6 +109,7 @@ enum class PlantedBug : std::uint32_t {
   kRowsOutliveBlocks,     // after a power cut, a disk keeps the rows that were written after a lost block
   kForgetAbsent,          // nothing is kept for a host that is away
   kSkipInventory,         // a host takes it for granted that another one needs only the live versions
+  kForgetWriters,         // an open file goes on to the version of another host although a program may write to it
 };
 
 class Layout;

@@ -14,11 +14,17 @@ namespace {
 /// Returns the subdirectory `name` of `directory`.
 Result<fs::DirectoryId> step(Session& session, const fs::DirectoryId& directory, const std::string& name,
                              const std::string& path) {
-  auto got =
-      session.call([&](auto& c) { return c.get(kVolumeHome, fs::partition_key(directory), fs::sort_key(name)); });
-  if (!got) return pass(std::move(got));
-  const auto view = fs::view_of(got->row, name);
-  const auto* shown = view.plain();
+  std::vector<std::string> rows{name};
+  if (const auto sibling = fs::parse_sibling_name(name)) rows.push_back(sibling->plain_name);
+  fs::View view;
+  for (const auto& row : rows) {
+    if (view.find(name) != nullptr) break;
+    auto got =
+        session.call([&](auto& c) { return c.get(kVolumeHome, fs::partition_key(directory), fs::sort_key(row)); });
+    if (!got) return pass(std::move(got));
+    view = fs::view_of(got->row, row);
+  }
+  const auto* shown = view.find(name);
   if (shown == nullptr) return fail(Errc::kNotFound, fmt::format("there is no {}", printable(path)));
   if (shown->entry.type != fs::FileType::kDirectory) {
     return fail(Errc::kNotDirectory, fmt::format("{} is no folder", printable(path)));

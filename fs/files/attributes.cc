@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "fs/format/access.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::fs {
@@ -96,6 +97,7 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   if (change.mtime_ns) attributes.mtime_ns = *change.mtime_ns;
   if (change.mtime_ns) attributes.mtime_set = version.hlc;
   version.value = encode(attributes);
+  version.lineage = makings_of(shown->row);
   auto base = superseding(shown->row, dots);
   auto done = co_await shared_.rows.put_directory(id, std::move(base), attributes, std::move(version), std::nullopt);
   if (!done) co_return pass(std::move(done));

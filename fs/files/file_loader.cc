@@ -73,8 +73,7 @@ Task<Result<FilePtr>> FileLoader::load(std::uint64_t node, Freshness fresh, std:
     // Another open was faster, and may have read an older state.
     const bool is_older = there->attached && !there->being_changed() && there->at == at && there->base &&
                           there->base->row.context.compare((*row)->row.context) == std::partial_ordering::less;
-    if (is_older && shown != nullptr && !shown->entry.unreadable)
-      adopt(*there, shared_.client, shared_.blocks, shared_.volume, *row, *shown);
+    if (is_older && shown != nullptr && !shown->entry.unreadable) go_to(*there, *row, *shown);
     co_return there;
   }
   if (shown == nullptr) co_return fail(Errc::kNotFound, name + " is no longer there");
@@ -82,6 +81,24 @@ Task<Result<FilePtr>> FileLoader::load(std::uint64_t node, Freshness fresh, std:
   auto file = files_.add(node, at);
   adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *shown);
   co_return file;
+}
+
+/// Brings a file without unpublished changes as near to `shown` as its writers allow.
+void FileLoader::go_to(OpenFile& file, const RowPtr& row, const Shown& shown) {
+  if (!file.shown || !file.writers.keep_base() || has_same_content(file.shown->entry, shown.entry)) {
+    adopt(file, shared_.client, shared_.blocks, shared_.volume, row, shown);
+    file.blocks_ms = shared_.env.mono_ms();
+    return;
+  }
+  if (!file.stays_behind(shown)) return;
+  for (const auto right : {&Entry::mode, &Entry::uid, &Entry::gid}) {
+    file.entry.*right = file.shown->entry.*right = shown.entry.*right;
+  }
+}
+
+const Shown* FileLoader::newer_than(const OpenFile& file, const RowState& row) const {
+  const auto* now = numbers_.shown_of(row, file.at, file.node);
+  return now != nullptr && file.stays_behind(*now) ? now : nullptr;
 }
 
 void FileLoader::drop_other_pages(const OpenFile& file) {
@@ -120,7 +137,7 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
   if (is_late && !file->appended_from) co_return false;
   if (file->appended_from) {
     const auto size = file->content->size() - *file->appended_from;
-    if (size > kMostAppended) co_return false;
+    if (size > kMostAppended || file->stays_behind(*now)) co_return false;
     auto added = co_await file->content->read(*file->appended_from, size);
     if (!added) co_return pass(std::move(added));
     auto content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
@@ -130,7 +147,13 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
     if (!written && (written.error().code == Errc::kUnavailable || written.error().code == Errc::kCorrupt))
       co_return false;
     if (!written) co_return pass(std::move(written));
+    file->goes_to(now->entry);
     file->appended_from = end;
+    // If only attributes have changed, nothing is sealed.
+    file->entry.size = now->entry.size;
+    file->entry.content = now->entry.content;
+    file->entry.root = now->entry.root;
+    file->entry.blocks_synced = now->entry.blocks_synced;
     file->content = std::move(content);
     files_.count_written(*file);
     shared_.stale_pages.push_back(file->node);
@@ -148,14 +171,13 @@ Task<Result<Unit>> FileLoader::refresh(FilePtr file, Freshness fresh, std::uint3
   const auto* shown = numbers_.shown_of(**row, at, file->node);
   if (shown == nullptr) co_return fail(Errc::kNotFound, file->name + " is no longer there");
   if (auto good = check_readable(*shown); !good) co_return pass(std::move(good));
-  adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *shown);
-  file->blocks_ms = shared_.env.mono_ms();
+  go_to(*file, *row, *shown);
   co_return Unit{};
 }
 
 bool FileLoader::may_catch_up(const OpenFile& file) const {
   // A program that has the file open for writing may write on top of what it has read.
-  return file.attached && !file.created() && !file.being_changed() && file.writers == 0 &&
+  return file.attached && !file.created() && !file.being_changed() && file.writers.empty() &&
          shared_.env.mono_ms() >= std::max(file.used_ms + kQuietMs, alone_until_ms_);
 }
 
@@ -177,11 +199,8 @@ Task<Result<Unit>> FileLoader::know_base(FilePtr file) {
   if (file->base) co_return Unit{};  // an open() was faster
   file->base = *row;
   file->dots.clear();
-  const auto* now = file->shown ? shown_with(**row, file->shown->version.event) : nullptr;
-  if (now != nullptr) {
-    file->shown = *now;
-    file->dots = superseded_by_write((*row)->view, now);
-    files_.shown_as(file, now->name);
+  if (file->shown && file->stand_on(**row, file->shown->version.event, file->shown->entry)) {
+    files_.shown_as(file, file->shown->name);
   }
   co_return Unit{};
 }

@@ -19,8 +19,11 @@ class FileLoader {
 
   /// Returns the file of `node`, from OpenFiles or from its row. Fails with kIsDirectory or kNotFound.
   Task<Result<FilePtr>> load(std::uint64_t node, Freshness fresh, std::uint32_t thread);
-  /// Moves the file to the version that its row shows now, unless the file has unpublished changes (close-to-open).
+  /// Moves the file to the version that its row shows now, unless the file has unpublished changes (close-to-open). A
+  /// file that stays behind (OpenFile::stays_behind) gets only the mode and the owner of that version.
   Task<Result<Unit>> refresh(FilePtr file, Freshness fresh, std::uint32_t thread);
+  /// Returns the name of `row` that `file` stays behind; null if there is none.
+  const Shown* newer_than(const OpenFile& file, const RowState& row) const;
   /// Refreshes a file that no program is using, before the kernel gets its attributes. Times, size and content
   /// always belong to one version: make, git and rsync compare times and size, and then read the content.
   Task<Unit> catch_up(FilePtr file);
@@ -54,6 +57,7 @@ class FileLoader {
     Shown shown;
   };
   Task<std::optional<Moved>> find_moved(DirectoryId directory, FileId file);
+  void go_to(OpenFile& file, const RowPtr& row, const Shown& shown);
   const std::string& name_told(const OpenFile& file) const;
 
   Shared& shared_;

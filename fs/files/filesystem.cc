@@ -12,6 +12,7 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::int64_t kFollowMs = 120'000;
+constexpr std::int64_t kBlindMs = 1'000;  // from open(2) to an ftruncate(2) that stands for O_TRUNC
 
 /// Whether `caller` may open the file. False for a caller whose groups decide that.
 bool is_surely_allowed(const Entry& entry, const OpenFlags& flags, const Caller& caller) {
@@ -91,7 +92,7 @@ void Filesystem::tick() {
   next_follow_ms_ = now_ms + kFollowMs;
   std::vector<FilePtr> files;
   for (const auto& [node, file] : files_.all()) {
-    if (file->writers != 0) files.push_back(file);
+    if (!file->writers.empty()) files.push_back(file);
   }
   for (const auto& file : files) spawn(loader_.follow(file, /*has_lock=*/false), [](Unit&&) {});
 }
@@ -125,8 +126,9 @@ Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags) {
   handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->losses.size()});
   if (flags.truncate) changed(out.handle);
   ++file->handles;
-  file->writers += flags.write;
+  if (flags.write && !forgets_writers_) file->writers.add(out.handle, flags.append);
   file->used_ms = shared_.env.mono_ms();
+  if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms + kBlindMs;
   if (auto* inode = shared_.inodes.find(file->node); inode != nullptr && file->shown) {
     const auto event = file->shown->version.event;
     out.keep_cache = inode->cached == event;
@@ -157,11 +159,7 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   if (file->entry.type != FileType::kRegular) good = fail(Errc::kInvalid, file->name + " is no regular file");
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
   if (good && flags.read && !flags.truncate) loader_.remember_read(*file, caller);
-  if (good && flags.truncate) {
-    const bool is_unread = !file->being_changed() && !loader_.rebase(*file, caller);
-    good = co_await truncate(file, 0);
-    file->is_overwritten |= good && is_unread;
-  }
+  if (good && flags.truncate) good = co_await truncate(file, 0, 0, caller);
   if (!good) {
     use.reset();
     files_.drop_if_idle(file);
@@ -190,7 +188,7 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   if (handles_.at(handle).has_lost()) co_return tl::unexpected<Error>(*file->lost);  // it would write beside the hole
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
-  auto written = co_await write_in_memory(file, offset, std::move(data), append);
+  auto written = co_await write_in_memory(file, handle, offset, std::move(data), append);
   changed(handle);
   if (!written || !syncs_data_) co_return written;
   auto synced = co_await publisher_.publish(file, true);
@@ -198,10 +196,12 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   co_return written;
 }
 
-Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_t offset, Bytes data, bool append) {
+Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_t handle, std::uint64_t offset,
+                                                      Bytes data, bool append) {
   const Writing writing(file);
   const auto size = data.size();
   auto guard = co_await file->writing.lock();
+  file->writers.change(handle, append);
   if (append && offset != file->content->size()) {
     offset = file->content->size();
     shared_.stale_pages.push_back(file->node);  // the kernel has cached these bytes at the end that it knew
@@ -222,19 +222,45 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   co_return size;
 }
 
-Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size) {
+Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller) {
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
+  const bool is_unread = size == 0 && !file->being_changed() && !loader_.rebase(*file, caller);
+  const auto through = handles_.find(handle);
+  const bool is_blind = through == handles_.end() || shared_.env.mono_ms() < through->second.blind_until_ms;
   const Use use(file);
   const Writing writing(file);
   const auto guard = co_await file->writing.lock();
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
   file->appended_from.reset();
+  file->writers.change(handle, /*appends=*/false);
   auto done = co_await file->content->truncate(size);
   files_.count_written(*file);
   if (!done) co_return pass(std::move(done));
+  // While another handle keeps the file on its version, no program of this mount can look at a newer one.
+  file->is_overwritten |= is_unread && is_blind && !file->writers.keep_base(handle);
   const auto now_ns = shared_.env.wall_ns();
   file->touch(shared_.env.mono_ms(), now_ns);
   file->entry.mtime_ns = now_ns;
+  co_return Unit{};
+}
+
+Task<Result<Unit>> Filesystem::change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller) {
+  if (!change.size && file->attached && !file->being_changed() && file->writers.keep_base()) {
+    auto is_done = co_await publisher_.change_newer(file, change);
+    if (!is_done) co_return pass(std::move(is_done));
+    if (*is_done) co_return Unit{};
+  }
+  const bool was_clean = !file->being_changed();
+  if (change.size) {
+    if (file->entry.type != FileType::kRegular) co_return fail(Errc::kInvalid, file->name + " is no regular file");
+    auto done = co_await truncate(file, *change.size, handle, caller);
+    if (!done) co_return done;
+  }
+  file->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
+  changed(handle);
+  set_attributes(change, &file->entry);
+  // If the file has other unpublished changes, this one is put with them. Otherwise it is put at once.
+  if ((was_clean && handle == 0) || syncs_data_) co_return co_await publisher_.publish(file, syncs_data_);
   co_return Unit{};
 }
 
@@ -252,27 +278,7 @@ Task<Result<Attr>> Filesystem::setattr(std::uint64_t node, Change change, std::u
   if (known && handle != 0) co_await loader_.follow(file, /*has_lock=*/false);
   loader_.drop_other_pages(*file);
   const bool was_clean = !file->being_changed();
-  if (done && change.size) {
-    if (file->entry.type != FileType::kRegular) {
-      done = fail(Errc::kInvalid, file->name + " is no regular file");
-    } else {
-      const bool is_unread = *change.size == 0 && was_clean && !loader_.rebase(*file, caller);
-      done = co_await truncate(file, *change.size);
-      file->is_overwritten |= done && is_unread;
-    }
-  }
-  if (done) {
-    file->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
-    changed(handle);
-    if (change.mode) file->entry.mode = *change.mode;
-    if (change.uid) file->entry.uid = *change.uid;
-    if (change.gid) file->entry.gid = *change.gid;
-    if (change.mtime_ns) file->entry.mtime_ns = *change.mtime_ns;
-    // 0 means that nobody has set it.
-    if (change.atime_ns) file->entry.atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
-    // If the file has other unpublished changes, this one is put with them. Otherwise it is put at once.
-    if ((was_clean && handle == 0) || syncs_data_) done = co_await publisher_.publish(file, syncs_data_);
-  }
+  if (done) done = co_await change_file(file, change, handle, caller);
   const auto attr = attributes_.of(*file);
   use.reset();
   if (!done && file->handles == 0 && was_clean && !file->publishing) {
@@ -338,7 +344,7 @@ void Filesystem::release(std::uint64_t handle) {
   if (it == handles_.end()) return;
   const FilePtr file = it->second.file;
   const bool only_read = it->second.only_reads();
-  file->writers -= it->second.write;
+  file->writers.remove(handle);
   handles_.erase(it);
   --file->handles;
   if (file->unpublished() && !file->publishing && (!only_read || file->handles == 0)) {

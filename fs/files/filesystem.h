@@ -4,7 +4,7 @@
 // This class has the calls and the handles of open files. The other files of this folder have a part of the work each:
 //   lookup, attributes, listings      what is there
 //   name_changes, renames             making, removing and moving names
-//   open_files, file_loader           which files are open, and which version each stands on
+//   open_files, file_loader, writers  which files are open, and which version each stands on
 //   publisher, block_holder           how what was written reaches the ring, and stays there
 //   inode_table, node_numbers         inode numbers
 //   follower                          changes that arrive on a roaming host
@@ -60,6 +60,8 @@ class Filesystem {
   /// Continues a mount whose process has died. The kernel still knows `directories`, by node, and the handles of that
   /// process. No handle of this one has a number up to `last_handle`.
   void resume(const std::map<std::uint64_t, Place>& directories, std::uint64_t last_handle);
+  /// A planted bug, for the simulator: files go on to newer versions although programs may write to them.
+  void forget_writers() { forgets_writers_ = true; }
   /// See Follower::tell.
   void tell(KernelCache* kernel) { follower_.tell(kernel); }
   /// See InodeTable::watch_directories.
@@ -145,6 +147,8 @@ class Filesystem {
     EventId opened{};        // the version at the open
     std::size_t losses = 0;  // of OpenFile::losses, how many are settled with the program
     std::uint64_t last = 0;  // OpenFile::changes after the last change through the handle
+    /// Until then, the program cannot have read the file, and means to replace whatever it is by a truncation.
+    std::int64_t blind_until_ms = 0;
     bool only_reads() const { return !write && !changes; }
     bool has_lost() const { return losses < file->losses.size() && last > file->losses[losses]; }
   };
@@ -154,8 +158,11 @@ class Filesystem {
   std::optional<Error> take_loss(std::uint64_t handle);
   Opened open_handle(const FilePtr& file, const OpenFlags& flags);
   void handle_used(std::uint64_t handle, const OpenFile& file);
-  Task<Result<Unit>> truncate(FilePtr file, std::uint64_t size);
-  Task<Result<std::size_t>> write_in_memory(FilePtr file, std::uint64_t offset, Bytes data, bool append);
+  /// `handle` is 0 if the truncation does not come through one.
+  Task<Result<Unit>> truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller);
+  Task<Result<std::size_t>> write_in_memory(FilePtr file, std::uint64_t handle, std::uint64_t offset, Bytes data,
+                                            bool append);
+  Task<Result<Unit>> change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller);
 
   Shared shared_;
   RowSync row_sync_{shared_.client, shared_.volume, shared_.rows};
@@ -174,6 +181,7 @@ class Filesystem {
   std::uint64_t next_handle_ = 1;
   std::int64_t next_follow_ms_ = 0;                // see FileLoader::follow
   bool syncs_names_ = false, syncs_data_ = false;  // see sync_all()
+  bool forgets_writers_ = false;
 };
 
 }  // namespace kinfs::fs

@@ -22,6 +22,8 @@ struct Located {
   const Shown* shown = nullptr;  // of `row`; null: absent, or only here
   FilePtr file;                  // the open file that lives at this name, if any
   bool exists() const { return shown != nullptr || file != nullptr; }
+  /// Whether this mount shows an older version than `shown`: see OpenFile::stays_behind.
+  bool is_unseen() const { return shown != nullptr && file != nullptr && file->stays_behind(*shown); }
   FileType type() const { return shown != nullptr ? shown->entry.type : file->entry.type; }
 };
 

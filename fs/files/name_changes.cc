@@ -61,7 +61,7 @@ Task<Result<std::optional<Found>>> NameChanges::make_directory(Located located, 
   if (!made) co_return pass(std::move(made));
   entry.directory_id = made->id;
   auto found = co_await put_new(std::move(located), std::move(entry));
-  if (found && !*found) co_await leave_to_menders(made->id, at);
+  if (found && !*found) co_await leave_to_menders(*made, at);
   if (!found || !*found || made->has_attributes) co_return found;
   Change change;
   change.mode = attributes.mode;
@@ -74,61 +74,78 @@ Task<Result<std::optional<Found>>> NameChanges::make_directory(Located located, 
 
 /// Others may have seen the new directory before its name was refused. If they have put something there, a mender
 /// brings it back.
-Task<Unit> NameChanges::leave_to_menders(DirectoryId id, RowId at) {
+Task<Unit> NameChanges::leave_to_menders(Made made, RowId at) {
   const auto row = shared_.rows.known(at);
   const auto names = row ? row->view.names : std::vector<Shown>();
-  if (std::any_of(names.begin(), names.end(), [&](const Shown& name) { return name.entry.directory_id == id; })) {
+  if (std::any_of(names.begin(), names.end(), [&](const Shown& name) { return name.entry.directory_id == made.id; })) {
     co_return Unit{};  // another host has made the same directory
   }
-  auto place = co_await shared_.rows.place(id);
-  if (place && place->place.now() == nullptr) (void)co_await bury(id, at, std::move(*place));
+  auto place = co_await shared_.rows.place(made.id);
+  if (!place) co_return Unit{};
+  // A mender would put the name of a directory that has come back beside that of the winner.
+  const bool has_lost = !names.empty() && made.back == place->place.life.changed;
+  if (place->place.now() == nullptr || has_lost) (void)co_await bury(made.id, at, std::move(*place));
   co_return Unit{};
 }
 
-/// Returns the directory for a new name. If the name's last directory was removed here, it is that one again: what
-/// other hosts have put into it since, or will have, then meets the new files. `generation` is the name's last one.
+/// Returns the name's last directory, if it was removed here, and gave the access that `directory` is to give.
+Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory directory, std::uint64_t generation) {
+  if (generation == 0) co_return std::nullopt;
+  const auto ids = ids_of_earlier(directory, generation);
+  for (const auto& id : ids) {
+    auto page = co_await shared_.rows.scan(id, Bytes(), Moment{});
+    if (!page) break;  // a host that is cut off from the last one's owners makes another one
+    const auto& place = page->place.place;
+    const auto* own = shared_.rows.known(id);
+    if (!place.life.removed || !place.is_at(directory.parent, directory.name) || own == nullptr) continue;
+    if (!has_same_access(own->attributes, directory.attributes)) continue;
+    const bool is_empty = page->complete && std::all_of(page->rows.begin(), page->rows.end(),
+                                                        [](const auto& row) { return row.second->view.names.empty(); });
+    co_return Removed{id, std::move(page->place), own->row, is_empty};
+  }
+  co_return std::nullopt;
+}
+
+/// Returns the directory for a new name. If find_removed() finds one, it is that one again: what other hosts have put
+/// into it since, or will have, then meets the new files. `generation` is the name's last one.
 Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, DirectoryAttributes attributes,
                                                           std::uint64_t* generation, std::uint32_t thread) {
   const RowId at = located.at;
-  auto shown = std::make_shared<RowState>();
-  std::vector<Dot> dots;
-  PlaceState before;
-  bool is_again = false;
-  bool is_empty = true;
-  if (*generation != 0) {
-    const auto last = directory_id(at.directory, at.name, *generation);
-    // A host that is cut off from the last one's owners makes another one.
-    auto page = co_await shared_.rows.scan(last, Bytes(), Moment{});
-    if (page) {
-      before = std::move(page->place);
-      is_empty = page->complete && std::all_of(page->rows.begin(), page->rows.end(),
-                                               [](const auto& row) { return row.second->view.names.empty(); });
-    }
-    is_again = before.place.life.removed && before.place.is_at(at.directory, at.name);
-    if (const auto* own = shared_.rows.known(last); is_again && own != nullptr) shown->row = own->row;
+  NewDirectory directory{at.directory, 0, at.name, attributes};
+  if (const auto* known = shared_.rows.known(at.directory)) {
+    directory.parent_uid = known->attributes.uid;
+  } else {
+    auto parent = co_await shared_.rows.directory(at.directory, Freshness::kRecent);
+    if (!parent) co_return pass(std::move(parent));
+    directory.parent_uid = parent->attributes.uid;
   }
-  if (!is_again) ++*generation;
-  const auto id = directory_id(at.directory, at.name, *generation);
+  auto again = co_await find_removed(directory, *generation);
+  Made made;
+  made.id = again ? again->id : id_of_new(directory, ++*generation);
+  auto shown = std::make_shared<RowState>();
+  if (again) shown->row = std::move(again->own);
+  std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
   auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false);
   attributes.mode_set = attributes.owner_set = attributes.mtime_set = version.hlc;
   version.value = encode(attributes);
-  const auto made_by = is_empty || !is_again ? std::optional(thread) : std::nullopt;
+  const auto made_by = !again || again->is_empty ? std::optional(thread) : std::nullopt;
   std::vector<Task<Result<Unit>>> puts;
-  if (is_again) {
-    auto place = before.place;
-    place.life = {std::max(version.hlc, Hlc{place.life.changed.value + 1}), 0, false};
-    puts.push_back(shared_.rows.put_place(id, std::move(before), std::move(place)));
+  if (again) {
+    auto place = again->place.place;
+    made.back = std::max(version.hlc, Hlc{place.life.changed.value + 1});
+    place.life = {*made.back, 0, false};
+    puts.push_back(shared_.rows.put_place(made.id, std::move(again->place), std::move(place)));
   }
   auto base = superseding(shown->row, dots);
-  puts.push_back(shared_.rows.put_directory(id, std::move(base), attributes, std::move(version), made_by));
+  puts.push_back(shared_.rows.put_directory(made.id, std::move(base), attributes, std::move(version), made_by));
   auto results = co_await when_all(std::move(puts));
-  const bool is_shared = !results.back() && results.back().error().code == Errc::kExists;
-  if (is_shared) results.pop_back();
+  made.has_attributes = results.back() || results.back().error().code != Errc::kExists;
+  if (!made.has_attributes) results.pop_back();
   for (auto& done : results) {
     if (!done) co_return pass(std::move(done));
   }
-  co_return Made{id, !is_shared};
+  co_return made;
 }
 
 Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry entry) {
@@ -205,7 +222,8 @@ Task<Result<Unit>> NameChanges::remove(std::uint64_t parent, std::string name, b
     const bool has_directory = located->type() == FileType::kDirectory;
     if (is_directory && !has_directory) co_return fail(Errc::kNotDirectory, name + " is no directory");
     if (!is_directory && has_directory) co_return fail(Errc::kIsDirectory, name + " is a directory");
-    if (shown == nullptr) {
+    // The edit of another host wins over the removal of the version before it.
+    if (shown == nullptr || located->is_unseen()) {
       files_.detach(located->file);
       co_return Unit{};
     }

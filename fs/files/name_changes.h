@@ -12,6 +12,7 @@
 
 #include "fs/files/lookup.h"
 #include "fs/files/publisher.h"
+#include "fs/format/access.h"
 
 namespace kinfs::fs {
 
@@ -53,11 +54,20 @@ class NameChanges {
   /// These return nullopt if others have changed the row of the name. Then nothing that was known of it holds.
   Task<Result<std::optional<Found>>> put_new(Located located, Entry entry);
   Task<Result<std::optional<Found>>> make_directory(Located located, std::uint32_t mode, Caller caller);
-  Task<Unit> leave_to_menders(DirectoryId id, RowId at);
   struct Made {
     DirectoryId id{};
     bool has_attributes = false;  // of this call; else another host makes the directory too
+    std::optional<Hlc> back;      // when this call brought it back from its removal
   };
+  Task<Unit> leave_to_menders(Made made, RowId at);
+  /// A directory that was removed.
+  struct Removed {
+    DirectoryId id{};
+    PlaceState place;
+    Row own;
+    bool is_empty = false;
+  };
+  Task<std::optional<Removed>> find_removed(NewDirectory directory, std::uint64_t generation);
   Task<Result<Made>> put_own_rows(Located located, DirectoryAttributes attributes, std::uint64_t* generation,
                                   std::uint32_t thread);
   /// Returns whether `what` was removed; if not, others have changed its row.

@@ -3,12 +3,45 @@
 
 #include <algorithm>
 
+#include "fs/merge/lineage.h"
+
 namespace kinfs::fs {
 
 void OpenFile::touch(std::int64_t mono_ms, std::int64_t wall_ns) {
   if (!unpublished()) unpublished_ms = mono_ms;
   ++changes;
   ctime_ns = wall_ns;
+}
+
+bool has_same_content(const Entry& a, const Entry& b) {
+  return a.type == b.type && a.size == b.size && a.root == b.root && a.content == b.content &&
+         a.unreadable == b.unreadable;
+}
+
+bool OpenFile::stays_behind(const Shown& now) const {
+  // A read may miss what was written a moment ago.
+  return shown && writers.keep_base() && !has_same_content(shown->entry, now.entry) &&
+         !descends_from(shown->version, now.version.event) && shown->version.event != now.version.event;
+}
+
+void OpenFile::goes_to(const Entry& next) {
+  if (shown && !writers.empty() && !has_same_content(shown->entry, next)) writers.leave(*shown);
+}
+
+bool OpenFile::stand_on(const RowState& state, const EventId& event, const Entry& own) {
+  const auto* now = shown_with(state, event);
+  if (now == nullptr) return false;
+  auto next = *now;
+  dots = superseded_by_write(state.view, now);
+  if (!has_same_content(now->entry, own)) {
+    // The version has changed only attributes, and the name shows them with the bytes of another host.
+    std::erase_if(next.dots, [&](const Dot& dot) { return state.row.find(dot)->event != event; });
+    next.version = *state.row.find(next.dots.front());
+    next.entry = own;
+    dots = next.dots;
+  }
+  shown = std::move(next);
+  return true;
 }
 
 const Shown* shown_with(const RowState& state, const EventId& event) {
@@ -26,6 +59,7 @@ void adopt(OpenFile& file, Client& client, BlockCache& cache, VolumeId volume, c
   // Blocks lie under the id of their file, and equal bytes of two files may be one version to the row.
   const bool same_bytes = file.content && file.shown && file.shown->version.event == shown.version.event &&
                           file.entry.file_id == shown.entry.file_id;
+  file.goes_to(shown.entry);
   file.base = state;
   file.shown = shown;
   file.dots = superseded_by_write(state->view, &shown);

@@ -4,6 +4,7 @@
 // Invariants:
 //  - `shown` and `dots` say which versions the next put supersedes; only adopting, publishing and moving change
 //    them;
+//  - they never name bytes that a program which overwrites the file cannot have seen: see Writers;
 //  - a change raises `changes` before its call returns; `published` never exceeds the value that `changes` had when
 //    the content was sealed;
 //  - a put with an unknown outcome is `pending`, and is repeated with the same event before any other put of the
@@ -24,6 +25,7 @@
 #include "client/client.h"
 #include "fs/content/file_content.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/writers.h"
 #include "fs/format/entry.h"
 #include "fs/merge/on_top.h"
 #include "fs/merge/siblings.h"
@@ -69,8 +71,8 @@ struct OpenFile {
   std::size_t written_bytes = 0;  // of `content`, as last counted
   bool publishing = false;        // the timer or a release is publishing the file
   int writes = 0;                 // calls that are changing `content`
-  int writers = 0;                // handles open for writing
   std::int64_t used_ms = 0;       // the time of the last open or read
+  Writers writers;
 
   bool unpublished() const { return attached && (changes != published || pending); }
   /// Whether another version must not replace this one now, because a change would be lost.
@@ -79,6 +81,13 @@ struct OpenFile {
   std::uint64_t size() const { return entry.type == FileType::kRegular && content ? content->size() : entry.size; }
   /// Whether the changes can go on top of any other content.
   bool fits_anywhere() const { return shown && (appended_from || is_overwritten); }
+  /// Whether `now`, which the row shows for the file, has newer bytes that this mount does not show, because a program
+  /// may write to the older ones. No call of this mount may then remove or replace `now`.
+  bool stays_behind(const Shown& now) const;
+  /// Notes that the content is about to become that of `next`, which other hosts may have written.
+  void goes_to(const Entry& next);
+  /// Bases the file on its own version of `event`, which `state` has. Returns false if it has not.
+  bool stand_on(const RowState& state, const EventId& event, const Entry& own);
   /// Notes that an attribute or the content has changed.
   void touch(std::int64_t mono_ms, std::int64_t wall_ns);
 };
@@ -107,6 +116,9 @@ class Writing {
  private:
   FilePtr file_;
 };
+
+/// Whether a reader gets the same from both.
+bool has_same_content(const Entry& a, const Entry& b);
 
 /// Returns the name of `state` that shows the version of `event`, or an equal version; null if there is none.
 const Shown* shown_with(const RowState& state, const EventId& event);

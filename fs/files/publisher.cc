@@ -26,6 +26,15 @@ bool refused_this_time(Errc code) {
 
 }  // namespace
 
+void set_attributes(const Change& change, Entry* entry) {
+  if (change.mode) entry->mode = *change.mode;
+  if (change.uid) entry->uid = *change.uid;
+  if (change.gid) entry->gid = *change.gid;
+  if (change.mtime_ns) entry->mtime_ns = *change.mtime_ns;
+  // 0 means that nobody has set it.
+  if (change.atime_ns) entry->atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
+}
+
 Task<Result<Unit>> Publisher::publish(FilePtr file, bool sync) {
   for (;;) {
     const RowId at = file->at;
@@ -119,6 +128,10 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   if (!kept) co_return pass(std::move(kept));
   auto known = co_await loader_.know_base(file);
   if (!known) co_return pass(std::move(known));
+  if (auto older = file->writers.take_older_base()) {
+    file->shown = std::move(older);
+    file->dots.clear();
+  }
   const auto* shown = file->shown ? &*file->shown : nullptr;
   entry = entry_on_top(std::move(entry), &file->base->view, shown);
   auto version = shared_.rows.version(file->base, file->dots, shown, entry);
@@ -159,7 +172,27 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync) {
   file->synced = sync && (!file->pending_entry.root || file->pending_entry.blocks_synced);
   published(file, done->front(), file->pending_entry, version);
   file->is_overwritten = false;
+  if (!file->being_changed()) file->appended_from.reset();  // the file may go on to a version of another size
   if (file->appended_from) file->appended_from = file->pending_entry.size;
+  co_return true;
+}
+
+Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
+  const RowId at = file->at;
+  const auto lock = co_await shared_.rows.lock(at);
+  auto row = co_await shared_.rows.row(at, Freshness::kRecent);
+  if (!row) co_return pass(std::move(row));
+  if (!file->attached || file->being_changed() || file->at != at) co_return false;
+  const auto* newer = loader_.newer_than(*file, **row);
+  if (newer == nullptr || newer->entry.unreadable) co_return false;
+  auto entry = entry_on_top(newer->entry, &(*row)->view, newer);
+  set_attributes(change, &entry);
+  const auto dots = superseded_by_write((*row)->view, newer);
+  auto put = shared_.rows.row_put(*row, at.name, dots, shared_.rows.version(*row, dots, newer, entry));
+  auto done = co_await shared_.rows.put_row(at.directory, shared_.rows.keeping_names(std::move(put)));
+  if (!done) co_return pass(std::move(done));
+  set_attributes(change, &file->entry);
+  set_attributes(change, &file->shown->entry);
   co_return true;
 }
 
@@ -169,7 +202,7 @@ void Publisher::give_up(const FilePtr& file, const Error& why) {
   file->pending.reset();
   if (file->changes != file->pending_changes || file->writes > 0) return;  // later changes are put, with these
   file->losses.push_back(std::exchange(file->published, file->changes));
-  if (file->writers == 0) given_up_.push_back(file->name + ": " + why.text);
+  if (file->writers.empty()) given_up_.push_back(file->name + ": " + why.text);
   file->lost = why;
   if (file->perhaps_put) file->base = nullptr;  // some host may have the version all the same
   if (!file->shown) return;                     // a new file, which is gone once it is closed
@@ -194,10 +227,8 @@ void Publisher::published(const FilePtr& file, const RowPtr& state, const Entry&
     }
   }
   file->base = state;
-  if (const auto* now = state ? shown_with(*state, version.event) : nullptr; now != nullptr) {
-    file->shown = *now;
-    file->dots = superseded_by_write(state->view, now);
-    files_.shown_as(file, now->name);
+  if (state && file->stand_on(*state, version.event, entry)) {
+    files_.shown_as(file, file->shown->name);
     return;
   }
   // The row has versions that this mount does not know, or a newer one has superseded this version. So it is

@@ -21,6 +21,9 @@ inline constexpr std::size_t kMaxWrittenBytes = 64 << 20;  // written and not se
 // Bytes in memory of closed files that could not be put. Above this limit, writes fail until these files are put.
 inline constexpr std::size_t kMaxBacklogBytes = 256 << 20;
 
+/// Sets the attributes of `change` in `entry`, but not its size.
+void set_attributes(const Change& change, Entry* entry);
+
 class Publisher {
  public:
   Publisher(Shared& shared, OpenFiles& files, FileLoader& loader, BlockHolder& holder)
@@ -35,6 +38,9 @@ class Publisher {
   /// Repeats the put of `file` with the unknown outcome. The caller holds the lock of the file's row. Returns false if
   /// others have changed the file since. Its changes are then on top of that, and must be put anew.
   Task<Result<bool>> put_pending(FilePtr file, bool sync);
+  /// Changes the attributes of the newer version that `file` stays behind, and leaves the file on its own. A version
+  /// of the old bytes would be a sibling. Returns false and does nothing if the file is not behind.
+  Task<Result<bool>> change_newer(FilePtr file, Change change);
   /// Notes that `version` of `entry` has been put for `file`. `state` is the row's state after the put, or null if
   /// that is unknown.
   void published(const FilePtr& file, const RowPtr& state, const Entry& entry, const Version& version);

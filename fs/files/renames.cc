@@ -77,7 +77,7 @@ Task<Result<bool>> Renames::rename_locked(Ends ends, RenameFlags flags, Caller c
   if (flags.no_replace && ends.to.exists()) co_return fail(Errc::kExists, ends.new_name + " exists");
   auto over = co_await check_replace(ends);
   if (!over) co_return pass(std::move(over));
-  if (same_row) co_return co_await move_within_row(std::move(ends));
+  if (same_row) co_return co_await move_within_row(std::move(ends), std::move(*over));
   co_return co_await move_to_row(std::move(ends), std::move(*over), caller);
 }
 
@@ -129,8 +129,26 @@ Task<Unit> Renames::note_move(DirectoryId moving, Move from, Move to) {
   co_return Unit{};
 }
 
+/// Returns the names that a move of a sibling to the plain name does not discard.
+std::vector<const Shown*> Renames::staying(const Ends& ends) const {
+  const auto& names = ends.from.row->view.names;
+  const auto told = numbers_.known_at(ends.to.at, *ends.from.row);
+  std::vector<const Shown*> out;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const auto* one = &names[i];
+    if (one == ends.from.shown) continue;
+    // A version may have arrived after the names were listed. Then the kernel has never looked it up.
+    const auto open = files_.find(told[i]);
+    const bool is_seen = (told[i] != 0 || one == ends.to.shown) && !(open && open->stays_behind(*one));
+    // A directory is no version of anything else, and its files may be another user's.
+    const bool has_directory = one->entry.type == FileType::kDirectory || ends.from.type() == FileType::kDirectory;
+    if (!is_seen || (has_directory && one != ends.to.shown)) out.push_back(one);
+  }
+  return out;
+}
+
 /// Renames one name of a row to another of the same row: chooses the version that the row shows under the new name.
-Task<Result<bool>> Renames::move_within_row(Ends ends) {
+Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   const auto& row = ends.from.row;
   const auto* from = ends.from.shown;
   const auto* to = ends.to.shown;
@@ -139,15 +157,19 @@ Task<Result<bool>> Renames::move_within_row(Ends ends) {
   Entry entry = from->entry;
   entry.generation = std::max(entry.generation, row->view.generation);
   entry.branch.reset();
+  Marker left;
   if (to_plain) {
-    // A version that arrived after the names were listed, and that the kernel has never looked up, stays.
-    const auto told = numbers_.known_at(ends.to.at, *row);
-    for (std::size_t i = 0; i < told.size(); ++i) {
-      const auto& one = row->view.names[i];
-      if (told[i] != 0 || &one == from || &one == to) continue;
-      for (const auto& dot : one.dots) std::erase(dots, dot);
-      if (to != nullptr) entry.branch = to->branch;  // so that the plain name keeps the chosen version
+    for (const auto* one : staying(ends)) {
+      for (const auto& dot : one->dots) std::erase(dots, dot);
+      // The plain name is to keep the chosen version. A directory would take it from any branch.
+      if (one->entry.type == FileType::kDirectory) {
+        left.left.push_back(one->branch.event);
+        left.left_dots.insert(left.left_dots.end(), one->dots.begin(), one->dots.end());
+      } else if (to != nullptr) {
+        entry.branch = to->branch;
+      }
     }
+    left.generation = row->view.generation;
   } else {
     dots.insert(dots.end(), to->dots.begin(), to->dots.end());
     entry.branch = to->branch;
@@ -155,12 +177,12 @@ Task<Result<bool>> Renames::move_within_row(Ends ends) {
   }
   auto version = shared_.rows.version(row, dots, from, entry);
   say_moved_here(version, false);
-  std::optional<Version> marker;
   if (from->plain) {
     dots.insert(dots.end(), row->view.hidden.begin(), row->view.hidden.end());
-    const auto left = marker_for(row->view, from);
-    marker = shared_.rows.version(row, dots, from, encode(left), true);
+    left = marker_for(row->view, from);
   }
+  std::optional<Version> marker;
+  if (!left.left.empty()) marker = shared_.rows.version(row, dots, from, encode(left), true);
   auto put = shared_.rows.row_put(row, ends.from.at.name, dots, version);
   if (marker) put.put.add.push_back(std::move(*marker));
   std::vector<RowChange> rows;
@@ -168,6 +190,9 @@ Task<Result<bool>> Renames::move_within_row(Ends ends) {
   auto done = co_await shared_.rows.put_over_known(ends.from_directory, std::move(rows));
   if (!done) co_return pass(std::move(done));
   if (done->empty()) co_return false;
+  if (to != nullptr && to->entry.type == FileType::kDirectory) {
+    (void)co_await names_.bury(to->entry.directory_id, ends.to.at, std::move(over));
+  }
   moved(ends, done->front(), version, entry);
   co_return true;
 }
@@ -212,6 +237,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   if (to != nullptr) {
     // As with O_TRUNC, a version that arrived after the saving process opened the name becomes a sibling.
     seen = shared_.rows.history().seen_by(ends.to.at, ends.new_name, *ends.to.row, *to, caller);
+    if (ends.to.is_unseen()) seen = ReadHistory::Seen{*ends.to.file->shown, {}};
     if (seen && (seen->shown.name != to->name || seen->dots.size() < to->dots.size())) {
       dots = seen->dots;
       to = &seen->shown;
@@ -292,16 +318,17 @@ void Renames::moved(const Ends& ends, const RowPtr& state, const Version& versio
   // The moved version may be newer than the open one, or may have got an id of its own.
   const bool other_bytes = file->entry.file_id != entry.file_id || !file->shown ||
                            file->shown->version.event != ends.from.shown->version.event;
-  const bool clean = !file->being_changed();
+  const bool clean = !file->being_changed() && !file->stays_behind(*ends.from.shown);
   files_.move(file, ends.to.at, ends.new_name);
   file->is_overwritten = false;  // the program did not overwrite what is under this name
   file->synced = false;
+  if (other_bytes && clean) file->goes_to(entry);
   if (!other_bytes || clean) publisher_.published(file, state, entry, version);
   if (other_bytes && clean) {
     file->entry = entry;
     file->content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, entry);
   } else if (other_bytes) {
-    file->base = state;  // written to during the move: its changes become a sibling of the moved version
+    file->base = state;  // what was or will be written to the older bytes becomes a sibling of the moved version
     file->dots.clear();
   }
 }

@@ -45,7 +45,8 @@ class Renames {
   /// and notes it, so that hosts that move directories into each other at the same time make no loop for long.
   Task<Result<Unit>> check_loop(DirectoryId moving, DirectoryId to, std::string name);
   Task<Unit> note_move(DirectoryId moving, Move from, Move to);
-  Task<Result<bool>> move_within_row(Ends ends);
+  Task<Result<bool>> move_within_row(Ends ends, PlaceState over);
+  std::vector<const Shown*> staying(const Ends& ends) const;
   Task<Result<bool>> move_to_row(Ends ends, PlaceState over, Caller caller);
   /// Removes the old name of a file that has a new one in another directory. Returns false if others have edited the
   /// file meanwhile, and fails with kNotFound if they have removed or moved it.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "fs/format/access.h"
 #include "fs/format/format.pb.h"
 #include "fs/format/keys.h"
 #include "fs/format/parse.h"
@@ -268,6 +269,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
       out.mtime_set = a->mtime_set;
     }
   }
+  keep_private(row, &out);
   return out;
 }
 

@@ -22,6 +22,13 @@ bool takes_plain_name(const Version& version) {
   return entry && !entry->branch;
 }
 
+/// Whether `version` stands behind the name of `shown` although an edit has replaced its bytes. It may be null.
+bool gives_only_attributes(const Version* version, const Shown& shown) {
+  if (version == nullptr || version->event == shown.version.event) return false;
+  const auto entry = decode_entry(version->value);
+  return entry && content_digest(*entry) != content_digest(shown.entry);
+}
+
 }  // namespace
 
 void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller) {
@@ -79,8 +86,9 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std
   if (open == opens.rend()) return std::nullopt;
   // A reader takes what stands behind one name for one version, also if two daemons put it.
   const auto known = [&](const Shown& shown) {
-    const bool is_known =
-        std::any_of(shown.dots.begin(), shown.dots.end(), [&](const Dot& dot) { return open->knows(dot); });
+    const bool is_known = std::any_of(shown.dots.begin(), shown.dots.end(), [&](const Dot& dot) {
+      return open->knows(dot) && !gives_only_attributes(state.row.find(dot), shown);
+    });
     return is_known ? shown.dots : std::vector<Dot>();
   };
   if (auto dots = known(now); !dots.empty()) return Seen{now, std::move(dots)};

@@ -200,6 +200,24 @@ class TwoReleases(LabTest):
         hold(b"edited")
 
 
+@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
+class FoldersOfTwoReleases(LabTest):
+    def test_ordinary_folders_merge_and_a_private_one_stays_apart(self):
+        self.lab.lab("kill", 3)
+        must(os.path.join(OTHER, "kinfs"), "lab", "start", self.lab.root, "3")
+        wait_until(lambda: all(self.lab.status(h)["safe"] for h in self.lab.each()), 60, "all is well")
+        self.lab.cut(3)
+        for host, mode in ((1, 0o700), (3, 0o755)):
+            os.mkdir(self.path(host, "both"), 0o755)
+            os.mkdir(self.path(host, "both", "d"), mode)
+            write(self.path(host, "both", "d", f"{mode:o}"), "text")
+        self.lab.heal()
+        self.lab.agree(["both"], self.folder, 20)
+        sibling = self.lab.siblings("d", os.path.join(self.folder, "both"), 20)
+        for folder in (self.path(host, "both", name) for host in self.lab.each() for name in ("d", sibling)):
+            wait_until(lambda: os.listdir(folder) == [f"{stat.S_IMODE(os.stat(folder).st_mode):o}"], 20, folder)
+
+
 if __name__ == "__main__":
     if "--make" in sys.argv:
         make(sys.argv[sys.argv.index("--make") + 1])

@@ -49,10 +49,10 @@ class Identity : public Hosts {
     }
   }
   /// `big`, which begins with A as b has it open, and with K since.
-  Result<Mount::Open> open_on_b_and_saved_on_a() {
+  Result<Mount::Open> open_on_b_and_saved_on_a(OpenFlags flags = kAppend) {
     EXPECT_TRUE(a.write("big", three_blocks('A')));
     later();
-    auto file = b.open("big", kAppend);
+    auto file = b.open("big", flags);
     EXPECT_TRUE(a.write("big", three_blocks('K')));
     later();
     return file;
@@ -420,7 +420,7 @@ TEST_F(Identity, FsyncBesideAVersionThatIsNotKnownHereIsNotForgotten) {
 }
 
 TEST_F(Identity, FsyncDoesNotSpeakForAVersionThatAnOpenTakesOverMeanwhile) {
-  const auto file = open_on_b_and_saved_on_a();
+  const auto file = open_on_b_and_saved_on_a({.write = true, .append = true});
   MUST(file);
   std::optional<Result<Unit>> synced;
   std::optional<Result<Opened>> opened;

@@ -163,7 +163,9 @@ TEST_F(Races, ADirectoryThatCameAndWentMeanwhileIsMadeAnew) {
 TEST_F(Races, ADirectoryWhoseNameIsRefusedIsRemoved) {
   before_put(1, [&] { MUST(b.write("d", "a file")); });
   REFUSED(a.mkdir("d"), Errc::kExists);
-  EXPECT_TRUE(is_removed(directory_id(root_directory(), "d", 1)));
+  NewDirectory made{root_directory(), 0, "d", {}};
+  made.attributes.uid = a.caller.uid;
+  EXPECT_TRUE(is_removed(id_of_new(made, 1)));
 }
 
 TEST_F(LostAnswers, AnAppendThatOthersHaveContinued) {

@@ -523,7 +523,7 @@ TEST_F(Siblings, AnotherProcessReplacesWhatIsShownNow) {
 TEST_F(Siblings, WhatIsOnlyOpenDoesNotStandInTheWay) {
   MUST(a.write("f", "old"));
   later();
-  const auto file = a.open("f", OpenFlags{true, true, false, false});
+  const auto file = a.open("f", OpenFlags{.read = true, .write = true, .append = true});
   MUST(file);
   MUST(b.write("f", "by b"));
   Change change;
@@ -535,10 +535,10 @@ TEST_F(Siblings, WhatIsOnlyOpenDoesNotStandInTheWay) {
   later();
   MUST(a.mv("f", "g"));
   EXPECT_EQ(a.read_at(*file), "by b again");
-  MUST(a.write_at(*file, 0, "By"));
+  MUST(a.write_at(*file, 0, "!", true));
   MUST(a.close(*file));
   agree({"g"});
-  everywhere("g", "By b again");
+  everywhere("g", "by b again!");
   EXPECT_EQ(c.stat("g")->mode, 0600u);
 }
 

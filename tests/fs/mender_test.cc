@@ -248,6 +248,39 @@ TEST_F(Mending, ASlowRmdirLeavesTheLockThatAnotherHostHasTakenSince) {
   agree({"lock"});
 }
 
+// The directories of two users have two ids. The loser has brought its last one back.
+TEST_F(Mending, TheLoserOfALockLeavesNoDirectoryBesideThatOfAnotherUser) {
+  MUST(a.mkdir("lock"));
+  MUST(a.rmdir("lock"));
+  later();
+  mend();
+  b.caller.uid = 1001;
+  b.client.skew_ms = -500;  // the winner's call began first
+  before_put(1, [this] { MUST(b.mkdir("lock")); });
+  REFUSED(a.mkdir("lock"), Errc::kExists);
+  mend();
+  agree({"lock"});
+}
+
+// The directory that was replaced is removed like any other.
+TEST_F(Mending, LateFilesBringBackADirectoryThatItsSiblingHasReplaced) {
+  cut(a);
+  b.caller.uid = 1001;
+  MUST(a.mkdir("d"));
+  MUST(b.mkdir("d"));
+  heal();
+  const auto sibling = a.ls().back();
+  cut(b);
+  MUST(b.write("d/late", "text"));
+  MUST(a.mv(sibling, "d"));
+  heal();
+  mend();
+  later();
+  const auto names = a.ls();
+  ASSERT_EQ(names.size(), 2u);
+  EXPECT_TRUE(a.exists(names[0] + "/late") || a.exists(names[1] + "/late"));
+}
+
 TEST_F(Mending, ADirectoryThatGoesBackSurvivesTheLateRemovalOfItsName) {
   const auto removal = close_loop(0);
   mend();

@@ -1,7 +1,8 @@
 kinfs_layer_root(sim tests/sim)
 add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc tree_menders.cc
-            file_workload.cc branch_checker.cc document_workload.cc)
+            file_workload.cc branch_checker.cc document_workload.cc
+            writer_workload.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
@@ -84,7 +85,7 @@ set_tests_properties(sim_seeds_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 # The same with programs that work in mounts.
 add_test(NAME sim_files COMMAND kinfs-sim --files --seeds 1..100)
 set(file_bugs ack-before-save prefix-supersede retry-is-new-event
-              leave-late-edits leave-late-files leave-loops leave-old-names take-unseen)
+              leave-late-edits leave-late-files leave-loops leave-old-names take-unseen forget-writers)
 string(REPLACE ";" "," file_bugs "${file_bugs}")
 add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..800 --bug ${file_bugs})
 add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)

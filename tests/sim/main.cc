@@ -19,6 +19,7 @@
 #include "sim/file_workload.h"
 #include "sim/scenario.h"
 #include "sim/workload.h"
+#include "sim/writer_workload.h"
 
 namespace {
 
@@ -71,6 +72,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"leave-loops", PlantedBug::kLeaveLoops},
     {"leave-old-names", PlantedBug::kLeaveOldNames},
     {"leave-late-edits", PlantedBug::kLeaveLateEdits},
+    {"forget-writers", PlantedBug::kForgetWriters},
     {"take-unseen", PlantedBug::kTakeUnseen},
     {"look-once", PlantedBug::kLookOnce},
     {"vouch-for-contested", PlantedBug::kVouchForContested},
@@ -101,7 +103,7 @@ const std::string& name_of(PlantedBug bug) {
 
 RunResult run(const RunOptions& options) {
   if (options.power) return run_documents(options);
-  return options.files ? run_files(options) : run_seed(options);
+  return options.files ? with_writers(run_files(options), options) : run_seed(options);
 }
 
 int run_one(const RunOptions& options) {

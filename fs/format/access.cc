@@ -1,0 +1,119 @@
+// See access.h. Hosts must agree on ids, so Access and its bytes may never change.
+#include "fs/format/access.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "fs/format/keys.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr std::uint32_t kMayList = 05;  // read and search
+constexpr std::uint32_t kMayWrite = 02;
+constexpr std::uint32_t kStickyBit = 01000;
+constexpr std::uint32_t kNotOwners = 077;
+
+/// What a directory allows, without the differences that give nobody a right. Its owner can take any right.
+struct Access {
+  std::uint32_t uid = 0;
+  std::uint32_t gid = 0;  // 0 if its members have the rights of all others
+  std::uint32_t group = 0, others = 0;
+  bool is_sticky = false;
+  bool operator==(const Access&) const = default;
+};
+
+Access access_of(const DirectoryAttributes& attributes) {
+  Access out{.uid = attributes.uid, .group = attributes.mode >> 3 & 07, .others = attributes.mode & 07};
+  if (attributes.gid == attributes.uid) out.group = (out.group & kMayList) | (out.others & kMayWrite);
+  if (out.group != out.others) out.gid = attributes.gid;
+  out.is_sticky = (attributes.mode & kStickyBit) != 0 && ((out.group | out.others) & kMayWrite) != 0;
+  return out;
+}
+
+bool is_private(const DirectoryAttributes& attributes) {
+  return (attributes.mode & attributes.mode >> 3 & kMayList) != kMayList;
+}
+
+/// Returns the events of the calls of mkdir(2) from which `version` stems; none if an older release has changed it.
+std::set<EventId> makings_in(const Version& version, const DirectoryAttributes& attributes) {
+  std::set<EventId> out;
+  for (const auto& ancestor : version.lineage) out.insert(ancestor.event);
+  // Only mkdir(2) sets all attributes at once, in each release.
+  const auto set = attributes.mode_set;
+  if (out.empty() && set != Hlc{} && attributes.owner_set == set && attributes.mtime_set == set) {
+    out.insert(version.event);
+  }
+  return out;
+}
+
+/// Leaves in `out` the rights that `other` gives too. The order of several calls does not matter.
+void narrow(DirectoryAttributes* out, const DirectoryAttributes& other) {
+  out->mode = (out->mode & other.mode) | ((out->mode | other.mode) & (kStickyBit | 0700));
+  if (out->uid != other.uid || out->gid != other.gid) out->mode &= ~kNotOwners;
+  if (out->uid != other.uid) out->uid = 0;
+  out->gid = std::min(out->gid, other.gid);
+}
+
+}  // namespace
+
+bool has_same_access(const DirectoryAttributes& a, const DirectoryAttributes& b) {
+  return access_of(a) == access_of(b);
+}
+
+DirectoryId id_of_new(const NewDirectory& made, std::uint64_t generation) {
+  const auto access = access_of(made.attributes);
+  Bytes name(made.name);
+  if (access != Access{.uid = made.parent_uid, .group = kMayList, .others = kMayList}) {
+    name.push_back('\0');  // no name has this byte
+    append_be32(name, access.uid);
+    append_be32(name, access.gid);
+    append_be32(name, (access.is_sticky ? kStickyBit : 0) | access.group << 3 | access.others);
+  }
+  return directory_id(made.parent, name, generation);
+}
+
+std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t generation) {
+  auto closed = made;  // cp -a and tar make a directory private, and give it its mode when it is full
+  closed.attributes.mode = 0700;
+  std::vector<DirectoryId> out{id_of_new(made, generation)};
+  for (const auto& id : {directory_id(made.parent, made.name, generation), id_of_new(closed, generation)}) {
+    if (std::find(out.begin(), out.end(), id) == out.end()) out.push_back(id);
+  }
+  return out;
+}
+
+std::vector<Ancestor> makings_of(const Row& row) {
+  std::set<EventId> events;
+  for (const auto& version : row.versions) {
+    const auto attributes = decode_attributes(version.value);
+    if (attributes && !version.tombstone) events.merge(makings_in(version, *attributes));
+  }
+  std::vector<Ancestor> out;
+  for (const auto& event : events) {
+    if (out.size() < kMaxLineage) out.push_back({event, Hlc{}, {}});
+  }
+  return out;
+}
+
+void keep_private(const Row& row, DirectoryAttributes* merged) {
+  if (row.versions.size() < 2) return;
+  std::set<std::set<EventId>> stems;
+  std::optional<DirectoryAttributes> closed;
+  for (const auto& version : row.versions) {
+    const auto attributes = decode_attributes(version.value);
+    if (!attributes || version.tombstone) continue;
+    if (auto makings = makings_in(version, *attributes); !makings.empty()) stems.insert(std::move(makings));
+    if (!is_private(*attributes)) continue;
+    if (!closed) closed = *attributes;
+    narrow(&*closed, *attributes);
+  }
+  if (stems.size() < 2 || !closed) return;
+  merged->mode = closed->mode;
+  merged->uid = closed->uid;
+  merged->gid = closed->gid;
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,44 @@
+// Keeps what was put into a private directory private when another host makes a directory of the same name.
+//
+// The owner and the rights with which a directory is made are part of its id. So directories that differ in them are
+// two, and their names become siblings, on hosts of all releases.
+//
+// chmod(2) and chown(2) cannot change an id. Directories that were made alike are one, also if one of them was made
+// private afterwards. The versions of its own row therefore say from which calls of mkdir(2) they stem, and a private
+// version is never opened up by one that stems from other calls. Pure functions.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "fs/format/entry.h"
+
+namespace kinfs::fs {
+
+/// Whether both directories have one owner, and give all other users the same rights. The usual umasks 022 and 002 make
+/// no difference if the group is the owner's own, which has the owner's number.
+bool has_same_access(const DirectoryAttributes& a, const DirectoryAttributes& b);
+
+/// A call of mkdir(2).
+struct NewDirectory {
+  DirectoryId parent{};
+  std::uint32_t parent_uid = 0;
+  std::string_view name;
+  DirectoryAttributes attributes;
+};
+
+/// Returns the id of the directory. One that all may read, made by the owner of its parent, has the id that releases up
+/// to 08eb0ba give to each directory: such directories also merge during an upgrade.
+DirectoryId id_of_new(const NewDirectory& made, std::uint64_t generation);
+/// Returns the ids that an earlier directory of this name and owner may have, the most likely first.
+std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t generation);
+
+/// Returns the lineage for a version of a directory's own row that supersedes all of `row`: the calls of mkdir(2) from
+/// which it stems.
+std::vector<Ancestor> makings_of(const Row& row);
+/// Gives `merged` the owner and mode of the private versions of `row`, if its versions stem from different calls of
+/// mkdir(2). Of several private ones it gets the rights that all give; if their owners differ, it belongs to root.
+void keep_private(const Row& row, DirectoryAttributes* merged);
+
+}  // namespace kinfs::fs

@@ -1,0 +1,111 @@
+"""Tests that a program which keeps a file open for writing never overwrites what another host has saved meanwhile."""
+import mmap
+import os
+import sqlite3
+import subprocess
+import sys
+import tempfile
+
+import lab as e2e
+from lab import LabTest, must, read, wait_until, write
+
+# Keeps a database open, and carries out each line of its input.
+DATABASE = """import sqlite3, sys
+database = sqlite3.connect(sys.argv[1], isolation_level=None)
+for line in sys.stdin:
+    database.execute(line).fetchall()
+    print(flush=True)
+database.close()
+"""
+
+
+class Near(LabTest):
+    def arrive(self, source, target):
+        """Waits until what was written on one host is on the other."""
+        for host in (source, target):
+            self.assertEqual(self.lab.kinfs(host, "sync").returncode, 0)
+
+    def hold_texts(self, folder, *wanted):
+        def texts():
+            return sorted(read(self.path(2, folder, name)) for name in os.listdir(self.path(2, folder)))
+        wait_until(lambda: texts() == sorted(wanted), 10, lambda: f"{wanted} in {folder}: {texts()}")
+
+    def test_a_shared_map_overwrites_nothing_whatever_other_programs_do(self):
+        others = {"cat": "cat f", "chmod": "chmod 600 f", "touch": "touch f", "mv": "mv f g", "open": ": <> f"}
+        for host, other in ((1, 3), (3, 1)):
+            for name, command in others.items():
+                with self.subTest(f"{command} on host {host}"):
+                    folder = f"{name}{host}"
+                    os.mkdir(self.path(host, folder))
+                    write(self.path(host, folder, "f"), "....")
+                    with open(self.path(host, folder, "f"), "r+b") as file:
+                        pages = mmap.mmap(file.fileno(), 0)
+                    with pages:
+                        self.assertEqual(pages[:], b"....")
+                        wait_until(lambda: read(self.path(other, folder, "f")) == b"....", 5, "the file")
+                        must("sh", "-c", "printf them > f", cwd=self.path(other, folder))
+                        self.arrive(other, host)
+                        pages[:2] = b"me"
+                        must("sh", "-c", command, cwd=self.path(host, folder))
+                        pages[2:3] = b"!"
+                    self.hold_texts(folder, b"me!.", b"them")
+
+    def test_the_newer_version_shows_once_the_writer_has_ended(self):
+        write(self.path(3, "f"), "base")
+        with open(self.path(3, "f"), "r+b"):
+            wait_until(lambda: read(self.path(1, "f")) == b"base", 5, "the file")
+            write(self.path(1, "f"), "a longer text")
+            self.arrive(1, 3)
+            self.assertEqual(must("cat", self.path(3, "f")), b"base")
+        self.lab.hold({"f": "a longer text"}, self.folder)
+
+    def test_a_log_that_is_open_shows_the_lines_of_other_hosts(self):
+        with open(self.path(3, "log"), "ab", buffering=0) as log:
+            log.write(b"1")
+            os.fsync(log.fileno())
+            self.lab.hold({"log": "1"}, self.folder)
+            write(self.path(1, "log"), "2", mode="a")
+            self.lab.hold({"log": "12"}, self.folder)
+            log.write(b"3")
+        self.lab.hold({"log": "123"}, self.folder)
+
+    def test_an_idle_database_keeps_the_commit_of_another_host(self):
+        def start(host):
+            command = [sys.executable, "-c", DATABASE, self.path(host, "c.db")]
+            return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+
+        def execute(program, *statements):
+            for statement in statements:
+                program.stdin.write(statement.encode() + b"\n")
+                self.assertEqual(program.stdout.readline(), b"\n")
+
+        def rows():
+            found = set()
+            for name in filter(lambda n: n.endswith(".db"), os.listdir(self.path(2))):
+                with tempfile.TemporaryDirectory() as folder:
+                    write(os.path.join(folder, name), read(self.path(2, name)))
+                    database = sqlite3.connect(os.path.join(folder, name))
+                    found |= {row[0] for row in database.execute("select * from t")}
+                    database.close()
+            return found
+
+        with start(1) as first:
+            execute(first, "pragma journal_mode=wal", "create table t(x)")
+        with start(1) as idle:
+            execute(idle, "insert into t values('desktop')")
+            self.arrive(1, 3)
+            wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
+            with start(3) as other:
+                execute(other, "insert into t values('laptop')")
+            self.arrive(3, 1)
+            must("cat", self.path(1, "c.db"))
+        self.arrive(1, 2)
+        self.assertEqual(rows(), {"desktop", "laptop"})
+
+
+class Roaming(Near):
+    options = ("--roaming",)  # host 1 is near
+
+
+if __name__ == "__main__":
+    e2e.main()

@@ -1,0 +1,246 @@
+// A program keeps a file open for writing while another host saves it. Nothing that happens on its mount meanwhile lets
+// it overwrite that save.
+#include <set>
+#include <string>
+
+#include "mount_fixture.h"
+
+namespace kinfs::fs::test {
+namespace {
+
+class LongWriters : public Hosts {
+ protected:
+  using Texts = std::multiset<std::string>;
+  static constexpr std::int64_t kHourMs = 3'600'000;
+  static constexpr OpenFlags kInPlace{.read = true, .write = true};
+  static constexpr OpenFlags kAtEnd{.read = true, .write = true, .append = true};
+
+  /// A program on host a opens and reads the file. Other programs make the following calls.
+  void open_on_a(OpenFlags flags = kInPlace) {
+    MUST(a.write("f", "base"));
+    later();
+    const auto opened = a.open("f", flags);
+    MUST(opened);
+    file = *opened;
+    ASSERT_EQ(a.read_at(file), "base");
+    a.caller.thread = 20;
+  }
+  void save_on_b(int times = 1) {
+    for (int save = 1; save < times; ++save) MUST(b.write("f", std::to_string(save)));
+    MUST(b.write("f", "theirs"));
+    later(kHourMs);
+  }
+  void save_and_close() {
+    MUST(a.write_at(file, 0, "mine"));
+    MUST(a.close(file));
+  }
+  Result<Attr> change(const Change& what, std::uint64_t handle = 0) {
+    return cluster.wait(a.fs.setattr(file.node, what, handle, a.caller));
+  }
+  static Change mode_of(std::uint32_t mode) {
+    Change out;
+    out.mode = mode;
+    return out;
+  }
+  static Change size_of(std::uint64_t size) {
+    Change out;
+    out.size = size;
+    return out;
+  }
+  /// Returns the texts of all files.
+  Texts texts() {
+    later();
+    Texts out;
+    for (const auto& name : c.ls()) out.insert(c.read(name));
+    return out;
+  }
+
+  Mount::Open file;
+};
+
+TEST_F(LongWriters, AReaderLeavesTheWriterOnItsVersion) {
+  open_on_a();
+  save_on_b();
+  EXPECT_EQ(a.read("f"), "base");
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs"}));
+}
+
+TEST_F(LongWriters, TheMountShowsTheNewerVersionOnceTheWriterHasClosed) {
+  open_on_a();
+  save_on_b();
+  EXPECT_EQ(a.read("f"), "base");
+  MUST(a.close(file));
+  EXPECT_EQ(a.read("f"), "theirs");
+  agree({"f"});
+}
+
+TEST_F(LongWriters, ASecondWriterSharesTheVersionOfTheFirst) {
+  open_on_a();
+  save_on_b();
+  const auto second = a.open("f", kInPlace);
+  MUST(second);
+  MUST(a.write_at(*second, 4, "2"));
+  MUST(a.close(*second));
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine2", "theirs"}));
+}
+
+TEST_F(LongWriters, AChangeOfModeGoesToTheNewerVersionAndMakesNoSibling) {
+  open_on_a();
+  save_on_b(500);
+  EXPECT_EQ(change(mode_of(0600)).value().mode, 0600u);
+  EXPECT_EQ(texts(), Texts{"theirs"});
+  EXPECT_EQ(c.stat("f").value().mode, 0600u);
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs"}));
+}
+
+TEST_F(LongWriters, AChangeOfModeThatMergesWithAnEditIsNoBaseForTheWriter) {
+  open_on_a();
+  cut(b);
+  save_on_b();
+  MUST(change(mode_of(0600)));
+  heal();
+  MUST(change(mode_of(0640), file.handle));
+  EXPECT_EQ(texts(), Texts{"theirs"});
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs"}));
+}
+
+TEST_F(LongWriters, AChangeOfModeThatCrossesAnEditIsNoBaseForTheWriter) {
+  open_on_a();
+  MUST(change(mode_of(0600), file.handle));
+  MUST(b.write("f", "theirs"));
+  MUST(a.flush(file));
+  EXPECT_EQ(texts(), Texts{"theirs"});
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs"}));
+}
+
+TEST_F(LongWriters, AnEditorDoesNotKnowTheEditThatHasMergedWithAChangeOfMode) {
+  MUST(a.write("f", "base"));
+  later();
+  cut(b);
+  MUST(b.write("f", "theirs"));
+  MUST(cluster.wait(a.fs.setattr(a.node_of("f").value(), mode_of(0600), 0, a.caller)));
+  ASSERT_EQ(a.read("f"), "base");
+  heal();
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs"}));
+}
+
+TEST_F(LongWriters, TheOlderVersionGetsTheModeOfTheNewerOne) {
+  open_on_a();
+  save_on_b();
+  MUST(cluster.wait(b.fs.setattr(b.node_of("f").value(), mode_of(0600), 0, b.caller)));
+  later();
+  EXPECT_EQ(a.read("f"), "base");
+  EXPECT_EQ(a.stat("f").value().mode, 0600u);
+}
+
+TEST_F(LongWriters, ARenameMovesTheNewerVersionAndLeavesTheWriterOnItsOwn) {
+  open_on_a();
+  save_on_b();
+  MUST(a.mv("f", "g"));
+  everywhere("f", "error: f");
+  EXPECT_EQ(c.read("g"), "theirs");
+  EXPECT_EQ(a.read_at(file), "base");
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs"}));
+  EXPECT_EQ(c.read("g"), "mine");
+}
+
+TEST_F(LongWriters, AnAppendOfAnotherProgramLeavesTheWriterOnItsVersion) {
+  open_on_a();
+  save_on_b();
+  const auto log = a.open("f", kAtEnd);
+  MUST(log);
+  MUST(a.write_at(*log, 0, "+", true));
+  MUST(a.close(*log));
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine+", "theirs"}));
+}
+
+TEST_F(LongWriters, ATruncationThroughAnOldHandleReplacesOnlyWhatItKnew) {
+  open_on_a();
+  save_on_b();
+  MUST(change(size_of(0), file.handle));
+  save_and_close();
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs"}));
+}
+
+TEST_F(LongWriters, OtherProgramsOverwriteOnlyWhatTheMountShows) {
+  open_on_a();
+  save_on_b();
+  MUST(a.write("f", "from a script"));
+  EXPECT_EQ(texts(), (Texts{"from a script", "theirs"}));
+}
+
+TEST_F(LongWriters, ARenameOverTheFileReplacesOnlyWhatTheMountShows) {
+  open_on_a();
+  save_on_b();
+  MUST(a.write("new", "from a script"));
+  MUST(a.mv("new", "f"));
+  EXPECT_EQ(texts(), (Texts{"from a script", "theirs"}));
+}
+
+// gzip(1), or a move to another disk, has copied the older version.
+TEST_F(LongWriters, ARemovalTakesOnlyWhatTheMountShows) {
+  open_on_a();
+  save_on_b();
+  EXPECT_EQ(a.read("f"), "base");
+  MUST(a.rm("f"));
+  everywhere("f", "theirs");
+  MUST(a.rm("f"));
+  agree({});
+}
+
+TEST_F(LongWriters, AHandleThatAppendsLetsTheFileFollowOtherHosts) {
+  open_on_a(kAtEnd);
+  save_on_b();
+  EXPECT_EQ(a.read("f"), "theirs");
+  MUST(a.write_at(file, 0, "+", true));
+  MUST(a.close(file));
+  EXPECT_EQ(texts(), Texts{"theirs+"});
+}
+
+TEST_F(LongWriters, AHandleThatAppendsAndThenTruncatesReplacesOnlyWhatItKnew) {
+  open_on_a(kAtEnd);
+  save_on_b();
+  MUST(a.write_at(file, 0, "+", true));
+  MUST(a.flush(file));
+  EXPECT_EQ(texts(), Texts{"theirs+"});
+  MUST(change(size_of(0), file.handle));
+  MUST(a.write_at(file, 0, "mine", true));
+  MUST(a.flush(file));
+  EXPECT_EQ(texts(), (Texts{"mine", "theirs+"}));
+  MUST(a.write_at(file, 0, "MINE"));
+  MUST(a.close(file));
+  EXPECT_EQ(texts(), (Texts{"MINE", "theirs+"}));
+}
+
+TEST_F(LongWriters, AChangeOfModeAfterAnAppendOverwritesNothing) {
+  open_on_a(kAtEnd);
+  MUST(a.write_at(file, 0, "+", true));
+  MUST(a.flush(file));
+  MUST(b.write("f", "theirs"));
+  MUST(change(mode_of(0600)));
+  MUST(a.close(file));
+  EXPECT_EQ(texts(), Texts{"theirs"});
+}
+
+TEST_F(LongWriters, AWriterAloneSavesWithoutSiblings) {
+  open_on_a();
+  for (int save = 1000; save < 1500; ++save) {
+    MUST(a.write_at(file, 0, std::to_string(save)));
+    MUST(a.flush(file));
+    ASSERT_EQ(a.read("f"), std::to_string(save));
+    if (save % 50 == 0) MUST(cluster.wait(b.fs.setattr(b.node_of("f").value(), mode_of(0600), 0, b.caller)));
+    later();
+  }
+  EXPECT_EQ(texts(), Texts{"1499"});
+}
+
+}  // namespace
+}  // namespace kinfs::fs::test
