@@ -263,6 +263,7 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
   if (!file || !file->attached) file = files_.find_at(node, what.at);  // opened meanwhile
   shared_.inodes.unbind(node);
   if (file) files_.detach(file);
+  publisher_.log_ends(what.at);
   co_return true;
 }
 

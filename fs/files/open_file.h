@@ -73,6 +73,8 @@ struct OpenFile {
   int writes = 0;                 // calls that are changing `content`
   std::int64_t used_ms = 0;       // the time of the last open or read
   Writers writers;
+  /// Set while this mount has commits in the log of the file, which is a database: when it last said so at once.
+  std::optional<std::int64_t> logged_ms;
 
   bool unpublished() const { return attached && (changes != published || pending); }
   /// Whether another version must not replace this one now, because a change would be lost.

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <memory>
+#include <string_view>
 #include <tuple>
 #include <utility>
+
+#include "fs/merge/lineage.h"
 
 namespace kinfs::fs {
 namespace {
@@ -12,6 +15,8 @@ constexpr std::int64_t kPublishMs = 4'000;         // tick() puts changes that a
 constexpr std::int64_t kRetryMs = 1'000;           // after a put of tick() failed
 constexpr std::size_t kMostPutsAtOnce = 1000;      // of background puts and publish_all()
 constexpr std::size_t kClosedFileBytes = 4 << 10;  // memory of a closed file without its content
+constexpr std::int64_t kLoggedMs = 1'000;          // a busy log leaves the puts of its database to tick()
+constexpr std::string_view kLogSuffix = "-wal";
 
 /// Whether a put that failed with `code` can never succeed. After any other error the put may have taken effect on
 /// some host. It is then repeated with the same event, because a new event would conflict with it.
@@ -35,7 +40,38 @@ void set_attributes(const Change& change, Entry* entry) {
   if (change.atime_ns) entry->atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
 }
 
+/// Returns null if `log` is not the name of a log, or no program here may write to its database.
+FilePtr Publisher::database_of(const RowId& log) const {
+  if (!log.name.ends_with(kLogSuffix)) return nullptr;
+  for (auto& file : files_.at({log.directory, log.name.substr(0, log.name.size() - kLogSuffix.size())})) {
+    if (file->writers.keep_base()) return std::move(file);
+  }
+  return nullptr;
+}
+
+void Publisher::log_ends(const RowId& at) {
+  const auto database = database_of(at);
+  if (!database || !std::exchange(database->logged_ms, std::nullopt)) return;
+  database->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
+  if (!database->publishing) publish_later(database);
+}
+
+/// Puts a version of the database before the changes of `log` are put. The caller holds no lock of a row.
+Task<Unit> Publisher::log_changes(FilePtr log) {
+  if (log->size() == 0) log_ends(log->at);
+  const auto database = log->size() == 0 ? nullptr : database_of(log->at);
+  if (!database) co_return Unit{};
+  const auto now_ms = shared_.env.mono_ms();
+  database->touch(now_ms, shared_.env.wall_ns());
+  if (database->logged_ms && now_ms - *database->logged_ms < kLoggedMs) co_return Unit{};
+  database->logged_ms = now_ms;
+  const Use use(database);
+  (void)co_await publish(database, false);  // after an error, tick() tries again
+  co_return Unit{};
+}
+
 Task<Result<Unit>> Publisher::publish(FilePtr file, bool sync) {
+  if (file->unpublished() && file->at.name.ends_with(kLogSuffix)) co_await log_changes(file);
   for (;;) {
     const RowId at = file->at;
     const auto lock = co_await shared_.rows.lock(at);
@@ -134,7 +170,10 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   }
   const auto* shown = file->shown ? &*file->shown : nullptr;
   entry = entry_on_top(std::move(entry), &file->base->view, shown);
+  // The database keeps the plain name when its log ends: SQLite writes nothing back to a file that has moved.
+  if (entry.branch && shown->plain && is_logged(shown->version)) entry.branch->hlc = shared_.client.next_hlc();
   auto version = shared_.rows.version(file->base, file->dots, shown, entry);
+  if (file->logged_ms) say_logged(version);
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
   file->pending =
       shared_.rows.keeping_names(shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version)));

@@ -1,5 +1,9 @@
 // Puts the changes of open files into their rows, and bounds how much unsent data waits in memory.
 //
+// SQLite commits to a write-ahead log, NAME-wal, and leaves the database as it is for hours. Applied to what another
+// host has made of the database meanwhile, the log would overwrite that. So each change of a log is an edit of its
+// database too (say_logged).
+//
 // Invariant: a put with an unknown outcome is repeated with the same event before any other put of its row.
 //
 // Threading: inside the strand.
@@ -44,6 +48,9 @@ class Publisher {
   /// Notes that `version` of `entry` has been put for `file`. `state` is the row's state after the put, or null if
   /// that is unknown.
   void published(const FilePtr& file, const RowPtr& state, const Entry& entry, const Version& version);
+  /// Notes that the file at row `at` is removed or empty. If it was the write-ahead log of a database that is open
+  /// here, a new version of the database says so.
+  void log_ends(const RowId& at);
   /// Publishes all files, and returns the first error. Stops early after a timeout, because no host answers then.
   Task<Result<Unit>> publish_all();
   /// Returns the names of files with unpublished changes, and of those that a failed put has replaced, for the log.
@@ -62,6 +69,8 @@ class Publisher {
   void tick();
 
  private:
+  FilePtr database_of(const RowId& log) const;
+  Task<Unit> log_changes(FilePtr log);
   Task<Result<Unit>> sync_published(FilePtr file);
   Task<Result<bool>> put_file(FilePtr file, bool sync);
   void give_up(const FilePtr& file, const Error& why);

@@ -13,6 +13,7 @@ constexpr std::size_t kChunkBytes = 64;  // the most that a root holds
 const Bytes kPlaced = "p";
 const Bytes kWent = "w";
 const Bytes kUndone = "u";
+const Bytes kLogged = "l";
 
 bool is_undone(const Ancestor& ancestor) { return !is_note(ancestor) && ancestor.root == kUndone; }
 
@@ -101,6 +102,18 @@ void say_made_over(Version& version, const Version& marker) {
 bool is_first(const Version& version) { return version.lineage.empty() || is_note(version.lineage.front()); }
 
 bool is_name_by_mender(const Version& version) { return version.lineage.size() == 1 && is_first(version); }
+
+void say_logged(Version& version) {
+  auto& lineage = version.lineage;
+  if (is_first(version)) return;  // it is no other version's part
+  std::erase_if(lineage, [](const Ancestor& a) { return is_note(a) && a.root == kLogged; });
+  lineage.insert(lineage.begin() + 1, {EventId{}, version.hlc, kLogged});
+  lineage.resize(std::min(lineage.size(), kMaxLineage));
+}
+
+bool is_logged(const Version& version) {
+  return version.lineage.size() > 1 && is_note(version.lineage[1]) && version.lineage[1].root == kLogged;
+}
 
 void say_back(Version& version, const Version& undone) {
   version.lineage.insert(version.lineage.begin(), {undone.event, undone.hlc, kUndone});

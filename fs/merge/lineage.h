@@ -9,6 +9,7 @@
 //   without a root        the file is a new one, made where the following ones had been removed
 //   with a root of "p"    the file came under its name at that time, from another one
 //   with a root of "w"    the file of this marker went at that time; it is the second one
+//   with a root of "l"    the file is a database, and has commits in its log; it counts only as the second one
 //   the last ones         these have the place where the file went, or from where the directory came
 // Releases before these notes ignore them.
 #pragma once
@@ -53,6 +54,11 @@ bool is_first(const Version& version);
 bool is_name_by_mender(const Version& version);
 /// Whether the version is a marker that removes nothing: see marker_to_keep_names().
 inline bool only_keeps_names(const Version& version) { return version.tombstone && version.lineage.empty(); }
+
+/// Says in a version of a database that commits lie in the write-ahead log beside it. They fit these bytes alone, so
+/// the version counts as an edit, and has the first claim to the name. Call it last.
+void say_logged(Version& version);
+bool is_logged(const Version& version);
 
 /// Says in a version that it brings back what `undone` had replaced.
 void say_back(Version& version, const Version& undone);

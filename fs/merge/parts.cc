@@ -66,6 +66,7 @@ KnownContents::KnownContents(const Row& row) {
 
 /// Returns the events of `part` and of its newest ancestors that have the same content.
 std::vector<EventId> KnownContents::events_of_content(const Part& part) const {
+  if (is_logged(*part.version)) return {part.version->event};
   std::vector<EventId> out;
   for (const auto& event : own_events(*part.version)) {
     const auto known = contents_.find(event);

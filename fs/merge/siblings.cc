@@ -323,6 +323,11 @@ bool beats(const Group& a, const Group& b) {
   if (a.is_directory() && a.latest().entry.directory_id != b.latest().entry.directory_id) {
     return a.latest().entry.directory_id < b.latest().entry.directory_id;
   }
+  // The log has a plain name, and a database program would apply it to any version that it finds there.
+  const auto has_log = [](const Group& g) {
+    return std::any_of(g.members.begin(), g.members.end(), [](const Part* m) { return is_logged(*m->version); });
+  };
+  if (has_log(a) != has_log(b)) return has_log(a);
   return rank(b.branch) < rank(a.branch);
 }
 

@@ -69,38 +69,56 @@ class Near(LabTest):
             log.write(b"3")
         self.lab.hold({"log": "123"}, self.folder)
 
+    def start(self, host):
+        command = [sys.executable, "-c", DATABASE, self.path(host, "c.db")]
+        return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+
+    def execute(self, program, *statements):
+        for statement in statements:
+            program.stdin.write(statement.encode() + b"\n")
+            self.assertEqual(program.stdout.readline(), b"\n")
+
+    def use(self, host, *statements):
+        with self.start(host) as program:
+            self.execute(program, *statements)
+
+    def rows(self):
+        """Returns the rows of all versions of the database."""
+        self.arrive(1, 2)
+        found = set()
+        for name in filter(lambda n: n.endswith(".db"), os.listdir(self.path(2))):
+            with tempfile.TemporaryDirectory() as folder:
+                write(os.path.join(folder, name), read(self.path(2, name)))
+                database = sqlite3.connect(os.path.join(folder, name))
+                found |= {row[0] for row in database.execute("select * from t")}
+                database.close()
+        return found
+
     def test_an_idle_database_keeps_the_commit_of_another_host(self):
-        def start(host):
-            command = [sys.executable, "-c", DATABASE, self.path(host, "c.db")]
-            return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
-
-        def execute(program, *statements):
-            for statement in statements:
-                program.stdin.write(statement.encode() + b"\n")
-                self.assertEqual(program.stdout.readline(), b"\n")
-
-        def rows():
-            found = set()
-            for name in filter(lambda n: n.endswith(".db"), os.listdir(self.path(2))):
-                with tempfile.TemporaryDirectory() as folder:
-                    write(os.path.join(folder, name), read(self.path(2, name)))
-                    database = sqlite3.connect(os.path.join(folder, name))
-                    found |= {row[0] for row in database.execute("select * from t")}
-                    database.close()
-            return found
-
-        with start(1) as first:
-            execute(first, "pragma journal_mode=wal", "create table t(x)")
-        with start(1) as idle:
-            execute(idle, "insert into t values('desktop')")
+        self.use(1, "pragma journal_mode=wal", "create table t(x)")
+        with self.start(1) as idle:
+            self.execute(idle, "insert into t values('desktop')")
             self.arrive(1, 3)
-            wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
-            with start(3) as other:
-                execute(other, "insert into t values('laptop')")
+            self.use(3, "insert into t values('laptop')")
             self.arrive(3, 1)
             must("cat", self.path(1, "c.db"))
-        self.arrive(1, 2)
-        self.assertEqual(rows(), {"desktop", "laptop"})
+        self.assertEqual(self.rows(), {"desktop", "laptop"})
+
+    def test_the_log_of_an_idle_database_is_not_applied_to_what_another_host_has_committed(self):
+        self.use(1, "pragma journal_mode=wal", "create table t(x)")
+        self.arrive(1, 3)
+        self.lab.cut(3)
+        self.addCleanup(self.lab.heal)
+        with self.start(1) as idle:
+            self.execute(idle, "insert into t values('desktop')")
+            self.use(3, "insert into t values('laptop')")
+            self.lab.heal()
+            wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
+            self.arrive(1, 3)
+            self.use(3, "select * from t")
+            self.arrive(3, 1)
+            self.execute(idle, "insert into t values('later')")
+        self.assertEqual(self.rows(), {"desktop", "laptop", "later"})
 
 
 class Roaming(Near):

@@ -242,5 +242,88 @@ TEST_F(LongWriters, AWriterAloneSavesWithoutSiblings) {
   EXPECT_EQ(texts(), Texts{"1499"});
 }
 
+/// The calls of SQLite with a write-ahead log. The text of the database grows by what the log had.
+class DatabaseLogs : public LongWriters {
+ protected:
+  void SetUp() override {
+    MUST(a.write("db", "base"));
+    later();
+  }
+  struct Database {
+    Mount& host;
+    Mount::Open file, log;
+  };
+  static Database open(Mount& host) {
+    const auto opened = host.open("db", kInPlace).value();
+    return {host, opened, (host.exists("db-wal") ? host.open("db-wal", kInPlace) : host.create("db-wal")).value()};
+  }
+  void commit(const Database& db, const std::string& text) {
+    MUST(db.host.write_at(db.log, db.host.read_at(db.log).size(), text));
+    MUST(cluster.wait(db.host.fs.fsync(db.log.handle)));
+  }
+  /// The log has pages of the database as it was at first, and overwrites whatever is there now.
+  void close(const Database& db) {
+    if (const auto log = db.host.read_at(db.log); !log.empty()) MUST(db.host.write_at(db.file, 4, log));
+    MUST(cluster.wait(db.host.fs.fsync(db.file.handle)));
+    MUST(db.host.close(db.log));
+    (void)db.host.rm("db-wal");
+    MUST(db.host.close(db.file));
+  }
+  void use(Mount& host, const std::string& text) {
+    const auto db = open(host);
+    if (!text.empty()) commit(db, text);
+    close(db);
+    later();
+  }
+};
+
+TEST_F(DatabaseLogs, ALogIsNeverAppliedToTheDatabaseOfAnotherHost) {
+  cut(c);
+  const auto idle = open(a);
+  commit(idle, "+a");
+  later();
+  use(c, "+c");
+  heal();
+  EXPECT_EQ(c.read("db"), "base");
+  use(c, "");
+  EXPECT_EQ(b.read("db"), "base+a");
+  close(idle);
+  EXPECT_EQ(texts(), (Texts{"base+a", "base+c"}));
+}
+
+TEST_F(DatabaseLogs, ALogThatGrowsDuringACutKeepsItsDatabase) {
+  const auto busy = open(a);
+  commit(busy, "+a");
+  cut(c);
+  use(c, "+c");
+  commit(busy, "+1");
+  commit(busy, "+2");
+  later(5000);
+  heal();
+  use(c, "");
+  close(busy);
+  EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+c"}));
+}
+
+TEST_F(DatabaseLogs, HostsThatTakeTurnsOrOnlyReadMakeNoSiblings) {
+  use(a, "+a");
+  use(c, "+c");
+  cut(c);
+  const auto reader = open(a);
+  later(5000);
+  use(c, "+C");
+  heal();
+  close(reader);
+  EXPECT_EQ(texts(), Texts{"base+C"});
+}
+
+TEST_F(DatabaseLogs, ABusyLogPutsItsDatabaseOnceASecond) {
+  const auto busy = open(a);
+  commit(busy, "+");
+  cluster.calls = {};
+  for (int commits = 0; commits < 100; ++commits) commit(busy, "+");
+  EXPECT_EQ(cluster.calls.puts, 100u);
+}
+
 }  // namespace
 }  // namespace kinfs::fs::test
