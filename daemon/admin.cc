@@ -74,7 +74,7 @@ Json shown_host(const cluster::PeerView& peer, cluster::Time now, bool roams, Na
           {"state", up      ? "up"
                     : heard ? "down"
                             : "unseen"},
-          {"last_seen", heard ? Json(utc(now.wall_ms - (now.mono_ms - peer.last_heard_ms))) : Json()},
+          {"last_seen", heard ? Json(utc(now.wall_ms - (now.real_ms() - peer.last_heard_ms))) : Json()},
           {"full", up && peer.full},
           {"roaming", roams},
           {"reached_by", names},
@@ -550,7 +550,8 @@ Admin::Reach Admin::reach() const {
   bool settled = now_ms - started_ms_ >= kSettleMs;
   for (const auto& peer : node_.peers()) {
     if (peer.member.node == self_ || node_.roams(peer.member.node)) continue;
-    const bool answers = peer.last_answered_ms >= 0 && now_ms - peer.last_answered_ms <= kAnsweredLatelyMs;
+    const bool of_late = peer.is_unasked || now_ms - peer.last_answered_ms <= kAnsweredLatelyMs;
+    const bool answers = peer.last_answered_ms >= 0 && of_late;
     absent += peer.suspected || !answers;
     settled = settled && (peer.suspected || answers);
   }

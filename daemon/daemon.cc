@@ -21,10 +21,12 @@
 #include <random>
 #include <unordered_map>
 
+#include "cluster/net/awake_clock.h"
 #include "cluster/net/introduction.h"
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/admin.h"
+#include "daemon/fresh_answers.h"
 #include "daemon/key_file.h"
 #include "daemon/mending.h"
 #include "daemon/notify.h"
@@ -47,6 +49,7 @@ namespace {
 using cluster::EventLoop;
 
 constexpr std::int64_t kStopPatienceMs = 2000;  // for requests under way when the daemon is told to stop
+constexpr std::uint32_t kRestAfterMs = 15'000;
 constexpr std::int64_t kLookAtPeersMs = 250;
 constexpr std::int64_t kNoteRunMs = 1000;
 constexpr std::int64_t kSweepMs = 1000;
@@ -153,6 +156,7 @@ struct Daemon::Impl {
   };
   std::uint64_t last_client = 0;
   std::unordered_map<std::uint64_t, Waiting> waiting;
+  FreshAnswers fresh_answers;
   std::map<NodeId, bool> was_up;
   std::optional<std::int64_t> stopping_since;
   std::optional<Error> fatal;
@@ -173,6 +177,9 @@ struct Daemon::Impl {
   Result<void> end_founding();
   Result<void> serve(const cluster::KeyPair& keys);
   void on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request, std::uint32_t ttl_ms);
+  void on_fresh_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
+                        std::uint32_t ttl_ms);
+  std::int64_t quiet_ms() const;
   void ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms);
   void reply(const Waiting& to, cluster::Answer answer);
   void hang_up(const Waiting& asker);
@@ -275,7 +282,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
     auto opened = Reception::open(
         config, own.front(), *transport,
         [this](auto connection, auto id, auto request, auto ttl_ms) {
-          ask({Way::kGuest, connection, id, EventLoop::mono_ms() + ttl_ms}, std::move(request), ttl_ms);
+          ask({Way::kGuest, connection, id, cluster::awake_ms() + ttl_ms}, std::move(request), ttl_ms);
         },
         hlc);
     if (!opened) return pass(std::move(opened));
@@ -301,13 +308,14 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
       });
   const auto by = [this](Way way) {
     return [this, way](auto connection, auto id, auto request, auto ttl_ms) {
-      on_request(way, connection, id, std::move(request), ttl_ms);
+      on_fresh_request(way, connection, id, std::move(request), ttl_ms);
     };
   };
   auto listening = cluster::UnixServer::open(loop, config.socket, by(Way::kUnixSocket), hlc);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
   transport->serve(cluster::Visitor::kClient, by(Way::kOtherHost), hlc);
+  transport->when_lines_change([this] { node->wake(Runner::now()); });
   const auto crowded = [this] { return node->crowded(); };
   server->when_crowded(crowded);
   transport->when_crowded(cluster::Visitor::kClient, crowded);
@@ -336,6 +344,7 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
   core.quorum = config.quorum;
   core.reclaim_after_ms = config.reclaim_after_s * 1000;
   if (config.room_mib) core.room_bytes = *config.room_mib << 20;
+  core.rest_after_ms = kRestAfterMs;
   core.run = run_file->name();
   core.last_run = std::move(last_run);
   node = std::make_unique<cluster::Node>(std::move(core), *store, random_seed());
@@ -358,7 +367,7 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
 void Daemon::Impl::start_care() {
   own_requests = std::make_unique<OwnRequests>(
       loop, *node, *store, [this](std::uint64_t number, cluster::Request request, std::uint32_t ttl_ms) {
-        ask({Way::kOwn, 0, number, EventLoop::mono_ms() + ttl_ms}, std::move(request), ttl_ms);
+        ask({Way::kOwn, 0, number, cluster::awake_ms() + ttl_ms}, std::move(request), ttl_ms);
       });
   CanonicalWriter w;
   w.bytes("kinfs tree care").bytes(run_file->name());
@@ -371,7 +380,7 @@ void Daemon::Impl::start_care() {
 
 void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
                               std::uint32_t ttl_ms) {
-  const Waiting asker{way, connection, id, EventLoop::mono_ms() + ttl_ms};
+  const Waiting asker{way, connection, id, cluster::awake_ms() + ttl_ms};
   if (way == Way::kOtherHost && !node->shows_to(transport->visitor_of(cluster::Visitor::kClient, connection))) {
     return reply(asker, Error{Errc::kRefused, "that host is no member of this cluster any more"});
   }
@@ -394,6 +403,25 @@ void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t i
   }
   reply(asker,
         Error{Errc::kRefused, fmt::format("{} takes commands on its own socket only, {}", config.name, config.socket)});
+}
+
+/// Commands go by who is up, so they wait until the node knows that. Mounts ask for introductions by themselves.
+void Daemon::Impl::on_fresh_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
+                                    std::uint32_t ttl_ms) {
+  const auto* command = std::get_if<cluster::AdminRequest>(&request);
+  const bool waits = command != nullptr ? command->command != cluster::kIntroductionCommand
+                                        : std::holds_alternative<cluster::ChangeMemberRequest>(request);
+  if (!waits || way != Way::kUnixSocket) return on_request(way, connection, id, std::move(request), ttl_ms);
+  fresh_answers.ask(*node, Runner::now(), ttl_ms, [this, way, connection, id, request = std::move(request), ttl_ms] {
+    on_request(way, connection, id, request, ttl_ms);
+  });
+}
+
+/// Returns for how long the loop needs no timer.
+std::int64_t Daemon::Impl::quiet_ms() const {
+  if (stopping_since || !fresh_answers.idle() || !pin_keeper->idle()) return 0;
+  const auto for_node_ms = node->next_tick_ms() - cluster::awake_ms();
+  return tree_care->idle() ? for_node_ms : std::min(for_node_ms, kCareMs);
 }
 
 void Daemon::Impl::ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms) {
@@ -438,7 +466,7 @@ void Daemon::Impl::on_reply(std::uint64_t client, cluster::Answer answer) {
 /// Answers requests whose time is over. The core drops these without an answer, but the servers of the sockets
 /// still count them as under way.
 void Daemon::Impl::sweep() {
-  const auto now = EventLoop::mono_ms();
+  const auto now = cluster::awake_ms();
   std::vector<std::uint64_t> late;
   for (const auto& [client, w] : waiting) {
     if (w.until_ms < now) late.push_back(client);
@@ -543,8 +571,10 @@ Result<void> Daemon::run() {
   d.signals = ::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
   if (d.signals < 0) return fail(Errc::kIo, fmt::format("signalfd: {}", std::strerror(errno)));
   if (auto ok = d.loop.add(d.signals, EPOLLIN, [&d](std::uint32_t) { d.on_signal(); }); !ok) return ok;
+  d.loop.rest_by([&d] { return d.quiet_ms(); });
   d.loop.every(Runner::kTickMs, [&d] {
     d.runner->tick();
+    d.fresh_answers.tick(*d.node, Runner::now());
     if (!d.stopping_since) d.pin_keeper->tick(EventLoop::mono_ms());
     d.stop_when_idle();
   });

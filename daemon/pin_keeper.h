@@ -41,6 +41,8 @@ class PinKeeper {
   /// Does a few milliseconds of work.
   void tick(std::int64_t now_ms);
   PinProgress progress() const;
+  /// Whether no pass is under way, so that ticks may be rare.
+  bool idle() const { return !pass_; }
 
  private:
   struct Block {

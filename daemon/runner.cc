@@ -6,6 +6,8 @@
 #include <memory>
 #include <utility>
 
+#include "cluster/net/awake_clock.h"
+
 namespace kinfs::daemon {
 namespace {
 
@@ -99,7 +101,10 @@ Runner::Runner(cluster::EventLoop& loop, cluster::Node& node, Store& store, Outp
       outputs_(std::move(outputs)),
       sync_(loop, store, [this](auto tokens, auto outcome) { on_synced(std::move(tokens), std::move(outcome)); }) {}
 
-cluster::Time Runner::now() { return {cluster::EventLoop::mono_ms(), cluster::EventLoop::wall_ms()}; }
+cluster::Time Runner::now() {
+  const auto awake = cluster::awake_time();
+  return {awake.ms, cluster::EventLoop::wall_ms(), awake.slept_ms};
+}
 
 Result<void> Runner::start() {
   if (auto started = node_.start(now()); !started) return started;
@@ -141,7 +146,7 @@ void Runner::drain() {
     auto failures = carry_out(std::move(effects), store_, outputs_, [this](std::uint64_t token) { sync_.ask(token); });
     for (auto& failure : failures) {
       ++failed_saves_.all;
-      const auto at = cluster::EventLoop::mono_ms();
+      const auto at = now().mono_ms;
       if (failure.error.code == Errc::kNoSpace) {
         ++failed_saves_.for_room;
         failed_saves_.last_for_room_ms = at;

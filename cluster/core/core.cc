@@ -24,6 +24,21 @@ bool loads_line(const Body& body) {
 
 }  // namespace
 
+void Core::set_time(Time time) {
+  if (bug(PlantedBug::kCountStandstill)) time = {time.real_ms(), time.wall_ms};
+  if (time.slept_ms != now.slept_ms) rest.work_long(time.mono_ms);
+  now = time;
+}
+
+void Core::note_traffic(const Body& body) {
+  if (is_one_of<ReadRow, ReadPage, WriteRows, HandOver, WriteBlock, ReadBlock, SyncBlocks, Forward, CompareItems>(
+          body)) {
+    rest.work(now.mono_ms);
+  } else if (!is_one_of<Ping, Pong, Gossip>(body)) {
+    tick_soon();
+  }
+}
+
 void Core::adopt(LayoutHistory history, const std::vector<Member>& members) {
   const auto before = peers.members();
   placement.set(std::move(history));
@@ -107,6 +122,7 @@ TreeRef Core::reference_to(const BlockTree& tree, const RowKey& row) const {
 
 void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer) {
   if (batch.empty()) return;
+  tick_soon();
   const auto note_change = [&](const RowKey& key) {
     if (follower && follower != writer && key.volume == kVolumeHome) changed_.push_back(key);
   };
@@ -185,6 +201,7 @@ void Core::met_damage(const RowKey& key) const {
 
 void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout) {
   ++counters.messages_out;
+  note_traffic(body);
   if (is_far(to) && loads_line(body)) {
     peers.loaded(to, now);
     ttl_ms = std::max(ttl_ms, patience_ms(to));

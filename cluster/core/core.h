@@ -18,6 +18,7 @@
 #include "cluster/core/members/peers.h"
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
+#include "cluster/core/rest.h"
 #include "cluster/core/rows/save_watch.h"
 #include "cluster/core/upkeep/changed_files.h"
 
@@ -76,12 +77,13 @@ inline constexpr std::size_t kOperationBytes = 1024;  // that an operation under
 class Core {
  public:
   Core(NodeConfig c, const Reader& s, std::uint64_t seed)
-      : config(std::move(c)), store(s), placement(config), peers(config), random(seed) {}
+      : config(std::move(c)), store(s), placement(config), peers(config), rest(config.rest_after_ms), random(seed) {}
 
   const NodeConfig config;
   const Reader& store;
   Placement placement;  // changed by adopt() alone
   Peers peers;
+  Rest rest;
   DotSource dots;
   HlcClock clock;
   Counters counters;
@@ -96,6 +98,10 @@ class Core {
   ChangedFiles changed_files;
 
   bool bug(PlantedBug b) const { return config.bug == b; }
+  /// Asks for the next tick at once, also at rest: a pass of upkeep is under way. A save or a question does so too.
+  void tick_soon() { rest.tick_by(now.mono_ms); }
+  /// This node sends or receives `body`. Rows and blocks are work (rest.h).
+  void note_traffic(const Body& body);
   /// Whether this node keeps the rows or the blocks of a partition, as an owner or as another keeper (layout.h).
   bool keeps(ItemKind kind, std::uint16_t partition) const { return placement.keeps(config.self, kind, partition); }
   /// Whether this node roams (layout.h).
@@ -121,9 +127,11 @@ class Core {
   }
   /// Whether messages to `node` have waited noticeably of late.
   bool lags(NodeId node) const { return is_far(node) && peers.lag(node).ms() > config.request_timeout_ms / 3; }
+  /// The time limit for an answer of `node` for which a client waits.
+  std::uint32_t timeout_ms(NodeId node) const { return config.request_timeout_ms + peers.distance_ms(node); }
   /// The time limit for an answer of `node`, where no client's write waits for it.
   std::uint32_t patience_ms(NodeId node) const {
-    const auto usual_ms = config.request_timeout_ms;
+    const auto usual_ms = timeout_ms(node);
     return is_far(node) ? static_cast<std::uint32_t>(peers.lag(node).patience_ms(usual_ms)) : usual_ms;
   }
   /// The time to live of probes and answers to `node`. These do no harm if they are late.
@@ -235,9 +243,10 @@ class Core {
 
   // Node alone calls these.
   std::vector<Effect> take_effects() { return std::exchange(effects_, {}); }
+  void set_time(Time time);
   void begin_round(Time time) {
-    dots.runs(time.mono_ms);
-    now = time;
+    dots.runs(time.real_ms());
+    set_time(time);
     ++round_;
     failures_.clear();
     saved_now_.clear();

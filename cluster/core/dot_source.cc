@@ -19,7 +19,7 @@ NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfi
   const auto wall_ms = now.wall_ms;
   if (stored) meta_ = *stored;
   age_before_ = meta_.age_ms = std::max<std::uint64_t>(1, meta_.age_ms);
-  started_ms_ = now.mono_ms;
+  started_ms_ = now.real_ms();
   meta_.node = config.self;
   meta_.cluster_id = config.cluster_id;
   meta_.boot += 1;

@@ -134,6 +134,7 @@ using Answer = std::variant<Error, GetResult, ScanResult, PutResult, BlockStored
 /// sender's clients, which turn to another daemon when the sender dies.
 struct Ping {
   std::optional<Member> from;
+  bool rests = false;  // the sender has no work, so the receiver need not wake (rest.h)
 };
 struct Pong {
   bool full = false;                           // the sender's disk takes no blocks, or nothing at all

@@ -1,5 +1,6 @@
 #include "cluster/core/node.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "cluster/core/node_parts.h"
@@ -74,7 +75,23 @@ void note_sender(NodeParts& node, const Message& message) {
   node.contacts.heard(message.from, message.hlc);
   if (is_answer(message.body) && core.peers.answered(message.from, core.now)) {
     node.anti_entropy.came_back(message.from);
+    core.rest.work_long(core.now.mono_ms);
   }
+  core.note_traffic(message.body);
+}
+
+/// Mounts send these by themselves, and no other host is asked.
+bool is_routine(const Request& request) {
+  return std::holds_alternative<ChangesRequest>(request) || std::holds_alternative<HoldTreesRequest>(request) ||
+         std::holds_alternative<UsageRequest>(request);
+}
+
+/// A change of members may wait for a host for weeks. The return of that host wakes the node.
+bool members_can_change(const NodeParts& node) {
+  if (!node.membership.known()) return true;
+  const auto& hosts = node.core.placement.hosts();
+  return node.core.placement.history().changing() &&
+         std::all_of(hosts.begin(), hosts.end(), [&](NodeId host) { return node.core.peers.healthy(host); });
 }
 
 void refuse_layout(Core& core, const Message& message) {
@@ -102,6 +119,7 @@ Result<void> Node::start(Time now) {
   parts_->volumes.start(meta);
   core.peers.start(core.now);
   parts_->contacts.start(meta, /*is_new=*/!*stored);
+  core.rest.start(core.now.mono_ms);
   if (auto started = parts_->hints.start(); !started) return started;
   parts_->journal.start();
   parts_->sums.start();
@@ -140,7 +158,8 @@ void Node::receive(Message message, Time now) {
 void Node::request(std::uint64_t client, Request request, std::uint32_t ttl_ms, Time now) {
   auto& core = parts_->core;
   core.begin_round(now);
-  const Asker asker{true, client, {}, 0, now.mono_ms + ttl_ms};
+  if (!is_routine(request)) core.rest.work(core.now.mono_ms);
+  const Asker asker{true, client, {}, 0, core.now.mono_ms + ttl_ms};
   if (auto error = parts_->admission.refusal(request)) return core.answer(core.new_id(), asker, std::move(*error));
   route(*parts_, asker, std::move(request));
 }
@@ -151,18 +170,20 @@ void Node::synced(std::uint64_t token, Time now) {
 }
 
 bool Node::awaits_sync(std::uint64_t token, Time now) {
-  parts_->core.now = now;
+  parts_->core.set_time(now);
   return parts_->core.awaits_sync(token);
 }
 
 void Node::save_failed(std::uint64_t origin, const Error& error, Time now) {
-  parts_->core.now = now;
+  parts_->core.set_time(now);
   parts_->core.save_failed(origin, error);
 }
 
 void Node::tick(Time now) {
   auto& core = parts_->core;
   core.begin_round(now);
+  core.rest.begin_tick(core.now.mono_ms);
+  if (!idle() || members_can_change(*parts_)) core.rest.work(core.now.mono_ms);
   core.clock.next(core.now.wall_ms);
   // These come first: they read the store, which lacks what this tick saves until its effects are carried out.
   parts_->sums.tick();
@@ -194,6 +215,11 @@ void Node::tick(Time now) {
   // No other host has what is missing here.
   if (core.dots.lacks_any() && parts_->membership.is_alone()) core.has_what_they_have({});
   if (core.dots.lacks_blocks() && parts_->membership.is_alone()) core.has_their_blocks({});
+}
+
+void Node::wake(Time now) {
+  parts_->core.set_time(now);
+  parts_->core.rest.work(parts_->core.now.mono_ms);
 }
 
 std::vector<Effect> Node::take_effects() {
@@ -261,6 +287,8 @@ bool Node::idle() const {
   return parts_->admission.under_way() == 0 && parts_->hints.idle() && parts_->journal.idle() && parts_->outbox.idle();
 }
 
+std::int64_t Node::next_tick_ms() const { return parts_->core.rest.next_tick_ms(); }
+bool Node::knows_peers() const { return parts_->core.peers.is_up_to_date(); }
 NodeId Node::self() const { return parts_->core.config.self; }
 const Counters& Node::counters() const { return parts_->core.counters; }
 Hlc Node::hlc() const { return parts_->core.clock.last(); }

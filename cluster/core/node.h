@@ -26,8 +26,11 @@ namespace kinfs::cluster {
 
 /// The runner's clocks. Deadlines and suspicion use mono_ms; only the hybrid clock uses wall_ms.
 struct Time {
-  std::int64_t mono_ms = 0;
+  std::int64_t mono_ms = 0;  // stands still while the process does, as in a suspend
   std::int64_t wall_ms = 0;
+  std::int64_t slept_ms = 0;  // the sum of these standstills
+  /// Goes on during a standstill: for ages, and for what other hosts may have done meanwhile.
+  std::int64_t real_ms() const { return mono_ms + slept_ms; }
 };
 
 /// N, R and W of Dynamo, with R + W > N. None is ever more than the number of hosts. R or W of 0 stands for a majority
@@ -105,6 +108,8 @@ enum class PlantedBug : std::uint32_t {
   kFloodThinLine,         // the line of a roaming host is taken for a fast one
   kRemoveFirst,           // a removal leaves a roaming host before the large file that takes its place
   kTrustHints,            // a host takes itself for up to date as soon as the hosts in reach have no hints for it
+  kTrustRestingPeers,     // a host at rest never probes its peers
+  kCountStandstill,       // deadlines count the time in which the process stood still
   kSendMidSave,           // a batch for the other side of a roaming host's line does not wait for the end of a save
   kRowsOutliveBlocks,     // after a power cut, a disk keeps the rows that were written after a lost block
   kForgetAbsent,          // nothing is kept for a host that is away
@@ -140,6 +145,8 @@ struct NodeConfig {
   std::uint32_t scrub_interval_ms = 604'800'000;  // about, for one scrub of all rows and blocks; 0: no scrubs
   std::uint32_t reap_after_ms = 600'000;  // how far horizons stay behind the clocks (horizon.h); 0: nothing is reaped
   std::uint32_t sync_after_ms = 3000;     // after a write, the store is synced unasked; 0: never
+  std::uint32_t rest_after_ms = 0;        // without work, at most, until the node rests (rest.h); 0: it never does
+  std::uint32_t rest_probe_ms = 10'000;   // between two probes at rest, of all peers together
   // More requests than this, or requests that keep more bytes in memory, are refused with kBusy.
   std::size_t max_under_way = 20'000;
   std::size_t max_bytes_under_way = 96 << 20;
@@ -188,7 +195,7 @@ struct Effect {
 struct PeerView {
   Member member;
   bool suspected = false;
-  std::int64_t last_heard_ms = -1;     // mono_ms of its last message; -1: never
+  std::int64_t last_heard_ms = -1;     // real_ms of its last message; -1: never
   std::uint64_t hints = 0;             // rows and blocks that this node keeps for it
   std::int64_t last_answered_ms = -1;  // mono_ms of its last answer to this node; -1: never since start
   bool full = false;                   // whether its disk takes nothing more, as it said last
@@ -200,6 +207,7 @@ struct PeerView {
   std::uint64_t pongs = 0;                    // that it has sent since this node started
   std::optional<std::uint64_t> owes_us = {};  // Pong::owes_you, as it said last
   std::uint32_t given_percent = 0;            // see Pong
+  bool is_unasked = false;                    // this node rests, and the peer has answered the last probe
 };
 
 /// The room for blocks on a roaming host (upkeep/room.h).
@@ -278,8 +286,14 @@ class Node {
   bool awaits_sync(std::uint64_t token, Time now);
   /// A Save or SaveBlock of that origin failed, and the rest of its effects were skipped.
   void save_failed(std::uint64_t origin, const Error& error, Time now);
-  /// Runs deadlines, probes, gossip, hints and upkeep. Call it at least every 10 ms while anything is under way.
+  /// Runs deadlines, probes, gossip, hints and upkeep. Call it within 10 ms of next_tick_ms(); more often does no harm.
   void tick(Time now);
+  /// The mono_ms at which a tick is due: now while anything is under way, else within a second. Any input changes it.
+  std::int64_t next_tick_ms() const;
+  /// Ends a rest, as a client's request does. Has no effects.
+  void wake(Time now);
+  /// Whether peers() is up to date: false at rest, and after it until each peer has answered or is suspected.
+  bool knows_peers() const;
   /// Returns the effects of the last input, which the runner must carry out in order.
   std::vector<Effect> take_effects();
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <random>
 
-#include "cluster/net/event_loop.h"
+#include "cluster/net/awake_clock.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -38,7 +38,7 @@ Result<void> Elsewhere::dial_next() {
     if (!started) return pass(std::move(started));
     context_.emplace(std::move(*started));
   }
-  const auto now_ms = EventLoop::mono_ms();
+  const auto now_ms = awake_ms();
   if (unready_ && (tried_ >= known_.hosts.size() || round_is_long(now_ms))) {
     take_unready_ = true;
     if (auto dialled = dial(*std::exchange(unready_, std::nullopt))) return dialled;
@@ -76,7 +76,7 @@ Result<void> Elsewhere::dial(OtherHost host) {
     return dialled;
   }
   reason_ = "cannot be reached";
-  heard_ms_ = EventLoop::mono_ms();
+  heard_ms_ = awake_ms();
   watch(line_.descriptor(), line_event_);
   watch(line_.monitor_descriptor(), monitor_event_);
   return {};
@@ -117,7 +117,7 @@ bool Elsewhere::sendable() const {
 void Elsewhere::send_one(Heard& heard) {
   const auto& item = queue_.front();
   const auto now_us = mono_us();
-  const auto left_ms = item.deadline_ms - now_us / 1000;
+  const auto left_ms = item.deadline_ms - awake_ms();
   if (left_ms > 0) {
     if (!line_.send(*item.header, encode_hop({boot_, now_us, static_cast<std::uint32_t>(left_ms)}), item.payload)) {
       return;
@@ -149,7 +149,7 @@ bool Elsewhere::read_one(Heard& heard) {
   auto received = receive_client_frame(message.header.view(), message.parts == 2 ? share(Bytes(payload)) : nullptr);
   if (!received || !std::holds_alternative<Answer>(received->value.body)) return false;
   if (received->value.id == ClientFrame::kFarewell) return false;
-  heard_ms_ = EventLoop::mono_ms();
+  heard_ms_ = awake_ms();
   probing_ = false;
   if (const auto asked = under_way_.find(received->value.id); asked != under_way_.end()) {
     bytes_under_way_ -= asked->second;
@@ -189,7 +189,7 @@ Elsewhere::Heard Elsewhere::pump() {
   if (event == ZmqEvent::kBroke && !stood && hurry) heard_ms_ = 0;
   if (event == ZmqEvent::kStands) {
     reason_ = "does not answer";
-    heard_ms_ = EventLoop::mono_ms();
+    heard_ms_ = awake_ms();
   }
   if (line_.stands() && ready_probe_ == 0) ask_whether_ready();
   while (!heard.broke) {

@@ -25,6 +25,8 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/net/awake_clock.h"
+
 namespace kinfs::cluster {
 namespace {
 
@@ -58,6 +60,7 @@ struct EventLoop::Impl {
   std::unordered_map<int, std::uint64_t> serial_of;
   std::uint64_t next_serial = 1;  // 0 is wake_fd
   std::vector<std::shared_ptr<Timer>> timers;
+  std::function<std::int64_t()> quiet_ms;
   std::deque<std::function<bool()>> hooks;  // a hook may add hooks: those that are there stay where they are
 
   std::mutex posted_mutex;
@@ -107,7 +110,8 @@ struct EventLoop::Impl {
     if (timers.empty()) return -1;
     std::int64_t due = timers.front()->due_ms;
     for (const auto& t : timers) due = std::min(due, t->due_ms);
-    return static_cast<int>(std::clamp<std::int64_t>(due - EventLoop::mono_ms(), 0, 60'000));
+    const auto wait_ms = std::max(due - EventLoop::mono_ms(), quiet_ms ? quiet_ms() : 0);
+    return static_cast<int>(std::clamp<std::int64_t>(wait_ms, 0, 60'000));
   }
 
   void dispatch(const epoll_event& event) {
@@ -176,6 +180,8 @@ void EventLoop::every(std::int64_t interval_ms, std::function<void()> f) {
   impl_->timers.push_back(std::make_shared<Impl::Timer>(Impl::Timer{interval, mono_ms() + interval, std::move(f)}));
 }
 
+void EventLoop::rest_by(std::function<std::int64_t()> quiet_ms) { impl_->quiet_ms = std::move(quiet_ms); }
+
 void EventLoop::before_wait(std::function<bool()> f) { impl_->hooks.push_back(std::move(f)); }
 
 void EventLoop::post(std::function<void()> f) {
@@ -201,7 +207,11 @@ void EventLoop::run() {
       if (!again || impl_->stopping) break;
     }
     if (impl_->stopping) break;
-    const int n = ::epoll_wait(impl_->epoll_fd, events.data(), kEventsPerWait, again ? 0 : impl_->timeout_ms());
+    const int wait_ms = again ? 0 : impl_->timeout_ms();
+    const bool is_long = wait_ms > AwakeClock::kStandstillMs / 4;
+    will_wait(is_long ? wait_ms : 0);
+    const int n = ::epoll_wait(impl_->epoll_fd, events.data(), kEventsPerWait, wait_ms);
+    if (is_long) will_wait(0);
     for (int i = 0; i < n; ++i) impl_->dispatch(events[static_cast<std::size_t>(i)]);
     impl_->run_timers();
   }

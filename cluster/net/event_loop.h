@@ -26,6 +26,9 @@ class EventLoop {
   void remove(int fd);
   /// Calls `f` about every `interval_ms` until the loop ends.
   void every(std::int64_t interval_ms, std::function<void()> f);
+  /// Lets the loop rest. Before each wait, `quiet_ms` says for how long no timer is needed; an event still runs the
+  /// timers that are due. The loop announces its waits to the clock of deadlines (awake_clock.h).
+  void rest_by(std::function<std::int64_t()> quiet_ms);
   /// Called before each wait: what the callbacks of one round gathered is sent together. Returns true to ask for
   /// another round without waiting.
   void before_wait(std::function<bool()> f);

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <random>
 
-#include "cluster/net/event_loop.h"
+#include "cluster/net/awake_clock.h"
 #include "cluster/net/names.h"
 #include "cluster/net/zmq_line.h"
 #include "cluster/wire/codec.h"
@@ -50,9 +50,9 @@ std::optional<Result<Answer>> Guest::answer() {
 Result<Admitted> Guest::ask(const AdmitRequest& host, std::uint32_t timeout_ms) {
   const auto header = share(encode(ClientFrame{++last_id_, timeout_ms, {}, Request{host}}).header);
   const std::uint64_t boot = std::random_device{}() | 1ull << 32;
-  const auto deadline = EventLoop::mono_ms() + timeout_ms;
+  auto deadline = awake_ms() + timeout_ms;
   bool sent = false;
-  for (auto left = std::int64_t{timeout_ms}; left > 0; left = deadline - EventLoop::mono_ms()) {
+  for (auto left = std::int64_t{timeout_ms}; left > 0; left = deadline - awake_ms()) {
     const auto event = line_->look();
     stood_ = stood_ || line_->stands();
     if (event == ZmqEvent::kBroke && !stood_) {
@@ -60,6 +60,8 @@ Result<Admitted> Guest::ask(const AdmitRequest& host, std::uint32_t timeout_ms) 
                                               "cluster that is no more, or another program has that port",
                                               invitation_.host, invitation_.address));
     }
+    // A handshake takes four round trips, and has a time limit of its own.
+    if (!stood_ && line_->is_connected()) deadline = awake_ms() + timeout_ms;
     if (!sent && line_->socket().can_send()) {
       sent = line_->send(*header, encode_hop({boot, mono_us(), static_cast<std::uint32_t>(left)}), nullptr);
     }
@@ -119,12 +121,13 @@ std::optional<std::string> own_address_towards(const std::string& address) {
 
 std::optional<double> round_trip_ms(const std::string& address) {
   constexpr int kTries = 3;
+  constexpr double kPlainlyFarMs = 1200;  // more than one lost packet costs
   const auto found = resolve(address, SOCK_STREAM);
   std::optional<double> least;
-  for (int i = 0; found && i < kTries; ++i) {
+  for (int i = 0; found && i < kTries && least.value_or(0) < kPlainlyFarMs; ++i) {
     const int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) break;
-    const timeval patience{1, 0};
+    const timeval patience{3, 0};
     ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
     const auto began_us = mono_us();
     const bool is_open = ::connect(fd, found->ai_addr, found->ai_addrlen) == 0;

@@ -13,6 +13,7 @@
 #include <cstring>
 #include <random>
 
+#include "cluster/net/awake_clock.h"
 #include "cluster/net/event_loop.h"
 #include "cluster/net/socket_client_impl.h"
 #include "storage/record_codec.h"
@@ -22,6 +23,7 @@ namespace {
 
 constexpr std::size_t kMostCalls = 20'000;  // that wait for answers
 constexpr std::int64_t kLookMs = 200;       // how often the daemon's silence is looked at, while something waits for it
+constexpr std::int64_t kSlowLookMs = 2500;  // the same, while only a question for changes waits
 constexpr std::size_t kAgainAtALook = 8;    // of the requests that were refused for now
 
 std::optional<Error> check_key(ByteView key) {
@@ -114,6 +116,7 @@ Result<void> SocketClient::Impl::start() {
     return fail(Errc::kIo, fmt::format("cannot watch the connection to kinfsd: {}", std::strerror(error)));
   }
   elsewhere_.emplace(epoll_fd_, kLineEvent, kMonitorEvent);
+  used_ms_ = EventLoop::mono_ms();
   attach(fd);
   thread_ = std::thread([this] { run(); });
   return {};
@@ -164,7 +167,9 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->rows = row_names(request);
   call->cost = answer_bytes(request);
   call->at_home = is_for_own_daemon(request);
-  const auto now_ms = EventLoop::mono_ms();
+  if (std::holds_alternative<ChangesRequest>(request)) follow_id_ = call->id;
+  const auto [now_ms, slept_ms] = awake_time();
+  if (!call->at_home) used_ms_ = now_ms + slept_ms;
   call->deadline_ms = now_ms + options_.timeout_ms;
   call->promise = promise;
   auto encoded = encode(ClientFrame{call->id, options_.timeout_ms, clock_.last(), std::move(request)});
@@ -176,9 +181,12 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->header = share(std::move(encoded.header));
   call->payload = std::move(encoded.payload);
   call->cost += call->header->size() + (call->payload ? call->payload->size() : 0);
-  if (calls_.empty()) waiting_since_ms_ = now_ms;
+  if (calls_.empty()) {
+    waiting_since_ms_ = now_ms;
+    slept_ms_ = slept_ms;
+  }
   const bool send_now = calls_.add(call);
-  if (!timer_armed_) arm();
+  if (!timer_armed_ || timer_is_slow_) arm();
   if (send_now) {
     send_in_turn(*call);
     flush();
@@ -216,7 +224,7 @@ void SocketClient::Impl::send(Call& call) {
     return wake();
   }
   const auto now_us = mono_us();
-  const auto left_ms = call.deadline_ms - now_us / 1000;
+  const auto left_ms = call.deadline_ms - awake_ms();
   if (left_ms <= 0) return;  // expire() is about to end it
   const auto ttl_ms = static_cast<std::uint32_t>(std::min<std::int64_t>(left_ms, options_.timeout_ms));
   ++call.sent;
@@ -275,18 +283,23 @@ void SocketClient::Impl::send_those_in_turn(std::size_t most) {
 bool SocketClient::Impl::ask_again(Call& call, const Answer& answer) {
   const auto* error = std::get_if<Error>(&answer);
   if (error == nullptr || error->code != Errc::kBusy || call.at_home) return false;
-  if (EventLoop::mono_ms() + 2 * kLookMs >= call.deadline_ms) return false;
+  if (awake_ms() + 2 * kLookMs >= call.deadline_ms) return false;
   --call.sent;
   call.again = true;
   again_.insert(call.id);
   return true;
 }
 
+bool SocketClient::Impl::only_follows() const { return calls_.size() == 1 && calls_.first_id() == follow_id_; }
+
 void SocketClient::Impl::arm() {
-  const auto at_ms = std::min(calls_.first_deadline_ms(), EventLoop::mono_ms() + kLookMs);
+  timer_is_slow_ = only_follows();
+  const auto left_ms = calls_.first_deadline_ms() - awake_ms();
+  const auto in_ms = std::clamp<std::int64_t>(left_ms, 1, timer_is_slow_ ? kSlowLookMs : kLookMs);
+  will_wait(in_ms);
   itimerspec when{};
-  when.it_value = {at_ms / 1000, at_ms % 1000 * 1'000'000};
-  ::timerfd_settime(timer_fd_, TFD_TIMER_ABSTIME, &when, nullptr);
+  when.it_value = {in_ms / 1000, in_ms % 1000 * 1'000'000};
+  ::timerfd_settime(timer_fd_, 0, &when, nullptr);
   timer_armed_ = true;
 }
 
@@ -294,7 +307,7 @@ void SocketClient::Impl::expire() {
   std::uint64_t count = 0;
   [[maybe_unused]] const auto n = ::read(timer_fd_, &count, sizeof count);
   timer_armed_ = false;
-  const auto late = calls_.late(EventLoop::mono_ms());
+  const auto late = calls_.late(awake_ms());
   if (!late.empty() && writer_ && !writer_->empty()) {
     // The daemon has not taken anything for a while: what is queued for it must not pile up here.
     writer_.reset();

@@ -10,6 +10,9 @@
 // do not notice that their daemon has ended. They go back to it as soon as it answers again and reaches the other
 // hosts.
 //
+// Deadlines leave out the time in which this process stood still (awake_clock.h). A daemon cannot know of that, and
+// drops requests that have waited for so long. So after a standstill they are sent again, over a new connection.
+//
 // Requests about a daemon itself (admin) wait for the own one. A request that a daemon refuses with kBusy is sent again
 // a little later, until its deadline. Only one put of a row is under way at a time (EventId); later ones wait here.
 #pragma once

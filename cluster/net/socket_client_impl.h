@@ -10,6 +10,8 @@
 // nowhere. Whenever that changes, all unanswered requests are sent again unchanged: from their events a daemon sees
 // what was done already.
 //
+// Times are awake_ms() unless they say otherwise.
+//
 // Invariants: those of call_table.h. A call's promise is set exactly once, after the call was taken from the table.
 #pragma once
 
@@ -66,6 +68,7 @@ struct SocketClient::Impl {
   void send_those_in_turn(std::size_t most);
   void expire();
   void arm();
+  bool only_follows() const;
   void observe(const Answer& answer);
   void observe(const Row& row);
 
@@ -80,6 +83,7 @@ struct SocketClient::Impl {
   void detach();
   void introduce();
   bool introduced(const Answer& answer);
+  void ask_anew_after_standstill();
   void doubt();
   bool is_silent(std::int64_t ms);
   void begin_trial(int fd);
@@ -90,7 +94,8 @@ struct SocketClient::Impl {
   void go_elsewhere();
   void come_home(int fd);
   void hear_elsewhere();
-  int wait_ms(std::int64_t now_ms) const;
+  std::int64_t ms_to_introduction() const;
+  int wait_ms() const;
   void notice(const std::string& words) const;
 
   bool stopping_ = false;
@@ -105,6 +110,10 @@ struct SocketClient::Impl {
   int fd_ = -1;
   bool output_wanted_ = false;
   bool timer_armed_ = false;
+  bool timer_is_slow_ = false;
+  std::uint64_t follow_id_ = 0;           // of the last ChangesRequest, which waits at the daemon while nothing happens
+  std::int64_t slept_ms_ = 0;             // AwakeTime::slept_ms, when the open calls were last known to be good
+  std::atomic<std::int64_t> used_ms_{0};  // EventLoop::mono_ms() of the last call that another daemon can answer
   bool away_ = false;
   std::vector<Elsewhere::Item> outbox_;
   bool woken_ = false;
@@ -130,7 +139,7 @@ struct SocketClient::Impl {
     std::int64_t retry_ms = 0;
     std::int64_t connect_at_ms = 0;
     std::int64_t heard_ms = 0;
-    std::int64_t introduce_at_ms = 0;
+    std::int64_t introduced_ms = 0;  // EventLoop::mono_ms(): the hosts change during a standstill too
     std::uint64_t introductions = 0;
     bool given_up = false;  // the own daemon counts as gone until it answers
     bool away = false;      // a copy of away_

@@ -15,6 +15,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "cluster/net/awake_clock.h"
 #include "cluster/net/eager_wait.h"
 #include "cluster/net/event_loop.h"
 #include "cluster/net/socket_client_impl.h"
@@ -28,10 +29,13 @@ constexpr std::int64_t kLastRetryMs = 200;
 constexpr std::int64_t kDoubtMs = 400;      // of silence: it is asked for a sign of life
 constexpr std::int64_t kSilenceMs = 1000;   // of silence, that question unanswered: it counts as gone
 constexpr std::int64_t kLookSlackMs = 100;  // looks are not quite regular
+constexpr std::int64_t kAskAnewMs = 1000;   // of standstill
 constexpr std::int64_t kAwayLookMs = 50;
 constexpr std::int64_t kTrialMs = 100;         // one that was started again answers sooner, if it is ready
 constexpr std::int64_t kUnreadyMs = 3000;      // then the own daemon is taken as it is, if no other serves us
 constexpr std::int64_t kIntroduceMs = 2000;    // how old our knowledge of the other hosts may be
+constexpr std::int64_t kUnusedMs = 15'000;     // without a call,
+constexpr std::int64_t kIntroduceUnusedMs = 10'000;  // it may be so old
 constexpr std::uint32_t kIntroduceTtlMs = 5000;
 
 Error unavailable(const std::string& path, int error) {
@@ -67,13 +71,17 @@ Result<int> connect_to(const std::string& path) {
   return fd;
 }
 
-int SocketClient::Impl::wait_ms(std::int64_t now_ms) const {
-  if (io_.fd >= 0) {
-    return static_cast<int>(std::clamp<std::int64_t>(io_.introduce_at_ms - now_ms, 0, kIntroduceMs));
-  }
+std::int64_t SocketClient::Impl::ms_to_introduction() const {
+  const auto now_ms = EventLoop::mono_ms();
+  const auto every_ms = now_ms - used_ms_ < kUnusedMs ? kIntroduceMs : kIntroduceUnusedMs;
+  return std::max<std::int64_t>(0, io_.introduced_ms + every_ms - now_ms);
+}
+
+int SocketClient::Impl::wait_ms() const {
+  if (io_.fd >= 0) return static_cast<int>(ms_to_introduction());
   const auto most_ms = io_.away || (io_.trial_fd >= 0 && !io_.given_up) ? kAwayLookMs : kLastRetryMs;
   if (io_.trial_fd >= 0) return static_cast<int>(most_ms);
-  return static_cast<int>(std::clamp<std::int64_t>(io_.connect_at_ms - now_ms, 0, most_ms));
+  return static_cast<int>(std::clamp<std::int64_t>(io_.connect_at_ms - awake_ms(), 0, most_ms));
 }
 
 void SocketClient::Impl::run() {
@@ -83,16 +91,15 @@ void SocketClient::Impl::run() {
   };
   EagerWait eager(mono_us);
   while (!quit_) {
-    const auto now_ms = EventLoop::mono_ms();
     if (io_.fd < 0) {
       connect_home();
       if (io_.fd < 0) look_elsewhere();
-    } else if (now_ms >= io_.introduce_at_ms) {
+    } else if (ms_to_introduction() == 0) {
       std::lock_guard lock(strand_);
       introduce();
       flush();
     }
-    const int n = watched_.fd >= 0 ? eager.wait(wait_ms(now_ms), look) : look(wait_ms(now_ms));
+    const int n = watched_.fd >= 0 ? eager.wait(wait_ms(), look) : look(wait_ms());
     for (int i = 0; i < n && !quit_; ++i) {
       const auto& event = events[static_cast<std::size_t>(i)];
       on_event(event.data.u64, event.events);
@@ -108,6 +115,7 @@ void SocketClient::Impl::on_event(std::uint64_t event, std::uint32_t what) {
       break;  // look_elsewhere() takes what is there
     }
     case kTimerEvent: {
+      ask_anew_after_standstill();
       {
         std::lock_guard lock(strand_);
         expire();
@@ -168,9 +176,9 @@ void SocketClient::Impl::serve_watched() {
 // --- The own daemon ---
 
 void SocketClient::Impl::connect_home() {
-  if (io_.trial_fd >= 0 || EventLoop::mono_ms() < io_.connect_at_ms) return;
+  if (io_.trial_fd >= 0 || awake_ms() < io_.connect_at_ms) return;
   io_.retry_ms = std::clamp(io_.retry_ms * 2, kFirstRetryMs, kLastRetryMs);
-  io_.connect_at_ms = EventLoop::mono_ms() + io_.retry_ms;
+  io_.connect_at_ms = awake_ms() + io_.retry_ms;
   const auto fd = connect_to(options_.socket_path);
   if (!fd) return;
   if (io_.given_up || io_.away || elsewhere_->knows_anyone()) {
@@ -184,7 +192,7 @@ void SocketClient::Impl::attach(int fd) {
   io_.fd = fd;
   io_.doubted_ms = 0;
   io_.reader.emplace(fd);
-  io_.heard_ms = EventLoop::mono_ms();
+  io_.heard_ms = awake_ms();
   std::lock_guard lock(strand_);
   fd_ = fd;
   output_wanted_ = false;
@@ -205,12 +213,12 @@ void SocketClient::Impl::detach() {
   ::close(io_.fd);
   io_.fd = -1;
   io_.reader.reset();
-  io_.connect_at_ms = io_.retry_ms == 0 ? 0 : EventLoop::mono_ms() + io_.retry_ms;
+  io_.connect_at_ms = io_.retry_ms == 0 ? 0 : awake_ms() + io_.retry_ms;
 }
 
 /// Asks the own daemon who else there is; inside the strand.
 void SocketClient::Impl::introduce() {
-  io_.introduce_at_ms = EventLoop::mono_ms() + kIntroduceMs;
+  io_.introduced_ms = EventLoop::mono_ms();
   if (!writer_) return;
   auto request = introduction_request(kFirstInternalId + ++io_.introductions);
   writer_->queue(share(std::move(request.header)), encode_hop({boot_, mono_us(), kIntroduceTtlMs}), nullptr);
@@ -251,7 +259,7 @@ void SocketClient::Impl::read_socket() {
     }
   }
   if (heard) {
-    io_.heard_ms = EventLoop::mono_ms();
+    io_.heard_ms = awake_ms();
     io_.retry_ms = 0;  // this daemon answers: if it goes away, ask at once for the next
   }
   if (!frames.empty()) complete(std::move(frames));
@@ -283,6 +291,19 @@ void SocketClient::Impl::complete(std::vector<Received<ClientFrame>> frames) {
 
 // --- Is it there? ---
 
+/// A new connection takes all open calls along, and answers to their first attempts cannot come by it.
+void SocketClient::Impl::ask_anew_after_standstill() {
+  {
+    std::lock_guard lock(strand_);
+    const auto slept_ms = awake_time().slept_ms;
+    if (calls_.empty() || slept_ms - slept_ms_ < kAskAnewMs) return;
+    slept_ms_ = slept_ms;
+  }
+  if (io_.away) elsewhere_->close();
+  if (io_.fd >= 0) read_socket();
+  if (io_.fd >= 0) detach();
+}
+
 void SocketClient::Impl::doubt() {
   if (io_.fd < 0) return;
   // The daemon may have answered while this process stood still: read that first.
@@ -293,7 +314,7 @@ void SocketClient::Impl::doubt() {
     io_.doubted_ms = 0;
     return end_trial();
   }
-  const auto now_ms = EventLoop::mono_ms();
+  const auto now_ms = awake_ms();
   if (io_.doubted_ms == 0) io_.doubted_ms = now_ms;
   if (is_silent(kSilenceMs) && now_ms - io_.doubted_ms >= kSilenceMs - kDoubtMs - kLookSlackMs) {
     io_.given_up = true;
@@ -306,12 +327,12 @@ void SocketClient::Impl::doubt() {
 /// For as long, while something that another daemon may answer waits for it.
 bool SocketClient::Impl::is_silent(std::int64_t ms) {
   std::lock_guard lock(strand_);
-  return calls_.can_move() > 0 && EventLoop::mono_ms() - std::max(waiting_since_ms_, io_.heard_ms) >= ms;
+  return calls_.can_move() > 0 && awake_ms() - std::max(waiting_since_ms_, io_.heard_ms) >= ms;
 }
 
 void SocketClient::Impl::begin_trial(int fd) {
   io_.trial_fd = fd;
-  io_.trial_ms = EventLoop::mono_ms();
+  io_.trial_ms = awake_ms();
   io_.trial_reader.emplace(fd);
   epoll_event event{EPOLLIN, {.u64 = kTrialEvent}};
   ::epoll_ctl(epoll_fd_, EPOLL_CTL_ADD, fd, &event);
@@ -337,7 +358,7 @@ void SocketClient::Impl::read_trial() {
   const auto received = receive_client_frame((*frame)->header, std::move((*frame)->payload));
   if (!received || !std::holds_alternative<Answer>(received->value.body)) return end_trial();
   const bool is_ready = introduced(std::get<Answer>(received->value.body));
-  io_.heard_ms = EventLoop::mono_ms();
+  io_.heard_ms = awake_ms();
   if (io_.fd >= 0) return end_trial();                       // it lives, and is busy
   if (!is_ready && can_wait_for_home()) return end_trial();  // it is asked again soon
   ::epoll_ctl(epoll_fd_, EPOLL_CTL_DEL, io_.trial_fd, nullptr);
@@ -347,7 +368,7 @@ void SocketClient::Impl::read_trial() {
 
 /// While it is not ready.
 bool SocketClient::Impl::can_wait_for_home() {
-  const auto now_ms = EventLoop::mono_ms();
+  const auto now_ms = awake_ms();
   if (elsewhere_->answers()) {
     io_.unready_ms = 0;
     return true;
@@ -373,11 +394,11 @@ void SocketClient::Impl::look_elsewhere() {
   if (!elsewhere_->knows_anyone()) return;
   if (!elsewhere_->is_open()) {
     const bool asking = io_.trial_fd >= 0 && !io_.given_up && !io_.away;
-    if (wanted && !(asking && EventLoop::mono_ms() - io_.trial_ms < kTrialMs)) go_elsewhere();
+    if (wanted && !(asking && awake_ms() - io_.trial_ms < kTrialMs)) go_elsewhere();
     return;
   }
   for (auto& item : items) elsewhere_->queue(std::move(item));
-  if (wanted && elsewhere_->silent(since_ms, EventLoop::mono_ms())) return go_elsewhere();
+  if (wanted && elsewhere_->silent(since_ms, awake_ms())) return go_elsewhere();
   hear_elsewhere();
 }
 

@@ -18,6 +18,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cluster/net/awake_clock.h"
 #include "cluster/net/frame_stream.h"
 #include "cluster/net/unix_path.h"
 
@@ -137,8 +138,8 @@ struct UnixServer::Impl {
     loop.every(kLookAtSlowMs, [this, guard = std::weak_ptr<bool>(alive)] {
       if (guard.expired()) return;
       cut_off_unread();
-      if (accept_again_ms == 0 || EventLoop::mono_ms() < accept_again_ms) return;
-      accept_again_ms = watch_listener() ? 0 : EventLoop::mono_ms() + kLookAtSlowMs;
+      if (accept_again_ms == 0 || awake_ms() < accept_again_ms) return;
+      accept_again_ms = watch_listener() ? 0 : awake_ms() + kLookAtSlowMs;
     });
     return {};
   }
@@ -156,7 +157,7 @@ struct UnixServer::Impl {
         // The waiting connection stays readable: asking again at once would spin.
         spdlog::warn("{}: cannot accept a client: {}", path, std::strerror(errno));
         loop.remove(listen_fd);
-        accept_again_ms = EventLoop::mono_ms() + kLookAtSlowMs;
+        accept_again_ms = awake_ms() + kLookAtSlowMs;
         return;
       }
       if (connections.size() >= limits.connections) {
@@ -302,7 +303,7 @@ struct UnixServer::Impl {
       encoded = encode(frame);
     }
     ++counters.answers;
-    if (c->writer.empty()) c->took_ms = EventLoop::mono_ms();
+    if (c->writer.empty()) c->took_ms = awake_ms();
     c->writer.queue(share(std::move(encoded.header)), encode_hop({boot, mono_us(), 0}), std::move(encoded.payload));
     count_waiting(*c);
     mark_dirty(*c);
@@ -310,13 +311,13 @@ struct UnixServer::Impl {
 
   void count_waiting(Connection& c) {
     const auto before = std::exchange(c.waiting, c.writer.queued_bytes());
-    if (c.waiting < before) c.took_ms = EventLoop::mono_ms();
+    if (c.waiting < before) c.took_ms = awake_ms();
     all_waiting += c.waiting - before;
   }
 
   /// Where much waits to be read, those go that take nothing of it.
   void cut_off_unread() {
-    const auto now_ms = EventLoop::mono_ms();
+    const auto now_ms = awake_ms();
     const bool full = all_waiting >= limits.all_answer_bytes_waiting;
     for (auto& [id, c] : connections) {
       const auto most_ms = full ? limits.unread_crowded_ms : limits.unread_ms;

@@ -25,6 +25,10 @@ class ZmqLine {
   /// Call it when the monitor's descriptor fires, and once after open().
   ZmqEvent look();
   bool stands() const { return stands_; }
+  /// Whether TCP has connected; the handshake may be under way.
+  bool is_connected() const { return tcp_fd_ >= 0; }
+  /// Whether the connection stands, and TCP has repeated its data several times without an acknowledgement.
+  bool is_stalled() const;
   /// Whether it must be opened anew: it was never opened, or has been down for too long.
   bool lost(std::int64_t mono_ms) const { return !stands_ && mono_ms >= reopen_at_ms_; }
   /// Returns false when the connection takes nothing now.
@@ -38,6 +42,7 @@ class ZmqLine {
   ZmqDialled dialled_;
   int descriptor_ = -1;
   int monitor_descriptor_ = -1;
+  int tcp_fd_ = -1;
   bool stands_ = false;
   std::int64_t reopen_at_ms_ = 0;
 };

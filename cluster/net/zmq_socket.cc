@@ -2,9 +2,9 @@
 //
 // The options: IMMEDIATE keeps messages out of the pipe of an absent peer, so that they wait in our own queue, which
 // checks deadlines. The kernel's keepalive, and its limit for unacknowledged data, close a connection whose other end
-// fell silent (a cut cable, a suspended host). Short time-outs for connecting and handshakes, and a bound for the pause
-// between two attempts, make a healed peer reachable within a second; the defaults took most of a minute. MANDATORY
-// reports that the connection of an answer is gone, or does not read.
+// fell silent (a cut cable, a suspended host). A short time-out for connecting, and a bound for the pause between two
+// attempts, make a healed peer reachable in about a second; the defaults took most of a minute. The time-out must still
+// be longer than a round trip. MANDATORY reports that the connection of an answer is gone, or does not read.
 //
 // ZeroMQ's own heartbeats are not used: their timer ends the process (an assertion) where a connection breaks that
 // has not been read from since, as the queue of what was received was full.
@@ -52,13 +52,12 @@ namespace {
 constexpr std::size_t kCopiedHeaderBytes = 4096;  // a larger header is handed over instead of copied
 constexpr int kHighWaterMark = 32;                // messages in ZeroMQ, per connection and direction;
 constexpr int kAnswersHighWaterMark = 8;          // of answers to visitors, who are many, and need not read them
-constexpr int kKeepaliveIdleS = 1;
-constexpr int kKeepaliveIntervalS = 1;
-// Data or a keepalive that is not acknowledged for this long breaks the connection.
-constexpr int kUnconfirmedMs = 2000;
-constexpr int kUnconfirmedByVisitorMs = 5000;  // they may be slow to read their answers
-constexpr int kConnectTimeoutMs = 500;
-constexpr int kHandshakeMs = 2000;
+constexpr int kKeepaliveIdleS = 70;               // longer than the pause between two probes of a host at rest
+constexpr int kKeepaliveIntervalS = 15;
+// Data or a keepalive that is not acknowledged for this long breaks the connection. TCP doubles its pause with each
+// repetition, so it may need twice the length of a gap to find that the gap is over.
+constexpr int kUnconfirmedMs = 30'000;
+constexpr int kConnectTimeoutMs = 2500;
 constexpr int kReconnectMs = 100;
 constexpr int kReconnectMaxMs = 300;  // ZeroMQ adds up to kReconnectMs by chance
 constexpr const char* kZapEndpoint = "inproc://zeromq.zap.01";
@@ -234,7 +233,7 @@ bool ZmqSocket::receive(ZmqMessage& message, bool routed) {
   return true;
 }
 
-ZmqEvent ZmqSocket::receive_event() {
+ZmqEvent ZmqSocket::receive_event(int& tcp_fd) {
   auto last = ZmqEvent::kNone;
   for (;;) {
     ZmqPart event;  // its number (2 bytes) and value; the endpoint follows
@@ -245,8 +244,15 @@ ZmqEvent ZmqSocket::receive_event() {
       more = rest.more();
     }
     std::uint16_t number = 0;
-    if (event.view().size() < sizeof number) continue;
+    std::int32_t value = 0;
+    if (event.view().size() < sizeof number + sizeof value) continue;
     std::memcpy(&number, event.view().data(), sizeof number);
+    std::memcpy(&value, event.view().data() + sizeof number, sizeof value);
+    if (number == ZMQ_EVENT_CONNECTED) {
+      tcp_fd = value;
+      continue;
+    }
+    if (number == ZMQ_EVENT_DISCONNECTED) tcp_fd = -1;
     last = number == ZMQ_EVENT_HANDSHAKE_SUCCEEDED ? ZmqEvent::kStands : ZmqEvent::kBroke;
   }
 }
@@ -298,7 +304,6 @@ Result<ZmqSocket> ZmqContext::listen(const std::string& address, const KeyPair& 
     auto& socket = out.impl_->socket;
     common_options(socket, keys, address.find('[') != std::string::npos);
     socket.set(zmq::sockopt::sndhwm, kAnswersHighWaterMark);
-    socket.set(zmq::sockopt::tcp_maxrt, kUnconfirmedByVisitorMs);
     socket.set(zmq::sockopt::router_mandatory, true);
     socket.set(zmq::sockopt::curve_server, true);
     socket.set(zmq::sockopt::zap_domain, kZapDomain);
@@ -348,10 +353,8 @@ Result<ZmqDialled> ZmqContext::dial(const std::string& name, const std::string& 
     const auto events = fmt::format("inproc://monitor-{}", ++impl_->monitors);
     out.monitor.impl_.reset(new ZmqSocket::Impl{zmq::socket_t(impl_->context, zmq::socket_type::pair)});
     out.monitor.impl_->socket.set(zmq::sockopt::linger, 0);
-    if (::zmq_socket_monitor(socket.handle(), events.c_str(), ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED) !=
-        0) {
-      throw zmq::error_t();
-    }
+    constexpr int kWatched = ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED;
+    if (::zmq_socket_monitor(socket.handle(), events.c_str(), kWatched) != 0) throw zmq::error_t();
     out.monitor.impl_->socket.connect(events);
   } catch (const zmq::error_t& e) {
     return fail(Errc::kInternal, fmt::format("{}: {}", what, e.what()));

@@ -74,8 +74,9 @@ class ZmqSocket {
   // These return false when there is nothing to receive now.
   bool receive(ZmqPart& part);
   bool receive(ZmqMessage& message, bool routed);
-  /// For a monitor: returns the last event since the last call.
-  ZmqEvent receive_event();
+  /// For a monitor: returns the last event since the last call. Sets `tcp_fd` when a TCP connection was made, before
+  /// its handshake, and to -1 when that has ended. The descriptor stays ZeroMQ's.
+  ZmqEvent receive_event(int& tcp_fd);
 
   int descriptor() const;
   bool can_send() const;
@@ -87,6 +88,7 @@ class ZmqSocket {
   std::unique_ptr<Impl> impl_;
 };
 
+inline constexpr int kHandshakeMs = 15'000;  // four round trips, and some lost packets
 inline constexpr int kAnswersUnread = 1024;  // for a client; more than the requests that it has under way
 
 /// A connected DEALER, and the monitor of its connection. `socket` is destroyed first.

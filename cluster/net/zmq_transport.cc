@@ -25,6 +25,7 @@ constexpr std::size_t kQueueBytes = 32 << 20;  // per peer
 constexpr int kMessagesPerTurn = 128;          // then others have their turn,
 constexpr std::int64_t kTurnUs = 5000;         // and after as long: one may ask for a megabyte
 constexpr std::int64_t kPurgeMs = 100;
+constexpr std::int64_t kSpareMs = 3000;  // a spare connection stays for the answers that are on their way
 constexpr int kUnread = 32;  // messages of a peer, on the connection that was made from here
 
 std::string user_id_of(NodeId node) { return fmt::format("{:016x}", static_cast<std::uint64_t>(node)); }
@@ -75,6 +76,10 @@ struct ZmqTransport::Impl {
     std::string first_address;  // as of open(); the member may have announced another since
     std::size_t dialled = 0;    // since one of the two changed
     ZmqLine line;
+    ZmqLine spare;            // open while `line` is stalled, and a little longer
+    bool is_stalled = false;  // `line`, at the last look
+    std::int64_t stalled_ms = 0;
+    bool is_wanted = false;  // a message for it has come since it was last dialled
     Bytes route;  // of the connection that it made, when it last sent on one; empty: none
     std::deque<Queued> queue;
     std::size_t queued_bytes = 0;
@@ -84,6 +89,7 @@ struct ZmqTransport::Impl {
   EventLoop& loop;
   TransportConfig config;
   std::function<void(Message)> on_message;
+  std::function<void()> lines_change = [] {};
   // Closed in the reverse order: the sockets before the context, which waits for them.
   ZmqContext context;
   Names names;
@@ -119,10 +125,15 @@ struct ZmqTransport::Impl {
   void admit_clients(const Member& member, const Bytes& old_key);
   void set_members(const std::vector<Member>& members);
   Result<void> open_router();
-  Result<void> open_peer(Peer& peer);
+  Result<void> open_peer(Peer& peer) { return open_line(peer, peer.line); }
+  Result<void> open_line(Peer& peer, ZmqLine& line);
   void close_peer(Peer& peer);
-  Result<void> watch_peer(Peer& peer);
+  void close_line(ZmqLine& line);
+  Result<void> watch_line(Peer& peer, ZmqLine& line);
+  void look_at_monitors(Peer& peer);
   void reopen_if_lost(Peer& peer);
+  void keep_spare(Peer& peer);
+  void dial(Peer& peer, ZmqLine& line);
   void dial_anew(Peer& peer);
   Result<void> watch();
   std::string user_of(const std::string& key) const;
@@ -197,53 +208,90 @@ Result<void> ZmqTransport::Impl::open_router() {
 /// At both addresses in turn: what the member announced when all were in another network, nobody can correct but the
 /// configuration. Where one has a name that is being looked up, or that nobody knows, the line stays closed, and
 /// another try follows soon.
-Result<void> ZmqTransport::Impl::open_peer(Peer& peer) {
+Result<void> ZmqTransport::Impl::open_line(Peer& peer, ZmqLine& line) {
   const auto& member = peer.member;
   const bool at_first = peer.dialled % 2 == 1 && !peer.first_address.empty();
   const auto found = names.look_up(at_first ? peer.first_address : member.address);
   if (found.state == Names::State::kLooking) return {};
   ++peer.dialled;
   if (found.state == Names::State::kUnknown) return {};
-  if (auto ok = peer.line.open(context, member.name, found.address, member.public_key, config.keys, kUnread); !ok) {
+  if (auto ok = line.open(context, member.name, found.address, member.public_key, config.keys, kUnread); !ok) {
     return ok;
   }
-  ++counters.dialled;
+  if (&line == &peer.line) ++counters.dialled;
   return {};
 }
 
 void ZmqTransport::Impl::close_peer(Peer& peer) {
-  if (!peer.line.is_open()) return;
-  loop.remove(peer.line.descriptor());
-  loop.remove(peer.line.monitor_descriptor());
-  peer.line.close();
+  close_line(peer.line);
+  close_line(peer.spare);
 }
 
-Result<void> ZmqTransport::Impl::watch_peer(Peer& peer) {
-  if (!peer.line.is_open()) return {};
-  auto watched = loop.add(peer.line.descriptor(), EPOLLIN, [this, &peer](std::uint32_t) {
+void ZmqTransport::Impl::close_line(ZmqLine& line) {
+  if (!line.is_open()) return;
+  loop.remove(line.descriptor());
+  loop.remove(line.monitor_descriptor());
+  line.close();
+}
+
+/// The callbacks look at both lines of the peer, since these may change places.
+Result<void> ZmqTransport::Impl::watch_line(Peer& peer, ZmqLine& line) {
+  if (!line.is_open()) return {};
+  auto watched = loop.add(line.descriptor(), EPOLLIN, [this, &peer](std::uint32_t) {
     look_at_line(peer);
-    if (peer.line.socket().can_send()) flush(peer);
+    flush(peer);
   });
   if (watched) {
-    watched = loop.add(peer.line.monitor_descriptor(), EPOLLIN, [&peer](std::uint32_t) { (void)peer.line.look(); });
+    watched = loop.add(line.monitor_descriptor(), EPOLLIN, [this, &peer](std::uint32_t) { look_at_monitors(peer); });
   }
   if (!watched) return watched;
-  (void)peer.line.look();
-  if (peer.line.socket().can_send()) flush(peer);
+  look_at_monitors(peer);
+  if (line.socket().can_send()) flush(peer);
   return {};
 }
 
+void ZmqTransport::Impl::look_at_monitors(Peer& peer) {
+  for (auto* line : {&peer.line, &peer.spare}) {
+    const bool stood = line->stands();
+    if (line->is_open() && line->look() != ZmqEvent::kNone && (stood || line->stands())) lines_change();
+  }
+}
+
+/// ZeroMQ would dial a host that is away several times a second, for weeks.
 void ZmqTransport::Impl::reopen_if_lost(Peer& peer) {
-  if (peer.line.lost(EventLoop::mono_ms())) dial_anew(peer);
+  if (!peer.line.lost(EventLoop::mono_ms())) return;
+  if (std::exchange(peer.is_wanted, false) || !peer.queue.empty()) return dial_anew(peer);
+  close_peer(peer);
+}
+
+void ZmqTransport::Impl::keep_spare(Peer& peer) {
+  const auto now_ms = EventLoop::mono_ms();
+  if (peer.spare.is_open() && !peer.line.stands()) {
+    std::swap(peer.line, peer.spare);
+    close_line(peer.spare);
+  }
+  peer.is_stalled = peer.line.is_stalled();
+  if (peer.is_stalled) {
+    peer.stalled_ms = now_ms;
+    if (peer.spare.lost(now_ms)) dial(peer, peer.spare);
+  } else if (peer.spare.is_open() && now_ms - peer.stalled_ms > kSpareMs) {
+    close_line(peer.spare);
+    lines_change();  // the peer may send on the spare, until it hears from this host again
+  }
+}
+
+void ZmqTransport::Impl::dial(Peer& peer, ZmqLine& line) {
+  close_line(line);
+  auto opened = open_line(peer, line);
+  if (opened) opened = watch_line(peer, line);
+  if (opened) return;
+  spdlog::warn("{}: {}; another try follows", config.listen, opened.error().text);
+  close_line(line);
 }
 
 void ZmqTransport::Impl::dial_anew(Peer& peer) {
-  close_peer(peer);
-  auto opened = open_peer(peer);
-  if (opened) opened = watch_peer(peer);
-  if (opened) return;
-  spdlog::warn("{}: {}; another try follows", config.listen, opened.error().text);
-  close_peer(peer);
+  close_line(peer.spare);
+  dial(peer, peer.line);
 }
 
 void ZmqTransport::Impl::set_members(const std::vector<Member>& members) {
@@ -268,7 +316,7 @@ Result<void> ZmqTransport::Impl::watch() {
   auto watched = loop.add(zap.descriptor(), EPOLLIN, [this](std::uint32_t) { answer_zap(); });
   if (watched) watched = loop.add(router.descriptor(), EPOLLIN, [this](std::uint32_t) { on_router(); });
   for (auto& [id, peer] : peers) {
-    if (watched) watched = watch_peer(peer);
+    if (watched) watched = watch_line(peer, peer.line);
   }
   if (!watched) return watched;
   const std::weak_ptr<bool> guard = alive;
@@ -286,6 +334,7 @@ Result<void> ZmqTransport::Impl::watch() {
     on_router();  // before the lines: who sends here is not looked for there
     for (auto& [id, peer] : peers) {
       purge(peer);
+      keep_spare(peer);
       reopen_if_lost(peer);
       look_at_line(peer);
       flush(peer);
@@ -394,7 +443,9 @@ std::optional<SharedBytes> ZmqTransport::Impl::payload_of(const ZmqMessage& mess
 /// A send on a line processes its commands, after which the descriptor says no more of what came: so who sends there is
 /// read before each wait, and the others are looked at from time to time.
 void ZmqTransport::Impl::look_at_line(Peer& peer) {
-  if (peer.line.is_open() && peer.line.socket().can_receive()) on_lines.insert(peer.member.node);
+  for (auto* line : {&peer.line, &peer.spare}) {
+    if (line->is_open() && line->socket().can_receive()) on_lines.insert(peer.member.node);
+  }
 }
 
 /// Returns false when there is more to read.
@@ -410,7 +461,10 @@ bool ZmqTransport::Impl::read_line(NodeId node) {
   for (int i = 0; i < kMessagesPerTurn && (i == 0 || mono_us() < until_us); ++i) {
     auto& peer = peers.at(node);
     ZmqMessage message;
-    if (!peer.line.is_open() || !peer.line.socket().receive(message, /*routed=*/false)) {
+    const auto receives = [&](ZmqLine& line) {
+      return line.is_open() && line.socket().receive(message, /*routed=*/false);
+    };
+    if (!receives(peer.line) && !receives(peer.spare)) {
       flush(peer);  // what was received last may have been that there is place for more
       return true;
     }
@@ -507,6 +561,8 @@ void ZmqTransport::Impl::send(const Message& message) {
   auto encoded = encode(message);
   if (encoded.header.size() > kMaxHeaderBytes) return report_too_large(message, encoded.header.size());
   auto& peer = it->second;
+  peer.is_wanted = true;
+  if (!peer.line.is_open()) reopen_if_lost(peer);
   peer.queue.push_back({share(std::move(encoded.header)), std::move(encoded.payload),
                         EventLoop::mono_ms() + static_cast<std::int64_t>(message.ttl_ms)});
   peer.queued_bytes += peer.queue.back().size();
@@ -550,8 +606,11 @@ void ZmqTransport::Impl::flush(Peer& peer) {
 
 bool ZmqTransport::Impl::write(Peer& peer, const Queued& item, std::int64_t now_ms) {
   const auto hop = encode_hop({boot, mono_us(), static_cast<std::uint32_t>(item.deadline_ms - now_ms)});
-  const bool on_route = !peer.line.stands() && !peer.route.empty();
-  const bool sent = on_route ? write_on_route(peer, item, hop) : peer.line.send(*item.header, hop, item.payload);
+  const bool on_spare = peer.is_stalled && peer.spare.stands();
+  // A host that has moved to another address can be reached only by its own connection.
+  const bool on_route = (peer.is_stalled || !peer.line.stands()) && !on_spare && !peer.route.empty();
+  auto& line = on_spare ? peer.spare : peer.line;
+  const bool sent = on_route ? write_on_route(peer, item, hop) : line.send(*item.header, hop, item.payload);
   if (!sent) return false;
   ++counters.sent;
   counters.bytes_sent += item.size() + kHopBytes;
@@ -598,6 +657,8 @@ ZmqTransport::~ZmqTransport() = default;
 void ZmqTransport::send(const Message& message) { impl_->send(message); }
 
 void ZmqTransport::set_members(const std::vector<Member>& members) { impl_->set_members(members); }
+
+void ZmqTransport::when_lines_change(std::function<void()> changed) { impl_->lines_change = std::move(changed); }
 
 void ZmqTransport::set_guests(const std::set<Bytes>& keys) {
   impl_->admitted_guests.clear();

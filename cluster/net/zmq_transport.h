@@ -4,6 +4,10 @@
 // on the one that the other node made. So only one of two hosts must reach the other, and a laptop behind a firewall,
 // or with an address that changes, is a member like any other.
 //
+// A connection outlives a gap in the line, since a new one takes five round trips. But TCP may then be silent for as
+// long again as the gap was. So while a connection is stalled, a spare one is dialled, and carries the messages until
+// the first moves again or breaks. A host that is away is dialled only while there are messages for it.
+//
 // Every socket speaks CURVE. The ZAP handler refuses the handshake of a host that is no member. ZAP also sets the user
 // id of each message from the key that was proven, and that key must belong to the node which the message names as its
 // sender.
@@ -64,6 +68,8 @@ class ZmqTransport {
   /// Replaces the members: admits and dials the new ones, and dials members again whose address has changed. An address
   /// that cannot be dialled is logged and tried again.
   void set_members(const std::vector<Member>& members);
+  /// Calls `changed` when a connection to a member begins or ends. It must not call the transport.
+  void when_lines_change(std::function<void()> changed);
   /// Serves visitors of that kind from now on; they are ignored before. The arguments are those of UnixServer::open.
   void serve(Visitor visitor, UnixServer::OnRequest on_request, std::function<Hlc()> hlc, UnixServerLimits limits = {});
   /// As UnixServer::when_crowded, for visitors of that kind. Call it after serve().

@@ -135,7 +135,8 @@ class Decoder {
   Body body(wire::NodeHeader& in) {
     switch (in.body_case()) {
       case wire::NodeHeader::kPing:
-        return in.ping().has_from() ? Ping{member(*in.mutable_ping()->mutable_from())} : Ping{};
+        if (!in.ping().has_from()) return Ping{std::nullopt, in.ping().rests()};
+        return Ping{member(*in.mutable_ping()->mutable_from()), in.ping().rests()};
       case wire::NodeHeader::kPong:
         return pong(in.pong());
       case wire::NodeHeader::kGossip:

@@ -267,6 +267,7 @@ struct BodyWriter {
   void operator()(wire::NodeHeader* out, const Ping& in) {
     auto* ping = out->mutable_ping();
     if (in.from) put(ping->mutable_from(), *in.from);
+    ping->set_rests(in.rests);
   }
   void operator()(wire::NodeHeader* out, const Pong& in) {
     auto* p = out->mutable_pong();

@@ -18,7 +18,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "cluster/net/event_loop.h"
+#include "cluster/net/awake_clock.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -55,8 +55,11 @@ std::string read_small(const std::string& file) {
 }
 
 namespace detail {
-std::int64_t mono_now_ms() { return cluster::EventLoop::mono_ms(); }
-void pause_ms(int ms) { ::poll(nullptr, 0, ms); }
+std::int64_t mono_now_ms() { return cluster::awake_ms(); }
+void pause_ms(int ms) {
+  cluster::will_wait(ms);
+  ::poll(nullptr, 0, ms);
+}
 
 void reset_signals() {
   sigset_t none;
@@ -118,7 +121,7 @@ bool wait_for_end(const ProcessId& process, std::int64_t timeout_ms) {
     const auto left = deadline - detail::mono_now_ms();
     if (left <= 0) break;
     pollfd p{fd, POLLIN, 0};
-    ended = ::poll(&p, 1, static_cast<int>(std::min<std::int64_t>(left, 1000))) > 0;
+    ended = ::poll(&p, 1, static_cast<int>(std::min<std::int64_t>(left, 200))) > 0;
     // Reap the process if it is a child of this one.
     if (ended) ::waitpid(process.pid, nullptr, WNOHANG);
   }

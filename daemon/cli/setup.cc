@@ -49,11 +49,11 @@ std::optional<std::uint64_t> seconds_of(const std::string& word) {
 Result<cluster::Admitted> ask(const cluster::Invitation& invitation, const cluster::AdmitRequest& request) {
   auto guest = cluster::Guest::open(invitation);
   if (!guest) return pass(std::move(guest));
-  const auto deadline = cluster::EventLoop::mono_ms() + kBusyMs;
+  const auto deadline = detail::mono_now_ms() + kBusyMs;
   for (bool first = true;; first = false) {
     auto admitted = guest->ask(request, kAdmitMs);
     const bool busy = !admitted && admitted.error().code == Errc::kBusy;
-    if (!busy || cluster::EventLoop::mono_ms() > deadline) return admitted;
+    if (!busy || detail::mono_now_ms() > deadline) return admitted;
     if (first) {
       const auto& why = admitted.error().text;  // its end tells the user to try again, which this loop does
       complain(fmt::format("waiting: {}", why.substr(0, why.find("; try again"))));

@@ -3,22 +3,21 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <functional>
 #include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
 #include "daemon/cli/status.h"
 
 namespace kinfs::daemon {
 namespace {
 
-using Clock = std::chrono::steady_clock;
 // A laptop that has just woken up finds the others within that time.
-constexpr auto kObstacleMayLast = std::chrono::seconds(5);
+constexpr std::int64_t kObstacleMayLastMs = 5000;
 
 /// The reason in a host's status why it cannot go away yet.
 struct Left {
@@ -176,7 +175,7 @@ class CatchingUp {
 int wait_for_all(const std::string& socket, const std::vector<Part>& parts) {
   Left left;
   bool has_waited = false;
-  auto moved = Clock::now();
+  auto moved = detail::mono_now_ms();
   std::uint64_t least = 0;  // of the counts since then
   try {
     const auto last = follow_status(socket, [&](const Json& status, Session& session) {
@@ -187,9 +186,9 @@ int wait_for_all(const std::string& socket, const std::vector<Part>& parts) {
       has_waited |= !left.words.empty();
       if (!was_in_vain || left.count < least) {
         least = left.count;
-        moved = Clock::now();
+        moved = detail::mono_now_ms();
       }
-      return left.in_vain && Clock::now() - moved >= kObstacleMayLast ? std::string() : left.words;
+      return left.in_vain && detail::mono_now_ms() - moved >= kObstacleMayLastMs ? std::string() : left.words;
     });
     if (!last) return give_up(last.error());
   } catch (const Json::exception& e) {

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <functional>
 #include <optional>
@@ -92,8 +91,8 @@ Result<void> put(Found& found, const Change& change, Bytes value) {
 /// run keeps its number, because it may have had its effect; a refused event has had none, so a new one replaces
 /// it.
 Result<void> write(Found& found, crdt::Writer& by, const Make& make) {
-  constexpr std::chrono::seconds kPatience{30};
-  const auto end = std::chrono::steady_clock::now() + kPatience;
+  constexpr std::int64_t kPatienceMs = 30'000;
+  const auto end = detail::mono_now_ms() + kPatienceMs;
   std::minstd_rand random{std::random_device{}()};
   const bool is_new = by.event == found.begun.by.event;
   while (!found.state.context.covers({by.event.client, by.event.boot}, by.event.sequence)) {  // else it is there
@@ -106,7 +105,7 @@ Result<void> write(Found& found, crdt::Writer& by, const Make& make) {
     if (!value) return pass(std::move(value));
     const auto done = put(found, *change, std::move(*value));
     if (done || done.error().code != Errc::kTooLarge) return done;
-    if (std::chrono::steady_clock::now() > end) {
+    if (detail::mono_now_ms() > end) {
       return fail(Errc::kTooLarge, fmt::format("nothing was changed, as others write at the same time and leave no "
                                                "room; try again later ({})",
                                                done.error().text));

@@ -72,6 +72,7 @@ constexpr const char* kUsageText =
 
 constexpr int kPublishAttempts = 3;
 constexpr std::int64_t kTickMs = 250;
+constexpr int kTicksBeforeRest = 40;  // without a request of the kernel; then a tick comes once a second
 
 struct Options {
   std::string volume;
@@ -297,6 +298,7 @@ struct Mount {
   std::unique_ptr<Filesystem> filesystem;
   std::unique_ptr<FuseServer> server;
   std::atomic<bool> is_unmounted{false};
+  std::atomic<int> ticks_to_rest{kTicksBeforeRest};
 };
 
 void log_counters(Mount& mount) {
@@ -314,8 +316,9 @@ void log_counters(Mount& mount) {
 /// Runs the timer and handles signals, which are blocked in all threads. Returns when the directory is unmounted, or
 /// when a signal asks for that.
 void run_timer(Mount& mount, const sigset_t& signals) {
-  const timespec pause{0, kTickMs * 1'000'000};
   while (!mount.is_unmounted) {
+    const bool rests = mount.ticks_to_rest == 0 || --mount.ticks_to_rest == 0;
+    const auto pause = rests ? timespec{1, 0} : timespec{0, kTickMs * 1'000'000};
     const int signal = sigtimedwait(&signals, nullptr, &pause);
     if (signal == SIGUSR1) log_counters(mount);
     if (signal == SIGTERM || signal == SIGINT) {
@@ -340,6 +343,7 @@ void run_timer(Mount& mount, const sigset_t& signals) {
 /// Has the client's I/O thread serve the kernel while run_timer() runs. A call then begins and ends on one thread.
 void serve_kernel(Mount& mount, const sigset_t& signals) {
   const auto served = mount.client->watch(mount.server->requests(), [&mount] {
+    if (mount.ticks_to_rest.exchange(kTicksBeforeRest) == 0) ::kill(::getpid(), SIGUSR2);  // ends the rest
     if (mount.server->serve_next()) return true;
     mount.is_unmounted = true;
     ::kill(::getpid(), SIGUSR2);  // ends the pause of run_timer()

@@ -100,7 +100,7 @@ class Days(WithLaptop):
             write(on(gate, "note"), f"by {gate.name}")
             write(on(away, "other"), f"by {away.name}")
             asleep = time.monotonic()
-            wait_until(lambda: time.monotonic() - asleep > 3, 5, "its connections have ended")
+            wait_until(lambda: time.monotonic() - asleep > 3, 5, "its connections have stalled")
             self.assertEqual(gate.run("kinfs", "status").returncode, DONE)
             self.hosts.cut_between(self.laptop, away)
             self.laptop.must("ip", "address", "add", f"192.0.2.{33 + number}/24", "dev", "eth0")

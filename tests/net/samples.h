@@ -134,6 +134,7 @@ inline std::vector<Message> sample_messages() {
   std::vector<Body> bodies{
       Ping{},
       Ping{announced},
+      Ping{std::nullopt, true},
       Pong{},
       Pong{true, {}, 1ull << 40, true},
       Pong{false, {}, 0, false, 1'766'000'000'000},
@@ -285,7 +286,7 @@ struct Dump {
   }
   std::string operator()(const VolumesAre& v) const { return encode_volumes(v.volumes); }
 
-  std::string operator()(const Ping& v) const { return v.from ? all(*v.from) : "ping"; }
+  std::string operator()(const Ping& v) const { return (v.from ? all(*v.from) : "ping") + all(v.rests); }
   std::string operator()(const Pong& v) const {
     return all(v.full, v.reaches, v.owes, v.lacks, static_cast<std::uint64_t>(v.wall_ms),
                static_cast<std::uint64_t>(v.rule), v.owes_you.value_or(~0ull), v.is_short_of_room, v.given_percent,

@@ -54,16 +54,17 @@ TEST(ZmqSocket, OneThatBreaksUnreadIsLeftAloneUntilItIsRead) {
   ASSERT_TRUE(go_on([&] { return socket.send({}, "y", {}, block) != ZmqSocket::Sent::kDone; }));
   listening->close();
 
+  int tcp_fd = -1;
   const auto began = EventLoop::mono_ms();
   while (elapsed_ms(began) < 1500) {
     pollfd event{dialled->monitor.descriptor(), POLLIN, 0};
     ::poll(&event, 1, 100);
-    ASSERT_NE(dialled->monitor.receive_event(), ZmqEvent::kBroke);
+    ASSERT_NE(dialled->monitor.receive_event(tcp_fd), ZmqEvent::kBroke);
   }
   int read = 0;
   ASSERT_TRUE(go_on([&] {
     for (ZmqMessage message; socket.receive(message, false);) ++read;
-    return dialled->monitor.receive_event() == ZmqEvent::kBroke;
+    return dialled->monitor.receive_event(tcp_fd) == ZmqEvent::kBroke;
   }));
   EXPECT_GT(read, 0);
   EXPECT_LT(read, kMessages);

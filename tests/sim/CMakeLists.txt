@@ -74,6 +74,8 @@ scenario_finds(53_removals_wait remove-first)
 scenario_finds(54_catching_up trust-hints)
 scenario_finds(55_first_copy_on_a_thin_line flood-thin-line)
 scenario_finds(56_temporary_names send-mid-save)
+scenario_finds(67_rest trust-resting-peers)
+scenario_finds(68_standstill count-standstill)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk

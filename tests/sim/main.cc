@@ -89,6 +89,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"flood-thin-line", PlantedBug::kFloodThinLine},
     {"remove-first", PlantedBug::kRemoveFirst},
     {"trust-hints", PlantedBug::kTrustHints},
+    {"trust-resting-peers", PlantedBug::kTrustRestingPeers},
+    {"count-standstill", PlantedBug::kCountStandstill},
     {"send-mid-save", PlantedBug::kSendMidSave},
     {"rows-outlive-blocks", PlantedBug::kRowsOutliveBlocks},
     {"forget-absent", PlantedBug::kForgetAbsent},

@@ -88,6 +88,8 @@ class Scenario {
   Result<void> replica(const Words& w);
   Result<void> hidden(const Words& w);
   Result<void> hints(const Words& w);
+  Result<void> rests(std::int64_t ms);
+  Result<void> sees(const Words& w);
   Result<void> store(const Words& w);
   Result<void> fetch(const std::string& block, std::size_t host);
   Result<void> whole(std::size_t host);
@@ -145,6 +147,8 @@ Result<void> Scenario::line(const Words& w) {
   if (is("catch-up", 2)) return with_host(w[1], [&](std::size_t host) { return catch_up(host); });
   if (is("keeps", 3)) return with_host(w[1], [&](std::size_t host) { return keeps(host, w[2]); });
   if (is("hints", 7)) return hints(w);
+  if (is("rests", 2)) return rests(std::stol(w[1]));
+  if (is("sees", 4)) return sees(w);
   if (is("key", 2)) return name("owner", world_->owners(VolumeId{2}, key_of(w[1]).partition_key)), Result<void>();
   if (is("block", 2))
     return name("keeper", world_->owners(VolumeId{2}, block_partition_key(block_of(w[1])))), Result<void>();
@@ -205,7 +209,7 @@ Result<void> Scenario::hosts(const Words& w) {
     }
     if (w[i] != "joining" && w[i] != "keeping" && w[i] != "roaming") options.compare_interval_ms = 4000;
   }
-  options.spares_tails = false;
+  options.spares_tails = options.rests_soon = false;
   options.bug = bug_;
   options.trace = trace_;
   names_.clear(), shown_.clear(), puts_.clear();
@@ -233,7 +237,10 @@ void Scenario::name(const std::string& as, const std::vector<std::size_t>& owner
 
 Result<void> Scenario::step_of_one_word(const std::string& what) {
   if (what == "heal") return world_->heal(), Result<void>();
-  if (what == "notice") return world_->run_until(world_->now_us() + 2'500'000), Result<void>();
+  if (what == "notice") {
+    for (std::size_t host = 0; host < world_->hosts(); ++host) world_->wake(host);
+    return world_->run_until(world_->now_us() + 2'500'000), Result<void>();
+  }
   // Two passes by each host: the second began after now.
   if (what == "compare") return world_->run_until(world_->now_us() + 12'000'000), Result<void>();
   if (what == "settle") return settle();
@@ -280,6 +287,8 @@ Result<void> Scenario::fault(const std::string& what, std::size_t host) {
     world_->restart(host);
   } else if (what == "fill" || what == "free") {
     world_->fill_disk(host, what == "fill");
+  } else if (what == "stop" || what == "continue") {
+    world_->pause(host, what == "stop");
   } else if (what == "back-up") {
     world_->back_up(host);
   } else if (what == "restore") {
@@ -585,6 +594,27 @@ Result<void> Scenario::hints(const Words& w) {
     const auto count = kept ? kept->size() : 0;
     if (std::to_string(count) == w[6]) return {};
     return bad(fmt::format("there are {} hints, not {}", count, w[6]));
+  });
+}
+
+// rests MS
+Result<void> Scenario::rests(std::int64_t ms) {
+  const auto ticks = world_->ticks;
+  const auto messages = world_->counters().messages_out;
+  world_->run_until(world_->now_us() + ms * 1000);
+  const auto host_seconds = world_->hosts() * static_cast<std::uint64_t>(ms / 1000);
+  if (world_->ticks - ticks > host_seconds * 3 / 2) return bad(fmt::format("{} ticks", world_->ticks - ticks));
+  const auto sent = world_->counters().messages_out - messages;
+  return sent <= host_seconds / 3 ? Result<void>() : bad(fmt::format("{} messages", sent));
+}
+
+// sees HOST HOST up|down
+Result<void> Scenario::sees(const Words& w) {
+  return with_hosts(w[1], w[2], [&](std::size_t host, std::size_t other) -> Result<void> {
+    for (const auto& peer : world_->node(host).peers()) {
+      if (peer.member.node == world_->id_of(other) && w[3] == (peer.suspected ? "down" : "up")) return {};
+    }
+    return bad("it does not");
   });
 }
 

@@ -45,6 +45,9 @@
 //   volumes are NAME TYPE ...           within a minute, on the disks of all hosts that run
 //   reaped KEY                          within a minute no host has anything of it
 //   kept KEY                            in half a minute some host still has something of it
+//   stop HOST ... | continue HOST ...   its process stands still, or goes on
+//   sees HOST HOST up|down              whether the first host suspects the second
+//   rests MS                            waits; a host has at most 1.5 ticks a second, and sends a message in 3 s
 //   wait MS
 //   compare                             hosts compare what they have, twice
 //   catch-up HOST                       waits as `kinfs sync` does until it has all that the near hosts have

@@ -175,7 +175,7 @@ bool World::are_quorum(VolumeId volume, const Bytes& partition_key, const std::s
 }
 
 cluster::Time World::time_of(const Host& host) const {
-  return {now_us_ / 1000, kStartWallMs + now_us_ / 1000 + host.wall_offset_ms};
+  return {now_us_ / 1000 - host.slept_ms, kStartWallMs + now_us_ / 1000 + host.wall_offset_ms, host.slept_ms};
 }
 
 void World::after(std::int64_t delay_us, std::function<void()> what) {
@@ -384,12 +384,21 @@ void World::deliver(std::size_t to, cluster::Message message, std::int64_t delay
 
 void World::tick(std::size_t host, std::uint64_t epoch) {
   if (hosts_[host].epoch != epoch) return;
-  if (!hosts_[host].paused) input(host, [](cluster::Node& node, cluster::Time now) { node.tick(now); });
+  if (!hosts_[host].paused && up(host) && time_of(hosts_[host]).mono_ms >= node(host).next_tick_ms()) {
+    ++ticks;
+    input(host, [](cluster::Node& node, cluster::Time now) { node.tick(now); });
+  }
   after(kTickUs, [this, host, epoch] { tick(host, epoch); });
 }
 
+void World::wake(std::size_t host) {
+  input(host, [](cluster::Node& node, cluster::Time now) { node.wake(now); });
+}
+
 bool World::catch_up(std::size_t host, std::int64_t since_us) {
-  return hosts_[host].node->catch_up(since_us / 1000).left.empty();
+  wake(host);
+  const auto& h = hosts_[host];
+  return h.node->catch_up(std::max(since_us, h.paused_us) / 1000 - h.slept_ms).left.empty();
 }
 
 void World::isolate(std::size_t host) {
@@ -551,6 +560,9 @@ cluster::NodeConfig World::config_of(std::size_t host) const {
   config.sync_after_ms = options_.sync_after_ms;
   config.scrub_interval_ms = options_.bit_flips ? 2000 : 0;
   if (options_.room_bytes) config.room_bytes = *options_.room_bytes;
+  const bool rests_soon = options_.rests_soon && options_.seed % 2 == 1;
+  config.rest_after_ms = rests_soon ? 300 : 15'000;
+  if (rests_soon) config.rest_probe_ms = 1000;
   config.bug = options_.bug;
   return config;
 }
@@ -560,7 +572,9 @@ void World::pause(std::size_t host, bool paused) {
   if (h.paused == paused || !up(host)) return;
   if (tracing()) trace(fmt::format("host{} {}", host + 1, paused ? "is stopped" : "goes on"));
   h.paused = paused;
+  const auto since_us = std::exchange(h.paused_us, now_us_);
   if (paused) return void(++faults.pauses);
+  h.slept_ms += now_us_ / 1000 - since_us / 1000;
   for (auto& input : std::exchange(h.waiting, {})) input();
 }
 

@@ -49,6 +49,7 @@ struct WorldOptions {
   bool exclusive = false;                 // some puts are
   std::int64_t roaming_line_us = 0;       // that each message to or from a roaming host takes more
   std::optional<std::uint64_t> room_bytes;  // of roaming hosts
+  bool rests_soon = true;                   // in runs with an odd seed: after 0.3 s; else after 15 s, as kinfsd does
   bool trace = false;
 };
 
@@ -215,6 +216,8 @@ class World {
   void empty_disk(std::size_t host);
   std::int64_t wall_ms(std::size_t host) const { return time_of(hosts_[host]).wall_ms; }
   void set_clock(std::size_t host, std::int64_t offset_ms) { hosts_[host].wall_offset_ms = offset_ms; }
+  /// Ends the rest of a host, as a command does.
+  void wake(std::size_t host);
   /// Ends every fault: all links, hosts, disks and clocks as they should be, and no more lost messages.
   void calm();
   bool idle() const;
@@ -222,6 +225,7 @@ class World {
   std::string why_not_idle() const;
 
   Faults faults;
+  std::uint64_t ticks = 0;  // of all nodes
   /// What one side sent and the decoder of the other refused, in words: never, between nodes of one version.
   std::vector<std::string> malformed;
   cluster::Counters counters() const;  // of all nodes, those that died included
@@ -242,6 +246,8 @@ class World {
     std::int64_t head_since_us = 0;
     std::vector<Member> told;  // the members, when it joined
     bool paused = false;
+    std::int64_t paused_us = 0;  // when the last pause began, or ended
+    std::int64_t slept_ms = 0;   // in all pauses
     bool full = false;
     std::int64_t full_until_us = -1;
     std::int64_t wall_offset_ms = 0;

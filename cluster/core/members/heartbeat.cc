@@ -6,15 +6,17 @@
 namespace kinfs::cluster {
 
 void Heartbeat::tick() {
-  for (const auto& probe : core_.peers.tick(core_.now, core_.random)) {
+  const bool rests = !core_.rest.works(core_.now.mono_ms);
+  for (const auto& probe : core_.peers.tick(core_.now, core_.rest, core_.random)) {
     const auto id = core_.new_id();
-    Body body = Ping{};
+    Body body = Ping{std::nullopt, rests};
     if (probe.gossip) body = gossip(false);
     if (probe.introduces) {
-      body = Ping{core_.peers.own()};
+      body = Ping{core_.peers.own(), rests};
       core_.peers.introduced(probe.to, id);
     }
     const bool is_ping = std::holds_alternative<Ping>(body);
+    if (is_ping) core_.peers.pinged(probe.to, id, core_.now);
     if (!core_.is_far(probe.to)) {
       core_.peers.forget_lag(probe.to);
     } else if (is_ping) {
@@ -22,13 +24,14 @@ void Heartbeat::tick() {
       if (core_.awaits_copy()) core_.peers.loaded(probe.to, core_.now);
     }
     const auto ttl_ms = core_.config.suspect_after_ms;
-    core_.send(id, probe.to, id,
-               is_ping ? core_.probe_ttl_ms(probe.to, ttl_ms) : std::max(ttl_ms, core_.patience_ms(probe.to)),
-               std::move(body));
+    // A host that is away is dialled for as long as a message waits for it.
+    const auto ping_ms = rests && !core_.peers.healthy(probe.to) ? ttl_ms : core_.probe_ttl_ms(probe.to, ttl_ms);
+    core_.send(id, probe.to, id, is_ping ? ping_ms : std::max(ttl_ms, core_.patience_ms(probe.to)), std::move(body));
   }
 }
 
 void Heartbeat::heard(const Message& message, const Ping& ping) {
+  if (!ping.rests) core_.rest.attend(core_.now.mono_ms);
   if (ping.from && ping.from->node == message.from) {
     core_.peers.started(message.from);
     membership_.heard(message.from, Gossip{{*ping.from}, true});

@@ -9,10 +9,22 @@ constexpr std::int64_t kGossipIntervalMs = 1000;
 constexpr std::int64_t kLateTickMs = 100;     // ten times what it should take
 constexpr std::int64_t kForgetLateMs = 1000;  // without another one
 constexpr int kMostSlowness = 4;              // then a peer may be silent for twice as long
+constexpr std::ptrdiff_t kFewPeers = 2, kManyPeers = 6;
+constexpr std::int64_t kRestGossipMs = 60'000;
+
+/// Gossip spreads the horizons, which rise ten times in reap_after_ms (upkeep/horizon.h).
+std::int64_t rest_gossip_ms(const NodeConfig& config) {
+  if (config.reap_after_ms == 0) return kRestGossipMs;
+  return std::clamp<std::int64_t>(config.reap_after_ms / 10, kGossipIntervalMs, kRestGossipMs);
+}
 }  // namespace
 
 Peers::Peers(const NodeConfig& config)
-    : self_(config.self), probe_interval_ms_(config.probe_interval_ms), suspect_after_ms_(config.suspect_after_ms) {
+    : self_(config.self),
+      probe_interval_ms_(config.probe_interval_ms),
+      suspect_after_ms_(config.suspect_after_ms),
+      rest_probe_ms_(config.bug == PlantedBug::kTrustRestingPeers ? 0 : config.rest_probe_ms),
+      rest_gossip_ms_(rest_gossip_ms(config)) {
   for (const auto& m : config.members) {
     if (m.node == self_) {
       own_ = m;
@@ -27,6 +39,7 @@ Peers::Peers(const NodeConfig& config)
 
 void Peers::start(Time now) {
   last_tick_ms_ = last_gossip_ms_ = now.mono_ms;
+  slept_ms_ = now.slept_ms;
   for (auto& [id, peer] : peers_) {
     peer.answered_ms = now.mono_ms;
     peer.probed_ms = now.mono_ms - probe_interval_ms_;
@@ -77,54 +90,106 @@ bool Peers::is_away_for(NodeId node, std::int64_t ms) const {
   return it != peers_.end() && it->second.suspected && last_tick_ms_ - it->second.answered_ms >= ms;
 }
 
-std::vector<Peers::Probe> Peers::tick(Time now, std::mt19937_64& random) {
-  std::vector<Probe> out;
-  const std::int64_t gap = now.mono_ms - last_tick_ms_;
-  last_tick_ms_ = now.mono_ms;
-  const bool stopped = gap > suspect_after_ms_ / 2;
-  // Answers may wait here, unread.
-  if (gap > kLateTickMs) {
+/// Two round trips: TCP needs the second for a message that is larger than its window.
+std::int64_t Peers::distance_ms(const Peer& peer) const {
+  return peer.round_trip.ms() > suspect_after_ms_ / 2 ? 2 * peer.round_trip.ms() : 0;
+}
+
+std::uint32_t Peers::distance_ms(NodeId node) const {
+  const auto it = peers_.find(node);
+  return it == peers_.end() ? 0 : static_cast<std::uint32_t>(distance_ms(it->second));
+}
+
+/// A suspected peer that is back answers soon. Waiting longer for one would slow each command while a laptop is away.
+bool Peers::is_up_to_date() const {
+  return !rests_ && std::all_of(peers_.begin(), peers_.end(), [this](const auto& entry) {
+    const auto& peer = entry.second;
+    return peer.gone || !peer.unknown_ms ||
+           (peer.suspected && last_tick_ms_ - *peer.unknown_ms > suspect_after_ms_ / 2);
+  });
+}
+
+/// At rest the pause grows with the number of peers, so that the cost for this host does not.
+std::int64_t Peers::probe_every_ms(const Peer& peer) const {
+  if (!rests_ || peer.has_called) return probe_interval_ms_;
+  if (!peer.is_asked || peer.suspected) return rest_probe_ms_ * std::clamp(std::ssize(peers_), kFewPeers, kManyPeers);
+  return std::max<std::int64_t>(probe_interval_ms_, std::max(peer.lag.ms(), peer.round_trip.ms()) * 9 / 8);
+}
+
+/// Answers may wait here, unread.
+void Peers::note_lateness(bool is_late, std::int64_t now_ms) {
+  if (is_late) {
     slowness_ = std::min(slowness_ + 1, kMostSlowness);
-    last_late_ms_ = now.mono_ms;
-  } else if (slowness_ > 0 && now.mono_ms - last_late_ms_ > kForgetLateMs) {
+    last_late_ms_ = now_ms;
+  } else if (slowness_ > 0 && now_ms - last_late_ms_ > kForgetLateMs) {
     --slowness_;
-    last_late_ms_ = now.mono_ms;
+    last_late_ms_ = now_ms;
   }
+}
+
+/// Returns nullopt when no gossip is due.
+std::optional<NodeId> Peers::gossip_partner(std::int64_t now_ms, std::mt19937_64& random) {
+  if (now_ms - last_gossip_ms_ < (rests_ ? rest_gossip_ms_ : kGossipIntervalMs) || peers_.empty()) return std::nullopt;
+  last_gossip_ms_ = now_ms;
+  // Suspected peers stay candidates only as seeds: that heals a split without flooding the dead. At rest the rare
+  // gossip goes to peers that answer.
+  std::vector<NodeId> candidates;
+  for (const auto& [id, peer] : peers_) {
+    if (!peer.suspected || (peer.seed && !peer.gone && !rests_)) candidates.push_back(id);
+  }
+  if (candidates.empty()) return std::nullopt;
+  return candidates[random() % candidates.size()];
+}
+
+std::vector<Peers::Probe> Peers::tick(Time now, Rest& rest, std::mt19937_64& random) {
+  std::vector<Probe> out;
+  last_tick_ms_ = now.mono_ms;
+  const bool has_slept = std::exchange(slept_ms_, now.slept_ms) != now.slept_ms;
+  const bool has_rested = std::exchange(rests_, !rest.is_awake(now.mono_ms));
+  const bool stopped = rest.late_ms() > suspect_after_ms_ / 2;
+  note_lateness(rest.late_ms() > kLateTickMs || has_slept, now.mono_ms);
   const auto patience_ms = std::int64_t{suspect_after_ms_} * (kMostSlowness + slowness_) / kMostSlowness;
   for (auto& [id, peer] : peers_) {
     if (peer.silent()) continue;
-    if (stopped) {
-      peer.answered_ms += gap;
-      peer.lag.forget_probes();
+    if (stopped) peer.answered_ms += rest.late_ms();
+    if (stopped || has_slept) peer.lag.forget_probes();
+    if (has_rested && !peer.is_asked && !peer.suspected) {
+      peer.answered_ms = now.mono_ms;
+      if (peer.really_answered_ms >= 0) peer.really_answered_ms = now.mono_ms;
     }
-    if (now.mono_ms - peer.answered_ms > peer.lag.patience_ms(patience_ms)) peer.suspected = true;
+    if ((has_rested || has_slept) && !rests_) peer.unknown_ms = now.mono_ms;
+    if (now.mono_ms - peer.answered_ms > peer.lag.patience_ms(patience_ms + distance_ms(peer))) peer.suspected = true;
     if (peer.suspected) peer.lag.unloaded();
-    if (now.mono_ms - peer.probed_ms < probe_interval_ms_) continue;
-    peer.probed_ms = now.mono_ms;
-    out.push_back({id, false, !peer.knows_us});
-  }
-  if (now.mono_ms - last_gossip_ms_ >= kGossipIntervalMs && !peers_.empty()) {
-    last_gossip_ms_ = now.mono_ms;
-    // Suspected peers stay candidates only as seeds: that heals a split without flooding the dead.
-    std::vector<NodeId> candidates;
-    for (const auto& [id, peer] : peers_) {
-      if (!peer.suspected || (peer.seed && !peer.gone)) candidates.push_back(id);
+    if (now.mono_ms - peer.probed_ms >= probe_every_ms(peer) && !(rests_ && rest_probe_ms_ == 0)) {
+      peer.probed_ms = now.mono_ms;
+      peer.is_asked = true;
+      peer.has_called = false;
+      out.push_back({id, false, !peer.knows_us});
     }
-    if (!candidates.empty()) out.push_back({candidates[random() % candidates.size()], true});
+    if (peer.is_asked && !peer.suspected) rest.tick_by(now.mono_ms + probe_interval_ms_);
   }
+  if (const auto partner = gossip_partner(now.mono_ms, random)) out.push_back({*partner, true});
   return out;
+}
+
+void Peers::pinged(NodeId node, std::uint64_t id, Time now) {
+  const auto it = peers_.find(node);
+  if (it != peers_.end()) it->second.round_trip.asked(id, now.mono_ms);
 }
 
 bool Peers::answered(NodeId node, Time now) {
   const auto it = peers_.find(node);
   if (it == peers_.end()) return false;
   it->second.answered_ms = it->second.really_answered_ms = now.mono_ms;
+  it->second.is_asked = it->second.has_called = false;
   return std::exchange(it->second.suspected, false);
 }
 
 void Peers::heard(NodeId node, Time now) {
   const auto it = peers_.find(node);
-  if (it != peers_.end()) it->second.heard_ms = now.mono_ms;
+  if (it == peers_.end()) return;
+  it->second.heard_ms = now.real_ms();
+  it->second.has_called = it->second.suspected;
 }
 
 void Peers::started(NodeId node) {
@@ -141,6 +206,8 @@ void Peers::ponged(NodeId node, std::uint64_t id, Pong pong, Time now) {
   const auto it = peers_.find(node);
   if (it == peers_.end()) return;
   it->second.lag.answered(id, now.mono_ms);
+  it->second.round_trip.answered(id, now.mono_ms);
+  it->second.unknown_ms.reset();
   if (pong.wall_ms != 0) {
     // An answer that waited for long tells a wrong difference. The next one does not.
     const auto ahead_ms = pong.wall_ms - now.wall_ms;
@@ -155,8 +222,9 @@ void Peers::ponged(NodeId node, std::uint64_t id, Pong pong, Time now) {
 std::vector<NodeId> Peers::reached() const {
   std::vector<NodeId> out;
   for (const auto& [id, peer] : peers_) {
-    const bool of_late = peer.really_answered_ms >= 0 &&
-                         last_tick_ms_ - peer.really_answered_ms <= peer.lag.patience_ms(suspect_after_ms_) / 2;
+    const bool of_late =
+        peer.really_answered_ms >= 0 &&
+        last_tick_ms_ - peer.really_answered_ms <= peer.lag.patience_ms(suspect_after_ms_) / 2 + distance_ms(peer);
     if (of_late && !peer.suspected && !peer.gone && out.size() < kMaxReached) out.push_back(id);
   }
   return out;
@@ -246,7 +314,8 @@ std::vector<PeerView> Peers::view() const {
                    peer.clock_ahead_ms,
                    peer.pongs,
                    said.owes_you,
-                   said.given_percent});
+                   said.given_percent,
+                   rests_ && !peer.is_asked});
     if (peer.suspected) out.back().reached_by = reached_by(id);
   }
   return out;

@@ -10,6 +10,10 @@
 // Every node probes every other, so none needs another to probe for it as in SWIM (Das et al. 2002, section 3.1). The
 // answer to a probe names the nodes that its sender reaches: a suspected peer that others reach is cut off from here,
 // and not lost.
+//
+// At rest (rest.h) probes and gossip are rare, and only the time after an unanswered probe counts as silence. That
+// probe is repeated at the usual pace, so one lost message causes no suspicion. A node answers probes at once, at rest
+// too: the pace is the asker's alone.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +24,10 @@
 #include <vector>
 
 #include "cluster/core/members/line_lag.h"
+#include "cluster/core/members/round_trip.h"
 #include "cluster/core/message.h"
 #include "cluster/core/node.h"
+#include "cluster/core/rest.h"
 
 namespace kinfs::cluster {
 
@@ -47,14 +53,19 @@ class Peers {
   /// It is 0 unless measure() was called for that peer.
   const LineLag& lag(NodeId node) const;
 
+  /// The round trip to a peer that is so far away that the usual time limits are too short; else 0.
+  std::uint32_t distance_ms(NodeId node) const;
+  /// See Node::knows_peers.
+  bool is_up_to_date() const;
+
   struct Probe {
     NodeId to{};
     bool gossip = false;      // else a ping
     bool introduces = false;  // the ping must describe this node
   };
-  /// Returns the probes to send now. After a gap between two ticks, when this process was stopped, the peers get the
-  /// time back.
-  std::vector<Probe> tick(Time now, std::mt19937_64& random);
+  /// Returns the probes to send now. After a tick that is very late the peers get the time back. Asks `rest` for the
+  /// ticks that an unanswered probe needs.
+  std::vector<Probe> tick(Time now, Rest& rest, std::mt19937_64& random);
   /// `node` has answered a question of this node. Returns whether it was suspected until now.
   bool answered(NodeId node, Time now);
   /// `node` has sent any message.
@@ -63,6 +74,8 @@ class Peers {
   void started(NodeId node);
   /// A ping that describes this node was sent under this id.
   void introduced(NodeId node, std::uint64_t id);
+  /// A ping was sent under this id.
+  void pinged(NodeId node, std::uint64_t id, Time now);
   /// A ping was sent under this id, and its round trip counts for lag().
   void measure(NodeId node, std::uint64_t id, Time now);
   /// Neither this node nor `node` roams, or not any more.
@@ -110,7 +123,11 @@ class Peers {
     std::int64_t heard_ms = -1;
     std::int64_t really_answered_ms = -1;  // answered_ms is moved by the start and by gaps
     std::int64_t probed_ms = 0;
+    bool is_asked = false;                        // a ping was sent after its last answer
+    bool has_called = false;                      // it is suspected, and has sent something after the last ping
+    std::optional<std::int64_t> unknown_ms = {};  // when a rest ended, until its next pong
     LineLag lag;
+    RoundTrip round_trip;
     Pong pong;  // the last one
     std::uint64_t pongs = 0;
     std::optional<std::int64_t> clock_ahead_ms;  // the lesser of the last two differences
@@ -118,9 +135,18 @@ class Peers {
     bool knows_us = false;         // has answered a ping that described this node, since its last start
     std::uint64_t introduced = 0;  // the id of the first such ping; 0: none yet
   };
+  std::int64_t distance_ms(const Peer& peer) const;
+  std::int64_t probe_every_ms(const Peer& peer) const;
+  void note_lateness(bool is_late, std::int64_t now_ms);
+  std::optional<NodeId> gossip_partner(std::int64_t now_ms, std::mt19937_64& random);
+
   const NodeId self_;
   const std::uint32_t probe_interval_ms_;
   const std::uint32_t suspect_after_ms_;
+  const std::int64_t rest_probe_ms_;
+  const std::int64_t rest_gossip_ms_;
+  bool rests_ = false;  // in the last tick
+  std::int64_t slept_ms_ = 0;
   Member own_;
   std::map<NodeId, Peer> peers_;
   std::int64_t last_tick_ms_ = 0;

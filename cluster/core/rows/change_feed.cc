@@ -5,8 +5,8 @@
 
 namespace kinfs::cluster {
 namespace {
-constexpr std::int64_t kMostWaitMs = 1000;   // for a change
-constexpr std::int64_t kMountGoneMs = 2000;  // after its last question
+constexpr std::int64_t kMostWaitMs = 4000;   // for a change
+constexpr std::int64_t kMountGoneMs = 2000;  // after its last question or answer
 constexpr std::size_t kMostChanges = 65'536;
 }  // namespace
 
@@ -29,7 +29,7 @@ void ChangeFeed::stop() {
 
 void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
   if (last_client_ != request.client) {
-    if (last_client_) shared_until_ms_ = asked_ms_ + kMountGoneMs;
+    if (last_client_) shared_until_ms_ = (waiting_ ? core_.now.mono_ms : asked_ms_) + kMountGoneMs;
     stop();
   }
   last_client_ = request.client;
@@ -53,7 +53,10 @@ void ChangeFeed::go_on() {
   if (!core_.follower) return;
   for (auto& key : changed) changes_.push_back(std::move(key));
   if (!can_be_followed() || changes_.size() > kMostChanges) return stop();
-  if (!waiting_ || (changes_.empty() && core_.now.mono_ms - asked_ms_ < kMostWaitMs)) return;
+  if (!waiting_) return;
+  const auto until_ms = asked_ms_ + std::min(kMostWaitMs, (waiting_->deadline_ms - asked_ms_) / 2);
+  if (changes_.empty() && core_.now.mono_ms < until_ms) return core_.rest.tick_by(until_ms);
+  asked_ms_ = core_.now.mono_ms;
   const auto count = std::min(changes_.size(), kMaxChangedRows);
   Changes out{before_ + count};
   for (std::size_t i = 0; i < count; ++i) out.rows.emplace_back(changes_[i].partition_key, changes_[i].sort_key);

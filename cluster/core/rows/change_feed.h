@@ -32,7 +32,7 @@ class ChangeFeed {
 
   Core& core_;
   std::optional<ClientId> last_client_;
-  std::int64_t asked_ms_ = 0;         // by last_client_
+  std::int64_t asked_ms_ = 0;         // by last_client_, or when that was answered
   std::int64_t shared_until_ms_ = 0;  // another mount has asked lately
   std::optional<Asker> waiting_;
   std::deque<RowKey> changes_;  // that the mount has not confirmed

@@ -41,7 +41,7 @@ void Forwarder::ask_next(std::uint64_t id) {
   op.asked = op.left.back();
   op.left.pop_back();
   // Twice: the coordinator itself may have to wait for a replica before it can answer.
-  const auto patience_ms = 2 * core_.config.request_timeout_ms;
+  const auto patience_ms = 2 * core_.timeout_ms(op.asked);
   op.deadline_ms = core_.now.mono_ms + patience_ms;
   core_.send(id, op.asked, id, patience_ms, Forward{op.request});
 }

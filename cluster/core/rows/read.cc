@@ -98,6 +98,9 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   op.keeps = !owner && has_all && core_.placement.head().keeps(core_.config.self, ItemKind::kRow, partition);
   op.asked_ms = core_.now.mono_ms;
   std::int64_t timeout_ms = core_.config.request_timeout_ms;
+  for (const auto keeper : op.keepers) {
+    if (!core_.is_far(keeper)) timeout_ms = std::max<std::int64_t>(timeout_ms, core_.timeout_ms(keeper));
+  }
   if (core_.roams() && !alone) {
     // The asker must still get the degraded answer.
     timeout_ms = std::max(timeout_ms, std::min(kFarTimeoutMs, (op.asker.deadline_ms - op.asked_ms) * 4 / 5));

@@ -174,8 +174,8 @@ void Replication::ask_keeper(UnderWay& op, NodeId keeper) {
 void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for) {
   auto body = op.plan.body(hint_for);
   if (auto* write = std::get_if<WriteRows>(&body)) write->exclusive = op.against.has_value();
-  core_.send(op.plan.id, node, op.plan.id, core_.config.request_timeout_ms, std::move(body));
-  op.pending.push_back({node, std::move(hint_for), core_.now.mono_ms + core_.config.request_timeout_ms});
+  core_.send(op.plan.id, node, op.plan.id, core_.timeout_ms(node), std::move(body));
+  op.pending.push_back({node, std::move(hint_for), core_.now.mono_ms + core_.timeout_ms(node)});
 }
 
 void Replication::stand_in(UnderWay& op, std::vector<NodeId> keepers) {

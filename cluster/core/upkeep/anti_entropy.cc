@@ -16,6 +16,8 @@ constexpr std::int64_t kSoonMs = 1000;            // the same, where something m
 constexpr std::int64_t kCatchUpRestMs = 200;      // the same, while somebody waits
 constexpr std::int64_t kSyncMs = 5000;            // a disk that has much to write; asked again after that
 constexpr std::int64_t kSyncPatienceMs = 60'000;  // of a pass for which nobody waits
+constexpr std::int64_t kLongRestMs = 600'000;     // nothing has changed for so long: passes come more seldom,
+constexpr std::int64_t kIntervalsAtRest = 6;      // by this factor
 
 }  // namespace
 
@@ -193,6 +195,7 @@ void AntiEntropy::tick() {
     if (!aim) return;
     begin_pass(*aim);
   }
+  core_.tick_soon();
   expire();
   advance_pass();
   const bool all_sums = pass_->next == kPlaces;
@@ -213,7 +216,9 @@ std::optional<AntiEntropy::Aim> AntiEntropy::next_aim() {
   if (surrender_is_next_ && may_surrender()) return Aim::kSurrender;
   // A host that joins is given what it will own: it need not ask for it as well.
   const bool asks = core_.config.compare_interval_ms != 0 && !joins();
-  if (asks && now_ms >= next_periodic_ms_) {
+  const bool is_quiet = core_.rest.rested_ms(now_ms) >= kLongRestMs && !lacks;
+  const auto put_off_ms = is_quiet ? (kIntervalsAtRest - 1) * core_.config.compare_interval_ms : 0;
+  if (asks && now_ms >= next_periodic_ms_ + put_off_ms) {
     for (const auto node : core_.peers.ids()) wanted_.insert(node);
     next_periodic_ms_ = now_ms + some_interval_ms();
     return Aim::kEqual;

@@ -2,8 +2,8 @@
 // exchange those that differ. So they converge without any reads.
 //
 // It works in passes over all partitions that this node owns, with each healthy other owner. A pass begins after each
-// start, some seconds after a peer is back, and every NodeConfig::compare_interval_ms. It compares in three steps, and
-// goes on only where the two sides differ:
+// start, some seconds after a peer is back, and every NodeConfig::compare_interval_ms; more seldom after a long rest.
+// It compares in three steps, and goes on only where the two sides differ:
 //   1. the sums of whole partitions, many in one message; the store updates them with each write (sum_trees.h);
 //   2. the sums of the leaves of a partition;
 //   3. the items of the leaves: this node fetches and merges what the peer has, and sends what the peer lacks.

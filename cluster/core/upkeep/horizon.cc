@@ -24,13 +24,13 @@ Hlc Horizon::behind(Hlc clock) const {
 
 void Horizon::clock_of(NodeId node, Hlc clock) {
   auto& known = clocks_[node];
-  if (clock > known.clock) known = {clock, core_.now.mono_ms};
+  if (clock > known.clock) known = {clock, core_.now.real_ms()};
 }
 
 std::int64_t Horizon::time_ms() const {
   std::vector<std::int64_t> all{core_.now.wall_ms};
   for (const auto& [node, heard] : clocks_) {
-    all.push_back(heard.clock.physical_ms() + core_.now.mono_ms - heard.mono_ms);
+    all.push_back(heard.clock.physical_ms() + core_.now.real_ms() - heard.real_ms);
   }
   // Takes the earlier of two, so that a clock that is ahead does not win.
   const auto middle = all.begin() + static_cast<std::ptrdiff_t>((all.size() - 1) / 2);

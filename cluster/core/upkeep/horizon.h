@@ -70,7 +70,7 @@ class Horizon {
   Core& core_;
   struct Heard {
     Hlc clock;
-    std::int64_t mono_ms = 0;  // when it was heard
+    std::int64_t real_ms = 0;  // when it was heard
   };
   std::map<NodeId, Heard> clocks_;
   std::map<NodeId, Hlc> horizons_;

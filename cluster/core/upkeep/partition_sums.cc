@@ -90,6 +90,7 @@ void PartitionSums::compare(const Place& place, const LeafSums& seen) {
 
 void PartitionSums::tick() {
   const auto now_ms = core_.now.mono_ms;
+  if (!doubted_.empty()) core_.rest.tick_by(next_ms_);
   if (now_ms < next_ms_) return;
   if (!doubted_.empty()) {
     const auto place = *doubted_.begin();

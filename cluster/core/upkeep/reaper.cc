@@ -37,6 +37,7 @@ void Reaper::tick() {
     pass_->floor = floor;
   }
   if (!still_holds()) return pass_.reset();
+  core_.tick_soon();
   switch (pass_->step) {
     case Step::kLook:
       return look();
@@ -88,7 +89,8 @@ void Reaper::number_chosen() {
 void Reaper::ask_all(Step step) {
   auto& pass = *pass_;
   pass.step = step;
-  const std::int64_t patience_ms = step == Step::kCompare ? core_.config.request_timeout_ms : kReapSyncMs;
+  std::int64_t patience_ms = step == Step::kCompare ? core_.config.request_timeout_ms : kReapSyncMs;
+  for (const auto& [node, peer] : pass.peers) patience_ms = std::max<std::int64_t>(patience_ms, core_.timeout_ms(node));
   pass.deadline_ms = core_.now.mono_ms + patience_ms;
   for (auto& [node, peer] : pass.peers) {
     if (peer.failed || !core_.peers.healthy(node)) {

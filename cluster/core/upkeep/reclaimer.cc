@@ -84,6 +84,7 @@ void Reclaimer::tick() {
     }
   }
   go_on();
+  if (files_ && may_go_on()) core_.tick_soon();
 }
 
 void Reclaimer::go_on() {

@@ -120,6 +120,7 @@ bool Room::may_evict() const {
 
 void Room::survey() {
   if (core_.now.mono_ms < survey_ms_) return;
+  core_.tick_soon();
   if (!survey_) {
     survey_.emplace();
     read_since_survey_.clear();

@@ -82,7 +82,9 @@ void Scrub::tick() {
     if (mending_->deadline_ms <= now_ms) ask_next();
     return;
   }
-  if ((core_.config.scrub_interval_ms == 0 && !hurries_) || now_ms < next_ms_) return;
+  if (core_.config.scrub_interval_ms == 0 && !hurries_) return;
+  core_.rest.tick_by(next_ms_);
+  if (now_ms < next_ms_) return;
   if (step()) {
     next_ms_ = now_ms + pause_ms();
     return;

@@ -17,6 +17,7 @@ bool Surrender::still_holds() const {
 }
 
 void Surrender::tick() {
+  if (!queue_.empty()) core_.tick_soon();
   if (queue_.empty() || syncs_) return;
   if (!still_holds()) return queue_.clear();
   auto& first = queue_.front();

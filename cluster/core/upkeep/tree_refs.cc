@@ -63,7 +63,9 @@ bool TreeRefs::may_be_open(const TreeRef& ref) const {
 
 void TreeRefs::sweep_again(bool at_once) {
   is_wanted_ = true;
-  if (at_once) next_ms_ = 0;
+  if (!at_once) return;
+  next_ms_ = 0;
+  core_.tick_soon();
 }
 
 void TreeRefs::listed(NodeId node, bool has_changed) {
@@ -95,7 +97,8 @@ void TreeRefs::tick() {
   is_wanted_ |= !batch.empty();  // the save may fail
   core_.needs_stamp += !batch.empty();
   core_.save(core_.new_id(), std::move(batch));
-  if (page->complete) end_sweep();
+  if (!page->complete) return core_.tick_soon();
+  end_sweep();
 }
 
 void TreeRefs::sweep(TreeRef ref, Batch& batch) {
