@@ -202,6 +202,8 @@ void Core::met_damage(const RowKey& key) const {
 void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout) {
   ++counters.messages_out;
   note_traffic(body);
+  // On a long line TCP often holds a message back for a whole round trip. These do no harm if they are late.
+  if (is_answer(body) || is_one_of<Ping, Gossip>(body)) ttl_ms += peers.distance_ms(to);
   if (is_far(to) && loads_line(body)) {
     peers.loaded(to, now);
     ttl_ms = std::max(ttl_ms, patience_ms(to));

@@ -273,7 +273,7 @@ void ZmqTransport::Impl::keep_spare(Peer& peer) {
   peer.is_stalled = peer.line.is_stalled();
   if (peer.is_stalled) {
     peer.stalled_ms = now_ms;
-    if (peer.spare.lost(now_ms)) dial(peer, peer.spare);
+    if (peer.spare.lost(now_ms) || peer.spare.is_stalled()) dial(peer, peer.spare);
   } else if (peer.spare.is_open() && now_ms - peer.stalled_ms > kSpareMs) {
     close_line(peer.spare);
     lines_change();  // the peer may send on the spare, until it hears from this host again
