@@ -243,8 +243,13 @@ void ReadCoordinator::add(std::uint64_t id, Found found) {
 void ReadCoordinator::refused(std::uint64_t id, NodeId from) {
   const auto it = under_way_.find(id);
   if (it == under_way_.end()) return;
-  if (std::erase_if(it->second.pending, [&](const Asked& a) { return a.node == from; }) == 0) return;
-  settle(id);
+  auto& op = it->second;
+  if (std::erase_if(op.pending, [&](const Asked& a) { return a.node == from; }) == 0) return;
+  // Owners refuse a layout that they have left behind while the question was on its way.
+  const bool is_outdated = op.layout != core_.placement.reading().id() && core_.now.mono_ms < op.deadline_ms;
+  if (op.answered || !op.pending.empty() || !is_outdated) return settle(id);
+  auto old = std::move(under_way_.extract(it).mapped());
+  begin(old.asker, std::move(old.request));
 }
 
 bool ReadCoordinator::goes_by_another(const LayoutId& layout) const {
