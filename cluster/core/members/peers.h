@@ -53,7 +53,7 @@ class Peers {
   /// It is 0 unless measure() was called for that peer.
   const LineLag& lag(NodeId node) const;
 
-  /// The round trip to a peer that is so far away that the usual time limits are too short; else 0.
+  /// Two round trips to a peer that is so far away that the usual time limits are too short; else 0.
   std::uint32_t distance_ms(NodeId node) const;
   /// See Node::knows_peers.
   bool is_up_to_date() const;
