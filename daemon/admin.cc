@@ -179,6 +179,38 @@ Json cluster_of(const cluster::Node& node, const Config& config, NodeId self) {
           {"has_left", node.has_left()}};
 }
 
+Json stolen_of(const cluster::Node& node) {
+  const auto names = [&](const std::vector<NodeId>& hosts) {
+    std::vector<std::string> out;
+    out.reserve(hosts.size());
+    for (const auto host : hosts) out.push_back(node.name_of(host));
+    std::sort(out.begin(), out.end());
+    return out;
+  };
+  Json out = Json::array();
+  for (const auto& ban : node.bans()) {
+    out.push_back({{"name", node.name_of(ban.node)},
+                   {"id", fmt::format("{:016x}", value_of(ban.node))},
+                   {"not_heard", names(ban.not_heard)},
+                   {"older_release", names(ban.unable)},
+                   {"let_in", names(ban.let_in)}});
+  }
+  return out;
+}
+
+/// Returns the hosts that keep a change of members from its end by being down, and the command that removes each.
+Json down_hosts_of(const cluster::Node& node) {
+  const auto awaited = node.layouts().missing(cluster::LayoutHistory::Step::kRead);
+  Json out = Json::array();
+  for (const auto& peer : node.peers()) {
+    const auto& host = peer.member;
+    if (!awaited.contains(host.node) || !peer.suspected || node.is_banned(host.node)) continue;
+    const auto* force = node.needs_force(host.node) ? " --force" : "";
+    out.push_back({{"host", host.name}, {"command", fmt::format("kinfs leave --lost {}{}", host.name, force)}});
+  }
+  return out;
+}
+
 /// Returns the current step of a change of members, and the hosts that it waits for.
 template <class NameOf>
 Json tasks_of(const cluster::Node& node, NameOf name_of) {
@@ -197,6 +229,7 @@ Json tasks_of(const cluster::Node& node, NameOf name_of) {
     const auto names = next(step);
     if (names.empty()) continue;
     out.push_back({{"task", "change of members"}, {"step", words}, {"done", node.given()}, {"waits_for", names}});
+    out.back()["down"] = down_hosts_of(node);
     // Before this step the obstacle may be that of an earlier change.
     if (const auto& said = node.obstacle(); said && step == Step::kSynced) {
       out.back()["obstacle"] = {{"host", name_of(said->node)}, {"error", said->error.text}};
@@ -244,7 +277,7 @@ void IdentityPool::give_back(const EventId& event, Use use) {
 
 Admin::Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
              CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
-             Reception::Invite invite)
+             Reception::Invite invite, Reception* reception)
     : config_(config),
       node_(node),
       store_(store),
@@ -255,6 +288,7 @@ Admin::Admin(const Config& config, cluster::Node& node, const Store& store, Pins
       client_keys_(cluster::client_keys_of(keys)),
       failed_saves_(std::move(failed_saves)),
       invite_(std::move(invite)),
+      reception_(reception),
       identities_(std::move(run)),
       started_ms_(Runner::now().mono_ms) {}
 
@@ -273,6 +307,8 @@ cluster::Answer Admin::answer(const cluster::AdminRequest& request) {
     if (c == "heal") return set_cut({});
     if (c == cluster::kIntroductionCommand) return others();
     if (c == "invite") return invite(request.arguments);
+    if (c == "invitations") return invitations();
+    if (c == "withdraw") return withdraw(request.arguments);
     if (c == cluster::kReadyCommand) return cluster::encode_ready(reach().reads);
     if (c == "identity") return identity(request.arguments);
     if (c == "identity-done") return identity_done(request.arguments);
@@ -281,14 +317,6 @@ cluster::Answer Admin::answer(const cluster::AdminRequest& request) {
   auto done = run();
   if (!done) return std::move(done).error();
   return cluster::AdminAnswer{std::move(*done)};
-}
-
-std::string Admin::name_of(NodeId node) const {
-  if (node == self_) return config_.name;
-  for (const auto& peer : node_.peers()) {
-    if (peer.member.node == node) return peer.member.name;
-  }
-  return fmt::format("{:016x}", value_of(node));
 }
 
 Result<std::string> Admin::status() const {
@@ -337,6 +365,7 @@ Result<std::string> Admin::status() const {
       {"node",
        {{"name", config_.name}, {"id", fmt::format("{:016x}", value_of(self_))}, {"roaming", node_.roams(self_)}}},
       {"cluster", cluster},
+      {"stolen", stolen_of(node_)},
       {"quorum", {{"n", quorum.n}, {"r", quorum.r}, {"w", quorum.w}, {"wanted", node_.layouts().base().replicas}}},
       {"cut", std::move(cut)},
       {"degraded_puts", c.degraded_puts},
@@ -567,7 +596,7 @@ std::string Admin::others() const {
   std::vector<std::pair<std::pair<bool, std::uint64_t>, cluster::OtherHost>> ranked;
   for (const auto& peer : node_.peers()) {
     const auto& m = peer.member;
-    if (m.node == self_ || node_.roams(m.node)) continue;
+    if (m.node == self_ || node_.roams(m.node) || node_.is_banned(m.node)) continue;
     const bool down = peer.last_answered_ms < 0 || peer.suspected;
     ranked.push_back({{down, value_of(m.node) - value_of(self_)}, {m.name, m.address, m.public_key}});
   }
@@ -586,6 +615,25 @@ Result<std::string> Admin::invite(const std::vector<std::string>& arguments) {
   auto invited = invite_(seconds);
   if (!invited) return tl::unexpected(std::move(invited).error());
   return text_of(Json{{"word", invited->word}, {"expires", utc(static_cast<std::int64_t>(invited->expires_s) * 1000)}});
+}
+
+std::string Admin::invitations() const {
+  const auto time = [](std::uint64_t s) { return s == 0 ? Json() : Json(utc(static_cast<std::int64_t>(s) * 1000)); };
+  Json list = Json::array();
+  for (const auto& open : reception_ == nullptr ? std::vector<Invitations::Open>() : reception_->invitations()) {
+    list.push_back({{"id", open.id}, {"issued", time(open.issued_s)}, {"expires", time(open.expires_s)}});
+  }
+  return text_of({{"host", config_.name}, {"invitations", std::move(list)}});
+}
+
+Result<std::string> Admin::withdraw(const std::vector<std::string>& arguments) {
+  if (arguments.size() != 1) return fail(Errc::kInvalid, "withdraw takes the id of an invitation, or all");
+  if (reception_ == nullptr) {
+    return fail(Errc::kRefused, "this cluster has no invitations, since its configuration lists its hosts");
+  }
+  const auto count = reception_->withdraw(arguments[0]);
+  if (!count) return tl::unexpected(count.error());
+  return text_of({{"host", config_.name}, {"withdrawn", *count}});
 }
 
 Result<std::string> Admin::identity(const std::vector<std::string>& arguments) {

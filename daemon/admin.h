@@ -20,6 +20,8 @@
 //                             {has, left[]}: see held_blocks.h; FILE and HASH are hexadecimal. This host has the whole
 //                             subtree if `has` is true here, and for each list of arguments in `left`
 //   invite SECONDS            {word, expires}: an invitation code, valid for so long
+//   invitations               {host, invitations[{id,issued,expires}]}: those by which a host can still join
+//   withdraw ID|all           {host, withdrawn}: withdraws invitations, and says how many
 //   identity ROW              {client, boot, sequence, previous, host, time_ms}: lends an event for one write by the
 //                             command line, see IdentityPool; time_ms as Node::time_ms
 //   identity-done CLIENT BOOT SEQUENCE [unused|anew]
@@ -103,9 +105,10 @@ struct CutSwitch {
 
 class Admin {
  public:
+  /// `reception` is null where the configuration lists the hosts.
   Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
         CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
-        Reception::Invite invite);
+        Reception::Invite invite, Reception* reception = nullptr);
 
   /// Returns an AdminAnswer, or an Error with a text for the user.
   cluster::Answer answer(const cluster::AdminRequest& request);
@@ -121,6 +124,8 @@ class Admin {
   Result<std::string> set_cut(const std::vector<std::string>& names);
   std::string others() const;
   Result<std::string> invite(const std::vector<std::string>& arguments);
+  std::string invitations() const;
+  Result<std::string> withdraw(const std::vector<std::string>& arguments);
   /// Whether other hosts can be reached, judged by their answers since start.
   struct Reach {
     bool reads = false;    // enough hosts answer for every read
@@ -129,7 +134,7 @@ class Admin {
   Reach reach() const;
   Result<std::string> identity(const std::vector<std::string>& arguments);
   Result<std::string> identity_done(const std::vector<std::string>& arguments);
-  std::string name_of(NodeId node) const;
+  std::string name_of(NodeId node) const { return node_.name_of(node); }
 
   const Config& config_;
   cluster::Node& node_;
@@ -141,6 +146,7 @@ class Admin {
   cluster::KeyPair client_keys_;
   std::function<FailedSaves()> failed_saves_;
   Reception::Invite invite_;
+  Reception* reception_;
   IdentityPool identities_;
   std::int64_t started_ms_;
 };

@@ -27,6 +27,7 @@
 #include "cluster/net/zmq_transport.h"
 #include "daemon/admin.h"
 #include "daemon/fresh_answers.h"
+#include "daemon/host_log.h"
 #include "daemon/key_file.h"
 #include "daemon/mending.h"
 #include "daemon/notify.h"
@@ -143,6 +144,7 @@ struct Daemon::Impl {
   std::optional<Pins> pins;
   std::unique_ptr<PinKeeper> pin_keeper;
   std::unique_ptr<Reception> reception;
+  std::optional<HostLog> host_log;
   std::unique_ptr<Admin> admin;
   std::unique_ptr<cluster::UnixServer> server;
   int signals = -1;
@@ -187,6 +189,7 @@ struct Daemon::Impl {
   void on_signal();
   void sweep();
   void look_at_peers();
+  void enforce_bans();
   std::string state_in_words() const;
   void stop_when_idle();
   void look_for_damage();
@@ -204,8 +207,10 @@ Result<void> Daemon::Impl::open_all() {
   auto pinned = Pins::open(config.data_dir);
   if (!pinned) return pass(std::move(pinned));
   pins = std::move(*pinned);
-  auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys}, *members,
-                                             [this](cluster::Message m) { runner->receive(std::move(m)); });
+  auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys}, *members, [this](cluster::Message m) {
+    host_log->heard(m.from, EventLoop::mono_ms());
+    runner->receive(std::move(m));
+  });
   if (!dialled) return pass(std::move(dialled));
   transport = std::move(*dialled);
   transport->set_cut(ids_of(*members, config.cut));
@@ -216,6 +221,9 @@ Result<void> Daemon::Impl::open_all() {
     return fail(started.error().code, fmt::format("{}: {}", config.data_dir, started.error().text));
   }
   run_file->note(store->written());
+  host_log.emplace(*node, [](bool is_warning, const std::string& line) {
+    spdlog::log(is_warning ? spdlog::level::warn : spdlog::level::info, "{}", line);
+  });
   start_care();
   if (auto ended = end_founding(); !ended) return ended;
   return serve(*keys);
@@ -288,6 +296,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
     if (!opened) return pass(std::move(opened));
     reception = std::move(*opened);
   }
+  enforce_bans();
   admin = std::make_unique<Admin>(
       config, *node, *store, *pins, *pin_keeper,
       CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
@@ -305,7 +314,8 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
                                 "that hosts can join is made by `kinfs init`. Copy the files to another place first, "
                                 "stop kinfsd, and move {} away",
                                 config.data_dir));
-      });
+      },
+      reception.get());
   const auto by = [this](Way way) {
     return [this, way](auto connection, auto id, auto request, auto ttl_ms) {
       on_fresh_request(way, connection, id, std::move(request), ttl_ms);
@@ -352,7 +362,10 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
       loop, *node, *store,
       Outputs{[this](const cluster::Message& m) { transport->send(m); },
               [this](std::uint64_t client, cluster::Answer answer) { on_reply(client, std::move(answer)); },
-              [this](const std::vector<Member>& all) { transport->set_members(all); },
+              [this](const std::vector<Member>& all) {
+                enforce_bans();
+                transport->set_members(all);
+              },
               [this](const Error& error) {
                 run_file->forget();  // the kernel may have dropped the pages that it could not write
                 fatal = error;
@@ -362,6 +375,12 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
                 if (tree_care) tree_care->saved(batch);
                 if (pin_keeper) pin_keeper->saved(batch);
               }});
+}
+
+void Daemon::Impl::enforce_bans() {
+  const auto bans = node->bans();
+  for (const auto& ban : bans) transport->shut_out(ban.node);
+  if (reception) reception->set_bans(bans.size());
 }
 
 void Daemon::Impl::start_care() {
@@ -382,6 +401,7 @@ void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t i
                               std::uint32_t ttl_ms) {
   const Waiting asker{way, connection, id, cluster::awake_ms() + ttl_ms};
   if (way == Way::kOtherHost && !node->shows_to(transport->visitor_of(cluster::Visitor::kClient, connection))) {
+    host_log->heard(transport->visitor_of(cluster::Visitor::kClient, connection), EventLoop::mono_ms());
     return reply(asker, Error{Errc::kRefused, "that host is no member of this cluster any more"});
   }
   if (std::holds_alternative<cluster::AdmitRequest>(request)) {
@@ -491,12 +511,8 @@ void Daemon::Impl::look_at_peers() {
     if (entry->second == up) continue;
     entry->second = up;
     changed = true;
-    if (up) {
-      spdlog::info("{} ({}) is up", peer.member.name, peer.member.address);
-    } else {
-      spdlog::warn("{} ({}) does not answer", peer.member.name, peer.member.address);
-    }
   }
+  host_log->look(EventLoop::mono_ms());
   if (changed && !stopping_since) notify_status(state_in_words());
 }
 

@@ -41,6 +41,9 @@ Result<Invitations> Invitations::open(std::string file) {
       e.expires_s = item.at("expires_s").get<std::uint64_t>();
       e.used_by = id_of(item.value("used_by", std::string()));
       e.is_open = e.used_by != NodeId{};  // that host may have been admitted
+      e.issued_s = item.value("issued_s", std::uint64_t{0});
+      e.bans = item.value("bans", std::size_t{0});
+      e.is_withdrawn = item.value("withdrawn", false);
       out.entries_.push_back(std::move(e));
     }
   } catch (const Json::exception& e) {
@@ -57,6 +60,9 @@ Result<void> Invitations::save() const {
   for (const auto& e : entries_) {
     Json item = {{"public_key", to_hex(e.public_key)}, {"expires_s", e.expires_s}};
     if (e.used_by != NodeId{}) item["used_by"] = hex_of(e.used_by);
+    if (e.issued_s != 0) item["issued_s"] = e.issued_s;
+    if (e.bans != 0) item["bans"] = e.bans;
+    if (e.is_withdrawn) item["withdrawn"] = true;
     list.push_back(std::move(item));
   }
   return write_whole_file(file_, Json{{"invitations", std::move(list)}}.dump(1) + "\n", 0600);
@@ -74,6 +80,8 @@ Result<cluster::KeyPair> Invitations::issue(std::uint64_t now_s, std::uint64_t e
   e.public_key = keys.public_key;
   e.guest = cluster::node_id_of(keys.public_key);
   e.expires_s = expires_s;
+  e.issued_s = now_s;
+  e.bans = bans_;
   entries_.push_back(std::move(e));
   if (auto saved = save(); !saved) {
     entries_.pop_back();
@@ -88,6 +96,41 @@ std::set<Bytes> Invitations::keys() const {
   return out;
 }
 
+std::string Invitations::id_of_key(ByteView public_key) { return hex_of(cluster::node_id_of(public_key)).substr(0, 8); }
+
+bool Invitations::admits(const Entry& e, std::uint64_t now_s) const {
+  return !e.is_withdrawn && e.bans >= bans_ && !e.is_open && e.expires_s >= now_s;
+}
+
+std::vector<Invitations::Open> Invitations::list(std::uint64_t now_s) const {
+  std::vector<Open> out;
+  for (const auto& e : entries_) {
+    if (admits(e, now_s)) out.push_back({id_of_key(e.public_key), e.issued_s, e.expires_s});
+  }
+  return out;
+}
+
+Result<std::size_t> Invitations::withdraw(const std::string& id, std::uint64_t now_s) {
+  auto before = entries_;
+  std::size_t count = 0;
+  for (auto& e : entries_) {
+    if (!admits(e, now_s) || (id != "all" && id != id_of_key(e.public_key))) continue;
+    e.is_withdrawn = true;
+    e.expires_s = now_s - 1;  // an older release reads only this
+    ++count;
+  }
+  if (count == 0 && id != "all") {
+    return fail(Errc::kNotFound, fmt::format("this host has no open invitation {:?}: `kinfs invite --list` shows them",
+                                             id.substr(0, 16)));
+  }
+  if (count == 0) return count;
+  if (auto saved = save(); !saved) {
+    entries_ = std::move(before);
+    return fail(saved.error().code, saved.error().text + ", so no invitation was withdrawn");
+  }
+  return count;
+}
+
 Invitations::Entry* Invitations::find(NodeId guest) {
   const auto it = std::find_if(entries_.begin(), entries_.end(), [&](const Entry& e) { return e.guest == guest; });
   return it == entries_.end() ? nullptr : &*it;
@@ -96,6 +139,10 @@ Invitations::Entry* Invitations::find(NodeId guest) {
 std::optional<Error> Invitations::begin(NodeId guest, NodeId host, std::uint64_t now_s) {
   auto* e = find(guest);
   if (e == nullptr) return Error{Errc::kRefused, "this invitation is not known here any more; ask for another one"};
+  if (e->is_withdrawn) return Error{Errc::kRefused, "this invitation was withdrawn; ask for another one"};
+  if (e->bans < bans_) {
+    return Error{Errc::kRefused, "this invitation was withdrawn, because a host was stolen since; ask for another one"};
+  }
   if (e->used_by != NodeId{} && e->used_by != host) {
     return Error{Errc::kRefused,
                  e->under_way > 0

@@ -79,6 +79,10 @@ Result<Reception::Invited> Reception::invite(std::uint64_t seconds) {
                  now + seconds};
 }
 
+std::vector<Invitations::Open> Reception::invitations() const { return invitations_.list(now_s()); }
+
+Result<std::size_t> Reception::withdraw(const std::string& id) { return invitations_.withdraw(id, now_s()); }
+
 void Reception::on_request(std::uint64_t connection, std::uint64_t id, cluster::Request request, std::uint32_t ttl_ms) {
   const auto refuse = [this, connection, id](Error error) {
     transport_.reply(Visitor::kGuest, connection, id, std::move(error));

@@ -37,6 +37,10 @@ class Reception {
   static Result<std::unique_ptr<Reception>> open(const Config& config, Member own, cluster::ZmqTransport& transport,
                                                  Ask ask, std::function<Hlc()> hlc);
   Result<Invited> invite(std::uint64_t seconds);
+  /// As Invitations::list, Invitations::withdraw and Invitations::set_bans.
+  std::vector<Invitations::Open> invitations() const;
+  Result<std::size_t> withdraw(const std::string& id);
+  void set_bans(std::size_t count) { invitations_.set_bans(count); }
   /// Sends the guest the core's answer to a request that `ask` handed on.
   void reply(std::uint64_t connection, std::uint64_t id, cluster::Answer answer);
 

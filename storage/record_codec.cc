@@ -491,6 +491,7 @@ Bytes encode_meta(const NodeMeta& meta) {
   }
   if (meta.layouts.base.id.number != 0) to_proto(meta.layouts, *p.mutable_layouts());
   p.set_volumes(encode_volumes(meta.volumes));
+  p.set_bans(encode_bans(meta.bans));
   return serialize(p);
 }
 
@@ -532,6 +533,9 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   auto volumes = decode_volumes(p.volumes());
   if (!volumes) return pass(std::move(volumes));
   meta.volumes = std::move(*volumes);
+  auto bans = decode_bans(p.bans());
+  if (!bans) return pass(std::move(bans));
+  meta.bans = std::move(*bans);
   return meta;
 }
 

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/bans.h"
 #include "storage/item_sum.h"
 #include "storage/key.h"
 #include "storage/layouts.h"
@@ -100,6 +101,7 @@ struct NodeMeta {
   /// if no bit is set.
   Bytes incomplete;
   ContactBook contacts;
+  Bans bans;  // see cluster/core/members/bans.h
   bool operator==(const NodeMeta&) const = default;
 };
 

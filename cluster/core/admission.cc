@@ -6,6 +6,8 @@ namespace kinfs::cluster {
 
 Membership::Serving Admission::serving(const Message& message) const {
   const auto& body = message.body;
+  // A message may have waited for its layout since before the ban, or have brought the news that bans its sender.
+  if (core_.bans.has(message.from) && !core_.bug(PlantedBug::kHearBanned)) return Membership::Serving::kRefuse;
   if (is_one_of<ReadRow, ReadPage>(body)) return membership_.serves_read(message.layout, message.from);
   if (is_one_of<WriteRows, HandOver, WriteBlock, SyncBlocks, SyncStore>(body)) {
     return membership_.serves_write(message.layout);

@@ -47,12 +47,12 @@ void Core::adopt(LayoutHistory history, const std::vector<Member>& members) {
     if (!placement.hosts().contains(node)) gone.insert(node);
   }
   peers.set_members(members, placement.hosts(), gone, now.mono_ms);
-  if (peers.members() != before) effects_.push_back({new_id(), MembersAre{peers.members()}});
+  if (peers.members() != before) say_members();
 }
 
 bool Core::heard_of(const std::vector<Member>& members) {
   if (!peers.merge(members)) return false;
-  effects_.push_back({new_id(), MembersAre{peers.members()}});
+  say_members();
   return true;
 }
 
@@ -200,6 +200,7 @@ void Core::met_damage(const RowKey& key) const {
 }
 
 void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout) {
+  if (bans.has(to)) return;
   ++counters.messages_out;
   note_traffic(body);
   // On a long line TCP often holds a message back for a whole round trip. These do no harm if they are late.
@@ -209,6 +210,7 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
     ttl_ms = std::max(ttl_ms, patience_ms(to));
   }
   effects_.push_back({origin, Send{Message{config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)}}});
+  bans.stamp(std::get<Send>(effects_.back().what).message);
 }
 
 void Core::answer(std::uint64_t origin, const Asker& asker, Answer answer) {

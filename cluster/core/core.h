@@ -15,6 +15,7 @@
 
 #include "cluster/core/dot_source.h"
 #include "cluster/core/hlc_clock.h"
+#include "cluster/core/members/ban_list.h"
 #include "cluster/core/members/peers.h"
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
@@ -84,6 +85,7 @@ class Core {
   Placement placement;  // changed by adopt() alone
   Peers peers;
   Rest rest;
+  BanList bans;  // changed by BanKeeper alone
   DotSource dots;
   HlcClock clock;
   Counters counters;
@@ -171,6 +173,8 @@ class Core {
   void adopt(LayoutHistory history, const std::vector<Member>& members);
   /// Takes over newer descriptions of hosts that are members. Returns whether there was one.
   bool heard_of(const std::vector<Member>& members);
+  /// Tells the runner to look at the members and the bans again.
+  void say_members() { effects_.push_back({new_id(), MembersAre{peers.members()}}); }
 
   /// The stamp of a statement that this node makes now: later than `known`, even if its clock was ahead.
   Said now_said(const Said& known) {

@@ -94,6 +94,11 @@ class DotSource {
     meta_.members = std::move(members);
     return meta_;
   }
+  /// Sets the bans, and returns the record to save.
+  NodeMeta with_bans(Bans bans) {
+    meta_.bans = std::move(bans);
+    return meta_;
+  }
   /// Sets the volumes, and returns the record to save.
   NodeMeta with_volumes(Volumes volumes) {
     meta_.volumes = std::move(volumes);

@@ -70,6 +70,7 @@ struct ChangeMemberRequest {
     kShare = 3,   // the host gets the weight and the zone below
     kRoam = 4,    // the host roams from now on (members/layout.h)
     kStay = 5,    // the host is a near host from now on
+    kBan = 6,     // the host was stolen: no member speaks with it any more (members/bans.h)
   };
   std::string host;  // name, or id in 16 hexadecimal digits
   Change change = Change::kLeave;
@@ -373,6 +374,8 @@ struct Message {
   std::uint32_t ttl_ms = 0;  // how long the asker still waits; the receiver drops the message after that
   Hlc hlc;                   // the sender's clock
   Body body;
+  std::optional<std::uint64_t> ban_sum = {};  // see members/ban_list.h; none: a release that knows no bans
+  Bans bans = {};
 };
 
 /// Turns the error of a repeated attempt into one that leaves the outcome open, since an earlier attempt may have been

@@ -1,5 +1,7 @@
 #include "cluster/core/node.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -34,6 +36,7 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       reclaimer(core, contacts, tree_refs),
       room(core, anti_entropy, tree_refs),
       membership(core, anti_entropy, horizon),
+      bans(core, membership),
       volumes(core),
       heartbeat(core, membership, volumes, horizon, anti_entropy),
       transition(core, membership, anti_entropy, replication, reads, blocks),
@@ -116,6 +119,7 @@ Result<void> Node::start(Time now) {
   if (core.bug(PlantedBug::kReuseDots)) core.dots.forget();
   core.begin_ids(meta.hlc_reserved);
   membership.start(meta);
+  parts_->bans.start(meta);
   parts_->volumes.start(meta);
   core.peers.start(core.now);
   parts_->contacts.start(meta, /*is_new=*/!*stored);
@@ -146,7 +150,9 @@ void Node::receive(Message message, Time now) {
   auto& core = parts_->core;
   core.begin_round(now);
   if (message.to != core.config.self || !core.peers.is_member(message.from)) return;
+  if (core.bans.has(message.from) && !core.bug(PlantedBug::kHearBanned)) return;
   ++core.counters.messages_in;
+  parts_->bans.heard(message);
   note_sender(*parts_, message);
   const auto serving = parts_->admission.serving(message);
   if (serving == Membership::Serving::kServe) return route(*parts_, message);
@@ -207,6 +213,7 @@ void Node::tick(Time now) {
   parts_->outbox.tick();
   parts_->deferred.look_again();
   parts_->membership.tick();
+  parts_->bans.tick();
   parts_->volumes.tick();
   parts_->transition.tick();
   parts_->horizon.tick();
@@ -281,6 +288,13 @@ std::set<std::pair<Bytes, std::uint64_t>> Node::lost_parts() const {
   return out;
 }
 
+std::string Node::name_of(NodeId host) const {
+  for (const auto& member : parts_->core.peers.members()) {
+    if (member.node == host) return member.name;
+  }
+  return fmt::format("{:016x}", static_cast<std::uint64_t>(host));
+}
+
 bool Node::lacks_blocks() const { return parts_->core.lacks_blocks(); }
 
 bool Node::idle() const {
@@ -301,6 +315,9 @@ bool Node::knows_members() const { return parts_->membership.known(); }
 bool Node::is_excused() const { return parts_->membership.is_excused(); }
 bool Node::has_left() const { return parts_->membership.has_left(); }
 bool Node::shows_to(NodeId host) const { return parts_->membership.shows_to(host); }
+std::vector<BanView> Node::bans() const { return parts_->bans.view(); }
+bool Node::is_banned(NodeId host) const { return parts_->core.bans.has(host); }
+bool Node::needs_force(NodeId host) const { return parts_->membership.objection_to_excuse(host, false).has_value(); }
 bool Node::roams(NodeId host) const { return parts_->core.placement.head().roams(host); }
 std::uint64_t Node::only_here() const { return parts_->core.store.hint_count(kJournal); }
 bool Node::journal_waits() const { return parts_->core.journal_waits(); }

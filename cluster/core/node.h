@@ -105,6 +105,10 @@ enum class PlantedBug : std::uint32_t {
   kAskElsewhere,          // the mount of a roaming host turns to other hosts while its daemon is away
   kEvictUnconfirmed,      // a roaming host makes room by erasing blocks that their owners lack
   kKeepWhenShort,         // a host that is short of room keeps the blocks that no version needs
+  kHearBanned,            // messages of a stolen host are taken
+  kGossipBans,            // a node learns of a theft by gossip alone, and not by the first message
+  kForgetBans,            // a start forgets which hosts were stolen
+  kTrustAccomplices,      // a host that a stolen one lets in stays a member
   kFloodThinLine,         // the line of a roaming host is taken for a fast one
   kRemoveFirst,           // a removal leaves a roaming host before the large file that takes its place
   kTrustHints,            // a host takes itself for up to date as soon as the hosts in reach have no hints for it
@@ -180,7 +184,8 @@ struct Reply {
   std::uint64_t client = 0;  // as given to request()
   Answer answer;
 };
-/// The hosts to speak with from now on. Comes after each change of the members, their addresses or their keys.
+/// The hosts to speak with from now on. Comes after each change of the members, their addresses or their keys,
+/// and after each new ban: see Node::bans.
 struct MembersAre {
   std::vector<Member> members;
 };
@@ -208,6 +213,14 @@ struct PeerView {
   std::optional<std::uint64_t> owes_us = {};  // Pong::owes_you, as it said last
   std::uint32_t given_percent = 0;            // see Pong
   bool is_unasked = false;                    // this node rests, and the peer has answered the last probe
+};
+
+/// A host that is shut out (members/bans.h).
+struct BanView {
+  NodeId node{};
+  std::vector<NodeId> not_heard;  // members that are not known to have the ban
+  std::vector<NodeId> unable;     // members of a release that knows no bans
+  std::vector<NodeId> let_in;     // other members that it let in before its ban
 };
 
 /// The room for blocks on a roaming host (upkeep/room.h).
@@ -309,6 +322,13 @@ class Node {
   bool has_left() const;
   /// Whether that host's clients are served. False for a host that left, or was excused as lost.
   bool shows_to(NodeId host) const;
+  /// The hosts that are shut out. The runner must end their connections, and those of their clients.
+  std::vector<BanView> bans() const;
+  bool is_banned(NodeId host) const;
+  /// The name of a present or former member; its id in hexadecimal when this node knows no name.
+  std::string name_of(NodeId host) const;
+  /// Whether only a request with `force` would excuse that host now.
+  bool needs_force(NodeId host) const;
   /// Whether that host roams (members/layout.h).
   bool roams(NodeId host) const;
   /// Rows and blocks that were written here, and that the near hosts may lack: this host roams.

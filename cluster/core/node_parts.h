@@ -8,6 +8,7 @@
 #include "cluster/core/core.h"
 #include "cluster/core/deferred_messages.h"
 #include "cluster/core/dot_reservation.h"
+#include "cluster/core/members/bans.h"
 #include "cluster/core/members/heartbeat.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/transition.h"
@@ -65,6 +66,7 @@ struct NodeParts {
   Reclaimer reclaimer;
   Room room;
   Membership membership;
+  BanKeeper bans;
   VolumeTable volumes;
   Heartbeat heartbeat;
   Transition transition;

@@ -62,6 +62,7 @@ void route(NodeParts& node, Message& message) {
                  [&](Pong& b) { node.core.peers.ponged(from, id, std::move(b), node.core.now); },
                  [&](Gossip& b) {
                    node.heartbeat.heard(message, b);
+                   node.bans.look_at_layouts();
                    node.deferred.look_again();
                  },
                  [&](ReadRow& b) { node.replica.read_row(message, b); },
@@ -139,7 +140,10 @@ void route(NodeParts& node, const Asker& asker, Request request) {
           [&](HoldTreesRequest& r) { node.tree_refs.hold(asker, std::move(r)); },
           [&](ChangesRequest& r) { node.feed.ask(asker, r); },
           [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
-          [&](ChangeMemberRequest& r) { node.membership.change(asker, r); },
+          [&](ChangeMemberRequest& r) {
+            if (r.change == ChangeMemberRequest::Change::kBan) return node.bans.ban(asker, r.host);
+            node.membership.change(asker, r);
+          },
           [&](VolumesRequest& r) { node.volumes.ask(asker, r); },
           [&](UsageRequest&) { core.answer(core.new_id(), asker, core.store.usage()); },
           [&](AdminRequest& r) {

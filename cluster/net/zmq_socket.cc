@@ -11,7 +11,9 @@
 #include "cluster/net/zmq_socket.h"
 
 #include <fmt/format.h>
+#include <netdb.h>
 #include <pthread.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -163,6 +165,20 @@ const char* ZmqPart::user_id() {
   } catch (const zmq::error_t&) {
     return nullptr;
   }
+}
+
+/// A ROUTER has no call for this. ZeroMQ finds the connection shut down, and closes the descriptor itself.
+void ZmqPart::end_connection() {
+  const int descriptor = zmq_msg_get(in(message_).handle(), ZMQ_SRCFD);
+  const char* sender = zmq_msg_gets(in(message_).handle(), "Peer-Address");
+  sockaddr_storage other{};
+  socklen_t size = sizeof other;
+  auto* address = reinterpret_cast<sockaddr*>(&other);
+  std::array<char, NI_MAXHOST> name{};
+  const bool is_it = descriptor >= 0 && sender != nullptr && ::getpeername(descriptor, address, &size) == 0 &&
+                     ::getnameinfo(address, size, name.data(), name.size(), nullptr, 0, NI_NUMERICHOST) == 0 &&
+                     std::strcmp(name.data(), sender) == 0;
+  if (is_it) ::shutdown(descriptor, SHUT_RDWR);
 }
 
 // --- Sockets ---

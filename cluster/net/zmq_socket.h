@@ -35,6 +35,9 @@ class ZmqPart {
   ByteView view() const;
   /// The user id that the key check gave to the connection; null when there is none.
   const char* user_id();
+  /// Closes the TCP connection on which this part was received. Call it at most once for a connection: its descriptor
+  /// may be another connection's by then, and only the address of the other end tells them apart.
+  void end_connection();
 
  private:
   friend class ZmqSocket;

@@ -13,6 +13,7 @@
 #include <unordered_map>
 
 #include "cluster/net/names.h"
+#include "cluster/net/refusal_log.h"
 #include "cluster/net/remote_clients.h"
 #include "cluster/net/zmq_line.h"
 #include "cluster/wire/hop.h"
@@ -102,7 +103,9 @@ struct ZmqTransport::Impl {
   std::array<std::optional<RemoteClients>, kVisitorKinds> visitors;
   std::set<NodeId> cut;
   TransportCounters counters;
-  LogPace strangers;
+  std::set<NodeId> banned;
+  std::set<Bytes> ended_routes;  // of the connections that banned hosts had
+  RefusalLog refusals;
   LogPace liars;
   LogPace garbled;
   const std::uint64_t boot = std::random_device{}() | static_cast<std::uint64_t>(std::random_device{}()) << 32;
@@ -137,6 +140,7 @@ struct ZmqTransport::Impl {
   void dial_anew(Peer& peer);
   Result<void> watch();
   std::string user_of(const std::string& key) const;
+  void log_refusal(const std::string& address, const std::string& key, NodeId host);
   void answer_zap();
   void on_router();
   /// False: there is more.
@@ -282,6 +286,7 @@ void ZmqTransport::Impl::keep_spare(Peer& peer) {
 
 void ZmqTransport::Impl::dial(Peer& peer, ZmqLine& line) {
   close_line(line);
+  if (banned.contains(peer.member.node)) return;
   auto opened = open_line(peer, line);
   if (opened) opened = watch_line(peer, line);
   if (opened) return;
@@ -355,6 +360,19 @@ std::string ZmqTransport::Impl::user_of(const std::string& key) const {
   return guest == admitted_guests.end() ? "" : user_id_of(Visitor::kGuest, guest->second);
 }
 
+/// `host`: the banned host that has this key; NodeId{} when the key is unknown.
+void ZmqTransport::Impl::log_refusal(const std::string& address, const std::string& key, NodeId host) {
+  const auto peer = peers.find(host);
+  // Without the key in the words, a program that makes a new key for each attempt is one kind.
+  const auto words =
+      peer == peers.end()
+          ? fmt::format("a connection from {} with a key that no member has is refused", address)
+          : fmt::format("{} is refused, since it is shut out; it dials from {}", peer->second.member.name, address);
+  const auto line = refusals.refused(words, EventLoop::mono_ms());
+  if (!line) return;
+  spdlog::warn("{}: {}{}", config.listen, *line, peer == peers.end() ? "; the key is " + to_hex(key) : "");
+}
+
 void ZmqTransport::Impl::answer_zap() {
   for (;;) {
     // version, request id, domain, address, routing id, mechanism, credentials
@@ -368,13 +386,11 @@ void ZmqTransport::Impl::answer_zap() {
     }
     const bool curve = request.size() == 7 && request[0] == "1.0" && request[2] == kZapDomain && request[5] == "CURVE";
     const auto who = curve ? user_of(request[6]) : "";
-    const bool known = !who.empty();
+    const auto host = parse_user_id(who.c_str()).id;
+    const bool known = !who.empty() && !banned.contains(host);
     if (!known) {
       ++counters.unauthenticated;
-      if (strangers.now()) {
-        spdlog::warn("{}: a connection from {} with a key that no member has is refused", config.listen,
-                     request.size() > 3 ? request[3] : "?");
-      }
+      log_refusal(request.size() > 3 ? request[3] : "?", curve ? request[6] : "", host);
     }
     const std::array<Bytes, 6> answer{
         "1.0",  request.size() > 1 ? request[1] : Bytes{}, known ? "200" : "400", known ? "OK" : "not a member", who,
@@ -416,11 +432,16 @@ bool ZmqTransport::Impl::read_router() {
 bool ZmqTransport::Impl::receive_one() {
   ZmqMessage message;
   if (!router.receive(message, /*routed=*/true)) return false;
+  const auto route = message.route.view();
+  const auto proven = parse_user_id(message.header.user_id());
+  if (banned.contains(proven.id)) {
+    ++counters.unauthenticated;
+    if (ended_routes.emplace(route).second) message.header.end_connection();
+    return true;
+  }
   auto payload = payload_of(message);
   if (!payload) return true;
-  const auto route = message.route.view();
   const auto header = message.header.view();
-  const auto proven = parse_user_id(message.header.user_id());
   if (proven.visitor) {
     accept_visitor(*proven.visitor, route, header, std::move(*payload), proven.id);
   } else {
@@ -659,6 +680,17 @@ void ZmqTransport::send(const Message& message) { impl_->send(message); }
 void ZmqTransport::set_members(const std::vector<Member>& members) { impl_->set_members(members); }
 
 void ZmqTransport::when_lines_change(std::function<void()> changed) { impl_->lines_change = std::move(changed); }
+void ZmqTransport::shut_out(NodeId host) {
+  if (!impl_->banned.insert(host).second) return;
+  if (auto& clients = impl_->of(Visitor::kClient)) (void)clients->forget({host});
+  const auto found = impl_->peers.find(host);
+  if (found == impl_->peers.end()) return;
+  auto& peer = found->second;
+  impl_->close_peer(peer);
+  peer.route.clear();
+  peer.queue.clear();
+  peer.queued_bytes = 0;
+}
 
 void ZmqTransport::set_guests(const std::set<Bytes>& keys) {
   impl_->admitted_guests.clear();

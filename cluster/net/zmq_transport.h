@@ -70,6 +70,9 @@ class ZmqTransport {
   void set_members(const std::vector<Member>& members);
   /// Calls `changed` when a connection to a member begins or ends. It must not call the transport.
   void when_lines_change(std::function<void()> changed);
+  /// Refuses the key of that host, and that of its clients, for as long as the transport lives. Closes the connection
+  /// to it at once, and each connection from it with the next message, which is dropped.
+  void shut_out(NodeId host);
   /// Serves visitors of that kind from now on; they are ignored before. The arguments are those of UnixServer::open.
   void serve(Visitor visitor, UnixServer::OnRequest on_request, std::function<Hlc()> hlc, UnixServerLimits limits = {});
   /// As UnixServer::when_crowded, for visitors of that kind. Call it after serve().

@@ -325,7 +325,7 @@ class Decoder {
 
   ChangeMemberRequest change_member(wire::ChangeMember& in) {
     const auto change = static_cast<int>(in.change());
-    require(change >= wire::CHANGE_LEAVE && change <= wire::CHANGE_STAY, "a change of a member of the kind {}", change);
+    require(change >= wire::CHANGE_LEAVE && change <= wire::CHANGE_BAN, "a change of a member of the kind {}", change);
     require(in.weight() <= kMaxWeight, "a member's weight of {}; at most {} is allowed", in.weight(), kMaxWeight);
     return {bounded(in.mutable_host(), kMaxNameBytes, "a host's name"), ChangeMemberRequest::Change(change), in.force(),
             in.weight(), bounded(in.mutable_zone(), kMaxNameBytes, "a zone's name")};
@@ -716,6 +716,10 @@ Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   m.ttl_ms = in.ttl_ms();
   m.hlc = {in.hlc()};
   m.body = decoder.body(in);
+  if (in.has_ban_sum()) m.ban_sum = in.ban_sum();
+  auto bans = decode_bans(in.bans());
+  if (!bans) return pass(std::move(bans));
+  m.bans = std::move(*bans);
   decoder.finish();
   if (decoder.error()) return tl::unexpected(*decoder.error());
   return out;

@@ -496,6 +496,8 @@ Encoded encode(const Message& message) {
     header.set_layout_hash(message.layout.hash);
     header.set_hlc(message.hlc.value);
     header.set_ttl_ms(message.ttl_ms);
+    if (message.ban_sum) header.set_ban_sum(*message.ban_sum);
+    if (!message.bans.empty()) header.set_bans(encode_bans(message.bans));
     std::visit([&](const auto& body) { writer(&header, body); }, message.body);
   });
 }

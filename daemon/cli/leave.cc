@@ -8,6 +8,7 @@
 #include "daemon/cli/mounts.h"
 #include "daemon/cli/session.h"
 #include "daemon/cli/status.h"
+#include "daemon/cli/stolen.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -23,6 +24,17 @@ std::string left_to_do(const Json& status, bool self_leaves) {
   return self_leaves && !status.at("cluster").value("has_left", false) ? "the other hosts are told" : "";
 }
 
+/// Says what a host that was removed as lost can still do. It comes before the wait, which may be long.
+void say_what_lost_allows(const Json& status, const std::string& host) {
+  for (const auto& stolen : status.value("stolen", Json::array())) {
+    if (stolen.at("name") == host || stolen.at("id") == host) return;
+  }
+  complain(
+      fmt::format("{0} can read nothing new, but its key stays valid: if it comes back, the changes and removals that "
+                  "were made on it reach all hosts. If it may be in the wrong hands, run: kinfs leave --stolen {0}",
+                  printable(host)));
+}
+
 }  // namespace
 
 Result<void> follow_change(const std::string& socket, bool self_leaves) {
@@ -33,7 +45,9 @@ Result<void> follow_change(const std::string& socket, bool self_leaves) {
 
 int leave(const LeaveOptions& options) {
   const auto socket = socket_path_of(options.socket);
+  if (!options.stolen.empty()) return shut_out(socket, options.stolen);
   const bool self_leaves = options.lost.empty();
+  if (self_leaves && options.force) return complain("--force requires --lost"), kExitUsage;
   if (self_leaves) {
     if (const auto mounted = mounted_through(socket); !mounted.empty()) {
       return give_up({Errc::kRefused, fmt::format("{} is mounted here, and nothing serves it once this host has left: "
@@ -64,6 +78,7 @@ int leave(const LeaveOptions& options) {
       auto changed = session->change_member(request);
       if (!changed) return give_up(changed.error());
     }
+    if (!self_leaves) say_what_lost_allows(*status, options.lost);
     if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());
     if (self_leaves) {
       fmt::print(

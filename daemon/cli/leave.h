@@ -1,4 +1,4 @@
-// kinfs leave: removes this host, or a lost one, from the cluster.
+// kinfs leave: removes this host, or a lost or stolen one, from the cluster.
 #pragma once
 
 #include <string>
@@ -11,6 +11,7 @@ struct LeaveOptions {
   std::string socket;
   std::string lost;    // the lost host to remove; empty: this host leaves
   bool force = false;  // removes a lost host even when no majority of the hosts can be reached
+  std::string stolen;  // the host to shut out instead; see stolen.h
 };
 /// Prints the progress, and returns when all data is handed over. After an interrupt the cluster finishes by
 /// itself.

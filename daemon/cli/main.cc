@@ -8,6 +8,7 @@
 #include <string>
 
 #include "daemon/cli/conflicts.h"
+#include "daemon/cli/invitations.h"
 #include "daemon/cli/kv.h"
 #include "daemon/cli/lab.h"
 #include "daemon/cli/leave.h"
@@ -42,6 +43,7 @@ struct Words {
   InviteOptions invite;
   JoinOptions join;
   LeaveOptions leave;
+  InvitationsOptions invitations;
   NodesOptions nodes_of;
   ScrubOptions scrub;
   VolumeOptions volume;
@@ -72,16 +74,27 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
   i->callback([&] { run = [&] { return init(w.init); }; });
   auto* v = app.add_subcommand("invite", "print an invitation code, with which one host can join");
   v->add_option("--valid", w.invite.valid, "how long: a number and s, m, h or d (1h)");
-  v->callback([&] { run = [&] { return invite(w.invite); }; });
+  auto* list = v->add_flag("--list", w.invitations.list, "list the open invitations of this host")->excludes("--valid");
+  v->add_flag("--json", w.invitations.json, "print the list as JSON")->needs(list);
+  v->add_option("--withdraw", w.invitations.withdraw, "withdraw the invitation with this id or code, or all")
+      ->excludes("--valid", "--list");
+  v->callback([&] {
+    run = [&] { return w.invitations.is_asked() ? invitations(w.socket, w.invitations) : invite(w.invite); };
+  });
   auto* j = app.add_subcommand("join", "make this host a member, with the code that `kinfs invite` printed");
   j->add_option("CODE", w.join.word, "the invitation code")->required();
   j->add_flag("--roaming", w.join.roaming, "work on an own copy at full speed, near the others or not");
   host(j, w.join.host);
   j->callback([&] { run = [&] { return join(w.join); }; });
-  auto* l = app.add_subcommand("leave", "take this host, or one that is lost, out of its cluster");
+  auto* l = app.add_subcommand("leave", "take this host, or one that is lost or stolen, out of its cluster");
   auto* lost = l->add_option("--lost", w.leave.lost, "remove the host with this name or id, which will not come back");
-  l->add_flag("--force", w.leave.force, "even if the host answers, or if this host reaches half of the hosts or fewer")
-      ->needs(lost);
+  l->add_flag("--force", w.leave.force, "even if the host answers, or if this host reaches half of the hosts or fewer");
+  // An empty name, as from an unset variable, must not make this host leave.
+  const auto is_name = [](const std::string& name) { return std::string(name.empty() ? "name a host" : ""); };
+  lost->check(is_name);
+  l->add_option("--stolen", w.leave.stolen, "shut the host with this name or id out, at once and for good")
+      ->check(is_name)
+      ->excludes(lost);
   l->callback([&] { run = [&] { return leave(w.leave); }; });
 }
 

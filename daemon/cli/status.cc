@@ -11,6 +11,7 @@
 #include "daemon/cli/lost_files.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
+#include "daemon/cli/stolen.h"
 #include "daemon/cli/volumes.h"
 #include "storage/base64.h"
 #include "storage/bytes.h"
@@ -248,6 +249,7 @@ void print_status(const Json& s) {
         seconds_words(after_s));
   }
   print_members(s, self);
+  print_stolen(s);
   if (auto cut = s.at("cut").get<std::vector<std::string>>(); !cut.empty()) {
     std::sort(cut.begin(), cut.end());
     fmt::print("cut               all traffic with {} is dropped\n", fmt::join(cut, ", "));
@@ -277,7 +279,12 @@ std::string bytes_words(std::uint64_t n) {
 }
 
 std::string obstacle_of(const Json& task) {
-  if (!task.contains("obstacle")) return "";
+  std::vector<std::string> down;
+  for (const auto& host : task.value("down", Json::array())) {
+    down.push_back(fmt::format("{} is down, and the change ends when it is back. If it is gone for good, run: {}",
+                               text_at(host, "host"), text_at(host, "command")));
+  }
+  if (!task.contains("obstacle")) return fmt::format("{}", fmt::join(down, "; "));
   const auto& obstacle = task.at("obstacle");
   return fmt::format("{} says: {}", printable(text_at(obstacle, "host")), printable(text_at(obstacle, "error")));
 }

@@ -48,6 +48,35 @@ TEST_F(InvitationsTest, OneAdmitsOneHost) {
   EXPECT_EQ(words(in.begin(guest, kOther, kNow + 1000)), "may come in");
 }
 
+TEST_F(InvitationsTest, AWithdrawnInvitationAdmitsNobodyAfterARestart) {
+  auto in = open();
+  const auto first = issue(in), second = issue(in), used = issue(in);
+  (void)issue(in, kNow - 1);
+  ASSERT_FALSE(in.begin(used, kOther, kNow));
+  ASSERT_TRUE(in.ended(used, kOther, End::kTakenIn));
+  const auto listed = in.list(kNow);
+  ASSERT_EQ(listed.size(), 2u);
+  EXPECT_EQ(in.withdraw(listed[0].id, kNow).value(), 1u);
+  EXPECT_EQ(in.withdraw(listed[0].id, kNow).error().code, Errc::kNotFound);
+  in = open();
+  EXPECT_NE(words(in.begin(first, kHost, kNow)).find("withdrawn"), std::string::npos);
+  EXPECT_EQ(in.list(kNow).at(0).id, listed[1].id);
+  EXPECT_EQ(in.withdraw("all", kNow).value(), 1u);
+  EXPECT_NE(words(in.begin(second, kHost, kNow - 100)).find("withdrawn"), std::string::npos);  // the clock was set back
+}
+
+TEST_F(InvitationsTest, ATheftWithdrawsTheInvitationsFromBeforeIt) {
+  auto in = open();
+  const auto before = issue(in);
+  in.set_bans(1);
+  const auto after = issue(in);
+  in = open();
+  in.set_bans(1);
+  EXPECT_EQ(in.list(kNow).size(), 1u);
+  EXPECT_NE(words(in.begin(before, kHost, kNow)).find("stolen"), std::string::npos);
+  EXPECT_EQ(words(in.begin(after, kHost, kNow)), "may come in");
+}
+
 TEST_F(InvitationsTest, WhomItIsOfIsOnDiskBeforeThatHostIsTakenIn) {
   NodeId guest{};
   {

@@ -94,6 +94,24 @@ TEST(Transport, AForeignKeyGetsNothing) {
   EXPECT_EQ(foreign.counters().sent, 0u);
 }
 
+/// The host dials again only when its connection has ended.
+TEST(Transport, AHostThatIsShutOutLosesItsConnectionAndGetsNoOther) {
+  const Identity a, b;
+  const std::vector<Member> members{a.member, b.member};
+  TestNode one(a, members), stolen(b, members);
+  const auto before = settle(stolen, one);
+  one.thread.call([&] {
+    one.transport->shut_out(b.id());
+    one.transport->set_members(members);
+  });
+  const auto dialled = one.counters().dialled;
+  stolen.send(a.id(), 1000, Ping{});
+  // The message, and then a handshake.
+  ASSERT_TRUE(one.thread.wait_until([&] { return one.transport->counters().unauthenticated >= 2; }));
+  EXPECT_EQ(one.count(), before);
+  EXPECT_EQ(one.counters().dialled, dialled);
+}
+
 TEST(Transport, AMemberThatLiesAboutItsNameIsNotHeard) {
   const Identity a, b, c;
   const std::vector<Member> members{a.member, b.member, c.member};

@@ -2,7 +2,8 @@ kinfs_layer_root(sim tests/sim)
 add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc tree_menders.cc
             file_workload.cc branch_checker.cc document_workload.cc
-            writer_workload.cc)
+            writer_workload.cc
+            theft_checker.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
@@ -76,6 +77,8 @@ scenario_finds(55_first_copy_on_a_thin_line flood-thin-line)
 scenario_finds(56_temporary_names send-mid-save)
 scenario_finds(67_rest trust-resting-peers)
 scenario_finds(68_standstill count-standstill)
+scenario_finds(63_stolen_host hear-banned gossip-bans forget-bans)
+scenario_finds(64_thief_lets_a_host_in trust-accomplices)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk

@@ -45,7 +45,10 @@ inline WriteId id_of(const Version& version) { return static_cast<WriteId>(versi
 
 class History : public World::Observer {
  public:
-  explicit History(World& world) : world_(world) { world.observe(this); }
+  explicit History(World& world) : world_(world) {
+    world.observe(this);
+    world.thefts.violation = [this](const std::string& what) { violation(what); };
+  }
 
   /// A client is about to send a put of one row. `superseded`: the writes it means to replace.
   WriteId begin(const RowKey& key, std::set<WriteId> superseded, bool discard_only, bool tombstone);

@@ -76,6 +76,8 @@ class Scenario {
   Result<void> reaped(const RowKey& key);
   Result<void> kept(const RowKey& key);
   Result<void> change(const std::string& what, std::size_t host, std::size_t by);
+  Result<void> ban(std::size_t host, std::size_t by);
+  Result<void> banned(const Words& w);
   Result<void> volume(const Words& w, std::size_t by);
   Result<void> volumes(const Words& w);
   Result<PutWords> parse_put(const Words& w) const;
@@ -146,6 +148,8 @@ Result<void> Scenario::line(const Words& w) {
   if (is("whole", 2)) return with_host(w[1], [&](std::size_t host) { return whole(host); });
   if (is("catch-up", 2)) return with_host(w[1], [&](std::size_t host) { return catch_up(host); });
   if (is("keeps", 3)) return with_host(w[1], [&](std::size_t host) { return keeps(host, w[2]); });
+  if (is("ban", 4)) return with_hosts(w[1], w[3], [&](std::size_t host, std::size_t by) { return ban(host, by); });
+  if (w[0] == "banned") return banned(w);
   if (is("hints", 7)) return hints(w);
   if (is("rests", 2)) return rests(std::stol(w[1]));
   if (is("sees", 4)) return sees(w);
@@ -376,6 +380,41 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
   world_->retire_who_left();
   if (ended) return {};
   return bad("the change does not come to its end");
+}
+
+Result<void> Scenario::ban(std::size_t host, std::size_t by) {
+  world_->give_up(host);
+  world_->thefts.stolen.insert(world_->id_of(host));
+  const auto change = cluster::ChangeMemberRequest::Change::kBan;
+  const auto answer = ask(by, cluster::ChangeMemberRequest{world_->member(host).name, change, false, 1, ""});
+  if (!answer || !std::holds_alternative<cluster::Admitted>(*answer)) return bad("it was not done");
+  world_->thefts.reported(world_->id_of(host), world_->id_of(by));
+  return {};
+}
+
+// banned HOST ...
+Result<void> Scenario::banned(const Words& w) {
+  auto& stolen = world_->thefts.stolen;
+  for (std::size_t i = 1; i < w.size(); ++i) {
+    auto found = with_host(w[i], [&](std::size_t host) {
+      if (stolen.insert(world_->id_of(host)).second) world_->give_up(host);
+      return Result<void>();
+    });
+    if (!found) return found;
+  }
+  const auto is_out = [&] {
+    for (std::size_t h = 0; h < world_->hosts(); ++h) {
+      if (!world_->up(h) || world_->given_up(h)) continue;
+      const auto& node = world_->node(h);
+      const auto is_in = [&](NodeId id) {
+        return !node.is_banned(id) || (world_->joins() && node.layouts().waits_for(id));
+      };
+      if (node.bans().size() != stolen.size() || std::any_of(stolen.begin(), stolen.end(), is_in)) return false;
+    }
+    return true;
+  };
+  if (world_->run_until(is_out, 60'000'000)) return {};
+  return bad("after a minute some host has other bans, or still waits for a banned host");
 }
 
 Result<void> Scenario::volume(const Words& w, std::size_t by) {

@@ -41,6 +41,8 @@
 //   admit HOST via HOST | dismiss HOST via HOST    as join and leave, and the change may still be under way
 //   join-roaming HOST via HOST | roam HOST via HOST | stay HOST via HOST    with roaming hosts
 //   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
+//   ban HOST via HOST                   reports it as stolen; it goes on running until `recover`
+//   banned HOST ...                     within a minute each other host that runs has banned and excused just these
 //   create NAME TYPE via HOST | set NAME TYPE via HOST   a volume
 //   volumes are NAME TYPE ...           within a minute, on the disks of all hosts that run
 //   reaped KEY                          within a minute no host has anything of it

@@ -440,6 +440,10 @@ class Joiners {
       } else {
         gave_up_ = true;
         world_.give_up(host);
+        if (world_.chance() < 0.5) {
+          request.change = Change::kBan;
+          world_.thefts.stolen.insert(world_.id_of(host));
+        }
         world_.isolate(host);
         world_.after(world_.between(0, 4'000'000), [this] { world_.heal(); });
       }
@@ -466,7 +470,9 @@ class Joiners {
       }
       const bool done = answer && std::holds_alternative<cluster::Admitted>(*answer);
       const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
-      const bool lost = world_.gone(world_.host_called(request.host));
+      const bool is_stolen = request.change == cluster::ChangeMemberRequest::Change::kBan;
+      if (done && is_stolen) world_.thefts.reported(world_.id_of(world_.host_called(request.host)), world_.id_of(by));
+      const bool lost = is_stolen || world_.gone(world_.host_called(request.host));
       // And its answer was lost.
       const bool was_done =
           error != nullptr && error->code == Errc::kNotFound && (!lost || world_.says_gone(by, request.host));

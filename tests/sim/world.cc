@@ -374,11 +374,15 @@ void World::send(const cluster::Message& message) {
 void World::deliver(std::size_t to, cluster::Message message, std::int64_t delay_us) {
   // Arrives once, and is not copied on its way.
   const auto sent = std::make_shared<cluster::Message>(std::move(message));
-  after(delay_us, [this, to, sent, sent_us = now_us_] {
+  after(delay_us, [this, to, sent, sent_us = now_us_, known = thefts.sends(*sent)] {
     if (is_cut(host_of(sent->from), to)) return;
     // As the transport does: a request past its deadline is dropped.
     if (now_us_ - sent_us > std::int64_t{sent->ttl_ms} * 1000) return;
-    input(to, [sent](cluster::Node& node, cluster::Time now) { node.receive(std::move(*sent), now); });
+    input(to, [this, sent, known, from = sent->from](cluster::Node& node, cluster::Time now) {
+      const auto taken = node.counters().messages_in;
+      node.receive(std::move(*sent), now);
+      if (node.counters().messages_in != taken) thefts.took(from, node.self(), known);
+    });
   });
 }
 
@@ -466,6 +470,7 @@ void World::restart(std::size_t host) {
   if (tracing()) trace(fmt::format("host{} starts", host + 1));
   h.node = std::make_unique<cluster::Node>(config_of(host), *h.store, random_());
   ++h.epoch;
+  thefts.started(node_id(host), h.store->meta()->value_or(NodeMeta{}).bans);
   const auto started = h.node->start(time_of(h));
   if (!started) std::abort();  // the world gives each host its own disk
   carry_out(host);
@@ -671,6 +676,7 @@ void World::calm() {
     hosts_[h].full = false;
     hosts_[h].wall_offset_ms = 0;
     pause(h, false);
+    if (thefts.stolen.contains(node_id(h)) && !gone(h)) lose_for_good(h);
     restart(h);
   }
 }

@@ -18,6 +18,7 @@
 
 #include "cluster/core/members/layout.h"
 #include "cluster/core/node.h"
+#include "sim/theft_checker.h"
 #include "storage/mem_store.h"
 
 namespace kinfs::sim {
@@ -226,6 +227,7 @@ class World {
 
   Faults faults;
   std::uint64_t ticks = 0;  // of all nodes
+  TheftChecker thefts;
   /// What one side sent and the decoder of the other refused, in words: never, between nodes of one version.
   std::vector<std::string> malformed;
   cluster::Counters counters() const;  // of all nodes, those that died included

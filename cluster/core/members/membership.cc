@@ -162,6 +162,10 @@ std::optional<Error> Membership::objection_to_roaming() const {
 void Membership::admit(const Asker& asker, AdmitRequest request) {
   const auto members = core_.peers.members();
   const auto& member = request.member;
+  if (core_.bans.has(member.node)) {
+    return core_.answer(core_.new_id(), asker,
+                        refused("the key of this host was reported as stolen: " + std::string(kToReturn)));
+  }
   const auto known_as =
       std::find_if(members.begin(), members.end(), [&](const Member& m) { return m.node == member.node; });
   if (core_.config.members_grow && known() && history().is_member(member.node) && known_as != members.end()) {
@@ -277,14 +281,21 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
   make(asker, *node, share, {});
 }
 
+void Membership::excuse(NodeId node) {
+  if (objection()) return;
+  auto role = history().head().roles.at(node);
+  role.part = Role::Part::kExcused;
+  make(std::nullopt, node, role, {});
+}
+
 /// Without those that are excused: others may have their names and addresses by now, and no configuration lists both.
 Admitted Membership::admitted() const {
   auto members = core_.peers.members_now();
-  std::erase_if(members, [this](const Member& m) { return !history().waits_for(m.node); });
+  std::erase_if(members, [this](const Member& m) { return !history().waits_for(m.node) || core_.bans.has(m.node); });
   return {history().head().id.number, std::move(members)};
 }
 
-void Membership::make(const Asker& asker, NodeId node, Role role, std::vector<Member> members) {
+void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role, std::vector<Member> members) {
   const auto& roles = history().head().roles;
   const auto known_role = roles.find(node);
   const bool is_new = known_role == roles.end();

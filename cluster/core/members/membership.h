@@ -49,12 +49,19 @@ class Membership {
   };
   Serving serves_read(const LayoutId& layout, NodeId from) const;
   Serving serves_write(const LayoutId& layout) const;
-  /// Whether that host may read data here. False for a host that left or was excused as lost, as a stolen laptop is.
-  /// It may still hand over data.
-  bool shows_to(NodeId node) const { return !known() || history().waits_for(node); }
+  /// Whether that host may read data here. False for a host that left, was excused as lost, or is banned.
+  bool shows_to(NodeId node) const { return !core_.bans.has(node) && (!known() || history().waits_for(node)); }
 
   void admit(const Asker& asker, AdmitRequest request);
   void change(const Asker& asker, const ChangeMemberRequest& request);
+  /// Excuses a host of the latest layout without checks. Does nothing while no change can be made here.
+  void excuse(NodeId node);
+  /// Returns why that host cannot be excused now; nullopt when it can.
+  std::optional<Error> objection_to_excuse(NodeId node, bool force) const;
+  /// The answer to a change: the members as a new host needs to know them.
+  Admitted admitted() const;
+  /// Sends gossip to all peers, as effects of `origin`.
+  void tell_all(std::uint64_t origin);
   /// Merges the members and layouts that `from` knows.
   void heard(NodeId from, const Gossip& gossip);
   /// Returns what this node tells others, without volumes.
@@ -88,14 +95,11 @@ class Membership {
   std::optional<Error> objection() const;
   std::optional<Error> objection(const Member& member) const;
   std::optional<Error> too_many() const;
-  std::optional<Error> objection_to_excuse(NodeId node, bool force) const;
   std::optional<Error> objection_to_leave() const;  // of this host
   std::optional<Error> objection_to_roaming() const;
   /// Finds a member by its name or its id. Fails with kNotFound.
   Result<NodeId> find(const std::string& host) const;
-  /// The answer to a change: the members as a new host needs to know them.
-  Admitted admitted() const;
-  void make(const Asker& asker, NodeId node, Role role, std::vector<Member> members);
+  void make(const std::optional<Asker>& asker, NodeId node, Role role, std::vector<Member> members);
   void made();
   /// Has each host keep all rows, as soon as all hosts know how to.
   void turn_to_latest_rule();
@@ -107,7 +111,6 @@ class Membership {
   /// Saves the members, and returns the origin of that. `tells`: tells all others once they are on disk.
   std::uint64_t save(bool tells = false);
   void save_failed(std::uint64_t origin, const Error& error);
-  void tell_all(std::uint64_t origin);
   bool tells_of_lost_start(const std::vector<Member>& members) const;
   void remind(NodeId host, const std::vector<Member>& said);
 

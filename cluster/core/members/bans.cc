@@ -1,0 +1,178 @@
+#include "cluster/core/members/bans.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace kinfs::cluster {
+namespace {
+// The node that made a ban excuses the host at once. The others give it time, and take turns after that: each excuse
+// is a layout of its own.
+constexpr std::int64_t kExcuseAfterMs = 3000;
+constexpr std::int64_t kExcuseTurnMs = 500;
+
+std::string id_in_hex(NodeId node) { return fmt::format("{:016x}", static_cast<std::uint64_t>(node)); }
+
+/// Returns the hosts that `host` let in, as far as the active layouts tell.
+std::set<NodeId> let_in_by(const LayoutHistory& history, NodeId host) {
+  std::set<NodeId> out;
+  for (const auto* record : history.active()) {
+    for (const auto& [node, role] : record->roles) {
+      if (role.part == Role::Part::kMember && role.part_said.by == host && node != host) out.insert(node);
+    }
+  }
+  return out;
+}
+}  // namespace
+
+void BanKeeper::start(const NodeMeta& meta) {
+  if (core_.bug(PlantedBug::kForgetBans)) return;
+  auto bans = meta.bans;
+  for (auto& [node, ban] : bans) ban.heard.insert(core_.config.self);
+  (void)adopt(std::move(bans));
+}
+
+Result<NodeId> BanKeeper::find(const std::string& host) const {
+  std::vector<std::string> described;
+  NodeId found{};
+  for (const auto& m : core_.peers.members()) {
+    if (m.name != host && id_in_hex(m.node) != host) continue;
+    found = m.node;
+    const auto* part = core_.bans.has(m.node)                        ? "shut out already"
+                       : core_.placement.history().is_member(m.node) ? "a member"
+                                                                     : "a former member";
+    described.push_back(fmt::format("{} is {}", id_in_hex(m.node), part));
+  }
+  if (described.empty()) return fail(Errc::kNotFound, "no host of this cluster is or was called " + host);
+  if (described.size() == 1) return found;
+  // A guess could shut out the machine that has replaced the stolen one, and nothing takes that back.
+  return fail(Errc::kInvalid, fmt::format("several hosts are or were called {}, so name the stolen one by its id: {}",
+                                          host, fmt::join(described, ", ")));
+}
+
+void BanKeeper::ban(const Asker& asker, const std::string& host) {
+  const auto node = find(host);
+  if (!node) return core_.answer(core_.new_id(), asker, node.error());
+  if (*node == core_.config.self) {
+    return core_.answer(core_.new_id(), asker,
+                        Error{Errc::kRefused, host + " is this host: report its theft on another member"});
+  }
+  Ban ban;
+  for (const auto& [member, role] : core_.placement.history().head().roles) ban.known.insert(member);
+  auto next = core_.bans.all();
+  next.try_emplace(*node, std::move(ban));
+  (void)adopt(std::move(next));
+  excuse_at_ms_ = core_.now.mono_ms;
+  save([this, asker](std::optional<Error> error) {
+    if (!error) return core_.answer(core_.new_id(), asker, membership_.admitted());
+    const auto* what = "this host has shut it out, but could not save that yet, and goes on trying: ";
+    core_.answer(core_.new_id(), asker, Error{Errc::kTimeout, what + error->text});
+  });
+}
+
+void BanKeeper::heard(const Message& message) {
+  core_.bans.note(message);
+  if (core_.bug(PlantedBug::kGossipBans) && !std::holds_alternative<Gossip>(message.body)) return;
+  if (!message.bans.empty() && adopt(kinfs::merge(core_.bans.all(), message.bans))) save();
+}
+
+void BanKeeper::look_at_layouts() {
+  if (!core_.bans.all().empty() && adopt(core_.bans.all())) save();
+}
+
+Bans BanKeeper::with_accomplices(Bans bans) const {
+  if (core_.bug(PlantedBug::kTrustAccomplices)) return bans;
+  std::vector<NodeId> next;
+  for (const auto& [node, ban] : bans) next.push_back(node);
+  while (!next.empty()) {
+    const auto known = bans.at(next.back()).known;
+    const auto guests = let_in_by(core_.placement.history(), next.back());
+    next.pop_back();
+    for (const auto node : guests) {
+      if (!known.contains(node) && bans.try_emplace(node, Ban{known, {}}).second) next.push_back(node);
+    }
+  }
+  return bans;
+}
+
+bool BanKeeper::adopt(Bans next) {
+  next = with_accomplices(std::move(next));
+  next.erase(core_.config.self);
+  if (next == core_.bans.all()) return false;
+  const bool has_more = next.size() > core_.bans.all().size();
+  core_.bans.set(std::move(next));
+  if (!has_more) return true;
+  core_.say_members();
+  tell_all();  // before the save, which may fail
+  return true;
+}
+
+void BanKeeper::save(const std::function<void(std::optional<Error>)>& done) {
+  save_at_ms_.reset();
+  auto saved = core_.bans.all();
+  bool is_news = false;
+  for (auto& [node, ban] : saved) is_news |= ban.heard.insert(core_.config.self).second;
+  const auto origin = core_.new_id();
+  Batch batch;
+  batch.meta = core_.dots.with_bans(saved);
+  core_.on_save_failure(origin, [this, done](const Error& error) {
+    save_at_ms_ = core_.now.mono_ms + kSaveAgainMs;
+    if (done) done(error);
+  });
+  core_.save(origin, std::move(batch));
+  core_.after_sync(origin, [this, saved = std::move(saved), is_news, done] {
+    core_.bans.set(kinfs::merge(core_.bans.all(), saved));
+    if (is_news) tell_all();
+    if (done) done(std::nullopt);
+    tick();
+  });
+}
+
+/// Gossip is answered, so this also fetches the layouts, and the word of the others that they have heard.
+void BanKeeper::tell_all() { membership_.tell_all(core_.new_id()); }
+
+std::optional<NodeId> BanKeeper::to_excuse() const {
+  const auto& roles = core_.placement.history().head().roles;
+  for (const auto& [node, ban] : core_.bans.all()) {
+    const auto role = roles.find(node);
+    if (role != roles.end() && role->second.part != Role::Part::kExcused && core_.placement.history().waits_for(node)) {
+      return node;
+    }
+  }
+  return std::nullopt;
+}
+
+void BanKeeper::tick() {
+  if (save_at_ms_ && core_.now.mono_ms >= *save_at_ms_) save();
+  const auto node = core_.config.members_grow ? to_excuse() : std::nullopt;
+  if (!node) return excuse_at_ms_.reset();
+  if (!excuse_at_ms_) {
+    const auto& hosts = core_.placement.hosts();
+    const auto turn = std::distance(hosts.begin(), hosts.lower_bound(core_.config.self));
+    excuse_at_ms_ = core_.now.mono_ms + kExcuseAfterMs + turn * kExcuseTurnMs;
+  }
+  if (core_.now.mono_ms >= *excuse_at_ms_) membership_.excuse(*node);
+}
+
+std::vector<BanView> BanKeeper::view() const {
+  const auto& history = core_.placement.history();
+  const auto counts = [&](NodeId node) { return history.waits_for(node) && !core_.bans.has(node); };
+  std::vector<BanView> out;
+  for (const auto& [node, ban] : core_.bans.all()) {
+    auto& view = out.emplace_back();
+    view.node = node;
+    for (const auto host : core_.placement.hosts()) {
+      if (!counts(host) || ban.heard.contains(host)) continue;
+      (core_.bans.is_unable(host) ? view.unable : view.not_heard).push_back(host);
+    }
+    for (const auto host : let_in_by(history, node)) {
+      if (counts(host) && host != core_.config.self) view.let_in.push_back(host);
+    }
+  }
+  return out;
+}
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,181 @@
+"""Tests that a stolen host is out, and that invitations can be withdrawn.
+
+    stolen.py                  hosts of this release
+    stolen.py --with FOLDER    also with a member that runs the programs in FOLDER, which know no bans
+"""
+import json
+import os
+import signal
+import sys
+import unittest
+
+import lab as e2e
+from hosts import SHARED
+from joining import ATTENTION, DONE, REFUSED, USAGE, Joining
+from lab import Lab, read, wait_until, write
+
+OLDER = sys.argv.pop(sys.argv.index("--with") + 1) if "--with" in sys.argv else ""
+if OLDER:
+    sys.argv.remove("--with")
+FILES = {"small": b"kept\n", "large": b"kept" * 200_000}
+
+
+class Theft(Joining):
+    COUNT = 4
+
+    def found(self, server, *others, roaming=()):
+        """Makes a cluster in which all hosts have FILES."""
+        self.init(server, "--mount", SHARED)
+        for host in others:
+            self.join(host, self.invite(server), "--mount", SHARED, *(["--roaming"] if host in roaming else []))
+        os.mkdir(self.on(server, "work"))
+        for name, data in FILES.items():
+            write(self.on(server, f"work/{name}"), data)
+        self.settled(server, *others)
+        for host in others:
+            host.must("kinfs", "sync")
+
+    def settled(self, *hosts):
+        for host in hosts:
+            wait_until(lambda: host.status()["safe"], 60, lambda: host.run("kinfs", "status").stdout.decode())
+
+    def has_files(self, *hosts):
+        for host in hosts:
+            host.must("kinfs", "sync")
+            self.assertEqual({name: read(self.on(host, f"work/{name}")) for name in FILES}, FILES, host.name)
+
+    def is_refused_anew(self, stolen, host, since=0):
+        wait_until(lambda: f"{stolen.name} is refused, since it is shut out" in host.log()[since:], 20, host.log)
+
+    def test_a_stolen_laptop_changes_nothing_and_reads_nothing_new(self):
+        server, away, laptop, thief = self.hosts.all
+        self.found(server, away, laptop, roaming=[laptop])
+        codes = [self.invite(server), self.invite(away)]
+        away.kill("kinfsd", "mount.kinfs")
+        self.says(server.run("kinfs", "leave", "--stolen", "host1"), REFUSED, "is this host")
+        self.says(server.run("kinfs", "leave", "--stolen", "host9"), ATTENTION, "is or was called host9")
+        for words in (["--stolen", ""], ["--lost", ""], ["--force"], ["--lost", "host2", "--stolen", "host3"]):
+            self.says(server.run("kinfs", "leave", *words), USAGE)
+        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host3 is shut out",
+                  "host2 has not heard of the theft")
+        self.says(server.run("kinfs", "status"), ATTENTION, "- host2 has not heard that host3 is stolen")
+        laptop.must("rm", "-rf", f"{SHARED}/work")
+        self.is_refused_anew(laptop, server)  # it dials again only when its connection has ended
+
+        # The host that was away hears of it from a server that was started anew, and then meets the laptop.
+        server.kill("kinfsd", "mount.kinfs")
+        server.start()
+        self.hosts.cut(laptop)
+        away.start()
+        self.settled(server, away)
+        server.kill("kinfsd", "mount.kinfs")
+        away.kill("kinfsd", "mount.kinfs")
+        logged = len(server.log())
+        self.hosts.heal(laptop)
+        for host in (away, server):
+            host.start()
+        write(self.on(server, "secret"), "new\n")
+        self.is_refused_anew(laptop, away)
+        self.is_refused_anew(laptop, server, logged)
+        self.settled(server, away)
+        self.has_files(server, away)
+        self.assertEqual(os.listdir(self.on(laptop, "")), [])
+        self.assertGreater(laptop.status()["only_here"], 0)
+        self.says(away.run("kinfs", "leave", "--stolen", "host3"), DONE, "host3 is shut out on all hosts")
+        self.assertEqual([h["name"] for h in away.status()["hosts"]], ["host1", "host2"])
+
+        for code in codes:
+            self.says(thief.run("kinfs", "join", code), REFUSED, "withdrawn, because a host was stolen")
+        self.join(thief, self.invite(server), "--name", "host3")  # the laptop that replaces it
+        self.settled(server, away, thief)
+        self.says(thief.run("kinfs", "leave", "--stolen", "host3"), REFUSED, "is shut out already", "is a member")
+
+    def test_a_host_that_the_thief_lets_in_is_out_too(self):
+        server, away, laptop, thief = self.hosts.all
+        self.found(server, away, laptop)
+        self.hosts.cut(server)
+        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        self.says(thief.run("kinfs", "join", self.invite(laptop)), None, "has joined")
+        wait_until(lambda: "host4 is a member now; host3 let it in" in away.log(), 20, away.log)
+        self.hosts.heal(server)
+        self.settled(server, away)
+        for host in (server, away):
+            self.assertEqual(sorted(s["name"] for s in host.status()["stolen"]), ["host3", "host4"])
+            self.assertEqual([h["name"] for h in host.status()["hosts"]], ["host1", "host2"])
+        self.is_refused_anew(thief, away)
+
+    def test_a_lost_host_is_reported_as_stolen_later(self):
+        server, desktop, laptop, _ = self.hosts.all
+        self.found(server, desktop, laptop, roaming=[laptop])
+        self.hosts.cut(laptop)
+        desktop.kill("kinfsd", "mount.kinfs")
+        wait_until(lambda: [h["state"] for h in server.status()["hosts"]] == ["up", "down", "down"], 20, server.log)
+        self.says(server.run("timeout", str(e2e.SLACK + 1), "kinfs", "leave", "--lost", "host3", "--force"), None,
+                  "its key stays valid", "kinfs leave --stolen host3", "run: kinfs leave --lost host2 --force")
+        self.says(server.run("kinfs", "status"), ATTENTION, "run: kinfs leave --lost host2 --force")
+        desktop.start()
+        self.settled(server, desktop)
+        laptop.must("rm", "-rf", f"{SHARED}/work")
+        self.says(desktop.run("kinfs", "leave", "--stolen", "host3", "--force"), DONE, "shut out on all hosts")
+        self.hosts.heal(laptop)
+        for host in (server, desktop):
+            self.is_refused_anew(laptop, host)
+        self.has_files(server, desktop)
+
+    def test_invitations_are_listed_and_withdrawn(self):
+        one, two = self.hosts.all[:2]
+        self.init(one)
+        self.says(one.run("kinfs", "invite", "--list"), DONE, "no open invitation")
+        codes = [self.invite(one) for _ in range(4)]
+        ids = [entry["id"] for entry in json.loads(one.must("kinfs", "invite", "--list", "--json"))]
+        self.says(one.run("kinfs", "invite", "--list"), DONE, *ids)
+        for word in (ids[0], codes[1]):
+            self.says(one.run("kinfs", "invite", "--withdraw", word), DONE, "withdrawn 1 invitation")
+            self.says(one.run("kinfs", "invite", "--withdraw", word), ATTENTION, "no open invitation")
+        self.says(one.run("kinfs", "invite", "--withdraw", ""), ATTENTION, "no open invitation")
+        for code in codes[:2]:
+            self.says(two.run("kinfs", "join", code), REFUSED, "was withdrawn")
+        self.join(two, codes[2])
+        self.says(one.run("kinfs", "invite", "--withdraw", "all"), DONE, "withdrawn 1 invitation")
+        self.assertEqual(json.loads(one.must("kinfs", "invite", "--list", "--json")), [])
+
+    @unittest.skipUnless(OLDER, "needs the programs of another release: --with FOLDER")
+    def test_a_member_of_an_older_release_is_named_until_it_is_updated(self):
+        server, old, laptop, _ = self.hosts.all
+        old.programs = OLDER
+        self.found(server, old, laptop)
+        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 runs an older release")
+        self.says(old.run(e2e.program("kinfs"), "leave", "--stolen", "host3"), None, "is of an older release")
+        self.settled(old)
+        self.assertEqual(server.status()["attention"][0], "host2 needs an update to shut host3 out")
+        self.has_files(server, old)
+        old.kill("kinfsd", "mount.kinfs")
+        old.programs = server.programs
+        old.start()
+        self.settled(server, old)
+        self.is_refused_anew(laptop, old)
+        old.kill("kinfsd", "mount.kinfs")
+        self.says(old.run(os.path.join(OLDER, "kinfsd")), REFUSED, "upgrade")
+        old.start()
+        self.has_files(old)
+
+
+class ListedHosts(unittest.TestCase):
+    def test_the_mount_of_a_stolen_host_gets_in_nowhere(self):
+        """The configuration lists the stolen host, and its mount turns to the other hosts when its daemon ends."""
+        with Lab() as lab:
+            write(lab.at(1, "kept"), "kept\n")
+            lab.hold({"kept": "kept\n"})
+            done = lab.kinfs(1, "leave", "--stolen", "host3")
+            self.assertEqual(done.returncode, DONE, done.stderr)
+            write(lab.at(2, "secret"), "new\n")
+            (daemon,) = (pid for pid, arguments in e2e.processes_of(lab.root)
+                         if os.path.basename(arguments.split()[0]) == "kinfsd" and "/host3/" in arguments)
+            os.kill(daemon, signal.SIGKILL)
+            self.assertRaises(OSError, read, lab.at(3, "secret"))
+            lab.hold({"kept": "kept\n", "secret": "new\n"}, hosts=[1, 2])
+            self.assertEqual([s["name"] for s in lab.status(2)["stolen"]], ["host3"])
+
+
+if __name__ == "__main__":
+    e2e.main()
