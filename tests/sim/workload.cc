@@ -383,7 +383,8 @@ class SimClient {
 /// lost for good and excused, or take another share; never so many that hardly anybody is left.
 class Joiners {
  public:
-  explicit Joiners(World& world) : world_(world), slow_(world.chance() < 0.5) {
+  /// `steals`: one host is stolen, as soon as the others can do without it.
+  Joiners(World& world, bool steals) : world_(world), slow_(world.chance() < 0.5), steals_(steals) {
     again(world.between(300'000, 3'000'000));
   }
 
@@ -417,7 +418,8 @@ class Joiners {
                        if (admitted != nullptr) world_.join(host, std::move(admitted->members));
                      });
     }
-    if (world_.now_us() < kLoadUs && members.size() > 2 && world_.chance() < 0.3) change(members);
+    const bool may_change = world_.now_us() < kLoadUs && members.size() > 2;
+    if (may_change && !(steals_ && steal(members.back())) && world_.chance() < 0.3) change(members);
     again(world_.between(100'000, slow_ ? 5'000'000 : 1'500'000));
   }
   void change(const std::vector<std::size_t>& members) {
@@ -440,16 +442,23 @@ class Joiners {
       } else {
         gave_up_ = true;
         world_.give_up(host);
-        if (world_.chance() < 0.5) {
-          request.change = Change::kBan;
-          world_.thefts.stolen.insert(world_.id_of(host));
-        }
         world_.isolate(host);
         world_.after(world_.between(0, 4'000'000), [this] { world_.heal(); });
       }
     }
     ++asking_;
     ask_for(request);
+  }
+  /// The stolen host goes on running, and its clients go on writing. Returns false when no host can be stolen now.
+  bool steal(std::size_t host) {
+    const bool is_spare = !gave_up_ && gone_ + 2 < world_.hosts() && world_.outvotes_one();
+    if (!is_spare || takes_in_.contains(host) || !world_.all_know_what(host)) return false;
+    ++gone_, ++asking_;
+    gave_up_ = true;
+    world_.give_up(host);
+    world_.thefts.stolen.insert(world_.id_of(host));
+    ask_for({world_.member(host).name, cluster::ChangeMemberRequest::Change::kBan, false, 1, ""});
+    return true;
   }
   /// Until it is done: what is lost must be excused, by whoever can.
   void ask_for(const cluster::ChangeMemberRequest& request) {
@@ -484,7 +493,7 @@ class Joiners {
     world_.after(delay_us, [this, request] { ask_for(request); });
   }
   World& world_;
-  const bool slow_;
+  const bool slow_, steals_;
   std::size_t gone_ = 0, asking_ = 0;
   std::multiset<std::size_t> takes_in_;  // who was asked to, and has not answered
   bool gave_up_ = false;
@@ -558,7 +567,7 @@ RunResult run_seed(const RunOptions& options) {
     clients.back()->run_until(kLoadUs);
   }
   std::optional<Joiners> joiners;
-  if (w.joins) joiners.emplace(world);
+  if (w.joins) joiners.emplace(world, options.members && options.seed % 2 == 1);
   Enemy enemy(world);
   enemy.run_until(kLoadUs);
   world.run_until(kLoadUs);
