@@ -33,10 +33,12 @@ std::vector<std::string> needs_attention(const cluster::Node& node, const std::s
     if (peer.member.node != node.self()) add_peer(node, peer, out);
   }
   for (const auto& ban : node.bans()) {
-    const auto stolen = node.name_of(ban.node);
-    for (const auto id : ban.not_heard)
-      out.push_back(node.name_of(id) + " has not heard that " + stolen + " is stolen");
-    for (const auto id : ban.unable) out.push_back(node.name_of(id) + " needs an update to shut " + stolen + " out");
+    for (const auto id : ban.not_heard) {
+      out.push_back(fmt::format("{} has not heard that {} is stolen", node.name_of(id), node.name_of(ban.node)));
+    }
+    for (const auto id : ban.unable) {
+      out.push_back(fmt::format("{} needs an update to shut {} out", node.name_of(id), node.name_of(ban.node)));
+    }
   }
   std::sort(out.begin(), out.end());
   const auto say_if = [&](bool holds, const char* words) {

@@ -119,6 +119,6 @@ list(APPEND bugs forget-hint reuse-dots skip-absent-repair vouch-for-lost-dots c
 foreach(bug ${bugs})
   search_for(${bug})
 endforeach()
-foreach(bug sync-before-acked read-before-synced drop-before-read keep-from-successors successor-forgets)
+foreach(bug sync-before-acked read-before-synced drop-before-read keep-from-successors successor-forgets hear-banned)
   search_for(${bug} --members)
 endforeach()

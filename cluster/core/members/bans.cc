@@ -66,7 +66,7 @@ void BanKeeper::ban(const Asker& asker, const std::string& host) {
   next.try_emplace(*node, std::move(ban));
   (void)adopt(std::move(next));
   excuse_at_ms_ = core_.now.mono_ms;
-  save([this, asker](std::optional<Error> error) {
+  save([this, asker](const std::optional<Error>& error) {
     if (!error) return core_.answer(core_.new_id(), asker, membership_.admitted());
     const auto* what = "this host has shut it out, but could not save that yet, and goes on trying: ";
     core_.answer(core_.new_id(), asker, Error{Errc::kTimeout, what + error->text});
@@ -86,6 +86,7 @@ void BanKeeper::look_at_layouts() {
 Bans BanKeeper::with_accomplices(Bans bans) const {
   if (core_.bug(PlantedBug::kTrustAccomplices)) return bans;
   std::vector<NodeId> next;
+  next.reserve(bans.size());
   for (const auto& [node, ban] : bans) next.push_back(node);
   while (!next.empty()) {
     const auto known = bans.at(next.back()).known;
