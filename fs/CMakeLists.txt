@@ -12,7 +12,8 @@ add_library(kinfs_fs STATIC
             files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc files/open_file.cc
             files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
-            files/writers.cc format/access.cc)
+            files/writers.cc format/access.cc
+            mount/mount_note.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client)
 kinfs_proto(kinfs_fs fs/format format)
@@ -22,7 +23,7 @@ pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/notice_thread.cc)
 target_link_libraries(kinfs_fuse PUBLIC kinfs_fs PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
-add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc)
+add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_fuse kinfs_cluster spdlog::spdlog fmt::fmt Threads::Threads)
 set_target_properties(mount.kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 

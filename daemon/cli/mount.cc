@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <optional>
@@ -59,6 +60,21 @@ Result<void> check_mountpoint(const std::string& directory) {
   return {};
 }
 
+/// Says so if the file system is still mounted at one of its former `places`. Its process then goes on serving.
+bool is_still_mounted(const kinfs::fs::Mounted& unmounted, const std::vector<MountPlace>& places) {
+  const auto left = std::find_if(places.begin(), places.end(), [&](const MountPlace& place) {
+    const auto all = kinfs::fs::mount_table(place.process);
+    return std::any_of(all.begin(), all.end(), [&](const kinfs::fs::Mounted& m) {
+      return m.device == unmounted.device && m.directory == place.directory;
+    });
+  });
+  if (left == places.end()) return false;
+  complain(fmt::format("{} is unmounted; the same files are still mounted at {}{}, and the mount goes on there",
+                       unmounted.directory, printable(left->directory),
+                       left->process == "self" ? "" : " in the namespace of process " + left->process));
+  return true;
+}
+
 }  // namespace
 
 int mount(const MountOptions& options) {
@@ -95,21 +111,23 @@ int mount(const MountOptions& options) {
 
 int umount(const UmountOptions& options) {
   const auto directory = absolute_path(options.directory);
-  const auto there = mount_at(directory);
+  const auto there = kinfs::fs::mounted_at(directory);
   if (!there) {
     return give_up({Errc::kRefused, fmt::format("nothing is mounted at {}", directory)});
   }
-  if (!is_kinfs(*there)) {
+  if (there->type != kinfs::fs::kMountType) {
     return give_up(
         {Errc::kRefused, fmt::format("what is mounted at {} is {}, not kinfs; use umount", directory, there->type)});
   }
-  const auto all = mount_processes_of(directory);
+  const auto all = mount_processes_of(*there);
   const auto* process = all.empty() ? nullptr : &all.back();
   struct stat owner {};
   if (process != nullptr) (void)::stat(fmt::format("/proc/{}", process->process.pid).c_str(), &owner);
   const bool is_served = process != nullptr || mount_answers(directory, kAnswerMs);
+  // Look before unmounting: afterwards a new file system may get the device.
+  const auto places = places_of_device(there->device);
   if (auto done = unmount(directory, /*detach=*/false); !done) return give_up(done.error());
-  if (!is_served) return kExitDone;
+  if (!is_served || is_still_mounted(*there, places)) return kExitDone;
   if (process == nullptr) {
     complain(fmt::format("{} is unmounted; the process that served it was not found, and may still publish what was "
                          "written",

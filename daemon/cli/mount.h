@@ -20,7 +20,8 @@ struct UmountOptions {
   std::string directory;
 };
 
-/// Unmounts. Returns when the mount's process has published everything and ended.
+/// Unmounts. Returns when the mount's process has published everything and ended, or at once if it still serves a
+/// bind mount.
 int umount(const UmountOptions& options);
 
 }  // namespace kinfs::daemon

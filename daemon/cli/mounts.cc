@@ -18,13 +18,14 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <set>
 #include <sstream>
 #include <tuple>
 #include <utility>
 
 #include "daemon/cli/session.h"
 #include "daemon/config.h"
-#include "fs/mount/mount_table.h"
+#include "fs/mount/mount_note.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -106,7 +107,7 @@ std::optional<Mount> mount_above(const std::string& path) {
   return best;
 }
 
-bool is_kinfs(const Mount& mount) { return mount.type == "fuse.kinfs"; }
+bool is_kinfs(const Mount& mount) { return mount.type == kinfs::fs::kMountType; }
 
 std::vector<MountProcess> mount_processes() {
   std::vector<MountProcess> out;
@@ -139,6 +140,16 @@ std::vector<MountProcess> mount_processes_of(const std::string& directory) {
     return std::tie(a.process.start, a.process.pid) < std::tie(b.process.start, b.process.pid);
   });
   return out;
+}
+
+std::vector<MountProcess> mount_processes_of(const kinfs::fs::Mounted& mount) {
+  std::vector<MountProcess> out;
+  const auto note = kinfs::fs::read_mount_note(mount).value_or(kinfs::fs::MountNote{});
+  for (auto& found : mount_processes()) {
+    const auto pid = found.process.pid;
+    if (pid == note.guardian || pid == note.server) out.insert(pid == note.server ? out.end() : out.begin(), found);
+  }
+  return out.empty() ? mount_processes_of(mount.directory) : out;
 }
 
 std::optional<MountProcess> mount_process_of(const std::string& directory) {
@@ -185,6 +196,26 @@ std::vector<std::string> mounted_through(const std::string& socket) {
       if (here && theirs && here->device == theirs->device) serves = &p;
     }
     if (serves != nullptr ? uses_socket(*serves) : serves_any) out.push_back(mount.directory);
+  }
+  return out;
+}
+
+std::vector<MountPlace> places_of_device(const std::string& device) {
+  std::vector<MountPlace> out;
+  std::set<std::string> namespaces;
+  const auto look = [&](const std::string& process) {
+    std::error_code hidden;
+    const auto name = std::filesystem::read_symlink(fmt::format("/proc/{}/ns/mnt", process), hidden);
+    if (!hidden && !namespaces.insert(name).second) return;
+    for (auto& mount : kinfs::fs::mount_table(process)) {
+      if (mount.device == device) out.push_back({process, std::move(mount.directory)});
+    }
+  };
+  look("self");
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry("/proc", error), end; entry != end; entry.increment(error)) {
+    const auto name = entry->path().filename().string();
+    if (name.find_first_not_of("0123456789") == std::string::npos) look(name);
   }
   return out;
 }

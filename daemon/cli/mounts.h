@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "daemon/cli/process.h"
+#include "fs/mount/mount_table.h"
 #include "storage/result.h"
 
 namespace kinfs::daemon {
@@ -35,6 +36,9 @@ std::vector<MountProcess> mount_processes();
 /// Returns the processes of mounts at `directory` in this mount namespace, the oldest first: the guardian of a mount
 /// comes before the process that serves it (fs/mount/guardian.h).
 std::vector<MountProcess> mount_processes_of(const std::string& directory);
+/// Returns the processes of exactly this mount, which may be a bind mount, in the same order. Without a note of the
+/// mount (fs/mount/mount_note.h), returns those of its directory.
+std::vector<MountProcess> mount_processes_of(const kinfs::fs::Mounted& mount);
 /// Returns the process that serves `directory` in this mount namespace; nullopt when there is none, or it is hidden
 /// from this process.
 std::optional<MountProcess> mount_process_of(const std::string& directory);
@@ -45,6 +49,15 @@ ProcessId mount_process_in(const std::string& pid_file);
 /// Returns the directories at which kinfs is mounted here through the daemon at `socket`. Leaves out mounts whose
 /// process has died or is hidden from this one.
 std::vector<std::string> mounted_through(const std::string& socket);
+
+/// A mount as one process sees it.
+struct MountPlace {
+  std::string process;  // a pid, or "self"
+  std::string directory;
+};
+/// Returns where the file system with this device is mounted, in all mount namespaces that have a process which this
+/// one can see. Those of this namespace come first.
+std::vector<MountPlace> places_of_device(const std::string& device);
 
 /// Unmounts `directory`. Fails with kBusy when it is in use, unless `detach` hides it at once. Uses fusermount3 when
 /// this user may not unmount.

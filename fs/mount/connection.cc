@@ -14,6 +14,29 @@
 #include "fs/mount/mount_table.h"
 
 namespace kinfs::fs {
+namespace {
+
+/// Opens the kernel's directory of FUSE connections. Containers seldom mount it; root gets an instance without a path.
+int open_connections() {
+  const int context = ::fsopen("fusectl", FSOPEN_CLOEXEC);
+  const bool is_made = context >= 0 && ::fsconfig(context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0;
+  const int own = is_made ? ::fsmount(context, FSMOUNT_CLOEXEC, 0) : -1;
+  if (context >= 0) ::close(context);
+  return own >= 0 ? own : ::open("/sys/fs/fuse/connections", O_PATH | O_CLOEXEC);
+}
+
+void abort_connection(const std::string& device) {
+  const int connections = open_connections();
+  if (connections < 0) return;
+  const auto minor = device.substr(device.find(':') + 1);
+  if (const int abort = ::openat(connections, (minor + "/abort").c_str(), O_WRONLY | O_CLOEXEC); abort >= 0) {
+    (void)!::write(abort, "1", 1);
+    ::close(abort);
+  }
+  ::close(connections);
+}
+
+}  // namespace
 
 int clone_connection(int device) {
   if (const int clone = ::open("/dev/fuse", O_RDWR | O_CLOEXEC); clone >= 0) {
@@ -25,17 +48,13 @@ int clone_connection(int device) {
   return ::fcntl(device, F_DUPFD_CLOEXEC, 0);
 }
 
-void unmount_now(const std::string& directory) {
-  if (::umount2(directory.c_str(), MNT_FORCE | MNT_DETACH) == 0) return;
+void unmount_now(const std::string& directory, const std::string& device) {
+  const auto there = mounted_at(directory);
+  const bool is_there = there && there->device == device;
+  if (is_there && ::umount2(directory.c_str(), MNT_FORCE | MNT_DETACH) == 0) return;
   // Only root may do that. Others have a file for the first, and the program that libfuse mounts with for the second.
-  if (const auto there = mounted_at(directory); there && there->type == "fuse.kinfs") {
-    const auto minor = there->device.substr(there->device.find(':') + 1);
-    const int abort = ::open(("/sys/fs/fuse/connections/" + minor + "/abort").c_str(), O_WRONLY | O_CLOEXEC);
-    if (abort >= 0) {
-      (void)!::write(abort, "1", 1);
-      ::close(abort);
-    }
-  }
+  abort_connection(device);
+  if (!is_there) return;
   std::array<std::string, 5> words{"fusermount3", "-u", "-q", "-z", directory};
   std::array<char*, 6> argv{};
   for (std::size_t i = 0; i < words.size(); ++i) argv[i] = words[i].data();

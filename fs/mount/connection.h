@@ -9,8 +9,10 @@ namespace kinfs::fs {
 /// that were read from it, with ECONNABORTED. The connection lasts while any descriptor is open.
 int clone_connection(int device);
 
-/// Ends all requests to the mount at `directory`, and detaches it, also for a user who is not root. Without the first,
-/// a program waits for ever if its request is not read any more, while some thread still has the connection.
-void unmount_now(const std::string& directory);
+/// Ends all requests to the mount with this device (MAJOR:MINOR), also for a user who is not root. Without that, a
+/// program waits for ever if its request is not read any more, while some thread still has the connection. Detaches the
+/// mount if it is still the one at `directory`: after `umount -l` the path may be another mount's. Call it only while
+/// the connection lasts, because the kernel then gives the device to no other file system.
+void unmount_now(const std::string& directory, const std::string& device);
 
 }  // namespace kinfs::fs

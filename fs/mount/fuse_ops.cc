@@ -24,6 +24,7 @@
 #include "fs/format/entry.h"
 #include "fs/format/file_time.h"
 #include "fs/mount/connection.h"
+#include "fs/mount/mount_table.h"
 #include "fs/mount/notice_thread.h"
 #include "fs/mount/system_env.h"
 
@@ -659,6 +660,7 @@ Result<std::unique_ptr<FuseServer>> FuseServer::mount(Filesystem& filesystem, st
                                ": the kernel refused (is /dev/fuse there, and may this user mount?)");
   }
   impl->mounted = true;
+  impl->options.device = mounted_at(directory).value_or(Mounted{}).device;
   impl->connection = clone_connection(fuse_session_fd(impl->session));
   auto server = std::unique_ptr<FuseServer>(new FuseServer(std::move(impl)));
   if (server->connection() < 0)
@@ -683,6 +685,8 @@ Result<std::unique_ptr<FuseServer>> FuseServer::resume(Filesystem& filesystem, s
 }
 
 int FuseServer::connection() const { return impl_->connection; }
+
+const std::string& FuseServer::device() const { return impl_->options.device; }
 
 int FuseServer::requests() const { return fuse_session_fd(impl_->session); }
 
@@ -711,8 +715,8 @@ void FuseServer::unmount() {
   // If the kernel has ended this mount already, another one may be in its place.
   pollfd device{requests(), 0, 0};
   const bool is_over = ::poll(&device, 1, 0) == 1 && (device.revents & POLLERR) != 0;
-  if (!is_over) unmount_now(impl_->options.directory);
-  fuse_session_unmount(impl_->session);
+  // Not fuse_session_unmount(), which detaches whatever is at the path.
+  if (!is_over) unmount_now(impl_->options.directory, impl_->options.device);
 }
 
 void FuseServer::invalidate(const std::vector<std::uint64_t>& nodes) {

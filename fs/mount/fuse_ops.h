@@ -26,6 +26,7 @@ namespace kinfs::fs {
 struct FuseOptions {
   std::string source = "kinfs";  // the volume, as /proc/mounts shows it
   std::string directory;
+  std::string device;                       // of the mount to continue, as device() returned it
   std::vector<std::string> kernel_options;  // ro, nosuid, … as mount(8) has them
   bool allow_other = false;
   bool debug = false;
@@ -40,6 +41,8 @@ class FuseServer {
                                                     int connection);
   /// Returns the descriptor of the FUSE connection. While a process has it, the kernel keeps the mount.
   int connection() const;
+  /// Returns the device of the mount, as MAJOR:MINOR.
+  const std::string& device() const;
   /// Unmounts if the directory is still mounted. Call it without the strand, after end().
   ~FuseServer();
 

@@ -37,7 +37,7 @@ std::int64_t mono_ms() {
   return now.tv_sec * 1000 + now.tv_nsec / 1'000'000;
 }
 
-/// A message of one byte, with room for a descriptor.
+/// A message with the device of a mount, and room for a descriptor.
 struct Parcel {
   Parcel() {
     message.msg_iov = &data;
@@ -48,18 +48,19 @@ struct Parcel {
   Parcel(const Parcel&) = delete;  // its parts refer to each other
   Parcel& operator=(const Parcel&) = delete;
 
-  char byte = 0;
-  iovec data{&byte, 1};
+  std::array<char, 32> device{};  // ends with a zero
+  iovec data{device.data(), device.size() - 1};
   alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> room{};
   msghdr message{};
 };
 
-/// Returns the descriptor that hand_over() sent; -1 if the child has ended without.
-int receive_connection(int socket) {
+/// Returns the descriptor that hand_over() sent, and sets `device`; -1 if the child has ended without.
+int receive_connection(int socket, std::string& device) {
   Parcel parcel;
   if (::recvmsg(socket, &parcel.message, MSG_CMSG_CLOEXEC) <= 0) return -1;
   const cmsghdr* part = CMSG_FIRSTHDR(&parcel.message);
   if (part == nullptr || part->cmsg_type != SCM_RIGHTS) return -1;
+  device = parcel.device.data();
   int out = -1;
   std::memcpy(&out, CMSG_DATA(part), sizeof out);
   return out;
@@ -133,10 +134,10 @@ std::optional<int> Guardian::wait_for_child() {
     pass_signals_on();
     std::erase_if(stuck_, [](pid_t process) { return ::waitpid(process, nullptr, WNOHANG) == process; });
     if (wait[1].revents == 0) continue;
-    const int connection = receive_connection(socket_);
+    const int connection = receive_connection(socket_, shift_.device);
     if (connection >= 0) {
       shift_.connection = connection;
-      calls_.mounted();
+      calls_.mounted(shift_.device);
     } else if (shift_.connection >= 0) {
       gone_ms = mono_ms();
     } else {
@@ -180,7 +181,8 @@ int Guardian::run() {
       calls_.unmount();
       return kUnreachable;
     }
-    if (!ended) shift_.died = fmt::format("process {} died of signal {}", child_, signal);
+    if (!ended)
+      shift_.died = fmt::format("process {} died{}", child_, status ? fmt::format(" of signal {}", signal) : "");
     pause_ms_ = mono_ms() - began_ms > kGoodMs ? kFirstPauseMs : std::min(2 * pause_ms_, kLongestPauseMs);
     pause();
   }
@@ -193,14 +195,15 @@ bool is_connected(int connection) {
   return ::poll(&device, 1, 0) == 0;
 }
 
-bool hand_over(const Shift& shift, int connection) {
+bool hand_over(const Shift& shift, int connection, const std::string& device) {
   Parcel parcel;
+  device.copy(parcel.device.data(), parcel.data.iov_len);
   cmsghdr* part = CMSG_FIRSTHDR(&parcel.message);
   part->cmsg_level = SOL_SOCKET;
   part->cmsg_type = SCM_RIGHTS;
   part->cmsg_len = CMSG_LEN(sizeof connection);
   std::memcpy(CMSG_DATA(part), &connection, sizeof connection);
-  return ::sendmsg(shift.guardian, &parcel.message, MSG_NOSIGNAL) == 1;
+  return ::sendmsg(shift.guardian, &parcel.message, MSG_NOSIGNAL) > 0;
 }
 
 int guard(const std::function<int(const Shift&)>& serve, const GuardianCalls& calls) {

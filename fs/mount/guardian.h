@@ -23,18 +23,19 @@ struct Shift {
   int guardian = -1;     // a socket, for hand_over()
   int directories = -1;  // a memfd, for DirectoryLog
   int connection = -1;   // the FUSE connection to continue; -1: there is no mount yet
+  std::string device;    // of that mount, as MAJOR:MINOR
   std::string died;      // what became of the process before; empty for the first one
 };
 
 /// Whether the directory of a FUSE connection is still mounted.
 bool is_connected(int connection);
-/// Gives the guardian the descriptor of the connection of a new mount. Returns false if the guardian is gone.
-bool hand_over(const Shift& shift, int connection);
+/// Gives the guardian the connection and the device of a new mount. Returns false if the guardian is gone.
+bool hand_over(const Shift& shift, int connection, const std::string& device);
 
 /// The guardian calls these in its own process.
 struct GuardianCalls {
-  std::function<void()> mounted;  // there is a mount now
-  std::function<void()> unmount;  // it ends, and no process serves the mount any more
+  std::function<void(const std::string& device)> mounted;  // there is a mount now
+  std::function<void()> unmount;                           // it ends, and no process serves the mount any more
 };
 
 /// Runs `serve` in a child, and again whenever the child dies of a signal while the directory is mounted. Returns the

@@ -40,9 +40,12 @@
 #include "cluster/net/socket_client.h"
 #include "fs/files/filesystem.h"
 #include "fs/mount/connection.h"
+#include "fs/mount/crash.h"
 #include "fs/mount/directory_log.h"
 #include "fs/mount/fuse_ops.h"
 #include "fs/mount/guardian.h"
+#include "fs/mount/mount_helper.h"
+#include "fs/mount/mount_note.h"
 #include "fs/mount/mount_table.h"
 #include "fs/mount/system_env.h"
 #include "storage/heap.h"
@@ -66,10 +69,14 @@ constexpr const char* kUsageText =
     "  client=HEX    identity of this mount, up to 16 hexadecimal digits (a new one at each start)\n"
     "  pidfile=FILE  gets the number of the process that serves\n"
     "  log=FILE      (the system's log; with -f: standard error)\n"
+    "  wait=SECONDS  for a kinfsd that is not there yet (30 for mount(8) and fstab, else 0)\n"
     "  fuse_debug    log every request of the kernel\n"
     "  and what mount(8) has for all file systems: ro, nosuid, nodev, noexec, noatime, _netdev, ...\n"
     "-f: stay in the foreground\n";
 
+// systemd gives an automount up after five failures in ten seconds, and a mount after 90 seconds. It restarts a kinfsd
+// that has failed after 15.
+constexpr std::uint32_t kFstabWaitS = 30;
 constexpr int kPublishAttempts = 3;
 constexpr std::int64_t kTickMs = 250;
 constexpr int kTicksBeforeRest = 40;  // without a request of the kernel; then a tick comes once a second
@@ -83,6 +90,10 @@ struct Options {
   std::string log;
   std::optional<std::uint64_t> client;
   std::vector<std::string> kernel;
+  std::optional<std::uint32_t> wait_s;
+  std::string mount_namespace;  // empty: this one
+  bool is_for_fstab = false;    // mount(8) runs this program, or an option is one of fstab
+  bool is_fake = false;         // mount -f
   bool foreground = false;
   bool debug = false;
 };
@@ -123,6 +134,13 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
     out.client = client;
     return std::nullopt;
   }
+  if (name == "wait") {
+    const auto* end = value.data() + value.size();
+    const auto parsed = std::from_chars(value.data(), end, out.wait_s.emplace());
+    if (parsed.ec == std::errc() && parsed.ptr == end) return std::nullopt;
+    return Refusal{kUsage, fmt::format("wait={}: a number of seconds is expected, such as wait=30", value)};
+  }
+  out.is_for_fstab |= one_of(name, {"nofail", "_netdev"}) || name.starts_with("x-systemd.");
   if (name == "fuse_debug") {
     out.debug = true;
     return std::nullopt;
@@ -160,6 +178,7 @@ std::optional<Refusal> take_options(const std::string& list, Options& out) {
 
 std::optional<Refusal> parse(int argc, char** argv, Options& out) {
   std::vector<std::string> places;
+  bool is_by_mount = is_run_by_mount();
   for (int i = 1; i < argc; ++i) {
     const std::string word = argv[i];
     if (word == "-o" && i + 1 < argc) {
@@ -169,9 +188,11 @@ std::optional<Refusal> parse(int argc, char** argv, Options& out) {
     } else if (word == "-f") {
       out.foreground = true;
     } else if (one_of(word, {"-n", "-s", "-v", "-w"})) {
-      continue;  // mount(8) passes these on
-    } else if (one_of(word, {"-t", "-N"}) && i + 1 < argc) {
-      ++i;  // mount(8) passes the type, and a namespace that it has entered itself
+      is_by_mount |= one_of(word, {"-n", "-s"});  // mount(8) passes all four on, and a person has no use for these
+    } else if (word == "-t" && i + 1 < argc) {
+      ++i;  // mount(8) passes the type
+    } else if (word == "-N" && i + 1 < argc) {
+      out.mount_namespace = argv[++i];
     } else if (word == "-r") {
       out.kernel.push_back("ro");
     } else if (word.starts_with("-")) {
@@ -181,6 +202,8 @@ std::optional<Refusal> parse(int argc, char** argv, Options& out) {
     }
   }
   if (places.size() != 2) return Refusal{kUsage, kUsageText};
+  out.is_fake = is_by_mount && out.foreground;
+  out.is_for_fstab |= is_by_mount;
   // mount(8) turns the volume's name into a path if a file has that name: from /, where systemd runs it, home
   // becomes /home.
   out.volume = places[0].substr(places[0].rfind('/') + 1);
@@ -344,6 +367,7 @@ void run_timer(Mount& mount, const sigset_t& signals) {
 void serve_kernel(Mount& mount, const sigset_t& signals) {
   const auto served = mount.client->watch(mount.server->requests(), [&mount] {
     if (mount.ticks_to_rest.exchange(kTicksBeforeRest) == 0) ::kill(::getpid(), SIGUSR2);  // ends the rest
+    reserve_crash_stack();
     if (mount.server->serve_next()) return true;
     mount.is_unmounted = true;
     ::kill(::getpid(), SIGUSR2);  // ends the pause of run_timer()
@@ -389,6 +413,7 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   FuseOptions fuse;
   fuse.source = options.volume;
   fuse.directory = options.directory;
+  fuse.device = shift.device;
   fuse.kernel_options = options.kernel;
   fuse.allow_other = ::geteuid() == 0;
   fuse.debug = options.debug;
@@ -402,7 +427,9 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
       [&mount](std::uint64_t node, const Place* place) { mount.directories->note(node, place); });
   if (continues) return FuseServer::resume(*mount.filesystem, mount.strand, std::move(fuse), shift.connection);
   auto server = FuseServer::mount(*mount.filesystem, mount.strand, std::move(fuse));
-  if (server && !hand_over(shift, (*server)->connection())) spdlog::warn("nobody takes over if this process dies");
+  if (server && !hand_over(shift, (*server)->connection(), (*server)->device())) {
+    spdlog::warn("nobody takes over if this process dies");
+  }
   return server;
 }
 
@@ -432,6 +459,9 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   auto server = connect_kernel(options, mount, shift);
   if (!server) return Refusal{kRefused, server.error().text};
   mount.server = std::move(*server);
+  if (const auto noted = write_mount_note(mount.server->device(), {::getppid(), ::getpid(), options.socket}); !noted) {
+    spdlog::info("kinfs status does not know of this mount: {}", noted.error().text);
+  }
   return std::nullopt;
 }
 
@@ -467,6 +497,7 @@ int serve(const Options& options, Launch launch, const Shift& shift) {
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
   signal(SIGHUP, SIG_IGN);
+  close_descriptors_on_crash();
   Mount mount;
   auto refusal = open_log(options);
   const bool continues = shift.connection >= 0;
@@ -513,12 +544,16 @@ int serve(const Options& options, Launch launch, const Shift& shift) {
 
 /// Serves in a child, and in another one if that dies. Returns its exit code.
 int serve_guarded(const Options& options, Launch launch) {
-  const auto mounted = [&] {
+  std::string device;
+  const auto mounted = [&](const std::string& its_device) {
+    device = its_device;
     launch.leave_to_child();
     if (!options.foreground) launch.let_go();
   };
-  return guard([&](const Shift& shift) { return serve(options, launch, shift); },
-               {mounted, [&] { unmount_now(options.directory); }});
+  const int code = guard([&](const Shift& shift) { return serve(options, launch, shift); },
+                         {mounted, [&] { unmount_now(options.directory, device); }});
+  remove_mount_note(device);
+  return code;
 }
 
 /// Starts the processes of the mount, and returns once it answers or has failed.
@@ -558,7 +593,16 @@ int main_of(int argc, char** argv) {
   Options options;
   auto refusal = parse(argc, argv, options);
   if (!refusal) refusal = check_volume(options);
+  if (!refusal && options.is_fake) return kDone;
+  if (!refusal && !options.mount_namespace.empty()) {
+    const auto entered = enter_mount_namespace(options.mount_namespace);
+    if (!entered) refusal = Refusal{kRefused, entered.error().text};
+  }
   if (!refusal) refusal = check_directory(options);
+  if (!refusal) {
+    wait_for_socket(options.socket, options.wait_s.value_or(options.is_for_fstab ? kFstabWaitS : 0));
+    refusal = check_directory(options);  // another program may have mounted or written there meanwhile
+  }
   if (refusal) {
     fmt::print(stderr, "mount.kinfs: {}\n", refusal->text);
     return refusal->code;

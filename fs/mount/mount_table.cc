@@ -3,6 +3,8 @@
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
+#include <string_view>
+#include <utility>
 
 namespace kinfs::fs {
 namespace {
@@ -23,18 +25,28 @@ std::string unescaped(const std::string& field) {
 
 }  // namespace
 
-std::optional<Mounted> mounted_at(const std::string& directory, const std::string& process) {
+std::vector<Mounted> mount_table(const std::string& process) {
+  constexpr std::string_view kUser = ",user_id=";
   std::ifstream mounts("/proc/" + process + "/mountinfo");
-  std::optional<Mounted> topmost;
+  std::vector<Mounted> out;
   for (std::string line; std::getline(mounts, line);) {
     std::istringstream fields(line);
-    std::string skip, device, at, word;
+    std::string skip, device, at, type, options;
     fields >> skip >> skip >> device >> skip >> at;
-    if (unescaped(at) != directory) continue;
-    while (fields >> word && word != "-") {
+    while (fields >> skip && skip != "-") {
     }
-    fields >> word;
-    topmost = Mounted{word, device};
+    fields >> type >> skip >> options;
+    const auto user = options.find(kUser);
+    const auto number = user == std::string::npos ? 0 : std::strtoul(&options[user + kUser.size()], nullptr, 10);
+    out.push_back({type, device, unescaped(at), static_cast<uid_t>(number)});
+  }
+  return out;
+}
+
+std::optional<Mounted> mounted_at(const std::string& directory, const std::string& process) {
+  std::optional<Mounted> topmost;
+  for (auto& mount : mount_table(process)) {
+    if (mount.directory == directory) topmost = std::move(mount);
   }
   return topmost;
 }

@@ -3,16 +3,26 @@
 // Threading: none.
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace kinfs::fs {
 
+inline constexpr const char* kMountType = "fuse.kinfs";
+
 struct Mounted {
   std::string type;    // ext4, fuse.kinfs, autofs, …
-  std::string device;  // MAJOR:MINOR
+  std::string device;  // MAJOR:MINOR; bind mounts share it, and no other file system has it while this one exists
+  std::string directory;
+  uid_t user = 0;  // of a FUSE mount: the user who mounted it
 };
+
+/// Returns all mounts in the namespace of `process`, a pid. A mount comes after those that it covers.
+std::vector<Mounted> mount_table(const std::string& process = "self");
 
 /// Returns the topmost mount at `directory`, an absolute path without links; nullopt if the directory is no mount
 /// point. It asks no file system, so it cannot hang on one. `process` is the pid whose mount namespace counts, by

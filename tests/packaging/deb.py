@@ -134,6 +134,7 @@ class DebTest(unittest.TestCase):
         for line in ("Type=notify", "User=kinfs", "ExecStart=/usr/sbin/kinfsd", "NoNewPrivileges=yes",
                      "ProtectSystem=strict", "ConditionPathExists=/etc/kinfs/node.key"):
             self.assertIn(line + "\n", text)
+        self.assertNotRegex(text, r"(?m)^\w+=.*network-online", "a laptop without a network needs its files")
         if shutil.which("systemd-analyze"):
             self.assertEqual(self.must("systemd-analyze", "verify", "--man=no", "--recursive-errors=no",
                                        f"--root={self.root}", "kinfsd.service").strip(), "")
