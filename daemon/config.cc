@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "cluster/net/unix_path.h"
+#include "daemon/numbers.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -209,6 +210,7 @@ class Parser {
 
   bool address(const toml::table& table, const std::string& prefix, const char* key, std::string& out) {
     if (!text(table, prefix, key, out)) return false;
+    out = decimal_address(out);
     if (auto parsed = parse_address(out); !parsed) {
       error(table.get(key)->source(), fmt::format("{}: {}", full(prefix, key), parsed.error().text));
       return false;

@@ -6,11 +6,12 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <charconv>
+#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "daemon/config.h"
+#include "daemon/numbers.h"
 
 namespace kinfs::daemon {
 namespace detail {
@@ -97,14 +98,17 @@ inline std::string usage_error(const CLI::App& root, const CLI::ParseError& erro
   return fmt::format("{}: {}", detail::path_of(app), error.what());
 }
 
-/// Accepts a whole number in the given range.
-inline CLI::Validator whole_number(int from, int to) {
+/// Accepts a decimal number in the given range. Give it to transform(), not to check(): it rewrites the word, because
+/// CLI11 reads 010 as octal.
+inline CLI::Validator whole_number(std::int64_t from, std::int64_t to) {
   return CLI::Validator(
       [from, to](std::string& word) {
-        int value = 0;
-        const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
-        const bool good = error == std::errc() && end == word.data() + word.size() && value >= from && value <= to;
-        return good ? std::string() : fmt::format("{} is no whole number from {} to {}", word, from, to);
+        const auto value = parse_decimal(word);
+        if (!value || *value < from || *value > to) {
+          return fmt::format("{} is no whole number from {} to {}", word.empty() ? "''" : word, from, to);
+        }
+        word = std::to_string(*value);
+        return std::string();
       },
       fmt::format("{} to {}", from, to));
 }

@@ -21,6 +21,9 @@ struct Invitation {
   std::string address;          // tcp://HOST:PORT
   Bytes public_key;             // 32 bytes, of that host
   Bytes secret_key;             // 32 bytes, of the guest
+  // The address that the host has today, if `address` is none of its own; else empty. Either the host has moved, or a
+  // router forwards `address` to it. The host cannot tell which, so the guest tries both.
+  std::string own_address = {};
   bool operator==(const Invitation&) const = default;
 };
 

@@ -15,6 +15,7 @@
 #include "daemon/cli/mount.h"
 #include "daemon/cli/nodes.h"
 #include "daemon/cli/not_here.h"
+#include "daemon/cli/pasted_code.h"
 #include "daemon/cli/pin.h"
 #include "daemon/cli/scrub.h"
 #include "daemon/cli/session.h"
@@ -70,10 +71,11 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
   };
   auto* i = app.add_subcommand("init", "make a cluster of this host, to which others can be invited");
   host(i, w.init.host);
-  i->add_option("--copies", w.init.copies, "how many hosts keep each file (3)")->check(whole_number(1, kMaxReplicas));
+  i->add_option("--copies", w.init.copies, "how many hosts keep each file (3)")
+      ->transform(whole_number(1, kMaxReplicas));
   i->callback([&] { run = [&] { return init(w.init); }; });
   auto* v = app.add_subcommand("invite", "print an invitation code, with which one host can join");
-  v->add_option("--valid", w.invite.valid, "how long: a number and s, m, h or d (1h)");
+  v->add_option("--valid", w.invite.valid, "how long, as 30min, 1h30m, 2d or 1w (1h)");
   auto* list = v->add_flag("--list", w.invitations.list, "list the open invitations of this host")->excludes("--valid");
   v->add_flag("--json", w.invitations.json, "print the list as JSON")->needs(list);
   v->add_option("--withdraw", w.invitations.withdraw, "withdraw the invitation with this id or code, or all")
@@ -82,7 +84,7 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
     run = [&] { return w.invitations.is_asked() ? invitations(w.socket, w.invitations) : invite(w.invite); };
   });
   auto* j = app.add_subcommand("join", "make this host a member, with the code that `kinfs invite` printed");
-  j->add_option("CODE", w.join.word, "the invitation code")->required();
+  j->add_option("CODE", w.join.word, "the invitation code; without it, or with -, read from standard input");
   j->add_flag("--roaming", w.join.roaming, "work on an own copy at full speed, near the others or not");
   host(j, w.join.host);
   j->callback([&] { run = [&] { return join(w.join); }; });
@@ -102,7 +104,7 @@ void add_nodes(CLI::App& app, Words& w, Run& run) {
   auto* n = app.add_subcommand("nodes", "how much each host is to hold, and where it stands; or changes that");
   n->add_option("HOST", w.nodes_of.host, "the one to change");
   auto* weight = n->add_option("--weight", w.nodes_of.weight, "it holds so many times as much as a host of weight 1");
-  weight->check(whole_number(1, kMaxWeight));
+  weight->transform(whole_number(1, kMaxWeight));
   auto* zone =
       n->add_option("--zone", w.nodes_of.zone, "copies are kept in different zones where there are any; '' for none");
   n->add_option("--roaming", w.nodes_of.roaming, "yes: it works on its own copy, for a host on the move; or no")
@@ -120,9 +122,9 @@ void add_kv(CLI::App& app, Words& w, Run& run) {
     c->add_option("KEY", w.kv.key, "the key")->required();
     c->add_option("--volume", w.kv.volume, "a volume of kind kv (kv)");
     c->add_option("--r", w.kv.r, "replicas that answer a read; only the volume's own number for now")
-        ->check(whole_number(1, kMaxReplicas));
+        ->transform(whole_number(1, kMaxReplicas));
     c->add_option("--w", w.kv.w, "replicas that confirm a write; only the volume's own number for now")
-        ->check(whole_number(1, kMaxReplicas));
+        ->transform(whole_number(1, kMaxReplicas));
   };
   const auto writes = [&w](CLI::App* c) {
     auto* context = c->add_option("--context", w.kv.context, "supersede what that `get --json` showed");
@@ -182,7 +184,7 @@ void add_typed(CLI::App& app, Words& w, Run& run) {
   auto* counter = app.add_subcommand("counter", "numbers that all hosts add to, cut off or not");
   counter->require_subcommand(1);
   auto* add = verb(counter, "add", "add to a counter", counter_add);
-  add->add_option("N", w.typed.amount, "how much (1)");
+  add->add_option("N", w.typed.amount, "how much (1)")->transform(whole_number(INT64_MIN, INT64_MAX).description(""));
   add->add_option("--event", w.typed.event, "try again what may be counted already; it counts once");
   verb(counter, "get", "print its value", counter_get)->add_flag("--json", w.typed.json, "one object");
   verb(counter, "del", "remove it; exit 1 when it is absent", counter_del);
@@ -249,7 +251,7 @@ void add_lab(CLI::App& app, Words& w, Run& run) {
     return c;
   };
   auto* up = verb("up", "start host1, host2, … and mount them at DIR/1, DIR/2, …");
-  up->add_option("--nodes", w.nodes, "how many hosts (3)")->check(whole_number(1, kMaxLabHosts));
+  up->add_option("--nodes", w.nodes, "how many hosts (3)")->transform(whole_number(1, kMaxLabHosts));
   up->add_flag("--roaming", w.roaming, "all hosts but the first roam");
   up->callback([&] { run = [&] { return lab_up(w.lab, w.nodes, w.roaming); }; });
   auto* s = verb("status", "the hosts of a lab, or all labs; exit 1 when one is dead or cut off", false);
@@ -292,13 +294,13 @@ int main_of(int argc, char** argv) {
   add_pins(app, words, run);
   add_mounts(app, words, run);
   add_lab(app, words, run);
+  const auto typed = with_code_in_one_piece({argv + 1, argv + argc});
   try {
-    app.parse(argc, argv);
+    app.parse(std::vector<std::string>(typed.rbegin(), typed.rend()));  // CLI11 takes them from the end
   } catch (const CLI::Success& e) {
     return app.exit(e);
   } catch (const CLI::ParseError& e) {
-    fmt::print(stderr, "{}\nSee kinfs --help, or kinfs COMMAND --help.\n",
-               usage_error(app, e, std::vector<std::string>(argv + 1, argv + argc)));
+    fmt::print(stderr, "{}\nSee kinfs --help, or kinfs COMMAND --help.\n", usage_error(app, e, typed));
     return kExitUsage;
   }
   words.kv.socket = words.status.socket = words.ring.socket = words.walk.socket = words.mount.socket =

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -17,9 +18,11 @@
 #include "cluster/net/guest.h"
 #include "daemon/cli/host_config.h"
 #include "daemon/cli/mount.h"
+#include "daemon/cli/mounts.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
 #include "daemon/key_file.h"
+#include "daemon/numbers.h"
 #include "storage/data_directory.h"
 #include "storage/whole_file.h"
 
@@ -30,6 +33,7 @@ constexpr std::size_t kMaxConfigBytes = 4 << 20;
 constexpr std::int64_t kStartMs = 60'000;
 constexpr std::int64_t kSystemdMs = 16 * 60'000ll;  // longer than the unit's TimeoutStartSec
 constexpr std::uint32_t kSelfAskMs = 1000;
+constexpr std::int64_t kEarlierStartMs = 5000;  // for a daemon that an interrupted run has just started
 constexpr std::size_t kSelfLogLines = 12;
 constexpr const char* kUnit = "kinfsd.service";
 constexpr const char* kAnywhere = "tcp://192.0.2.1:9";  // RFC 5737: reached by the default route; nothing is sent
@@ -80,7 +84,21 @@ Result<void> check_known(const std::string& address) {
 
 std::string parent_of(const std::string& file) { return std::filesystem::path(file).parent_path().string(); }
 
+/// Writes the characters that end a field of fstab as octal numbers.
+std::string fstab_field(const std::string& text) {
+  std::string out;
+  for (const char c : text) {
+    out += std::strchr(" \t\n\\", c) != nullptr ? fmt::format("\\{:03o}", static_cast<int>(c)) : std::string(1, c);
+  }
+  return out;
+}
+
 }  // namespace
+
+std::string machine_address(const std::string& towards) {
+  const auto own = cluster::own_address_towards(towards.empty() ? kAnywhere : towards);
+  return own ? *own : interface_address();
+}
 
 Result<NewHost> NewHost::look(const SetUpOptions& options) {
   NewHost host;
@@ -96,7 +114,7 @@ Result<NewHost> NewHost::look(const SetUpOptions& options) {
     host.text_ = std::move(*text);
     host.config_ = std::move(*config);
   }
-  if (host.config_.by_invitation) return fail(Errc::kExists, host.belongs_already());
+  if (host.is_configured()) return host;
   for (const char* section : {"[cluster", "[[cluster", "[quorum", "cluster.", "quorum."}) {
     if (("\n" + host.text_).find(fmt::format("\n{}", section)) == std::string::npos) continue;
     return fail(Errc::kRefused, fmt::format("{} says already what cluster this host is of (it has a line that begins "
@@ -129,6 +147,55 @@ std::string NewHost::belongs_already() const {
       "host has left that cluster, move {} and {} away, take all from [cluster] on out of that file, and do this again",
       config_.cluster_id, file_, under_systemd() ? "systemctl start kinfsd" : fmt::format("kinfsd --config {}", file_),
       alone, config_.data_dir, config_.key_file);
+}
+
+bool NewHost::daemon_answers() const {
+  auto session = Session::open(config_.socket, kSelfAskMs);
+  return session && session->admin("status");
+}
+
+bool NewHost::is_mounted() const {
+  if (options_.mount.empty()) return true;
+  const auto all = mounted_through(config_.socket);
+  return std::find(all.begin(), all.end(), absolute_path(options_.mount)) != all.end();
+}
+
+Result<void> NewHost::resume(bool is_same_job) {
+  const auto is_there = [](const std::string& path) { return ::access(path.c_str(), F_OK) == 0; };
+  const bool is_unfinished = is_there(unfinished_mark());
+  const bool has_same_options = (options_.name.empty() || options_.name == config_.name) &&
+                                (options_.address.empty() || find_address("").value_or("") == config_.address);
+  // A host that has lost its key or its data needs a person.
+  const bool is_whole = is_there(config_.key_file) &&
+                        (is_unfinished || is_there(founding_mark()) || is_there(config_.data_dir + "/FORMAT"));
+  if (!is_same_job || !has_same_options || !is_whole || (!is_unfinished && daemon_answers() && is_mounted())) {
+    return fail(Errc::kExists, belongs_already());
+  }
+  is_resumed_ = true;
+  if (auto may = may_write_in(parent_of(file_)); !may) return may;
+  if (auto good = check_start(config_); !good) return good;
+  complain(
+      fmt::format("this host belongs to cluster {} already; going on with what is left to do", config_.cluster_id));
+  return make_data_dir();
+}
+
+Result<void> NewHost::check_start(const Config& config) const {
+  if (!is_resumed_ ? !options_.mount.empty() : !is_mounted()) {
+    if (auto good = check_mount_point(absolute_path(options_.mount), config, file_); !good) return good;
+  }
+  if (is_resumed_ && daemon_answers()) return {};
+  std::optional<Service> service;
+  if (under_systemd()) {
+    std::string shown;
+    (void)run_program({"/usr/bin/systemctl", "show", kUnit}, kSystemdMs, &shown);
+    service = service_of(shown);
+  } else if (auto program = find_program("kinfsd"); !program) {
+    return pass(std::move(program));
+  }
+  if (auto good = check_places(config, service, file_); !good) return good;
+  auto free = check_port(config, service, file_);
+  if (!free && is_resumed_ && wait_until(kEarlierStartMs, [&] { return daemon_answers(); })) return {};
+  return free;
 }
 
 /// Fails when the host has data already, or a running kinfsd.
@@ -164,9 +231,8 @@ Result<cluster::KeyPair> NewHost::keys() const {
 
 Result<std::string> NewHost::find_address(const std::string& towards) const {
   const auto port = parse_address(config_.listen)->second;
-  if (!options_.address.empty()) return full_address(options_.address, port);
-  auto own = cluster::own_address_towards(towards.empty() ? kAnywhere : towards);
-  const auto host = own ? *own : interface_address();
+  if (!options_.address.empty()) return decimal_address(full_address(options_.address, port));
+  const auto host = machine_address(towards);
   if (!host.empty()) return fmt::format("tcp://{}:{}", host, port);
   return fail(Errc::kRefused,
               "this machine has no network address but that of itself; say with --address HOST under "
@@ -184,7 +250,8 @@ Result<void> NewHost::plan(const std::string& cluster_id, std::uint32_t copies, 
   part_ = {cluster_id, copies, *address, {}};
   auto config = planned();
   if (!config) return pass(std::move(config));
-  return check_family(config->listen, *address);
+  if (auto good = check_family(config->listen, *address); !good) return good;
+  return check_start(*config);
 }
 
 std::string NewHost::planned_text() const {
@@ -203,6 +270,7 @@ Result<void> NewHost::write_config(const std::vector<Member>& others) {
   part_.others = others;
   auto config = planned();
   if (!config) return pass(std::move(config));
+  if (auto marked = write_whole_file(unfinished_mark(), "", 0644); !marked) return marked;
   if (auto written = write_whole_file(file_, planned_text(), 0644); !written) return written;
   config_ = std::move(*config);
   return {};
@@ -256,6 +324,9 @@ Result<void> NewHost::give_to_daemon(const std::string& path) const {
 
 Result<void> NewHost::start_by_systemd() const {
   std::string words;
+  // systemd refuses to start a unit that has failed too often.
+  if (is_resumed_) (void)run_program({"/usr/bin/systemctl", "reset-failed", kUnit}, kSystemdMs, &words);
+  words.clear();
   auto code = run_program({"/usr/bin/systemctl", "enable", "--now", kUnit}, kSystemdMs, &words);
   if (!code) return pass(std::move(code));
   if (*code != 0) {
@@ -268,8 +339,7 @@ Result<void> NewHost::start_by_systemd() const {
   if (!code) return pass(std::move(code));
   if (*code == 0) return {};
   return fail(Errc::kInternal, fmt::format("systemd was asked to start kinfsd, and it does not run ({}): `systemctl "
-                                           "status kinfsd` and `journalctl -u kinfsd` say why; then go on with "
-                                           "`systemctl start kinfsd`",
+                                           "status kinfsd` and `journalctl -u kinfsd` say why",
                                            state.substr(0, state.find('\n'))));
 }
 
@@ -282,40 +352,52 @@ Result<void> NewHost::start_in_background() const {
   bool ended = false;
   const bool answers = wait_until(kStartMs, [&] {
     ended = !runs(*started);
-    auto session = ended ? Result<Session>(fail(Errc::kUnavailable, "")) : Session::open(config_.socket, kSelfAskMs);
-    return ended || (session && session->admin("status").has_value());
+    return ended || daemon_answers();
   });
   if (answers && !ended) return {};
+  if (is_resumed_ && wait_until(kEarlierStartMs, [&] { return daemon_answers(); })) return {};
   return fail(Errc::kInternal, fmt::format("kinfsd {}; the last lines of {}:\n{}", ended ? "ended" : "does not answer",
                                            log, tail_of(log, kSelfLogLines)));
 }
 
 Result<void> NewHost::start() const {
-  if (auto started = under_systemd() ? start_by_systemd() : start_in_background(); !started) return started;
+  if (!is_resumed_ || !daemon_answers()) {
+    if (auto started = under_systemd() ? start_by_systemd() : start_in_background(); !started) return started;
+  }
+  bool is_member = false;
   const bool knows = wait_until(kStartMs, [&] {
     auto session = Session::open(config_.socket, kSelfAskMs);
     auto status = session ? session->admin("status") : Result<Json>(fail(Errc::kUnavailable, ""));
     const auto cluster = status ? status->value("cluster", Json::object()) : Json::object();
+    is_member = cluster.value("is_member", false);
     return cluster.value("id", "") == config_.cluster_id && cluster.value("knows_members", false);
   });
+  if (knows && is_resumed_ && !is_member) return fail(Errc::kExists, belongs_already());
   if (knows) return {};
   return fail(Errc::kUnavailable,
               "kinfsd runs, and has not heard from the other hosts who the members are: can it reach "
               "them, and they it? `kinfs status` shows whom it sees");
 }
 
+int NewHost::finish() const {
+  const auto code = mount();
+  if (code == kExitDone) ::unlink(unfinished_mark().c_str());
+  return code;
+}
+
 int NewHost::mount() const {
   if (options_.mount.empty()) return kExitDone;
   const auto directory = absolute_path(options_.mount);
   if (auto made = make_folder(directory); !made) return give_up(made.error());
-  const auto code = daemon::mount({config_.socket, "home", directory, {}});
+  const auto code = is_resumed_ && is_mounted() ? kExitDone : daemon::mount({config_.socket, "home", directory, {}});
   if (code != kExitDone) return code;
   auto options = config_.name == own_host_name() ? std::string() : fmt::format("host={},", config_.name);
   if (config_.socket != default_config().socket) options += fmt::format("socket={},", config_.socket);
+  // No _netdev: systemd would wait for a network, and a laptop needs its files without one.
   fmt::print(
       "mounted at {}; for each start of the machine, add to /etc/fstab:\n"
-      "  home {} kinfs {}_netdev,nofail,x-systemd.automount,x-systemd.after=kinfsd.service 0 0\n",
-      directory, directory, options);
+      "  home {} kinfs {}nofail,x-systemd.automount,x-systemd.after=kinfsd.service 0 0\n",
+      directory, fstab_field(directory), fstab_field(options));
   return kExitDone;
 }
 

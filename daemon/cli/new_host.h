@@ -1,10 +1,12 @@
 // Sets up a host that does not belong to a cluster yet: key, configuration, data directory and kinfsd.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "cluster/wire/key_pair.h"
+#include "daemon/cli/host_checks.h"
 #include "daemon/cli/host_config.h"
 #include "daemon/cli/setup.h"
 #include "daemon/config.h"
@@ -12,13 +14,24 @@
 
 namespace kinfs::daemon {
 
+/// Returns the IP address from which this machine reaches `towards` (tcp://HOST:PORT; empty: any host), else the first
+/// one that others may reach. Empty when it has none.
+std::string machine_address(const std::string& towards);
+
 class NewHost {
  public:
-  /// Reads what the host has already. Fails with kExists when it belongs to a cluster, and with kRefused when it cannot
-  /// be set up for another reason. Changes nothing but to make the configuration's folder.
+  /// Reads what the host has already. Fails with kExists or kRefused when it cannot be set up. Changes nothing but to
+  /// make the configuration's folder.
   static Result<NewHost> look(const SetUpOptions& options);
 
-  /// Decides on everything in the configuration but the other hosts, and checks it as kinfsd would. Changes nothing.
+  /// Whether an earlier run has written the configuration. Then resume() takes the place of all steps before start().
+  bool is_configured() const { return config_.by_invitation; }
+  /// Checks that the earlier run was for the same job (`is_same_job`, and the options), that it has left something
+  /// undone, and that this can be done now. Fails with kExists if the host simply belongs to a cluster.
+  Result<void> resume(bool is_same_job);
+
+  /// Decides on everything in the configuration but the other hosts, and checks that kinfsd and the mount can start
+  /// with it. Changes nothing.
   /// The host's address comes from the options, or else is the one that reaches `towards` (empty: any host). Fails with
   /// kRefused when no address is found, and with kInvalid for an invalid name or address.
   Result<void> plan(const std::string& cluster_id, std::uint32_t copies, const std::string& towards);
@@ -35,16 +48,22 @@ class NewHost {
   /// Writes the planned configuration. `others` are the hosts that kinfsd asks for the members while its data directory
   /// is empty.
   Result<void> write_config(const std::vector<Member>& others);
-  /// Starts kinfsd and waits until it serves and knows the members.
+  /// Starts kinfsd unless it runs, and waits until it serves and knows the members.
   Result<void> start() const;
-  /// Mounts volume home, if the options say where. Returns an exit code.
-  int mount() const;
+  /// Mounts volume home, if the options say where and it is not mounted there. That ends the job. Returns an exit code.
+  int finish() const;
 
   const Config& config() const { return config_; }
 
  private:
   bool under_systemd() const;
+  bool daemon_answers() const;
+  bool is_mounted() const;
   Result<void> is_free() const;
+  Result<void> check_start(const Config& config) const;
+  int mount() const;
+  /// This file exists from before the configuration is written until the job is done.
+  std::string unfinished_mark() const { return file_ + ".unfinished"; }
   /// Tells the user what to do on a host that belongs to a cluster.
   std::string belongs_already() const;
   Result<std::string> find_address(const std::string& towards) const;
@@ -57,6 +76,7 @@ class NewHost {
 
   std::string file_;
   bool has_file_ = false;
+  bool is_resumed_ = false;
   std::string text_;  // of the file, before any change
   Config config_;
   SetUpOptions options_;

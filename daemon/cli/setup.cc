@@ -1,8 +1,9 @@
 #include "daemon/cli/setup.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
-#include <charconv>
+#include <iostream>
 #include <optional>
 #include <random>
 
@@ -10,8 +11,10 @@
 #include "cluster/net/guest.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/cli/new_host.h"
+#include "daemon/cli/pasted_code.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
+#include "daemon/numbers.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -25,24 +28,6 @@ constexpr double kSlowLineMs = 2;
 std::string new_cluster_id() {
   std::random_device device;
   return fmt::format("kinfs-{:08x}{:08x}", device(), device());
-}
-
-std::optional<std::uint64_t> seconds_of(const std::string& word) {
-  std::uint64_t n = 0;
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), n);
-  if (error != std::errc() || end + 1 != word.data() + word.size() || n > 1'000'000) return std::nullopt;
-  switch (*end) {
-    case 's':
-      return n;
-    case 'm':
-      return n * 60;
-    case 'h':
-      return n * 3600;
-    case 'd':
-      return n * 24 * 3600;
-    default:
-      return std::nullopt;
-  }
 }
 
 /// Asks again while the cluster is busy with another change.
@@ -60,6 +45,92 @@ Result<cluster::Admitted> ask(const cluster::Invitation& invitation, const clust
     }
     detail::pause_ms(kBusyPauseMs);
   }
+}
+
+/// Returns the addresses of the host that invites, the one that is more likely to work first.
+std::vector<std::string> addresses_of(const cluster::Invitation& invitation) {
+  if (invitation.own_address.empty()) return {invitation.address};
+  if (cluster::round_trip_ms(invitation.own_address)) return {invitation.own_address, invitation.address};
+  return {invitation.address, invitation.own_address};
+}
+
+/// Asks at one address after the other, and leaves the last one in `invitation`. A refusal does not end that, since
+/// another host may have the address.
+Result<cluster::Admitted> ask_at(const std::vector<std::string>& addresses, cluster::Invitation& invitation,
+                                 const cluster::AdmitRequest& request) {
+  Error all{Errc::kUnavailable, ""};
+  for (const auto& address : addresses) {
+    invitation.address = address;
+    auto admitted = ask(invitation, request);
+    if (admitted) return admitted;
+    const auto& error = admitted.error();
+    if (error.code != Errc::kUnavailable && error.code != Errc::kRefused) return admitted;
+    if (error.code == Errc::kRefused) all.code = error.code;
+    if (all.text != error.text) all.text += (all.text.empty() ? "" : "\nkinfs: ") + error.text;
+  }
+  return tl::unexpected(std::move(all));
+}
+
+/// The steps of `kinfs join` up to the configuration.
+Result<void> be_admitted(NewHost& host, cluster::Invitation& invitation, bool roaming) {
+  const auto addresses = addresses_of(invitation);
+  // Find every local problem before the invitation is used.
+  if (auto planned = host.plan(invitation.cluster_id, invitation.copies, addresses.front()); !planned) return planned;
+  if (auto made = host.make_data_dir(); !made) return made;
+  if (auto forbidden = host.forbid_founding(); !forbidden) return forbidden;
+  auto keys = host.keys();
+  if (!keys) return pass(std::move(keys));
+  Member member;
+  member.node = cluster::node_id_of(keys->public_key);
+  member.name = host.config().name;
+  member.address = host.address();
+  member.public_key = keys->public_key;
+  auto admitted = ask_at(addresses, invitation, {member, roaming});
+  if (!admitted) return pass(std::move(admitted));
+  auto others = admitted->members;
+  std::erase_if(others, [&](const Member& m) { return m.node == member.node; });
+  for (auto& other : others) {
+    if (other.public_key == invitation.public_key) other.address = invitation.address;  // it has answered there
+  }
+  return host.write_config(others);
+}
+
+/// The steps of `kinfs init` up to the configuration.
+Result<void> found_cluster(NewHost& host, std::uint32_t copies) {
+  if (auto planned = host.plan(new_cluster_id(), copies, ""); !planned) return planned;
+  if (auto keys = host.keys(); !keys) return pass(std::move(keys));
+  if (auto allowed = host.allow_founding(); !allowed) return allowed;
+  return host.write_config({});
+}
+
+/// Adds today's address to a code whose address this machine does not have, and says so.
+std::string with_own_address(const std::string& code) {
+  auto invitation = cluster::decode_invitation(code);
+  if (!invitation || !is_foreign_address(invitation->address)) return code;
+  const auto own = machine_address("");
+  if (own.empty()) return code;
+  invitation->own_address = fmt::format("tcp://{}:{}", own, parse_address(invitation->address)->second);
+  complain(fmt::format("this host is at {} today, and its cluster.address is {}; the code has both",
+                       invitation->own_address, invitation->address));
+  return cluster::encode_invitation(*invitation);
+}
+
+Result<cluster::Invitation> invitation_of(const JoinOptions& options) {
+  if (options.word != "-") return find_invitation(options.word);
+  const bool is_terminal = ::isatty(STDIN_FILENO) != 0;
+  if (is_terminal) complain("paste the invitation code, and press Enter");
+  if (std::cin.peek() != EOF) return read_invitation(std::cin, is_terminal);
+  return fail(Errc::kInvalid, "join needs the CODE that `kinfs invite` prints, as an argument or on standard input");
+}
+
+/// Ends a command that has failed after it wrote the configuration.
+int stop_half_done(int code) {
+  complain("the setup is not finished; correct that, then run the same command again");
+  return code;
+}
+
+int stop_half_done(const Error& error) {
+  return error.code == Errc::kExists ? give_up(error) : stop_half_done(give_up(error));
 }
 
 /// Returns the names of members that the daemon does not see after some time.
@@ -87,8 +158,8 @@ bool roams(const Config& config) {
 void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invitation& invitation) {
   if (is_to_roam && !roams(config)) {
     return complain(
-        fmt::format("{0} does not roam: {1} runs an older release. Once all hosts are updated, say `kinfs "
-                    "nodes {0} --roaming yes`",
+        fmt::format("{0} does not roam: {1} runs an older release, or {0} joined without --roaming. Once all hosts "
+                    "are updated, say `kinfs nodes {0} --roaming yes`",
                     config.name, invitation.host));
   }
   if (is_to_roam)
@@ -106,31 +177,32 @@ void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invi
 int init(const InitOptions& options) {
   auto host = NewHost::look(options.host);
   if (!host) return give_up(host.error());
-  const auto id = new_cluster_id();
-  if (auto planned = host->plan(id, static_cast<std::uint32_t>(options.copies), ""); !planned) {
-    return give_up(planned.error());
-  }
-  if (auto keys = host->keys(); !keys) return give_up(keys.error());
-  if (auto allowed = host->allow_founding(); !allowed) return give_up(allowed.error());
-  if (auto written = host->write_config({}); !written) return give_up(written.error());
-  if (auto started = host->start(); !started) return give_up(started.error());
-  fmt::print("{} is the first host of cluster {}; others reach it at {}\n", host->config().name, id, host->address());
-  if (const auto code = host->mount(); code != kExitDone) return code;
+  const auto& config = host->config();
+  const auto copies = static_cast<std::uint32_t>(options.copies);
+  // The configuration of a host that joined lists other hosts.
+  const auto ready = host->is_configured() ? host->resume(config.members.empty() && config.quorum.n == copies)
+                                           : found_cluster(*host, copies);
+  if (!ready) return give_up(ready.error());
+  if (auto started = host->start(); !started) return stop_half_done(started.error());
+  fmt::print("{} is the first host of cluster {}; others reach it at {}\n", config.name, config.cluster_id,
+             config.address);
+  if (const auto code = host->finish(); code != kExitDone) return stop_half_done(code);
   fmt::print("to add a host: `kinfs invite` here prints an invitation code; run `kinfs join CODE` there\n");
   return kExitDone;
 }
 
 int invite(const InviteOptions& options) {
-  const auto seconds = seconds_of(options.valid);
+  const auto seconds = parse_duration_s(options.valid);
   if (!seconds) {
-    complain(fmt::format("--valid {} is no time: a number and s, m, h or d, as 30m", printable(options.valid)));
+    complain(fmt::format("--valid {} is no time: say numbers with units, as 30min, 1h30m, 2d or 1w",
+                         printable(options.valid)));
     return kExitUsage;
   }
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());
   auto invited = session->admin("invite", {std::to_string(*seconds)});
   if (!invited) return give_up(invited.error());
-  fmt::print("{}\n", invited->value("word", ""));
+  fmt::print("{}\n", with_own_address(invited->value("word", "")));
   fmt::print(stderr,
              "kinfs: with `kinfs join CODE` one host can join, until {}; keep the code secret, like a password\n",
              invited->value("expires", ""));
@@ -138,44 +210,31 @@ int invite(const InviteOptions& options) {
 }
 
 int join(const JoinOptions& options) {
-  auto invitation = cluster::decode_invitation(options.word);
+  auto invitation = invitation_of(options);
   if (!invitation) {
     complain(invitation.error().text);
     return kExitUsage;
   }
   auto host = NewHost::look(options.host);
   if (!host) return give_up(host.error());
-  // Find every local problem before the invitation is used.
-  if (auto planned = host->plan(invitation->cluster_id, invitation->copies, invitation->address); !planned) {
-    return give_up(planned.error());
-  }
-  if (auto made = host->make_data_dir(); !made) return give_up(made.error());
-  if (auto forbidden = host->forbid_founding(); !forbidden) return give_up(forbidden.error());
-  auto keys = host->keys();
-  if (!keys) return give_up(keys.error());
-  Member member;
-  member.node = cluster::node_id_of(keys->public_key);
-  member.name = host->config().name;
-  member.address = host->address();
-  member.public_key = keys->public_key;
-  auto admitted = ask(*invitation, {member, options.roaming});
-  if (!admitted) return give_up(admitted.error());
-  auto others = admitted->members;
-  std::erase_if(others, [&](const Member& m) { return m.node == member.node; });
-  if (auto written = host->write_config(others); !written) return give_up(written.error());
-  if (auto started = host->start(); !started) return give_up(started.error());
-  fmt::print("{} has joined cluster {} as one of {} hosts; they reach it at {}\n", member.name, invitation->cluster_id,
-             admitted->members.size(), member.address);
-  say_how_it_works(options.roaming, host->config(), *invitation);
-  if (const auto names = unseen(host->config().socket); !names.empty()) {
+  const auto& config = host->config();
+  const auto ready = host->is_configured()
+                         ? host->resume(!config.members.empty() && config.cluster_id == invitation->cluster_id)
+                         : be_admitted(*host, *invitation, options.roaming);
+  if (!ready) return give_up(ready.error());
+  if (auto started = host->start(); !started) return stop_half_done(started.error());
+  fmt::print("{} has joined cluster {} as one of {} hosts; they reach it at {}\n", config.name, config.cluster_id,
+             config.members.size() + 1, config.address);
+  say_how_it_works(options.roaming, config, *invitation);
+  const auto names = unseen(config.socket);
+  if (!names.empty()) {
     complain(
         fmt::format("{} cannot be reached now. If that is not because it is away, check that one of the two lets TCP "
                     "to its port through, and that {} is this host's address for the others",
-                    fmt::join(names, ", "), member.address));
-    (void)host->mount();
-    return kExitAttention;
+                    fmt::join(names, ", "), config.address));
   }
-  return host->mount();
+  if (const auto code = host->finish(); code != kExitDone) return stop_half_done(code);
+  return names.empty() ? kExitDone : kExitAttention;
 }
 
 }  // namespace kinfs::daemon

@@ -24,14 +24,14 @@ int init(const InitOptions& options);
 
 struct InviteOptions {
   std::string socket;
-  std::string valid = "1h";  // a number and s, m, h or d
+  std::string valid = "1h";  // see parse_duration_s
 };
 /// Prints an invitation code, with which one host can join.
 int invite(const InviteOptions& options);
 
 struct JoinOptions {
   SetUpOptions host;
-  std::string word;
+  std::string word = "-";  // the code as it was pasted; "-": it comes from standard input
   bool roaming = false;  // the host is to roam
 };
 /// Makes this host a member of the cluster that the invitation code names.

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "daemon/cli/host_status.h"
 #include "daemon/cli/lost_files.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
@@ -199,7 +200,8 @@ void print_own_copy(const Json& s, const std::string& self) {
                pins == 1 ? "path" : "paths", number("pinned_files"), number("pinned_not_here"));
     for (const auto& pin : copy.at("pins")) {
       if (!pin.value("found", true))
-        fmt::print("                  {} is not there now\n", printable(text_at(pin, "path")));
+        fmt::print("                  {} is not there now, so its pin keeps nothing\n",
+                   printable(text_at(pin, "path")));
     }
     if (copy.at("obstacle").is_string()) fmt::print("                  {}\n", printable(text_at(copy, "obstacle")));
   }
@@ -248,6 +250,7 @@ void print_status(const Json& s) {
         "after {}\n",
         seconds_words(after_s));
   }
+  print_mounts(s);
   print_members(s, self);
   print_stolen(s);
   if (auto cut = s.at("cut").get<std::vector<std::string>>(); !cut.empty()) {
@@ -316,6 +319,8 @@ int status(const StatusOptions& options) {
       (*s)["attention"].push_back(lost ? "files have lost parts" : "files may have lost parts");
     }
     (*s)["lost_files"] = lost.value_or(std::vector<std::string>());
+    add_mount_status(*s, socket_path_of(options.socket));
+    add_pin_status(*s);
     const bool safe = s->at("safe").get<bool>();
     if (options.json) {
       print_json(*s);

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/cli/host_status.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
 #include "daemon/cli/status.h"
@@ -94,6 +95,7 @@ Left print_limits(const Json& status, Session& /*session*/) {
   if (status.value("own_copy", Json::object()).value("files_not_here", 0) != 0) {
     complain("some large files are not here for lack of room; `kinfs not-here` lists them");
   }
+  for (const auto& path : gone_pins(status)) complain(gone_pin_words(path));
   return {};
 }
 

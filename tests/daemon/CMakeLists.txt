@@ -1,6 +1,7 @@
 add_executable(daemon_test admin_test.cc attention_test.cc cli_test.cc clocks_test.cc config_test.cc held_blocks_test.cc
                identity_test.cc invitations_test.cc pin_keeper_test.cc process_test.cc run_file_test.cc runner_test.cc
-               session_test.cc host_log_test.cc)
+               session_test.cc host_log_test.cc
+               typed_input_test.cc)
 target_link_libraries(daemon_test PRIVATE kinfs_cli GTest::gtest_main)
 gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
 

@@ -343,10 +343,8 @@ class Trouble(Joining):
             if os.path.exists(two.path("/etc/kinfs/kinfs.toml")):
                 break
         again = two.run("kinfs", "join", word)
-        if again.returncode != DONE:  # the first run had written its configuration
+        if again.returncode != DONE:  # the first run had come to its end
             self.says(again, REFUSED, "belongs to cluster", "kinfsd")
-            if not two.pids("kinfsd"):
-                two.must("sh", "-c", "kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null & exit 0")
         for host in (one, two):
             wait_until(lambda: host.run("kinfs", "status").returncode == DONE, 20,
                        lambda: host.run("kinfs", "status").stdout.decode())

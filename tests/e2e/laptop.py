@@ -310,9 +310,15 @@ class Room(WithLaptop):
             self.assertIn(said, done.stderr.decode())
         os.rename(on(laptop, "a b"), on(laptop, "moved"))
         wait_until(lambda: "a b (not there now)" in laptop.must("kinfs", "pin", "--list"), 5, "the pin leads nowhere")
+        for command, code in (("status", ATTENTION), ("sync", DONE)):
+            done = laptop.run("kinfs", command)
+            self.assertEqual(done.returncode, code)
+            self.assertIn(b"the pinned path /a b is gone", done.stdout + done.stderr)
+        self.assertEqual(laptop.status()["gone_pins"], ["/a b"])
         for path in (f"{SHARED}/a b", SHARED):
             laptop.must("kinfs", "unpin", path)
         self.assertEqual(laptop.must("kinfs", "pin", "--list", "--json"), "")
+        self.assertEqual(laptop.status()["gone_pins"], [])
 
 
 if __name__ == "__main__":

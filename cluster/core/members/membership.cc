@@ -1,5 +1,7 @@
 #include "cluster/core/members/membership.h"
 
+#include <strings.h>
+
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -134,7 +136,8 @@ std::optional<Error> Membership::objection(const Member& member) const {
         "; if this is that machine, set up anew without its key, first take it out on another host: "
         "'kinfs leave --lost " +
         m.name + "'";
-    if (m.name == member.name) {
+    // Host names ignore case, and so do the names of siblings.
+    if (::strcasecmp(m.name.c_str(), member.name.c_str()) == 0) {
       return Error{Errc::kExists,
                    "there is a host " + m.name + " in this cluster already; choose another name" + if_anew};
     }

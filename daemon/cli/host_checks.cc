@@ -1,0 +1,217 @@
+#include "daemon/cli/host_checks.h"
+
+#include <fmt/format.h>
+#include <grp.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <pwd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <iomanip>
+#include <sstream>
+
+#include "daemon/cli/process.h"
+#include "daemon/cli/session.h"
+#include "daemon/numbers.h"
+#include "fs/mount/mount_table.h"
+
+namespace kinfs::daemon {
+namespace {
+
+std::string folder_above(const std::string& path) { return std::filesystem::path(path).parent_path().string(); }
+
+bool is_present(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+
+bool lies_in(const std::string& path, const std::string& folder) {
+  const auto whole = absolute_path(path), above = absolute_path(folder);
+  return above == "/" || whole == above || whole.starts_with(above + "/");
+}
+
+bool lies_in_any(const std::string& path, const std::vector<std::string>& folders) {
+  return std::any_of(folders.begin(), folders.end(), [&](const std::string& folder) { return lies_in(path, folder); });
+}
+
+/// Returns the errno of access(2) for the user as whom kinfsd runs, or 0.
+int daemon_access(const std::string& path, int mode, const std::optional<Service>& service) {
+  const auto ask = [&] { return ::access(path.c_str(), mode) == 0 ? 0 : errno; };
+  const auto* user = service && ::geteuid() == 0 ? ::getpwnam(service->user.c_str()) : nullptr;
+  if (user == nullptr) return ask();
+  const auto uid = user->pw_uid;
+  const auto gid = user->pw_gid;
+  const pid_t child = ::fork();
+  if (child == 0) {
+    const bool is_user = ::initgroups(service->user.c_str(), gid) == 0 && ::setgid(gid) == 0 && ::setuid(uid) == 0;
+    ::_exit(is_user ? ask() : 0);
+  }
+  int status = 0;
+  return child > 0 && ::waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : 0;
+}
+
+/// A file or directory that kinfsd needs.
+struct NeededPlace {
+  const char* key;  // in the configuration
+  std::string path;
+  int mode;            // of access(2)
+  bool is_made_first;  // by this command if it is missing; else by kinfsd
+};
+
+/// Returns why kinfsd cannot use the place, and what helps; empty if it can.
+std::string obstacle_at(const NeededPlace& place, const std::optional<Service>& service) {
+  const auto& path = place.path;
+  if (service) {
+    const auto is_it = [&](const std::string& own) { return absolute_path(own) == absolute_path(path); };
+    if (std::any_of(service->own.begin(), service->own.end(), is_it)) return "";
+    if (service->hides_homes && lies_in_any(path, {"/home", "/root", "/run/user"})) {
+      return "kinfsd.service hides home directories. Set ProtectHome=no with `systemctl edit kinfsd`";
+    }
+    const bool is_allowed = lies_in_any(path, service->own) || lies_in_any(path, service->writable);
+    if ((place.mode & W_OK) != 0 && service->is_read_only && !is_allowed) {
+      return fmt::format("kinfsd.service may not write there. Add ReadWritePaths={} with `systemctl edit kinfsd`",
+                         (place.mode & X_OK) != 0 ? path : folder_above(path));
+    }
+  }
+  const auto user = service ? "user " + service->user : std::string("this user");
+  if (is_present(path)) {
+    const int error = daemon_access(path, place.mode, service);
+    if (error == 0) return "";
+    return fmt::format("{} for {}. Change its owner or mode", std::strerror(error), user);
+  }
+  const auto above = folder_above(path);
+  if (service && !is_present(above) && lies_in_any(above, service->own)) return "";
+  int error = place.is_made_first ? daemon_access(above, W_OK | X_OK, std::nullopt) : 0;
+  if (error == 0) error = daemon_access(above, place.is_made_first ? X_OK : W_OK | X_OK, service);
+  if (error == 0) return "";
+  return fmt::format("it cannot be made in {} for {}: {}. Make it", above, user, std::strerror(error));
+}
+
+/// Returns the errno with which listening at an IP address fails; 0 if it works, or if `host` is a name.
+int listening_error(std::string host, std::uint16_t port) {
+  if (host == "*") host = "0.0.0.0";
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
+  addrinfo hints{};
+  hints.ai_flags = AI_NUMERICHOST;
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) return 0;
+  int error = 0;
+  if (const int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0); fd >= 0) {
+    const int on = 1, off = 0;  // both as ZeroMQ sets them
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (found->ai_family == AF_INET6) ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    if (::bind(fd, found->ai_addr, found->ai_addrlen) != 0 || ::listen(fd, 1) != 0) error = errno;
+    ::close(fd);
+  }
+  ::freeaddrinfo(found);
+  return error;
+}
+
+/// Returns why nothing can be mounted at `directory`; empty if something can.
+std::string obstacle_to_mounting(const std::string& directory) {
+  if (const auto there = kinfs::fs::mounted_at(directory)) {
+    // Looking into the directory of an automount would start it.
+    return there->type == "autofs" ? "" : fmt::format("it is a mount point already. Run `umount {}`", directory);
+  }
+  std::error_code error;
+  const std::filesystem::directory_iterator entry(directory, error);
+  if (error == std::errc::no_such_file_or_directory) {
+    const auto above = folder_above(directory);
+    if (::access(above.c_str(), W_OK | X_OK) == 0) return "";
+    return fmt::format("it cannot be made in {}: {}. Make it", above, std::strerror(errno));
+  }
+  if (error == std::errc::not_a_directory) return "it is no directory. Move it away";
+  if (error) return error.message() + ". Correct that";
+  if (entry == std::filesystem::directory_iterator()) return "";
+  return fmt::format("it is not empty, and mounting would hide {}. Move the files away, and copy them in afterwards",
+                     printable(entry->path().filename().string()));
+}
+
+}  // namespace
+
+Service service_of(const std::string& shown) {
+  Service out;
+  std::istringstream lines(shown);
+  for (std::string key, value; std::getline(lines, key);) {
+    const auto equals = key.find('=');
+    if (equals == std::string::npos) continue;
+    value = key.substr(equals + 1);
+    key.resize(equals);
+    if (key == "User") out.user = value.empty() ? "root" : value;
+    if (key == "ProtectSystem") out.is_read_only = value == "strict";
+    if (key == "ProtectHome") out.hides_homes = value == "yes";
+    std::istringstream words(value);
+    for (std::string word; words >> std::quoted(word);) {
+      if (key == "StateDirectory") out.own.push_back("/var/lib/" + word);
+      if (key == "RuntimeDirectory") out.own.push_back("/run/" + word);
+      if (key == "LogsDirectory") out.own.push_back("/var/log/" + word);
+      if (key == "BindPaths") word.erase(0, word.find(":/") + 1);  // SOURCE:TARGET:OPTIONS
+      if ((key != "ReadWritePaths" && key != "BindPaths") || word.find('/') == std::string::npos) continue;
+      word.erase(0, word.find('/'));  // a prefix such as - says what happens if the path is missing
+      out.writable.push_back(key == "BindPaths" ? word.substr(0, word.find(':')) : word);
+    }
+  }
+  return out;
+}
+
+Result<void> check_places(const Config& config, const std::optional<Service>& service, const std::string& file) {
+  std::vector<NeededPlace> places = {{"node.data_dir", config.data_dir, W_OK | X_OK, true},
+                                     {"node.socket", folder_above(config.socket), W_OK | X_OK, false},
+                                     {"node.key_file", folder_above(config.key_file), X_OK, true}};
+  if (!config.log_file.empty()) places.push_back({"log.file", config.log_file, W_OK, false});
+  for (const auto& place : places) {
+    const auto why = obstacle_at(place, service);
+    if (why.empty()) continue;
+    return fail(Errc::kRefused,
+                fmt::format("kinfsd cannot use {}: {}, or name another {} in {}", place.path, why, place.key, file));
+  }
+  return {};
+}
+
+Result<void> check_port(const Config& config, const std::optional<Service>& service, const std::string& file) {
+  const auto address = parse_address(config.listen);
+  if (!address) return tl::unexpected(address.error());
+  const auto& [host, port] = *address;
+  const auto refuse = [&](const std::string& why) {
+    return fail(Errc::kRefused, fmt::format("kinfsd cannot listen on {}: {}; say another port with --address "
+                                            "HOST:PORT, or set node.listen in {}",
+                                            config.listen, why, file));
+  };
+  const auto setting = read_small("/proc/sys/net/ipv4/ip_unprivileged_port_start");
+  const auto first_free = parse_decimal(setting.substr(0, setting.find('\n'))).value_or(0);
+  if (service && service->user != "root" && port < first_free) {
+    return refuse(fmt::format("kinfsd.service may not use a port below {}", first_free));
+  }
+  const int error = listening_error(host, port);
+  if (error == EADDRINUSE) return refuse(fmt::format("another program uses port {} (`ss -ltnp` names it)", port));
+  if (error != 0) return refuse(error == EADDRNOTAVAIL ? "this machine has no such address" : std::strerror(error));
+  return {};
+}
+
+Result<void> check_mount_point(const std::string& directory, const Config& config, const std::string& file) {
+  if (auto program = find_program("mount.kinfs"); !program) return pass(std::move(program));
+  if (::access("/dev/fuse", R_OK | W_OK) != 0) {
+    return fail(Errc::kRefused, fmt::format("cannot mount without /dev/fuse: {}; run `modprobe fuse`, give the device "
+                                            "to this container, or leave --mount out",
+                                            std::strerror(errno)));
+  }
+  auto why = obstacle_to_mounting(directory);
+  for (const auto& own : {config.data_dir, config.socket, config.key_file, config.log_file, file}) {
+    if (own.empty() || !(lies_in(own, directory) || lies_in(directory, own))) continue;
+    why = fmt::format("kinfsd needs {} for itself. Leave --mount out", own);
+  }
+  if (why.empty()) return {};
+  return fail(Errc::kRefused,
+              fmt::format("cannot mount at {}: {}, or name another directory with --mount", directory, why));
+}
+
+bool is_foreign_address(const std::string& address) {
+  const auto parsed = parse_address(address);
+  return parsed && listening_error(parsed->first, 0) == EADDRNOTAVAIL;
+}
+
+}  // namespace kinfs::daemon

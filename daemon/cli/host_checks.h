@@ -1,0 +1,36 @@
+// Finds out whether kinfsd and the mount can start on this host, before `kinfs init` or `kinfs join` changes anything.
+// The checks change nothing. Each fails with kRefused, and the text names the way out.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/config.h"
+#include "storage/result.h"
+
+namespace kinfs::daemon {
+
+/// The limits under which systemd runs kinfsd. The defaults are those of packaging/systemd/kinfsd.service.
+struct Service {
+  std::string user = "kinfs";
+  bool is_read_only = true;  // all but `own` and `writable`
+  bool hides_homes = true;
+  std::vector<std::string> own = {"/var/lib/kinfs", "/run/kinfs"};  // systemd makes them, and gives them to the user
+  std::vector<std::string> writable;
+};
+/// Reads the output of `systemctl show`, which includes the changes of an administrator.
+Service service_of(const std::string& shown);
+
+/// Checks that kinfsd can use its data directory, socket, key file and log. `service` is nullopt if this user runs it.
+/// `file` is the configuration's path, for the text.
+Result<void> check_places(const Config& config, const std::optional<Service>& service, const std::string& file);
+/// Checks that kinfsd can listen at node.listen.
+Result<void> check_port(const Config& config, const std::optional<Service>& service, const std::string& file);
+/// Checks that `directory`, an absolute path, is empty or can be made, and that this machine can mount there.
+Result<void> check_mount_point(const std::string& directory, const Config& config, const std::string& file);
+
+/// Whether the host in tcp://HOST:PORT is an IP address that this machine does not have.
+bool is_foreign_address(const std::string& address);
+
+}  // namespace kinfs::daemon
