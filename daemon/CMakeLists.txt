@@ -13,7 +13,7 @@ target_link_libraries(kinfs_care PUBLIC kinfs_core kinfs_fs)
 add_library(kinfs_daemon STATIC admin.cc attention.cc clocks.cc config.cc daemon.cc exit_code.cc held_blocks.cc
             invitations.cc key_file.cc mending.cc notify.cc own_requests.cc pin_keeper.cc pins.cc reception.cc
             run_file.cc runner.cc serve/space.cc
-            host_log.cc
+            serve/host_log.cc
             numbers.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon

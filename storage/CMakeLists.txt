@@ -5,7 +5,7 @@ add_library(kinfs_storage STATIC result.cc base64.cc bytes.cc whole_file.cc key.
             damage.cc data_directory.cc heap.cc manifest_mark.cc rocks_items.cc rocks_options.cc
             rocks_salvage.cc rocks_store.cc disk/rocks_order.cc model/contact.cc
             disk/rocks_refs.cc
-            bans.cc)
+            model/bans.cc)
 target_include_directories(kinfs_storage PUBLIC ${storage_ROOT})
 target_link_libraries(kinfs_storage PUBLIC fmt::fmt PRIVATE rocksdb cryptopp Threads::Threads)
 kinfs_precompile(core kinfs_storage)

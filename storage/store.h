@@ -16,10 +16,10 @@
 #include <utility>
 #include <vector>
 
-#include "storage/bans.h"
 #include "storage/item_sum.h"
 #include "storage/key.h"
 #include "storage/layouts.h"
+#include "storage/model/bans.h"
 #include "storage/model/contact.h"
 #include "storage/result.h"
 #include "storage/version.h"

@@ -1,8 +1,8 @@
 # The command line is above fs/, because `kinfs conflicts` interprets rows as the file system does.
 add_library(kinfs_cli STATIC conflicts.cc context_token.cc host_config.cc kv.cc lab.cc lab_hosts.cc lab_state.cc
             leave.cc lost_files.cc mount.cc mounts.cc new_host.cc nodes.cc process.cc scrub.cc session.cc setup.cc
-            not_here.cc pin.cc status.cc sync.cc tree_walk.cc typed.cc volumes.cc invitations.cc stolen.cc
-            host_checks.cc host_status.cc pasted_code.cc)
+            not_here.cc pin.cc status.cc sync.cc tree_walk.cc typed.cc volumes.cc setup/invitations.cc setup/stolen.cc
+            setup/host_checks.cc state/host_status.cc setup/pasted_code.cc)
 target_link_libraries(kinfs_cli PUBLIC kinfs_daemon kinfs_fs nlohmann_json::nlohmann_json)
 
 add_executable(kinfs main.cc)

@@ -7,8 +7,8 @@
 
 #include "daemon/cli/mounts.h"
 #include "daemon/cli/session.h"
+#include "daemon/cli/setup/stolen.h"
 #include "daemon/cli/status.h"
-#include "daemon/cli/stolen.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "cluster/wire/key_pair.h"
-#include "daemon/cli/host_checks.h"
 #include "daemon/cli/host_config.h"
 #include "daemon/cli/setup.h"
+#include "daemon/cli/setup/host_checks.h"
 #include "daemon/config.h"
 #include "storage/store.h"
 

@@ -11,9 +11,9 @@
 #include "cluster/net/guest.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/cli/new_host.h"
-#include "daemon/cli/pasted_code.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
+#include "daemon/cli/setup/pasted_code.h"
 #include "daemon/numbers.h"
 
 namespace kinfs::daemon {

@@ -8,11 +8,11 @@
 #include <string_view>
 #include <vector>
 
-#include "daemon/cli/host_status.h"
 #include "daemon/cli/lost_files.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
-#include "daemon/cli/stolen.h"
+#include "daemon/cli/setup/stolen.h"
+#include "daemon/cli/state/host_status.h"
 #include "daemon/cli/volumes.h"
 #include "storage/base64.h"
 #include "storage/bytes.h"

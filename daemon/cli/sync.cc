@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "daemon/cli/host_status.h"
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
+#include "daemon/cli/state/host_status.h"
 #include "daemon/cli/status.h"
 
 namespace kinfs::daemon {

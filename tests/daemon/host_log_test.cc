@@ -1,5 +1,5 @@
 // Tests that the log names hosts, and stays short over weeks.
-#include "daemon/host_log.h"
+#include "daemon/serve/host_log.h"
 
 #include "../cluster/core_fixture.h"
 

@@ -3,8 +3,8 @@
 
 #include <sstream>
 
-#include "daemon/cli/host_checks.h"
-#include "daemon/cli/pasted_code.h"
+#include "daemon/cli/setup/host_checks.h"
+#include "daemon/cli/setup/pasted_code.h"
 #include "daemon/numbers.h"
 
 namespace kinfs::daemon {

@@ -1,4 +1,4 @@
-#include "daemon/cli/host_status.h"
+#include "daemon/cli/state/host_status.h"
 
 #include <fmt/format.h>
 #include <mntent.h>

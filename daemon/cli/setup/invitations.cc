@@ -1,4 +1,4 @@
-#include "daemon/cli/invitations.h"
+#include "daemon/cli/setup/invitations.h"
 
 #include <fmt/format.h>
 

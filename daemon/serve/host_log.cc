@@ -1,4 +1,4 @@
-#include "daemon/host_log.h"
+#include "daemon/serve/host_log.h"
 
 #include <fmt/format.h>
 

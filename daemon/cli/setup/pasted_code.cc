@@ -1,4 +1,4 @@
-#include "daemon/cli/pasted_code.h"
+#include "daemon/cli/setup/pasted_code.h"
 
 #include <algorithm>
 #include <cctype>

@@ -1,4 +1,4 @@
-#include "storage/bans.h"
+#include "storage/model/bans.h"
 
 #include <cstdint>
 #include <limits>

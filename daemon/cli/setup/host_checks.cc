@@ -1,4 +1,4 @@
-#include "daemon/cli/host_checks.h"
+#include "daemon/cli/setup/host_checks.h"
 
 #include <fmt/format.h>
 #include <grp.h>

@@ -1,4 +1,4 @@
-#include "daemon/cli/stolen.h"
+#include "daemon/cli/setup/stolen.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
