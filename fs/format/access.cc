@@ -15,6 +15,7 @@ constexpr std::uint32_t kMayList = 05;  // read and search
 constexpr std::uint32_t kMayWrite = 02;
 constexpr std::uint32_t kStickyBit = 01000;
 constexpr std::uint32_t kNotOwners = 077;
+constexpr std::uint32_t kAnyOwner = 0xffffffff;  // no user has this number
 
 /// What a directory allows, without the differences that give nobody a right. Its owner can take any right.
 struct Access {
@@ -30,6 +31,8 @@ Access access_of(const DirectoryAttributes& attributes) {
   if (attributes.gid == attributes.uid) out.group = (out.group & kMayList) | (out.others & kMayWrite);
   if (out.group != out.others) out.gid = attributes.gid;
   out.is_sticky = (attributes.mode & kStickyBit) != 0 && ((out.group | out.others) & kMayWrite) != 0;
+  // In a team's directory each member has the owner's rights. Git needs two such directories to be one.
+  if (out.group == (kMayList | kMayWrite) && !out.is_sticky) out.uid = kAnyOwner;
   return out;
 }
 
@@ -49,8 +52,9 @@ std::set<EventId> makings_in(const Version& version, const DirectoryAttributes& 
   return out;
 }
 
-/// Leaves in `out` the rights that `other` gives too. The order of several calls does not matter.
+/// Leaves in `out` the rights that `other` gives too. All hosts take the versions of a row in the same order.
 void narrow(DirectoryAttributes* out, const DirectoryAttributes& other) {
+  if (out->uid != other.uid && access_of(*out) == access_of(other)) return;  // two members of one team
   out->mode = (out->mode & other.mode) | ((out->mode | other.mode) & (kStickyBit | 0700));
   if (out->uid != other.uid || out->gid != other.gid) out->mode &= ~kNotOwners;
   if (out->uid != other.uid) out->uid = 0;

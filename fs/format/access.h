@@ -17,7 +17,8 @@
 namespace kinfs::fs {
 
 /// Whether both directories have one owner, and give all other users the same rights. The usual umasks 022 and 002 make
-/// no difference if the group is the owner's own, which has the owner's number.
+/// no difference if the group is the owner's own, which has the owner's number. Nor does the owner if the group has all
+/// rights, and there is no sticky bit.
 bool has_same_access(const DirectoryAttributes& a, const DirectoryAttributes& b);
 
 /// A call of mkdir(2).

@@ -100,6 +100,7 @@ TEST_F(PrivateFolders, FoldersThatGiveTheSameRightsMerge) {
       {kClosed, {1000, 101, 0700}},
       {{1000, 1000, 0775}, {1000, 1000, 0755}},
       {{1000, 100, 0770}, {1000, 100, 0770}},
+      {{1000, 100, 0775}, {1001, 100, 0775}},
   };
   int number = 0;
   for (const auto& [on_a, on_c] : pairs) {
@@ -110,6 +111,13 @@ TEST_F(PrivateFolders, FoldersThatGiveTheSameRightsMerge) {
     agree({"d"}, top);
     agree({"host1", "host3"}, top + "/d");
   }
+}
+
+TEST_F(PrivateFolders, ATeamKeepsAClosedFolderThatTwoOfItsMembersMade) {
+  make_apart("d", {1000, 100, 0770}, {1001, 100, 0770});
+  agree({"host1", "host3"}, "d");
+  EXPECT_EQ(rights_of("d").gid, 100U);
+  EXPECT_EQ(rights_of("d").mode, 0770U);
 }
 
 TEST_F(PrivateFolders, APrivateFolderInFoldersThatMergeStaysApart) {
