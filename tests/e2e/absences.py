@@ -19,7 +19,8 @@ class Absences(WithLaptop):
     def set_keep_time(self):
         for host in self.hosts.all:
             config = host.path("/etc/kinfs/kinfs.toml")
-            write(config, read(config).decode().replace("[cluster]\n", f"[cluster]\nreclaim_after_s = {KEEP_SECONDS}\n"))
+            setting = f"reclaim_after_s = {KEEP_SECONDS}"
+            write(config, read(config).decode().replace("[cluster]\n", f"[cluster]\n{setting}\n"))
             host.kill(*PROGRAMS)
         for host in self.hosts.all:
             host.start()
@@ -112,7 +113,7 @@ class OneAway(Absences):
         wait_until(lambda: server.status()["space"]["kept"], GIVEN_BACK_SECONDS, "status says what is kept")
         (kept,) = server.status()["space"]["kept"]
         self.assertEqual((kept["host"], kept["bytes"] // MIB), (laptop.name, 12))
-        self.assertRegex(server.run("kinfs", "status").stdout.decode(), f"space kept +12.0 MiB on host1 for {laptop.name}")
+        self.assertRegex(server.must("kinfs", "status"), f"space kept +12.0 MiB on host1 for {laptop.name}")
         self.hosts.heal(laptop)
         laptop.start()
         laptop.must("kinfs", "sync", timeout=600)
