@@ -1,7 +1,7 @@
 """Tests that what an older release stored opens whole, and that hosts of two releases work together.
 
     older_release.py                     opens the clusters in tests/e2e/releases/
-    older_release.py --make FILE         makes such a file with the programs in KINFS_BIN
+    older_release.py --make FILE         makes such a file with the programs in KINFS_BIN; hosts roam if its name says so
     older_release.py --with FOLDER       hosts with the programs in KINFS_BIN work together with those in FOLDER
 
 A file in releases/ is the state of three hosts, with a list of what a mount showed.
@@ -68,12 +68,25 @@ def fill(lab):
     wait_until(lambda: len(lab.names(1)) == 9 and lab.names(1) == lab.names(3), 20, "one sibling")
 
 
+def lab_for(file):
+    return Lab(options=["--roaming"] if "roaming" in os.path.basename(file) else [])
+
+
 def make(file):
-    """Stores the state of a lab after its hosts have ended, and what a mount showed before."""
-    with Lab() as lab:
+    """Stores the state of a lab after its hosts have ended, and what a mount showed before. The last changes of a
+    roaming host are in its journal alone."""
+    with lab_for(file) as lab:
         fill(lab)
+        os.makedirs(lab.at(1, "folder", "deep", "wanderer"))
+        write(lab.at(1, "folder", "deep", "wanderer", "inside"), "its folder was moved\n")
+        os.rename(lab.at(1, "folder", "deep", "wanderer"), lab.at(1, "folder", "arrived"))
+        wait_until(lambda: shown(lab.at(3)) == shown(lab.at(1)), 30, "host 3 shows everything")
         wait_until(lambda: all(lab.status(h)["safe"] for h in lab.each()), 30, "all hosts have everything")
-        listed = shown(lab.at(2))
+        if lab.options:
+            lab.cut(3)
+            write(lab.at(3, "folder", "offline.bin"), bytes(range(255)) * 2000)
+            os.rename(lab.at(3, "folder", "arrived"), lab.at(3, "moved-offline"))
+        listed = shown(lab.at(3))
         for host in lab.each():
             lab.lab("kill", host)
         with tempfile.TemporaryDirectory() as folder:
@@ -113,10 +126,12 @@ class OlderData(unittest.TestCase):
         files = sorted(glob.glob(RELEASES + "/*.tar.xz"))
         self.assertNotEqual(files, [])
         for file in files:
-            with self.subTest(os.path.basename(file)), Lab() as lab:
+            with self.subTest(os.path.basename(file)), lab_for(file) as lab:
                 expected = self.open(file, lab)
                 expected["far-ahead"][5] = FAR_AHEAD * 1_000_000_000
                 for host in lab.each():
+                    if lab.options:  # the journal has to arrive first
+                        wait_until(lambda: shown(lab.at(host)) == expected, 30, f"host {host} shows everything")
                     self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
                 sibling = next(name for name in expected if ".+" in name)
                 os.rename(lab.at(1, sibling), lab.at(1, "report.txt"))
@@ -124,7 +139,7 @@ class OlderData(unittest.TestCase):
                 write(lab.at(3, "large.bin"), b"changed" * 50_000)
                 must("rm", "-r", lab.at(3, "folder"))
                 lab.agree(set(os.listdir(lab.at(1))) - {"folder"})
-                self.assertEqual(read(lab.at(1, "large.bin")), b"changed" * 50_000)
+                lab.hold({"large.bin": b"changed" * 50_000}, only=False)
                 wait_until(lambda: all(lab.status(h)["safe"] for h in lab.each()), 30 * SLACK, "all is well")
 
 
