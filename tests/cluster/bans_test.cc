@@ -40,6 +40,16 @@ TEST_F(BansTest, BansMergeInAnyOrderAndOutliveTheirEncoding) {
   EXPECT_FALSE(decode_bans(encode_bans(b).substr(0, 5)));
 }
 
+TEST_F(BansTest, AHostThatWasRemovedAsLostBansNobody) {
+  start();
+  node->request(1, ChangeMemberRequest{"host3", ChangeMemberRequest::Change::kExcuse, true, 1, ""}, 4000, now);
+  run();
+  ASSERT_FALSE(node->shows_to(kStolen));
+  node->receive(Message{kStolen, kSelf, 7, node->layout(), 1000, {}, Ping{}, 1, Bans{{kHonest, {}}}}, now);
+  run();
+  EXPECT_FALSE(node->is_banned(kHonest));
+}
+
 TEST_F(BansTest, AWrongNameBansNobody) {
   config.members[1].name = "host3";
   start();

@@ -76,6 +76,8 @@ void BanKeeper::ban(const Asker& asker, const std::string& host) {
 void BanKeeper::heard(const Message& message) {
   core_.bans.note(message);
   if (core_.bug(PlantedBug::kGossipBans) && !std::holds_alternative<Gossip>(message.body)) return;
+  // A host that was removed as lost may be in the wrong hands, and must not shut the members out.
+  if (membership_.known() && !membership_.shows_to(message.from)) return;
   if (!message.bans.empty() && adopt(kinfs::merge(core_.bans.all(), message.bans))) save();
 }
 
