@@ -30,8 +30,9 @@ void say_what_lost_allows(const Json& status, const std::string& host) {
     if (stolen.at("name") == host || stolen.at("id") == host) return;
   }
   complain(
-      fmt::format("{0} can read nothing new, but its key stays valid: if it comes back, the changes and removals that "
-                  "were made on it reach all hosts. If it may be in the wrong hands, run: kinfs leave --stolen {0}",
+      fmt::format("{0} can read nothing new with its own key, but that key stays valid: if it comes back, the changes "
+                  "and removals that were made on it reach all hosts, and so do hosts that it has let in. If it may be "
+                  "in the wrong hands, run: kinfs leave --stolen {0}",
                   printable(host)));
 }
 

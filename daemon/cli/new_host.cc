@@ -160,7 +160,7 @@ bool NewHost::is_mounted() const {
   return std::find(all.begin(), all.end(), absolute_path(options_.mount)) != all.end();
 }
 
-Result<void> NewHost::resume(bool is_same_job) {
+Result<void> NewHost::resume(bool is_same_job, const std::function<Result<void>()>& ask_again) {
   const auto is_there = [](const std::string& path) { return ::access(path.c_str(), F_OK) == 0; };
   const bool is_unfinished = is_there(unfinished_mark());
   const bool has_same_options = (options_.name.empty() || options_.name == config_.name) &&
@@ -170,6 +170,10 @@ Result<void> NewHost::resume(bool is_same_job) {
                         (is_unfinished || is_there(founding_mark()) || is_there(config_.data_dir + "/FORMAT"));
   if (!is_same_job || !has_same_options || !is_whole || (!is_unfinished && daemon_answers() && is_mounted())) {
     return fail(Errc::kExists, belongs_already());
+  }
+  // A host that was shut out, or removed while it was off, does not know that.
+  if (auto welcome = is_unfinished || !ask_again ? Result<void>() : ask_again(); !welcome) {
+    return fail(Errc::kExists, fmt::format("{}\nkinfs: {}", welcome.error().text, belongs_already()));
   }
   is_resumed_ = true;
   if (auto may = may_write_in(parent_of(file_)); !may) return may;

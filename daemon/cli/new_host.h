@@ -1,6 +1,7 @@
 // Sets up a host that does not belong to a cluster yet: key, configuration, data directory and kinfsd.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -28,7 +29,8 @@ class NewHost {
   bool is_configured() const { return config_.by_invitation; }
   /// Checks that the earlier run was for the same job (`is_same_job`, and the options), that it has left something
   /// undone, and that this can be done now. Fails with kExists if the host simply belongs to a cluster.
-  Result<void> resume(bool is_same_job);
+  /// `ask_again` is called if an earlier setup was complete, and fails if the cluster refuses this host now.
+  Result<void> resume(bool is_same_job, const std::function<Result<void>()>& ask_again = {});
 
   /// Decides on everything in the configuration but the other hosts, and checks that kinfsd and the mount can start
   /// with it. Changes nothing.

@@ -95,6 +95,17 @@ Result<void> be_admitted(NewHost& host, cluster::Invitation& invitation, bool ro
   return host.write_config(others);
 }
 
+/// Fails if the host that invites refuses this configured host. That host need not be in reach.
+Result<void> ask_again(NewHost& host, cluster::Invitation invitation) {
+  auto keys = host.keys();
+  if (!keys) return pass(std::move(keys));
+  const Member member{cluster::node_id_of(keys->public_key), host.config().name, host.config().address,
+                      keys->public_key};
+  auto admitted = ask_at(addresses_of(invitation), invitation, {member, false});
+  if (!admitted && admitted.error().code == Errc::kRefused) return pass(std::move(admitted));
+  return {};
+}
+
 /// The steps of `kinfs init` up to the configuration.
 Result<void> found_cluster(NewHost& host, std::uint32_t copies) {
   if (auto planned = host.plan(new_cluster_id(), copies, ""); !planned) return planned;
@@ -219,7 +230,8 @@ int join(const JoinOptions& options) {
   if (!host) return give_up(host.error());
   const auto& config = host->config();
   const auto ready = host->is_configured()
-                         ? host->resume(!config.members.empty() && config.cluster_id == invitation->cluster_id)
+                         ? host->resume(!config.members.empty() && config.cluster_id == invitation->cluster_id,
+                                        [&] { return ask_again(*host, *invitation); })
                          : be_admitted(*host, *invitation, options.roaming);
   if (!ready) return give_up(ready.error());
   if (auto started = host->start(); !started) return stop_half_done(started.error());

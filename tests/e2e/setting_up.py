@@ -98,6 +98,16 @@ class SettingUp(joining.Joining):
         self.two.kill("kinfsd")
         self.says(self.two.run("kinfs", "join", self.invite(self.one)), REFUSED, "If this host has left")
 
+    def test_a_repeat_on_a_host_that_was_shut_out_is_refused(self):
+        self.join(self.two, self.code)
+        self.two.kill("kinfsd")
+        self.one.must("kinfs", "leave", "--stolen", self.two.name)
+        self.says(self.two.run("kinfs", "join", self.invite(self.one), "--mount", SHARED), REFUSED, "stolen")
+
+    def test_a_pasted_code_can_be_withdrawn(self):
+        self.one.must("kinfs", "invite", "--withdraw", f"{self.code[:40]}\n{self.code[40:]}.")
+        self.says(self.two.run("kinfs", "join", self.code), REFUSED, "withdrawn")
+
     def test_a_host_that_has_moved_invites_with_todays_address(self):
         self.one.must("sh", "-c", "ip address flush dev eth0 && ip address add 192.0.2.11/24 dev eth0")
         done = self.one.run("kinfs", "invite", "--valid", "1h30min")

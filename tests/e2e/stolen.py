@@ -111,7 +111,7 @@ class Theft(Joining):
         desktop.kill("kinfsd", "mount.kinfs")
         wait_until(lambda: [h["state"] for h in server.status()["hosts"]] == ["up", "down", "down"], 20, server.log)
         self.says(server.run("timeout", str(e2e.SLACK + 1), "kinfs", "leave", "--lost", "host3", "--force"), None,
-                  "its key stays valid", "kinfs leave --stolen host3", "run: kinfs leave --lost host2 --force")
+                  "key stays valid", "kinfs leave --stolen host3", "run: kinfs leave --lost host2 --force")
         self.says(server.run("kinfs", "status"), ATTENTION, "run: kinfs leave --lost host2 --force")
         desktop.start()
         self.settled(server, desktop)

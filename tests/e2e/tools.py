@@ -133,6 +133,8 @@ class Tools(LabTest):
             os.mkdir(os.path.join(directory, "m"))
             socket = self.lab.state("host1", "kinfsd.sock")
             must(e2e.program("mount.kinfs"), "home", "m", "-o", f"socket={socket}", cwd=directory)
+            device = os.stat(os.path.join(directory, "m")).st_dev
+            os.unlink(f"/run/kinfs-mount.{os.major(device)}:{os.minor(device)}")  # older mounts leave no such note
             done = e2e.kinfs("umount", os.path.join(directory, "m"))
             self.assertEqual(done.returncode, 1, done.stderr)
             self.assertIn(b"was not found", done.stderr)

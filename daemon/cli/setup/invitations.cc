@@ -5,6 +5,7 @@
 #include "cluster/wire/invitation.h"
 #include "cluster/wire/key_pair.h"
 #include "daemon/cli/session.h"
+#include "daemon/cli/setup/pasted_code.h"
 #include "daemon/invitations.h"
 
 namespace kinfs::daemon {
@@ -31,7 +32,7 @@ int list_invitations(Session& session, bool as_json) {
 }
 
 int withdraw_invitations(Session& session, const std::string& word) {
-  const auto code = cluster::decode_invitation(word);
+  const auto code = find_invitation(word);
   const auto id = code ? Invitations::id_of_key(cluster::key_pair_of(code->secret_key).public_key) : word;
   const auto answer = session.admin("withdraw", {id});
   if (!answer && code && answer.error().code == Errc::kNotFound) {
