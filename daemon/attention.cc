@@ -56,7 +56,10 @@ std::vector<std::string> needs_attention(const cluster::Node& node, const std::s
   say_if(node.counters().dot_clashes != 0, "has a damaged history");
   say_if(node.incomplete() != 0 || node.lacks_blocks(), "is incomplete");
   if (node.layouts().changing()) out.emplace_back("the members are changing");
-  if (!node.space().waits_for.empty()) out.emplace_back("no space is freed until all hosts are up");
+  // Not during an upgrade, which waits before each host until nothing needs attention.
+  if (const auto space = node.space(); !space.waits_for.empty() && !space.older_member) {
+    out.emplace_back("no space is freed until all hosts are up");
+  }
   if (host.is_clock_wrong) out.emplace_back("a clock is wrong");
   return out;
 }

@@ -60,18 +60,20 @@ void print_removals(const Json& s, const std::string& self) {
 
 void print_space(const Json& s, const std::string& self) {
   const auto space = s.value("space", Json::object());
+  const bool has_fixed_list = !s.value("cluster", Json::object()).value("by_invitation", true);
   for (const auto& kept : space.value("kept", Json::array())) {
+    const auto host = text_at(kept, "host");
     fmt::print(
-        "space kept        {0} on {1} for {2}, which is away and may have edited versions that were replaced since; if "
-        "it is gone for good, run: kinfs leave --lost {2}\n",
-        bytes_words(kept.at("bytes").get<std::uint64_t>()), self, text_at(kept, "host"));
+        "space kept        {} on {} for {}, which is away and may have edited versions that were replaced since{}\n",
+        bytes_words(kept.at("bytes").get<std::uint64_t>()), self, host,
+        has_fixed_list ? "" : "; if it is gone for good, run: kinfs leave --lost " + host);
   }
   const auto away = space.value("waits_for", std::vector<std::string>());
   if (away.empty()) return;
   const auto older = text_at(space, "older_host", "");
-  fmt::print("space kept        all of it, until {} {} back, since {}\n", fmt::join(away, ", "),
+  fmt::print("space kept        all of it, until {} {} back; {}\n", fmt::join(away, ", "),
              away.size() == 1 ? "is" : "are",
-             older.empty() ? "there are more than eight near hosts" : older + " runs an older kinfs: upgrade it");
+             older.empty() ? "see \"Disk space\" in kinfs(7)" : older + " runs an older kinfs: upgrade it");
 }
 
 void print_damage(const Json& s, const std::string& self) {
@@ -287,9 +289,12 @@ std::string obstacle_of(const Json& task) {
     down.push_back(fmt::format("{} is down, and the change ends when it is back. If it is gone for good, run: {}",
                                text_at(host, "host"), text_at(host, "command")));
   }
-  if (!task.contains("obstacle")) return fmt::format("{}", fmt::join(down, "; "));
-  const auto& obstacle = task.at("obstacle");
-  return fmt::format("{} says: {}", printable(text_at(obstacle, "host")), printable(text_at(obstacle, "error")));
+  if (task.contains("obstacle")) {
+    const auto& obstacle = task.at("obstacle");
+    down.insert(down.begin(), fmt::format("{} says: {}", printable(text_at(obstacle, "host")),
+                                          printable(text_at(obstacle, "error"))));
+  }
+  return fmt::format("{}", fmt::join(down, "; "));
 }
 
 Result<Json> follow_status(const std::string& socket, const std::function<std::string(const Json&, Session&)>& left) {

@@ -162,6 +162,45 @@ TEST_F(ContactsTest, ALaterInventoryByAnotherMemberEndsTheOwnRecord) {
   EXPECT_FALSE(has("when it left"));
 }
 
+TEST_F(ContactsTest, WhatAMemberHasPassedOnGoesWhenThatMemberIsLeftToAnotherOne) {
+  replies[kLaptop].needs = {need("second-hand", kDesktop)};
+  save("second-hand");
+  save("later");
+  present.erase(kDesktop);
+  play(3);
+  leave(kLaptop);
+  play();
+  EXPECT_TRUE(has("second-hand"));
+  replies[kDesktop].contacts = {{kLaptop, Hlc::from_ms(now.wall_ms), {}}};
+  present.insert(kDesktop);
+  play();
+  EXPECT_FALSE(has("second-hand"));
+}
+
+TEST_F(ContactsTest, AHostThatSleptInAWriteGivesNoInventoryAtFirst) {
+  node->request(1, PutBlockRequest{key_of("half a file"), share("half a file"), {}}, 1000, now);
+  run();
+  play(1);
+  now.slept_ms += 3'600'000;
+  receive(kDesktop, 7, ListNeeds{{}, config.reclaim_after_ms});
+  EXPECT_TRUE(std::holds_alternative<Refusal>(sent.back().body));
+  play(3);
+  EXPECT_TRUE(inventory_for(kDesktop).needs.empty());
+}
+
+TEST_F(ContactsTest, NothingGoesDuringACutWhereNotEachHostHasAllRows) {
+  config.members.push_back({NodeId{4}, "host4", "test", Bytes(32, 4)});
+  Batch fresh;
+  fresh.meta = disk.meta().value().value();
+  fresh.meta->layouts = {};
+  fresh.meta->members.clear();
+  ASSERT_TRUE(disk.apply(fresh));
+  start();
+  present.clear();
+  play();
+  EXPECT_EQ(node->space().waits_for.size(), 3U);
+}
+
 TEST_F(ContactsTest, AnIdleClusterTakesNoInventories) {
   save("one");
   save("two");

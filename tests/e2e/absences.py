@@ -5,6 +5,7 @@
 import os
 
 import lab as e2e
+from hosts import SHARED
 from lab import read, wait_until, write
 from laptop import MIB, WithLaptop, on
 
@@ -16,13 +17,13 @@ PROGRAMS = ("kinfsd", "mount.kinfs")
 
 
 class Absences(WithLaptop):
-    def set_keep_time(self):
-        for host in self.hosts.all:
+    def set_keep_time(self, hosts=()):
+        for host in hosts or self.hosts.all:
             config = host.path("/etc/kinfs/kinfs.toml")
             setting = f"reclaim_after_s = {KEEP_SECONDS}"
             write(config, read(config).decode().replace("[cluster]\n", f"[cluster]\n{setting}\n"))
             host.kill(*PROGRAMS)
-        for host in self.hosts.all:
+        for host in hosts or self.hosts.all:
             host.start()
 
     def used_mib(self, host):
@@ -72,6 +73,9 @@ class NeverTogether(Absences):
             laptop.must("kinfs", "sync", timeout=600)
             self.assertTrue(read(on(laptop, "file")) == last)
             self.comes_to(laptop, SIZE if laptop is laptops[-1] else 2 * SIZE)
+            # Until then a program there may have the old version open.
+            until = laptop.status()["uptime_s"] + KEEP_SECONDS // 2 + KEEP_SECONDS // 4 + 3
+            wait_until(lambda: laptop.status()["uptime_s"] > until, KEEP_SECONDS + 5, "the laptop was on for a while")
             if laptop is not laptops[-1]:
                 others = {other.name for other in laptops[laptops.index(laptop) + 1:]}
                 wait_until(lambda: {kept["host"] for kept in laptop.status()["space"]["kept"]} == others,
@@ -93,6 +97,19 @@ class OneAway(Absences):
         for host in self.near:
             self.comes_to(host, SIZE)
             self.assertTrue(read(on(host, "file")) == last)
+
+    def test_a_host_joins_while_a_laptop_is_away(self):
+        self.begin(1)
+        server, laptop = self.near[0], self.add_laptop()
+        self.set_keep_time()
+        self.share("file", SIZE)
+        self.switch_off(laptop)
+        joiner = self.hosts.add(3)
+        joiner.run("kinfs", "join", server.must("kinfs", "invite").strip(), "--mount", SHARED)
+        self.set_keep_time([joiner])
+        self.assertNotEqual(server.status()["tasks"], [])
+        self.save_often(server)
+        self.comes_to(server, 2 * SIZE)
 
     def test_an_offline_edit_of_a_file_that_is_partly_there(self):
         self.begin(1)

@@ -68,6 +68,7 @@ class LostBlock(LabTest):
         os.mkdir(self.path(1, "music"))
         write(self.path(1, "music", "song"), content_of(20))
         write(self.path(1, "music", "whole"), content_of(40))
+        e2e.must("sync", self.path(1, "music", "whole"))  # else a start takes the damage for a power cut
         self.assertEqual(self.command("scrub")[0], 0)
         self.lab.lab("kill", 1)
         segment = self.lab.state("host1", "data", "blocks", "0000000001.blocks")

@@ -1,7 +1,7 @@
 """Tests that what an older release stored opens whole, and that hosts of two releases work together.
 
     older_release.py                     opens the clusters in tests/e2e/releases/
-    older_release.py --make FILE         makes such a file with the programs in KINFS_BIN; hosts roam if its name says so
+    older_release.py --make FILE         makes such a file with the programs in KINFS_BIN; hosts roam if FILE says so
     older_release.py --with FOLDER       hosts with the programs in KINFS_BIN work together with those in FOLDER
 
 A file in releases/ is the state of three hosts, with a list of what a mount showed.

@@ -272,7 +272,15 @@ void Office::calm() {
 void Office::check_space_while_away() {
   const auto away = static_cast<std::size_t>(world_.between(1, std::ssize(desks_) - 1));
   world_.isolate(away);
-  world_.run_until(world_.now_us() + 3 * kSecondUs);
+  for (std::size_t host = 0; host < desks_.size(); ++host) {
+    const auto is_missed = [&](const cluster::PeerView& p) {
+      return p.member.node == world_.id_of(away) && p.suspected;
+    };
+    for (int second = 0; host != away && second < 90 && std::ranges::none_of(world_.node(host).peers(), is_missed);
+         ++second)
+      world_.run_until(world_.now_us() + kSecondUs);
+  }
+  world_.run_until(world_.now_us() + kSecondUs);
   const Bytes name = "busy";
   documents_[name] = name;
   for (int i = 0; i < 10; ++i) {

@@ -41,8 +41,14 @@ std::optional<NodeId> Contacts::older_member() const {
   return std::nullopt;
 }
 
+bool Contacts::may_return(NodeId node) const { return core_.placement.hosts().contains(node) && !core_.bans.has(node); }
+
 bool Contacts::may_be_kept() const {
-  return core_.config.reclaim_after_ms != 0 && core_.placement.head().near_hosts() <= kMostKeepers && !older_member();
+  const auto has_all_rows = [](const Layout& layout) {
+    return layout.keepers(ItemKind::kRow, 0).size() == layout.hosts();
+  };
+  return core_.config.reclaim_after_ms != 0 && has_all_rows(core_.placement.head()) &&
+         has_all_rows(core_.placement.reading()) && !older_member();
 }
 
 /// `has_past`: members may have learned of anything here. `clock` is above what they have sent so far.
@@ -61,8 +67,7 @@ void Contacts::tick() {
   } else if (has_changed) {
     begin(core_.clock.last(), true);
   }
-  const auto& hosts = core_.placement.hosts();
-  has_changed |= std::erase_if(book_.members, [&](const auto& entry) { return !hosts.contains(entry.first); }) != 0;
+  has_changed |= std::erase_if(book_.members, [this](const auto& entry) { return !may_return(entry.first); }) != 0;
   for (auto& [node, contact] : book_.members) {
     if (contact.left != Contact::kPresent || core_.peers.healthy(node)) continue;
     // A member that is heard and does not answer still learns of versions: this node answers it.
@@ -77,7 +82,7 @@ void Contacts::tick() {
 }
 
 void Contacts::heard(NodeId node, Hlc clock) {
-  if (!book_.is_kept || !core_.placement.hosts().contains(node)) return;
+  if (!book_.is_kept || !may_return(node)) return;
   auto& heard = heard_[node];
   heard = {std::max(heard.clock, clock), core_.now.mono_ms};
   auto& contact = book_.members[node];
@@ -103,6 +108,7 @@ void Contacts::sent_block(NodeId node, std::uint64_t age_ms) {
 
 void Contacts::listed(NodeId node, std::uint64_t began_at, Hlc clock, const std::vector<ContactClocks>& theirs,
                       Batch batch) {
+  if (!book_.members.contains(node)) return;  // the record has ended meanwhile
   const auto before = book_;
   auto& contact = book_.members[node];
   contact.listed_at = began_at;
@@ -148,9 +154,8 @@ std::vector<NodeId> Contacts::keepers_of(const TreeRef& ref) const {
   std::vector<NodeId> out;
   if (!book_.is_kept || ref.unused_since == 0 || core_.bug(PlantedBug::kForgetAbsent)) return out;
   if (ref.kept_for != NodeId{}) {
-    // One that a third member has named outlives that member: nobody else may know of it.
-    const bool stays = ref.named_by == ref.kept_for ? book_.members.contains(ref.kept_for)
-                                                    : core_.placement.hosts().contains(ref.kept_for);
+    // The member that has taken a later inventory of the namer knows the tree too. Nobody may if the namer is gone.
+    const bool stays = may_return(ref.kept_for) && (book_.members.contains(ref.named_by) || !may_return(ref.named_by));
     if (stays) out.push_back(ref.kept_for);
   } else if (ref.holder.empty()) {
     for (const auto& [node, contact] : book_.members) {
@@ -162,9 +167,9 @@ std::vector<NodeId> Contacts::keepers_of(const TreeRef& ref) const {
 
 std::vector<NodeId> Contacts::senders_of(std::uint64_t put_at) const {
   std::vector<NodeId> out;
+  if (put_at == 0 || core_.bug(PlantedBug::kForgetAbsent) || core_.bug(PlantedBug::kReclaimYoung)) return out;
   for (const auto& [node, contact] : book_.members) {
-    const bool is_theirs = put_at != 0 && contact.sent_from <= put_at && put_at <= contact.sent_until;
-    if (is_theirs && !core_.bug(PlantedBug::kForgetAbsent)) out.push_back(node);
+    if (contact.sent_from <= put_at && put_at <= contact.sent_until) out.push_back(node);
   }
   return out;
 }

@@ -11,8 +11,8 @@
 // Each node keeps such a record of each member that it has met. If another member has taken a later inventory, this
 // node leaves the absent one to it: that member names the trees in its own inventories.
 //
-// There is no record while a member runs a release without inventories, nor among more than kMostKeepers near hosts,
-// where each host would copy the references of all others. Blocks are then erased only while all members answer.
+// There is no record while a member runs a release without inventories, nor unless each host keeps all rows: an owner
+// of blocks would not learn of their versions. Blocks are then erased only while all members answer.
 //
 // Threading: none.
 #pragma once
@@ -58,6 +58,7 @@ class Contacts {
     std::int64_t mono_ms = 0;
   };
   std::uint64_t next_departure();
+  bool may_return(NodeId node) const;
   bool may_be_kept() const;
   void begin(Hlc clock, bool has_past);
   void save(std::uint64_t origin, Batch batch = {});

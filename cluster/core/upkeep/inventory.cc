@@ -32,7 +32,7 @@ void Inventory::tick() {
   std::erase_if(members_, [&](const auto& entry) { return !is_present(entry.first); });
   for (const auto& [node, contact] : contacts) {
     const auto stamp = core_.peers.needs_stamp(node);
-    if (!is_present(node) || !stamp || core_.placement.history().changing()) continue;
+    if (!is_present(node) || !stamp) continue;
     auto& member = members_[node];
     if (member.walk && member.walk->deadline_ms <= core_.now.mono_ms) give_up(member);
     if (member.walk || core_.now.mono_ms < member.next_ms || !is_due(node, member)) continue;
@@ -150,6 +150,7 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
   if (question.for_ms != core_.config.reclaim_after_ms) {
     return answer(Refusal{Error{Errc::kRefused, "references are kept for another time here"}});
   }
+  if (refs_.may_have_slept_in_a_write()) return answer(Refusal{Error{Errc::kBusy, "this host has just woken"}});
   const auto page = core_.store.tree_refs({}, question.after, kRefsPerPage);
   if (!page) return answer(Refusal{page.error()});
   ListNeedsReply reply{.contacts = contacts_.clocks()};

@@ -14,6 +14,7 @@ constexpr std::size_t kStepsPerRound = 16;  // each reads a block that is a node
 constexpr std::size_t kBlocksPerStep = 32;  // that are erased
 constexpr std::size_t kRefsPerAnswer = 512;
 constexpr std::int64_t kPassesPerTime = 2;
+constexpr std::int64_t kMostPauseTimes = 4;  // between two looks at unsettled files
 constexpr std::int64_t kRestPerPass = 3;     // times as long as the pass
 constexpr std::int64_t kFirstPassIn = 16;    // that part of the time after a start: some hosts never run for long
 
@@ -27,17 +28,20 @@ std::vector<NodeId> Reclaimer::away() const {
   return out;
 }
 
+/// A disk that has lost rows may have lost references for members that are away.
+bool Reclaimer::bears_absence() const { return contacts_.are_kept() && !core_.dots.lacks_any(); }
+
 bool Reclaimer::may_go_on() const {
   const auto& history = core_.placement.history();
-  if (history.changing() || !history.is_member(core_.config.self) || refs_.has_just_woken()) return false;
-  // A disk that has lost rows may have lost references for members that are away.
-  if (contacts_.are_kept() && !core_.dots.lacks_any()) return true;
-  return away().empty() && core_.now.mono_ms >= settled_ms_;
+  if (!history.is_member(core_.config.self) || refs_.has_just_woken()) return false;
+  // A change of members lasts for as long as any member is away. A host that joins has not all rows yet.
+  if (bears_absence()) return core_.placement.reading().keeps(core_.config.self, ItemKind::kRow, 0);
+  return !history.changing() && away().empty() && core_.now.mono_ms >= settled_ms_;
 }
 
 /// Among the owners in reach.
 bool Reclaimer::is_first_owner(std::uint16_t partition) const {
-  const auto owners = core_.placement.head().owners(partition);
+  const auto owners = core_.placement.reading().owners(partition);
   const auto first = std::ranges::find_if(owners, [this](NodeId node) { return core_.peers.healthy(node); });
   return first != owners.end() && *first == core_.config.self;
 }
@@ -46,7 +50,7 @@ bool Reclaimer::looks_at(std::uint16_t partition) const {
   if (core_.store.sum(ItemKind::kBlock, partition).items == 0) return false;
   if (is_first_owner(partition)) return true;
   if (core_.is_short_of_room) return !core_.bug(PlantedBug::kKeepWhenShort);
-  return contacts_.are_kept() && core_.keeps(ItemKind::kBlock, partition);
+  return contacts_.are_kept();  // also a stand-in, which keeps blocks for as long as their owner is away
 }
 
 SpaceView Reclaimer::view() const {
@@ -56,7 +60,7 @@ SpaceView Reclaimer::view() const {
       if (core_.placement.hosts().contains(node) && !core_.peers.healthy(node)) out.kept_bytes[node] += bytes;
     }
   }
-  if (!contacts_.are_kept() && core_.config.reclaim_after_ms != 0) out.waits_for = away();
+  if (!bears_absence() && core_.config.reclaim_after_ms != 0) out.waits_for = away();
   out.older_member = contacts_.older_member();
   return out;
 }
@@ -73,7 +77,12 @@ void Reclaimer::tick() {
   const bool is_changing = core_.placement.history().changing();
   if (is_changing || !away().empty()) settled_ms_ = core_.now.mono_ms + refs_.settle_ms();
   // Then this host may become the one that looks at a block, without any change to the file.
-  if (is_changing || !contacts_.are_kept()) core_.changed_files.add_all();
+  const std::tuple layouts(core_.placement.head().id(), core_.placement.reading().id(), is_changing);
+  if (std::exchange(layouts_, layouts) != layouts || !contacts_.are_kept()) core_.changed_files.add_all();
+  if (book_ != core_.dots.contacts()) {
+    book_ = core_.dots.contacts();
+    unsettled_ms_ = unsettled_pause_ms_ = 0;
+  }
   if (next_ms_ == 0) next_ms_ = core_.now.mono_ms + after_ms / kFirstPassIn;
   if (work_ && !may_go_on()) give_up();
   if (work_ && work_->deadline_ms != 0 && work_->deadline_ms <= core_.now.mono_ms) {
@@ -93,7 +102,7 @@ void Reclaimer::go_on() {
     if (!work_) continue;
     if (work_->unmet.empty()) {
       // All of them are needed. A reference here says when that ends, and one on another host does not.
-      if (work_->asked) core_.changed_files.add(work_->of.file_id);
+      if (work_->asked) unsettled_.insert(work_->of.file_id);
       work_.reset();
     } else if (work_->fetch) {
       return;
@@ -115,12 +124,7 @@ void Reclaimer::go_on() {
 bool Reclaimer::next_work() {
   while (queue_.empty()) {
     if (core_.now.mono_ms < next_ms_ || steps_ == 0) return false;
-    if (!files_) {
-      // The store must show each change that the pass takes over.
-      if (core_.changed_files.empty() || !core_.is_carried_out()) return false;
-      files_ = core_.changed_files.take();
-      began_ms_ = core_.now.mono_ms;
-    }
+    if (!files_ && !begin_pass()) return false;
     if (partition_ == kPartitions) {
       end_pass();
       return false;
@@ -140,6 +144,20 @@ bool Reclaimer::next_work() {
   }
   begin(std::move(queue_.front()));
   queue_.pop_front();
+  return true;
+}
+
+/// False: there is nothing to look at now.
+bool Reclaimer::begin_pass() {
+  if (!core_.is_carried_out()) return false;  // the store must show each change that the pass takes over
+  if (core_.changed_files.empty() && (unsettled_.empty() || core_.now.mono_ms < unsettled_ms_)) return false;
+  const std::int64_t after_ms = core_.config.reclaim_after_ms;
+  const auto doubled_ms = std::clamp(2 * unsettled_pause_ms_, after_ms / kPassesPerTime, kMostPauseTimes * after_ms);
+  unsettled_pause_ms_ = core_.changed_files.empty() ? doubled_ms : 0;
+  unsettled_ms_ = core_.now.mono_ms + unsettled_pause_ms_;
+  for (const auto& file_id : std::exchange(unsettled_, {})) core_.changed_files.add(file_id);
+  files_ = core_.changed_files.take();
+  began_ms_ = core_.now.mono_ms;
   return true;
 }
 
@@ -201,7 +219,7 @@ void Reclaimer::begin(Work work) {
 }
 
 void Reclaimer::give_up() {
-  core_.changed_files.add(work_->of.file_id);
+  unsettled_.insert(work_->of.file_id);
   work_.reset();
 }
 
@@ -327,7 +345,7 @@ void Reclaimer::finish() {
   give_up();  // the next pass looks at the blocks that are left
   steps_ -= std::min(steps_, 1 + set.hashes.size() / kBlocksPerStep);
   const auto partition = partition_of(set.volume, block_partition_key(set.key({})));
-  for (const auto keeper : core_.placement.head().keepers(ItemKind::kBlock, partition)) {
+  for (const auto keeper : core_.placement.keepers(ItemKind::kBlock, partition)) {
     if (!contains(asked, keeper) || !is_first_owner(partition)) continue;
     const auto id = core_.new_id();
     core_.send(id, keeper, id, core_.config.request_timeout_ms, Reclaim{set});
@@ -358,7 +376,7 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   const auto answer = [&](Body body) {
     core_.send(origin, message.from, message.id, core_.patience_ms(message.from), std::move(body));
   };
-  if (history.changing() || history.head().id != message.layout) {
+  if ((history.changing() && !contacts_.are_kept()) || history.head().id != message.layout) {
     return answer(Refusal{Error{Errc::kRefused, "the members are changing"}});
   }
   if (of.for_ms != core_.config.reclaim_after_ms) {
@@ -383,8 +401,8 @@ void Reclaimer::reclaim(const Message& message, const Reclaim& what) {
   // While hosts may be away, any owner may be the first one in the sender's reach.
   const bool is_first =
       contacts_.are_kept() ? core_.placement.owns(message.from, partition) : owners.front() == message.from;
-  const bool knows = !history.changing() && history.head().id == message.layout &&
-                     core_.keeps(ItemKind::kBlock, partition) && is_first;
+  const bool knows = (!history.changing() || contacts_.are_kept()) && history.head().id == message.layout &&
+                     !refs_.has_just_woken() && core_.keeps(ItemKind::kBlock, partition) && is_first;
   if (knows) erase(what.blocks);
 }
 

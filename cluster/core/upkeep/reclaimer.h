@@ -1,7 +1,7 @@
 // Erases blocks that no version needs: blocks of files that were removed or written over, and blocks that were put for
 // a version that never came.
 //
-// Each host that keeps a block looks at it from time to time, and again only after a change to its file. A block is
+// Each host that has a block looks at it from time to time, and again only after a change to its file. A block is
 // needed in three cases:
 //  - It was put lately, by the host's own age (Store::put_block): a version that names it may be on its way.
 //  - A tree of blocks leads to it, and any member has a reference to the tree (tree_refs.h): an owner of the row, a
@@ -37,6 +37,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <vector>
 
 #include "cluster/core/core.h"
@@ -86,12 +87,14 @@ class Reclaimer {
   using KeptBytes = std::map<Bytes, std::map<NodeId, std::uint64_t>>;  // by file id and member
 
   std::vector<NodeId> away() const;
+  bool bears_absence() const;
   bool may_go_on() const;
   bool is_first_owner(std::uint16_t partition) const;
   bool looks_at(std::uint16_t partition) const;
   bool is_old(std::uint64_t put_at) const;
   void go_on();
   bool next_work();
+  bool begin_pass();
   void end_pass();
   void take(const std::vector<Item>& items);
   void begin(Work work);
@@ -111,6 +114,11 @@ class Reclaimer {
   const Contacts& contacts_;
   const TreeRefs& refs_;
   std::optional<ChangedFiles> files_;  // of the present pass
+  // Files with blocks whose use may end without any change here. They are looked at less and less often.
+  std::set<Bytes> unsettled_;
+  std::int64_t unsettled_ms_ = 0, unsettled_pause_ms_ = 0;
+  ContactBook book_;                              // as in the last tick
+  std::tuple<LayoutId, LayoutId, bool> layouts_;  // the same: the head, the one for reads, and whether they change
   KeptBytes kept_, kept_in_pass_;
   std::uint32_t partition_ = 0;  // the present one; kPartitions: the pass has ended
   Bytes after_;                  // blocks up to this key of the partition are done

@@ -30,7 +30,7 @@ void TreeRefs::hold(const Asker& asker, HoldTreesRequest request) {
   for (auto& tree : request.trees) {
     if (core_.config.reclaim_after_ms == 0) break;
     batch.put_refs.push_back({std::move(tree), {request.volume, {}, {}}, kHolder, core_.age_ms()});
-    is_wanted_ = true;
+    runs_out(batch.put_refs.back());
   }
   core_.on_save_failure(origin, [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); });
   core_.save(origin, std::move(batch));
@@ -49,16 +49,36 @@ void TreeRefs::notice_sleep() {
     settled_ms_ = core_.now.mono_ms + settle_ms();
   }
   if (core_.now.mono_ms >= settled_ms_) asleep_at_.reset();
+  if (blocks_put_ != core_.counters.blocks_put) block_put_ms_ = core_.now.mono_ms;
+  blocks_put_ = core_.counters.blocks_put;
+}
+
+bool TreeRefs::has_just_woken() const { return asleep_at_ || (tick_at_ != 0 && core_.age_ms() - tick_at_ > kSleptMs); }
+
+/// Time::mono_ms does not count the sleep.
+bool TreeRefs::may_have_slept_in_a_write() const {
+  const bool put_lately = block_put_ms_ && core_.now.mono_ms - *block_put_ms_ < core_.config.reclaim_after_ms;
+  return has_just_woken() && (put_lately || blocks_put_ != core_.counters.blocks_put);
+}
+
+/// For how long after its end a reference may stand for an open file. A mount that has not held a file for half of the
+/// time puts its blocks again (fs/files/block_holder.h).
+std::uint64_t TreeRefs::open_for_ms(const TreeRef& ref) const {
+  return ref.holder.empty() ? core_.config.reclaim_after_ms / 2 : core_.config.reclaim_after_ms;
+}
+
+/// Asks for a sweep when `ref` is named in no inventory any more, or else when it can be dropped.
+void TreeRefs::runs_out(const TreeRef& ref) {
+  const auto at = ref.unused_since + (may_be_open(ref) ? open_for_ms(ref) : core_.config.reclaim_after_ms);
+  runs_out_at_ = std::min(runs_out_at_.value_or(at), at);
 }
 
 bool TreeRefs::has_run_out(const TreeRef& ref, std::uint64_t after_ms) const {
   return ref.unused_since != 0 && ref.unused_since + after_ms <= asleep_at_.value_or(tick_at_);
 }
 
-/// A mount that has not held a file for half of the time puts its blocks again (fs/files/block_holder.h).
 bool TreeRefs::may_be_open(const TreeRef& ref) const {
-  const auto after_ms = core_.config.reclaim_after_ms;
-  return ref.kept_for == NodeId{} && !has_run_out(ref, ref.holder.empty() ? after_ms / 2 : after_ms);
+  return ref.kept_for == NodeId{} && !has_run_out(ref, open_for_ms(ref));
 }
 
 void TreeRefs::sweep_again(bool at_once) {
@@ -80,9 +100,12 @@ void TreeRefs::tick() {
   if (!sweep_) {
     if (syncs_ || core_.now.mono_ms < next_ms_) return;
     const auto& book = core_.dots.contacts();
-    if (!is_wanted_ && saves_ == core_.row_saves() && book == swept_book_) return;
+    const bool some_run_out = runs_out_at_ && *runs_out_at_ <= tick_at_;
+    core_.needs_stamp += some_run_out;
+    if (!is_wanted_ && !some_run_out && saves_ == core_.row_saves() && book == swept_book_) return;
     sweep_ = Sweep{{}, core_.now.mono_ms, book.departures != swept_book_.departures, {}};
     is_wanted_ = false;
+    runs_out_at_.reset();
     saves_ = core_.row_saves();
     swept_book_ = book;
   }
@@ -108,8 +131,9 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
   const auto keepers = contacts_.keepers_of(ref);
   const bool has_time = !is_named && !has_run_out(ref, core_.config.reclaim_after_ms);
   if (!has_time && keepers.empty()) return batch.drop_refs.push_back(std::move(ref));
+  if (has_time && since != 0) runs_out(ref);
   // A row that is missing here counts as in use, and may turn out to be removed without any save.
-  is_wanted_ |= has_time && (since != 0 || core_.dots.lacks_any());
+  is_wanted_ |= core_.dots.lacks_any();
   (is_named ? sweep_->kept.named : sweep_->kept.replaced).insert(keepers.begin(), keepers.end());
   if (is_named) sweep_->kept.named.insert(ref.named_by);
   // The reclaimer counts what is kept for members that are away.

@@ -42,7 +42,9 @@ class TreeRefs {
   /// Whether a program of this host may write on top of the tree of a reference that is not live.
   bool may_be_open(const TreeRef& ref) const;
   /// Whether this host has just woken, and its mounts may not have named their open files yet.
-  bool has_just_woken() const { return asleep_at_.has_value(); }
+  bool has_just_woken() const;
+  /// Whether that is so, and clients put blocks shortly before the sleep. No reference may name these yet.
+  bool may_have_slept_in_a_write() const;
   /// The time that mounts get for that.
   std::int64_t settle_ms() const;
 
@@ -62,6 +64,8 @@ class TreeRefs {
     Kept kept;
   };
   void notice_sleep();
+  std::uint64_t open_for_ms(const TreeRef& ref) const;
+  void runs_out(const TreeRef& ref);
   bool has_run_out(const TreeRef& ref, std::uint64_t after_ms) const;
   void sweep(TreeRef ref, Batch& batch);
   void end_sweep();
@@ -79,6 +83,9 @@ class TreeRefs {
   std::optional<std::uint64_t> asleep_at_;  // the age before the last sleep, until settled_ms_
   std::uint64_t tick_at_ = 0;               // the age in the last tick
   std::int64_t settled_ms_ = 0;
+  std::uint64_t blocks_put_ = 0;              // Counters::blocks_put in the last tick
+  std::optional<std::int64_t> block_put_ms_;  // when that changed last
+  std::optional<std::uint64_t> runs_out_at_;  // the age at which the next reference runs out
 };
 
 }  // namespace kinfs::cluster
