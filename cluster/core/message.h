@@ -60,6 +60,7 @@ struct AdminRequest {
 struct AdmitRequest {
   Member member;
   bool roams = false;
+  bool only_asks = false;  // whether the host is still a member: one that is none is refused
 };
 /// Removes a member, or changes its share of the data. Answered with Admitted as soon as the change cannot be lost; the
 /// data moves after that.

@@ -71,7 +71,7 @@ class Decoder {
       case wire::Request::kAdmin:
         return admin(*in.mutable_admin());
       case wire::Request::kAdmit:
-        return AdmitRequest{member(*in.mutable_admit()), in.admit().roams()};
+        return AdmitRequest{member(*in.mutable_admit()), in.admit().roams(), in.admit().only_asks()};
       case wire::Request::kSyncBlocks:
         return SyncBlocksRequest{block_set(*in.mutable_sync_blocks())};
       case wire::Request::kChangeMember:

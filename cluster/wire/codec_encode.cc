@@ -171,6 +171,7 @@ struct BodyWriter {
   void operator()(wire::Request* out, const AdmitRequest& in) {
     put(out->mutable_admit(), in.member);
     out->mutable_admit()->set_roams(in.roams);
+    out->mutable_admit()->set_only_asks(in.only_asks);
   }
   void operator()(wire::Request* out, const SyncBlocksRequest& in) { put(out->mutable_sync_blocks(), in.blocks); }
   void operator()(wire::Request* out, const HoldTreesRequest& in) {

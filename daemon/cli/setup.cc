@@ -101,7 +101,7 @@ Result<void> ask_again(NewHost& host, cluster::Invitation invitation) {
   if (!keys) return pass(std::move(keys));
   const Member member{cluster::node_id_of(keys->public_key), host.config().name, host.config().address,
                       keys->public_key};
-  auto admitted = ask_at(addresses_of(invitation), invitation, {member, false});
+  auto admitted = ask_at(addresses_of(invitation), invitation, {.member = member, .only_asks = true});
   if (!admitted && admitted.error().code == Errc::kRefused) return pass(std::move(admitted));
   return {};
 }

@@ -97,6 +97,7 @@ class SettingUp(joining.Joining):
         self.two.must("kinfs", "leave")
         self.two.kill("kinfsd")
         self.says(self.two.run("kinfs", "join", self.invite(self.one)), REFUSED, "If this host has left")
+        self.assertEqual([host["name"] for host in self.one.status()["hosts"]], [self.one.name])
 
     def test_a_repeat_on_a_host_that_was_shut_out_is_refused(self):
         self.join(self.two, self.code)

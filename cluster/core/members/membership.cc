@@ -180,7 +180,7 @@ void Membership::admit(const Asker& asker, AdmitRequest request) {
                         refused("this host is a member already, and is called " + known_as->name +
                                 ": go on with kinfs join --name " + known_as->name));
   }
-  auto error = objection(member);
+  auto error = request.only_asks ? refused("this host is no longer a member") : objection(member);
   if (!error && request.roams) error = objection_to_roaming();
   if (error) return core_.answer(core_.new_id(), asker, std::move(*error));
   Role role;
