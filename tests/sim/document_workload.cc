@@ -84,6 +84,7 @@ class Office {
   void make_documents();
   void work_until(std::int64_t end_us);
   void check_space_while_away();
+  void leave_with_an_open_file();
   void check_documents();
   void check_space();
   void unmount();
@@ -303,6 +304,29 @@ void Office::check_space_while_away() {
   calm();
 }
 
+/// A program on the last host keeps a version open that the others have replaced, and edits it after an absence. Only
+/// an inventory tells the others that the unchanged parts are needed.
+void Office::leave_with_an_open_file() {
+  const auto away = desks_.size() - 1;
+  const Bytes name = "open";
+  documents_[name] = name;
+  const auto must = [this](const auto& done) {
+    if (!done) result_.violations.push_back("a call on a file that stays open fails: " + done.error().text);
+    return done.has_value();
+  };
+  must(wait_for(write_whole(*desks_[0].mount, name, name, ++saves_, true)));
+  calm();
+  const auto file = wait_for(desks_[away].mount->open(fs::kRootNode, name, {.read = true, .write = true}, kWriter));
+  if (!must(file)) return;
+  must(wait_for(write_whole(*desks_[0].mount, name, name, ++saves_, true)));
+  world_.run_until(world_.now_us() + 3 * kReclaimAfterUs);
+  world_.isolate(away);
+  world_.run_until(world_.now_us() + 4 * kReclaimAfterUs);
+  calm();
+  must(wait_for(write_parts(*desks_[away].mount, file->handle, {{0, part_text(name, 0, ++saves_)}}, false)));
+  calm();
+}
+
 void Office::check_mount(std::size_t host) {
   auto& mount = *desks_[host].mount;
   const auto names = wait_for(mount.list(fs::kRootNode));
@@ -409,6 +433,7 @@ RunResult run_documents(const RunOptions& options) {
   office.make_documents();
   office.work_until(world.now_us() + world.between(4 * kReclaimAfterUs, 7 * kReclaimAfterUs));
   if (world.chance() < 0.25) office.check_space_while_away();
+  if (w.room_bytes && world.chance() < 0.25) office.leave_with_an_open_file();
   office.check_space();
   office.check_documents();
   office.unmount();
