@@ -15,7 +15,7 @@
 #include "daemon/held_blocks.h"
 #include "daemon/runner.h"
 #include "daemon/serve/space.h"
-#include "storage/damage.h"
+#include "storage/disk/damage.h"
 
 namespace kinfs::daemon {
 namespace {

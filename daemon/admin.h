@@ -45,7 +45,7 @@
 #include "daemon/pins.h"
 #include "daemon/reception.h"
 #include "daemon/runner.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 

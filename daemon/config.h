@@ -48,7 +48,7 @@
 #include <vector>
 
 #include "cluster/core/node.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

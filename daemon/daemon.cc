@@ -39,10 +39,10 @@
 #include "daemon/serve/host_log.h"
 #include "daemon/tree_care.h"
 #include "fs/mount/system_env.h"
-#include "storage/damage.h"
-#include "storage/data_directory.h"
-#include "storage/rocks_store.h"
-#include "storage/whole_file.h"
+#include "storage/base/whole_file.h"
+#include "storage/disk/damage.h"
+#include "storage/disk/data_directory.h"
+#include "storage/disk/rocks_store.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "daemon/config.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -1,7 +1,7 @@
 // The exit codes of kinfsd and kinfs. Frozen: scripts depend on them.
 #pragma once
 
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -10,7 +10,7 @@
 
 #include "cluster/core/node.h"
 #include "cluster/core/upkeep/tree_shape.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 

@@ -8,7 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cluster/net/zmq_transport.h"
-#include "storage/whole_file.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "cluster/wire/key_pair.h"
-#include "storage/result.h"
-#include "storage/version.h"
+#include "storage/base/result.h"
+#include "storage/model/version.h"
 
 namespace kinfs::daemon {
 

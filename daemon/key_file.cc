@@ -13,8 +13,8 @@
 #include <optional>
 #include <string_view>
 
-#include "storage/bytes.h"
-#include "storage/whole_file.h"
+#include "storage/base/bytes.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {

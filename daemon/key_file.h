@@ -7,7 +7,7 @@
 #include <string>
 
 #include "cluster/wire/key_pair.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -17,10 +17,10 @@
 #include "daemon/exit_code.h"
 #include "daemon/key_file.h"
 #include "daemon/usage.h"
-#include "storage/bytes.h"
-#include "storage/damage.h"
-#include "storage/heap.h"
-#include "storage/rocks_store.h"
+#include "storage/base/bytes.h"
+#include "storage/base/heap.h"
+#include "storage/disk/damage.h"
+#include "storage/disk/rocks_store.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "daemon/notify.h"
-#include "storage/damage.h"
-#include "storage/rocks_store.h"
+#include "storage/disk/damage.h"
+#include "storage/disk/rocks_store.h"
 
 namespace kinfs::daemon {
 

@@ -1,4 +1,4 @@
-// Repairs a damaged database: writes the readable part to a new one (storage/damage.h), and the other hosts send
+// Repairs a damaged database: writes the readable part to a new one (storage/disk/damage.h), and the other hosts send
 // the rest. If no other host has a copy, the damaged database stays in use, as far as it can be read, and `kinfs
 // status` reports the damage, until the operator gives up the unreadable part (kinfsd --salvage).
 //
@@ -9,7 +9,7 @@
 #include <string>
 
 #include "daemon/config.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 

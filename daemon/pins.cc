@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "storage/whole_file.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -12,7 +12,7 @@
 #include <cstdint>
 #include <string>
 
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 

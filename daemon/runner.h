@@ -24,7 +24,7 @@
 
 #include "cluster/core/node.h"
 #include "cluster/net/event_loop.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 

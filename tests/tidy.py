@@ -43,17 +43,15 @@ BANNED_SCRIPT = {
 PYTHON_SLEEP = ("sleep", r"\btime\.sleep\s*\(", "tests/e2e/lab.py", "wait_until() of tests/e2e/lab.py")
 
 ADAPTERS = {  # start of an include -> the files that may
-    "rocksdb/": {"storage/rocks_store.cc", "storage/rocks_items.cc", "storage/rocks_items.h", "storage/rocks_hooks.h",
-                 "storage/rocks_options.cc", "storage/rocks_options.h", "storage/rocks_salvage.cc",
-                 "storage/rocks_salvage.h", "storage/disk/rocks_errors.h", "storage/disk/rocks_order.cc",
-                 "storage/disk/rocks_order.h", "storage/disk/rocks_refs.cc", "storage/disk/rocks_refs.h",
-                 "tests/bench/block_bench.cc",
-                 "tests/storage/raw_database.cc"},
+    "rocksdb/": {f"storage/disk/rocks_{name}" for name in (
+        "store.cc", "items.cc", "items.h", "hooks.h", "options.cc", "options.h", "salvage.cc", "salvage.h", "errors.h",
+        "order.cc", "order.h", "refs.cc", "refs.h")} | {"tests/bench/block_bench.cc",
+                                                        "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_ops.cc"},
-    "cryptopp/": {"storage/bytes.cc"},
+    "cryptopp/": {"storage/base/bytes.cc"},
     "systemd/": {"daemon/notify.cc"},
-    "crypto++/": {"storage/bytes.cc"},
+    "crypto++/": {"storage/base/bytes.cc"},
 }
 
 # Parts of a folder -> the parts whose headers they may include. Between folders, the build holds the order.

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "client/task.h"
-#include "storage/key.h"
-#include "storage/result.h"
-#include "storage/store.h"
-#include "storage/version.h"
+#include "storage/base/result.h"
+#include "storage/disk/store.h"
+#include "storage/model/key.h"
+#include "storage/model/version.h"
 
 namespace kinfs {
 

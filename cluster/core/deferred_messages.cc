@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "cluster/core/node.h"
-#include "storage/damage.h"
+#include "storage/disk/damage.h"
 
 namespace kinfs::cluster {
 
@@ -55,7 +55,7 @@ class DotSource {
   Hlc floor(std::uint16_t partition) const { return meta_.floors.empty() ? Hlc{} : meta_.floors[partition]; }
   /// Sets the floor, and returns the record to save. It may always be lowered; reaper.h says when it may be raised.
   NodeMeta with_floor(std::uint16_t partition, Hlc floor);
-  /// Whether rows of that partition may be missing here that the other owners have (storage/damage.h).
+  /// Whether rows of that partition may be missing here that the other owners have (storage/disk/damage.h).
   bool lacks(std::uint16_t partition) const { return names_partition(meta_.incomplete, partition); }
   bool lacks_any() const {
     return std::any_of(meta_.incomplete.begin(), meta_.incomplete.end(), [](char bits) { return bits != 0; });

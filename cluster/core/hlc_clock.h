@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "storage/version.h"
+#include "storage/model/version.h"
 
 namespace kinfs::cluster {
 

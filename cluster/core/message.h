@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "client/client.h"
-#include "storage/layouts.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
+#include "storage/model/layouts.h"
 
 namespace kinfs::cluster {
 

@@ -363,7 +363,8 @@ class Node {
   void forget_lost();
   /// Damaged rows that wait for an owner which is away, or cannot read them either.
   std::size_t rows_waiting() const;
-  /// Partitions in which rows may be missing, until they have been compared with all other owners (storage/damage.h).
+  /// Partitions in which rows may be missing, until they have been compared with all other owners
+  /// (storage/disk/damage.h).
   std::size_t incomplete() const;
   /// Whether blocks may be missing, until they have been compared with all other members.
   bool lacks_blocks() const;

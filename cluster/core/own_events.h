@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <unordered_map>
 
-#include "storage/version.h"
+#include "storage/model/version.h"
 
 namespace kinfs::cluster {
 

@@ -6,7 +6,7 @@
 #include <functional>
 #include <memory>
 
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::cluster {
 

@@ -9,7 +9,7 @@
 #include "cluster/core/message.h"
 #include "cluster/net/zmq_line.h"
 #include "cluster/wire/invitation.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::cluster {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cluster/wire/key_pair.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::cluster {
 

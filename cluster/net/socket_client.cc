@@ -16,7 +16,7 @@
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/event_loop.h"
 #include "cluster/net/socket_client_impl.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

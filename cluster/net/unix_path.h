@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <string>
 
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::cluster {
 

@@ -3,7 +3,7 @@
 
 #include "cluster/wire/hop.h"
 #include "cluster/wire/wire.pb.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "cluster/wire/wire.pb.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::cluster {
 

@@ -4,7 +4,7 @@
 
 #include "cluster/wire/key_pair.h"
 #include "cluster/wire/wire.pb.h"
-#include "storage/base64.h"
+#include "storage/base/base64.h"
 
 namespace kinfs::cluster {
 namespace {

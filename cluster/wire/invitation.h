@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <string>
 
-#include "storage/bytes.h"
-#include "storage/result.h"
+#include "storage/base/bytes.h"
+#include "storage/base/result.h"
 
 namespace kinfs::cluster {
 

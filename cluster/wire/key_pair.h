@@ -1,7 +1,7 @@
 // Key pairs of hosts, and of their clients.
 #pragma once
 
-#include "storage/bytes.h"
+#include "storage/base/bytes.h"
 
 namespace kinfs::cluster {
 

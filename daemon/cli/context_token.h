@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "storage/base64.h"
-#include "storage/key.h"
-#include "storage/result.h"
-#include "storage/version.h"
+#include "storage/base/base64.h"
+#include "storage/base/result.h"
+#include "storage/model/key.h"
+#include "storage/model/version.h"
 
 namespace kinfs::daemon {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "daemon/config.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 

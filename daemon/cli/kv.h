@@ -12,8 +12,8 @@
 
 #include "daemon/cli/context_token.h"
 #include "daemon/cli/session.h"
-#include "storage/result.h"
-#include "storage/version.h"
+#include "storage/base/result.h"
+#include "storage/model/version.h"
 
 namespace kinfs::daemon {
 

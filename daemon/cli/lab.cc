@@ -16,8 +16,8 @@
 #include "daemon/cli/mounts.h"
 #include "daemon/cli/session.h"
 #include "daemon/key_file.h"
-#include "storage/bytes.h"
-#include "storage/data_directory.h"
+#include "storage/base/bytes.h"
+#include "storage/disk/data_directory.h"
 
 namespace kinfs::daemon {
 namespace {

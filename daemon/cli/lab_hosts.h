@@ -2,7 +2,7 @@
 #pragma once
 
 #include "daemon/cli/lab_state.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -20,8 +20,8 @@
 
 #include "daemon/cli/mounts.h"
 #include "daemon/config.h"
-#include "storage/bytes.h"
-#include "storage/whole_file.h"
+#include "storage/base/bytes.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "daemon/cli/process.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

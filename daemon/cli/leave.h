@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

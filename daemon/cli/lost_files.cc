@@ -14,8 +14,8 @@
 #include "fs/content/block_cache.h"
 #include "fs/content/file_content.h"
 #include "fs/format/keys.h"
-#include "storage/bytes.h"
-#include "storage/key.h"
+#include "storage/base/bytes.h"
+#include "storage/model/key.h"
 
 namespace kinfs::daemon {
 namespace {

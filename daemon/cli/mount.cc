@@ -14,9 +14,9 @@
 #include "daemon/cli/process.h"
 #include "daemon/cli/session.h"
 #include "daemon/config.h"
-#include "storage/bytes.h"
-#include "storage/lost_note.h"
-#include "storage/whole_file.h"
+#include "storage/base/bytes.h"
+#include "storage/base/lost_note.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {

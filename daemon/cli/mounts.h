@@ -9,7 +9,7 @@
 
 #include "daemon/cli/process.h"
 #include "fs/mount/mount_table.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -23,8 +23,8 @@
 #include "daemon/cli/session.h"
 #include "daemon/key_file.h"
 #include "daemon/numbers.h"
-#include "storage/data_directory.h"
-#include "storage/whole_file.h"
+#include "storage/base/whole_file.h"
+#include "storage/disk/data_directory.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -11,7 +11,7 @@
 #include "daemon/cli/setup.h"
 #include "daemon/cli/setup/host_checks.h"
 #include "daemon/config.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 

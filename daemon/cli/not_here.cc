@@ -11,7 +11,7 @@
 
 #include "daemon/cli/mounts.h"
 #include "daemon/cli/status.h"
-#include "storage/bytes.h"
+#include "storage/base/bytes.h"
 
 namespace kinfs::daemon {
 namespace {

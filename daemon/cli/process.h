@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -13,7 +13,7 @@
 
 #include "cluster/net/socket_client.h"
 #include "daemon/exit_code.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

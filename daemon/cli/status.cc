@@ -14,8 +14,8 @@
 #include "daemon/cli/setup/stolen.h"
 #include "daemon/cli/state/host_status.h"
 #include "daemon/cli/volumes.h"
-#include "storage/base64.h"
-#include "storage/bytes.h"
+#include "storage/base/base64.h"
+#include "storage/base/bytes.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -1,4 +1,4 @@
-// kinfs counter and kinfs set: values that merge when hosts changed them apart from each other (storage/crdt.h).
+// kinfs counter and kinfs set: values that merge when hosts changed them apart from each other (storage/model/crdt.h).
 #pragma once
 
 #include <cstdint>

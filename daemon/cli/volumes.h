@@ -4,7 +4,7 @@
 #include <string>
 
 #include "daemon/cli/session.h"
-#include "storage/volumes.h"
+#include "storage/model/volumes.h"
 
 namespace kinfs::daemon {
 

@@ -10,7 +10,7 @@
 
 #include "client/client.h"
 #include "client/task.h"
-#include "storage/bytes.h"
+#include "storage/base/bytes.h"
 
 namespace kinfs::fs {
 

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "storage/bytes.h"
-#include "storage/result.h"
-#include "storage/version.h"
+#include "storage/base/bytes.h"
+#include "storage/base/result.h"
+#include "storage/model/version.h"
 
 namespace kinfs::fs {
 

@@ -6,8 +6,8 @@
 #include <limits>
 #include <string>
 
-#include "storage/bytes.h"
-#include "storage/result.h"
+#include "storage/base/bytes.h"
+#include "storage/base/result.h"
 
 namespace kinfs::fs {
 

@@ -6,7 +6,7 @@
 #include "fs/format/keys.h"
 #include "fs/merge/lineage.h"
 #include "fs/merge/on_top.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
 namespace {

@@ -22,7 +22,7 @@
 #include "fs/mend/late_files.h"
 #include "fs/mend/schedule.h"
 #include "fs/rows/row_client.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs::fs {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "fs/merge/lineage.h"
-#include "storage/version.h"
+#include "storage/model/version.h"
 
 namespace kinfs::fs {
 

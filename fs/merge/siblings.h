@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "fs/format/entry.h"
-#include "storage/version.h"
+#include "storage/model/version.h"
 
 namespace kinfs::fs {
 

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "fs/files/filesystem.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::fs {
 

@@ -19,8 +19,8 @@
 #include <optional>
 #include <vector>
 
-#include "storage/lost_note.h"
-#include "storage/whole_file.h"
+#include "storage/base/lost_note.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::fs {
 namespace {

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string>
 
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::fs {
 

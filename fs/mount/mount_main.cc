@@ -48,9 +48,9 @@
 #include "fs/mount/mount_note.h"
 #include "fs/mount/mount_table.h"
 #include "fs/mount/system_env.h"
-#include "storage/heap.h"
-#include "storage/lost_note.h"
-#include "storage/whole_file.h"
+#include "storage/base/heap.h"
+#include "storage/base/lost_note.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::fs {
 namespace {

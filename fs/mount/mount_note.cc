@@ -7,7 +7,7 @@
 #include <climits>
 #include <sstream>
 
-#include "storage/whole_file.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::fs {
 namespace {

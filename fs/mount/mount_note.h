@@ -13,7 +13,7 @@
 #include <string>
 
 #include "fs/mount/mount_table.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::fs {
 

@@ -9,7 +9,7 @@
 #include "fs/merge/lineage.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/undo.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
 

@@ -8,10 +8,10 @@
 
 #include <string>
 
-#include "storage/damage.h"
-#include "storage/data_directory.h"
-#include "storage/result.h"
-#include "storage/rocks_hooks.h"
+#include "storage/base/result.h"
+#include "storage/disk/damage.h"
+#include "storage/disk/data_directory.h"
+#include "storage/disk/rocks_hooks.h"
 
 namespace kinfs {
 

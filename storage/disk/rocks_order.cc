@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "storage/record_codec.h"
-#include "storage/rocks_options.h"
+#include "storage/disk/rocks_options.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs {
 namespace {

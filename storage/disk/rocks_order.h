@@ -17,7 +17,7 @@
 #include <map>
 #include <string>
 
-#include "storage/block_files.h"
+#include "storage/disk/block_files.h"
 
 namespace kinfs {
 

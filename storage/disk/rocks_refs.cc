@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "storage/disk/rocks_errors.h"
-#include "storage/record_codec.h"
-#include "storage/rocks_options.h"
+#include "storage/disk/rocks_options.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs {
 namespace {

@@ -11,7 +11,7 @@
 #include <cstddef>
 #include <string>
 
-#include "storage/store.h"
+#include "storage/disk/store.h"
 
 namespace kinfs {
 

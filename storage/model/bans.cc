@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <limits>
 
-#include "storage/record.pb.h"
+#include "storage/model/record.pb.h"
 
 namespace kinfs {
 

@@ -5,8 +5,8 @@
 #include <map>
 #include <set>
 
-#include "storage/result.h"
-#include "storage/version.h"
+#include "storage/base/result.h"
+#include "storage/model/version.h"
 
 namespace kinfs {
 

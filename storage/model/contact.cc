@@ -1,6 +1,6 @@
 #include "storage/model/contact.h"
 
-#include "storage/record.pb.h"
+#include "storage/model/record.pb.h"
 
 namespace kinfs {
 

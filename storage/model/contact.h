@@ -6,7 +6,7 @@
 #include <limits>
 #include <map>
 
-#include "storage/version.h"
+#include "storage/model/version.h"
 
 namespace kinfs {
 

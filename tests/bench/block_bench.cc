@@ -4,7 +4,7 @@
 //
 //   kinfs-block-bench [DIRECTORY]    default: the current one, which must lie on a real disk
 //
-// Besides storage/rocks_store.cc the only file that includes RocksDB: it measures RocksDB's own ways.
+// Besides storage/disk/rocks_store.cc the only file that includes RocksDB: it measures RocksDB's own ways.
 #include <fcntl.h>
 #include <rocksdb/db.h>
 #include <rocksdb/options.h>
@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/rocks_store.h"
+#include "storage/disk/rocks_store.h"
 
 namespace {
 

@@ -22,8 +22,8 @@
 
 #include "cluster/core/node.h"
 #include "cluster/wire/codec.h"
-#include "storage/record_codec.h"
-#include "storage/rocks_store.h"
+#include "storage/disk/rocks_store.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

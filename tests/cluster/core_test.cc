@@ -5,7 +5,7 @@
 #include "cluster/core/members/layout.h"
 #include "cluster/core/rows/read.h"
 #include "core_fixture.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cluster/core/members/layout.h"
-#include "storage/bytes.h"
+#include "storage/base/bytes.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -1,6 +1,6 @@
 // The sums that a store keeps, when they are wrong; and looks that must not think so.
 #include "core_fixture.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -1,6 +1,6 @@
 // A damaged block is found, and written anew from what another owner has; a damaged row from what all others have.
 #include "core_fixture.h"
-#include "storage/damage.h"
+#include "storage/disk/damage.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "core_fixture.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -7,7 +7,7 @@
 #include <random>
 
 #include "fs/format/keys.h"
-#include "storage/key.h"
+#include "storage/model/key.h"
 
 namespace kinfs::fs::test {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "cluster/wire/codec.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage/record_codec.h"
-#include "storage/sum_trees.h"
+#include "storage/disk/sum_trees.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::sim {
 namespace {

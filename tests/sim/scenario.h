@@ -63,7 +63,7 @@
 #include <string>
 
 #include "sim/world.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::sim {
 

@@ -19,7 +19,7 @@
 #include "cluster/core/members/layout.h"
 #include "cluster/core/node.h"
 #include "sim/theft_checker.h"
-#include "storage/mem_store.h"
+#include "storage/disk/mem_store.h"
 
 namespace kinfs::sim {
 

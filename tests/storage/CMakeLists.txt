@@ -4,7 +4,7 @@ find_package(Threads REQUIRED)
 include(GoogleTest)
 
 # Rows, versions, hashes, encodings: pure functions.
-add_executable(version-test version_test.cc version_property_test.cc record_codec_test.cc)
+add_executable(version-test model/version_test.cc model/version_property_test.cc model/record_codec_test.cc)
 target_link_libraries(version-test PRIVATE kinfs_storage GTest::gtest_main rapidcheck)
 set(cases 1000)
 if(KINFS_SANITIZE)
@@ -13,12 +13,13 @@ endif()
 gtest_discover_tests(version-test PROPERTIES TIMEOUT 120 ENVIRONMENT "RC_PARAMS=max_success=${cases}")
 
 # The stores.
-add_executable(store-test store_contract_test.cc store_fixture.cc mem_store_test.cc rocks_store_test.cc damage_test.cc
-               older_format_test.cc raw_database.cc child.cc power_cut_test.cc)
+add_executable(store-test disk/store_contract_test.cc disk/store_fixture.cc disk/mem_store_test.cc
+               disk/rocks_store_test.cc disk/damage_test.cc disk/older_format_test.cc disk/raw_database.cc disk/child.cc
+               disk/power_cut_test.cc)
 target_link_libraries(store-test PRIVATE kinfs_storage GTest::gtest Threads::Threads)
 gtest_discover_tests(store-test PROPERTIES TIMEOUT 300)
 
 # Values that merge: pure functions.
-add_executable(crdt-test crdt_test.cc crdt_property_test.cc volumes_test.cc)
+add_executable(crdt-test model/crdt_test.cc model/crdt_property_test.cc model/volumes_test.cc)
 target_link_libraries(crdt-test PRIVATE kinfs_storage GTest::gtest_main)
 gtest_discover_tests(crdt-test PROPERTIES TIMEOUT 120)

@@ -4,9 +4,9 @@
 #include <random>
 #include <string>
 
-#include "storage/key.h"
-#include "storage/store.h"
-#include "storage/version.h"
+#include "storage/disk/store.h"
+#include "storage/model/key.h"
+#include "storage/model/version.h"
 
 namespace kinfs::test {
 

@@ -24,8 +24,8 @@
 #include <span>
 #include <vector>
 
-#include "storage/layouts.h"
-#include "storage/store.h"
+#include "storage/disk/store.h"
+#include "storage/model/layouts.h"
 
 namespace kinfs::cluster {
 

@@ -29,7 +29,7 @@
 #include <set>
 #include <vector>
 
-#include "storage/layouts.h"
+#include "storage/model/layouts.h"
 
 namespace kinfs::cluster {
 

@@ -1,4 +1,4 @@
-// The volumes of kind kv, as this node knows them (storage/volumes.h).
+// The volumes of kind kv, as this node knows them (storage/model/volumes.h).
 //
 // An operator creates or changes a volume with a request to any node, which asks no other node. That node saves the
 // change, then tells all others; gossip brings it to hosts that were away.

@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "storage/version.h"
+#include "storage/model/version.h"
 
 namespace kinfs::cluster {
 

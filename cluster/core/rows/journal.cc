@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "cluster/core/rows/replica.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

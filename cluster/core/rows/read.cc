@@ -1,7 +1,7 @@
 #include "cluster/core/rows/read.h"
 
 #include "cluster/core/rows/replica.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 #include <algorithm>
 #include <map>

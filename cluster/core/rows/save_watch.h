@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "storage/key.h"
+#include "storage/model/key.h"
 
 namespace kinfs::cluster {
 

@@ -3,7 +3,7 @@
 
 #include "cluster/core/rows/replica.h"
 #include "cluster/core/upkeep/anti_entropy.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "storage/bytes.h"
+#include "storage/base/bytes.h"
 
 namespace kinfs::cluster {
 

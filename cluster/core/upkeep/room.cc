@@ -5,7 +5,7 @@
 
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/tree_shape.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {

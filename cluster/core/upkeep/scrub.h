@@ -3,7 +3,7 @@
 //
 // Damaged data is never served (Reader). A damaged block is replaced by the copy of any other owner, which its hash
 // proves; a damaged row is merged from all other owners (row_mender.h). When the store cannot even list its rows, it
-// notes that itself (storage/damage.h).
+// notes that itself (storage/disk/damage.h).
 //
 // A whole pass takes about NodeConfig::scrub_interval_ms, or longer when that would need more than one block or page of
 // rows in a tick. A restart begins a new pass.

@@ -1,7 +1,7 @@
 #include "cluster/core/upkeep/surrender.h"
 
 #include "cluster/core/upkeep/partition_sums.h"
-#include "storage/record_codec.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "storage/key.h"
-#include "storage/version.h"
+#include "storage/model/key.h"
+#include "storage/model/version.h"
 
 namespace kinfs::cluster {
 

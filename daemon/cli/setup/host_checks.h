@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "daemon/config.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

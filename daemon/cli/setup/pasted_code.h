@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cluster/wire/invitation.h"
-#include "storage/result.h"
+#include "storage/base/result.h"
 
 namespace kinfs::daemon {
 

@@ -1,0 +1,146 @@
+#include "storage/disk/rocks_options.h"
+
+#include <rocksdb/cache.h>
+#include <rocksdb/convenience.h>
+#include <rocksdb/filter_policy.h>
+#include <rocksdb/memtablerep.h>
+#include <rocksdb/options.h>
+#include <rocksdb/perf_level.h>
+#include <rocksdb/slice_transform.h>
+#include <rocksdb/table.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "storage/disk/damage.h"
+#include "storage/disk/rocks_hooks.h"
+
+namespace kinfs {
+namespace {
+
+constexpr std::array<const char*, kFamilies> kFamilyNames{"rows", "stats", "hints", "blocks", "meta", "refs", "sums"};
+
+// A daemon stays well under 300 MiB: these buffers, and half as much again that RocksDB does not count.
+constexpr std::size_t kWriteBufferBytes = 48 << 20;  // of all families
+constexpr std::size_t kBlockCacheBytes = 48 << 20;   // index and filter blocks included
+constexpr std::size_t kMaxLogBytes = 128 << 20;      // how much is replayed after kill -9 at most
+constexpr int kMaxOpenTables = 256;
+
+rocksdb::DBOptions database_options(bool create) {
+  rocksdb::DBOptions o;
+  o.create_if_missing = create;
+  o.create_missing_column_families = create;
+  o.error_if_exists = false;
+  o.paranoid_checks = true;
+  // A record cut at the end of the log is a batch that was never confirmed.
+  o.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
+  o.track_and_verify_wals_in_manifest = true;
+  o.db_write_buffer_size = kWriteBufferBytes;
+  o.max_total_wal_size = kMaxLogBytes;
+  o.max_open_files = kMaxOpenTables;
+  o.max_background_jobs = 2;
+  // There is only one writer: support for several would only cost time.
+  o.allow_concurrent_memtable_write = false;
+  o.enable_write_thread_adaptive_yield = false;
+  o.avoid_flush_during_shutdown = true;  // the log has it
+  o.avoid_unnecessary_blocking_io = true;
+  o.bytes_per_sync = 1 << 20;
+  o.stats_dump_period_sec = 0;
+  o.stats_persist_period_sec = 0;
+  o.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
+  o.keep_log_file_num = 2;
+  o.max_log_file_size = 1 << 20;
+  o.max_manifest_file_size = 4 << 20;  // it is hashed after each change of the tables (manifest_mark.h)
+  return o;
+}
+
+rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::shared_ptr<rocksdb::Cache>& cache) {
+  rocksdb::BlockBasedTableOptions table;
+  table.block_cache = cache;
+  table.cache_index_and_filter_blocks = true;
+  table.pin_l0_filter_and_index_blocks_in_cache = true;
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  table.optimize_filters_for_memory = true;
+  table.format_version = 5;
+  rocksdb::ColumnFamilyOptions o;
+  o.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  o.level_compaction_dynamic_level_bytes = true;
+  o.write_buffer_size = family == kRows ? 32 << 20 : 8 << 20;
+  o.compression = rocksdb::kNoCompression;
+  if (family == kRows) {
+    const auto known = rocksdb::GetSupportedCompressions();
+    if (std::find(known.begin(), known.end(), rocksdb::kLZ4Compression) != known.end()) {
+      o.compression = rocksdb::kLZ4Compression;
+    }
+  }
+  if (family == kRows || family == kHints) {
+    // Each new file is looked for several times before it is there.
+    o.memtable_whole_key_filtering = true;
+    o.memtable_prefix_bloom_size_ratio = 0.01;
+  }
+  if (family == kSums) {
+    // Each write changes some of the same few entries. They are updated in place, not kept until the next flush,
+    // and found by a hash of the whole key. Only the start reads them all.
+    o.inplace_update_support = true;
+    o.inplace_update_num_locks = 1;
+    o.prefix_extractor.reset(rocksdb::NewNoopTransform());
+    o.memtable_factory.reset(rocksdb::NewHashLinkListRepFactory());
+  }
+  if (family == kStats) {
+    o.merge_operator = std::make_shared<LatestChange>();
+    // A directory that gets ten thousand files has ten thousand changes of its stat: a read must not merge them
+    // all.
+    o.max_successive_merges = 4;
+  }
+  return o;
+}
+
+rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& path, bool rewrites,
+                          OpenedDatabase& out) {
+  const auto cache = rocksdb::NewLRUCache(kBlockCacheBytes);
+  std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
+  for (std::size_t i = 0; i < kFamilies; ++i) wanted.emplace_back(kFamilyNames[i], family_options(i, cache));
+  wanted.emplace_back(rocksdb::kDefaultColumnFamilyName, family_options(kMeta, cache));
+  for (auto& family : wanted) family.options.disable_auto_compactions = !rewrites;
+  rocksdb::DB* db = nullptr;
+  out.families.clear();
+  const auto status = rocksdb::DB::Open(options, path + "/db", wanted, &out.families, &db);
+  out.db.reset(db);
+  return status;
+}
+
+}  // namespace
+
+const char* name_of(Family family) { return kFamilyNames[family]; }
+
+rocksdb::ReadOptions iteration() {
+  rocksdb::ReadOptions options;
+  options.ignore_range_deletions = true;
+  return options;
+}
+
+void empty_cache(const rocksdb::DB& db) {
+  db.GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache->EraseUnRefEntries();
+}
+
+rocksdb::Status open_database(const std::string& path, bool create, DatabaseHooks hooks, OpenedDatabase& out) {
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of this thread: it would count each comparison of keys
+  auto options = database_options(create);
+  options.listeners = std::move(hooks.listeners);
+  options.wal_filter = hooks.log_filter;
+  // Readable parts of a damaged database are served. RocksDB refuses writes once it has to rewrite a damaged part.
+  const bool rewrites = noted_damage(path).empty();
+  auto status = open_with(options, path, rewrites, out);
+  // The next attempt shows whether a log is damaged.
+  if (!status.IsCorruption() || create || !keep_damaged_log(path)) return status;
+  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
+  // RocksDB before 7.9 may list a log that it has removed as of no more use, and then miss it (its issue 10892). A log
+  // that is really lost is like one that was cut: the caller takes the writes at its end for missing.
+  options.track_and_verify_wals_in_manifest = false;
+  if (const auto again = open_with(options, path, rewrites, out); again.ok()) return again;
+  forget_damaged_log(path);
+  return status;
+}
+
+}  // namespace kinfs

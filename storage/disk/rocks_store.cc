@@ -1,0 +1,773 @@
+// See rocks_store.h. What RocksDB says is turned into our words here.
+#include "storage/disk/rocks_store.h"
+
+#include <fmt/format.h>
+#include <rocksdb/db.h>
+#include <rocksdb/options.h>
+#include <rocksdb/write_batch.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <filesystem>
+#include <map>
+#include <mutex>
+#include <set>
+
+#include "storage/disk/block_files.h"
+#include "storage/disk/damage.h"
+#include "storage/disk/data_directory.h"
+#include "storage/disk/manifest_mark.h"
+#include "storage/disk/rocks_errors.h"
+#include "storage/disk/rocks_hooks.h"
+#include "storage/disk/rocks_items.h"
+#include "storage/disk/rocks_options.h"
+#include "storage/disk/rocks_order.h"
+#include "storage/disk/rocks_refs.h"
+#include "storage/disk/rocks_salvage.h"
+#include "storage/model/record_codec.h"
+
+namespace kinfs {
+namespace {
+
+using rocksdb::Slice;
+
+// Keys in kMeta. Earlier releases read the first alone, and refuse new fields in their records.
+constexpr ByteView kMetaKey = "node", kContactsKey = "contacts";
+constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
+
+// The reserve: enough to flush all buffers; a quarter of a smaller disk.
+constexpr std::uint64_t kReserveBytes = 64 << 20;
+constexpr std::uint64_t kBlockReserves = 2;  // blocks must leave twice the reserve free, so that rows still fit
+
+std::uint64_t reserve_of(std::uint64_t total_bytes) { return std::min(kReserveBytes, total_bytes / 4); }
+
+class Rocks : public Store {
+ public:
+  explicit Rocks(DataDirectory directory) : directory_(std::move(directory)) {}
+  ~Rocks() override;
+  Result<void> start();
+  Result<void> mark_what_was_cut();
+  Result<Salvaged> salvage(const std::function<void()>& goes_on) const;
+  /// Closes everything but the directory, which it returns. The object is useless afterwards.
+  DataDirectory close();
+
+  Result<Row> get(const RowKey& key) const override;
+  Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const override;
+  Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override;
+  Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const override;
+  Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const override;
+  std::uint64_t hint_count(NodeId target) const override;
+  std::vector<NodeId> hint_targets() const override;
+  Result<std::uint64_t> last_hint_sequence() const override;
+  Result<std::optional<NodeMeta>> meta() const override;
+  Result<SharedBytes> get_block(const BlockKey& key) const override;
+  Result<bool> has_block(const BlockKey& key) const override;
+  Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
+                         const LeafSet& leaves) const override;
+  ItemSum sum(ItemKind kind, std::uint16_t partition) const override { return items_->sum(kind, partition); }
+  LeafSums leaf_sums(ItemKind kind, std::uint16_t p) const override { return items_->leaf_sums(kind, p); }
+  Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const override;
+  StoreUsage usage() const override;
+  void forget_cached() const override { empty_cache(*db_); }
+  Result<void> apply(const Batch& batch) override;
+  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) override;
+  Result<void> sync() override;
+  std::uint64_t written() const override { return db_->GetLatestSequenceNumber(); }
+  bool must_be_reopened() const override { return must_be_reopened_ && has_room_to_go_on(); }
+  Result<std::uint64_t> forget_lost_blocks() override;
+
+ private:
+  /// The changes that one batch makes to the hints.
+  struct HintChanges {
+    std::map<Bytes, std::uint64_t> sequences;  // by index key; 0: none
+    std::map<NodeId, std::int64_t> counts;     // change of the number of hints of each target
+  };
+
+  const std::string& path() const { return directory_.path(); }
+  /// Returns the value of a key; nullopt if there is none.
+  Result<std::optional<Bytes>> read(Family family, ByteView key) const;
+  Result<std::optional<BlockLocation>> location_of(const BlockKey& key) const;
+  void write_failed(const rocksdb::Status& status);
+  Result<void> resume();
+  Result<void> check_log();
+  bool has_room_to_go_on() const;
+  Result<void> write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums = {});
+  Result<void> check_room(std::uint64_t bytes, std::uint64_t reserves);
+
+  Result<std::uint64_t> sequence_of(const Bytes& index_key, HintChanges& changes) const;
+  Result<void> add_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
+                        const Bytes& key, HintChanges& changes) const;
+  Result<void> erase_blocks(rocksdb::WriteBatch& out, const std::vector<BlockKey>& keys, SumChanges& sums,
+                            std::vector<BlockLocation>& freed) const;
+  void to_free(const std::vector<BlockLocation>& locations);
+  Result<void> renew_block(const BlockKey& key, BlockLocation at, std::uint64_t put_at);
+  Result<void> drop_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
+                         const Bytes& key, HintChanges& changes) const;
+  Result<void> gather_hints(rocksdb::WriteBatch& out, const Batch& batch, HintChanges& changes) const;
+  void count_hints();
+  using HintVisitor = Result<void> (*)(void* out, const HintOrder& at, ByteView key);
+  Result<void> visit_hints(HintKind kind, NodeId target, std::uint64_t after, std::size_t limit, HintVisitor visit,
+                           void* out) const;
+  void note_hints(const Batch& batch, const HintChanges& changes);
+
+  DataDirectory directory_;
+  std::unique_ptr<rocksdb::DB> db_;
+  std::array<rocksdb::ColumnFamilyHandle*, kFamilies> families_{};
+  rocksdb::ColumnFamilyHandle* unused_ = nullptr;
+  std::unique_ptr<BlockFiles> blocks_;
+  std::unique_ptr<LogUpToLostBlock> log_filter_;
+  std::unique_ptr<RocksItems> items_;
+  // Held while RocksDB writes, and guards these fields.
+  std::mutex log_mutex_;
+  bool must_resume_ = false;  // after a failed write, RocksDB refuses writes until Resume()
+  bool log_failed_ = false;   // a write to the log has failed: a sync of that log would end the process
+  std::atomic<bool> must_be_reopened_ = false;  // Resume() cannot help
+
+  // Room on the disk, as the writer last saw it.
+  std::chrono::steady_clock::time_point room_seen_{};
+  std::uint64_t free_ = 0, total_ = 0;
+
+  std::mutex freed_mutex_;
+  std::vector<BlockLocation> freed_;  // the next sync() frees these
+  mutable std::mutex hints_mutex_;
+  // No hint of (kind, target) is left below this sequence: a search need not step over dropped ones.
+  mutable std::map<std::pair<HintKind, NodeId>, std::uint64_t> floors_;
+  std::uint64_t floors_lowered_ = 0;
+  std::map<NodeId, std::int64_t> hint_counts_;  // under the same mutex
+};
+
+Rocks::~Rocks() { (void)close(); }
+
+DataDirectory Rocks::close() {
+  if (db_ == nullptr) return std::move(directory_);
+  for (auto* family : families_) {
+    if (family != nullptr) db_->DestroyColumnFamilyHandle(family);
+  }
+  if (unused_ != nullptr) db_->DestroyColumnFamilyHandle(unused_);
+  db_.reset();
+  return std::move(directory_);
+}
+
+Result<void> Rocks::start() {
+  const std::string db_path = path() + "/db";
+  const std::string blocks_path = path() + "/blocks";
+  if (directory_.fresh()) {
+    for (const std::string& made : {db_path, blocks_path}) {
+      if (::mkdir(made.c_str(), 0700) != 0 && errno != EEXIST) {
+        return fail(errno == ENOSPC ? Errc::kNoSpace : Errc::kIo, "cannot create " + made);
+      }
+    }
+  }
+  // Check the blocks first: opening the database changes its files, and a refusal must change nothing.
+  struct stat st {};
+  if (::stat(blocks_path.c_str(), &st) != 0) {
+    return fail(Errc::kCorrupt, fmt::format("{} is missing: the blocks of this host are lost. Nothing was deleted. Put "
+                                            "it back. If that cannot be: {}",
+                                            blocks_path, kBeginEmpty));
+  }
+  auto blocks = BlockFiles::open(blocks_path);
+  if (!blocks) return pass(std::move(blocks));
+  blocks_ = std::move(*blocks);
+  finish_replacing(path());
+  const auto mark = std::make_shared<ManifestMark>(db_path, path() + "/MARK");
+  if (auto ok = mark->check(); !ok) return ok;
+  OpenedDatabase opened;
+  log_filter_ = std::make_unique<LogUpToLostBlock>(*blocks_);
+  DatabaseHooks hooks{{std::make_shared<MarkKeeper>(mark, path()), std::make_shared<BlocksBeforeTables>(*blocks_)},
+                      log_filter_.get()};
+  const auto status = open_database(path(), directory_.fresh(), std::move(hooks), opened);
+  if (!status.ok()) {
+    Error error = error_of(status, path());
+    // Missing files, or files that name other families, are damage too: FORMAT says that they were complete.
+    if (status.IsInvalidArgument() || status.IsPathNotFound() || status.IsNotFound()) {
+      error = error_of(rocksdb::Status::Corruption(status.ToString()), path());
+    }
+    return tl::unexpected<Error>(std::move(error));
+  }
+  db_ = std::move(opened.db);
+  std::copy_n(opened.families.begin(), static_cast<std::size_t>(kFamilies), families_.begin());
+  unused_ = opened.families.back();
+  items_ =
+      std::make_unique<RocksItems>(*db_, RocksItems::Families{families_[kRows], families_[kBlocks], families_[kSums]});
+  if (const auto started = items_->start(); !started.ok()) write_failed(started);
+  count_hints();
+  mark->renew();
+  if (auto ok = mark_what_was_cut(); !ok) return ok;
+  return directory_.commit();
+}
+
+/// Updates the node's record after a log was cut: other hosts may rely on the lost batches.
+Result<void> Rocks::mark_what_was_cut() {
+  if (!has_cut_log(path()) && !log_filter_->has_cut()) return {};
+  auto known = meta();
+  if (!known) return pass(std::move(known));
+  if (*known) {
+    std::set<std::uint16_t> all;
+    for (std::uint16_t p = 0; p < kPartitions; ++p) all.insert(p);
+    Batch batch;
+    (**known).run.clear();  // this disk does not have all that the last run wrote
+    batch.meta = has_cut_log(path()) ? after_damage(std::move(**known), all) : std::move(**known);
+    if (auto ok = apply(batch); !ok) return ok;
+    if (auto ok = sync(); !ok) return ok;
+  }
+  forget_cut_log(path());
+  return {};
+}
+
+// --- Reading ---
+
+Result<std::optional<Bytes>> Rocks::read(Family family, ByteView key) const {
+  rocksdb::PinnableSlice value;
+  const auto status = db_->Get(rocksdb::ReadOptions(), families_[family], slice(key), &value);
+  if (status.IsNotFound()) return std::nullopt;
+  if (!status.ok()) return rocks_fail(status, path());
+  return value.ToString();
+}
+
+Result<Row> Rocks::get(const RowKey& key) const {
+  rocksdb::PinnableSlice value;
+  const Bytes at = row_key_bytes(key);
+  const auto writes = items_->writes();
+  const auto status = db_->Get(rocksdb::ReadOptions(), families_[kRows], slice(at), &value);
+  if (status.IsNotFound()) {
+    items_->saw(at, std::nullopt, writes);
+    return Row{};
+  }
+  if (!status.ok()) return rocks_fail(status, path());
+  items_->saw(at, view(value), writes);
+  return decode_row(view(value));
+}
+
+Result<RowPage> Rocks::scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const {
+  const Bytes prefix = row_key_prefix(volume, partition_key);
+  Bytes end = prefix;
+  end.back() = '\2';  // the prefix ends with 0 1
+  const Slice upper = slice(end);
+  auto options = iteration();
+  options.iterate_upper_bound = &upper;
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, families_[kRows]));
+  RowPage page;
+  std::size_t bytes = 0;
+  for (it->Seek(prefix + Bytes(from)); it->Valid(); it->Next()) {
+    if (!page.rows.empty() && (bytes >= limit.bytes || page.rows.size() >= limit.rows)) {
+      page.complete = false;
+      break;
+    }
+    auto row = decode_row(view(it->value()));
+    if (!row) return pass(std::move(row));
+    Bytes sort_key(view(it->key()).substr(prefix.size()));
+    bytes += scan_weight(sort_key, *row);
+    page.rows.emplace_back(std::move(sort_key), std::move(*row));
+  }
+  if (!it->status().ok()) return rocks_fail(it->status(), path());
+  return page;
+}
+
+Result<PartitionStat> Rocks::stat(VolumeId volume, ByteView partition_key) const {
+  auto value = read(kStats, row_key_prefix(volume, partition_key));
+  if (!value) return pass(std::move(value));
+  return *value ? decode_stat(**value) : PartitionStat{};
+}
+
+Result<void> Rocks::visit_hints(HintKind kind, NodeId target, std::uint64_t after, std::size_t limit, HintVisitor visit,
+                                void* out) const {
+  if (limit == 0 || after == UINT64_MAX) return {};
+  std::uint64_t floor = 0, lowered = 0;
+  {
+    const std::lock_guard lock(hints_mutex_);
+    lowered = floors_lowered_;
+    if (const auto at = floors_.find({kind, target}); at != floors_.end()) floor = at->second;
+  }
+  const Bytes end = hint_order_key(kind, target, UINT64_MAX) + '\0';
+  const Slice upper = slice(end);
+  auto options = iteration();
+  options.iterate_upper_bound = &upper;
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, families_[kHints]));
+  const std::uint64_t from = std::max(after + 1, floor);
+  std::uint64_t first = UINT64_MAX;
+  for (it->Seek(hint_order_key(kind, target, from)); it->Valid() && limit > 0; it->Next(), --limit) {
+    const auto at = parse_hint_order_key(kind, view(it->key()));
+    if (!at) return tl::unexpected<Error>(at.error());
+    first = std::min(first, at->sequence);
+    if (auto ok = visit(out, *at, view(it->value())); !ok) return ok;
+  }
+  if (!it->status().ok()) return rocks_fail(it->status(), path());
+  // If no hint was added meanwhile, the first one found from the floor on is the new floor.
+  const std::lock_guard lock(hints_mutex_);
+  if (floors_lowered_ == lowered && after < std::max<std::uint64_t>(floor, 1)) floors_[{kind, target}] = first;
+  return {};
+}
+
+Result<std::vector<Hint>> Rocks::hints(NodeId target, std::uint64_t after, std::size_t limit) const {
+  std::vector<Hint> out;
+  const auto visit = [](void* list, const HintOrder& at, ByteView bytes) -> Result<void> {
+    auto key = parse_row_key(bytes);
+    if (!key) return pass(std::move(key));
+    static_cast<std::vector<Hint>*>(list)->push_back({at.target, at.sequence, std::move(*key)});
+    return {};
+  };
+  if (auto ok = visit_hints(HintKind::kRow, target, after, limit, visit, &out); !ok) return pass(std::move(ok));
+  return out;
+}
+
+Result<std::vector<BlockHint>> Rocks::block_hints(NodeId target, std::uint64_t after, std::size_t limit) const {
+  std::vector<BlockHint> out;
+  const auto visit = [](void* list, const HintOrder& at, ByteView bytes) -> Result<void> {
+    auto key = parse_block_key(bytes);
+    if (!key) return pass(std::move(key));
+    static_cast<std::vector<BlockHint>*>(list)->push_back({at.target, at.sequence, std::move(*key)});
+    return {};
+  };
+  if (auto ok = visit_hints(HintKind::kBlock, target, after, limit, visit, &out); !ok) return pass(std::move(ok));
+  return out;
+}
+
+/// Counts the hints. Unreadable ones are left out, so that everything else can be served.
+void Rocks::count_hints() {
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kHints]));
+  for (const HintKind kind : {HintKind::kRow, HintKind::kBlock}) {
+    for (it->Seek(Slice(reinterpret_cast<const char*>(&kind), 1));
+         it->Valid() && it->key()[0] == static_cast<char>(kind); it->Next()) {
+      const auto at = parse_hint_order_key(kind, view(it->key()));
+      if (at) ++hint_counts_[at->target];
+    }
+    if (is_damage(it->status())) note_damage(path(), it->status().ToString());
+  }
+}
+
+std::uint64_t Rocks::hint_count(NodeId target) const {
+  const std::lock_guard lock(hints_mutex_);
+  const auto it = hint_counts_.find(target);
+  return it == hint_counts_.end() ? 0 : static_cast<std::uint64_t>(std::max<std::int64_t>(it->second, 0));
+}
+
+std::vector<NodeId> Rocks::hint_targets() const {
+  const std::lock_guard lock(hints_mutex_);
+  std::vector<NodeId> out;
+  for (const auto& [target, count] : hint_counts_) {
+    if (count > 0) out.push_back(target);
+  }
+  return out;
+}
+
+Result<std::uint64_t> Rocks::last_hint_sequence() const {
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kHints]));
+  std::uint64_t last = 0;
+  for (const HintKind kind : {HintKind::kRow, HintKind::kBlock}) {
+    // Jump from target to target: the last hint of each has its greatest sequence.
+    it->Seek(hint_order_key(kind, NodeId{0}, 0));
+    while (it->Valid() && !it->key().empty() && it->key()[0] == static_cast<char>(kind)) {
+      const auto first = parse_hint_order_key(kind, view(it->key()));
+      if (!first) return tl::unexpected<Error>(first.error());
+      it->SeekForPrev(hint_order_key(kind, first->target, UINT64_MAX));
+      if (!it->Valid()) break;
+      const auto at = parse_hint_order_key(kind, view(it->key()));
+      if (!at) return tl::unexpected<Error>(at.error());
+      last = std::max(last, at->sequence);
+      it->Next();
+    }
+    if (!it->status().ok()) return rocks_fail(it->status(), path());
+  }
+  return last;
+}
+
+Result<std::optional<NodeMeta>> Rocks::meta() const {
+  auto value = read(kMeta, kMetaKey);
+  if (!value) return pass(std::move(value));
+  if (!*value) return std::nullopt;
+  auto meta = decode_meta(**value);
+  if (!meta) return pass(std::move(meta));
+  const auto contacts = read(kMeta, kContactsKey).value_or(std::nullopt);
+  meta->contacts = decode_contacts(contacts.value_or(Bytes()), meta->boot);
+  return std::move(*meta);
+}
+
+Result<std::optional<BlockLocation>> Rocks::location_of(const BlockKey& key) const {
+  auto value = read(kBlocks, block_key_bytes(key));
+  if (!value) return pass(std::move(value));
+  if (!*value) return std::nullopt;
+  auto at = decode_location(**value);
+  if (!at) return pass(std::move(at));
+  return *at;
+}
+
+Result<SharedBytes> Rocks::get_block(const BlockKey& key) const {
+  auto at = location_of(key);
+  if (!at) return pass(std::move(at));
+  if (!*at) return fail(Errc::kNotFound, fmt::format("block {} is not here", to_hex(bytes_view(key.hash))));
+  return blocks_->read(**at, key.hash);
+}
+
+Result<bool> Rocks::has_block(const BlockKey& key) const {
+  auto at = location_of(key);
+  if (!at) return pass(std::move(at));
+  if (!*at) return false;
+  if (blocks_->appended(**at)) return true;
+  const auto bytes = blocks_->read(**at, key.hash);
+  if (!bytes && bytes.error().code != Errc::kCorrupt) return tl::unexpected<Error>(bytes.error());
+  return bytes.has_value();
+}
+
+Result<ItemPage> Rocks::items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
+                              const LeafSet& leaves) const {
+  ItemPage page;
+  const auto status = items_->items(kind, partition, after, limit, leaves, page);
+  if (!status.ok()) return rocks_fail(status, path());
+  return page;
+}
+
+Result<TreeRefPage> Rocks::tree_refs(ByteView prefix, ByteView after, std::size_t limit) const {
+  return read_refs(*db_, {families_[kRefs], families_[kMeta]}, path(), prefix, after, limit);
+}
+
+StoreUsage Rocks::usage() const {
+  StoreUsage usage;
+  struct statvfs fs {};
+  if (::statvfs(path().c_str(), &fs) == 0) {
+    usage.total_bytes = static_cast<std::uint64_t>(fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize;  // not root's
+    usage.free_bytes = static_cast<std::uint64_t>(fs.f_bavail) * fs.f_frsize;
+    usage.full = usage.free_bytes < kBlockReserves * reserve_of(usage.total_bytes) + kMaxBlockBytes;
+  }
+  db_->GetIntProperty(families_[kRows], rocksdb::DB::Properties::kEstimateNumKeys, &usage.rows_estimate);
+  usage.block_bytes = blocks_->bytes();
+  return usage;
+}
+
+// --- Writing ---
+
+Result<void> Rocks::check_room(std::uint64_t bytes, std::uint64_t reserves) {
+  constexpr std::uint64_t kLookAgainBytes = 1 << 20;
+  const auto now = std::chrono::steady_clock::now();
+  const auto needed = [&] { return bytes + reserves * reserve_of(total_); };
+  if (total_ == 0 || now - room_seen_ > std::chrono::milliseconds(100) || free_ < needed() + kLookAgainBytes) {
+    struct statvfs fs {};
+    if (::statvfs(path().c_str(), &fs) != 0) return fail(Errc::kIo, "cannot ask for the free space of " + path());
+    total_ = static_cast<std::uint64_t>(fs.f_blocks) * fs.f_frsize;
+    free_ = static_cast<std::uint64_t>(fs.f_bavail) * fs.f_frsize;
+    room_seen_ = now;
+  }
+  if (free_ < needed()) {
+    return fail(Errc::kNoSpace, fmt::format("{}: {} MiB are left on its disk, and {} MiB must stay free; free some "
+                                            "space there, or add a host",
+                                            path(), free_ >> 20, (needed() - bytes) >> 20));
+  }
+  free_ -= bytes;
+  return {};
+}
+
+/// Notes a failed write. With nothing buffered, Resume() would continue with the failed log, which ends the
+/// process. So the database must then be reopened.
+void Rocks::write_failed(const rocksdb::Status& status) {
+  must_resume_ = true;
+  if (!status.IsIOError()) return;  // the write did not reach the log
+  log_failed_ = true;
+  const auto has_buffered = [this](auto* family) {
+    std::uint64_t entries = 0;
+    return db_->GetIntProperty(family, rocksdb::DB::Properties::kNumEntriesActiveMemTable, &entries) && entries != 0;
+  };
+  if (std::none_of(families_.begin(), families_.end(), has_buffered)) must_be_reopened_ = true;
+}
+
+/// Makes RocksDB take writes again after a failed one. Called with log_mutex_ held.
+Result<void> Rocks::resume() {
+  if (!must_resume_) return {};
+  if (must_be_reopened_) return fail(Errc::kIo, path() + ": its database takes no writes until it is opened again");
+  if (const auto status = db_->Resume(); !status.ok()) {
+    if (status.severity() >= rocksdb::Status::Severity::kFatalError) must_be_reopened_ = true;
+    return write_fail(status, path());
+  }
+  must_resume_ = log_failed_ = false;
+  return {};
+}
+
+/// Whether Resume() has the space to flush all buffers. A disk that kinfs itself has filled has more than this
+/// left.
+bool Rocks::has_room_to_go_on() const {
+  const auto room = usage();
+  return room.free_bytes >= reserve_of(room.total_bytes) / 2;
+}
+
+/// Checks that the log can be synced. Fails with kBusy if it cannot be synced now.
+Result<void> Rocks::check_log() {
+  const std::lock_guard lock(log_mutex_);
+  if (!log_failed_) return {};
+  if (!has_room_to_go_on()) return fail(Errc::kBusy, path() + ": its disk is full");
+  auto ok = resume();
+  return ok ? ok : fail(Errc::kBusy, ok.error().text);
+}
+
+Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums) {
+  const auto leaves = items_->add_to(batch, sums);
+  // Batches that free space, and the node's record, may use the reserve.
+  if (auto ok = check_room(batch.GetDataSize(), frees ? 0 : 1); !ok) return ok;
+  const std::lock_guard lock(log_mutex_);
+  if (auto ok = resume(); !ok) return ok;
+  if (const auto status = db_->Write(rocksdb::WriteOptions(), &batch); !status.ok()) {
+    write_failed(status);
+    return write_fail(status, path());
+  }
+  items_->written(leaves);
+  return {};
+}
+
+Result<std::uint64_t> Rocks::sequence_of(const Bytes& index_key, HintChanges& changes) const {
+  if (const auto it = changes.sequences.find(index_key); it != changes.sequences.end()) return it->second;
+  auto value = read(kHints, index_key);
+  if (!value) return pass(std::move(value));
+  if (!*value) return 0;
+  if ((*value)->size() != 8) return fail(Errc::kCorrupt, path() + ": a hint's index entry does not have 8 bytes");
+  return read_be64(**value);
+}
+
+Result<void> Rocks::add_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
+                             const Bytes& key, HintChanges& changes) const {
+  const Bytes index_key = hint_index_key(kind, target, key);
+  auto before = sequence_of(index_key, changes);
+  if (!before) return pass(std::move(before));
+  if (*before == sequence) return {};
+  if (*before == 0) ++changes.counts[target];
+  if (*before != 0) out.Delete(families_[kHints], hint_order_key(kind, target, *before));
+  out.Put(families_[kHints], hint_order_key(kind, target, sequence), key);
+  Bytes value;
+  append_be64(value, sequence);
+  out.Put(families_[kHints], index_key, value);
+  changes.sequences[index_key] = sequence;
+  return {};
+}
+
+Result<void> Rocks::drop_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
+                              const Bytes& key, HintChanges& changes) const {
+  const Bytes index_key = hint_index_key(kind, target, key);
+  auto before = sequence_of(index_key, changes);
+  if (!before) return pass(std::move(before));
+  if (*before != sequence || sequence == 0) return {};
+  out.Delete(families_[kHints], hint_order_key(kind, target, sequence));
+  out.Delete(families_[kHints], index_key);
+  --changes.counts[target];
+  changes.sequences[index_key] = 0;
+  return {};
+}
+
+Result<void> Rocks::gather_hints(rocksdb::WriteBatch& out, const Batch& batch, HintChanges& changes) const {
+  const auto row = HintKind::kRow;
+  const auto block = HintKind::kBlock;
+  for (const Hint& h : batch.add_hints) {
+    if (auto ok = add_hint(out, row, h.target, h.sequence, row_key_bytes(h.key), changes); !ok) return ok;
+  }
+  for (const BlockHint& h : batch.add_block_hints) {
+    if (auto ok = add_hint(out, block, h.target, h.sequence, block_key_bytes(h.key), changes); !ok) return ok;
+  }
+  for (const Hint& h : batch.drop_hints) {
+    if (auto ok = drop_hint(out, row, h.target, h.sequence, row_key_bytes(h.key), changes); !ok) return ok;
+  }
+  for (const BlockHint& h : batch.drop_block_hints) {
+    if (auto ok = drop_hint(out, block, h.target, h.sequence, block_key_bytes(h.key), changes); !ok) return ok;
+  }
+  return {};
+}
+
+void Rocks::note_hints(const Batch& batch, const HintChanges& changes) {
+  if (changes.sequences.empty()) return;
+  const std::lock_guard lock(hints_mutex_);
+  for (const auto& [target, more] : changes.counts) hint_counts_[target] += more;
+  if (batch.add_hints.empty() && batch.add_block_hints.empty()) return;
+  ++floors_lowered_;
+  const auto lower = [&](HintKind kind, NodeId target, std::uint64_t sequence) {
+    const auto it = floors_.find({kind, target});
+    if (it != floors_.end()) it->second = std::min(it->second, sequence);
+  };
+  for (const Hint& h : batch.add_hints) lower(HintKind::kRow, h.target, h.sequence);
+  for (const BlockHint& h : batch.add_block_hints) lower(HintKind::kBlock, h.target, h.sequence);
+}
+
+Result<void> Rocks::apply(const Batch& batch) {
+  if (batch.empty()) return {};
+  if (auto ok = check_batch(batch); !ok) return ok;
+  rocksdb::WriteBatch out(kUsualBatchBytes);
+  SumChanges sums;
+  for (const auto& [key, row] : batch.rows) {
+    const Bytes at = row_key_bytes(key);
+    const auto digest = item_digest(at, row);
+    items_->note_row(sums, at, digest);
+    out.Put(families_[kRows], at, encode_stored_row(row, digest));
+    if (key.sort_key.empty()) continue;
+    const Slice prefix(at.data(), at.size() - key.sort_key.size());
+    out.Merge(families_[kStats], prefix, encode_stat(stat_of(row)));
+  }
+  for (const RowKey& key : batch.erase_rows) {
+    const Bytes at = row_key_bytes(key);
+    items_->note_row(sums, at, std::nullopt);
+    out.Delete(families_[kRows], at);
+  }
+  for (const auto& [leaf, more] : batch.mend_sums) sums.add(leaf, more);
+  std::vector<BlockLocation> freed;
+  if (auto ok = erase_blocks(out, batch.erase_blocks, sums, freed); !ok) return ok;
+  HintChanges changes;
+  if (auto ok = gather_hints(out, batch, changes); !ok) return ok;
+  write_refs(batch, {families_[kRefs], families_[kMeta]}, out);
+  if (batch.meta) {
+    out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
+    out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
+  }
+  if (auto ok = write(out, batch.makes_room(), sums); !ok) return ok;
+  note_hints(batch, changes);
+  to_free(freed);
+  return {};
+}
+
+Result<void> Rocks::erase_blocks(rocksdb::WriteBatch& out, const std::vector<BlockKey>& keys, SumChanges& sums,
+                                 std::vector<BlockLocation>& freed) const {
+  for (const auto& key : keys) {
+    auto at = location_of(key);
+    if (!at) return pass(std::move(at));
+    if (!*at) continue;
+    out.Delete(families_[kBlocks], block_key_bytes(key));
+    RocksItems::note_block(sums, block_key_bytes(key), true, false);
+    freed.push_back(**at);
+  }
+  return {};
+}
+
+void Rocks::to_free(const std::vector<BlockLocation>& locations) {
+  if (locations.empty()) return;
+  const std::lock_guard lock(freed_mutex_);
+  freed_.insert(freed_.end(), locations.begin(), locations.end());
+}
+
+Result<void> Rocks::renew_block(const BlockKey& key, BlockLocation at, std::uint64_t put_at) {
+  if (at.put_at == 0 || at.put_at >= put_at) return {};
+  at.put_at = put_at;
+  rocksdb::WriteBatch out;
+  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(at));
+  return write(out, false);
+}
+
+Result<void> Rocks::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) {
+  if (auto ok = check_block_key(key); !ok) return ok;
+  if (bytes == nullptr || sha256(*bytes) != key.hash) {
+    return fail(Errc::kInvalid,
+                fmt::format("the bytes given for block {} do not match its hash", to_hex(bytes_view(key.hash))));
+  }
+  if (bytes->size() > kMaxBlockBytes) {
+    return fail(Errc::kTooLarge, fmt::format("a block of {} bytes is over {}", bytes->size(), kMaxBlockBytes));
+  }
+  // A block that is already here is read first: if it is damaged, this put repairs it.
+  auto known = location_of(key);
+  if (!known) return pass(std::move(known));
+  if (*known && blocks_->read(**known, key.hash)) return renew_block(key, **known, put_at);
+  if (auto ok = check_room(bytes->size(), kBlockReserves); !ok) return ok;
+  {
+    // Do not append a block whose entry cannot be written: repeated attempts would fill the disk.
+    const std::lock_guard lock(log_mutex_);
+    if (auto ok = resume(); !ok) return ok;
+  }
+  auto at = blocks_->append(*bytes);
+  if (!at) return pass(std::move(at));
+  at->put_at = *known && (*known)->put_at == 0 ? 0 : put_at;
+  rocksdb::WriteBatch out;
+  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(*at));
+  SumChanges sums;
+  RocksItems::note_block(sums, block_key_bytes(key), known->has_value(), true);
+  if (auto ok = write(out, false, sums); !ok) return ok;
+  if (*known) to_free({**known});
+  return {};
+}
+
+Result<void> Rocks::sync() {
+  if (auto ok = check_log(); !ok) return ok;
+  std::vector<BlockLocation> freed;
+  {
+    const std::lock_guard lock(freed_mutex_);
+    freed.swap(freed_);
+  }
+  // Blocks first: an entry in the log must not come to the disk before what it points to.
+  if (auto ok = blocks_->sync(); !ok) return ok;
+  if (auto ok = check_log(); !ok) {  // the sync may have taken long
+    to_free(freed);
+    return ok;
+  }
+  const auto status = db_->SyncWAL();
+  if (!status.ok()) return write_fail(status, path());
+  // No entry points to these blocks any more, even after a power cut.
+  if (!freed.empty() && !blocks_->sync_mark()) to_free(std::exchange(freed, {}));
+  for (const auto& at : freed) blocks_->free(at);
+  return {};
+}
+
+Result<std::uint64_t> Rocks::forget_lost_blocks() {
+  blocks_->doubt_cache();
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kBlocks]));
+  rocksdb::WriteBatch lost;
+  SumChanges sums;
+  std::uint64_t count = 0;
+  std::vector<BlockLocation> there;
+  for (it->SeekToFirst(); it->Valid(); it->Next()) {
+    const auto key = parse_block_key(view(it->key()));
+    const auto at = decode_location(view(it->value()));
+    if (!key || !at || !blocks_->in_doubt(*at)) continue;
+    const auto bytes = blocks_->read(*at, key->hash);
+    if (bytes || bytes.error().code != Errc::kCorrupt) {
+      there.push_back(*at);
+      continue;
+    }
+    lost.Delete(families_[kBlocks], it->key());
+    RocksItems::note_block(sums, Bytes(view(it->key())), true, false);
+    ++count;
+  }
+  if (!it->status().ok()) return rocks_fail(it->status(), path());
+  if (auto ok = count == 0 ? Result<void>() : write(lost, true, sums); !ok) return pass(std::move(ok));
+  // Damaged parts of the index may point to more blocks, so free nothing then.
+  const bool has_all = noted_damage(path()).empty() && !has_damaged_database(path()) && kept_databases(path()).empty();
+  if (has_all && sync() && blocks_->sync_mark()) blocks_->free_all_but(std::move(there));
+  return count;
+}
+
+Result<Salvaged> Rocks::salvage(const std::function<void()>& goes_on) const {
+  std::vector<rocksdb::ColumnFamilyHandle*> all(families_.begin(), families_.end());
+  all.push_back(unused_);
+  const std::string made = path() + "/db.new";
+  std::error_code ignored;
+  std::filesystem::remove_all(made, ignored);
+  const auto room = usage();
+  const auto needed = bytes_of_tables(*db_, all) + reserve_of(room.total_bytes);
+  if (room.free_bytes < needed) {
+    return fail(Errc::kNoSpace, fmt::format("its disk has {} MiB left, and a new database takes {}",
+                                            room.free_bytes >> 20, needed >> 20));
+  }
+  auto done = kinfs::salvage(*db_, all, made, goes_on);
+  if (!done) std::filesystem::remove_all(made, ignored);
+  return done;
+}
+
+}  // namespace
+
+Result<Salvaged> RocksStore::salvage(const std::string& path, const std::function<void()>& goes_on) {
+  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat);
+  if (!directory) return pass(std::move(directory));
+  Rocks old(std::move(*directory));
+  if (auto ok = old.start(); !ok) return pass(std::move(ok));
+  auto done = old.salvage(goes_on);
+  const auto held = old.close();
+  if (!done) return done;
+  if (auto ok = replace_database(path); !ok) {
+    std::error_code ignored;
+    if (std::filesystem::exists(path + "/db", ignored)) std::filesystem::remove_all(path + "/db.new", ignored);
+    return pass(std::move(ok));
+  }
+  return done;
+}
+
+Result<std::unique_ptr<Store>> RocksStore::open(const std::string& path) {
+  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat);
+  if (!directory) return pass(std::move(directory));
+  auto store = std::make_unique<Rocks>(std::move(*directory));
+  if (auto ok = store->start(); !ok) return pass(std::move(ok));
+  return std::unique_ptr<Store>(std::move(store));
+}
+
+}  // namespace kinfs

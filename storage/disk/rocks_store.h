@@ -1,0 +1,46 @@
+// The store on a disk: rows, hints and the node's record in RocksDB, blocks in files of our own.
+//
+// A data directory holds
+//   FORMAT     the version of these files; written last when a directory is made
+//   CREATING   stands in for FORMAT until then; a directory with neither, and not empty, is refused as foreign
+//   LOCK       locked by the process that uses the directory; holds its number
+//   db/        RocksDB, a column family for each kind of record
+//   MARK       manifest_mark.h
+//   DAMAGED, db.damaged/, LOG.cut    damage.h
+//   blocks/    block_files.h
+//
+// If the process dies, every applied batch survives, because it is in the kernel before apply() returns; a batch
+// that was cut in the middle is dropped whole. If the machine dies, a prefix of the batches survives, at least up
+// to the last sync(), with all blocks that were put before them (disk/rocks_order.h). A log that is damaged before its
+// end is read up to the damage, and the lost part may have been synced. So the node's record then vouches for no dot of
+// earlier starts, and says that rows may be missing everywhere (damage.h).
+//
+// Room: the last 64 MiB of a disk (a quarter, on a small one) are reserved for RocksDB's own rewriting and for
+// removals. Blocks must leave twice as much free. So a full disk answers kNoSpace and stays usable.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "storage/disk/damage.h"
+#include "storage/disk/store.h"
+
+namespace kinfs {
+
+class RocksStore {
+ public:
+  static constexpr int kFormatVersion = 3;
+  static constexpr int kOldestFormat = 2;  // the oldest format that can be opened; its rows have no digests
+
+  /// Opens the store, or makes one in an empty or absent directory. Deletes nothing, whatever it finds. Fails
+  /// with kFormat if the directory is foreign or of another version, with kRefused if this or another process has
+  /// it open, with kCorrupt if files are missing or damaged, and with kIo or kNoSpace if the operating system
+  /// reports that.
+  static Result<std::unique_ptr<Store>> open(const std::string& path);
+  /// Writes the readable part of the database to a new one, which replaces it. No process may have the store open.
+  /// The old database is kept (drop_damaged_database). Calls `goes_on` now and then.
+  static Result<Salvaged> salvage(const std::string& path, const std::function<void()>& goes_on);
+};
+
+}  // namespace kinfs

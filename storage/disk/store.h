@@ -1,0 +1,90 @@
+// What one node keeps on its disk: rows, hints, counters, and blocks.
+//
+// The cluster core may use only Reader: synchronous, and always up to date with every applied batch. Writes reach
+// the store only as the core's effects. The program that runs the core carries them out in order.
+//
+// Durability: apply() and put_block() return when the bytes survive the death of this process (they are in
+// the kernel); sync() returns when everything applied before the call survives a power cut.
+//
+// Threading: apply() and put_block() from one thread at a time; Reader methods and sync() from any thread,
+// concurrently with them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "storage/base/result.h"
+#include "storage/model/records.h"
+
+namespace kinfs {
+
+class Reader {
+ public:
+  virtual ~Reader() = default;
+  /// Returns an empty Row if the row was never written. Fails with kCorrupt if the stored bytes cannot be read.
+  virtual Result<Row> get(const RowKey& key) const = 0;
+  /// Returns rows with sort key >= `from`.
+  virtual Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const = 0;
+  virtual Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const = 0;
+  /// Return hints for `target` with sequence > `after`, ascending, at most `limit`.
+  virtual Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const = 0;
+  virtual Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const = 0;
+  /// Returns the number of hints for rows and blocks, without reading them.
+  virtual std::uint64_t hint_count(NodeId target) const = 0;
+  /// Returns the targets that have hints, ascending.
+  virtual std::vector<NodeId> hint_targets() const = 0;
+  /// Returns the greatest sequence of any stored hint, 0 if there is none. Called only at the start.
+  virtual Result<std::uint64_t> last_hint_sequence() const = 0;
+  /// Returns nullopt in a new directory.
+  virtual Result<std::optional<NodeMeta>> meta() const = 0;
+  /// Checks the bytes against the hash. Fails with kCorrupt if they do not match, and with kNotFound if the block
+  /// is not here.
+  virtual Result<SharedBytes> get_block(const BlockKey& key) const = 0;
+  /// Whether the block is here, and safe after the next sync(). A block that an earlier process stored is read and
+  /// checked, because a power cut may have taken its bytes.
+  virtual Result<bool> has_block(const BlockKey& key) const = 0;
+  /// Returns the items of a partition with keys greater than `after` (empty: all), from the leaves in `leaves`: at
+  /// most `limit` items, and not many more than 256 KiB of keys. Keys of other leaves cost a look each, so a call
+  /// looks at no more than 16 times `limit` keys.
+  virtual Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
+                                 const LeafSet& leaves) const = 0;
+  Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit) const {
+    return items(kind, partition, after, limit, LeafSet().set());
+  }
+  /// Return the sum of a partition's items, and the sums of its leaves. Each write keeps them up to date, so
+  /// nothing is read.
+  virtual ItemSum sum(ItemKind kind, std::uint16_t partition) const = 0;
+  virtual LeafSums leaf_sums(ItemKind kind, std::uint16_t partition) const = 0;
+  /// Returns the refs with keys (record_codec.h) that begin with `prefix` and are greater than `after`, at most
+  /// `limit`.
+  virtual Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const = 0;
+  virtual StoreUsage usage() const = 0;
+  /// Makes the next reads go to the files, so that they meet any damage there.
+  virtual void forget_cached() const {}
+};
+
+class Store : public Reader {
+ public:
+  virtual Result<void> apply(const Batch& batch) = 0;
+  /// Stores a block. Fails with kInvalid if `bytes` do not hash to key.hash. `put_at` is the age of the node now.
+  /// If the block is already here, only its `put_at` is renewed, unless it is 0: the age of such a block is
+  /// unknown, and it is never reclaimed.
+  virtual Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) = 0;
+  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes) { return put_block(key, bytes, 0); }
+  /// Returns once all earlier writes survive a power cut. kBusy means that a write has failed, the disk takes none
+  /// yet, and nothing was tried: call again later. After any other error do not call again: the kernel may have
+  /// dropped the data that it could not write, and would report success.
+  virtual Result<void> sync() = 0;
+  /// Returns a number that grows with each write; 0: not counted. If it is lower than before, the store is an older
+  /// copy, or has lost its last writes.
+  virtual std::uint64_t written() const { return 0; }
+  /// Whether the store takes no writes until it is closed and opened again, as after a disk error, and has the
+  /// space to be opened.
+  virtual bool must_be_reopened() const { return false; }
+  /// Reads the blocks that a power cut may have taken, forgets those that are not on disk, so that anti-entropy
+  /// sees them as missing, and returns their number. Call it at a start that may have lost unsynced data.
+  virtual Result<std::uint64_t> forget_lost_blocks() { return 0; }
+};
+
+}  // namespace kinfs
