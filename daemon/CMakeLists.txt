@@ -6,15 +6,14 @@ find_package(CLI11 REQUIRED)
 pkg_check_modules(SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
 
 # Beside the node of a host. The simulator runs it too.
-add_library(kinfs_care STATIC tree_care.cc)
+add_library(kinfs_care STATIC tree/tree_care.cc)
 target_include_directories(kinfs_care PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_care PUBLIC kinfs_core kinfs_fs)
 
-add_library(kinfs_daemon STATIC admin.cc attention.cc clocks.cc config.cc daemon.cc exit_code.cc held_blocks.cc
-            invitations.cc key_file.cc mending.cc notify.cc own_requests.cc pin_keeper.cc pins.cc reception.cc
-            run_file.cc runner.cc serve/space.cc
-            serve/host_log.cc
-            numbers.cc)
+add_library(kinfs_daemon STATIC serve/admin.cc serve/attention.cc serve/clocks.cc base/config.cc serve/daemon.cc
+            base/exit_code.cc tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/mending.cc serve/notify.cc
+            serve/own_requests.cc tree/pin_keeper.cc tree/pins.cc join/reception.cc serve/run_file.cc serve/runner.cc
+            serve/space.cc serve/host_log.cc base/numbers.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon
   PUBLIC kinfs_care kinfs_cluster fmt::fmt Threads::Threads

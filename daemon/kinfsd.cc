@@ -12,11 +12,11 @@
 #include <optional>
 #include <string>
 
-#include "daemon/config.h"
-#include "daemon/daemon.h"
-#include "daemon/exit_code.h"
-#include "daemon/key_file.h"
-#include "daemon/usage.h"
+#include "daemon/base/config.h"
+#include "daemon/base/exit_code.h"
+#include "daemon/base/usage.h"
+#include "daemon/join/key_file.h"
+#include "daemon/serve/daemon.h"
 #include "storage/base/bytes.h"
 #include "storage/base/heap.h"
 #include "storage/disk/damage.h"
@@ -52,7 +52,7 @@ std::optional<Error> is_of_another_user(const std::string& data_dir) {
 }
 
 /// Gives up the unreadable part of the database, at the operator's request and whether or not other hosts have
-/// copies; see daemon/mending.h.
+/// copies; see daemon/serve/mending.h.
 int salvage(const Config& config) {
   const auto& path = config.data_dir;
   if (noted_damage(path).empty()) {

@@ -50,7 +50,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_ops.cc"},
     "cryptopp/": {"storage/base/bytes.cc"},
-    "systemd/": {"daemon/notify.cc"},
+    "systemd/": {"daemon/serve/notify.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
 }
 

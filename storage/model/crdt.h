@@ -21,7 +21,7 @@
 // actor never folds the events of another one: it would have to know that no host holds a concurrent state with
 // these events unfolded.
 //  Cost: about 30 bytes for each actor that ever wrote the counter. So commands are not actors: the daemon lends
-//  them the events of one actor (IdentityPool in daemon/admin.h), and the number of actors is hosts times starts.
+//  them the events of one actor (IdentityPool in daemon/serve/admin.h), and the number of actors is hosts times starts.
 //  An actor that does not know its previous event on the row (RowPut::previous) leaves a single event at each write
 //  from then on. It should rather continue as a new actor (a greater boot), which costs one entry.
 //

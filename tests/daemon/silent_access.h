@@ -1,7 +1,7 @@
 // The surroundings of a node that answers no request, unless a test sets an answer.
 #pragma once
 
-#include "daemon/tree_care.h"
+#include "daemon/tree/tree_care.h"
 
 namespace kinfs::daemon {
 

@@ -114,7 +114,7 @@ class DebTest(unittest.TestCase):
         with open(self.at(EXAMPLE), encoding="utf-8") as file:
             text = file.read()
         settings = re.findall(r"^# ?(\w+) = ", text, re.M)
-        with open(os.path.join(SOURCE, "daemon/config.h"), encoding="utf-8") as header:
+        with open(os.path.join(SOURCE, "daemon/base/config.h"), encoding="utf-8") as header:
             keys = re.findall(r"^//   [a-z]+\.(?:member\.)?(\w+) +(?:string|strings|integer|boolean) ",
                               header.read(), re.M)
         self.assertEqual(sorted(settings), sorted(keys))

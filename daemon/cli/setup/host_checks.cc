@@ -16,9 +16,9 @@
 #include <iomanip>
 #include <sstream>
 
-#include "daemon/cli/process.h"
-#include "daemon/cli/session.h"
-#include "daemon/numbers.h"
+#include "daemon/base/numbers.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/common/session.h"
 #include "fs/mount/mount_table.h"
 
 namespace kinfs::daemon {

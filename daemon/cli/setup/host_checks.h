@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/config.h"
+#include "daemon/base/config.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {

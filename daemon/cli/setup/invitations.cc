@@ -4,9 +4,9 @@
 
 #include "cluster/wire/invitation.h"
 #include "cluster/wire/key_pair.h"
-#include "daemon/cli/session.h"
+#include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/pasted_code.h"
-#include "daemon/invitations.h"
+#include "daemon/join/invitations.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "daemon/cli/process.h"
+#include "daemon/cli/common/process.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "daemon/cli/session.h"
+#include "daemon/cli/common/session.h"
 
 namespace kinfs::daemon {
 

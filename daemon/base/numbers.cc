@@ -1,0 +1,77 @@
+#include "daemon/base/numbers.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <initializer_list>
+#include <utility>
+
+namespace kinfs::daemon {
+namespace {
+
+bool is_decimal_digit(unsigned char c) { return c >= '0' && c <= '9'; }
+
+/// Removes the first characters of `text` for which `belongs` holds, and returns them.
+template <class Belongs>
+std::string_view take_while(std::string_view& text, Belongs belongs) {
+  const auto taken = text.substr(0, std::find_if_not(text.begin(), text.end(), belongs) - text.begin());
+  text.remove_prefix(taken.size());
+  return taken;
+}
+
+/// Returns 0 for a word that is no unit.
+std::uint64_t seconds_in_unit(std::string_view word) {
+  std::string unit(word);
+  std::transform(unit.begin(), unit.end(), unit.begin(), [](unsigned char c) { return std::tolower(c); });
+  const auto is = [&unit](const char* letter, std::initializer_list<std::string> names) {
+    return unit == letter || std::any_of(names.begin(), names.end(),
+                                         [&](const auto& name) { return unit == name || unit == name + 's'; });
+  };
+  if (is("s", {"sec", "second"})) return 1;
+  if (is("m", {"min", "minute"})) return 60;
+  if (is("h", {"hr", "hour"})) return 3600;
+  if (is("d", {"day"})) return 86'400;
+  return is("w", {"wk", "week"}) ? 604'800 : 0;
+}
+
+}  // namespace
+
+std::optional<std::int64_t> parse_decimal(std::string_view word) {
+  if (word.starts_with('+') && !word.starts_with("+-")) word.remove_prefix(1);
+  std::int64_t value = 0;
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
+  if (error != std::errc() || end != word.data() + word.size()) return std::nullopt;
+  return value;
+}
+
+std::optional<std::uint64_t> parse_duration_s(std::string_view text) {
+  constexpr std::uint64_t kMost = 1'000'000'000'000;  // for each number and for the sum, so that nothing overflows
+  const auto skip_spaces = [&text] { take_while(text, [](char c) { return c == ' '; }); };
+  std::uint64_t seconds = 0;
+  skip_spaces();
+  do {
+    const auto number = parse_decimal(take_while(text, is_decimal_digit));
+    skip_spaces();
+    const auto unit = seconds_in_unit(take_while(text, [](unsigned char c) { return std::isalpha(c) != 0; }));
+    skip_spaces();
+    if (!number || unit == 0 || std::cmp_greater(*number, kMost)) return std::nullopt;
+    seconds += static_cast<std::uint64_t>(*number) * unit;
+    if (seconds > kMost) return std::nullopt;
+  } while (!text.empty());
+  return seconds;
+}
+
+std::string decimal_address(const std::string& address) {
+  std::string out = "tcp://";
+  if (!address.starts_with(out)) return address;
+  auto rest = std::string_view(address).substr(out.size());
+  for (const char after : {'.', '.', '.', ':'}) {
+    const auto number = parse_decimal(take_while(rest, is_decimal_digit));
+    if (!number || !rest.starts_with(after)) return address;
+    rest.remove_prefix(1);
+    out += std::to_string(*number) + after;
+  }
+  return out.append(rest);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,183 @@
+#include "daemon/cli/common/host_status.h"
+
+#include <fmt/format.h>
+#include <mntent.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <cstdio>
+#include <map>
+#include <sstream>
+
+#include "daemon/base/config.h"
+#include "daemon/cli/common/process.h"
+#include "fs/mount/mount_note.h"
+#include "fs/mount/mount_table.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr int kMountPatienceMs = 5000;
+
+enum class MountState { kUp, kOnDemand, kFailed, kDead, kSilent, kMissing };
+
+struct MountVerdict {
+  const char* name;
+  const char* words;    // {0} is the directory
+  const char* trouble;  // null: it needs no attention
+};
+
+MountVerdict verdict_of(MountState state) {
+  switch (state) {
+    case MountState::kUp:
+      return {"up", "{0}", nullptr};
+    case MountState::kOnDemand:
+      return {"on_demand", "{0}, at the first access", nullptr};
+    case MountState::kFailed:
+      return {"failed",
+              "{0} could not be mounted at the last access. `systemctl status {0}` says why; `ls {0}` tries again",
+              "has failed"};
+    case MountState::kDead:
+      return {"dead",
+              "{0} has failed: its processes are gone, and programs get errors there. Run `umount -l {0}`, then mount "
+              "it again",
+              "has failed"};
+    case MountState::kSilent:
+      return {"silent", "{0} does not answer: look for a process mount.kinfs that is stopped, and into its log",
+              "does not answer"};
+    case MountState::kMissing:
+      break;
+  }
+  return {"missing",
+          "{0} is in /etc/fstab and is not mounted, so files that are put there are not shared. `mount {0}` mounts it, "
+          "or says why it cannot",
+          "is not mounted"};
+}
+
+constexpr MountState kMountStates[] = {MountState::kUp,   MountState::kOnDemand, MountState::kFailed,
+                                       MountState::kDead, MountState::kSilent,   MountState::kMissing};
+
+/// Asks the mount for the size of its disk, which needs no other host. A child asks, because the call may never return.
+MountState ask_mount(const std::string& directory) {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    ::close_range(0, ~0U, 0);  // a child that hangs must not keep a pipe of this command open
+    struct statfs disk {};
+    ::_exit(::statfs(directory.c_str(), &disk) != 0 && errno == ENOTCONN ? 1 : 0);
+  }
+  if (child < 0) return MountState::kSilent;
+  pollfd end{static_cast<int>(::syscall(SYS_pidfd_open, child, 0)), POLLIN, 0};
+  ::poll(&end, 1, kMountPatienceMs);
+  if (end.fd >= 0) ::close(end.fd);
+  int status = 0;
+  if (::waitpid(child, &status, WNOHANG) == child) return status == 0 ? MountState::kUp : MountState::kDead;
+  ::kill(child, SIGKILL);
+  return MountState::kSilent;
+}
+
+/// The table of mounts shows an automount alike before its first attempt and after one that failed.
+MountState ask_systemd(const std::string& directory) {
+  std::string words;
+  const auto code = run_program({"/usr/bin/systemctl", "is-failed", directory}, kMountPatienceMs, &words);
+  return code && *code == 0 && words.starts_with("failed") ? MountState::kFailed : MountState::kOnDemand;
+}
+
+/// Returns the directories of the lines in /etc/fstab that use `socket`, and whether each is to be mounted unasked.
+std::map<std::string, bool> fstab_directories(const std::string& socket) {
+  std::map<std::string, bool> out;
+  FILE* table = ::setmntent("/etc/fstab", "re");
+  if (table == nullptr) return out;
+  std::vector<char> buffer(std::size_t{8} * PATH_MAX);
+  mntent entry{};
+  while (::getmntent_r(table, &entry, buffer.data(), static_cast<int>(buffer.size())) != nullptr) {
+    if (std::string_view(entry.mnt_type) != "kinfs") continue;
+    std::string its_socket = kDefaultSocket;
+    std::istringstream options(entry.mnt_opts);
+    for (std::string option; std::getline(options, option, ',');) {
+      if (option.starts_with("socket=")) its_socket = option.substr(option.find('=') + 1);
+    }
+    if (absolute_path(its_socket) != socket) continue;
+    out[absolute_path(entry.mnt_dir)] =
+        ::hasmntopt(&entry, "noauto") == nullptr || ::hasmntopt(&entry, "x-systemd.automount") != nullptr;
+  }
+  ::endmntent(table);
+  return out;
+}
+
+std::map<std::string, MountState> states_of_mounts(const std::string& socket) {
+  std::map<std::string, kinfs::fs::Mounted> topmost;
+  for (const auto& mount : kinfs::fs::mount_table()) topmost[mount.directory] = mount;
+  const auto listed = fstab_directories(socket);
+  std::map<std::string, MountState> out;
+  std::map<std::string, MountState> by_device;
+  for (const auto& [directory, mount] : topmost) {
+    if (mount.type == "autofs" && listed.contains(directory)) out[directory] = ask_systemd(directory);
+    if (mount.type != kinfs::fs::kMountType) continue;
+    const auto note = kinfs::fs::read_mount_note(mount);
+    if (!listed.contains(directory) && !(note && absolute_path(note->socket) == socket)) continue;
+    if (!by_device.contains(mount.device)) by_device[mount.device] = ask_mount(directory);
+    out[directory] = by_device[mount.device];
+  }
+  for (const auto& [directory, is_wanted] : listed) {
+    if (is_wanted) out.try_emplace(directory, MountState::kMissing);
+  }
+  return out;
+}
+
+void add_attention(Json& status, const std::string& words) {
+  status["safe"] = false;
+  status["attention"].push_back(words);
+}
+
+}  // namespace
+
+void add_mount_status(Json& status, const std::string& socket) {
+  Json all = Json::array();
+  for (const auto& [directory, state] : states_of_mounts(absolute_path(socket))) {
+    const auto verdict = verdict_of(state);
+    all.push_back({{"directory", directory}, {"state", verdict.name}});
+    if (verdict.trouble != nullptr) add_attention(status, fmt::format("the mount {} {}", directory, verdict.trouble));
+  }
+  status["mounts"] = std::move(all);
+}
+
+void print_mounts(const Json& status) {
+  for (const auto& mount : status.at("mounts")) {
+    for (const auto state : kMountStates) {
+      const auto verdict = verdict_of(state);
+      if (mount.at("state") != verdict.name) continue;
+      const auto directory = printable(mount.at("directory").get<std::string>());
+      fmt::print("mount             {}\n", fmt::format(fmt::runtime(verdict.words), directory));
+    }
+  }
+}
+
+std::vector<std::string> gone_pins(const Json& status) {
+  std::vector<std::string> out;
+  for (const auto& pin : status.value("own_copy", Json::object()).value("pins", Json::array())) {
+    if (!pin.value("found", true)) out.push_back(pin.value("path", ""));
+  }
+  return out;
+}
+
+std::string gone_pin_words(const std::string& path) {
+  return fmt::format(
+      "the pinned path {} is gone; if it was moved, `kinfs pin` its new path, or its files may leave this host; "
+      "`kinfs unpin` removes the old pin",
+      printable(path));
+}
+
+void add_pin_status(Json& status) {
+  const auto gone = gone_pins(status);
+  status["gone_pins"] = gone;
+  for (const auto& path : gone) add_attention(status, gone_pin_words(path));
+}
+
+}  // namespace kinfs::daemon

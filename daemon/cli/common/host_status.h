@@ -1,0 +1,25 @@
+// The parts of `kinfs status` that the command judges itself: the mounts of this host, and pins that lead nowhere.
+// The daemon cannot see mounts, since systemd gives it a namespace of its own.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "daemon/cli/common/session.h"
+
+namespace kinfs::daemon {
+
+/// Adds "mounts" to a daemon's status: those that use the daemon at `socket`, and those that /etc/fstab wants to. A
+/// mount that has failed needs attention. Takes some seconds for each mount that does not answer.
+void add_mount_status(Json& status, const std::string& socket);
+/// Prints a line for each of these mounts.
+void print_mounts(const Json& status);
+
+/// Returns the pinned paths at which there is nothing now, from the top of the volume.
+std::vector<std::string> gone_pins(const Json& status);
+/// Says what that means for one of them, and what to do.
+std::string gone_pin_words(const std::string& path);
+/// Adds "gone_pins" to a daemon's status. Each needs attention.
+void add_pin_status(Json& status);
+
+}  // namespace kinfs::daemon

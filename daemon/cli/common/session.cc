@@ -1,0 +1,151 @@
+#include "daemon/cli/common/session.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstdlib>
+#include <utility>
+
+#include "daemon/base/config.h"
+#include "daemon/cli/common/process.h"
+
+namespace kinfs::daemon {
+std::string socket_path_of(const std::string& option) {
+  if (!option.empty()) return option;
+  const char* from_environment = std::getenv("KINFS_SOCKET");
+  if (from_environment != nullptr && *from_environment != '\0') return from_environment;
+  return kDefaultSocket;
+}
+
+void complain(const std::string& words) { fmt::print(stderr, "kinfs: {}\n", words); }
+
+int give_up(const Error& error) {
+  complain(error.text);
+  return exit_code_of(error.code);
+}
+
+int give_up_unreadable(const Json::exception& error) {
+  complain(fmt::format("the daemon's answer cannot be read ({}); is it as new as kinfs?", error.what()));
+  return exit_code_of(Errc::kInternal);
+}
+
+void print_json(const Json& json) { fmt::print("{}\n", json.dump(-1, ' ', false, Json::error_handler_t::replace)); }
+
+std::string printable(std::string_view name) {
+  std::string out;
+  for (std::size_t i = 0; i < name.size();) {
+    const auto c = static_cast<unsigned char>(name[i]);
+    const std::size_t length = c < 0x80 ? 1 : c >= 0xf0 && c < 0xf8 ? 4 : c >= 0xe0 ? 3 : c >= 0xc2 ? 2 : 0;
+    bool good = length != 0 && c < 0xf8 && i + length <= name.size() && c >= 0x20 && c != 0x7f;
+    for (std::size_t j = 1; good && j < length; ++j) good = (static_cast<unsigned char>(name[i + j]) & 0xc0) == 0x80;
+    if (good) {
+      out.append(name.substr(i, length));
+      i += length;
+    } else {
+      out += fmt::format("\\x{:02x}", c);
+      ++i;
+    }
+  }
+  return out;
+}
+
+Result<Session> Session::open(const std::string& socket_path, std::uint32_t timeout_ms) {
+  Session session;
+  session.strand_ = std::make_unique<std::mutex>();
+  auto client =
+      cluster::SocketClient::connect({.socket_path = socket_path, .timeout_ms = timeout_ms}, *session.strand_);
+  if (!client) {
+    if (client.error().code != Errc::kUnavailable) return pass(std::move(client));
+    const bool is_service = socket_path == kDefaultSocket && ::access("/run/systemd/system", F_OK) == 0;
+    return fail(
+        Errc::kUnavailable,
+        fmt::format("no kinfsd answers at {} ({}); start it with `{}`, or name another socket with --socket or "
+                    "KINFS_SOCKET",
+                    socket_path, client.error().text, is_service ? "systemctl start kinfsd" : "kinfsd --config FILE"));
+  }
+  session.client_ = std::move(*client);
+  return session;
+}
+
+Result<Session::Identity> Session::identify(const RowKey& row) {
+  CanonicalWriter name;
+  name.u64(static_cast<std::uint64_t>(row.volume)).bytes(row.partition_key).bytes(row.sort_key);
+  auto lent = admin("identity", {to_hex(bytes_view(md5(name.out())))});
+  if (!lent) return pass(std::move(lent));
+  try {
+    lent_ = EventId{ClientId{lent->at("client").get<std::uint64_t>()}, lent->at("boot").get<std::uint64_t>(),
+                    lent->at("sequence").get<std::uint64_t>()};
+    return Identity{*lent_, lent->at("previous").get<std::uint64_t>(), lent->at("host").get<std::string>(),
+                    lent->at("time_ms").get<std::int64_t>()};
+  } catch (const Json::exception& e) {
+    return fail(Errc::kInternal, fmt::format("the daemon lent an identity that cannot be read: {}", e.what()));
+  }
+}
+
+Result<Session::Begun> Session::begin(const RowKey& row) {
+  constexpr int kMostTries = 4;  // each may get the client of another run that has just ended
+  for (int tries = 1;; ++tries) {
+    auto by = identify(row);
+    if (!by) return pass(std::move(by));
+    auto got = call([&](auto& c) { return c.get(row.volume, row.partition_key, row.sort_key); });
+    if (!got) return pass(std::move(got));
+    const EventId last{by->event.client, by->event.boot, by->previous};
+    if (last.sequence == 0 || tries == kMostTries || got->row.context.covers(last)) {
+      const std::lock_guard lock(*strand_);
+      client_->vouch_from(last.sequence);
+      return Begun{std::move(*by), std::move(*got)};
+    }
+    // If the row has not seen the client's last event, its context would keep a gap for good. A new boot of the
+    // client avoids the gap.
+    give_back({"anew"});
+  }
+}
+
+Result<PutResult> Session::put(const RowKey& row, Row base, Version version, PutOptions how) {
+  std::vector<RowPut> rows;
+  rows.push_back({row.sort_key, std::move(base), {std::move(version)}, {}});
+  auto done = call([&](auto& c) { return c.put(row.volume, row.partition_key, std::move(rows), how); });
+  const bool open = !done && (done.error().code == Errc::kTimeout || done.error().code == Errc::kUnavailable);
+  if (open) lent_.reset();  // let the identity expire: the put may still arrive
+  // No host has carried out a put that was refused for its size.
+  const bool is_unused = !done && done.error().code == Errc::kTooLarge;
+  const bool was_put = done && done->unseen.empty();
+  give_back(was_put ? std::vector<std::string>() : std::vector<std::string>{is_unused ? "unused" : "anew"});
+  return done;
+}
+
+void Session::give_back(std::vector<std::string> how) {
+  if (!lent_) return;
+  const auto event = *std::exchange(lent_, std::nullopt);
+  how.insert(how.begin(), {std::to_string(static_cast<std::uint64_t>(event.client)), std::to_string(event.boot),
+                           std::to_string(event.sequence)});
+  // If the daemon has gone meanwhile, the identity expires by itself.
+  (void)admin("identity-done", std::move(how));
+}
+
+Session::~Session() {
+  if (client_ != nullptr) give_back({"unused"});
+}
+
+Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) {
+  constexpr std::int64_t kPatienceMs = 2000;
+  Result<void> changed;
+  wait_until(kPatienceMs, [&] {
+    changed = call([&](cluster::SocketClient& c) { return c.change_member(change); });
+    return changed || changed.error().code != Errc::kBusy;
+  });
+  return changed;
+}
+
+Result<Json> Session::admin(const std::string& command, std::vector<std::string> arguments) {
+  auto text = call([&](cluster::SocketClient& c) { return c.admin(command, std::move(arguments)); });
+  if (!text) return pass(std::move(text));
+  auto json = Json::parse(*text, nullptr, /*allow_exceptions=*/false);
+  if (json.is_discarded() || !json.is_object()) {
+    return fail(Errc::kInternal, fmt::format("the daemon's answer to {} is no JSON object", command));
+  }
+  return json;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,86 @@
+// Shared by all commands of `kinfs`: the connection to the daemon, its answers, error messages and exit codes.
+//
+// Threading: the command line waits for one call at a time, on its main thread.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/net/socket_client.h"
+#include "daemon/base/exit_code.h"
+#include "storage/base/result.h"
+
+namespace kinfs::daemon {
+
+using Json = nlohmann::ordered_json;
+
+/// Returns `option` (--socket) if it is set, else KINFS_SOCKET, else /run/kinfs/kinfsd.sock.
+std::string socket_path_of(const std::string& option);
+
+/// Prints "kinfs: …" on standard error.
+void complain(const std::string& words);
+/// Prints the error in the same way, and returns the exit code.
+int give_up(const Error& error);
+/// Does the same for a daemon's answer that this program cannot read.
+int give_up_unreadable(const Json::exception& error);
+/// Prints one line of JSON on standard output. Bytes that are not UTF-8 appear as U+FFFD.
+void print_json(const Json& json);
+/// Returns a name that is safe to print on a terminal: control characters and bytes that are not UTF-8 become \xNN.
+std::string printable(std::string_view name);
+
+class Session {
+ public:
+  /// Connects to the daemon. Fails with kUnavailable when there is none; the text says how to start it.
+  /// `timeout_ms` applies to each call.
+  static Result<Session> open(const std::string& socket_path, std::uint32_t timeout_ms = 10'000);
+  Session(Session&&) noexcept = default;
+  ~Session();
+
+  /// Sends an AdminRequest (daemon/serve/admin.h) and returns the answer.
+  Result<Json> admin(const std::string& command, std::vector<std::string> arguments = {});
+  /// Asks again for two seconds while the daemon is busy: it may be saving a step of another change.
+  Result<void> change_member(const cluster::ChangeMemberRequest& change);
+
+  /// Calls `start(client)` inside the strand, and waits for its result.
+  template <class F>
+  auto call(F start) {
+    return cluster::wait_for(*strand_, start(*client_));
+  }
+
+  /// For objects of the file layer. Call them inside call().
+  Client& client() { return *client_; }
+
+  /// For one put of one row (see IdentityPool in daemon/serve/admin.h).
+  struct Identity {
+    EventId event;
+    std::uint64_t previous = 0;  // sequence of the client's last event on the row; 0: none in this boot
+    std::string host;
+    std::int64_t time_ms = 0;  // see Node::time_ms
+  };
+  struct Begun {
+    Identity by;
+    GetResult got;
+  };
+  /// Borrows an identity, then reads the row. In this order the row read has the client's last event, unless hosts
+  /// are away.
+  Result<Begun> begin(const RowKey& row);
+  /// Puts the row with the identity of begin(); `version` has its event. Call at most once for each begin().
+  Result<PutResult> put(const RowKey& row, Row base, Version version, PutOptions how = {});
+
+ private:
+  Session() = default;
+  Result<Identity> identify(const RowKey& row);
+  /// `how`: empty after a put, else the last argument of identity-done (daemon/serve/admin.h).
+  void give_back(std::vector<std::string> how);
+
+  std::unique_ptr<std::mutex> strand_;  // outlives client_
+  std::unique_ptr<cluster::SocketClient> client_;
+  std::optional<EventId> lent_;
+};
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,330 @@
+#include "daemon/cli/kv/kv.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <chrono>
+#include <cstring>
+#include <tuple>
+
+#include "cluster/core/hlc_clock.h"
+#include "daemon/cli/kv/volumes.h"
+
+namespace kinfs::daemon {
+namespace {
+
+std::string iso_time(std::int64_t time_ns) {
+  const auto seconds = static_cast<std::time_t>(time_ns / 1'000'000'000);
+  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:09}Z", fmt::gmtime(seconds), time_ns % 1'000'000'000);
+}
+
+/// N, R and W belong to the volume. Refuse other values rather than ignore them.
+Result<void> check_quorum(Session& session, const KvOptions& options) {
+  if (!options.r && !options.w) return {};
+  auto status = session.admin("status");
+  if (!status) return pass(std::move(status));
+  const auto q = status->value("quorum", Json::object());
+  const auto check = [&](const char* name, const std::optional<std::uint32_t>& asked) -> Result<void> {
+    const auto is = q.value(name, 0u);
+    if (!asked || *asked == is) return {};
+    return fail(Errc::kRefused, fmt::format("--{} {} cannot be asked for: this cluster's {} is {} (of n = {}), set in "
+                                            "[quorum] of its configuration",
+                                            name, *asked, name, is, q.value("n", 0u)));
+  };
+  if (auto r = check("r", options.r); !r) return r;
+  return check("w", options.w);
+}
+
+/// The session, volume and row of a command. Looked up before the command reads standard input.
+struct Place {
+  Session session;
+  Volume volume;
+  RowKey row;
+  bool lww() const { return volume.type == crdt::Type::kLww; }
+};
+
+Result<Place> place_of(const KvOptions& options) {
+  auto session = Session::open(socket_path_of(options.socket));
+  if (!session) return pass(std::move(session));
+  auto volume = find_volume(*session, options.volume, Holds::kValues);
+  if (!volume) return pass(std::move(volume));
+  auto row = row_in(*volume, options.key);
+  if (!row) return pass(std::move(row));
+  if (auto good = check_quorum(*session, options); !good) return pass(std::move(good));
+  return Place{std::move(*session), std::move(*volume), std::move(*row)};
+}
+
+Result<Bytes> read_stdin() {
+  Bytes out;
+  char buffer[65536];
+  while (true) {
+    const auto n = ::read(STDIN_FILENO, buffer, sizeof buffer);
+    if (n == 0) return out;
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return fail(Errc::kIo, fmt::format("cannot read standard input: {}", std::strerror(errno)));
+    out.append(buffer, static_cast<std::size_t>(n));
+    if (out.size() > kMaxValueBytes) {
+      return fail(Errc::kTooLarge, fmt::format("the value has more than {} bytes, the most that a value may have; "
+                                               "files have no such limit: kinfs mount home DIR",
+                                               kMaxValueBytes));
+    }
+  }
+}
+
+Result<void> write_stdout(ByteView bytes) {
+  while (!bytes.empty()) {
+    const auto n = ::write(STDOUT_FILENO, bytes.data(), bytes.size());
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return fail(Errc::kIo, fmt::format("cannot write to standard output: {}", std::strerror(errno)));
+    bytes.remove_prefix(static_cast<std::size_t>(n));
+  }
+  return {};
+}
+
+Json version_json(const Version& v, bool winner, bool degraded, const std::string& key, const std::string& token) {
+  return {{"key", key},
+          {"key_base64", to_base64(key)},
+          {"value", to_base64(v.value)},
+          {"host", v.host},
+          {"time", iso_time(v.time_ns)},
+          {"event", event_words(v.event)},
+          {"removed", v.tombstone},
+          {"winner", winner},
+          {"degraded", degraded},
+          {"context", token}};
+}
+
+/// Returns what `get` shows, the value that it prints first. If the last writer wins, that is only the latest
+/// version, or nothing when that version removed the key.
+std::vector<std::vector<const Version*>> shown_in(const Place& place, const Row& row, bool all) {
+  if (!place.lww()) return shown_versions(row);
+  const auto* latest = crdt::winner(row);
+  auto groups = all ? shown_versions(row) : std::vector<std::vector<const Version*>>();
+  if (!all && latest != nullptr && !latest->tombstone) groups.push_back({latest});
+  return groups;
+}
+
+Result<void> print_versions(const KvOptions& options, const Place& place, const GetResult& got) {
+  const auto groups = shown_in(place, got.row, options.all);
+  const bool all = options.all || place.lww();
+  ContextToken token{dots_to_supersede(got.row, all), all || groups.size() == 1, got.row.context};
+  if (options.json) {
+    const auto word = encode_token(token, place.row);
+    const auto* latest = place.lww() ? crdt::winner(got.row) : groups[0][0];
+    const auto print = [&](const Version& v) {
+      print_json(version_json(v, &v == latest, got.degraded, options.key, word));
+    };
+    for (std::size_t i = 0; i < (options.all ? groups.size() : 1); ++i) print(*groups[i][0]);
+    for (const auto& v : got.row.versions) {
+      if (options.all && v.tombstone) print(v);
+    }
+    return {};
+  }
+  if (!options.all || groups.size() == 1) return write_stdout(groups[0][0]->value);
+  for (const auto& group : groups) {
+    const auto& v = *group[0];
+    const auto head =
+        fmt::format("==> {} at {}, {} bytes <==\n", printable(v.host), iso_time(v.time_ns), v.value.size());
+    for (const ByteView part : {ByteView(head), ByteView(v.value), ByteView("\n")}) {
+      if (auto written = write_stdout(part); !written) return written;
+    }
+  }
+  return {};
+}
+
+std::string changed_words(const std::string& key) {
+  return fmt::format("{} was changed meanwhile: see it with `kinfs get --all`", printable(key));
+}
+
+/// Returns the base of a put: the row without the versions that the user was shown, according to the options.
+Result<Row> base_of(const KvOptions& options, const Place& place, const Row& now) {
+  if (!options.context) return superseding(now, dots_to_supersede(now, options.all || place.lww()));
+  auto token = decode_token(*options.context, place.row);
+  if (!token) return pass(std::move(token));
+  return base_under(now, *token);
+}
+
+/// With --if-unchanged: what to tell the user if `now` is not what `get` showed; empty if it is. `exists`: `get` shows
+/// a value now.
+std::string change_in(const KvOptions& options, const Place& place, const Row& now, bool exists) {
+  if (!options.if_unchanged) return {};
+  if (!options.context) return exists ? fmt::format("there is a key {} already", printable(options.key)) : "";
+  const auto token = decode_token(*options.context, place.row);
+  return token && is_unchanged(now, *token) ? "" : changed_words(options.key);
+}
+
+int write(const KvOptions& options, bool remove) {
+  auto place = place_of(options);
+  if (!place) return give_up(place.error());
+  if (options.context) {
+    if (auto token = decode_token(*options.context, place->row); !token) {
+      complain("--context: " + token.error().text);
+      return kExitUsage;
+    }
+  }
+  Bytes value;
+  if (!remove) {
+    auto read = read_stdin();
+    if (!read) return give_up(read.error());
+    value = std::move(*read);
+  }
+  auto& session = place->session;
+  auto begun = session.begin(place->row);
+  if (!begun) return give_up(begun.error());
+  const auto& now = begun->got.row;
+  const auto groups = shown_in(*place, now, false);
+  if (remove && groups.empty()) {
+    complain(fmt::format("there is no key {}", printable(options.key)));
+    return kExitAttention;
+  }
+  if (const auto change = change_in(options, *place, now, !groups.empty()); !change.empty()) {
+    complain(change);
+    return kExitAttention;
+  }
+  auto base = base_of(options, *place, now);
+  if (!base) return give_up(base.error());
+  auto version = new_version(begun->by, now);
+  version.tombstone = remove;
+  if (!groups.empty()) version.lineage = extend_lineage(*groups[0][0], Bytes(bytes_view(sha256(groups[0][0]->value))));
+  version.value = std::move(value);
+  PutOptions how;
+  how.exclusive = options.if_unchanged;
+  const auto live = put_row(session, place->row, std::move(*base), std::move(version), how);
+  if (!live && live.error().code == Errc::kExists) {
+    complain(changed_words(options.key));
+    return kExitAttention;
+  }
+  if (!live) return give_up(live.error());
+  if (*live >= kManySiblings) {
+    complain(
+        fmt::format("note: there are {} concurrent versions of {}, and no write is taken that makes more than {}; "
+                    "`kinfs put --all` replaces all of them",
+                    *live, printable(options.key), kMostSiblings));
+  }
+  return kExitDone;
+}
+
+}  // namespace
+
+std::vector<std::vector<const Version*>> shown_versions(const Row& row) {
+  std::vector<const Version*> live;
+  for (const auto& v : row.versions) {
+    if (!v.tombstone) live.push_back(&v);
+  }
+  std::sort(live.begin(), live.end(), [](const Version* a, const Version* b) {
+    return std::tie(a->hlc, a->host, a->dot) > std::tie(b->hlc, b->host, b->dot);
+  });
+  std::vector<std::vector<const Version*>> groups;
+  for (const auto* v : live) {
+    const auto same =
+        std::find_if(groups.begin(), groups.end(), [&](const auto& g) { return g[0]->value == v->value; });
+    if (same != groups.end()) {
+      same->push_back(v);
+    } else {
+      groups.push_back({v});
+    }
+  }
+  return groups;
+}
+
+std::vector<Dot> dots_to_supersede(const Row& row, bool all) {
+  std::vector<Dot> dots;
+  const auto groups = shown_versions(row);
+  for (std::size_t i = 0; i < groups.size() && (all || i == 0); ++i) {
+    for (const auto* v : groups[i]) dots.push_back(v->dot);
+  }
+  for (const auto& v : row.versions) {
+    if (v.tombstone) dots.push_back(v.dot);
+  }
+  return dots;
+}
+
+Row base_under(const Row& row, const ContextToken& token) {
+  const Row base = superseding(row, token.shown);
+  // If the user was shown every live version, the put may supersede the whole context. This also covers replicas
+  // that lag behind. Otherwise the context would cover versions that nobody chose to drop.
+  return token.all ? merge(base, Row{token.context, {}}) : base;
+}
+
+bool is_unchanged(const Row& row, const ContextToken& token) {
+  return std::all_of(token.shown.begin(), token.shown.end(),
+                     [&](const Dot& dot) { return row.find(dot) != nullptr; }) &&
+         std::all_of(row.versions.begin(), row.versions.end(),
+                     [&](const Version& version) { return token.context.covers(version.dot); });
+}
+
+std::string event_words(const EventId& e) {
+  return fmt::format("{:016x}-{:x}-{:x}", static_cast<std::uint64_t>(e.client), e.boot, e.sequence);
+}
+
+std::optional<EventId> event_of(const std::string& words) {
+  std::uint64_t parts[3] = {};
+  const char* at = words.data();
+  const char* const end = at + words.size();
+  for (auto& part : parts) {
+    if (&part != parts && (at == end || *at++ != '-')) return std::nullopt;
+    const auto [next, error] = std::from_chars(at, end, part, 16);
+    if (error != std::errc()) return std::nullopt;
+    at = next;
+  }
+  if (at != end || parts[2] == 0 || parts[2] >= kMaxSequenceNumber) return std::nullopt;
+  return EventId{ClientId{parts[0]}, parts[1], parts[2]};
+}
+
+Version new_version(const Session::Identity& by, const Row& shown) {
+  // Use the daemon's time, not the clock of this process: see Node::time_ms.
+  cluster::HlcClock clock;
+  for (const auto& v : shown.versions) clock.observe(v.hlc, by.time_ms);
+  Version version;
+  version.event = by.event;
+  version.hlc = clock.next(by.time_ms);
+  version.host = by.host;
+  version.time_ns =
+      std::chrono::duration_cast<std::chrono::nanoseconds>(std::chrono::system_clock::now().time_since_epoch()).count();
+  return version;
+}
+
+Result<std::size_t> put_row(Session& session, const RowKey& row, Row base, Version version, PutOptions how) {
+  auto done = session.put(row, std::move(base), std::move(version), how);
+  if (!done) return pass(std::move(done));
+  if (!done->unseen.empty()) return fail(Errc::kExists, "others have changed it");
+  if (done->degraded) {
+    complain(
+        "note: fewer hosts than the volume's w could be reached; it is safe on those, and the others get it when "
+        "they are back (see kinfs status)");
+  }
+  return done->rows.empty() ? 0 : done->rows.front().live.size();
+}
+
+int kv_get(const KvOptions& options) {
+  auto place = place_of(options);
+  if (!place) return give_up(place.error());
+  auto got = place->session.call([&](auto& c) { return c.get(place->row.volume, place->row.partition_key, ""); });
+  if (!got) return give_up(got.error());
+  if (got->degraded) {
+    complain("note: fewer hosts than the volume's r answered; there may be a newer value on the others");
+  }
+  const auto groups = shown_in(*place, got->row, options.all);
+  if (groups.empty()) {
+    complain(fmt::format("there is no key {}", printable(options.key)));
+    return kExitAttention;
+  }
+  if (auto printed = print_versions(options, *place, *got); !printed) return give_up(printed.error());
+  if (groups.size() == 1 || place->lww()) return kExitDone;
+  if (!options.all) {
+    complain(
+        fmt::format("{} more concurrent version{} of {}: see them with `kinfs get --all`; `kinfs put --all` "
+                    "replaces all of them",
+                    groups.size() - 1, groups.size() == 2 ? "" : "s", printable(options.key)));
+  }
+  return kExitAttention;
+}
+
+int kv_put(const KvOptions& options) { return write(options, /*remove=*/false); }
+int kv_del(const KvOptions& options) { return write(options, /*remove=*/true); }
+
+}  // namespace kinfs::daemon

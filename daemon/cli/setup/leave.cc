@@ -1,0 +1,101 @@
+#include "daemon/cli/setup/leave.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <vector>
+
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/session.h"
+#include "daemon/cli/setup/stolen.h"
+#include "daemon/cli/state/status.h"
+
+namespace kinfs::daemon {
+namespace {
+
+/// Describes what is still to be done; empty when nothing is.
+std::string left_to_do(const Json& status, bool self_leaves) {
+  for (const auto& task : status.value("tasks", Json::array())) {
+    const auto names = task.value("waits_for", std::vector<std::string>());
+    const auto obstacle = obstacle_of(task);
+    return fmt::format("{} ({:.0f} % of this host's are); waits for {}{}{}", task.value("step", ""),
+                       100 * task.value("done", 0.0), fmt::join(names, ", "), obstacle.empty() ? "" : "; ", obstacle);
+  }
+  return self_leaves && !status.at("cluster").value("has_left", false) ? "the other hosts are told" : "";
+}
+
+/// Says what a host that was removed as lost can still do. It comes before the wait, which may be long.
+void say_what_lost_allows(const Json& status, const std::string& host) {
+  for (const auto& stolen : status.value("stolen", Json::array())) {
+    if (stolen.at("name") == host || stolen.at("id") == host) return;
+  }
+  complain(
+      fmt::format("{0} can read nothing new with its own key, but that key stays valid: if it comes back, the changes "
+                  "and removals that were made on it reach all hosts, and so do hosts that it has let in. If it may be "
+                  "in the wrong hands, run: kinfs leave --stolen {0}",
+                  printable(host)));
+}
+
+}  // namespace
+
+Result<void> follow_change(const std::string& socket, bool self_leaves) {
+  auto done = follow_status(socket, [&](const Json& status, Session&) { return left_to_do(status, self_leaves); });
+  if (!done) return pass(std::move(done));
+  return {};
+}
+
+int leave(const LeaveOptions& options) {
+  const auto socket = socket_path_of(options.socket);
+  if (!options.stolen.empty()) return shut_out(socket, options.stolen);
+  const bool self_leaves = options.lost.empty();
+  if (self_leaves && options.force) return complain("--force requires --lost"), kExitUsage;
+  if (self_leaves) {
+    if (const auto mounted = mounted_through(socket); !mounted.empty()) {
+      return give_up({Errc::kRefused, fmt::format("{} is mounted here, and nothing serves it once this host has left: "
+                                                  "unmount it first, with kinfs umount {}",
+                                                  printable(mounted.front()), printable(mounted.front()))});
+    }
+  }
+  auto session = Session::open(socket);
+  if (!session) return give_up(session.error());
+  auto status = session->admin("status");
+  if (!status) return give_up(status.error());
+  try {
+    using Change = cluster::ChangeMemberRequest::Change;
+    const auto host = self_leaves ? status->at("node").at("id").get<std::string>() : options.lost;
+    const cluster::ChangeMemberRequest request{host, self_leaves ? Change::kLeave : Change::kExcuse, options.force, 1,
+                                               ""};
+    const auto& cluster = status->at("cluster");
+    if (self_leaves && cluster.value("is_excused", false)) {
+      return give_up({Errc::kRefused,
+                      fmt::format("{} was taken for lost, and is no member any more: there is nothing to leave. What "
+                                  "only it had is here alone, so do not delete {}; see leave --lost in kinfs(1)",
+                                  status->at("node").at("name").get<std::string>(),
+                                  status->at("disk").at("path").get<std::string>())});
+    }
+    const bool leaves_already =
+        self_leaves && cluster.at("knows_members").get<bool>() && !cluster.at("is_member").get<bool>();
+    if (!leaves_already) {
+      auto changed = session->change_member(request);
+      if (!changed) return give_up(changed.error());
+    }
+    if (!self_leaves) say_what_lost_allows(*status, options.lost);
+    if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());
+    if (self_leaves) {
+      fmt::print(
+          "{} has left cluster {}: all that it had is on the other hosts. Stop kinfsd here for good (where it is a "
+          "service, by `systemctl disable --now kinfsd`), and delete {}; before this machine joins a cluster again, "
+          "also its key file, and all from [cluster] on in its kinfs.toml\n",
+          status->at("node").at("name").get<std::string>(), status->at("cluster").at("id").get<std::string>(),
+          status->at("disk").at("path").get<std::string>());
+    } else {
+      fmt::print("{} is no member any more; what it had is on the other hosts as far as they had it\n",
+                 printable(options.lost));
+    }
+    return kExitDone;
+  } catch (const Json::exception& e) {
+    return give_up_unreadable(e);
+  }
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,164 @@
+#include "daemon/cli/setup/mount.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <optional>
+#include <sstream>
+
+#include "daemon/base/config.h"
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/common/session.h"
+#include "storage/base/bytes.h"
+#include "storage/base/lost_note.h"
+#include "storage/base/whole_file.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kMountTimeoutMs = 60'000;
+constexpr std::int64_t kAnswerMs = 5000;
+constexpr std::size_t kMostNoteBytes = 16 << 20;
+
+/// Returns VALUE of the last NAME=VALUE in comma-separated lists.
+std::optional<std::string> option_of(const std::vector<std::string>& options, const std::string& name) {
+  std::optional<std::string> value;
+  for (const auto& list : options) {
+    std::istringstream words(list);
+    for (std::string word; std::getline(words, word, ',');) {
+      if (word.rfind(name + "=", 0) == 0) value = word.substr(name.size() + 1);
+    }
+  }
+  return value;
+}
+
+/// Returns the client id of a mount. It depends on the host and the directory, so that a later mount there has the
+/// same.
+std::string client_of(const Json& node, const std::string& directory) {
+  CanonicalWriter w;
+  w.bytes("kinfs mount").bytes(node.value("id", std::string())).bytes(directory);
+  return to_hex(bytes_view(md5(w.out())).substr(0, 8));
+}
+
+Result<void> check_mountpoint(const std::string& directory) {
+  if (auto there = mount_at(directory); there && is_kinfs(*there)) {
+    return fail(Errc::kExists,
+                fmt::format("kinfs is mounted at {} already; unmount it with `kinfs umount {}`", directory, directory));
+  }
+  struct stat st {};
+  if (::stat(directory.c_str(), &st) != 0) {
+    const int error = errno;
+    return fail(Errc::kRefused, fmt::format("cannot mount at {}: {}{}", directory, std::strerror(error),
+                                            error == ENOENT ? "; make it with mkdir" : ""));
+  }
+  if (!S_ISDIR(st.st_mode)) return fail(Errc::kRefused, fmt::format("{} is no directory", directory));
+  return {};
+}
+
+/// Says so if the file system is still mounted at one of its former `places`. Its process then goes on serving.
+bool is_still_mounted(const kinfs::fs::Mounted& unmounted, const std::vector<MountPlace>& places) {
+  const auto left = std::find_if(places.begin(), places.end(), [&](const MountPlace& place) {
+    const auto all = kinfs::fs::mount_table(place.process);
+    return std::any_of(all.begin(), all.end(), [&](const kinfs::fs::Mounted& m) {
+      return m.device == unmounted.device && m.directory == place.directory;
+    });
+  });
+  if (left == places.end()) return false;
+  complain(fmt::format("{} is unmounted; the same files are still mounted at {}{}, and the mount goes on there",
+                       unmounted.directory, printable(left->directory),
+                       left->process == "self" ? "" : " in the namespace of process " + left->process));
+  return true;
+}
+
+}  // namespace
+
+int mount(const MountOptions& options) {
+  if (options.volume != "home") {
+    const auto near = nearest_name(options.volume, {"home"});
+    return give_up(
+        {Errc::kRefused, options.volume == "kv"
+                             ? "volume kv is of kind kv and holds no files; mount volume home"
+                             : fmt::format("volume {} cannot be mounted{}; home is the one that holds files",
+                                           printable(options.volume), near.empty() ? "" : " (did you mean home?)")});
+  }
+  const auto directory = absolute_path(options.directory);
+  if (auto good = check_mountpoint(directory); !good) return give_up(good.error());
+  const auto socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
+  auto session = Session::open(socket);
+  if (!session) return give_up(session.error());
+  auto status = session->admin("status");
+  if (!status) return give_up(status.error());
+  const auto node = status->value("node", Json::object());
+  auto helper = find_program("mount.kinfs");
+  if (!helper) return give_up(helper.error());
+  std::string all;
+  const auto add = [&](const std::string& name, const std::string& value) {
+    if (!option_of(options.options, name)) all += (all.empty() ? "" : ",") + name + "=" + value;
+  };
+  add("socket", socket);
+  add("host", node.value("name", own_host_name()));
+  add("client", client_of(node, directory));
+  for (const auto& list : options.options) all += "," + list;
+  auto code = run_program({*helper, options.volume, directory, "-o", all}, kMountTimeoutMs);
+  if (!code) return give_up(code.error());
+  return *code;
+}
+
+int umount(const UmountOptions& options) {
+  const auto directory = absolute_path(options.directory);
+  const auto there = kinfs::fs::mounted_at(directory);
+  if (!there) {
+    return give_up({Errc::kRefused, fmt::format("nothing is mounted at {}", directory)});
+  }
+  if (there->type != kinfs::fs::kMountType) {
+    return give_up(
+        {Errc::kRefused, fmt::format("what is mounted at {} is {}, not kinfs; use umount", directory, there->type)});
+  }
+  const auto all = mount_processes_of(*there);
+  const auto* process = all.empty() ? nullptr : &all.back();
+  struct stat owner {};
+  if (process != nullptr) (void)::stat(fmt::format("/proc/{}", process->process.pid).c_str(), &owner);
+  const bool is_served = process != nullptr || mount_answers(directory, kAnswerMs);
+  // Look before unmounting: afterwards a new file system may get the device.
+  const auto places = places_of_device(there->device);
+  if (auto done = unmount(directory, /*detach=*/false); !done) return give_up(done.error());
+  if (!is_served || is_still_mounted(*there, places)) return kExitDone;
+  if (process == nullptr) {
+    complain(fmt::format("{} is unmounted; the process that served it was not found, and may still publish what was "
+                         "written",
+                         directory));
+    return kExitAttention;
+  }
+  // The mount now publishes what was written. That can take long, if the hosts are slow.
+  std::int64_t waited_s = 0;
+  catch_interrupts();
+  while (!wait_for_end(process->process, 1000)) {
+    if (interrupted()) {
+      complain(
+          fmt::format("{} is unmounted; its process {} goes on publishing by itself", directory, process->process.pid));
+      return kExitAttention;
+    }
+    ++waited_s;
+    if (waited_s % 10 == 0) {
+      complain(
+          fmt::format("waiting for what was written in {} to be published ({} s so far; interrupting leaves it "
+                      "to go on by itself)",
+                      directory, waited_s));
+    }
+  }
+  // If the process was killed, its guardian writes the note.
+  constexpr std::int64_t kNoteMs = 2000;
+  for (const auto& other : all) (void)wait_for_end(other.process, kNoteMs);
+  const auto note = lost_note(process->process.pid, owner.st_uid);
+  const auto lost = read_whole_file(note, kMostNoteBytes);
+  if (!lost) return kExitDone;
+  ::unlink(note.c_str());
+  return give_up({Errc::kUnavailable, *lost});
+}
+
+}  // namespace kinfs::daemon

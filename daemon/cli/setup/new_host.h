@@ -1,0 +1,88 @@
+// Sets up a host that does not belong to a cluster yet: key, configuration, data directory and kinfsd.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/wire/key_pair.h"
+#include "daemon/base/config.h"
+#include "daemon/cli/setup/host_checks.h"
+#include "daemon/cli/setup/host_config.h"
+#include "daemon/cli/setup/setup.h"
+#include "storage/disk/store.h"
+
+namespace kinfs::daemon {
+
+/// Returns the IP address from which this machine reaches `towards` (tcp://HOST:PORT; empty: any host), else the first
+/// one that others may reach. Empty when it has none.
+std::string machine_address(const std::string& towards);
+
+class NewHost {
+ public:
+  /// Reads what the host has already. Fails with kExists or kRefused when it cannot be set up. Changes nothing but to
+  /// make the configuration's folder.
+  static Result<NewHost> look(const SetUpOptions& options);
+
+  /// Whether an earlier run has written the configuration. Then resume() takes the place of all steps before start().
+  bool is_configured() const { return config_.by_invitation; }
+  /// Checks that the earlier run was for the same job (`is_same_job`, and the options), that it has left something
+  /// undone, and that this can be done now. Fails with kExists if the host simply belongs to a cluster.
+  /// `ask_again` is called if an earlier setup was complete, and fails if the cluster refuses this host now.
+  Result<void> resume(bool is_same_job, const std::function<Result<void>()>& ask_again = {});
+
+  /// Decides on everything in the configuration but the other hosts, and checks that kinfsd and the mount can start
+  /// with it. Changes nothing.
+  /// The host's address comes from the options, or else is the one that reaches `towards` (empty: any host). Fails with
+  /// kRefused when no address is found, and with kInvalid for an invalid name or address.
+  Result<void> plan(const std::string& cluster_id, std::uint32_t copies, const std::string& towards);
+  /// The address that plan() has found.
+  const std::string& address() const { return part_.address; }
+  /// Reads the host's key pair, or makes one. The file belongs to the user that kinfsd runs as, if that user exists.
+  Result<cluster::KeyPair> keys() const;
+  /// Makes the data directory, writable for kinfsd. systemd starts no unit whose directory is missing.
+  Result<void> make_data_dir() const;
+  /// Lets kinfsd begin a cluster, once (kFoundingFile).
+  Result<void> allow_founding() const;
+  /// Takes that back, as after an interrupted kinfs init.
+  Result<void> forbid_founding() const;
+  /// Writes the planned configuration. `others` are the hosts that kinfsd asks for the members while its data directory
+  /// is empty.
+  Result<void> write_config(const std::vector<Member>& others);
+  /// Starts kinfsd unless it runs, and waits until it serves and knows the members.
+  Result<void> start() const;
+  /// Mounts volume home, if the options say where and it is not mounted there. That ends the job. Returns an exit code.
+  int finish() const;
+
+  const Config& config() const { return config_; }
+
+ private:
+  bool under_systemd() const;
+  bool daemon_answers() const;
+  bool is_mounted() const;
+  Result<void> is_free() const;
+  Result<void> check_start(const Config& config) const;
+  int mount() const;
+  /// This file exists from before the configuration is written until the job is done.
+  std::string unfinished_mark() const { return file_ + ".unfinished"; }
+  /// Tells the user what to do on a host that belongs to a cluster.
+  std::string belongs_already() const;
+  Result<std::string> find_address(const std::string& towards) const;
+  std::string planned_text() const;
+  Result<Config> planned() const;
+  std::string founding_mark() const;
+  Result<void> give_to_daemon(const std::string& path) const;
+  Result<void> start_by_systemd() const;
+  Result<void> start_in_background() const;
+
+  std::string file_;
+  bool has_file_ = false;
+  bool is_resumed_ = false;
+  std::string text_;  // of the file, before any change
+  Config config_;
+  SetUpOptions options_;
+  ClusterPart part_;
+};
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,217 @@
+#include "daemon/cli/state/sync.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/common/session.h"
+#include "daemon/cli/state/status.h"
+
+namespace kinfs::daemon {
+namespace {
+
+// A laptop that has just woken up finds the others within that time.
+constexpr std::int64_t kObstacleMayLastMs = 5000;
+
+/// The reason in a host's status why it cannot go away yet.
+struct Left {
+  std::string words;  // empty: nothing
+  bool in_vain = false;
+  bool needs_a_person = false;  // waiting longer does not help
+  std::uint64_t count = 0;      // of rows and blocks; while it falls, the wait is not in vain after all
+};
+
+/// One condition of the wait.
+using Part = std::function<Left(const Json& status, Session& session)>;
+
+std::string own_name(const Json& status) { return status.at("node").at("name").get<std::string>(); }
+
+std::vector<Json> others_up(const Json& status) {
+  std::vector<Json> out;
+  for (const auto& h : status.at("hosts")) {
+    if (h.at("name") != own_name(status) && h.at("state") == "up") out.push_back(h);
+  }
+  return out;
+}
+
+/// Returns the first of these hosts whose disk is full; empty if there is none.
+std::string full_among(const Json& status, const std::vector<std::string>& names) {
+  for (const auto& h : status.at("hosts")) {
+    auto name = h.at("name").get<std::string>();
+    if (h.value("full", false) && std::find(names.begin(), names.end(), name) != names.end()) return name;
+  }
+  return {};
+}
+
+/// `full`: a host whose full disk may keep the wait from its end, or empty.
+Left waiting_for(const std::string& words, std::uint64_t count, const std::string& full) {
+  if (full.empty()) return {"waiting: " + words};
+  return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
+}
+
+/// `passes`: how many had ended at the first call. In a busy folder another is always due, so one that began after
+/// that call is enough.
+Left left_of_pins(const Json& status, std::optional<std::uint64_t>& passes) {
+  const auto copy = status.value("own_copy", Json::object());
+  const auto ended = copy.value("pin_passes", std::uint64_t{0});
+  passes = std::min(ended, passes.value_or(ended));
+  if (copy.value("pinned_are_here", true) || ended >= *passes + 2) return {};
+  if (copy.value("first_copy_percent", 100) < 100 && others_up(status).empty()) {
+    return {"the first copy is not done; pinned files come when another host is reached", true};
+  }
+  const auto missing = fmt::format("{} of {} pinned large files are not here", copy.at("pinned_not_here").get<int>(),
+                                   copy.at("pinned_files").get<int>());
+  if (copy.at("obstacle").is_null())
+    return {copy.at("pinned_not_here") == 0 ? "waiting: looking for pinned files" : "waiting: " + missing};
+  if (others_up(status).empty()) return {missing + "; they come when another host is reached", true};
+  const bool is_stuck = copy.at("is_stuck").get<bool>();
+  return {
+      fmt::format("{}{}: {}", is_stuck ? "" : "waiting: ", missing, printable(copy.at("obstacle").get<std::string>())),
+      is_stuck, is_stuck};
+}
+
+Part pins_part() {
+  return [passes = std::optional<std::uint64_t>()](const Json& status, Session&) mutable {
+    return left_of_pins(status, passes);
+  };
+}
+
+/// The last part of `sync`: says what the wait does not cover.
+Left print_limits(const Json& status, Session& /*session*/) {
+  for (const auto& h : status.at("hosts")) {
+    if (h.at("state") == "up") continue;
+    complain(h.at("name").get<std::string>() + " is away; changes are exchanged when it is back");
+  }
+  if (status.at("disk").value("full", false)) {
+    complain(own_name(status) + " has a full disk; files that programs could not save are not included");
+  }
+  if (status.value("own_copy", Json::object()).value("files_not_here", 0) != 0) {
+    complain("some large files are not here for lack of room; `kinfs not-here` lists them");
+  }
+  for (const auto& path : gone_pins(status)) complain(gone_pin_words(path));
+  return {};
+}
+
+Left left_to_give(const Json& status, Session& /*session*/) {
+  const auto up = others_up(status);
+  const auto roams = [](const Json& h) { return h.value("roaming", false); };
+  const bool is_alone = roams(status.at("node")) ? std::all_of(up.begin(), up.end(), roams) : up.empty();
+  if (is_alone && status.at("hosts").size() > 1) {
+    return {fmt::format("{} reaches no {} host, so it cannot exchange changes; {} rows and blocks wait here",
+                        own_name(status), up.empty() ? "other" : "near", status.at("hints").get<std::uint64_t>()),
+            true};
+  }
+  // Those for a host that is away stay until it is back.
+  std::uint64_t waiting = status.value("only_here", std::uint64_t{0});
+  const bool needs_gate = waiting != 0 && std::all_of(up.begin(), up.end(), [&](const Json& h) {
+                            return roams(h) || h.value("full", false);
+                          });
+  std::vector<std::string> needed{own_name(status)};
+  for (const auto& h : up) {
+    const auto hints = h.value("hints", std::uint64_t{0});
+    waiting += hints;
+    if (hints != 0 || (needs_gate && !roams(h))) needed.push_back(h.at("name").get<std::string>());
+  }
+  if (waiting == 0) return {};
+  return waiting_for(fmt::format("{} rows and blocks are on their way to the others", waiting), waiting,
+                     full_among(status, needed));
+}
+
+/// `answers`: how many each host had given when the command began. The next one may have been on its way then, and
+/// the one after it may pass on an old answer of a third host.
+Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answers) {
+  const auto database = status.value("database", Json::object());
+  if (database.value("incomplete", 0) != 0 || database.value("lacks_blocks", false)) {
+    return {fmt::format("waiting: {} is being given what it lacks", own_name(status))};
+  }
+  if (const auto percent = status.value("own_copy", Json::object()).value("first_copy_percent", 100); percent < 100) {
+    return {fmt::format("waiting: the first copy is {} % done", percent)};
+  }
+  const auto up = others_up(status);
+  Left left;
+  for (const auto& h : up) {
+    const auto name = h.at("name").get<std::string>();
+    // An older release says only what it keeps for all others, which may be for those that are away.
+    const auto for_all = up.size() + 1 < status.at("hosts").size() ? 0 : h.value("keeps_for_others", std::uint64_t{0});
+    const auto for_this = h.value("keeps_for_this", Json());
+    if (const auto kept = for_this.is_null() ? for_all : for_this.get<std::uint64_t>(); kept != 0) {
+      return waiting_for(fmt::format("{} rows and blocks are on their way from {}", kept, name), kept,
+                         full_among(status, {own_name(status), name}));
+    }
+    if (!h.contains("answers")) continue;
+    const auto now = h.at("answers").get<std::uint64_t>();
+    if (now - answers.try_emplace(name, now).first->second < 3) left.words = "waiting: asking the other hosts";
+  }
+  return left;
+}
+
+/// Hints do not cover all: the host that keeps them may be switched off, while another one has the data.
+class CatchingUp {
+ public:
+  Left operator()(const Json& status, Session& session) {
+    const auto answer = session.admin("catch-up", since_);
+    if (!answer && answer.error().code == Errc::kUnsupported) return {};  // the daemon of an older release
+    if (!answer) return {answer.error().text, true};
+    since_ = {answer->at("since").get<std::string>()};
+    // `status` is older than the answer, so the first answer without hosts is not the end.
+    const bool was_done = std::exchange(is_done_, answer->at("left").empty());
+    if (was_done && is_done_) return {};
+    const auto words = fmt::format("{} compares its files with the others", own_name(status));
+    if (is_done_) return {"waiting: " + words};
+    if (answer->contains("obstacle")) return {fmt::format("{} in vain: {}", words, obstacle_of(*answer)), true, true};
+    return waiting_for(words, 0, full_among(status, {own_name(status)}));
+  }
+
+ private:
+  std::vector<std::string> since_;
+  bool is_done_ = false;
+};
+
+int wait_for_all(const std::string& socket, const std::vector<Part>& parts) {
+  Left left;
+  bool has_waited = false;
+  auto moved = detail::mono_now_ms();
+  std::uint64_t least = 0;  // of the counts since then
+  try {
+    const auto last = follow_status(socket, [&](const Json& status, Session& session) {
+      const bool was_in_vain = std::exchange(left, {}).in_vain;
+      for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
+        left = (*part)(status, session);
+      }
+      has_waited |= !left.words.empty();
+      if (!was_in_vain || left.count < least) {
+        least = left.count;
+        moved = detail::mono_now_ms();
+      }
+      return left.in_vain && detail::mono_now_ms() - moved >= kObstacleMayLastMs ? std::string() : left.words;
+    });
+    if (!last) return give_up(last.error());
+  } catch (const Json::exception& e) {
+    return give_up_unreadable(e);
+  }
+  if (left.in_vain) {
+    complain(left.needs_a_person ? "not done" : "not done; run this again later");
+    return kExitAttention;
+  }
+  if (has_waited) complain("done");
+  return kExitDone;
+}
+
+}  // namespace
+
+int sync(const SyncOptions& options) {
+  std::map<std::string, std::uint64_t> answers;
+  const auto to_get = [&answers](const Json& status, Session&) { return left_to_get(status, answers); };
+  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, CatchingUp(), pins_part(), print_limits});
+}
+
+int wait_for_pinned(const std::string& socket) { return wait_for_all(socket, {pins_part()}); }
+
+}  // namespace kinfs::daemon

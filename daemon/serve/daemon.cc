@@ -1,0 +1,651 @@
+#include "daemon/serve/daemon.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <signal.h>
+#include <spdlog/sinks/basic_file_sink.h>
+#include <spdlog/sinks/stdout_sinks.h>
+#include <spdlog/spdlog.h>
+#include <sys/epoll.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <optional>
+#include <random>
+#include <unordered_map>
+
+#include "cluster/net/awake_clock.h"
+#include "cluster/net/introduction.h"
+#include "cluster/net/unix_server.h"
+#include "cluster/net/zmq_transport.h"
+#include "daemon/join/key_file.h"
+#include "daemon/join/reception.h"
+#include "daemon/serve/admin.h"
+#include "daemon/serve/fresh_answers.h"
+#include "daemon/serve/host_log.h"
+#include "daemon/serve/mending.h"
+#include "daemon/serve/notify.h"
+#include "daemon/serve/own_requests.h"
+#include "daemon/serve/run_file.h"
+#include "daemon/serve/runner.h"
+#include "daemon/tree/pin_keeper.h"
+#include "daemon/tree/pins.h"
+#include "daemon/tree/tree_care.h"
+#include "fs/mount/system_env.h"
+#include "storage/base/whole_file.h"
+#include "storage/disk/damage.h"
+#include "storage/disk/data_directory.h"
+#include "storage/disk/rocks_store.h"
+
+namespace kinfs::daemon {
+namespace {
+
+using cluster::EventLoop;
+
+constexpr std::int64_t kStopPatienceMs = 2000;  // for requests under way when the daemon is told to stop
+constexpr std::uint32_t kRestAfterMs = 15'000;
+constexpr std::int64_t kLookAtPeersMs = 250;
+constexpr std::int64_t kNoteRunMs = 1000;
+constexpr std::int64_t kSweepMs = 1000;
+constexpr std::int64_t kCareMs = 50;
+constexpr std::int64_t kLookForDamageMs = 1000;
+constexpr std::int64_t kMendAgainMs = 10 * 60'000;
+constexpr std::int64_t kReopenAgainMs = 10'000;  // a disk that fails for good must not cause constant restarts
+
+Result<void> make_data_dir(const std::string& path) {
+  if (::mkdir(path.c_str(), 0700) == 0 || errno == EEXIST) return {};
+  return fail(Errc::kRefused, fmt::format("cannot make the data directory {}: {}; make it, or set node.data_dir", path,
+                                          std::strerror(errno)));
+}
+
+std::string founding_file(const Config& config) { return config.data_dir + "/" + kFoundingFile; }
+
+Result<void> make_socket_dir(const std::string& socket) {
+  const auto folder = std::filesystem::path(socket).parent_path().string();
+  if (::mkdir(folder.c_str(), 0755) == 0 || errno == EEXIST) return {};
+  return fail(Errc::kRefused, fmt::format("cannot make {} for the socket: {}; make it, or set node.socket", folder,
+                                          std::strerror(errno)));
+}
+
+/// Returns the configured members for the core and the transport. Fails when this host's key is not the configured
+/// one.
+Result<std::vector<Member>> members_of(const Config& config, const cluster::KeyPair& keys) {
+  std::vector<Member> out;
+  if (config.members.empty() || config.by_invitation) {
+    out.push_back({cluster::node_id_of(keys.public_key), config.name,
+                   config.by_invitation ? config.address : config.listen, keys.public_key});
+  }
+  for (const auto& m : config.members) {
+    if (config.by_invitation && m.name == config.name) continue;  // this host is in the list already
+    if (m.name == config.name && m.public_key != keys.public_key) {
+      return fail(Errc::kRefused,
+                  fmt::format("{} holds the key {}, and the configuration lists {} with the key {}: put the right key "
+                              "file into its place, or correct cluster.member.public_key on all hosts",
+                              config.key_file, to_hex(keys.public_key), m.name, to_hex(m.public_key)));
+    }
+    out.push_back({cluster::node_id_of(m.public_key), m.name, m.address, m.public_key});
+  }
+  return out;
+}
+
+/// Sets the version of this host's own entry to the current time, so that each start replaces the entry of the one
+/// before. If the old version is ahead of the clock, the core raises the new one.
+void announce(std::vector<Member>& members, const cluster::KeyPair& keys) {
+  for (auto& m : members) {
+    if (m.public_key != keys.public_key) continue;
+    m.client_key = cluster::client_keys_of(keys).public_key;
+    m.incarnation = static_cast<std::uint64_t>(EventLoop::wall_ms());
+  }
+}
+
+std::set<NodeId> ids_of(const std::vector<Member>& members, const std::vector<std::string>& names) {
+  std::set<NodeId> out;
+  for (const auto& m : members) {
+    if (std::find(names.begin(), names.end(), m.name) != names.end()) out.insert(m.node);
+  }
+  return out;
+}
+
+/// Returns an id of this boot of the machine. Empty when unknown, which counts as a new boot.
+Bytes machine_boot_id() {
+  std::ifstream file("/proc/sys/kernel/random/boot_id");
+  std::string id;
+  std::getline(file, id);
+  return id;
+}
+
+std::uint64_t random_seed() {
+  std::random_device device;
+  return static_cast<std::uint64_t>(device()) << 32 | device();
+}
+
+}  // namespace
+
+/// The members are destroyed from last to first, so the loop outlives everything registered with it.
+struct Daemon::Impl {
+  Config config;
+  NodeId self{};
+  EventLoop loop;
+  std::unique_ptr<Store> store;
+  std::optional<RunFile> run_file;
+  std::unique_ptr<cluster::ZmqTransport> transport;
+  std::unique_ptr<cluster::Node> node;
+  std::unique_ptr<Runner> runner;
+  fs::SystemEnv env;
+  std::unique_ptr<OwnRequests> own_requests;
+  std::unique_ptr<TreeCare> tree_care;
+  std::optional<Pins> pins;
+  std::unique_ptr<PinKeeper> pin_keeper;
+  std::unique_ptr<Reception> reception;
+  std::optional<HostLog> host_log;
+  std::unique_ptr<Admin> admin;
+  std::unique_ptr<cluster::UnixServer> server;
+  int signals = -1;
+
+  enum class Way { kUnixSocket, kOtherHost, kGuest, kOwn };
+  struct Waiting {
+    Way way;
+    std::uint64_t connection;
+    std::uint64_t id;
+    std::int64_t until_ms;
+  };
+  std::uint64_t last_client = 0;
+  std::unordered_map<std::uint64_t, Waiting> waiting;
+  FreshAnswers fresh_answers;
+  std::map<NodeId, bool> was_up;
+  std::optional<std::int64_t> stopping_since;
+  std::optional<Error> fatal;
+  Mended mended = Mended::kNothing;   // at the start
+  bool has_damaged_database = false;  // kept beside the one in use
+  bool is_to_be_mended = false;
+  std::int64_t opened_ms = EventLoop::mono_ms();
+
+  ~Impl() {
+    if (signals >= 0) ::close(signals);
+  }
+
+  Result<void> open_all();
+  void start_node(std::vector<Member> members, Bytes last_run);
+  void start_care();
+  Result<Bytes> look_at_last_run();
+  Result<void> open_store();
+  Result<void> end_founding();
+  Result<void> serve(const cluster::KeyPair& keys);
+  void on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request, std::uint32_t ttl_ms);
+  void on_fresh_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
+                        std::uint32_t ttl_ms);
+  std::int64_t quiet_ms() const;
+  void ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms);
+  void reply(const Waiting& to, cluster::Answer answer);
+  void hang_up(const Waiting& asker);
+  void on_reply(std::uint64_t client, cluster::Answer answer);
+  void on_signal();
+  void sweep();
+  void look_at_peers();
+  void enforce_bans();
+  std::string state_in_words() const;
+  void stop_when_idle();
+  void look_for_damage();
+  void begin_anew();
+};
+
+Result<void> Daemon::Impl::open_all() {
+  auto keys = read_key_file(config.key_file);
+  if (!keys) return pass(std::move(keys));
+  auto members = members_of(config, *keys);
+  if (!members) return pass(std::move(members));
+  announce(*members, *keys);
+  self = cluster::node_id_of(keys->public_key);
+  if (auto opened = open_store(); !opened) return opened;
+  auto pinned = Pins::open(config.data_dir);
+  if (!pinned) return pass(std::move(pinned));
+  pins = std::move(*pinned);
+  auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys}, *members, [this](cluster::Message m) {
+    host_log->heard(m.from, EventLoop::mono_ms());
+    runner->receive(std::move(m));
+  });
+  if (!dialled) return pass(std::move(dialled));
+  transport = std::move(*dialled);
+  transport->set_cut(ids_of(*members, config.cut));
+  auto last_run = look_at_last_run();
+  if (!last_run) return pass(std::move(last_run));
+  start_node(std::move(*members), std::move(*last_run));
+  if (auto started = runner->start(); !started) {
+    return fail(started.error().code, fmt::format("{}: {}", config.data_dir, started.error().text));
+  }
+  run_file->note(store->written());
+  host_log.emplace(*node, [](bool is_warning, const std::string& line) {
+    spdlog::log(is_warning ? spdlog::level::warn : spdlog::level::info, "{}", line);
+  });
+  start_care();
+  if (auto ended = end_founding(); !ended) return ended;
+  return serve(*keys);
+}
+
+/// Returns the name of the last run, or an empty name when the store may have lost some of its writes.
+Result<Bytes> Daemon::Impl::look_at_last_run() {
+  run_file.emplace(config.socket + ".run", machine_boot_id());
+  auto believed = run_file->believed(*store);
+  if (!believed.empty()) return believed;
+  const auto meta = store->meta();
+  if (!meta) return tl::unexpected(meta.error());
+  if (!*meta) return believed;  // a new directory
+  auto lost = store->forget_lost_blocks();
+  if (!lost) return pass(std::move(lost));
+  if (mended == Mended::kDone) return believed;
+  spdlog::info(
+      "since it last ran the machine was started anew, or a disk failed or was put back: what was not synced "
+      "then may be gone, and comes back from the other hosts if they have it{}",
+      *lost == 0 ? "" : fmt::format("; so do {} blocks that did not come to the disk", *lost));
+  return believed;
+}
+
+Result<void> Daemon::Impl::open_store() {
+  if (auto made = make_data_dir(config.data_dir); !made) return made;
+  if (auto made = make_socket_dir(config.socket); !made) return made;
+  auto opened = RocksStore::open(config.data_dir);
+  if (!opened) return pass(std::move(opened));
+  store = std::move(*opened);
+  const bool log_is_damaged = has_damaged_log(config.data_dir);
+  look_at_log(config.data_dir);
+  auto done = mend(config, store);
+  if (!done) return pass(std::move(done));
+  mended = *done == Mended::kNothing && log_is_damaged ? Mended::kDone : *done;
+  has_damaged_database = kinfs::has_damaged_database(config.data_dir);
+  if (!config.by_invitation || !config.members.empty()) return {};
+  // The configuration names no host to ask for the members. A host that has lost its disk must not start a cluster
+  // of its own.
+  const auto meta = store->meta();
+  if (!meta) return tl::unexpected(meta.error());
+  if (*meta || ::access(founding_file(config).c_str(), F_OK) == 0) return {};
+  return fail(Errc::kRefused,
+              fmt::format("{} is empty, and the configuration names no other host of cluster {} that could say who its "
+                          "members are. Add one as [[cluster.member]], with the name, address and public_key that "
+                          "`kinfs status --json` shows there; a new cluster is made by kinfs init",
+                          config.data_dir, config.cluster_id));
+}
+
+/// Call when the runner's first saves are on disk. This host then belongs to a cluster, and must not found another.
+Result<void> Daemon::Impl::end_founding() {
+  const auto file = founding_file(config);
+  if (::unlink(file.c_str()) == 0) return sync_folder_of(file);
+  if (errno == ENOENT) return {};
+  return fail(Errc::kRefused, fmt::format("cannot remove {}: {}; remove it, or this host would found the cluster anew "
+                                          "when its disk is emptied",
+                                          file, std::strerror(errno)));
+}
+
+Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
+  const auto hlc = [this] { return node->hlc(); };
+  if (config.by_invitation) {
+    auto own = node->members();
+    std::erase_if(own, [&](const Member& m) { return m.node != self; });
+    auto opened = Reception::open(
+        config, own.front(), *transport,
+        [this](auto connection, auto id, auto request, auto ttl_ms) {
+          ask({Way::kGuest, connection, id, cluster::awake_ms() + ttl_ms}, std::move(request), ttl_ms);
+        },
+        hlc);
+    if (!opened) return pass(std::move(opened));
+    reception = std::move(*opened);
+  }
+  enforce_bans();
+  admin = std::make_unique<Admin>(
+      config, *node, *store, *pins, *pin_keeper,
+      CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
+                [this]() -> const std::set<NodeId>& { return transport->cut(); },
+                [this]() -> const cluster::TransportCounters& { return transport->counters(); },
+                [this]() -> const cluster::UnixServerCounters& { return transport->client_counters(); },
+                [this]() -> const cluster::UnixServerCounters& { return server->counters(); }},
+      keys, run_file->name(), [this] { return runner->failed_saves(); },
+      [this](std::uint64_t seconds) -> Result<Reception::Invited> {
+        if (reception) return reception->invite(seconds);
+        // The text does not advise to add the host to the configuration: new hosts are empty, and if they are the
+        // majority, existing data would seem absent.
+        return fail(Errc::kRefused,
+                    fmt::format("no host can join this cluster, since its configuration says who its hosts are; one "
+                                "that hosts can join is made by `kinfs init`. Copy the files to another place first, "
+                                "stop kinfsd, and move {} away",
+                                config.data_dir));
+      },
+      reception.get());
+  const auto by = [this](Way way) {
+    return [this, way](auto connection, auto id, auto request, auto ttl_ms) {
+      on_fresh_request(way, connection, id, std::move(request), ttl_ms);
+    };
+  };
+  auto listening = cluster::UnixServer::open(loop, config.socket, by(Way::kUnixSocket), hlc);
+  if (!listening) return pass(std::move(listening));
+  server = std::move(*listening);
+  transport->serve(cluster::Visitor::kClient, by(Way::kOtherHost), hlc);
+  transport->when_lines_change([this] { node->wake(Runner::now()); });
+  const auto crowded = [this] { return node->crowded(); };
+  server->when_crowded(crowded);
+  transport->when_crowded(cluster::Visitor::kClient, crowded);
+  return {};
+}
+
+void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
+  cluster::NodeConfig core;
+  core.self = self;
+  core.cluster_id = Bytes(bytes_view(md5(config.cluster_id)));
+  std::vector<std::string> seeds = config.seeds;
+  if (seeds.empty()) {
+    for (const auto& m : members) seeds.push_back(m.name);
+  }
+  for (const auto id : ids_of(members, seeds)) {
+    if (id != self) core.seeds.push_back(id);
+  }
+  core.members = std::move(members);
+  core.members_grow = config.by_invitation;
+  core.rule = config.by_invitation ? kLatestRule : PlacementRule::kRing;
+  for (const auto& m : config.members) {
+    if (m.roaming) core.roaming.insert(cluster::node_id_of(m.public_key));
+  }
+  const bool founds = ::access(founding_file(config).c_str(), F_OK) == 0;
+  if (config.by_invitation && !config.members.empty() && !founds) core.layout_number = 0;
+  core.quorum = config.quorum;
+  core.reclaim_after_ms = config.reclaim_after_s * 1000;
+  if (config.room_mib) core.room_bytes = *config.room_mib << 20;
+  core.rest_after_ms = kRestAfterMs;
+  core.run = run_file->name();
+  core.last_run = std::move(last_run);
+  node = std::make_unique<cluster::Node>(std::move(core), *store, random_seed());
+  runner = std::make_unique<Runner>(
+      loop, *node, *store,
+      Outputs{[this](const cluster::Message& m) { transport->send(m); },
+              [this](std::uint64_t client, cluster::Answer answer) { on_reply(client, std::move(answer)); },
+              [this](const std::vector<Member>& all) {
+                enforce_bans();
+                transport->set_members(all);
+              },
+              [this](const Error& error) {
+                run_file->forget();  // the kernel may have dropped the pages that it could not write
+                fatal = error;
+                loop.stop();
+              },
+              [this](const Batch& batch) {
+                if (tree_care) tree_care->saved(batch);
+                if (pin_keeper) pin_keeper->saved(batch);
+              }});
+}
+
+void Daemon::Impl::enforce_bans() {
+  const auto bans = node->bans();
+  for (const auto& ban : bans) transport->shut_out(ban.node);
+  if (reception) reception->set_bans(bans.size());
+}
+
+void Daemon::Impl::start_care() {
+  own_requests = std::make_unique<OwnRequests>(
+      loop, *node, *store, [this](std::uint64_t number, cluster::Request request, std::uint32_t ttl_ms) {
+        ask({Way::kOwn, 0, number, cluster::awake_ms() + ttl_ms}, std::move(request), ttl_ms);
+      });
+  CanonicalWriter w;
+  w.bytes("kinfs tree care").bytes(run_file->name());
+  const ClientId client{read_be64(bytes_view(md5(w.out())))};
+  tree_care = std::make_unique<TreeCare>(*own_requests, env, client, config.name);
+  tree_care->started();
+  pin_keeper = std::make_unique<PinKeeper>(*own_requests, [this](auto files) { node->pin(std::move(files)); });
+  pin_keeper->set(pins->paths());
+}
+
+void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
+                              std::uint32_t ttl_ms) {
+  const Waiting asker{way, connection, id, cluster::awake_ms() + ttl_ms};
+  if (way == Way::kOtherHost && !node->shows_to(transport->visitor_of(cluster::Visitor::kClient, connection))) {
+    host_log->heard(transport->visitor_of(cluster::Visitor::kClient, connection), EventLoop::mono_ms());
+    return reply(asker, Error{Errc::kRefused, "that host is no member of this cluster any more"});
+  }
+  if (std::holds_alternative<cluster::AdmitRequest>(request)) {
+    return reply(asker, Error{Errc::kRefused, "a host joins by an invitation: kinfs invite here, kinfs join there"});
+  }
+  if (std::holds_alternative<cluster::ChangeMemberRequest>(request) && way != Way::kUnixSocket) {
+    return reply(asker, Error{Errc::kRefused, fmt::format("{} changes its cluster at a word on its own socket only, {}",
+                                                          config.name, config.socket)});
+  }
+  const auto* volumes = std::get_if<cluster::VolumesRequest>(&request);
+  if (volumes != nullptr && volumes->change != cluster::VolumesRequest::Change::kNone && way != Way::kUnixSocket) {
+    return reply(asker, Error{Errc::kRefused, fmt::format("{} changes volumes at a word on its own socket only, {}",
+                                                          config.name, config.socket)});
+  }
+  const auto* command = std::get_if<cluster::AdminRequest>(&request);
+  if (command == nullptr || stopping_since) return ask(asker, std::move(request), ttl_ms);
+  if (way == Way::kUnixSocket || command->command == cluster::kReadyCommand) {
+    return reply(asker, admin->answer(*command));
+  }
+  reply(asker,
+        Error{Errc::kRefused, fmt::format("{} takes commands on its own socket only, {}", config.name, config.socket)});
+}
+
+/// Commands go by who is up, so they wait until the node knows that. Mounts ask for introductions by themselves.
+void Daemon::Impl::on_fresh_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
+                                    std::uint32_t ttl_ms) {
+  const auto* command = std::get_if<cluster::AdminRequest>(&request);
+  const bool waits = command != nullptr ? command->command != cluster::kIntroductionCommand
+                                        : std::holds_alternative<cluster::ChangeMemberRequest>(request);
+  if (!waits || way != Way::kUnixSocket) return on_request(way, connection, id, std::move(request), ttl_ms);
+  fresh_answers.ask(*node, Runner::now(), ttl_ms, [this, way, connection, id, request = std::move(request), ttl_ms] {
+    on_request(way, connection, id, request, ttl_ms);
+  });
+}
+
+/// Returns for how long the loop needs no timer.
+std::int64_t Daemon::Impl::quiet_ms() const {
+  if (stopping_since || !fresh_answers.idle() || !pin_keeper->idle()) return 0;
+  const auto for_node_ms = node->next_tick_ms() - cluster::awake_ms();
+  return tree_care->idle() ? for_node_ms : std::min(for_node_ms, kCareMs);
+}
+
+void Daemon::Impl::ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms) {
+  // The daemon stops, so hang up. The client then asks the next daemon, or another host's.
+  if (stopping_since) return hang_up(asker);
+  const auto client = ++last_client;
+  waiting[client] = asker;
+  runner->request(client, std::move(request), ttl_ms);
+}
+
+void Daemon::Impl::hang_up(const Waiting& asker) {
+  switch (asker.way) {
+    case Way::kUnixSocket:
+      return server->hang_up(asker.connection);
+    case Way::kOtherHost:
+      return transport->hang_up(cluster::Visitor::kClient, asker.connection);
+    case Way::kGuest:
+      return transport->hang_up(cluster::Visitor::kGuest, asker.connection);
+    case Way::kOwn:
+      return own_requests->answer(asker.id, Error{Errc::kCancelled, "the daemon stops"});
+  }
+}
+
+void Daemon::Impl::reply(const Waiting& to, cluster::Answer answer) {
+  switch (to.way) {
+    case Way::kUnixSocket:
+      return server->reply(to.connection, to.id, std::move(answer));
+    case Way::kOtherHost:
+      return transport->reply(cluster::Visitor::kClient, to.connection, to.id, std::move(answer));
+    case Way::kGuest:
+      return reception->reply(to.connection, to.id, std::move(answer));
+    case Way::kOwn:
+      return own_requests->answer(to.id, std::move(answer));
+  }
+}
+
+void Daemon::Impl::on_reply(std::uint64_t client, cluster::Answer answer) {
+  const auto asker = waiting.extract(client);
+  if (!asker.empty()) reply(asker.mapped(), std::move(answer));
+}
+
+/// Answers requests whose time is over. The core drops these without an answer, but the servers of the sockets
+/// still count them as under way.
+void Daemon::Impl::sweep() {
+  const auto now = cluster::awake_ms();
+  std::vector<std::uint64_t> late;
+  for (const auto& [client, w] : waiting) {
+    if (w.until_ms < now) late.push_back(client);
+  }
+  for (const auto client : late) on_reply(client, Error{Errc::kTimeout, "no answer in time; the outcome is unknown"});
+}
+
+/// Returns the text for `systemctl status`.
+std::string Daemon::Impl::state_in_words() const {
+  const auto others = node->members().size() - 1;
+  const auto up = std::count_if(was_up.begin(), was_up.end(), [](const auto& peer) { return peer.second; });
+  return others == 0 ? "Serves; this host is the whole cluster"
+                     : fmt::format("Serves; of the {} other hosts {} answer", others, up);
+}
+
+void Daemon::Impl::look_at_peers() {
+  bool changed = false;
+  for (const auto& peer : node->peers()) {
+    if (peer.member.node == self) continue;
+    const bool up = peer.last_heard_ms >= 0 && !peer.suspected;
+    const auto [entry, fresh] = was_up.try_emplace(peer.member.node, false);
+    if (entry->second == up) continue;
+    entry->second = up;
+    changed = true;
+  }
+  host_log->look(EventLoop::mono_ms());
+  if (changed && !stopping_since) notify_status(state_in_words());
+}
+
+void Daemon::Impl::on_signal() {
+  signalfd_siginfo info{};
+  if (::read(signals, &info, sizeof info) != static_cast<ssize_t>(sizeof info)) return;
+  spdlog::info("{} received: stopping", info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
+  is_to_be_mended = false;
+  if (stopping_since) return loop.stop();
+  stopping_since = EventLoop::mono_ms();
+  notify_stopping();
+}
+
+void Daemon::Impl::stop_when_idle() {
+  if (!stopping_since) return;
+  if (waiting.empty() || EventLoop::mono_ms() - *stopping_since > kStopPatienceMs) loop.stop();
+}
+
+/// Restarts the daemon when its database is damaged or takes no writes. This must not wait long, because RocksDB
+/// refuses all writes once it has to rewrite a damaged table.
+void Daemon::Impl::look_for_damage() {
+  if (stopping_since) return;
+  if (store->must_be_reopened() && EventLoop::mono_ms() - opened_ms >= kReopenAgainMs) {
+    spdlog::error("the database takes no writes any more, since the disk failed one: stopping, to open it again");
+    return begin_anew();
+  }
+  const auto copies = copies_of(node->layouts().base(), config);
+  if (noted_damage(config.data_dir).empty()) {
+    if (!has_damaged_database || node->incomplete() != 0) return;
+    has_damaged_database = false;
+    return end_mending(config.data_dir, copies);
+  }
+  if (copies < 2) {
+    if (std::exchange(mended, Mended::kCannotBe) != Mended::kCannotBe) log_without_copy(config.data_dir);
+    return;
+  }
+  // Repair failed at the last start, perhaps for lack of space. Try again after kMendAgainMs.
+  if (mended == Mended::kCannotBe && EventLoop::mono_ms() - opened_ms < kMendAgainMs) return;
+  spdlog::warn("a part of the database is damaged: stopping, to begin again with what can be read");
+  begin_anew();
+}
+
+void Daemon::Impl::begin_anew() {
+  is_to_be_mended = true;
+  stopping_since = EventLoop::mono_ms();
+}
+
+Daemon::Daemon(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Daemon::~Daemon() = default;
+
+Result<std::unique_ptr<Daemon>> Daemon::open(Config config) {
+  const bool is_known = !noted_damage(config.data_dir).empty();
+  auto impl = std::make_unique<Impl>();
+  impl->config = config;
+  if (auto opened = impl->open_all(); !opened) {
+    impl.reset();
+    // This attempt found the damage, so the next one repairs it.
+    if (!is_known && !noted_damage(config.data_dir).empty()) return open(std::move(config));
+    return pass(std::move(opened));
+  }
+  return std::unique_ptr<Daemon>(new Daemon(std::move(impl)));
+}
+
+bool Daemon::is_to_be_mended() const { return impl_->is_to_be_mended; }
+
+Result<void> Daemon::run() {
+  auto& d = *impl_;
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGTERM);
+  sigaddset(&set, SIGINT);
+  d.signals = ::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+  if (d.signals < 0) return fail(Errc::kIo, fmt::format("signalfd: {}", std::strerror(errno)));
+  if (auto ok = d.loop.add(d.signals, EPOLLIN, [&d](std::uint32_t) { d.on_signal(); }); !ok) return ok;
+  d.loop.rest_by([&d] { return d.quiet_ms(); });
+  d.loop.every(Runner::kTickMs, [&d] {
+    d.runner->tick();
+    d.fresh_answers.tick(*d.node, Runner::now());
+    if (!d.stopping_since) d.pin_keeper->tick(EventLoop::mono_ms());
+    d.stop_when_idle();
+  });
+  d.loop.every(kSweepMs, [&d] { d.sweep(); });
+  d.loop.every(kCareMs, [&d] {
+    if (!d.stopping_since) d.tree_care->tick();
+  });
+  d.loop.every(kLookAtPeersMs, [&d] { d.look_at_peers(); });
+  d.loop.every(kNoteRunMs, [&d] { d.run_file->note(d.store->written()); });
+  d.loop.every(kLookForDamageMs, [&d] { d.look_for_damage(); });
+  if (const auto interval_ms = watchdog_interval_ms(); interval_ms > 0) d.loop.every(interval_ms, notify_alive);
+  const auto q = d.node->quorum();
+  spdlog::info("{} serves: {} members, n {} r {} w {}, listening on {}, socket {}, data in {}", d.config.name,
+               d.node->members().size(), q.n, q.r, q.w, d.config.listen, d.config.socket, d.config.data_dir);
+  const auto copies = d.node->layouts().head().replicas;
+  if (d.config.by_invitation && d.node->knows_members() && copies != d.config.quorum.n) {
+    spdlog::warn("quorum.n is {} here and does not count: this cluster keeps {} copies of everything since it was made",
+                 d.config.quorum.n, copies);
+  }
+  notify_ready(d.state_in_words());
+  d.loop.run();
+  d.own_requests->close();
+  if (d.fatal && !d.is_to_be_mended) {
+    return fail(Errc::kIo, fmt::format("{} cannot be synced any more: {}. Nothing that was confirmed is lost; look at "
+                                       "the disk, then start kinfsd again",
+                                       d.config.data_dir, d.fatal->text));
+  }
+  d.server.reset();
+  d.transport.reset();
+  if (auto synced = d.store->sync(); !synced) {
+    d.run_file->forget();
+    if (d.is_to_be_mended) return {};
+    return synced;
+  }
+  d.run_file->note(d.store->written());
+  spdlog::info("stopped");
+  return {};
+}
+
+Result<void> start_log(const Config& config) {
+  try {
+    if (config.log_file.empty()) {
+      spdlog::set_default_logger(spdlog::stderr_logger_mt("stderr"));
+    } else {
+      spdlog::set_default_logger(spdlog::basic_logger_mt("file", config.log_file));
+    }
+  } catch (const spdlog::spdlog_ex& e) {
+    return fail(Errc::kRefused,
+                fmt::format("cannot log to {}: {}; make its folder, or set log.file", config.log_file, e.what()));
+  }
+  spdlog::set_level(spdlog::level::from_str(config.log_level));
+  spdlog::set_pattern("%Y-%m-%dT%H:%M:%S.%e %^%l%$ %v");
+  // Flush each line, so that the log is complete after a crash. There are few lines at these levels.
+  spdlog::flush_on(spdlog::level::info);
+  return {};
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,27 @@
+// Tests how commands ask a daemon that is busy.
+#include "daemon/cli/common/session.h"
+
+#include "../../net/fake_daemon.h"
+
+namespace kinfs::daemon {
+namespace {
+
+TEST(Session, AChangeOfMembersWaitsAMomentForABusyDaemon) {
+  cluster::TempDir dir;
+  int refusals = 3;
+  cluster::FakeDaemon daemon(dir / "s", [&](const cluster::Request&) -> cluster::Answer {
+    if (refusals-- > 0) return Error{Errc::kBusy, "later"};
+    return cluster::Admitted{};
+  });
+  auto session = Session::open(dir / "s");
+  ASSERT_TRUE(session);
+  const cluster::ChangeMemberRequest change{"host2"};
+  EXPECT_TRUE(session->change_member(change));
+  daemon.thread.call([&] { refusals = 1000; });
+  const auto refused = session->change_member(change);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().text, "later");
+}
+
+}  // namespace
+}  // namespace kinfs::daemon

@@ -1,0 +1,88 @@
+// What the daemon says of a core whose peers the test plays.
+#include "daemon/serve/admin.h"
+
+#include "../../cluster/giving_fixture.h"
+#include "../silent_access.h"
+#include "cluster/core/upkeep/tree_shape.h"
+#include "daemon/cli/state/status.h"
+
+namespace kinfs::daemon {
+namespace {
+
+class AdminTest : public cluster::GivingTest {
+ protected:
+  void SetUp() override {
+    GivingTest::SetUp();
+    const auto of_clients = [this]() -> const cluster::UnixServerCounters& { return clients; };
+    access.of = &*node;
+    access.disk = &disk;
+    admin.emplace(
+        own, *node, disk, pins, pin_keeper,
+        CutSwitch{[](const std::set<NodeId>&) {}, [this]() -> const std::set<NodeId>& { return cut; },
+                  [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
+        cluster::make_key_pair(), "run", [] { return FailedSaves{}; }, Reception::Invite{});
+  }
+  Json task() {
+    const auto answer = admin->answer({"status", {}});
+    return Json::parse(std::get<cluster::AdminAnswer>(answer).json).at("tasks").at(0);
+  }
+
+  const Config own{};
+  const std::set<NodeId> cut;
+  const cluster::TransportCounters transport{};
+  const cluster::UnixServerCounters clients{};
+  SilentAccess access;
+  Pins pins = Pins::open("/nonexistent").value();
+  PinKeeper pin_keeper{access, [](const auto&) {}};
+  std::optional<Admin> admin;
+};
+
+TEST_F(AdminTest, ATaskSaysWhatKeepsItFromItsEnd) {
+  EXPECT_FALSE(task().contains("obstacle"));
+  play(Error{Errc::kNoSpace, "the disk is full"});
+  EXPECT_EQ(task().at("obstacle"), (Json{{"host", "host2"}, {"error", "the disk is full"}}));
+  EXPECT_EQ(obstacle_of(task()), "host2 says: the disk is full");
+}
+
+TEST_F(AdminTest, CatchingUpNamesADamagedDisk) {
+  const auto ask = [this] {
+    return Json::parse(std::get<cluster::AdminAnswer>(admin.value().answer({"catch-up", {"0"}})).json);
+  };
+  EXPECT_FALSE(ask().contains("obstacle"));
+  cannot_list = Error{Errc::kCorrupt, "a table is damaged"};
+  play();
+  EXPECT_EQ(ask().at("left"), Json::array({"host2"}));
+  EXPECT_EQ(obstacle_of(ask()), "host2 says: a table is damaged");
+}
+
+TEST_F(AdminTest, ARequestWithoutItsArgumentsIsRefused) {
+  for (const std::string command : {"identity", "identity-done", "has-blocks"}) {
+    const auto answer = admin->answer({command, {}});
+    const auto* error = std::get_if<Error>(&answer);
+    ASSERT_NE(error, nullptr) << command;
+    EXPECT_EQ(error->code, Errc::kInvalid) << error->text;
+  }
+}
+
+TEST_F(AdminTest, HasBlocksNamesTheSubtreesThatAreLeft) {
+  const auto ask = [this](const Json& arguments) {
+    const auto answer = admin->answer({"has-blocks", arguments.get<std::vector<std::string>>()});
+    const auto* found = std::get_if<cluster::AdminAnswer>(&answer);
+    return found != nullptr ? Json::parse(found->json) : Json();
+  };
+  const auto below = sha256("a node that is not here");
+  const auto root = Bytes(bytes_view(cluster::kHole)) + Bytes(bytes_view(below));
+  ASSERT_TRUE(disk.put_block({kVolumeHome, "file", 0, sha256(root)}, share(root)));
+  const auto file = to_hex("file"), hash = to_hex(bytes_view(sha256(root)));
+  const auto top = ask({file, "2", "0", hash});
+  EXPECT_EQ(top.at("has"), true);
+  ASSERT_EQ(top.at("left"), Json::array({{file, "1", "1", to_hex(bytes_view(below))}}));
+  EXPECT_EQ(ask(top.at("left").at(0)).at("has"), false);
+  for (const auto& wrong : {Json{"x", "2", "0", hash}, Json{file, "9", "0", hash}, Json{file, "2", "-1", hash},
+                            Json{file, "2", "0", hash + "00"}}) {
+    EXPECT_TRUE(ask(wrong).is_null()) << wrong;
+  }
+}
+
+}  // namespace
+}  // namespace kinfs::daemon

@@ -1,0 +1,105 @@
+// Tests which files the node may evict while pinned directories change.
+#include "daemon/tree/pin_keeper.h"
+
+#include "../../cluster/core_fixture.h"
+#include "../silent_access.h"
+#include "fs/format/keys.h"
+
+namespace kinfs::daemon {
+namespace {
+
+class PinKeeperTest : public cluster::CoreTest {
+ protected:
+  PinKeeperTest() {
+    config.roaming = {config.self};
+    config.compare_interval_ms = 0;
+    start();
+    access.of = &*node;
+    access.disk = &disk;
+    work = add_directory(fs::root_directory(), "work");
+    keeper.set({"/work"});
+  }
+  void add(const fs::DirectoryId& parent, const std::string& name, const fs::Entry& entry) {
+    auto added = version(fs::encode(entry));
+    added.tree = fs::tree_of(entry);
+    Row row;
+    add_version(row, std::move(added), {NodeId{2}, events});
+    Batch batch;
+    batch.rows.emplace_back(RowKey{kVolumeHome, fs::partition_key(parent), fs::sort_key(name)}, std::move(row));
+    ASSERT_TRUE(disk.apply(batch));
+    keeper.saved(batch);
+  }
+  fs::DirectoryId add_directory(const fs::DirectoryId& parent, const std::string& name) {
+    const auto id = fs::directory_id(parent, name, 0);
+    add(parent, name, {.type = fs::FileType::kDirectory, .directory_id = id});
+    return id;
+  }
+  /// Returns the file's one block, which is not here.
+  BlockKey add_file(const fs::DirectoryId& parent, const std::string& name) {
+    const auto id = fs::file_id({ClientId{9}, 1, events});
+    add(parent, name, {.size = 100'000, .file_id = id, .root = fs::TreeRoot{0, sha256(name)}});
+    return {kVolumeHome, Bytes(bytes_view(id)), 0, sha256(name)};
+  }
+  void work_for(int ticks) {
+    for (; ticks > 0; --ticks) keeper.tick(now.mono_ms += 2000);
+  }
+  bool may_evict(const BlockKey& block) const { return pinned && !pinned->contains(block.file_id); }
+
+  SilentAccess access;
+  std::optional<std::set<Bytes>> pinned;
+  PinKeeper keeper{access, [this](auto files) { pinned = std::move(files); }};
+  fs::DirectoryId work{};
+};
+
+TEST_F(PinKeeperTest, OnlyFilesBelowAPinStay) {
+  const auto inside = add_file(add_directory(work, "below"), "inside");
+  const auto outside = add_file(fs::root_directory(), "outside");
+  EXPECT_FALSE(may_evict(inside));
+  work_for(10);
+  EXPECT_FALSE(may_evict(inside));
+  EXPECT_TRUE(may_evict(outside));
+  keeper.set({});
+  work_for(10);
+  EXPECT_TRUE(may_evict(inside));
+}
+
+TEST_F(PinKeeperTest, NewFilesStayBeforeTheNextPass) {
+  work_for(10);
+  ASSERT_TRUE(pinned);
+  EXPECT_FALSE(may_evict(add_file(work, "new")));
+  EXPECT_FALSE(may_evict(add_file(add_directory(work, "below"), "new")));
+}
+
+TEST_F(PinKeeperTest, AFileStaysThatComesAheadOfTheWalk) {
+  auto deepest = work;
+  for (int depth = 0; depth < 300; ++depth) deepest = add_directory(deepest, "below");
+  work_for(10);
+  ASSERT_TRUE(keeper.progress().is_done);
+  add_file(work, "calls for a pass");
+  work_for(1);
+  ASSERT_TRUE(pinned);
+  EXPECT_FALSE(may_evict(add_file(deepest, "new")));
+}
+
+TEST_F(PinKeeperTest, AMissingBlockIsSoughtUntilItIsHere) {
+  const auto block = add_file(work, "file");
+  work_for(10);
+  EXPECT_FALSE(keeper.progress().is_done);
+  EXPECT_EQ(keeper.progress().files_missing, 1u);
+  ASSERT_TRUE(disk.put_block(block, share(Bytes("file"))));
+  work_for(10);
+  EXPECT_TRUE(keeper.progress().is_done);
+  EXPECT_EQ(keeper.progress().files_missing, 0u);
+}
+
+TEST_F(PinKeeperTest, ALostBlockIsReportedWithAWayOut) {
+  add_file(work, "file");
+  access.answer = Error{Errc::kCorrupt, "block 00 is on none of its hosts"};
+  work_for(10);
+  const auto obstacle = keeper.progress().obstacle.value_or(Error{});
+  EXPECT_EQ(obstacle.code, Errc::kCorrupt);
+  EXPECT_NE(obstacle.text.find("`kinfs scrub`"), std::string::npos) << obstacle.text;
+}
+
+}  // namespace
+}  // namespace kinfs::daemon
