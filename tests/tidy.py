@@ -5,7 +5,7 @@
     tests/tidy.py --self-test   plant each offence in a tree of its own and see that it is found
 
 What it holds: lengths of lines, files and functions; calls that are banned, with what to use instead; that each
-third-party library is included by its one adapter, and each part of fs/ and cluster/ uses only those below it; that
+third-party library is included by its one adapter, and each part of a folder uses only those below it; that
 no file is dead; that the files, symbols and pages that man/kinfs-*.7 name are there. It reads C++ by its own small
 scanner (comments and strings blanked, braces counted): no compiler is needed, and a construct it cannot name is
 never reported as a function.
@@ -61,6 +61,15 @@ PARTS = {
     "fs/content": {"fs/content", "fs/format"},
     "fs/rows": {"fs/rows", "fs/merge", "fs/format"},
     "fs/files": {"fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
+    "fs/mend": {"fs/mend", "fs/rows", "fs/merge", "fs/format"},
+    "storage/base": {"storage/base"},
+    "storage/model": {"storage/model", "storage/base"},
+    "daemon/base": {"daemon/base"},
+    "daemon/tree": {"daemon/tree", "daemon/base"},
+    "daemon/join": {"daemon/join", "daemon/base"},
+    "daemon/serve": {"daemon/serve", "daemon/join", "daemon/tree", "daemon/base"},
+    **{f"daemon/cli/{subject}": {f"daemon/cli/{subject}", "daemon/cli/common", "daemon/join", "daemon/base"}
+       for subject in ("common", "setup", "state", "files", "kv", "lab")},
     "cluster/client": set(),
     "cluster/core": {"cluster/core"},
     "cluster/wire": {"cluster/wire", "cluster/core"},
@@ -220,12 +229,17 @@ def check_adapters(tree):
                     tree.report(path, number, "adapter", f"<{header}> belongs to {' and '.join(sorted(homes))} alone")
 
 
+def part_of(path: str) -> str:
+    return "/".join(path.split("/")[:3 if path.startswith("daemon/cli/") else 2])
+
+
 def check_parts(tree):
     for path, text in tree.text.items():
-        part = "/".join(path.split("/")[:2])
+        part = part_of(path)
         for number, header in includes(text) if path.endswith(CXX) and part in PARTS else []:
-            other = "/".join(header.split("/")[:2])
-            if header.startswith(("fs/", "cluster/")) and other not in PARTS[part]:
+            other = part_of(header)
+            ordered = ("fs/", "cluster/") if part.startswith(("fs/", "cluster/")) else part.split("/")[0] + "/"
+            if header.startswith(ordered) and other not in PARTS[part]:
                 tree.report(path, number, "part", f"{part} may not use {other}")
 
 

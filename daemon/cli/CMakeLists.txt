@@ -1,9 +1,11 @@
 # The command line is above fs/, because `kinfs conflicts` interprets rows as the file system does.
 add_library(kinfs_cli STATIC files/conflicts.cc kv/context_token.cc setup/host_config.cc kv/kv.cc lab/lab.cc
-            lab/lab_hosts.cc lab/lab_state.cc setup/leave.cc common/lost_files.cc setup/mount.cc common/mounts.cc
+            lab/lab_hosts.cc lab/lab_state.cc setup/leave.cc common/lost_files.cc setup/umount.cc common/mounts.cc
             setup/new_host.cc setup/nodes.cc common/process.cc state/scrub.cc common/session.cc setup/setup.cc
             files/not_here.cc files/pin.cc state/status.cc state/sync.cc common/tree_walk.cc kv/typed.cc kv/volumes.cc
-            setup/invitations.cc setup/stolen.cc setup/host_checks.cc common/host_status.cc setup/pasted_code.cc)
+            setup/invitations.cc setup/stolen.cc setup/host_checks.cc common/host_status.cc setup/pasted_code.cc
+            common/progress.cc common/thefts.cc common/waiting.cc common/volume_lookup.cc kv/writes.cc
+            setup/mounting.cc)
 target_link_libraries(kinfs_cli PUBLIC kinfs_daemon kinfs_fs nlohmann_json::nlohmann_json)
 
 add_executable(kinfs main.cc)

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "daemon/cli/common/mounts.h"
-#include "daemon/cli/state/status.h"
+#include "daemon/cli/common/progress.h"
 #include "storage/base/bytes.h"
 
 namespace kinfs::daemon {

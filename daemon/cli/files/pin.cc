@@ -6,7 +6,7 @@
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/state/sync.h"
+#include "daemon/cli/common/waiting.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -70,7 +70,7 @@ int pin(const PinOptions& options) {
     return give_up({Errc::kNotFound, fmt::format("there is no {}", printable(*options.path))});
   }
   if (const auto pinned = ask_daemon(*place, "pin", {place->path}); !pinned) return give_up(pinned.error());
-  return wait_for_pinned(place->socket);
+  return wait_for_all(place->socket, {pins_part()});
 }
 
 int unpin(const PinOptions& options) {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "daemon/cli/common/process.h"
-#include "daemon/cli/kv/kv.h"
-#include "daemon/cli/kv/volumes.h"
+#include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/kv/writes.h"
 
 namespace kinfs::daemon {
 namespace {

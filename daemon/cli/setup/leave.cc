@@ -6,23 +6,12 @@
 #include <vector>
 
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/stolen.h"
-#include "daemon/cli/state/status.h"
 
 namespace kinfs::daemon {
 namespace {
-
-/// Describes what is still to be done; empty when nothing is.
-std::string left_to_do(const Json& status, bool self_leaves) {
-  for (const auto& task : status.value("tasks", Json::array())) {
-    const auto names = task.value("waits_for", std::vector<std::string>());
-    const auto obstacle = obstacle_of(task);
-    return fmt::format("{} ({:.0f} % of this host's are); waits for {}{}{}", task.value("step", ""),
-                       100 * task.value("done", 0.0), fmt::join(names, ", "), obstacle.empty() ? "" : "; ", obstacle);
-  }
-  return self_leaves && !status.at("cluster").value("has_left", false) ? "the other hosts are told" : "";
-}
 
 /// Says what a host that was removed as lost can still do. It comes before the wait, which may be long.
 void say_what_lost_allows(const Json& status, const std::string& host) {
@@ -37,12 +26,6 @@ void say_what_lost_allows(const Json& status, const std::string& host) {
 }
 
 }  // namespace
-
-Result<void> follow_change(const std::string& socket, bool self_leaves) {
-  auto done = follow_status(socket, [&](const Json& status, Session&) { return left_to_do(status, self_leaves); });
-  if (!done) return pass(std::move(done));
-  return {};
-}
 
 int leave(const LeaveOptions& options) {
   const auto socket = socket_path_of(options.socket);

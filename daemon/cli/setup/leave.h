@@ -17,8 +17,4 @@ struct LeaveOptions {
 /// itself.
 int leave(const LeaveOptions& options);
 
-/// Prints the progress of the current change of members. Returns when the change is complete and, with
-/// `self_leaves`, this host has left.
-Result<void> follow_change(const std::string& socket, bool self_leaves);
-
 }  // namespace kinfs::daemon

@@ -21,7 +21,7 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/host_config.h"
-#include "daemon/cli/setup/mount.h"
+#include "daemon/cli/setup/mounting.h"
 #include "daemon/join/key_file.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/data_directory.h"

@@ -10,10 +10,16 @@
 #include "daemon/base/config.h"
 #include "daemon/cli/setup/host_checks.h"
 #include "daemon/cli/setup/host_config.h"
-#include "daemon/cli/setup/setup.h"
 #include "storage/disk/store.h"
 
 namespace kinfs::daemon {
+
+struct SetUpOptions {
+  std::string config;   // empty: kDefaultConfigFile
+  std::string name;     // empty: the configuration's, else the host name
+  std::string address;  // HOST, HOST:PORT or tcp://HOST:PORT; empty: found automatically
+  std::string mount;    // where to mount volume home; empty: nowhere
+};
 
 /// Returns the IP address from which this machine reaches `towards` (tcp://HOST:PORT; empty: any host), else the first
 /// one that others may reach. Empty when it has none.

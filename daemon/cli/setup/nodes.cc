@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "daemon/base/config.h"
+#include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/setup/leave.h"
 
 namespace kinfs::daemon {
 namespace {

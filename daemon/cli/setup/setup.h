@@ -5,15 +5,9 @@
 #pragma once
 
 #include <string>
+#include "daemon/cli/setup/new_host.h"
 
 namespace kinfs::daemon {
-
-struct SetUpOptions {
-  std::string config;   // empty: kDefaultConfigFile
-  std::string name;     // empty: the configuration's, else the host name
-  std::string address;  // HOST, HOST:PORT or tcp://HOST:PORT; empty: found automatically
-  std::string mount;    // where to mount volume home; empty: nowhere
-};
 
 struct InitOptions {
   SetUpOptions host;

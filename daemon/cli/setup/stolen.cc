@@ -7,13 +7,10 @@
 #include <vector>
 
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/thefts.h"
 
 namespace kinfs::daemon {
 namespace {
-
-std::vector<std::string> names_in(const Json& stolen, const char* list) {
-  return stolen.at(list).get<std::vector<std::string>>();
-}
 
 /// Returns the entry of that host in the status.
 Json stolen_entry(const Json& status, const std::string& host) {
@@ -32,25 +29,6 @@ bool may_confirm_soon(const Json& status, const Json& stolen) {
                          (host.at("state") == "unseen" && status.at("uptime_s").get<int>() < kStartS);
     return is_near && std::find(names.begin(), names.end(), host.at("name").get<std::string>()) != names.end();
   });
-}
-
-/// Returns one sentence for each member through which the stolen host can still get in.
-std::vector<std::string> gaps_of(const Json& stolen) {
-  const auto name = stolen.at("name").get<std::string>();
-  std::vector<std::string> out;
-  for (const auto& host : names_in(stolen, "older_release")) {
-    out.push_back(
-        fmt::format("{0} runs an older release, which cannot shut {1} out: {1} can still change files through it. "
-                    "Update kinfs on {0}, or stop its kinfsd.",
-                    host, name));
-  }
-  for (const auto& host : names_in(stolen, "not_heard")) {
-    out.push_back(
-        fmt::format("{0} has not heard of the theft yet, and will with its first message from another member. Until "
-                    "then {1} can read and change files through it, if it reaches {0}.",
-                    host, name));
-  }
-  return out;
 }
 
 int report_theft(const Json& status, const Json& stolen) {
@@ -99,15 +77,6 @@ int shut_out(const std::string& socket, const std::string& host) {
     return status ? report_theft(*status, stolen_entry(*status, host)) : give_up(status.error());
   } catch (const Json::exception& e) {
     return give_up_unreadable(e);
-  }
-}
-
-void print_stolen(const Json& status) {
-  for (const auto& stolen : status.value("stolen", Json::array())) {
-    const auto gaps = gaps_of(stolen);
-    fmt::print("stolen            {} ({}) is shut out{}\n", stolen.at("name").get<std::string>(),
-               stolen.at("id").get<std::string>(), gaps.empty() ? " on all hosts" : ", but not on all hosts");
-    for (const auto& gap : gaps) fmt::print("                  {}\n", gap);
   }
 }
 

@@ -1,4 +1,4 @@
-// kinfs leave --stolen, and what `kinfs status` says about stolen hosts.
+// kinfs leave --stolen: shuts a host out.
 #pragma once
 
 #include <string>
@@ -10,8 +10,5 @@ namespace kinfs::daemon {
 /// Shuts the host with that name or id out, and waits some seconds for the members in reach to confirm. Returns
 /// kExitAttention when a member has not heard of it, or runs a release that cannot enforce it.
 int shut_out(const std::string& socket, const std::string& host);
-
-/// Prints the lines of `kinfs status` about stolen hosts.
-void print_stolen(const Json& status);
 
 }  // namespace kinfs::daemon

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "daemon/cli/common/lost_files.h"
+#include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/state/status.h"
 
 namespace kinfs::daemon {
 namespace {

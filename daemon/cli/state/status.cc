@@ -11,19 +11,15 @@
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/kv/volumes.h"
-#include "daemon/cli/setup/stolen.h"
+#include "daemon/cli/common/thefts.h"
+#include "daemon/cli/common/volume_lookup.h"
 #include "storage/base/base64.h"
 #include "storage/base/bytes.h"
 
 namespace kinfs::daemon {
 namespace {
-
-std::string text_at(const Json& json, const char* key, const std::string& none = "-") {
-  const auto found = json.find(key);
-  return found != json.end() && found->is_string() ? found->get<std::string>() : none;
-}
 
 std::string seconds_words(std::uint64_t n) {
   if (n >= 2 * 3600) return fmt::format("{} hours", n / 3600);
@@ -273,43 +269,6 @@ void print_status(const Json& s) {
 }
 
 }  // namespace
-
-std::string bytes_words(std::uint64_t n) {
-  if (n < 10'000) return fmt::format("{} B", n);
-  constexpr std::string_view kUnits[] = {"KiB", "MiB", "GiB", "TiB", "PiB"};
-  double v = static_cast<double>(n);
-  std::size_t unit = 0;
-  for (v /= 1024; v >= 1000 && unit + 1 < std::size(kUnits); ++unit) v /= 1024;
-  return fmt::format("{:.1f} {}", v, kUnits[unit]);
-}
-
-std::string obstacle_of(const Json& task) {
-  std::vector<std::string> down;
-  for (const auto& host : task.value("down", Json::array())) {
-    down.push_back(fmt::format("{} is down, and the change ends when it is back. If it is gone for good, run: {}",
-                               text_at(host, "host"), text_at(host, "command")));
-  }
-  if (task.contains("obstacle")) {
-    const auto& obstacle = task.at("obstacle");
-    down.insert(down.begin(), fmt::format("{} says: {}", printable(text_at(obstacle, "host")),
-                                          printable(text_at(obstacle, "error"))));
-  }
-  return fmt::format("{}", fmt::join(down, "; "));
-}
-
-Result<Json> follow_status(const std::string& socket, const std::function<std::string(const Json&, Session&)>& left) {
-  constexpr int kLookMs = 200;
-  for (std::string said;;) {
-    auto session = Session::open(socket);
-    auto status = session ? session->admin("status") : Result<Json>(tl::unexpected(session.error()));
-    if (!status) return status;
-    auto words = left(*status, *session);
-    if (words.empty()) return status;
-    if (words != said) complain(words);
-    said = std::move(words);
-    detail::pause_ms(kLookMs);
-  }
-}
 
 int status(const StatusOptions& options) {
   auto session = Session::open(socket_path_of(options.socket));

@@ -11,35 +11,12 @@
 
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/state/status.h"
+#include "daemon/cli/common/waiting.h"
 
 namespace kinfs::daemon {
 namespace {
-
-// A laptop that has just woken up finds the others within that time.
-constexpr std::int64_t kObstacleMayLastMs = 5000;
-
-/// The reason in a host's status why it cannot go away yet.
-struct Left {
-  std::string words;  // empty: nothing
-  bool in_vain = false;
-  bool needs_a_person = false;  // waiting longer does not help
-  std::uint64_t count = 0;      // of rows and blocks; while it falls, the wait is not in vain after all
-};
-
-/// One condition of the wait.
-using Part = std::function<Left(const Json& status, Session& session)>;
-
-std::string own_name(const Json& status) { return status.at("node").at("name").get<std::string>(); }
-
-std::vector<Json> others_up(const Json& status) {
-  std::vector<Json> out;
-  for (const auto& h : status.at("hosts")) {
-    if (h.at("name") != own_name(status) && h.at("state") == "up") out.push_back(h);
-  }
-  return out;
-}
 
 /// Returns the first of these hosts whose disk is full; empty if there is none.
 std::string full_among(const Json& status, const std::vector<std::string>& names) {
@@ -54,33 +31,6 @@ std::string full_among(const Json& status, const std::vector<std::string>& names
 Left waiting_for(const std::string& words, std::uint64_t count, const std::string& full) {
   if (full.empty()) return {"waiting: " + words};
   return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
-}
-
-/// `passes`: how many had ended at the first call. In a busy folder another is always due, so one that began after
-/// that call is enough.
-Left left_of_pins(const Json& status, std::optional<std::uint64_t>& passes) {
-  const auto copy = status.value("own_copy", Json::object());
-  const auto ended = copy.value("pin_passes", std::uint64_t{0});
-  passes = std::min(ended, passes.value_or(ended));
-  if (copy.value("pinned_are_here", true) || ended >= *passes + 2) return {};
-  if (copy.value("first_copy_percent", 100) < 100 && others_up(status).empty()) {
-    return {"the first copy is not done; pinned files come when another host is reached", true};
-  }
-  const auto missing = fmt::format("{} of {} pinned large files are not here", copy.at("pinned_not_here").get<int>(),
-                                   copy.at("pinned_files").get<int>());
-  if (copy.at("obstacle").is_null())
-    return {copy.at("pinned_not_here") == 0 ? "waiting: looking for pinned files" : "waiting: " + missing};
-  if (others_up(status).empty()) return {missing + "; they come when another host is reached", true};
-  const bool is_stuck = copy.at("is_stuck").get<bool>();
-  return {
-      fmt::format("{}{}: {}", is_stuck ? "" : "waiting: ", missing, printable(copy.at("obstacle").get<std::string>())),
-      is_stuck, is_stuck};
-}
-
-Part pins_part() {
-  return [passes = std::optional<std::uint64_t>()](const Json& status, Session&) mutable {
-    return left_of_pins(status, passes);
-  };
 }
 
 /// The last part of `sync`: says what the wait does not cover.
@@ -174,36 +124,6 @@ class CatchingUp {
   bool is_done_ = false;
 };
 
-int wait_for_all(const std::string& socket, const std::vector<Part>& parts) {
-  Left left;
-  bool has_waited = false;
-  auto moved = detail::mono_now_ms();
-  std::uint64_t least = 0;  // of the counts since then
-  try {
-    const auto last = follow_status(socket, [&](const Json& status, Session& session) {
-      const bool was_in_vain = std::exchange(left, {}).in_vain;
-      for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
-        left = (*part)(status, session);
-      }
-      has_waited |= !left.words.empty();
-      if (!was_in_vain || left.count < least) {
-        least = left.count;
-        moved = detail::mono_now_ms();
-      }
-      return left.in_vain && detail::mono_now_ms() - moved >= kObstacleMayLastMs ? std::string() : left.words;
-    });
-    if (!last) return give_up(last.error());
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
-  }
-  if (left.in_vain) {
-    complain(left.needs_a_person ? "not done" : "not done; run this again later");
-    return kExitAttention;
-  }
-  if (has_waited) complain("done");
-  return kExitDone;
-}
-
 }  // namespace
 
 int sync(const SyncOptions& options) {
@@ -211,7 +131,5 @@ int sync(const SyncOptions& options) {
   const auto to_get = [&answers](const Json& status, Session&) { return left_to_get(status, answers); };
   return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, CatchingUp(), pins_part(), print_limits});
 }
-
-int wait_for_pinned(const std::string& socket) { return wait_for_all(socket, {pins_part()}); }
 
 }  // namespace kinfs::daemon

@@ -10,7 +10,5 @@ struct SyncOptions {
 };
 /// Prints what it waits for. Returns kExitAttention if no other host can be reached for five seconds.
 int sync(const SyncOptions& options);
-/// Waits until the contents of all pinned files are on the host of that socket. Returns the exit code.
-int wait_for_pinned(const std::string& socket);
 
 }  // namespace kinfs::daemon

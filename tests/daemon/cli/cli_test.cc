@@ -7,6 +7,7 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/kv/context_token.h"
 #include "daemon/cli/kv/kv.h"
+#include "daemon/cli/kv/writes.h"
 #include "daemon/cli/setup/host_config.h"
 
 namespace kinfs::daemon {

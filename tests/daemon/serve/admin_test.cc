@@ -2,8 +2,9 @@
 #include "daemon/serve/admin.h"
 
 #include "../../cluster/giving_fixture.h"
-#include "../silent_access.h"
+#include "../tree/silent_access.h"
 #include "cluster/core/upkeep/tree_shape.h"
+#include "daemon/cli/common/progress.h"
 #include "daemon/cli/state/status.h"
 
 namespace kinfs::daemon {

@@ -2,8 +2,8 @@
 #include "daemon/tree/pin_keeper.h"
 
 #include "../../cluster/core_fixture.h"
-#include "../silent_access.h"
 #include "fs/format/keys.h"
+#include "silent_access.h"
 
 namespace kinfs::daemon {
 namespace {

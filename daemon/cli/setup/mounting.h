@@ -1,4 +1,4 @@
-// kinfs mount and kinfs umount.
+// Starts a mount, for kinfs mount, kinfs init and kinfs join.
 #pragma once
 
 #include <string>
@@ -15,13 +15,5 @@ struct MountOptions {
 
 /// Asks the daemon about this host and runs mount.kinfs accordingly. Returns its exit code.
 int mount(const MountOptions& options);
-
-struct UmountOptions {
-  std::string directory;
-};
-
-/// Unmounts. Returns when the mount's process has published everything and ended, or at once if it still serves a
-/// bind mount.
-int umount(const UmountOptions& options);
 
 }  // namespace kinfs::daemon

@@ -1,0 +1,17 @@
+// Says through which members a stolen host can still get in.
+#pragma once
+
+#include <string>
+#include <vector>
+#include "daemon/cli/common/session.h"
+
+namespace kinfs::daemon {
+
+/// Returns a list of hosts in `stolen`, which is an entry of "stolen" in the status.
+std::vector<std::string> names_in(const Json& stolen, const char* list);
+/// Returns one sentence for each member through which that host can still get in.
+std::vector<std::string> gaps_of(const Json& stolen);
+/// Prints the lines of `kinfs status` about stolen hosts.
+void print_stolen(const Json& status);
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,72 @@
+#include "daemon/cli/common/volume_lookup.h"
+
+#include <fmt/format.h>
+#include <utility>
+#include <vector>
+#include "daemon/base/config.h"
+
+namespace kinfs::daemon {
+namespace {
+
+using crdt::Type;
+
+bool holds(const Volume& volume, Holds what) {
+  switch (what) {
+    case Holds::kValues:
+      return volume.type == Type::kSiblings || volume.type == Type::kLww;
+    case Holds::kCounters:
+      return volume.type == Type::kCounter;
+    case Holds::kSets:
+      return volume.type == Type::kSet;
+    case Holds::kAnything:
+      return true;
+  }
+  return false;
+}
+
+std::string commands_for(Type type) {
+  if (type == Type::kCounter) return "kinfs counter add and kinfs counter get";
+  if (type == Type::kSet) return "kinfs set add, remove and list";
+  if (type == Type::kMap || type == Type::kRegister) return "a later version of kinfs";
+  return "kinfs get and kinfs put";
+}
+
+}  // namespace
+
+Result<Volumes> ask_volumes(Session& session, cluster::VolumesRequest request) {
+  return session.call([&](cluster::SocketClient& c) { return c.volumes(std::move(request)); });
+}
+
+Result<Volume> find_volume(Session& session, const std::string& name, Holds what) {
+  if (name == "home") {
+    return fail(Errc::kRefused,
+                "volume home is of kind fs: its rows are files, and this command would tear them apart; mount it with "
+                "`kinfs mount home DIR`, or use another --volume, see `kinfs volume list`");
+  }
+  auto volumes = ask_volumes(session, {});
+  if (!volumes) return pass(std::move(volumes));
+  std::vector<std::string> names = {"home"};
+  const Volume* other = nullptr;
+  for (const auto& v : *volumes) {
+    if (v.name == name && holds(v, what)) return v;
+    if (v.name == name) other = &v;
+    names.push_back(v.name);
+  }
+  if (other != nullptr) {
+    return fail(Errc::kRefused, fmt::format("the values in volume {} are of the type {}, which is for {}", name,
+                                            crdt::name_of(other->type), commands_for(other->type)));
+  }
+  const auto near = nearest_name(name, names);
+  return fail(Errc::kRefused,
+              fmt::format("there is no volume {}{}; see `kinfs volume list`, or make it with `kinfs volume create`",
+                          printable(name), near.empty() ? "" : fmt::format(" (did you mean {}?)", near)));
+}
+
+Result<RowKey> row_in(const Volume& volume, const std::string& key) {
+  if (const auto most = most_key_bytes(volume); key.size() > most) {
+    return fail(Errc::kNameTooLong, fmt::format("the key has {} bytes; a key has at most {}", key.size(), most));
+  }
+  return row_key_of(volume, key);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,21 @@
+// Finds the volume that a command names, and the row of a key in it.
+#pragma once
+
+#include <string>
+#include "daemon/cli/common/session.h"
+#include "storage/model/volumes.h"
+
+namespace kinfs::daemon {
+
+/// Returns the daemon's list of volumes, after the change that `request` asks for.
+Result<Volumes> ask_volumes(Session& session, cluster::VolumesRequest request);
+
+/// The kind of values that a command needs.
+enum class Holds { kValues, kCounters, kSets, kAnything };
+/// Fails with kRefused when there is no such volume, or when its values are of another kind; the error names the right
+/// command.
+Result<Volume> find_volume(Session& session, const std::string& name, Holds what);
+/// Returns the row of a key in the volume. Fails with kNameTooLong.
+Result<RowKey> row_in(const Volume& volume, const std::string& key);
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,85 @@
+#include "daemon/cli/common/waiting.h"
+
+#include <fmt/format.h>
+#include <optional>
+#include <utility>
+#include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/common/progress.h"
+
+namespace kinfs::daemon {
+namespace {
+
+// A laptop that has just woken up finds the others within that time.
+constexpr std::int64_t kObstacleMayLastMs = 5000;
+
+/// `passes`: how many had ended at the first call. In a busy folder another is always due, so one that began after
+/// that call is enough.
+Left left_of_pins(const Json& status, std::optional<std::uint64_t>& passes) {
+  const auto copy = status.value("own_copy", Json::object());
+  const auto ended = copy.value("pin_passes", std::uint64_t{0});
+  passes = std::min(ended, passes.value_or(ended));
+  if (copy.value("pinned_are_here", true) || ended >= *passes + 2) return {};
+  if (copy.value("first_copy_percent", 100) < 100 && others_up(status).empty()) {
+    return {"the first copy is not done; pinned files come when another host is reached", true};
+  }
+  const auto missing = fmt::format("{} of {} pinned large files are not here", copy.at("pinned_not_here").get<int>(),
+                                   copy.at("pinned_files").get<int>());
+  if (copy.at("obstacle").is_null())
+    return {copy.at("pinned_not_here") == 0 ? "waiting: looking for pinned files" : "waiting: " + missing};
+  if (others_up(status).empty()) return {missing + "; they come when another host is reached", true};
+  const bool is_stuck = copy.at("is_stuck").get<bool>();
+  return {
+      fmt::format("{}{}: {}", is_stuck ? "" : "waiting: ", missing, printable(copy.at("obstacle").get<std::string>())),
+      is_stuck, is_stuck};
+}
+
+}  // namespace
+
+std::string own_name(const Json& status) { return status.at("node").at("name").get<std::string>(); }
+
+std::vector<Json> others_up(const Json& status) {
+  std::vector<Json> out;
+  for (const auto& h : status.at("hosts")) {
+    if (h.at("name") != own_name(status) && h.at("state") == "up") out.push_back(h);
+  }
+  return out;
+}
+
+Part pins_part() {
+  return [passes = std::optional<std::uint64_t>()](const Json& status, Session&) mutable {
+    return left_of_pins(status, passes);
+  };
+}
+
+int wait_for_all(const std::string& socket, const std::vector<Part>& parts) {
+  Left left;
+  bool has_waited = false;
+  auto moved = detail::mono_now_ms();
+  std::uint64_t least = 0;  // of the counts since then
+  try {
+    const auto last = follow_status(socket, [&](const Json& status, Session& session) {
+      const bool was_in_vain = std::exchange(left, {}).in_vain;
+      for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
+        left = (*part)(status, session);
+      }
+      has_waited |= !left.words.empty();
+      if (!was_in_vain || left.count < least) {
+        least = left.count;
+        moved = detail::mono_now_ms();
+      }
+      return left.in_vain && detail::mono_now_ms() - moved >= kObstacleMayLastMs ? std::string() : left.words;
+    });
+    if (!last) return give_up(last.error());
+  } catch (const Json::exception& e) {
+    return give_up_unreadable(e);
+  }
+  if (left.in_vain) {
+    complain(left.needs_a_person ? "not done" : "not done; run this again later");
+    return kExitAttention;
+  }
+  if (has_waited) complain("done");
+  return kExitDone;
+}
+
+}  // namespace kinfs::daemon

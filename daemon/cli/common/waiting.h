@@ -1,0 +1,32 @@
+// Waits until the status of a host meets some conditions, and says what is left meanwhile.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+#include "daemon/cli/common/session.h"
+
+namespace kinfs::daemon {
+
+/// The reason in a host's status why it cannot go away yet.
+struct Left {
+  std::string words;  // empty: nothing
+  bool in_vain = false;
+  bool needs_a_person = false;  // waiting longer does not help
+  std::uint64_t count = 0;      // of rows and blocks; while it falls, the wait is not in vain after all
+};
+
+/// One condition of the wait.
+using Part = std::function<Left(const Json& status, Session& session)>;
+
+/// Returns the name of the host whose status this is.
+std::string own_name(const Json& status);
+/// Returns the entries of "hosts" for the other hosts that answer.
+std::vector<Json> others_up(const Json& status);
+/// The condition that the contents of all pinned files are on the host.
+Part pins_part();
+/// Waits for the conditions in their order, and returns the exit code. Gives up when one is in vain for five seconds.
+int wait_for_all(const std::string& socket, const std::vector<Part>& parts);
+
+}  // namespace kinfs::daemon

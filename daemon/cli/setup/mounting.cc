@@ -1,0 +1,89 @@
+#include "daemon/cli/setup/mounting.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <cerrno>
+#include <cstring>
+#include <optional>
+#include <sstream>
+#include "daemon/base/config.h"
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/common/session.h"
+#include "storage/base/bytes.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kMountTimeoutMs = 60'000;
+
+/// Returns VALUE of the last NAME=VALUE in comma-separated lists.
+std::optional<std::string> option_of(const std::vector<std::string>& options, const std::string& name) {
+  std::optional<std::string> value;
+  for (const auto& list : options) {
+    std::istringstream words(list);
+    for (std::string word; std::getline(words, word, ',');) {
+      if (word.rfind(name + "=", 0) == 0) value = word.substr(name.size() + 1);
+    }
+  }
+  return value;
+}
+
+/// Returns the client id of a mount. It depends on the host and the directory, so that a later mount there has the
+/// same.
+std::string client_of(const Json& node, const std::string& directory) {
+  CanonicalWriter w;
+  w.bytes("kinfs mount").bytes(node.value("id", std::string())).bytes(directory);
+  return to_hex(bytes_view(md5(w.out())).substr(0, 8));
+}
+
+Result<void> check_mountpoint(const std::string& directory) {
+  if (auto there = mount_at(directory); there && is_kinfs(*there)) {
+    return fail(Errc::kExists,
+                fmt::format("kinfs is mounted at {} already; unmount it with `kinfs umount {}`", directory, directory));
+  }
+  struct stat st {};
+  if (::stat(directory.c_str(), &st) != 0) {
+    const int error = errno;
+    return fail(Errc::kRefused, fmt::format("cannot mount at {}: {}{}", directory, std::strerror(error),
+                                            error == ENOENT ? "; make it with mkdir" : ""));
+  }
+  if (!S_ISDIR(st.st_mode)) return fail(Errc::kRefused, fmt::format("{} is no directory", directory));
+  return {};
+}
+
+}  // namespace
+
+int mount(const MountOptions& options) {
+  if (options.volume != "home") {
+    const auto near = nearest_name(options.volume, {"home"});
+    return give_up(
+        {Errc::kRefused, options.volume == "kv"
+                             ? "volume kv is of kind kv and holds no files; mount volume home"
+                             : fmt::format("volume {} cannot be mounted{}; home is the one that holds files",
+                                           printable(options.volume), near.empty() ? "" : " (did you mean home?)")});
+  }
+  const auto directory = absolute_path(options.directory);
+  if (auto good = check_mountpoint(directory); !good) return give_up(good.error());
+  const auto socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
+  auto session = Session::open(socket);
+  if (!session) return give_up(session.error());
+  auto status = session->admin("status");
+  if (!status) return give_up(status.error());
+  const auto node = status->value("node", Json::object());
+  auto helper = find_program("mount.kinfs");
+  if (!helper) return give_up(helper.error());
+  std::string all;
+  const auto add = [&](const std::string& name, const std::string& value) {
+    if (!option_of(options.options, name)) all += (all.empty() ? "" : ",") + name + "=" + value;
+  };
+  add("socket", socket);
+  add("host", node.value("name", own_host_name()));
+  add("client", client_of(node, directory));
+  for (const auto& list : options.options) all += "," + list;
+  auto code = run_program({*helper, options.volume, directory, "-o", all}, kMountTimeoutMs);
+  if (!code) return give_up(code.error());
+  return *code;
+}
+
+}  // namespace kinfs::daemon
