@@ -17,7 +17,7 @@ add_library(kinfs_core STATIC
             core/members/membership.cc core/members/peers.cc core/members/placement.cc core/members/transition.cc
             core/members/volume_table.cc
             core/upkeep/anti_entropy.cc core/upkeep/anti_entropy_walk.cc core/upkeep/horizon.cc
-            core/upkeep/partition_sums.cc core/upkeep/reaper.cc core/upkeep/reclaimer.cc core/upkeep/row_mender.cc
+            core/upkeep/partition_sums.cc core/upkeep/reaper.cc core/upkeep/reclaimer.cc core/upkeep/row_restorer.cc
             core/upkeep/room.cc core/upkeep/scrub.cc core/upkeep/surrender.cc core/upkeep/tree_refs.cc
             core/upkeep/contacts.cc core/upkeep/inventory.cc
             core/members/bans.cc)

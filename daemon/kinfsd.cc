@@ -52,7 +52,7 @@ std::optional<Error> is_of_another_user(const std::string& data_dir) {
 }
 
 /// Gives up the unreadable part of the database, at the operator's request and whether or not other hosts have
-/// copies; see daemon/serve/mending.h.
+/// copies; see daemon/serve/rebuild.h.
 int salvage(const Config& config) {
   const auto& path = config.data_dir;
   if (noted_damage(path).empty()) {
@@ -96,7 +96,7 @@ int serve(const Config& config) {
       spdlog::critical("{}", ran.error().text);
       return kExitInternal;
     }
-    again = (*daemon)->is_to_be_mended();
+    again = (*daemon)->is_to_be_rebuilt();
   }
   return kExitDone;
 }

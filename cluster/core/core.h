@@ -195,7 +195,7 @@ class Core {
   Result<Row> row(const RowKey& key) const;
   /// The same, for a row that this round needs again: the store is read once.
   Result<Row> row_for_round(const RowKey& key);
-  /// Notes that the row is damaged here, so that it is mended soon (row_mender.h).
+  /// Notes that the row is damaged here, so that it is restored soon (row_restorer.h).
   void met_damage(const RowKey& key) const;
   /// The rows that were noted since the last call.
   std::set<RowKey> take_damaged() { return std::exchange(damaged_, {}); }

@@ -168,7 +168,7 @@ struct ReadRow {
   RowKey key;
   std::optional<Digest128> known = std::nullopt;
   bool knows_lacks = true;  // the asker heeds ReadRowReply::lacks; earlier versions did not
-  bool to_mend = false;     // the asker's copy is damaged: a roaming host does not put the answer off
+  bool to_restore = false;  // the asker's copy is damaged: a roaming host does not put the answer off
 };
 struct ReadRowReply {
   Row row;

@@ -83,7 +83,7 @@ enum class PlantedBug : std::uint32_t {
   kAdoptPeersVolumes,     // another node's list of volumes replaces the own one instead of being merged
   kReclaimAsksOwners,     // only the owners of a block are asked whether it is needed
   kReclaimYoung,          // a block is reclaimed before the version that is to name it comes
-  kMendFromOne,           // a damaged row becomes what the first other owner has that answers
+  kRestoreFromOne,        // a damaged row becomes what the first other owner has that answers
   kShowBeforeKept,        // a read answers with what others have before this host, an owner, has it
   kSuccessorForgets,      // a host that is about to become an owner does not keep the rows that it reads
   kReadIncomplete,        // rows that were lost with a part of the database count as absent
@@ -254,12 +254,12 @@ struct Counters {
   std::uint64_t messages_in = 0, messages_out = 0;
   std::uint64_t compare_passes = 0;                            // passes of anti-entropy that have ended
   std::uint64_t rows_exchanged = 0, blocks_exchanged = 0;      // by anti-entropy, in both directions
-  std::uint64_t sums_mended = 0;                               // sums of partitions that the store had wrong
+  std::uint64_t sums_corrected = 0;                            // sums of partitions that the store had wrong
   std::uint64_t rows_surrendered = 0, blocks_surrendered = 0;  // erased here, since their owners have them
   std::uint64_t rows_reaped = 0;                               // removed rows that were forgotten
   std::uint64_t blocks_reclaimed = 0;                          // erased, since no version needs them
-  std::uint64_t scrub_passes = 0, blocks_scrubbed = 0, blocks_damaged = 0, blocks_mended = 0;
-  std::uint64_t rows_scrubbed = 0, rows_damaged = 0, rows_mended = 0;
+  std::uint64_t scrub_passes = 0, blocks_scrubbed = 0, blocks_damaged = 0, blocks_restored = 0;
+  std::uint64_t rows_scrubbed = 0, rows_damaged = 0, rows_restored = 0;
   std::uint64_t rows_lost = 0;   // damaged on each host that had them
   std::uint64_t unreadable = 0;  // reads that met a damaged row or block here
 };

@@ -253,7 +253,7 @@ class Decoder {
     return {{VolumeId{in.volume()}, key(in.mutable_partition_key()), key(in.mutable_sort_key())},
             known(in.known()),
             in.knows_lacks(),
-            in.to_mend()};
+            in.to_restore()};
   }
   ReadPage read_page(wire::ReadPage& in) {
     return {VolumeId{in.volume()}, key(in.mutable_partition_key()), key(in.mutable_from()), limit(in.limit()),

@@ -299,7 +299,7 @@ struct BodyWriter {
     out->mutable_read_row()->set_sort_key(in.key.sort_key);
     if (in.known) out->mutable_read_row()->set_known(Bytes(bytes_view(*in.known)));
     out->mutable_read_row()->set_knows_lacks(in.knows_lacks);
-    out->mutable_read_row()->set_to_mend(in.to_mend);
+    out->mutable_read_row()->set_to_restore(in.to_restore);
   }
   void operator()(wire::NodeHeader* out, const ReadRowReply& in) {
     if (!in.same) out->mutable_read_row_reply()->set_row(encode_row(in.row));

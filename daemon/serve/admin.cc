@@ -134,7 +134,7 @@ Json scrub_of(const cluster::Node& node) {
           {"blocks", c.blocks_scrubbed},
           {"rows", c.rows_scrubbed},
           {"damaged", c.blocks_damaged + c.rows_damaged},
-          {"mended", c.blocks_mended + c.rows_mended},
+          {"mended", c.blocks_restored + c.rows_restored},
           {"lost", c.rows_lost},
           {"lost_parts", std::move(lost_parts)},
           {"beyond_repair", node.beyond_repair() + node.rows_waiting()}};
@@ -472,7 +472,7 @@ Result<std::string> Admin::counters() const {
                       {"compare_passes", c.compare_passes},
                       {"rows_exchanged", c.rows_exchanged},
                       {"blocks_exchanged", c.blocks_exchanged},
-                      {"sums_mended", c.sums_mended}}},
+                      {"sums_mended", c.sums_corrected}}},
                     {"transport",
                      {{"sent", t.sent},
                       {"received", t.received},

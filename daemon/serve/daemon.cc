@@ -30,9 +30,9 @@
 #include "daemon/serve/admin.h"
 #include "daemon/serve/fresh_answers.h"
 #include "daemon/serve/host_log.h"
-#include "daemon/serve/mending.h"
 #include "daemon/serve/notify.h"
 #include "daemon/serve/own_requests.h"
+#include "daemon/serve/rebuild.h"
 #include "daemon/serve/run_file.h"
 #include "daemon/serve/runner.h"
 #include "daemon/tree/pin_keeper.h"
@@ -56,7 +56,7 @@ constexpr std::int64_t kNoteRunMs = 1000;
 constexpr std::int64_t kSweepMs = 1000;
 constexpr std::int64_t kCareMs = 50;
 constexpr std::int64_t kLookForDamageMs = 1000;
-constexpr std::int64_t kMendAgainMs = 10 * 60'000;
+constexpr std::int64_t kRebuildAgainMs = 10 * 60'000;
 constexpr std::int64_t kReopenAgainMs = 10'000;  // a disk that fails for good must not cause constant restarts
 
 Result<void> make_data_dir(const std::string& path) {
@@ -162,9 +162,9 @@ struct Daemon::Impl {
   std::map<NodeId, bool> was_up;
   std::optional<std::int64_t> stopping_since;
   std::optional<Error> fatal;
-  Mended mended = Mended::kNothing;   // at the start
+  Rebuilt rebuilt = Rebuilt::kNothing;  // at the start
   bool has_damaged_database = false;  // kept beside the one in use
-  bool is_to_be_mended = false;
+  bool is_to_be_rebuilt = false;
   std::int64_t opened_ms = EventLoop::mono_ms();
 
   ~Impl() {
@@ -239,7 +239,7 @@ Result<Bytes> Daemon::Impl::look_at_last_run() {
   if (!*meta) return believed;  // a new directory
   auto lost = store->forget_lost_blocks();
   if (!lost) return pass(std::move(lost));
-  if (mended == Mended::kDone) return believed;
+  if (rebuilt == Rebuilt::kDone) return believed;
   spdlog::info(
       "since it last ran the machine was started anew, or a disk failed or was put back: what was not synced "
       "then may be gone, and comes back from the other hosts if they have it{}",
@@ -255,9 +255,9 @@ Result<void> Daemon::Impl::open_store() {
   store = std::move(*opened);
   const bool log_is_damaged = has_damaged_log(config.data_dir);
   look_at_log(config.data_dir);
-  auto done = mend(config, store);
+  auto done = rebuild_database(config, store);
   if (!done) return pass(std::move(done));
-  mended = *done == Mended::kNothing && log_is_damaged ? Mended::kDone : *done;
+  rebuilt = *done == Rebuilt::kNothing && log_is_damaged ? Rebuilt::kDone : *done;
   has_damaged_database = kinfs::has_damaged_database(config.data_dir);
   if (!config.by_invitation || !config.members.empty()) return {};
   // The configuration names no host to ask for the members. A host that has lost its disk must not start a cluster
@@ -520,7 +520,7 @@ void Daemon::Impl::on_signal() {
   signalfd_siginfo info{};
   if (::read(signals, &info, sizeof info) != static_cast<ssize_t>(sizeof info)) return;
   spdlog::info("{} received: stopping", info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
-  is_to_be_mended = false;
+  is_to_be_rebuilt = false;
   if (stopping_since) return loop.stop();
   stopping_since = EventLoop::mono_ms();
   notify_stopping();
@@ -543,20 +543,20 @@ void Daemon::Impl::look_for_damage() {
   if (noted_damage(config.data_dir).empty()) {
     if (!has_damaged_database || node->incomplete() != 0) return;
     has_damaged_database = false;
-    return end_mending(config.data_dir, copies);
+    return end_rebuild(config.data_dir, copies);
   }
   if (copies < 2) {
-    if (std::exchange(mended, Mended::kCannotBe) != Mended::kCannotBe) log_without_copy(config.data_dir);
+    if (std::exchange(rebuilt, Rebuilt::kCannotBe) != Rebuilt::kCannotBe) log_without_copy(config.data_dir);
     return;
   }
-  // Repair failed at the last start, perhaps for lack of space. Try again after kMendAgainMs.
-  if (mended == Mended::kCannotBe && EventLoop::mono_ms() - opened_ms < kMendAgainMs) return;
+  // Repair failed at the last start, perhaps for lack of space. Try again after kRebuildAgainMs.
+  if (rebuilt == Rebuilt::kCannotBe && EventLoop::mono_ms() - opened_ms < kRebuildAgainMs) return;
   spdlog::warn("a part of the database is damaged: stopping, to begin again with what can be read");
   begin_anew();
 }
 
 void Daemon::Impl::begin_anew() {
-  is_to_be_mended = true;
+  is_to_be_rebuilt = true;
   stopping_since = EventLoop::mono_ms();
 }
 
@@ -576,7 +576,7 @@ Result<std::unique_ptr<Daemon>> Daemon::open(Config config) {
   return std::unique_ptr<Daemon>(new Daemon(std::move(impl)));
 }
 
-bool Daemon::is_to_be_mended() const { return impl_->is_to_be_mended; }
+bool Daemon::is_to_be_rebuilt() const { return impl_->is_to_be_rebuilt; }
 
 Result<void> Daemon::run() {
   auto& d = *impl_;
@@ -613,7 +613,7 @@ Result<void> Daemon::run() {
   notify_ready(d.state_in_words());
   d.loop.run();
   d.own_requests->close();
-  if (d.fatal && !d.is_to_be_mended) {
+  if (d.fatal && !d.is_to_be_rebuilt) {
     return fail(Errc::kIo, fmt::format("{} cannot be synced any more: {}. Nothing that was confirmed is lost; look at "
                                        "the disk, then start kinfsd again",
                                        d.config.data_dir, d.fatal->text));
@@ -622,7 +622,7 @@ Result<void> Daemon::run() {
   d.transport.reset();
   if (auto synced = d.store->sync(); !synced) {
     d.run_file->forget();
-    if (d.is_to_be_mended) return {};
+    if (d.is_to_be_rebuilt) return {};
     return synced;
   }
   d.run_file->note(d.store->written());

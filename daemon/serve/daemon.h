@@ -24,7 +24,7 @@ class Daemon {
   /// the store can no longer be used.
   Result<void> run();
   /// Whether run() ended because the database needs repair. The next open() repairs it.
-  bool is_to_be_mended() const;
+  bool is_to_be_rebuilt() const;
 
  private:
   struct Impl;

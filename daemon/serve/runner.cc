@@ -71,11 +71,11 @@ std::vector<SaveFailure> carry_out(std::vector<cluster::Effect> effects, Store& 
     if (!failures.empty() && failed(effect.origin)) continue;
     Result<void> saved;
     if (auto* save = std::get_if<cluster::Save>(&effect.what)) {
-      if (const auto& mended = save->batch.mend_sums; !mended.empty()) {
+      if (const auto& corrected = save->batch.sum_corrections; !corrected.empty()) {
         spdlog::warn(
             "the sums over what is stored in partition {} were wrong, and are made anew: something changed "
             "the disk, or kinfs has a mistake",
-            mended.front().first.partition);
+            corrected.front().first.partition);
       }
       saved = store.apply(save->batch);
       if (saved && outputs.saved) outputs.saved(save->batch);

@@ -282,7 +282,7 @@ Result<SharedBytes> BlockFiles::read(const BlockLocation& at, const Digest256& h
   if (!file) return pass(std::move(file));
   Bytes bytes(at.length, '\0');
   const ssize_t n = read_fully((*file)->fd(), bytes, at.offset);
-  if (n == -EIO) {  // an unreadable sector counts as changed bytes, and is mended in the same way
+  if (n == -EIO) {  // an unreadable sector counts as changed bytes, and is restored in the same way
     return fail(Errc::kCorrupt, fmt::format("block {} at {} of {} cannot be read: another replica has it",
                                             to_hex(bytes_view(hash)), at.offset, path_of(at.segment)));
   }

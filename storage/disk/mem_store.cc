@@ -338,7 +338,7 @@ Result<void> MemStore::apply(const Batch& batch) {
   for (const auto& [key, row] : batch.rows) put_row(key, row, sums);
   for (const RowKey& key : batch.erase_rows) erase_row(key, sums);
   for (const BlockKey& key : batch.erase_blocks) erase_block(key, sums);
-  for (const auto& [leaf, more] : batch.mend_sums) sums.add(leaf, more);
+  for (const auto& [leaf, more] : batch.sum_corrections) sums.add(leaf, more);
   set_sums(sums);
   for (const Hint& h : batch.add_hints) set_hint(hints_, h.target, h.key, h.sequence);
   for (const BlockHint& h : batch.add_block_hints) set_hint(block_hints_, h.target, h.key, h.sequence);

@@ -139,7 +139,7 @@ std::optional<std::optional<Digest128>> RocksItems::seen(const Bytes& key) const
   return std::nullopt;
 }
 
-/// Returns the digest of a stored row. The share of an unreadable row in the sums is unknown: the sums are mended
+/// Returns the digest of a stored row. The share of an unreadable row in the sums is unknown: the sums are restored
 /// when the partition is read through (PartitionSums).
 std::optional<Digest128> RocksItems::digest_of_row(const Bytes& key) const {
   if (const auto known = seen(key)) return *known;

@@ -604,7 +604,7 @@ Result<void> Rocks::apply(const Batch& batch) {
     items_->note_row(sums, at, std::nullopt);
     out.Delete(families_[kRows], at);
   }
-  for (const auto& [leaf, more] : batch.mend_sums) sums.add(leaf, more);
+  for (const auto& [leaf, more] : batch.sum_corrections) sums.add(leaf, more);
   std::vector<BlockLocation> freed;
   if (auto ok = erase_blocks(out, batch.erase_blocks, sums, freed); !ok) return ok;
   HintChanges changes;

@@ -128,12 +128,12 @@ struct Batch {
   std::vector<BlockHint> drop_block_hints;
   std::vector<TreeRef> put_refs;  // replaces a ref that differs only in unused_since
   std::vector<TreeRef> drop_refs;
-  std::vector<std::pair<LeafId, ItemSum>> mend_sums;  // corrections for kept sums that do not match their items
+  std::vector<std::pair<LeafId, ItemSum>> sum_corrections;  // corrections for kept sums that do not match their items
   std::optional<NodeMeta> meta;
   bool empty() const {
     return rows.empty() && erase_rows.empty() && erase_blocks.empty() && add_hints.empty() && drop_hints.empty() &&
            add_block_hints.empty() && drop_block_hints.empty() && put_refs.empty() && drop_refs.empty() &&
-           mend_sums.empty() && !meta;
+           sum_corrections.empty() && !meta;
   }
   /// Whether the batch frees space, or begins to: a removal is also a row, and has hints.
   bool makes_room() const {

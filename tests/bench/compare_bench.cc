@@ -2,8 +2,9 @@
 // hand each other encoded messages; time is made up, what is measured is work.
 //
 //   kinfs-compare-bench puts [PUTS]    three hosts: what a put costs, a new row and then another value for it
-//   kinfs-compare-bench mend [ROWS]    two hosts that hold the same, and then the same but for ten rows: what it costs
-//                                      each minute, and what it takes to find and mend them
+//   kinfs-compare-bench correct [ROWS]    two hosts that hold the same, and then the same but for ten rows: what it
+//   costs
+//                                      each minute, and what it takes to find and correct them
 //
 // What the sums take of a put is the difference to a build in which Rocks::apply() does not call note_row(). There are
 // no sockets here: a put between daemons costs several times as much.
@@ -202,7 +203,7 @@ bool are_equal(Hosts& hosts) {
   return true;
 }
 
-void mend(const std::string& path, std::uint64_t rows) {
+void correct(const std::string& path, std::uint64_t rows) {
   constexpr std::int64_t kMinuteMs = 60'000;
   {
     Hosts hosts(path, 2);
@@ -234,7 +235,7 @@ void mend(const std::string& path, std::uint64_t rows) {
     if (minutes == 60) give_up("the hosts do not become equal");
     hosts.pass_time(kMinuteMs);
   }
-  fmt::print("ten rows differ, and are mended within {} minutes: {:.1f} ms of CPU\n", minutes, cpu_ms() - before);
+  fmt::print("ten rows differ, and are corrected within {} minutes: {:.1f} ms of CPU\n", minutes, cpu_ms() - before);
   say("sums of partitions", hosts.sums, 1);
   say("others", hosts.others, 1);
 }
@@ -249,7 +250,7 @@ int main(int argc, char** argv) {
   std::string path = (std::filesystem::temp_directory_path() / "kinfs-compare-XXXXXX").string();
   if (::mkdtemp(path.data()) == nullptr) return 1;
   if (what == "puts") kinfs::cluster::puts(path, count != 0 ? count : 20'000);
-  if (what == "mend") kinfs::cluster::mend(path, count != 0 ? count : 1'000'000);
+  if (what == "correct") kinfs::cluster::correct(path, count != 0 ? count : 1'000'000);
   std::filesystem::remove_all(path);
   return 0;
 }

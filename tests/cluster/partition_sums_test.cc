@@ -21,13 +21,13 @@ class PartitionSumsTest : public CoreTest {
   bool are_right() const { return disk.sum(ItemKind::kRow, partition()) == by_reading(); }
   void make_wrong() {
     Batch batch;
-    batch.mend_sums.emplace_back(LeafId{ItemKind::kRow, partition(), 5}, ItemSum{1, Digest128{1}});
+    batch.sum_corrections.emplace_back(LeafId{ItemKind::kRow, partition(), 5}, ItemSum{1, Digest128{1}});
     ASSERT_TRUE(disk.apply(batch));
     ASSERT_FALSE(are_right());
   }
 };
 
-TEST_F(PartitionSumsTest, WrongOnesAreMendedAfterAStartThatMayHaveLostSomething) {
+TEST_F(PartitionSumsTest, WrongOnesAreCorrectedAfterAStartThatMayHaveLostSomething) {
   hint_row("a", 1);
   make_wrong();
   config.last_run.clear();
@@ -36,11 +36,11 @@ TEST_F(PartitionSumsTest, WrongOnesAreMendedAfterAStartThatMayHaveLostSomething)
   EXPECT_FALSE(are_right());
   for (int i = 0; i < 300; ++i) tick(100);
   EXPECT_TRUE(are_right());
-  EXPECT_EQ(node->counters().sums_mended, 1u);
+  EXPECT_EQ(node->counters().sums_corrected, 1u);
 }
 
 // Where more than a page changes while it is looked at, what was seen is not what is there.
-TEST_F(PartitionSumsTest, WhatChangesMeanwhileIsNotMended) {
+TEST_F(PartitionSumsTest, WhatChangesMeanwhileIsNotCorrected) {
   for (std::uint64_t i = 1; i <= 1200; ++i) hint_row("row " + std::to_string(i), i);
   config.last_run.clear();
   config.compare_interval_ms = 0;
@@ -52,7 +52,7 @@ TEST_F(PartitionSumsTest, WhatChangesMeanwhileIsNotMended) {
     (void)put("row 1", Row{stored->context, {}}, {version("again")});
   }
   EXPECT_TRUE(are_right());
-  EXPECT_EQ(node->counters().sums_mended, 0u);
+  EXPECT_EQ(node->counters().sums_corrected, 0u);
 }
 
 TEST_F(PartitionSumsTest, WhereOthersDifferAndHaveTheSameTheyAreLookedAt) {
@@ -76,7 +76,7 @@ TEST_F(PartitionSumsTest, WhereOthersDifferAndHaveTheSameTheyAreLookedAt) {
     }
   }
   EXPECT_TRUE(are_right());
-  EXPECT_EQ(node->counters().sums_mended, 1u);
+  EXPECT_EQ(node->counters().sums_corrected, 1u);
 }
 
 }  // namespace

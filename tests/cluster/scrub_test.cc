@@ -33,23 +33,23 @@ TEST_F(ScrubTest, WhatIsDamagedIsWrittenAnew) {
   EXPECT_EQ(std::get<ReadBlock>(asked->body).key, key_of("two"));
   receive(asked->to, asked->id, ReadBlockReply{share("two")});
   EXPECT_EQ(**disk.get_block(key_of("two")), "two");
-  EXPECT_EQ(node->counters().blocks_mended, 1u);
+  EXPECT_EQ(node->counters().blocks_restored, 1u);
   EXPECT_EQ(node->beyond_repair(), 0u);
   EXPECT_FALSE(asks());
 }
 
-TEST_F(ScrubTest, WhatCouldNotBeWrittenIsNotMended) {
+TEST_F(ScrubTest, WhatCouldNotBeWrittenIsNotRestored) {
   ASSERT_TRUE(disk.damage_block(key_of("two")));
   auto asked = asks();
   ASSERT_TRUE(asked);
   disk.full = true;
   receive(asked->to, asked->id, ReadBlockReply{share("two")});
-  EXPECT_EQ(node->counters().blocks_mended, 0u);
+  EXPECT_EQ(node->counters().blocks_restored, 0u);
   disk.full = false;
   asked = asks();
   ASSERT_TRUE(asked);
   receive(asked->to, asked->id, ReadBlockReply{share("two")});
-  EXPECT_EQ(node->counters().blocks_mended, 1u);
+  EXPECT_EQ(node->counters().blocks_restored, 1u);
   EXPECT_TRUE(disk.get_block(key_of("two")));
 }
 
@@ -63,8 +63,8 @@ TEST_F(ScrubTest, WhoHasOtherBytesOrNoneIsNotBelieved) {
   EXPECT_NE(again->to, asked->to);
   receive(again->to, again->id, ReadBlockReply{nullptr});
   EXPECT_EQ(node->beyond_repair(), 1u);
-  EXPECT_EQ(node->counters().blocks_mended, 0u);
-  // It is asked for in each pass: one of them may have been mended.
+  EXPECT_EQ(node->counters().blocks_restored, 0u);
+  // It is asked for in each pass: one of them may have been restored.
   asked = asks();
   ASSERT_TRUE(asked);
   receive(asked->to, asked->id, ReadBlockReply{share("two")});
@@ -110,7 +110,7 @@ TEST_F(DamagedRowTest, IsMadeFromWhatAllOthersHave) {
   add_version(more, version("two"), {NodeId{3}, 8});
   receive(second->to, second->id, ReadRowReply{more, {}});
   EXPECT_EQ(*disk.get(key), more);
-  EXPECT_EQ(node->counters().rows_mended, 1u);
+  EXPECT_EQ(node->counters().rows_restored, 1u);
   EXPECT_EQ(node->rows_waiting(), 0u);
   // What this host made before, and the damaged bytes may have had, is not vouched for.
   const auto meta = **disk.meta();
@@ -129,7 +129,7 @@ TEST_F(DamagedRowTest, IsLostWhereNobodyHasItAndOneHostIsLost) {
   EXPECT_EQ(asked->to, NodeId{2});
   receive(asked->to, asked->id, ReadRowReply{});
   EXPECT_EQ(node->counters().rows_lost, 1u);
-  EXPECT_EQ(node->counters().rows_mended, 0u);
+  EXPECT_EQ(node->counters().rows_restored, 0u);
 }
 
 TEST_F(DamagedRowTest, WaitsForWhoCannotGiveItNow) {
@@ -162,7 +162,7 @@ TEST_F(DamagedRowTest, WhatAllHaveDamagedThatHadItIsCountedAsLost) {
   receive(second->to, second->id, Refusal{{Errc::kCorrupt, "damaged there too"}});
   EXPECT_TRUE(disk.get(key)->empty());
   EXPECT_EQ(node->counters().rows_lost, 1u);
-  EXPECT_EQ(node->counters().rows_mended, 0u);
+  EXPECT_EQ(node->counters().rows_restored, 0u);
 }
 
 TEST_F(DamagedRowTest, WhatIsDamagedEverywhereIsNotTakenForAbsent) {
@@ -200,7 +200,7 @@ TEST_F(DamagedRowTest, TheSumsAreThoseOfWhatIsThereSoonAfter) {
   const auto here = disk.items(ItemKind::kRow, partition, {}, 10);
   ASSERT_EQ(here->items.size(), 1u);
   EXPECT_EQ(disk.sum(ItemKind::kRow, partition), (ItemSum{1, here->items[0].digest}));
-  EXPECT_GT(node->counters().sums_mended, 0u);
+  EXPECT_GT(node->counters().sums_corrected, 0u);
 }
 
 TEST_F(DamagedRowTest, APutOfItIsDoneByAnotherOwner) {

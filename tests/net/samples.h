@@ -296,7 +296,7 @@ struct Dump {
     return all(v.members, v.reply, v.horizons) + encode_layouts(v.layouts) + encode_volumes(v.volumes);
   }
   std::string operator()(const std::pair<NodeId, Hlc>& v) const { return all(v.first, v.second); }
-  std::string operator()(const ReadRow& v) const { return all(v.key, v.knows_lacks, v.to_mend); }
+  std::string operator()(const ReadRow& v) const { return all(v.key, v.knows_lacks, v.to_restore); }
   std::string operator()(const ReadRowReply& v) const { return all(v.row, v.stat, v.same, v.floor, v.lacks); }
   std::string operator()(const ReadPage& v) const {
     return all(v.volume, v.partition_key, v.from, v.limit, v.knows_lacks);

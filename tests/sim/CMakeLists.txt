@@ -57,7 +57,7 @@ scenario_finds(31_one_program_two_hosts vouch-for-unseen-events retry-is-new-eve
 scenario_finds(32_refused_write forward-twice)
 scenario_finds(33_shown_and_kept show-before-kept)
 scenario_finds(34_blocks_in_use reclaim-asks-owners reclaim-young forget-tree-ref)
-scenario_finds(35_damaged_row mend-from-one)
+scenario_finds(35_damaged_row restore-from-one)
 scenario_finds(36_stand_in_forgets vouch-for-erased-dots)
 scenario_finds(37_leave_while_a_block_comes sync-before-acked)
 scenario_finds(38_leave_and_a_late_write keep-from-successors)
@@ -114,7 +114,7 @@ endfunction()
 list(APPEND bugs forget-hint reuse-dots skip-absent-repair vouch-for-lost-dots confirm-before-sync replay-unsynced
                  forget-block-hint trust-old-disk compare-skips-absent adopt-peers-row conclude-absence
                  answer-before-hint forward-twice take-over-first surrender-unconfirmed vouch-for-erased-dots
-                 scrub-looks-away no-floor reclaim-asks-owners reclaim-young mend-from-one read-incomplete
+                 scrub-looks-away no-floor reclaim-asks-owners reclaim-young restore-from-one read-incomplete
                  show-before-kept vouch-for-contested)
 foreach(bug ${bugs})
   search_for(${bug})

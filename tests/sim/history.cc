@@ -512,7 +512,7 @@ void History::saved(std::size_t host, const Batch& batch) {
   for (const auto& key : batch.erase_blocks) {
     if (world_.has_little_room(host)) check_evicted(host, key);
   }
-  for (const auto& [leaf, more] : batch.mend_sums) {
+  for (const auto& [leaf, more] : batch.sum_corrections) {
     if (!damaged_leaves_.contains({host, leaf}))
       violation(fmt::format("the sums of host{} were not those of its items", host + 1));
   }

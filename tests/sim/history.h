@@ -130,9 +130,9 @@ class History : public World::Observer {
     bool disk_lost = false;         // some host lost its disk, and with it what was synced, and hints
     bool older_disk = false;        // and got one that is not empty, which it takes for its own
     std::set<std::size_t> empty_owners;  // owners that did
-    std::set<std::size_t> damaged_at;    // hosts that could not read it any more, and say so until it is mended
+    std::set<std::size_t> damaged_at;    // hosts that could not read it any more, and say so until it is restored
     bool gone = false;                   // where it was damaged, and at that moment nobody else had it
-    /// Some host that confirmed it has it still: the others are mended from that.
+    /// Some host that confirmed it has it still: the others are restored from that.
     bool is_left() const {
       return damaged_at.empty() ||
              (lost_at.empty() && !lost_on_the_way &&

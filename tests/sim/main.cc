@@ -50,7 +50,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"drop-before-read", PlantedBug::kDropBeforeRead},
     {"vouch-for-erased-dots", PlantedBug::kVouchForErasedDots},
     {"scrub-looks-away", PlantedBug::kScrubLooksAway},
-    {"mend-from-one", PlantedBug::kMendFromOne},
+    {"restore-from-one", PlantedBug::kRestoreFromOne},
     {"read-incomplete", PlantedBug::kReadIncomplete},
     {"show-before-kept", PlantedBug::kShowBeforeKept},
     {"successor-forgets", PlantedBug::kSuccessorForgets},

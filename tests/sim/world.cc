@@ -34,7 +34,7 @@ void add(cluster::Counters& sum, const cluster::Counters& c) {
   sum.dot_clashes += c.dot_clashes, sum.refused += c.refused;
   sum.compare_passes += c.compare_passes, sum.rows_exchanged += c.rows_exchanged;
   sum.blocks_exchanged += c.blocks_exchanged;
-  sum.scrub_passes += c.scrub_passes, sum.blocks_mended += c.blocks_mended, sum.rows_mended += c.rows_mended;
+  sum.scrub_passes += c.scrub_passes, sum.blocks_restored += c.blocks_restored, sum.rows_restored += c.rows_restored;
   sum.blocks_reclaimed += c.blocks_reclaimed;
   sum.rows_reaped += c.rows_reaped, sum.rows_surrendered += c.rows_surrendered,
       sum.blocks_surrendered += c.blocks_surrendered;

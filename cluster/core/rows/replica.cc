@@ -133,7 +133,7 @@ void Replica::read_row(const Message& message, const ReadRow& read) {
   const ReturnTo to{message.from, message.id};
   const auto partition = partition_of(read.key.volume, read.key.partition_key);
   if (!read.knows_lacks && core_.lacks(partition)) return refuse(origin, to, missing());
-  if (core_.has_news() && !read.to_mend) return refuse(origin, to, not_out_yet());
+  if (core_.has_news() && !read.to_restore) return refuse(origin, to, not_out_yet());
   auto row = core_.row(read.key);
   if (!row) return refuse(origin, to, std::move(row).error());
   ReadRowReply out;

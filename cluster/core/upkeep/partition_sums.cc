@@ -82,9 +82,10 @@ void PartitionSums::compare(const Place& place, const LeafSums& seen) {
   Batch batch;
   for (std::size_t i = 0; i < kLeaves; ++i) {
     if (seen[i] == kept[i]) continue;
-    batch.mend_sums.emplace_back(LeafId{place.first, place.second, static_cast<std::uint8_t>(i)}, seen[i] - kept[i]);
+    batch.sum_corrections.emplace_back(LeafId{place.first, place.second, static_cast<std::uint8_t>(i)},
+                                       seen[i] - kept[i]);
   }
-  ++core_.counters.sums_mended;
+  ++core_.counters.sums_corrected;
   core_.save(core_.new_id(), std::move(batch));
 }
 

@@ -1,9 +1,9 @@
 // The sums of whole partitions, and the lowest clocks of their rows, as this node knows them.
 //
 // The store updates the sums with each write; anti-entropy compares them first. The lowest clocks take a look at all
-// rows. A look goes page by page. It also adds up the items, and mends the store's sums when they are wrong, as after
-// damage to the disk. Each partition is looked at now and then, soon after a start that may have lost something, and
-// when a peer's sum differed although its items were the same.
+// rows. A look goes page by page. It also adds up the items, and corrects the store's sums when they are wrong, as
+// after damage to the disk. Each partition is looked at now and then, soon after a start that may have lost something,
+// and when a peer's sum differed although its items were the same.
 //
 // Threading: none.
 #pragma once

@@ -78,8 +78,8 @@ bool Scrub::step() {
 void Scrub::tick() {
   const auto now_ms = core_.now.mono_ms;
   rows_.tick();
-  if (mending_) {
-    if (mending_->deadline_ms <= now_ms) ask_next();
+  if (restoring_) {
+    if (restoring_->deadline_ms <= now_ms) ask_next();
     return;
   }
   if (core_.config.scrub_interval_ms == 0 && !hurries_) return;
@@ -124,39 +124,40 @@ void Scrub::look(const BlockKey& key) {
   }
   ++core_.counters.blocks_damaged;
   if (core_.bug(PlantedBug::kScrubLooksAway)) return;
-  mending_.emplace();
-  mending_->key = key;
+  restoring_.emplace();
+  restoring_->key = key;
   const auto partition = partition_of(key.volume, block_partition_key(key));
   for (const auto keeper : core_.placement.keepers(ItemKind::kBlock, partition)) {
-    if (keeper != core_.config.self && core_.peers.healthy(keeper)) mending_->left.push_back(keeper);
+    if (keeper != core_.config.self && core_.peers.healthy(keeper)) restoring_->left.push_back(keeper);
   }
   ask_next();
 }
 
 void Scrub::ask_next() {
-  if (mending_->left.empty()) {
-    if (beyond_repair_.size() < kMostBeyondRepair) beyond_repair_.insert(mending_->key);
-    return mending_.reset();
+  if (restoring_->left.empty()) {
+    if (beyond_repair_.size() < kMostBeyondRepair) beyond_repair_.insert(restoring_->key);
+    return restoring_.reset();
   }
-  mending_->asked = mending_->left.back();
-  mending_->left.pop_back();
-  mending_->id = core_.new_id();
-  mending_->deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-  core_.send(mending_->id, mending_->asked, mending_->id, core_.config.request_timeout_ms, ReadBlock{mending_->key});
+  restoring_->asked = restoring_->left.back();
+  restoring_->left.pop_back();
+  restoring_->id = core_.new_id();
+  restoring_->deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
+  core_.send(restoring_->id, restoring_->asked, restoring_->id, core_.config.request_timeout_ms,
+             ReadBlock{restoring_->key});
 }
 
 bool Scrub::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) {
-  if (!mending_ || mending_->id != id || mending_->asked != from) return false;
-  const auto key = mending_->key;
+  if (!restoring_ || restoring_->id != id || restoring_->asked != from) return false;
+  const auto key = restoring_->key;
   if (reply.bytes == nullptr || sha256(*reply.bytes) != key.hash) {
     ask_next();
     return true;
   }
-  mending_.reset();
+  restoring_.reset();
   beyond_repair_.erase(key);
-  ++core_.counters.blocks_mended;
+  ++core_.counters.blocks_restored;
   const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this](const Error&) { --core_.counters.blocks_mended; });  // for the next pass
+  core_.on_save_failure(origin, [this](const Error&) { --core_.counters.blocks_restored; });  // for the next pass
   // Over what is there: the store compares that with the hash first.
   core_.save_block(origin, key, reply.bytes);
   return true;
@@ -164,7 +165,7 @@ bool Scrub::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) 
 
 void Scrub::refused(std::uint64_t id, NodeId from, const Error& error) {
   rows_.refused(id, from, error);
-  if (mending_ && mending_->id == id && mending_->asked == from) ask_next();
+  if (restoring_ && restoring_->id == id && restoring_->asked == from) ask_next();
 }
 
 }  // namespace kinfs::cluster

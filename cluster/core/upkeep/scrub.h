@@ -2,7 +2,7 @@
 // copies. A disk may silently return other bytes than were written, years later.
 //
 // Damaged data is never served (Reader). A damaged block is replaced by the copy of any other owner, which its hash
-// proves; a damaged row is merged from all other owners (row_mender.h). When the store cannot even list its rows, it
+// proves; a damaged row is merged from all other owners (row_restorer.h). When the store cannot even list its rows, it
 // notes that itself (storage/disk/damage.h).
 //
 // A whole pass takes about NodeConfig::scrub_interval_ms, or longer when that would need more than one block or page of
@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "cluster/core/core.h"
-#include "cluster/core/upkeep/row_mender.h"
+#include "cluster/core/upkeep/row_restorer.h"
 
 namespace kinfs::cluster {
 
@@ -43,7 +43,7 @@ class Scrub {
 
  private:
   /// A damaged block, and the owners that are asked for it.
-  struct Mending {
+  struct Restoring {
     BlockKey key;
     std::vector<NodeId> left;  // not asked yet
     std::uint64_t id = 0;      // of the question to `asked`
@@ -58,7 +58,7 @@ class Scrub {
   std::int64_t pause_ms() const;
 
   Core& core_;
-  RowMender rows_;
+  RowRestorer rows_;
   std::uint32_t partition_ = 0;     // the present one; kPartitions: the pass has ended
   ItemKind kind_ = ItemKind::kRow;  // the rows of a partition come first, then its blocks
   Bytes after_;                     // items up to this key are done
@@ -66,7 +66,7 @@ class Scrub {
   bool last_page_ = false;
   std::int64_t next_ms_ = 0;
   bool hurries_ = false;
-  std::optional<Mending> mending_;
+  std::optional<Restoring> restoring_;
   std::set<BlockKey> beyond_repair_;
 };
 

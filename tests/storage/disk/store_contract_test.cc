@@ -292,7 +292,7 @@ TEST_P(StoreContract, TheSumsAreThoseOfTheItemsWhateverIsWritten) {
   // What is found to be missing can be added.
   const LeafId leaf{ItemKind::kRow, partition_of(kVolume, "p1"), 5};
   Batch batch;
-  batch.mend_sums.emplace_back(leaf, ItemSum{3, Digest128{1, 2}});
+  batch.sum_corrections.emplace_back(leaf, ItemSum{3, Digest128{1, 2}});
   const auto before = store().leaf_sums(leaf.kind, leaf.partition);
   apply(batch);
   EXPECT_EQ(store().leaf_sums(leaf.kind, leaf.partition)[5] - before[5], (ItemSum{3, Digest128{1, 2}}));

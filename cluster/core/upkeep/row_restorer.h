@@ -1,4 +1,4 @@
-// Mends rows whose stored bytes cannot be read: merges the states of all other owners, and writes the result.
+// Restores rows whose stored bytes cannot be read: merges the states of all other owners, and writes the result.
 //
 // All other owners in each active layout must answer, if only that the row is damaged or lost there too. A write that W
 // owners have confirmed, this node among them, may be at a single other owner. A state that was made from fewer answers
@@ -28,22 +28,22 @@
 
 namespace kinfs::cluster {
 
-class RowMender {
+class RowRestorer {
  public:
-  RowMender(Core& core, const Horizon& horizon, PartitionSums& sums) : core_(core), horizon_(horizon), sums_(sums) {}
+  RowRestorer(Core& core, const Horizon& horizon, PartitionSums& sums) : core_(core), horizon_(horizon), sums_(sums) {}
   /// The row cannot be read here. Returns false when that was known.
   bool found(RowKey key);
   void tick();
   /// Whether the answer was to a question from here.
   bool replied(std::uint64_t id, NodeId from, const ReadRowReply& reply);
   void refused(std::uint64_t id, NodeId from, const Error& error);
-  /// Whether no row is being mended or about to be.
-  bool idle() const { return queue_.empty() && !mending_; }
+  /// Whether no row is being restored or about to be.
+  bool idle() const { return queue_.empty() && !restoring_; }
   /// The number of rows that wait for an owner which is away, or that no owner can read.
   std::size_t waiting() const { return waiting_.size(); }
 
  private:
-  struct Mending {
+  struct Restoring {
     RowKey key;
     std::uint64_t id = 0;
     std::int64_t deadline_ms = 0;
@@ -62,7 +62,7 @@ class RowMender {
   const Horizon& horizon_;
   PartitionSums& sums_;
   std::deque<RowKey> queue_;
-  std::optional<Mending> mending_;
+  std::optional<Restoring> restoring_;
   std::set<RowKey> waiting_;
   std::int64_t again_ms_ = 0;
 };

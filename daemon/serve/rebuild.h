@@ -26,11 +26,11 @@ void look_at_log(const std::string& path);
 
 /// Call once the other hosts have sent all that they have. Deletes the damaged database, or keeps it when `copies`
 /// is 1, since no other host had its unreadable part.
-void end_mending(const std::string& path, std::size_t copies);
+void end_rebuild(const std::string& path, std::size_t copies);
 
-enum class Mended { kNothing, kDone, kCannotBe };
+enum class Rebuilt { kNothing, kDone, kCannotBe };
 /// Repairs the database if it is damaged. Call before anything else uses `store`: this closes it and opens it
 /// again. Returns kCannotBe when damage is left; the log says why.
-Result<Mended> mend(const Config& config, std::unique_ptr<Store>& store);
+Result<Rebuilt> rebuild_database(const Config& config, std::unique_ptr<Store>& store);
 
 }  // namespace kinfs::daemon

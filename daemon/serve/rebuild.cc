@@ -1,4 +1,4 @@
-#include "daemon/serve/mending.h"
+#include "daemon/serve/rebuild.h"
 
 #include <spdlog/spdlog.h>
 
@@ -35,7 +35,7 @@ void keep(const std::string& path, std::string_view why) {
 
 }  // namespace
 
-void end_mending(const std::string& path, std::size_t copies) {
+void end_rebuild(const std::string& path, std::size_t copies) {
   if (copies < 2) return keep(path, "no other host has what could not be read of the damaged database");
   drop_damaged_database(path);
   spdlog::info("the other hosts have given what was missing here");
@@ -50,34 +50,34 @@ void look_at_log(const std::string& path) {
   keep(path, "the rest of the damaged log may have had what no other host has");
 }
 
-Result<Mended> mend(const Config& config, std::unique_ptr<Store>& store) {
+Result<Rebuilt> rebuild_database(const Config& config, std::unique_ptr<Store>& store) {
   const auto& path = config.data_dir;
   const auto what = noted_damage(path);
-  if (what.empty()) return Mended::kNothing;
+  if (what.empty()) return Rebuilt::kNothing;
   const auto meta = store->meta();
   if (!meta) return tl::unexpected(meta.error());
   if (*meta && copies_of((**meta).layouts.base, config) < 2) {
     log_without_copy(path);
-    return Mended::kCannotBe;
+    return Rebuilt::kCannotBe;
   }
   spdlog::warn("a part of the database in {} is damaged ({}): what can be read of it is written anew", path, what);
   notify_status("Writes its database anew, of which a part is damaged");
   store.reset();
   const auto done = RocksStore::salvage(path, notify_still_starting);
-  // Keep the database now: end_mending() deletes db.damaged.
+  // Keep the database now: end_rebuild() deletes db.damaged.
   if (done && done->only_here) keep(path, "some of what could not be read was still to be given to other hosts");
   auto opened = RocksStore::open(path);
   if (!opened) return pass(std::move(opened));
   store = std::move(*opened);
   if (!done) {
     spdlog::error("{} stays damaged: {}. It is served as far as it can be read", path, done.error().text);
-    return Mended::kCannotBe;
+    return Rebuilt::kCannotBe;
   }
   spdlog::warn(
       "{} entries could be read; rows may be missing in {} of {} partitions, which are not served here until "
       "the other hosts have given what they have. The damaged database is kept in {}/db.damaged until then",
       done->entries, done->partitions.size(), kPartitions, path);
-  return Mended::kDone;
+  return Rebuilt::kDone;
 }
 
 }  // namespace kinfs::daemon

@@ -1,0 +1,134 @@
+#include "cluster/core/upkeep/row_restorer.h"
+
+#include <algorithm>
+
+namespace kinfs::cluster {
+namespace {
+
+constexpr std::size_t kMostRemembered = 10'000;
+constexpr std::int64_t kRestoreAgainMs = 60'000;  // an owner that was away may be back
+
+}  // namespace
+
+bool RowRestorer::found(RowKey key) {
+  const bool waits = waiting_.erase(key) != 0;
+  const bool known =
+      (restoring_ && restoring_->key == key) || std::find(queue_.begin(), queue_.end(), key) != queue_.end();
+  // The next scrub finds rows again that do not fit into the queue.
+  if (!known && queue_.size() + waiting_.size() < kMostRemembered) queue_.push_back(std::move(key));
+  return !waits && !known;
+}
+
+void RowRestorer::tick() {
+  const auto now_ms = core_.now.mono_ms;
+  for (const auto& key : core_.take_damaged()) {
+    if (core_.bug(PlantedBug::kScrubLooksAway) || waiting_.contains(key)) continue;
+    core_.counters.rows_damaged += found(key);
+  }
+  if (restoring_ && restoring_->deadline_ms <= now_ms) give_up();
+  if (idle() && !waiting_.empty() && now_ms >= again_ms_) {
+    queue_.assign(waiting_.begin(), waiting_.end());
+    waiting_.clear();
+  }
+  if (restoring_ || queue_.empty()) return;
+  auto key = std::move(queue_.front());
+  queue_.pop_front();
+  begin(std::move(key));
+}
+
+void RowRestorer::begin(RowKey key) {
+  restoring_.emplace();
+  auto others = core_.placement.others_with(partition_of(key.volume, key.partition_key), core_.config.self);
+  restoring_->key = std::move(key);
+  ask(std::move(others));
+}
+
+/// After all owners, in vain.
+void RowRestorer::ask_keepers() {
+  if (std::exchange(restoring_->has_asked_keepers, true)) return give_up();
+  const auto partition = partition_of(restoring_->key.volume, restoring_->key.partition_key);
+  auto keepers = core_.placement.keepers(ItemKind::kRow, partition);
+  for (const auto owner : core_.placement.owners(partition)) std::erase(keepers, owner);
+  if (keepers.empty()) return give_up();
+  restoring_->is_damaged_elsewhere = true;  // what they do not have either is lost
+  ask(std::move(keepers));
+}
+
+void RowRestorer::ask(std::vector<NodeId> others) {
+  restoring_->left = std::move(others);
+  // An excused host is not waited for: a change of members may wait for this very row.
+  // But it may have had the only good copy.
+  const auto& history = core_.placement.history();
+  restoring_->is_damaged_elsewhere |=
+      std::erase_if(restoring_->left, [&](NodeId n) { return !history.waits_for(n); }) != 0;
+  const auto healthy = [this](NodeId node) { return core_.peers.healthy(node); };
+  if (restoring_->left.empty()) return ask_keepers();
+  if (!std::all_of(restoring_->left.begin(), restoring_->left.end(), healthy)) return give_up();
+  restoring_->id = core_.new_id();
+  restoring_->deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
+  for (const auto node : restoring_->left) {
+    core_.send(restoring_->id, node, restoring_->id, core_.config.request_timeout_ms,
+               ReadRow{restoring_->key, std::nullopt, true, true});
+  }
+}
+
+void RowRestorer::give_up() {
+  waiting_.insert(std::move(restoring_->key));
+  restoring_.reset();
+  again_ms_ = core_.now.mono_ms + kRestoreAgainMs;
+}
+
+bool RowRestorer::replied(std::uint64_t id, NodeId from, const ReadRowReply& reply) {
+  if (!restoring_ || restoring_->id != id) return false;
+  if (std::erase(restoring_->left, from) == 0) return true;
+  RowPage state;
+  if (!reply.row.empty()) state.rows.emplace_back(restoring_->key.sort_key, reply.row);
+  // It may have been among what was lost there: then nobody has it any more.
+  restoring_->is_damaged_elsewhere |= reply.lacks;
+  restoring_->states.emplace_back(std::move(state), horizon_.believed(reply.floor));
+  if (restoring_->left.empty() || core_.bug(PlantedBug::kRestoreFromOne)) end();
+  return true;
+}
+
+void RowRestorer::refused(std::uint64_t id, NodeId from, const Error& error) {
+  if (!restoring_ || restoring_->id != id || std::erase(restoring_->left, from) == 0) return;
+  if (error.code != Errc::kCorrupt) return give_up();
+  // The row is damaged there as well, and will not come from there.
+  restoring_->is_damaged_elsewhere = true;
+  if (!restoring_->left.empty()) return;
+  if (restoring_->states.empty()) return ask_keepers();
+  end();
+}
+
+void RowRestorer::end() {
+  std::vector<FlooredPage> pages;
+  for (const auto& [page, floor] : restoring_->states) pages.push_back({&page, floor});
+  auto merged = reconcile(pages);
+  const auto restored = std::move(*restoring_);
+  restoring_.reset();
+  const auto stored = core_.row(restored.key);
+  if (stored || stored.error().code != Errc::kCorrupt) return;
+  const bool is_lost = merged.rows.empty() && restored.is_damaged_elsewhere;
+  Batch batch;
+  if (merged.rows.empty()) {
+    // Removed, and forgotten by all others. Or, where another has it damaged too, lost: to keep what nobody can read
+    // would keep its whole directory from being listed.
+    batch.erase_rows.push_back(restored.key);
+  } else {
+    core_.observe(merged.rows.front().second);
+    batch.rows.emplace_back(restored.key, std::move(merged.rows.front().second));
+  }
+  const auto partition = partition_of(restored.key.volume, restored.key.partition_key);
+  batch.meta = core_.dots.erases(partition);
+  sums_.doubt(ItemKind::kRow, partition);  // what the damaged bytes had added to them, nobody knows
+  const auto origin = core_.new_id();
+  auto& count = is_lost ? core_.counters.rows_lost : core_.counters.rows_restored;
+  ++count;
+  core_.on_save_failure(origin, [this, &count, key = restored.key](const Error&) {
+    --count;
+    waiting_.insert(key);
+  });
+  core_.save(origin, std::move(batch));
+}
+
+}  // namespace kinfs::cluster
