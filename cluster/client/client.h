@@ -115,6 +115,8 @@ class Client {
   virtual EventId next_event() = 0;
   /// Greater than every clock this client has made or seen in any answer.
   virtual Hlc next_hlc() = 0;
+  /// The cluster's format level, as far as answers have told it. New versions use no field of a higher one.
+  virtual FormatLevel format_level() const = 0;
   /// The writer's name in new versions.
   virtual const std::string& host() const = 0;
 };

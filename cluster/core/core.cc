@@ -210,7 +210,10 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
     ttl_ms = std::max(ttl_ms, patience_ms(to));
   }
   effects_.push_back({origin, Send{Message{config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)}}});
-  bans.stamp(std::get<Send>(effects_.back().what).message);
+  auto& message = std::get<Send>(effects_.back().what).message;
+  bans.stamp(message);
+  message.level = dots.level();
+  message.reads = reads;
 }
 
 void Core::answer(std::uint64_t origin, const Asker& asker, Answer answer) {

@@ -97,6 +97,7 @@ class Core {
   std::set<RowKey> replaced_large;   // rows in the journal that had blocks before (rows/journal.h)
   bool is_short_of_room = false;     // changed by Room alone
   std::uint32_t needs_stamp = 1;     // see Pong; changed by TreeRefs alone
+  HostLevels reads;                  // changed by LevelKeeper alone
   ChangedFiles changed_files;
 
   bool bug(PlantedBug b) const { return config.bug == b; }

@@ -99,6 +99,13 @@ class DotSource {
     meta_.bans = std::move(bans);
     return meta_;
   }
+  /// Sets the format level and the members' words, and returns the record to save.
+  NodeMeta with_level(FormatLevel level, LevelWords words) {
+    meta_.level = level;
+    meta_.level_words = std::move(words);
+    return meta_;
+  }
+  FormatLevel level() const { return meta_.level; }
   /// Sets the volumes, and returns the record to save.
   NodeMeta with_volumes(Volumes volumes) {
     meta_.volumes = std::move(volumes);

@@ -161,6 +161,7 @@ struct Gossip {
   std::vector<std::pair<NodeId, Hlc>> horizons = {};  // see horizon.h
   Volumes volumes = {};
   Hlc limit = {};  // no floor of the sender is above this clock
+  LevelWords level_words = {};
 };
 
 /// `known`: the fingerprint of the asker's row. When the receiver has the same row, its answer leaves the row out.
@@ -377,6 +378,8 @@ struct Message {
   Body body;
   std::optional<std::uint64_t> ban_sum = {};  // see members/ban_list.h; none: a release that knows no bans
   Bans bans = {};
+  FormatLevel level = {};  // of the cluster, as far as the sender knows (members/level_keeper.h)
+  HostLevels reads = {};
 };
 
 /// Turns the error of a repeated attempt into one that leaves the outcome open, since an earlier attempt may have been
@@ -402,6 +405,7 @@ struct ClientFrame {
   std::uint32_t ttl_ms = 0;  // requests only
   Hlc hlc;
   std::variant<Request, Answer> body;
+  FormatLevel level = {};  // in a request, the highest that the client reads; in an answer, the cluster's
 };
 
 }  // namespace kinfs::cluster

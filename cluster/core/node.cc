@@ -38,7 +38,7 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       membership(core, anti_entropy, horizon),
       bans(core, membership),
       volumes(core),
-      heartbeat(core, membership, volumes, horizon, anti_entropy),
+      heartbeat(core, membership, volumes, horizon, anti_entropy, levels),
       transition(core, membership, anti_entropy, replication, reads, blocks),
       forwarder(core, [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }),
       admission(core, membership, replication, reads, blocks, forwarder),
@@ -123,6 +123,7 @@ Result<void> Node::start(Time now) {
   parts_->volumes.start(meta);
   core.peers.start(core.now);
   parts_->contacts.start(meta, /*is_new=*/!*stored);
+  if (auto read = parts_->levels.start(meta, /*is_new=*/!*stored); !read) return read;
   core.rest.start(core.now.mono_ms);
   if (auto started = parts_->hints.start(); !started) return started;
   parts_->journal.start();
@@ -151,6 +152,7 @@ void Node::receive(Message message, Time now) {
   core.begin_round(now);
   if (message.to != core.config.self || !core.peers.is_member(message.from)) return;
   if (core.bans.has(message.from) && !core.bug(PlantedBug::kHearBanned)) return;
+  if (!parts_->levels.accepts(message)) return;
   ++core.counters.messages_in;
   parts_->bans.heard(message);
   note_sender(*parts_, message);
@@ -214,6 +216,7 @@ void Node::tick(Time now) {
   parts_->deferred.look_again();
   parts_->membership.tick();
   parts_->bans.tick();
+  parts_->levels.tick();
   parts_->volumes.tick();
   parts_->transition.tick();
   parts_->horizon.tick();
@@ -222,6 +225,12 @@ void Node::tick(Time now) {
   // No other host has what is missing here.
   if (core.dots.lacks_any() && parts_->membership.is_alone()) core.has_what_they_have({});
   if (core.dots.lacks_blocks() && parts_->membership.is_alone()) core.has_their_blocks({});
+}
+
+FormatLevel Node::meet_client(FormatLevel reads, Time now) {
+  parts_->core.set_time(now);
+  parts_->levels.meet_client(reads);
+  return format_level();
 }
 
 void Node::wake(Time now) {
@@ -321,6 +330,8 @@ bool Node::needs_force(NodeId host) const { return parts_->membership.objection_
 bool Node::roams(NodeId host) const { return parts_->core.placement.head().roams(host); }
 std::uint64_t Node::only_here() const { return parts_->core.store.hint_count(kJournal); }
 bool Node::journal_waits() const { return parts_->core.journal_waits(); }
+FormatLevel Node::format_level() const { return parts_->core.dots.level(); }
+LevelView Node::levels() const { return parts_->levels.view(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
 RoomView Node::room() const { return parts_->room.view(); }
 void Node::pin(std::optional<std::set<Bytes>> files) { parts_->room.pin(std::move(files)); }

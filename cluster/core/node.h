@@ -119,6 +119,18 @@ enum class PlantedBug : std::uint32_t {
   kForgetAbsent,          // nothing is kept for a host that is away
   kSkipInventory,         // a host takes it for granted that another one needs only the live versions
   kForgetWriters,         // an open file goes on to the version of another host although a program may write to it
+  kRaiseWithoutAbsent,    // the format level rises although a host that is away cannot read it
+  kRaiseWithoutMounts,    // the format level rises although a mount cannot read it
+  // The simulator's mounts have these (tests/sim/mount_bugs.h).
+  kDropSiblings,    // a put discards all versions that its mount knows
+  kLoseMoved,       // a save under the old name of a moved file discards that file
+  kCopyOnMove,      // a move leaves the file under its old name too
+  kReturnRemoved,   // a removed file is put again later
+  kDenyDone,        // a removal is carried out, and reported as refused
+  kShortMemory,     // versions name their last ancestors alone, at any format level
+  kForgetBranches,  // an edit of a sibling does not carry its branch on
+  kForgetModes,     // a version does not say when its attributes were changed
+  kReuseEvents,     // a mount uses the events of the dead one before it again
 };
 
 class Layout;
@@ -135,6 +147,8 @@ struct NodeConfig {
   bool members_grow = false;
   /// Finds the owners where hosts do not join. Else the latest rule that this node knows.
   PlacementRule rule = PlacementRule::kRing;
+  FormatLevel reads = FormatLevel::kLineages;  // the highest level that this daemon reads
+  std::uint32_t mounts_call_ms = 15'000;       // each mount of this host sends a request within this time
   /// Those of `members` that roam (layout.h).
   std::set<NodeId> roaming;
   /// 0: `members` are only hosts to ask for the real members. No request is served until one has answered.
@@ -223,6 +237,15 @@ struct BanView {
   std::vector<NodeId> let_in;     // other members that it let in before its ban
 };
 
+/// The format level (members/level_keeper.h).
+struct LevelView {
+  FormatLevel level = {};
+  FormatLevel wanted = {};  // the highest that this daemon reads
+  /// The members, perhaps this one among them, that keep the level from rising or cannot read it. nullopt: no word of
+  /// that member is known.
+  std::map<NodeId, std::optional<HostLevels>> behind;
+};
+
 /// The room for blocks on a roaming host (upkeep/room.h).
 struct RoomView {
   std::uint64_t bytes = 0;
@@ -303,6 +326,9 @@ class Node {
   void tick(Time now);
   /// The mono_ms at which a tick is due: now while anything is under way, else within a second. Any input changes it.
   std::int64_t next_tick_ms() const;
+  /// Notes that a client which reads up to level `reads` has sent a request, and returns the cluster's format level.
+  /// The caller must refuse the request if that is higher. Has no effects.
+  FormatLevel meet_client(FormatLevel reads, Time now);
   /// Ends a rest, as a client's request does. Has no effects.
   void wake(Time now);
   /// Whether peers() is up to date: false at rest, and after it until each peer has answered or is suspected.
@@ -337,6 +363,8 @@ class Node {
   bool journal_waits() const;
   /// Whether this host roams, and has been given all rows.
   bool has_first_copy() const;
+  FormatLevel format_level() const;
+  LevelView levels() const;
   RoomView room() const;
   SpaceView space() const;
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.

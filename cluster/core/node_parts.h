@@ -10,6 +10,7 @@
 #include "cluster/core/dot_reservation.h"
 #include "cluster/core/members/bans.h"
 #include "cluster/core/members/heartbeat.h"
+#include "cluster/core/members/level_keeper.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/transition.h"
 #include "cluster/core/members/volume_table.h"
@@ -44,6 +45,7 @@ struct NodeParts {
   NodeParts& operator=(const NodeParts&) = delete;
 
   Core core;
+  LevelKeeper levels{core};
   Horizon horizon;
   Claims claims;
   Outbox outbox;

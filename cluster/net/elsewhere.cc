@@ -136,7 +136,7 @@ void Elsewhere::ask_whether_ready() {
 }
 
 bool Elsewhere::probe(std::uint64_t id) {
-  const auto probe = encode(ClientFrame{id, kProbeTtlMs, {}, Request{AdminRequest{kReadyCommand, {}}}});
+  const auto probe = encode(ClientFrame{id, kProbeTtlMs, {}, Request{AdminRequest{kReadyCommand, {}}}, kLatestLevel});
   return line_.send(probe.header, encode_hop({boot_, mono_us(), kProbeTtlMs}), nullptr);
 }
 

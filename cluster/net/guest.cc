@@ -48,7 +48,7 @@ std::optional<Result<Answer>> Guest::answer() {
 }
 
 Result<Admitted> Guest::ask(const AdmitRequest& host, std::uint32_t timeout_ms) {
-  const auto header = share(encode(ClientFrame{++last_id_, timeout_ms, {}, Request{host}}).header);
+  const auto header = share(encode(ClientFrame{++last_id_, timeout_ms, {}, Request{host}, kLatestLevel}).header);
   const std::uint64_t boot = std::random_device{}() | 1ull << 32;
   auto deadline = awake_ms() + timeout_ms;
   bool sent = false;

@@ -172,7 +172,7 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   if (!call->at_home) used_ms_ = now_ms + slept_ms;
   call->deadline_ms = now_ms + options_.timeout_ms;
   call->promise = promise;
-  auto encoded = encode(ClientFrame{call->id, options_.timeout_ms, clock_.last(), std::move(request)});
+  auto encoded = encode(ClientFrame{call->id, options_.timeout_ms, clock_.last(), std::move(request), kLatestLevel});
   if (encoded.header.size() > kMaxHeaderBytes) {
     promise.set(Error{Errc::kTooLarge, fmt::format("a request of {} bytes; at most {} can be sent at once",
                                                    encoded.header.size(), kMaxHeaderBytes)});
@@ -462,6 +462,7 @@ void SocketClient::vouch_from(std::uint64_t previous) { impl_->own_events_ = Own
 
 EventId SocketClient::next_event() { return {impl_->options_.client, impl_->options_.boot, ++impl_->sequence_}; }
 Hlc SocketClient::next_hlc() { return impl_->clock_.next(EventLoop::wall_ms()); }
+FormatLevel SocketClient::format_level() const { return impl_->level_; }
 const std::string& SocketClient::host() const { return impl_->options_.host; }
 
 SocketClient::Counters SocketClient::counters() const {

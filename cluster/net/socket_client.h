@@ -76,6 +76,7 @@ class SocketClient : public Client {
   void vouch_from(std::uint64_t previous);
   EventId next_event() override;
   Hlc next_hlc() override;
+  FormatLevel format_level() const override;
   const std::string& host() const override;
 
   /// Requests sent to a daemon since start, by kind.

@@ -44,6 +44,7 @@ struct SocketClient::Impl {
   SocketClientOptions options_;
   std::mutex& strand_;
   HlcClock clock_;
+  FormatLevel level_ = {};
   OwnEvents own_events_;
   std::uint64_t sequence_ = 0;
   std::atomic<bool> roams_{false};  // the own host, as its daemon said last

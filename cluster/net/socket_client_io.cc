@@ -52,7 +52,7 @@ Error unavailable(const std::string& path, int error) {
 }
 
 Encoded introduction_request(std::uint64_t id) {
-  return encode(ClientFrame{id, kIntroduceTtlMs, {}, Request{AdminRequest{kIntroductionCommand, {}}}});
+  return encode(ClientFrame{id, kIntroduceTtlMs, {}, Request{AdminRequest{kIntroductionCommand, {}}}, kLatestLevel});
 }
 
 }  // namespace
@@ -273,6 +273,7 @@ void SocketClient::Impl::complete(std::vector<Received<ClientFrame>> frames) {
     auto& answer = std::get<Answer>(frame.body);
     // One that is far ahead of our clock is not taken over; the daemon that sent it reports it.
     clock_.observe(frame.hlc, wall_ms);
+    level_ = std::max(level_, frame.level);
     observe(answer);
     auto* call = calls_.find(frame.id);
     if (call != nullptr && ask_again(*call, answer)) continue;

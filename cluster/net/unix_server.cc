@@ -102,6 +102,7 @@ struct UnixServer::Impl {
   std::function<Hlc()> hlc;
   UnixServerLimits limits;
   UnixServerCounters counters;
+  FormatLevel level = {};  // the cluster's, at the last request
   int listen_fd = -1;
   struct stat identity {};
   std::int64_t accept_again_ms = 0;
@@ -284,6 +285,8 @@ struct UnixServer::Impl {
       ++counters.dropped_late;
       return reply(c.id, request.id, Error{Errc::kTimeout, "the request came to the daemon after its deadline"});
     }
+    level = limits.least_level(request.level);
+    if (request.level < level) return reply(c.id, request.id, too_old(request.level, level));
     on_request(c.id, request.id, std::get<Request>(std::move(request.body)), ttl_ms);
   }
 
@@ -295,7 +298,7 @@ struct UnixServer::Impl {
     c->bytes_under_way -= request->second;
     c->under_way.erase(request);
 
-    ClientFrame frame{id, 0, hlc ? hlc() : Hlc{}, std::move(answer)};
+    ClientFrame frame{id, 0, hlc ? hlc() : Hlc{}, std::move(answer), level};
     auto encoded = encode(frame);
     if (encoded.header.size() > kMaxHeaderBytes) {
       frame.body = Answer{Error{Errc::kTooLarge, fmt::format("the answer has {} bytes; at most {} can be sent",

@@ -622,8 +622,13 @@ class Decoder {
   }
 
   Gossip gossip(wire::Gossip& in) {
-    return {members(*in.mutable_members()),      in.reply(),     layouts(in.layouts()), horizons(in),
-            taken(decode_volumes(in.volumes())), Hlc{in.limit()}};
+    return {members(*in.mutable_members()),
+            in.reply(),
+            layouts(in.layouts()),
+            horizons(in),
+            taken(decode_volumes(in.volumes())),
+            Hlc{in.limit()},
+            decode_level_words(in.level_words())};
   }
 
   std::vector<std::pair<NodeId, Hlc>> horizons(const wire::Gossip& in) {
@@ -716,6 +721,8 @@ Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   m.ttl_ms = in.ttl_ms();
   m.hlc = {in.hlc()};
   m.body = decoder.body(in);
+  m.level = FormatLevel{in.format_level()};
+  m.reads = {FormatLevel{in.daemon_reads()}, FormatLevel{in.all_read()}};
   if (in.has_ban_sum()) m.ban_sum = in.ban_sum();
   auto bans = decode_bans(in.bans());
   if (!bans) return pass(std::move(bans));
@@ -737,6 +744,7 @@ Result<Received<ClientFrame>> receive_client_frame(ByteView bytes, SharedBytes p
   frame.id = in.id();
   frame.ttl_ms = in.ttl_ms();
   frame.hlc = {in.hlc()};
+  frame.level = FormatLevel{in.format_level()};
   switch (in.body_case()) {
     case wire::ClientHeader::kRequest:
       frame.body = decoder.request(*in.mutable_request());

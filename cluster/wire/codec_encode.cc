@@ -293,6 +293,7 @@ struct BodyWriter {
     }
     out->mutable_gossip()->set_volumes(encode_volumes(in.volumes));
     out->mutable_gossip()->set_limit(in.limit.value);
+    out->mutable_gossip()->set_level_words(encode_level_words(in.level_words));
   }
   void operator()(wire::NodeHeader* out, const ReadRow& in) {
     put_partition(out->mutable_read_row(), in.key);
@@ -497,6 +498,9 @@ Encoded encode(const Message& message) {
     header.set_layout_hash(message.layout.hash);
     header.set_hlc(message.hlc.value);
     header.set_ttl_ms(message.ttl_ms);
+    header.set_format_level(number_of(message.level));
+    header.set_daemon_reads(number_of(message.reads.daemon));
+    header.set_all_read(number_of(message.reads.all));
     if (message.ban_sum) header.set_ban_sum(*message.ban_sum);
     if (!message.bans.empty()) header.set_bans(encode_bans(message.bans));
     std::visit([&](const auto& body) { writer(&header, body); }, message.body);
@@ -508,6 +512,7 @@ Encoded encode(const ClientFrame& frame) {
     header.set_id(frame.id);
     header.set_hlc(frame.hlc.value);
     header.set_ttl_ms(frame.ttl_ms);
+    header.set_format_level(number_of(frame.level));
     if (const auto* request = std::get_if<Request>(&frame.body)) {
       std::visit([&](const auto& r) { writer(header.mutable_request(), r); }, *request);
     } else {

@@ -35,7 +35,8 @@ class Reception {
 
   /// Only for clusters whose hosts join by invitation. `own` is this host as others see it.
   static Result<std::unique_ptr<Reception>> open(const Config& config, Member own, cluster::ZmqTransport& transport,
-                                                 Ask ask, std::function<Hlc()> hlc);
+                                                 Ask ask, std::function<Hlc()> hlc,
+                                                 std::function<FormatLevel(FormatLevel)> least_level);
   Result<Invited> invite(std::uint64_t seconds);
   /// As Invitations::list, Invitations::withdraw and Invitations::set_bans.
   std::vector<Invitations::Open> invitations() const;

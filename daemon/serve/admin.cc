@@ -12,6 +12,7 @@
 #include "cluster/net/introduction.h"
 #include "daemon/serve/attention.h"
 #include "daemon/serve/clocks.h"
+#include "daemon/serve/levels.h"
 #include "daemon/serve/runner.h"
 #include "daemon/serve/space.h"
 #include "daemon/tree/held_blocks.h"
@@ -362,6 +363,7 @@ Result<std::string> Admin::status() const {
       {"tasks", tasks_of(node_, [this](NodeId id) { return name_of(id); })},
       {"disk", disk_of(config_, usage, full)},
       {"space", space_of(node_)},
+      {"format", format_of(node_)},
       {"node",
        {{"name", config_.name}, {"id", fmt::format("{:016x}", value_of(self_))}, {"roaming", node_.roams(self_)}}},
       {"cluster", cluster},

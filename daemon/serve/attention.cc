@@ -40,6 +40,11 @@ std::vector<std::string> needs_attention(const cluster::Node& node, const std::s
       out.push_back(fmt::format("{} needs an update to shut {} out", node.name_of(id), node.name_of(ban.node)));
     }
   }
+  // A host that only holds the level back is well: an upgrade waits before each host until nothing needs attention.
+  const auto levels = node.levels();
+  for (const auto& [id, reads] : levels.behind) {
+    if (reads && reads->daemon < levels.level) out.push_back(fmt::format("{} needs an upgrade", node.name_of(id)));
+  }
   std::sort(out.begin(), out.end());
   const auto say_if = [&](bool holds, const char* words) {
     if (holds) out.push_back(fmt::format("{} {}", self, words));

@@ -30,6 +30,7 @@
 #include "daemon/serve/admin.h"
 #include "daemon/serve/fresh_answers.h"
 #include "daemon/serve/host_log.h"
+#include "daemon/serve/levels.h"
 #include "daemon/serve/notify.h"
 #include "daemon/serve/own_requests.h"
 #include "daemon/serve/rebuild.h"
@@ -160,6 +161,7 @@ struct Daemon::Impl {
   std::unordered_map<std::uint64_t, Waiting> waiting;
   FreshAnswers fresh_answers;
   std::map<NodeId, bool> was_up;
+  std::string said_of_level;  // in the log
   std::optional<std::int64_t> stopping_since;
   std::optional<Error> fatal;
   Rebuilt rebuilt = Rebuilt::kNothing;  // at the start
@@ -284,6 +286,8 @@ Result<void> Daemon::Impl::end_founding() {
 
 Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   const auto hlc = [this] { return node->hlc(); };
+  cluster::UnixServerLimits limits;
+  limits.least_level = [this](FormatLevel reads) { return node->meet_client(reads, Runner::now()); };
   if (config.by_invitation) {
     auto own = node->members();
     std::erase_if(own, [&](const Member& m) { return m.node != self; });
@@ -292,7 +296,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
         [this](auto connection, auto id, auto request, auto ttl_ms) {
           ask({Way::kGuest, connection, id, cluster::awake_ms() + ttl_ms}, std::move(request), ttl_ms);
         },
-        hlc);
+        hlc, limits.least_level);
     if (!opened) return pass(std::move(opened));
     reception = std::move(*opened);
   }
@@ -321,10 +325,10 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
       on_fresh_request(way, connection, id, std::move(request), ttl_ms);
     };
   };
-  auto listening = cluster::UnixServer::open(loop, config.socket, by(Way::kUnixSocket), hlc);
+  auto listening = cluster::UnixServer::open(loop, config.socket, by(Way::kUnixSocket), hlc, limits);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
-  transport->serve(cluster::Visitor::kClient, by(Way::kOtherHost), hlc);
+  transport->serve(cluster::Visitor::kClient, by(Way::kOtherHost), hlc, limits);
   transport->when_lines_change([this] { node->wake(Runner::now()); });
   const auto crowded = [this] { return node->crowded(); };
   server->when_crowded(crowded);
@@ -351,6 +355,7 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
   }
   const bool founds = ::access(founding_file(config).c_str(), F_OK) == 0;
   if (config.by_invitation && !config.members.empty() && !founds) core.layout_number = 0;
+  core.reads = kLatestLevel;
   core.quorum = config.quorum;
   core.reclaim_after_ms = config.reclaim_after_s * 1000;
   if (config.room_mib) core.room_bytes = *config.room_mib << 20;
@@ -512,6 +517,7 @@ void Daemon::Impl::look_at_peers() {
     entry->second = up;
     changed = true;
   }
+  if (auto words = level_in_words(*node); words != std::exchange(said_of_level, words)) spdlog::info("{}", words);
   host_log->look(EventLoop::mono_ms());
   if (changed && !stopping_since) notify_status(state_in_words());
 }

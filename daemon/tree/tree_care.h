@@ -45,6 +45,9 @@ class TreeCare : public cluster::RequestClient, private fs::MenderHost {
   void tick();
   bool idle() const { return mender_.idle(); }
 
+  FormatLevel format_level() const override {
+    return access_.node() != nullptr ? access_.node()->format_level() : FormatLevel{};
+  }
   Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) override;
   Task<Result<ScanResult>> scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) override;
 

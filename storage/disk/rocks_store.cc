@@ -37,7 +37,7 @@ namespace {
 using rocksdb::Slice;
 
 // Keys in kMeta. Earlier releases read the first alone, and refuse new fields in their records.
-constexpr ByteView kMetaKey = "node", kContactsKey = "contacts";
+constexpr ByteView kMetaKey = "node", kContactsKey = "contacts", kLevelWordsKey = "levels";
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
 
 // The reserve: enough to flush all buffers; a quarter of a smaller disk.
@@ -384,6 +384,7 @@ Result<std::optional<NodeMeta>> Rocks::meta() const {
   if (!meta) return pass(std::move(meta));
   const auto contacts = read(kMeta, kContactsKey).value_or(std::nullopt);
   meta->contacts = decode_contacts(contacts.value_or(Bytes()), meta->boot);
+  meta->level_words = decode_level_words(read(kMeta, kLevelWordsKey).value_or(std::nullopt).value_or(Bytes()));
   return std::move(*meta);
 }
 
@@ -613,6 +614,7 @@ Result<void> Rocks::apply(const Batch& batch) {
   if (batch.meta) {
     out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
     out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
+    out.Put(families_[kMeta], slice(kLevelWordsKey), encode_level_words(batch.meta->level_words));
   }
   if (auto ok = write(out, batch.makes_room(), sums); !ok) return ok;
   note_hints(batch, changes);

@@ -46,7 +46,7 @@ Result<Version> decode_version(ByteView bytes);
 Bytes encode_context(const CausalContext& context);
 Result<CausalContext> decode_context(ByteView bytes);
 
-/// Without NodeMeta::contacts (model/contact.h).
+/// Without NodeMeta::contacts (model/contact.h) and NodeMeta::level_words (model/format_level.h).
 Bytes encode_meta(const NodeMeta& meta);
 Result<NodeMeta> decode_meta(ByteView bytes);
 

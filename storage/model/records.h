@@ -9,6 +9,7 @@
 
 #include "storage/model/bans.h"
 #include "storage/model/contact.h"
+#include "storage/model/format_level.h"
 #include "storage/model/item_sum.h"
 #include "storage/model/key.h"
 #include "storage/model/layouts.h"
@@ -92,6 +93,8 @@ struct NodeMeta {
   Bytes incomplete;
   ContactBook contacts;
   Bans bans;  // see cluster/core/members/bans.h
+  FormatLevel level = FormatLevel::kLineages;
+  LevelWords level_words;
   bool operator==(const NodeMeta&) const = default;
 };
 

@@ -35,6 +35,9 @@ class FakeCluster {
  public:
   explicit FakeCluster(std::size_t hosts) : replicas_(hosts) {}
 
+  /// The tests run once more with this variable set.
+  FormatLevel level = std::getenv("KINFS_TEST_LEVEL_0") != nullptr ? FormatLevel::kLineages : kLatestLevel;
+
   // --- pumping ---
   void answer_at_once(bool on) { at_once_ = on; }
   /// Carries out the oldest call; false when there is none.
@@ -146,6 +149,7 @@ class FakeClient : public Client {
 
   EventId next_event() override { return {client_, boot_, ++sequence_}; }
   Hlc next_hlc() override;
+  FormatLevel format_level() const override { return cluster_.level; }
   const std::string& host() const override { return host_; }
 
   /// This host's wall clock is off by so much.

@@ -3,7 +3,7 @@ add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc tree_menders.cc
             file_workload.cc branch_checker.cc document_workload.cc
             writer_workload.cc
-            theft_checker.cc)
+            theft_checker.cc world_disks.cc upgrader.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)

@@ -13,6 +13,7 @@
 #include "fs/merge/siblings.h"
 #include "sim/mount.h"
 #include "sim/tree_menders.h"
+#include "sim/upgrader.h"
 
 namespace kinfs::sim {
 namespace {
@@ -412,6 +413,7 @@ RunResult run_documents(const RunOptions& options) {
   w.hosts = 3 + (chance() < 0.4 ? dice() % 3 : 0);
   w.bug = options.bug;
   w.trace = options.trace;
+  w.reads = first_level(options);
   w.loss = chance() < 0.7 ? 0 : chance() * 0.02;
   w.repeat = chance() < 0.7 ? 0 : chance() * 0.1;
   w.compare_interval_ms = 10'000;
@@ -439,6 +441,7 @@ RunResult run_documents(const RunOptions& options) {
   office.unmount();
   result.faults = world.faults;
   result.counters = world.counters();
+  result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());
   return result;
 }
 

@@ -19,6 +19,7 @@
 #include "sim/enemy.h"
 #include "sim/mount.h"
 #include "sim/tree_menders.h"
+#include "sim/upgrader.h"
 
 namespace kinfs::sim {
 namespace {
@@ -438,6 +439,7 @@ RunResult run_files(const RunOptions& options) {
   w.hosts = 3 + (chance() < 0.3 ? dice() % 3 : 0);
   w.bug = options.bug;
   w.trace = options.trace;
+  w.reads = first_level(options);
   w.loss = chance() < 0.5 ? 0 : chance() * 0.05;
   w.repeat = chance() < 0.5 ? 0 : chance() * 0.1;
   w.late = chance() < 0.5 ? 0 : chance() * 0.05;
@@ -461,6 +463,7 @@ RunResult run_files(const RunOptions& options) {
   const auto load_us = world.between(kLeastLoadUs, kMostLoadUs);
   const TreeMenders menders(world, options.bug);
   std::vector<std::unique_ptr<SimMount>> mounts;
+  Upgrader upgrader(world, mounts, options);
   std::vector<std::unique_ptr<Program>> programs;
   for (std::size_t host = 0; host < w.hosts; ++host) {
     mounts.push_back(std::make_unique<SimMount>(
@@ -471,10 +474,11 @@ RunResult run_files(const RunOptions& options) {
       programs.back()->run_until(load_us);
     }
   }
+  upgrader.upgrade_within(load_us * 2 / 3);
   Enemy enemy(world, /*cuts_power=*/false);
   if (near_are_well) enemy.spare_near_hosts();
   enemy.run_until(load_us);
-  BranchChecker branch(world, mounts, near_are_well, result.violations);
+  BranchChecker branch(world, mounts, near_are_well && !upgrader.rises(), result.violations);
   if (some_roam) branch.run_until(load_us);
   world.after(world.between(0, load_us / 2), [&enemy] { enemy.cut_off(); });
   world.run_until(load_us);
@@ -484,10 +488,12 @@ RunResult run_files(const RunOptions& options) {
     result.violations.push_back("a system call has no end");
   }
   judge(world, ledger, menders, mounts, result);
+  upgrader.wait_for_level();
   for (auto& mount : mounts) mount->unmount();
   if (some_roam) world.run_until(world.now_us() + 1'100'000);
   result.faults = world.faults;
   result.counters = world.counters();
+  result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());
   return result;
 }
 

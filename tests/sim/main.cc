@@ -99,7 +99,21 @@ const std::map<std::string, PlantedBug> kBugs{
     {"rows-outlive-blocks", PlantedBug::kRowsOutliveBlocks},
     {"forget-absent", PlantedBug::kForgetAbsent},
     {"skip-inventory", PlantedBug::kSkipInventory},
+    {"raise-without-absent", PlantedBug::kRaiseWithoutAbsent},
+    {"raise-without-mounts", PlantedBug::kRaiseWithoutMounts},
+    {"drop-siblings", PlantedBug::kDropSiblings},
+    {"lose-moved", PlantedBug::kLoseMoved},
+    {"copy-on-move", PlantedBug::kCopyOnMove},
+    {"return-removed", PlantedBug::kReturnRemoved},
+    {"deny-done", PlantedBug::kDenyDone},
+    {"short-memory", PlantedBug::kShortMemory},
+    {"forget-branches", PlantedBug::kForgetBranches},
+    {"forget-modes", PlantedBug::kForgetModes},
+    {"reuse-events", PlantedBug::kReuseEvents},
 };
+
+const std::map<std::string, Levels> kLevels{
+    {"0", Levels::kOldest}, {"1", Levels::kLatest}, {"rising", Levels::kRising}};
 
 const std::string& name_of(PlantedBug bug) {
   static const std::string none = "none";
@@ -181,9 +195,7 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     return failed.empty() ? 1 : 0;
   }
   if (!failed.empty()) {
-    fmt::print("replay one with: kinfs-sim{}{}{}{} --trace {}\n", options.files ? " --files" : "",
-               options.power ? " --power" : "", options.roaming ? " --roaming" : "",
-               options.members ? " --members" : "", failed.begin()->first);
+    fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
   const bool thin =
@@ -255,6 +267,11 @@ int main(int argc, char** argv) {
       app.add_flag("--files", options.files, "programs work with files in mounts, instead of clients with rows");
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
+  app.add_option_function<std::string>(
+         "--level", [&options](const std::string& name) { options.levels = kLevels.at(name); },
+         "with --files: the format level; without it, the seeds take turns")
+      ->check(CLI::IsMember(kLevels))
+      ->needs(files);
   app.add_option("--bug", bug_names, "a planted bug, to see that it is found; with --find also several: NAME,NAME");
   app.add_flag("--find", find, "with --bug, and --seeds or --scenario: succeed where each bug is found");
   std::vector<std::string> scenarios;

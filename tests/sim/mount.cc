@@ -29,6 +29,8 @@ std::size_t MountClient::host_to_ask(std::size_t attempt) const {
   return is_reached && world_.up(other) ? other : host_;
 }
 
+void MountClient::meet(std::size_t host) { level_ = std::max(level_, world_.meet_client(host, reads_)); }
+
 Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
   const auto until_us = world_.now_us() + kPatienceUs;
   bool tried_before = false;
@@ -36,9 +38,11 @@ Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
     if (is_dead_) co_return fail(Errc::kTimeout, "the mount has ended");
     const auto wait_us = std::min(kSilenceUs, until_us - world_.now_us());
     const Promise<std::optional<cluster::Answer>> answered;
-    world_.request(host_to_ask(attempt), request, static_cast<std::uint32_t>(wait_us / 1000),
+    const auto asked = host_to_ask(attempt);
+    world_.request(asked, request, static_cast<std::uint32_t>(wait_us / 1000),
                    [answered](std::optional<cluster::Answer> answer) { answered.set(std::move(answer)); });
     auto answer = co_await answered;
+    if (answer && !is_dead_) meet(asked);
     const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
     if (error != nullptr && error->code != Errc::kBusy) co_return fail(error->code, error->text);
     if (answer && error == nullptr) {
@@ -82,6 +86,7 @@ SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows, std
 void SimMount::tick() {
   world_.after(kMountTickUs, [this] {
     if (client_.is_dead()) return;
+    client_.meet(client_.home());
     files_.tick();
     tick();
   });

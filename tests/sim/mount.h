@@ -26,11 +26,22 @@ class MountClient : public cluster::RequestClient {
   /// Called with each row that an answer shows, and with what this mount puts into one.
   using Shows = std::function<void(const RowKey& key, const Row& row)>;
   MountClient(World& world, std::size_t host, ClientId id, Shows shows)
-      : RequestClient(id, "host" + std::to_string(host + 1)), world_(world), host_(host), shows_(std::move(shows)) {}
+      : RequestClient(id, "host" + std::to_string(host + 1)),
+        world_(world),
+        host_(host),
+        shows_(std::move(shows)),
+        reads_(world.reads(host)) {}
 
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
   Task<Result<Changes>> changes(std::uint64_t after) override;
+  FormatLevel format_level() const override { return level_; }
+  /// Tells the daemon of `host` which level this mount reads, and learns that of the cluster.
+  void meet(std::size_t host);
+  /// From now on this is a mount of the latest release.
+  void upgrade() { reads_ = kLatestLevel; }
+  FormatLevel reads() const { return reads_; }
+  std::size_t home() const { return host_; }
   /// Asks for no more changes.
   void unmount() { is_unmounted_ = true; }
   /// Sends nothing any more: all calls fail.
@@ -52,6 +63,7 @@ class MountClient : public cluster::RequestClient {
   World& world_;
   std::size_t host_;
   Shows shows_;
+  FormatLevel reads_, level_ = {};
   std::uint64_t unsure_puts_ = 0;
   bool is_unmounted_ = false;
   bool is_dead_ = false;
@@ -99,6 +111,7 @@ class SimMount {
   void die() { client_.die(); }
   /// Its last request ends within about a second.
   void unmount() { client_.unmount(); }
+  MountClient& client() { return client_; }
   fs::Filesystem& files() { return files_; }
   std::uint64_t unsure_puts() const { return client_.unsure_puts(); }
 

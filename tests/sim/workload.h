@@ -11,6 +11,9 @@
 
 namespace kinfs::sim {
 
+/// The format level of a run with files.
+enum class Levels : std::uint8_t { kOldest, kLatest, kRising };
+
 struct RunOptions {
   std::uint64_t seed = 1;
   PlantedBug bug = PlantedBug::kNone;
@@ -19,6 +22,7 @@ struct RunOptions {
   bool files = false;    // see file_workload.h
   bool power = false;    // with files: see document_workload.h
   bool roaming = false;  // with files: some hosts roam; else they do in two of five runs
+  std::optional<Levels> levels;  // with files; none: the seeds take turns
 };
 
 struct RunResult {

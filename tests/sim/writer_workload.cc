@@ -14,6 +14,7 @@
 #include "sim/enemy.h"
 #include "sim/mount.h"
 #include "sim/tree_menders.h"
+#include "sim/upgrader.h"
 
 namespace kinfs::sim {
 namespace {
@@ -179,6 +180,7 @@ RunResult with_writers(RunResult result, const RunOptions& options) {
   w.hosts = 3;
   w.bug = options.bug;
   w.trace = options.trace;
+  w.reads = first_level(options);
   w.rule = kLatestRule;
   w.compare_interval_ms = 4000;
   w.roaming = options.roaming ? 1 : 0;
@@ -196,6 +198,7 @@ RunResult with_writers(RunResult result, const RunOptions& options) {
   for (auto& loss : find_overwritten(world, menders, desks, saved)) result.violations.push_back(std::move(loss));
   for (const auto& desk : desks) desk->mount().unmount();
   world.run_until(world.now_us() + 1'100'000);
+  result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());
   return result;
 }
 

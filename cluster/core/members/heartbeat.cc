@@ -70,6 +70,7 @@ Pong Heartbeat::pong(NodeId to) const {
 Gossip Heartbeat::gossip(bool reply) const {
   auto out = membership_.gossip(reply);
   out.volumes = volumes_.on_disk();
+  out.level_words = levels_.words();
   return out;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "cluster/core/core.h"
+#include "cluster/core/members/level_keeper.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/upkeep/anti_entropy.h"
@@ -13,8 +14,14 @@ namespace kinfs::cluster {
 
 class Heartbeat {
  public:
-  Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, const AntiEntropy& anti_entropy)
-      : core_(core), membership_(membership), volumes_(volumes), horizon_(horizon), anti_entropy_(anti_entropy) {}
+  Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, const AntiEntropy& anti_entropy,
+            const LevelKeeper& levels)
+      : core_(core),
+        membership_(membership),
+        volumes_(volumes),
+        horizon_(horizon),
+        anti_entropy_(anti_entropy),
+        levels_(levels) {}
   void tick();
   /// Answers with how this node is, and takes over what the sender says of itself.
   void heard(const Message& message, const Ping& ping);
@@ -30,6 +37,7 @@ class Heartbeat {
   VolumeTable& volumes_;
   Horizon& horizon_;
   const AntiEntropy& anti_entropy_;
+  const LevelKeeper& levels_;
 };
 
 }  // namespace kinfs::cluster

@@ -72,6 +72,19 @@ void print_space(const Json& s, const std::string& self) {
              older.empty() ? "see \"Disk space\" in kinfs(7)" : older + " runs an older kinfs: upgrade it");
 }
 
+void print_format(const Json& s) {
+  if (!s.contains("format")) return;  // an older daemon
+  const auto& format = s.at("format");
+  const auto level = format.at("level").get<std::uint32_t>();
+  const auto latest = format.at("latest").get<std::uint32_t>();
+  fmt::print(
+      "format level      {}{}\n", level,
+      level < latest ? fmt::format("; it rises to {} when all hosts and their mounts can read that", latest) : "");
+  for (const auto& one : format.at("behind")) {
+    fmt::print("                  {} {}\n", printable(text_at(one, "host")), text_at(one, "reason"));
+  }
+}
+
 void print_damage(const Json& s, const std::string& self) {
   if (const auto n = s.value("unreadable", std::uint64_t{0}); n != 0) {
     fmt::print(
@@ -248,6 +261,7 @@ void print_status(const Json& s) {
         "after {}\n",
         seconds_words(after_s));
   }
+  print_format(s);
   print_mounts(s);
   print_members(s, self);
   print_stolen(s);
