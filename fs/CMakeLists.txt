@@ -3,7 +3,7 @@ kinfs_layer_root(fs fs)
 # The semantics of the file system, without a kernel. It uses the ring only through the client interface.
 add_library(kinfs_fs STATIC
             format/entry.cc format/file_time.cc format/keys.cc format/place.cc
-            merge/lineage.cc merge/on_top.cc merge/parts.cc merge/siblings.cc
+            format/lineage.cc merge/on_top.cc merge/parts.cc merge/siblings.cc
             mend/late_files.cc mend/mender.cc
             content/block_cache.cc content/file_content.cc
             rows/page_guess.cc rows/read_history.cc rows/row_cache.cc rows/row_client.cc rows/row_locks.cc
@@ -13,7 +13,7 @@ add_library(kinfs_fs STATIC
             files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
             files/writers.cc format/access.cc
-            mount/mount_note.cc)
+            mount/mount_note.cc format/facts.cc format/step.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client)
 kinfs_proto(kinfs_fs fs/format format)

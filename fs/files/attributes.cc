@@ -80,7 +80,7 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   shown->row = state->row;
   std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
-  auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false);
+  auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false, {.makings = makings_of(shown->row)});
   // A time that is set by hand overrides every change of the directory seen so far, also those of this mount.
   if (state->stat.last_hlc >= version.hlc) version.hlc = Hlc{state->stat.last_hlc.value + 1};
   auto attributes = state->attributes;
@@ -97,7 +97,6 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   if (change.mtime_ns) attributes.mtime_ns = *change.mtime_ns;
   if (change.mtime_ns) attributes.mtime_set = version.hlc;
   version.value = encode(attributes);
-  version.lineage = makings_of(shown->row);
   auto base = superseding(shown->row, dots);
   auto done = co_await shared_.rows.put_directory(id, std::move(base), attributes, std::move(version), std::nullopt);
   if (!done) co_return pass(std::move(done));

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -16,12 +16,16 @@ constexpr std::int64_t kQuietMs = 2'000;         // since its last read: no prog
 
 /// Whether `row` says that the version of `file` was removed, or that another file was renamed over it.
 bool is_unlinked(const RowState& row, const OpenFile& file) {
-  const auto event = file.shown->version.event;
+  const auto& own = file.shown->facts.self;
   const auto& versions = row.row.versions;
   const auto& names = row.view.names;
-  return std::any_of(versions.begin(), versions.end(), [&](const Version& v) { return says_unlinked(v, event); }) ||
+  return std::any_of(versions.begin(), versions.end(),
+                     [&](const Version& v) {
+                       const auto facts = facts_of(v);
+                       return facts.is_removal && facts.descends_from(own);
+                     }) ||
          std::any_of(names.begin(), names.end(), [&](const Shown& shown) {
-           return shown.entry.file_id != file.entry.file_id && descends_from(shown.version, event);
+           return shown.entry.file_id != file.entry.file_id && shown.facts.descends_from(own);
          });
 }
 
@@ -150,6 +154,7 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
     file->goes_to(now->entry);
     file->appended_from = end;
     // If only attributes have changed, nothing is sealed.
+    file->entry.file_id = now->entry.file_id;  // the blocks lie under it
     file->entry.size = now->entry.size;
     file->entry.content = now->entry.content;
     file->entry.root = now->entry.root;
@@ -240,14 +245,20 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   }
   if (shown_with(**row, file->shown->version.event) != nullptr) co_return Unit{};
   const StaleName old{shared_.inodes.node_of(at.directory), file->name};
-  if (is_unlinked(**row, *file)) {
+  const bool is_replaced = is_unlinked(**row, *file);
+  const auto& versions = (*row)->row.versions;
+  const bool has_backups =
+      std::any_of(versions.begin(), versions.end(), [](const Version& v) { return facts_of(v).has_backups; });
+  std::optional<Moved> moved;
+  if (!is_replaced || has_backups) moved = co_await find_moved(at.directory, file->entry.file_id);
+  if (!may()) co_return Unit{};
+  if (is_replaced && !(moved && moved->shown.facts.is_backup)) {
     if (file->being_changed()) co_return Unit{};  // the edit wins
     files_.detach(file);
     shared_.stale_names.push_back(old);
     co_return Unit{};
   }
-  const auto moved = co_await find_moved(at.directory, file->entry.file_id);
-  if (!moved || !may()) co_return Unit{};
+  if (!moved) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
   file->is_overwritten = false;  // the program did not overwrite what is under this name
   shared_.inodes.move(file->node, Place{file->entry.type, file->entry.file_id, moved->at, moved->shown.name,

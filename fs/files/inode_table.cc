@@ -14,7 +14,7 @@ constexpr std::uint64_t kNodeMask = (1ull << 63) - 1;
 // How well a node matches a version.
 constexpr int kSameEvent = 8;  // the node stood for this version
 constexpr int kDescends = 4;   // the version was made from the one that the node stood for
-constexpr int kSameFile = 2;   // the same file, but the lineage no longer reaches the node's version
+constexpr int kSameFile = 2;   // the same file, but its recent ancestors lack the node's version
 constexpr int kSameName = 1;   // decides between equals
 
 std::uint64_t next_number(std::uint64_t node) {
@@ -31,8 +31,8 @@ int sureness(const Standing& standing, const RowState& state, const Shown& shown
     if (version == nullptr) continue;
     if (version->event == standing.event || version->event == standing.pending) out = kSameEvent;
     if (out >= kDescends || !same_file) continue;
-    const auto& lineage = version->lineage;
-    if (std::any_of(lineage.begin(), lineage.end(), [&](const auto& a) { return a.event == standing.event; })) {
+    const auto recent = facts_of(*version).recent;
+    if (std::any_of(recent.begin(), recent.end(), [&](const auto& a) { return a.event == standing.event; })) {
       out = kDescends;
     }
   }

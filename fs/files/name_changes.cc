@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "fs/format/facts.h"
 #include "fs/format/keys.h"
-#include "fs/merge/lineage.h"
 
 namespace kinfs::fs {
 namespace {
@@ -235,30 +235,31 @@ Task<Result<Unit>> NameChanges::remove(std::uint64_t parent, std::string name, b
   }
 }
 
-Task<Result<bool>> NameChanges::remove_name(Located what, std::optional<RowId> to) {
+Task<Result<bool>> NameChanges::remove_name(DirectoryId directory, RowChange removal) {
   std::vector<RowChange> rows;
-  rows.push_back(removal(what, to));
-  auto done = co_await shared_.rows.put_over_known(what.at.directory, std::move(rows));
+  rows.push_back(std::move(removal));
+  auto done = co_await shared_.rows.put_over_known(directory, std::move(rows));
   if (!done) co_return pass(std::move(done));
   co_return !done->empty();
 }
 
 bool NameChanges::has_gone_to(const Located& what, const RowId& to) const {
   const auto row = shared_.rows.known(what.at);
-  const auto versions = row ? row->row.versions : std::vector<Version>();
-  return std::any_of(versions.begin(), versions.end(), [&](const Version& version) {
-    if (moved_to(version) != NamePlace{to.directory, to.name}) return false;
-    // A mender may have put a directory's name anew before it removed it. The digest is that of the directory's id.
-    return is_same_file(version, what.shown->version) ||
-           (what.type() == FileType::kDirectory &&
-            content_in(version.lineage.front()) == content_digest(what.shown->entry));
-  });
+  return row && std::any_of(row->view.trails.begin(), row->view.trails.end(), [&](const Trail& trail) {
+           if (trail.facts.place != NamePlace{to.directory, to.name}) return false;
+           // A mender may have put a directory's name anew before it removed it. The digest is that of the directory's
+           // id.
+           return trail.facts.is_same_file(what.shown->facts) ||
+                  (what.type() == FileType::kDirectory &&
+                   trail.facts.last_content == content_digest(what.shown->entry));
+         });
 }
 
 Task<Result<bool>> NameChanges::remove_file(Located what) {
   FilePtr file = what.file;
   const auto node = numbers_.node_for(what.at, *what.row, *what.shown);
-  auto removed = co_await remove_name(what, std::nullopt);
+  auto removing = remove_name(what.at.directory, removal(what));
+  auto removed = co_await removing;
   if (!removed || !*removed) co_return removed;
   if (!file || !file->attached) file = files_.find_at(node, what.at);  // opened meanwhile
   shared_.inodes.unbind(node);
@@ -275,7 +276,7 @@ Task<Result<bool>> NameChanges::remove_directory(Located located, std::string na
   const auto node = shared_.inodes.node_of(id);
   std::vector<Task<Result<bool>>> puts;
   puts.push_back(bury(id, located.at, std::move(*place)));
-  puts.push_back(remove_name(located, std::nullopt));
+  puts.push_back(remove_name(located.at.directory, removal(located)));
   auto results = co_await when_all(std::move(puts));
   auto& buried = results.front();
   auto& removed = results.back();

@@ -37,12 +37,8 @@ class NameChanges {
   Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name);
   /// Notes that the directory at row `at` is gone. Returns false if others have removed, made or moved it since.
   Task<Result<bool>> bury(DirectoryId id, RowId at, PlaceState before);
-  /// Returns the put that removes `what` from its row. `to`: the row to which it moves; nullopt: it is gone.
-  RowChange removal(const Located& what, const std::optional<RowId>& to) {
-    return shared_.rows.removal(what.row, what.at.name, *what.shown, to);
-  }
-  /// Removes a name, as removal() says. Returns false if others have changed its row.
-  Task<Result<bool>> remove_name(Located what, std::optional<RowId> to);
+  /// Puts the removal of a name. Returns false if others have changed its row.
+  Task<Result<bool>> remove_name(DirectoryId directory, RowChange removal);
   /// Whether a mender has removed the name of a directory first, since it is at `to` now. It says so of a directory
   /// that was removed, too: then `to` is where it was.
   bool has_gone_to(const Located& what, const RowId& to) const;
@@ -51,6 +47,9 @@ class NameChanges {
   std::uint32_t group_for(const DirectoryId& directory, const Caller& caller, std::uint32_t* mode) const;
 
  private:
+  RowChange removal(const Located& what) {
+    return shared_.rows.removal(what.row, what.at.name, *what.shown, std::nullopt);
+  }
   /// These return nullopt if others have changed the row of the name. Then nothing that was known of it holds.
   Task<Result<std::optional<Found>>> put_new(Located located, Entry entry);
   Task<Result<std::optional<Found>>> make_directory(Located located, std::uint32_t mode, Caller caller);

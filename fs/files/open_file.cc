@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 
 namespace kinfs::fs {
 
@@ -13,15 +13,10 @@ void OpenFile::touch(std::int64_t mono_ms, std::int64_t wall_ns) {
   ctime_ns = wall_ns;
 }
 
-bool has_same_content(const Entry& a, const Entry& b) {
-  return a.type == b.type && a.size == b.size && a.root == b.root && a.content == b.content &&
-         a.unreadable == b.unreadable;
-}
-
 bool OpenFile::stays_behind(const Shown& now) const {
   // A read may miss what was written a moment ago.
   return shown && writers.keep_base() && !has_same_content(shown->entry, now.entry) &&
-         !descends_from(shown->version, now.version.event) && shown->version.event != now.version.event;
+         !shown->facts.descends_from(now.facts.self) && shown->version.event != now.version.event;
 }
 
 void OpenFile::goes_to(const Entry& next) {
@@ -37,6 +32,7 @@ bool OpenFile::stand_on(const RowState& state, const EventId& event, const Entry
     // The version has changed only attributes, and the name shows them with the bytes of another host.
     std::erase_if(next.dots, [&](const Dot& dot) { return state.row.find(dot)->event != event; });
     next.version = *state.row.find(next.dots.front());
+    next.facts = facts_of(next.version);
     next.entry = own;
     dots = next.dots;
   }

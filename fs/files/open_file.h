@@ -119,9 +119,6 @@ class Writing {
   FilePtr file_;
 };
 
-/// Whether a reader gets the same from both.
-bool has_same_content(const Entry& a, const Entry& b);
-
 /// Returns the name of `state` that shows the version of `event`, or an equal version; null if there is none.
 const Shown* shown_with(const RowState& state, const EventId& event);
 

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -171,9 +171,8 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   const auto* shown = file->shown ? &*file->shown : nullptr;
   entry = entry_on_top(std::move(entry), &file->base->view, shown);
   // The database keeps the plain name when its log ends: SQLite writes nothing back to a file that has moved.
-  if (entry.branch && shown->plain && is_logged(shown->version)) entry.branch->hlc = shared_.client.next_hlc();
-  auto version = shared_.rows.version(file->base, file->dots, shown, entry);
-  if (file->logged_ms) say_logged(version);
+  if (entry.branch && shown->plain && shown->facts.is_logged) entry.branch->hlc = shared_.client.next_hlc();
+  auto version = shared_.rows.version(file->base, file->dots, shown, entry, {.is_logged = file->logged_ms.has_value()});
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
   file->pending =
       shared_.rows.keeping_names(shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version)));
@@ -278,6 +277,7 @@ void Publisher::published(const FilePtr& file, const RowPtr& state, const Entry&
   file->shown->name = file->name;
   file->shown->entry = entry;
   file->shown->version = version;
+  file->shown->facts = facts_of(version);
   file->shown->branch = entry.branch ? *entry.branch : Branch{version.event, version.hlc, version.host, {}, false};
   file->shown->dots.clear();
   file->dots.clear();

@@ -2,7 +2,7 @@
 //
 // SQLite commits to a write-ahead log, NAME-wal, and leaves the database as it is for hours. Applied to what another
 // host has made of the database meanwhile, the log would overwrite that. So each change of a log is an edit of its
-// database too (say_logged).
+// database too (Facts::is_logged).
 //
 // Invariant: a put with an unknown outcome is repeated with the same event before any other put of its row.
 //

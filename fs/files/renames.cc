@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "fs/format/facts.h"
 #include "fs/format/keys.h"
-#include "fs/merge/lineage.h"
 
 namespace kinfs::fs {
 namespace {
@@ -153,12 +153,14 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   const auto* from = ends.from.shown;
   const auto* to = ends.to.shown;
   const bool to_plain = ends.new_name == ends.to.at.name;
-  std::vector<Dot> dots = to_plain ? row->view.all_dots() : from->dots;
+  const auto spent = spent_markers(row->view, &from->facts, /*takes_name=*/true);
+  std::vector<Dot> dots = to_plain ? spent : from->dots;
   Entry entry = from->entry;
   entry.generation = std::max(entry.generation, row->view.generation);
   entry.branch.reset();
   Marker left;
   if (to_plain) {
+    for (const auto& one : row->view.names) dots.insert(dots.end(), one.dots.begin(), one.dots.end());
     for (const auto* one : staying(ends)) {
       for (const auto& dot : one->dots) std::erase(dots, dot);
       // The plain name is to keep the chosen version. A directory would take it from any branch.
@@ -175,10 +177,9 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
     entry.branch = to->branch;
     entry.branch->left = to->left;
   }
-  auto version = shared_.rows.version(row, dots, from, entry);
-  say_moved_here(version, false);
+  auto version = shared_.rows.version(row, dots, from, entry, {.kind = Step::Kind::kMoveOver});
   if (from->plain) {
-    dots.insert(dots.end(), row->view.hidden.begin(), row->view.hidden.end());
+    dots.insert(dots.end(), spent.begin(), spent.end());
     left = marker_for(row->view, from);
   }
   std::optional<Version> marker;
@@ -197,9 +198,16 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   co_return true;
 }
 
+RowChange Renames::removal(const Ends& ends) {
+  Step step{.is_backup = ends.makes_backup()};
+  step.outlasts_name = ends.keeps_identity && !step.is_backup && ends.from.type() != FileType::kDirectory;
+  return shared_.rows.removal(ends.from.row, ends.from.at.name, *ends.from.shown, ends.to.at, std::move(step));
+}
+
 Task<Result<bool>> Renames::remove_old_name(Ends ends) {
   const auto from = ends.from.at;
-  auto removed = co_await names_.remove_name(ends.from, ends.to.at);
+  auto removing = names_.remove_name(from.directory, removal(ends));
+  auto removed = co_await removing;
   if (!removed) co_return pass(std::move(removed));
   if (*removed || names_.has_gone_to(ends.from, ends.to.at)) co_return true;
   const auto row = shared_.rows.known(from);
@@ -213,7 +221,7 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
 
 /// Says under the old name where the file is, whatever is there now: a mender takes that to the new name.
 Task<Result<bool>> Renames::leave_to_menders(Ends ends) {
-  auto removal = names_.removal(ends.from, ends.to.at);
+  auto removal = this->removal(ends);
   // If this call has taken an earlier marker back, the moved version is here again. It may be so as a new file, which
   // menders leave. No other call of this mount can have put it: this one has the row's lock.
   if (const auto now = shared_.rows.known(ends.from.at)) {
@@ -243,8 +251,9 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
       to = &seen->shown;
     }
   }
-  // The marker of another file goes too: that file may be the one that comes back.
-  if (ends.to.shown != nullptr && ends.to.shown->of_other_file) dots.push_back(*ends.to.shown->of_other_file);
+  for (const auto& trail : view.trails) {  // the file comes back
+    if (trail.facts.is_same_file(from->facts) && !view.has_siblings()) dots.push_back(trail.dot);
+  }
   const bool keeps_id = from->plain || from->entry.unreadable;
   if (keeps_id && !ends.to.row->row.empty()) {
     auto synced = co_await holder_.sync_before_move(*from);
@@ -253,14 +262,17 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   auto own = co_await holder_.copy(from->entry, keeps_id ? from->entry.file_id : file_id(shared_.client.next_event()));
   if (!own) co_return pass(std::move(own));
   const Entry entry = entry_on_top(std::move(*own), &view, to);
-  auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry);
-  if (from->version.hlc >= version.hlc) version.hlc = Hlc{from->version.hlc.value + 1};
-  say_moved_here(version, to == nullptr);
-  if (entry.type == FileType::kDirectory) say_place(version, {ends.from.at.directory, ends.from.at.name});
+  Step step{.kind = to != nullptr ? Step::Kind::kMoveOver : Step::Kind::kMoveHere,
+            .later_than = from->version.hlc,
+            .leaves_siblings = !from->plain,
+            .is_backup = ends.makes_backup()};
+  if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};
+  const auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry, std::move(step));
+  ends.keeps_identity = to == nullptr && facts_of(version).is_same_file(from->facts);
   std::vector<RowChange> rows;
   rows.push_back(shared_.rows.keeping_names(shared_.rows.row_put(ends.to.row, ends.to.at.name, dots, version)));
   const bool same_directory = ends.from_directory == ends.to_directory;
-  if (same_directory) rows.push_back(names_.removal(ends.from, ends.to.at));
+  if (same_directory) rows.push_back(removal(ends));
   std::optional<RowChange> placed;
   if (!same_directory) placed = rows.front();
   // Between directories, the destination is put first: both names exist for a moment, never neither.

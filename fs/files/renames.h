@@ -37,6 +37,11 @@ class Renames {
     std::string name, new_name;
     Located from, to;
     bool is_last_try = false;
+    bool keeps_identity = false;  // the file is still itself under the new name, and no save of another one
+
+    bool makes_backup() const {
+      return from_directory == to_directory && from.type() == FileType::kRegular && is_backup_name(name, new_name);
+    }
   };
   /// These return whether the name was moved; if not, others have changed a row of it.
   Task<Result<bool>> rename_locked(Ends ends, RenameFlags flags, Caller caller);
@@ -48,6 +53,7 @@ class Renames {
   Task<Result<bool>> move_within_row(Ends ends, PlaceState over);
   std::vector<const Shown*> staying(const Ends& ends) const;
   Task<Result<bool>> move_to_row(Ends ends, PlaceState over, Caller caller);
+  RowChange removal(const Ends& ends);
   /// Removes the old name of a file that has a new one in another directory. Returns false if others have edited the
   /// file meanwhile, and fails with kNotFound if they have removed or moved it.
   Task<Result<bool>> remove_old_name(Ends ends);

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "fs/format/facts.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::fs {
@@ -43,7 +44,7 @@ bool is_private(const DirectoryAttributes& attributes) {
 /// Returns the events of the calls of mkdir(2) from which `version` stems; none if an older release has changed it.
 std::set<EventId> makings_in(const Version& version, const DirectoryAttributes& attributes) {
   std::set<EventId> out;
-  for (const auto& ancestor : version.lineage) out.insert(ancestor.event);
+  for (const auto& ancestor : facts_of(version).recent) out.insert(ancestor.event);
   // Only mkdir(2) sets all attributes at once, in each release.
   const auto set = attributes.mode_set;
   if (out.empty() && set != Hlc{} && attributes.owner_set == set && attributes.mtime_set == set) {
@@ -89,15 +90,15 @@ std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t 
   return out;
 }
 
-std::vector<Ancestor> makings_of(const Row& row) {
+std::vector<EventId> makings_of(const Row& row) {
   std::set<EventId> events;
   for (const auto& version : row.versions) {
     const auto attributes = decode_attributes(version.value);
     if (attributes && !version.tombstone) events.merge(makings_in(version, *attributes));
   }
-  std::vector<Ancestor> out;
+  std::vector<EventId> out;
   for (const auto& event : events) {
-    if (out.size() < kMaxLineage) out.push_back({event, Hlc{}, {}});
+    if (out.size() < kMaxLineage) out.push_back(event);
   }
   return out;
 }

@@ -35,9 +35,8 @@ DirectoryId id_of_new(const NewDirectory& made, std::uint64_t generation);
 /// Returns the ids that an earlier directory of this name and owner may have, the most likely first.
 std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t generation);
 
-/// Returns the lineage for a version of a directory's own row that supersedes all of `row`: the calls of mkdir(2) from
-/// which it stems.
-std::vector<Ancestor> makings_of(const Row& row);
+/// Returns the calls of mkdir(2) from which a version stems that supersedes all of `row`, a directory's own row.
+std::vector<EventId> makings_of(const Row& row);
 /// Gives `merged` the owner and mode of the private versions of `row`, if its versions stem from different calls of
 /// mkdir(2). Of several private ones it gets the rights that all give; if their owners differ, it belongs to root.
 void keep_private(const Row& row, DirectoryAttributes* merged);

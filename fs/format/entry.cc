@@ -22,10 +22,6 @@ Bytes serialize(const google::protobuf::MessageLite& m) {
   return out;
 }
 
-tl::unexpected<Error> too_new(const char* what) {
-  return fail(Errc::kFormat, std::string(what) + " has fields that this version of kinfs does not know: upgrade");
-}
-
 template <std::size_t N>
 bool read_digest(const std::string& in, std::array<std::uint8_t, N>& out) {
   if (in.empty()) return true;
@@ -38,14 +34,6 @@ template <std::size_t N>
 void write_digest(const std::array<std::uint8_t, N>& in, std::string* out) {
   if (in != std::array<std::uint8_t, N>{}) out->assign(in.begin(), in.end());
 }
-
-void write_event(const EventId& in, format::Event& out) {
-  out.set_client(static_cast<std::uint64_t>(in.client));
-  out.set_boot(in.boot);
-  out.set_sequence(in.sequence);
-}
-
-EventId read_event(const format::Event& in) { return {ClientId{in.client()}, in.boot(), in.sequence()}; }
 
 Branch read_branch(const format::Branch& in) {
   return {read_event(in.event()), Hlc{in.hlc()}, in.host(), read_event(in.base()), in.left()};
@@ -315,6 +303,11 @@ Result<Marker> decode_marker(ByteView bytes) {
 }
 
 // --- digests ---
+
+bool has_same_content(const Entry& a, const Entry& b) {
+  return a.type == b.type && a.size == b.size && a.root == b.root && a.content == b.content &&
+         a.unreadable == b.unreadable;
+}
 
 Digest256 content_digest(const Entry& entry) {
   if (entry.unreadable) return sha256(entry.unreadable->value);

@@ -1,6 +1,6 @@
 // The value of a directory's row: the whole file.
 //
-// The bytes are protobuf (format.proto, append-only). Equality and lineage use content_digest(), which leaves the
+// The bytes are protobuf (format.proto, append-only). Equality goes by content_digest(), which leaves the
 // branch out: two hosts that write the same bytes do not conflict.
 #pragma once
 
@@ -47,8 +47,8 @@ struct Branch {
   Hlc hlc;
   std::string host;
   /// The newest ancestor that the branch shared with another one when it was shown; all zero if there was none.
-  /// Lineages are cut. Without `base`, the first event of the other branch could not be found once this lineage no
-  /// longer reaches the fork.
+  /// Without `base`, the first event of the other branch could not be found once Facts::recent of this one no longer
+  /// reaches the fork.
   EventId base{};
   /// The plain name was removed, and the version stayed under its sibling name. It keeps that name, whoever writes
   /// to it.
@@ -122,6 +122,8 @@ Result<Entry> decode_entry(ByteView bytes);
 Result<DirectoryAttributes> decode_attributes(ByteView bytes);
 Result<Marker> decode_marker(ByteView bytes);
 
+/// Whether a reader gets the same from both.
+bool has_same_content(const Entry& a, const Entry& b);
 /// Returns the digest of what a reader of the file sees: type, size, content or root, target. Attributes and the
 /// branch are left out.
 Digest256 content_digest(const Entry& entry);

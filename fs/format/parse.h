@@ -1,4 +1,4 @@
-// Reads protobuf messages. Private to fs/format.
+// Reads and writes protobuf messages. Private to fs/format.
 #pragma once
 
 #include <google/protobuf/message.h>
@@ -6,8 +6,10 @@
 #include <limits>
 #include <string>
 
+#include "fs/format/format.pb.h"
 #include "storage/base/bytes.h"
 #include "storage/base/result.h"
+#include "storage/model/version.h"
 
 namespace kinfs::fs {
 
@@ -25,5 +27,17 @@ Result<void> parse(Message& out, ByteView bytes, const char* what) {
   }
   return {};
 }
+
+inline tl::unexpected<Error> too_new(const char* what) {
+  return fail(Errc::kFormat, std::string(what) + " has fields that this version of kinfs does not know: upgrade");
+}
+
+inline void write_event(const EventId& in, format::Event& out) {
+  out.set_client(static_cast<std::uint64_t>(in.client));
+  out.set_boot(in.boot);
+  out.set_sequence(in.sequence);
+}
+
+inline EventId read_event(const format::Event& in) { return {ClientId{in.client()}, in.boot(), in.sequence()}; }
 
 }  // namespace kinfs::fs

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <limits>
 #include <utility>
+#include "fs/merge/on_top.h"
+#include "fs/merge/parts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -12,21 +14,23 @@ constexpr int kMostMovesFollowed = 16;
 
 bool may_move(const Shown& shown) { return shown.entry.type != FileType::kDirectory && !shown.entry.unreadable; }
 
-std::optional<Shown> find_file(const RowState& row, const Version& like) {
+std::optional<Shown> find_file(const RowState& row, const Facts& like) {
   const auto& names = row.view.names;
-  const auto it = std::find_if(names.begin(), names.end(), [&](const Shown& shown) {
-    return may_move(shown) && is_same_file(shown.version, like);
-  });
+  const auto it = std::find_if(names.begin(), names.end(),
+                               [&](const Shown& shown) { return may_move(shown) && shown.facts.is_same_file(like); });
   return it == names.end() ? std::nullopt : std::optional(*it);
 }
 
-const Version* find_move(const Row& row, const Version& like) {
-  const Version* last = nullptr;
-  for (const auto& version : row.versions) {
-    if (!moved_to(version) || !is_same_file(version, like)) continue;
-    if (last == nullptr || went_at(*last) < went_at(version)) last = &version;
-  }
-  return last;
+/// Whether no writer of `row` has seen the bytes of `file`.
+bool is_unknown_in(const Row& row, const Shown& file) {
+  return std::none_of(row.versions.begin(), row.versions.end(),
+                      [&](const Version& version) { return has_seen_content(facts_of(version), file.facts); });
+}
+
+const Trail* find_move(const View& view, const Facts& like) {
+  const auto it = std::find_if(view.trails.begin(), view.trails.end(),
+                               [&](const Trail& trail) { return trail.facts.is_same_file(like); });
+  return it == view.trails.end() ? nullptr : &*it;
 }
 
 }  // namespace
@@ -37,20 +41,19 @@ bool LateFiles::may_concern(const Row& row) {
 }
 
 /// Returns where the file of `marker` is, or was last.
-Task<Result<LateFiles::End>> LateFiles::follow(Version marker) {
+Task<Result<LateFiles::End>> LateFiles::follow(Facts marker) {
   End end;
   for (int moves = 0;; ++moves) {
-    const auto to = moved_to(marker);
-    end.at = {to->first, to->second};
-    end.clock = std::max(end.clock, went_at(marker));
+    end.at = {marker.place->first, marker.place->second};
+    end.clock = std::max(end.clock, marker.went_at());
     auto row = co_await rows_.row(end.at, Freshness::kNow);
     if (!row) co_return pass(std::move(row));
     end.row = *row;
     end.file = find_file(*end.row, marker);
-    if (end.file) end.clock = std::max(end.clock, placed_at(end.file->version));
-    const auto* next = end.file ? nullptr : find_move(end.row->row, marker);
+    if (end.file) end.clock = std::max(end.clock, end.file->facts.placed);
+    const auto* next = end.file ? nullptr : find_move(end.row->view, marker);
     if (next == nullptr || moves == kMostMovesFollowed) co_return end;
-    marker = *next;
+    marker = next->facts;
   }
 }
 
@@ -62,19 +65,18 @@ Task<bool> LateFiles::mend(RowId at) {
   for (const auto& dot : row->view.hidden) {
     if (const auto* version = row->row.find(dot); version != nullptr && !version->tombstone) all.gone.push_back(dot);
   }
-  std::vector<Version> moves;
-  for (const auto& version : row->row.versions) {
-    if (moved_to(version)) moves.push_back(version);
-  }
+  auto moves = row->view.trails;
   while (!moves.empty()) {
-    std::vector<Version> of_one_file, others;
-    for (auto& move : moves) (is_same_file(move, moves.front()) ? of_one_file : others).push_back(move);
+    std::vector<Trail> of_one_file, others;
+    for (const auto& move : moves)
+      (&move == &moves.front() || move.facts.is_same_file(moves.front().facts) ? of_one_file : others).push_back(move);
+    moves = std::move(others);
+    if (of_one_file.size() == 1 && !find_file(*row, of_one_file.front().facts)) continue;
     auto moved = co_await bring_together(at, row, std::move(of_one_file));
     if (!moved) co_return false;
     all.gone.insert(all.gone.end(), moved->gone.begin(), moved->gone.end());
     std::move(moved->traces.begin(), moved->traces.end(), std::back_inserter(all.traces));
     std::move(moved->copies.begin(), moved->copies.end(), std::back_inserter(all.copies));
-    moves = std::move(others);
   }
   if (all.gone.empty()) co_return true;
   const auto done = co_await remove(at, row, std::move(all));
@@ -84,18 +86,20 @@ Task<bool> LateFiles::mend(RowId at) {
 /// Adds to `out` that `file` goes from `row`, and the marker that it leaves there. A program that moves the file at
 /// this moment is refused by that.
 void LateFiles::leave(const RowPtr& row, const Shown& file, const End& to, Moved* out) {
-  out->gone.insert(out->gone.end(), file.dots.begin(), file.dots.end());
-  for (const auto& version : row->row.versions) {
+  for (const auto& dot : file.dots) {
+    // Another file may stand behind the name too, because it is empty or has the same bytes.
+    const auto facts = facts_of(*row->row.find(dot));
+    if (facts.is_same_file(file.facts) || has_seen_content(facts_of(file.version), facts)) out->gone.push_back(dot);
+  }
+  for (const auto& trail : row->view.trails) {
     // A file that comes back each second must not leave a marker each time.
-    const bool is_earlier = moved_to(version) && has_gone_before(version) && is_same_file(version, file.version);
-    if (is_earlier) out->gone.push_back(version.dot);
+    if (trail.facts.went && trail.facts.is_same_file(file.facts)) out->gone.push_back(trail.dot);
   }
   Marker marker;
   marker.generation = row->view.generation;
-  auto trace = rows_.version(row, out->gone, &file, encode(marker), true);
-  say_went(trace, to.clock);
-  say_place(trace, {to.at.directory, to.at.name});
-  out->traces.push_back(std::move(trace));
+  Step step{.went = to.clock, .place = NamePlace{to.at.directory, to.at.name}};
+  step.outlasts_name = !is_backup_name(file.name, to.at.name);
+  out->traces.push_back(rows_.version(row, out->gone, &file, encode(marker), true, std::move(step)));
 }
 
 /// Removes from row `at` what was copied elsewhere. The copy of what a program has just moved or removed goes.
@@ -111,7 +115,7 @@ Task<Result<Unit>> LateFiles::remove(RowId at, RowPtr row, Moved moved) {
   for (auto& copy : moved.copies) {
     const auto& versions = (*now)->row.versions;
     const bool is_gone = std::any_of(versions.begin(), versions.end(), [&](const Version& version) {
-      return version.tombstone && descends_from(version, copy.of) &&
+      return version.tombstone && facts_of(version).descends_from(copy.of) &&
              moved_to(version) != NamePlace{copy.at.directory, copy.at.name};
     });
     if (is_gone) co_await rows_.undoer().take_back(copy.at.directory, std::move(copy.change));
@@ -119,30 +123,27 @@ Task<Result<Unit>> LateFiles::remove(RowId at, RowPtr row, Moved moved) {
   co_return fail(Errc::kBusy, "a program has changed the file meanwhile");
 }
 
-/// Returns the markers among `moves` that lead from the only file of `row` to its removal. They must go if the file
-/// stays, or its next change would follow them. Each move has its end at the same index of `ends`.
-std::vector<Dot> LateFiles::dead_ends(const RowState& row, const std::vector<Version>& moves,
+/// Returns the markers among `moves` that lead from `file` in `row` to its removal. They must go if the file stays, or
+/// its next change would follow them. Each move has its end at the same index of `ends`.
+std::vector<Dot> LateFiles::dead_ends(const RowState& row, const Shown& file, const std::vector<Trail>& moves,
                                       const std::vector<End>& ends) {
   std::vector<Dot> out;
-  const auto* file = row.view.plain();
-  // A marker may also keep the names of siblings, or the row's generation.
-  if (file == nullptr || row.view.has_siblings() || file->entry.generation < row.view.generation) return out;
+  // A marker may also keep the row's generation, or the names of siblings.
+  if (file.entry.generation < row.view.generation) return out;
   for (std::size_t i = 0; i < moves.size(); ++i) {
-    const bool has_arrived = ends[i].row->row.latest() >= ends[i].clock;
-    const bool leads_away = std::ranges::count(file->leads_away, moves[i].dot) > 0;
-    if (leads_away && has_arrived && !ends[i].file) out.push_back(moves[i].dot);
+    const bool keeps_names = moves[i].lists_siblings && row.view.has_siblings();
+    if (ends[i].is_dead() && file.facts.placed < moves[i].facts.went_at() && !keeps_names) out.push_back(moves[i].dot);
   }
   return out;
 }
 
 /// Brings the file that `moves` took away from row `at` to where it was placed last. Returns what is then to be removed
 /// from `row`.
-Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, std::vector<Version> moves) {
-  const auto marker = *std::max_element(moves.begin(), moves.end(),
-                                        [](const auto& a, const auto& b) { return went_at(a) < went_at(b); });
+Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, std::vector<Trail> moves) {
+  const auto& marker = moves.front().facts;
   std::vector<End> ends;
   for (const auto& move : moves) {
-    auto end = co_await follow(move);
+    auto end = co_await follow(move.facts);
     if (!end) co_return pass(std::move(end));
     ends.push_back(std::move(*end));
   }
@@ -151,10 +152,10 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
   std::vector<Shown> here;
   for (const auto& shown : row->view.names) {
     // A sibling that stayed when the plain name went is a file of its own.
-    if (!may_move(shown) || shown.left || !is_same_file(shown.version, marker)) continue;
+    if (!may_move(shown) || shown.left || !shown.facts.is_same_file(marker)) continue;
     here.push_back(shown);
-    const auto placed = placed_at(shown.version);
-    const bool has_come_back = placed >= went_at(marker);
+    const auto placed = shown.facts.placed;
+    const bool has_come_back = placed >= marker.went_at();
     if (has_come_back || is_somewhere) ends.push_back({at, placed, row, shown});
   }
   // A move wins over a removal somewhere else.
@@ -172,8 +173,12 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
     if (!removed) co_return pass(std::move(removed));
   }
   Moved out;
-  if (last.at == at) {
-    out.gone = dead_ends(*row, moves, ends);
+  // Some programs save by moving the file aside, making a new one, and removing the old one.
+  const bool was_replaced =
+      last.is_dead() && marker.outlasts_name && here.size() < row->view.names.size() &&
+      std::any_of(here.begin(), here.end(), [&](const Shown& file) { return is_unknown_in(last.row->row, file); });
+  if (last.at == at || was_replaced) {
+    if (!here.empty()) out.gone = dead_ends(*row, here.front(), moves, ends);
     co_return out;
   }
   for (const auto& shown : here) {
@@ -198,7 +203,7 @@ Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) 
   Entry entry = file.entry;
   entry.branch.reset();
   entry.generation = there->view.generation;
-  auto version = rows_.version(there, {}, &file, entry);
+  auto version = rows_.version(there, {}, &file, entry, {.placed = end.clock});
   version.host = file.version.host;
   version.time_ns = file.version.time_ns;
   // See what the row would show.
@@ -220,14 +225,13 @@ Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) 
     Entry joined = shown->entry;
     joined.branch = view.has_siblings() ? joined.branch : std::nullopt;
     if (before != &file && attributes_of(before->entry) == attributes_of(joined)) co_return out;  // nothing new
-    auto next = rows_.version(there, dots, before, joined);
+    auto next = rows_.version(there, dots, before, joined, {.merged = &shown->facts, .placed = end.clock});
     next.host = shown->version.host;
     next.time_ns = shown->version.time_ns;
     version = std::move(next);
   }
-  say_placed(version, end.clock);
   auto put = rows_.row_put(there, to.name, dots, std::move(version));
-  out.push_back({to, file.version.event, put});
+  out.push_back({to, file.facts.self, put});
   auto done = co_await rows_.put_row(to.directory, std::move(put));
   if (!done) co_return pass(std::move(done));
   co_return out;

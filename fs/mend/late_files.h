@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 #include "fs/rows/row_client.h"
 
 namespace kinfs::fs {
@@ -28,10 +28,13 @@ class LateFiles {
     Hlc clock;  // when it came there
     RowPtr row;
     std::optional<Shown> file;  // nullopt: it is not there
+
+    /// Whether the file was there, and has been removed.
+    bool is_dead() const { return !file && row->row.latest() >= clock; }
   };
   struct Copy {
     RowId at;
-    EventId of;        // the version that was copied
+    Save of;           // the version that was copied
     RowChange change;  // that has put the copy
   };
   struct Moved {
@@ -39,9 +42,9 @@ class LateFiles {
     std::vector<Version> traces;  // markers that say there where these went
     std::vector<Copy> copies;     // of them
   };
-  Task<Result<Moved>> bring_together(RowId at, RowPtr row, std::vector<Version> moves);
-  Task<Result<End>> follow(Version marker);
-  static std::vector<Dot> dead_ends(const RowState& row, const std::vector<Version>& moves,
+  Task<Result<Moved>> bring_together(RowId at, RowPtr row, std::vector<Trail> moves);
+  Task<Result<End>> follow(Facts marker);
+  static std::vector<Dot> dead_ends(const RowState& row, const Shown& file, const std::vector<Trail>& moves,
                                     const std::vector<End>& ends);
   void leave(const RowPtr& row, const Shown& file, const End& to, Moved* out);
   Task<Result<std::vector<Copy>>> copy(Shown file, End end);

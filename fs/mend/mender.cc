@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "fs/format/facts.h"
 #include "fs/format/keys.h"
-#include "fs/merge/lineage.h"
 #include "fs/merge/on_top.h"
 #include "storage/model/record_codec.h"
 
@@ -14,15 +14,12 @@ namespace {
 constexpr std::size_t kMostAtOnce = 64;
 constexpr std::size_t kItemsAtOnce = 500;
 constexpr std::size_t kMostSettled = 50'000;
+constexpr std::size_t kMostMovedIn = 50'000;
 constexpr int kDeepest = 4096;  // of a path
 constexpr std::int64_t kMostMakingMs = 10'000;
 
 /// When the directory came to the name: 0 if it was made there.
-Hlc moved_at(const Version& version) {
-  if (version.lineage.empty()) return {};
-  const auto& from = version.lineage.front();
-  return from.event == EventId{} ? from.hlc : version.hlc;
-}
+Hlc moved_at(const Facts& name) { return name.origin == Facts::Origin::kContinued ? name.self.hlc : name.placed; }
 
 const Shown* name_of(const RowState& row, const DirectoryId& id) {
   const auto& names = row.view.names;
@@ -36,7 +33,7 @@ const Shown* name_of(const RowState& row, const DirectoryId& id) {
 Hlc removed_at(const RowState& row) {
   Hlc out;
   for (const auto& version : row.row.versions) {
-    if (is_unlinked(version)) out = std::max(out, version.hlc);
+    if (facts_of(version).is_removal) out = std::max(out, version.hlc);
   }
   return out;
 }
@@ -46,11 +43,10 @@ void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, Director
   for (const auto& [at, row] : names) {
     const auto* shown = name_of(*row, id);
     if (shown == nullptr || place.is_at(at.directory, at.name)) continue;
-    const auto clock = moved_at(shown->version);
+    const auto clock = moved_at(shown->facts);
     const auto* now = place.now();
     if (clock == Hlc{} || (now != nullptr && clock <= now->clock)) continue;
-    if (const auto from = place_in(shown->version); from && now == nullptr)
-      place.add({Hlc{}, from->first, from->second});
+    if (const auto& from = shown->facts.place; from && now == nullptr) place.add({Hlc{}, from->first, from->second});
     place.add({clock, at.directory, at.name});
   }
   const auto* now = place.now();
@@ -112,7 +108,8 @@ std::vector<Mender::Named> Mender::directories_in(const Row& row) {
     if (version.tombstone || !may_be_directory(version.value)) continue;
     const auto entry = decode_entry(version.value);
     if (!entry || entry->type != FileType::kDirectory) continue;
-    out.push_back({entry->directory_id, version.event, moved_at(version) != Hlc{}});
+    const auto facts = facts_of(version);
+    out.push_back({entry->directory_id, facts.self, moved_at(facts) != Hlc{}});
   }
   return out;
 }
@@ -121,9 +118,9 @@ std::vector<Mender::Named> Mender::directories_in(const Row& row) {
 std::vector<DirectoryId> Mender::taken_back(const RowId& at, const Row& row) const {
   std::vector<DirectoryId> out;
   for (auto [it, end] = moved_in_.equal_range(RowHash()(at)); it != end; ++it) {
-    const auto is_trace = [event = it->second.event](const Version& version) {
-      const auto events = own_events(version);
-      return std::find(events.begin(), events.end(), event) != events.end();
+    const auto is_trace = [&save = it->second.save](const Version& version) {
+      const auto facts = facts_of(version);
+      return version.event == save.event || (facts.origin == Facts::Origin::kContinued && facts.has_seen(save));
     };
     if (std::none_of(row.versions.begin(), row.versions.end(), is_trace)) out.push_back(it->second.id);
   }
@@ -136,6 +133,13 @@ void Mender::note_moved_in(const RowId& at, const std::vector<Named>& names) {
   for (const auto& one : names) {
     if (one.was_moved) moved_in_.emplace(hash, one);
   }
+  if (moved_in_.size() <= kMostMovedIn) return;
+  std::vector<Hlc> clocks;
+  clocks.reserve(moved_in_.size());
+  for (const auto& [row, one] : moved_in_) clocks.push_back(one.save.hlc);
+  const auto middle = clocks.begin() + std::ssize(clocks) / 2;
+  std::nth_element(clocks.begin(), middle, clocks.end());
+  std::erase_if(moved_in_, [&](const auto& entry) { return entry.second.save.hlc <= *middle; });
 }
 
 /// Whether a name that is made or removed in the directory may change whether the directory is there.
@@ -366,8 +370,7 @@ RowChange Mender::new_name(const DirectoryId& id, const RowId& at, const RowPtr&
   const auto* earlier = name_of(*row, id);
   entry = entry_on_top(std::move(entry), &row->view, earlier);
   const auto dots = superseded_by_write(row->view, earlier);
-  auto version = rows_.version(row, dots, nullptr, entry);
-  version.lineage = {Ancestor{EventId{}, moved, {}}};
+  auto version = rows_.version(row, dots, nullptr, entry, {.kind = Step::Kind::kRenewal, .placed = moved});
   return rows_.row_put(row, at.name, dots, std::move(version));
 }
 

@@ -60,7 +60,7 @@ class Mender {
   /// A version that leads to a directory.
   struct Named {
     DirectoryId id{};
-    EventId event;
+    Save save;
     bool was_moved = false;  // from another name
   };
 
@@ -109,7 +109,8 @@ class Mender {
   std::map<DirectoryId, std::set<RowId>> names_;                // that led to a directory when they were saved
   std::map<DirectoryId, std::pair<Hlc, std::int64_t>> making_;  // directories that programs may be making, since when
   /// Directories by the RowHash of the name that they were moved to. A move may be taken back after the directory's own
-  /// row has learned of it, and then no row says whose name has gone.
+  /// row has learned of it, and then no row says whose name has gone. Only recent moves are taken back, so the older
+  /// half goes when there are too many.
   std::unordered_multimap<std::size_t, Named> moved_in_;
   Schedule<RowId> files_;
   std::unordered_set<DirectoryId, DirectoryHash> settled_;  // that are not of interest; not all of them

@@ -1,9 +1,8 @@
 #include "fs/merge/on_top.h"
 
 #include <algorithm>
-#include <iterator>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -20,14 +19,34 @@ bool keeps_names(const View& before, const View& after) {
 
 }  // namespace
 
+std::vector<Dot> leading_away(const View& view, const Facts& file) {
+  std::vector<Dot> out;
+  for (const auto& trail : view.trails) {
+    if (trail.facts.is_same_file(file) && file.placed < trail.facts.went_at()) out.push_back(trail.dot);
+  }
+  return out;
+}
+
+std::vector<Dot> spent_markers(const View& view, const Facts* file, bool takes_name) {
+  auto dots = view.hidden;
+  std::size_t kept = 0;
+  for (const auto& trail : view.trails) {
+    // A marker that lists siblings would never be forgotten.
+    if (trail.lists_siblings || (file != nullptr && trail.facts.is_same_file(*file))) continue;
+    if ((trail.facts.outlasts_name || !takes_name) && ++kept <= kMostTrails) std::erase(dots, trail.dot);
+  }
+  return dots;
+}
+
 std::vector<Dot> superseded_by_write(const View& view, const Shown* shown) {
   std::vector<Dot> dots;
   if (shown != nullptr) dots = shown->dots;
   const bool siblings = std::any_of(view.names.begin(), view.names.end(), [](const Shown& s) { return !s.plain; });
   if (siblings) return dots;
-  std::copy_if(view.hidden.begin(), view.hidden.end(), std::back_inserter(dots), [&](const Dot& dot) {
-    return shown == nullptr || (dot != shown->of_other_file && std::ranges::count(shown->leads_away, dot) == 0);
-  });
+  const auto spent = spent_markers(view, shown != nullptr ? &shown->facts : nullptr, shown == nullptr);
+  dots.insert(dots.end(), spent.begin(), spent.end());
+  if (shown == nullptr) return dots;
+  for (const auto& dot : leading_away(view, shown->facts)) std::erase(dots, dot);
   return dots;
 }
 

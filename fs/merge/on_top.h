@@ -11,9 +11,18 @@
 
 namespace kinfs::fs {
 
+inline constexpr std::size_t kMostTrails = 16;  // of other files, that stay in one row
+
+/// Returns the markers that say that `file` went elsewhere, the latest first. It is a late edit then, and is to go
+/// there.
+std::vector<Dot> leading_away(const View& view, const Facts& file);
+/// Returns View::hidden without the trails that stay for the late edits of other files than `file`, which may be null.
+/// `takes_name`: a program brings `file` to the name now.
+std::vector<Dot> spent_markers(const View& view, const Facts* file, bool takes_name);
+
 /// Returns the versions that a write to `shown` supersedes: those behind its name. If the row has no siblings, the
-/// write also supersedes the markers of removals, but for Shown::leads_away and of_other_file; otherwise siblings that
-/// stayed on purpose may depend on the markers. A null `shown` means that the name is new.
+/// write also supersedes the spent markers, but for those that lead away; otherwise siblings that stayed on purpose may
+/// depend on the markers. A null `shown` means that the name is new.
 std::vector<Dot> superseded_by_write(const View& view, const Shown* shown);
 
 /// Returns `entry` prepared for a put on top of `shown` in `view`: it keeps the branch if there are siblings, and

@@ -2,10 +2,9 @@
 // over a change of attributes. Pure functions.
 #pragma once
 
-#include <map>
 #include <vector>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 #include "storage/model/version.h"
 
 namespace kinfs::fs {
@@ -15,25 +14,14 @@ struct Part {
   const Version* version;
   Entry entry;
   Digest256 digest;  // of the content
+  Facts facts;
 };
 
-/// Contents of the ancestors of one row's versions, as the versions tell them.
-class KnownContents {
- public:
-  explicit KnownContents(const Row& row);
+/// Whether the writer of `newer`, a version or a marker, had seen the content of `older`.
+bool has_seen_content(const Facts& newer, const Facts& older);
 
-  /// Whether the writer of `newer` has seen the content of `older`, and put other content into its place.
-  bool is_replaced(const Part& older, const Part& newer) const;
-  /// Whether the writer of `marker`, a removal, has seen the content of `part`.
-  bool is_removed(const Part& part, const Version& marker) const;
-
- private:
-  std::vector<EventId> events_of_content(const Part& part) const;
-  std::map<EventId, Digest256> contents_;
-};
-
-/// Returns the entry of `parts`, whose first has the content that counts. Each attribute has the value that it was
-/// given last, of those since the versions have common ancestors. Its times are of versions with that content.
-Entry merge_attributes(const std::vector<const Part*>& parts);
+/// Returns the one version that `parts` stand for. The first has the content that counts. Each attribute has the value
+/// that it was given last, of the changes that not all have seen. The times are of versions with that content.
+Part merge_parts(const std::vector<const Part*>& parts);
 
 }  // namespace kinfs::fs

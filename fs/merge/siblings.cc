@@ -75,7 +75,7 @@ struct Group {
   std::vector<const Part*> members;  // the latest clock first
   std::vector<const Part*> older;    // versions whose content these have replaced: only their attributes count
   std::vector<EventId> events;       // of the members and their ancestors, sorted
-  Branch own;                        // the branch that the lineage alone gives
+  Branch own;                        // the branch that the ancestors alone give
   Branch branch;
   bool left = false;  // see Shown::left
   const Part& latest() const { return *members.front(); }
@@ -114,9 +114,7 @@ std::vector<Group> make_groups(const std::vector<Part>& live) {
       if (class_of[i] != c) continue;
       g.members.push_back(&live[i]);
       g.events.push_back(live[i].version->event);
-      for (const auto& a : live[i].version->lineage) {
-        if (!is_note(a)) g.events.push_back(a.event);
-      }
+      for (const auto& a : live[i].facts.recent) g.events.push_back(a.event);
     }
     if (g.members.empty()) continue;
     std::sort(g.members.begin(), g.members.end(),
@@ -128,22 +126,29 @@ std::vector<Group> make_groups(const std::vector<Part>& live) {
 }
 
 /// Whether `older` has nothing of its own but attributes: its content is replaced in `newer`.
-bool is_part_of(const Group& older, const Group& newer, const KnownContents& known) {
+bool is_part_of(const Group& older, const Group& newer) {
   if (!older.has_parts() || newer.latest().entry.unreadable) return false;
   const auto replaces = [&](const Group& a, const Group& b) {
     return std::any_of(a.members.begin(), a.members.end(), [&](const Part* member) {
       return std::any_of(b.members.begin(), b.members.end(),
-                         [&](const Part* other) { return known.is_replaced(*member, *other); });
+                         [&](const Part* other) { return has_seen_content(other->facts, member->facts); });
     });
   };
   return replaces(older, newer) && !replaces(newer, older);
 }
 
-/// Joins each group with one that has replaced its content, so that no sibling shows a content from before an edit.
-void join_parts(std::vector<Group>& groups, const KnownContents& known) {
+/// Whether `empty` is a new file that nobody has written to, and that was made without knowing of `other`.
+bool gives_way(const Group& empty, const Group& other) {
+  const auto is_blank = [](const Part* part) { return part->facts.is_blank && !part->entry.branch; };
+  return !empty.left && !other.left && other.has_parts() && other.latest().entry.type == FileType::kRegular &&
+         std::all_of(empty.members.begin(), empty.members.end(), is_blank);
+}
+
+/// Joins each group with one behind whose name it `belongs`.
+void join(std::vector<Group>& groups, bool (*belongs)(const Group& one, const Group& other)) {
   for (std::size_t i = 0; i < groups.size();) {
     const auto newer = std::find_if(groups.begin(), groups.end(), [&](const Group& other) {
-      return &other != &groups[i] && is_part_of(groups[i], other, known);
+      return &other != &groups[i] && belongs(groups[i], other);
     });
     if (newer == groups.end()) {
       ++i;
@@ -158,16 +163,16 @@ void join_parts(std::vector<Group>& groups, const KnownContents& known) {
   }
 }
 
-/// Returns the branch of `v`. Its base is the newest ancestor that another branch shares (`shared`). Its first
-/// event is the oldest one after the base that the client of `v` wrote, with no other client's between. So the
-/// first event is the host's own, and stays the same when a third branch appears that shares more of the lineage.
+/// Returns the branch of `part`. Its base is the newest ancestor that another branch shares (`shared`). Its first
+/// event is the oldest one after the base that its client wrote, with no other client's between. So the
+/// first event is the host's own, and stays the same when a third branch appears that shares more of its past.
 template <class Shared>
-Branch walk_back(const Version& v, Shared shared) {
+Branch walk_back(const Part& part, Shared shared) {
+  const auto& v = *part.version;
   Branch out{v.event, v.hlc, v.host, {}};
   bool own = true;
-  for (const auto& a : v.lineage) {
-    if (is_note(a)) continue;
-    if (shared(a.event)) {
+  for (const auto& a : part.facts.recent) {
+    if (shared(a)) {
       out.base = a.event;
       break;
     }
@@ -179,20 +184,21 @@ Branch walk_back(const Version& v, Shared shared) {
   return out;
 }
 
-Branch branch_by_lineage(const Group& g, const std::vector<Group>& groups) {
+Branch branch_by_ancestors(const Group& g, const std::vector<Group>& groups) {
   const Version& v = *g.latest().version;
   if (groups.size() == 1) return {v.event, v.hlc, v.host, {}};
-  const auto shared = [&](const EventId& event) {
+  const auto shared = [&](const Save& save) {
     return std::any_of(groups.begin(), groups.end(), [&](const Group& other) {
       if (&other == &g) return false;
-      return has(other.events, event) || std::any_of(other.members.begin(), other.members.end(), [&](const Part* l) {
-               return l->entry.branch && l->entry.branch->base == event;
+      return has(other.events, save.event) ||
+             std::any_of(other.members.begin(), other.members.end(), [&](const Part* l) {
+               return l->facts.has_seen(save) || (l->entry.branch && l->entry.branch->base == save.event);
              });
     });
   };
-  Branch oldest = walk_back(v, shared);
+  Branch oldest = walk_back(g.latest(), shared);
   for (const Part* member : g.members) {
-    const Branch b = walk_back(*member->version, shared);
+    const Branch b = walk_back(*member, shared);
     if (rank(b) < rank(oldest)) oldest = b;
   }
   return oldest;
@@ -215,11 +221,12 @@ struct Marks {
   }
 };
 
-/// Returns the branch that `v` had when a removal of the plain name left it. The marker has the branch's first
+/// Returns the branch that `part` had when a removal of the plain name left it. The marker has the branch's first
 /// event, whatever else has gone from the row.
-std::optional<Branch> branch_left(const Version& v, const Marks& marks) {
+std::optional<Branch> branch_left(const Part& part, const Marks& marks) {
+  const auto& v = *part.version;
   if (has(marks.left, v.event)) return Branch{v.event, v.hlc, v.host, {}};
-  for (const auto& a : v.lineage) {
+  for (const auto& a : part.facts.recent) {
     if (has(marks.left, a.event)) return Branch{a.event, a.hlc, v.host, {}};
   }
   return std::nullopt;
@@ -229,7 +236,7 @@ bool is_left(const Part& part, const Marks& marks) {
   const auto& written = part.entry.branch;
   if (const auto kept = marks.kept.find(part.version->event); kept != marks.kept.end() && kept->second.left)
     return true;
-  return branch_left(*part.version, marks) || (written && (written->left || has(marks.left, written->event))) ||
+  return branch_left(part, marks) || (written && (written->left || has(marks.left, written->event))) ||
          std::find(marks.left_dots.begin(), marks.left_dots.end(), part.version->dot) != marks.left_dots.end();
 }
 
@@ -243,7 +250,7 @@ void find_left(Group& g, const Marks& marks) {
   g.members.erase(left, g.members.end());
 }
 
-/// Returns the branch that `g` was given, by a marker or by its writers; else the one that its lineage gives. Equal
+/// Returns the branch that `g` was given, by a marker or by its writers; else the one that its ancestors give. Equal
 /// bytes on several branches have the best of them: a copy of a sibling to the plain name keeps that name.
 Branch branch_of(const Group& g, const Marks& marks) {
   if (const auto kept = marks.kept.find(g.latest().version->event); kept != marks.kept.end()) return kept->second;
@@ -255,7 +262,7 @@ Branch branch_of(const Group& g, const Marks& marks) {
   }
   if (given) return *given;
   for (const Part* member : g.members) {
-    if (auto left = branch_left(*member->version, marks)) return *left;
+    if (auto left = branch_left(*member, marks)) return *left;
   }
   return g.own;
 }
@@ -274,7 +281,7 @@ void split_forked(std::vector<Group>& groups) {
     groups[i].branch.hlc = Hlc{std::max<std::uint64_t>(before[i].branch.hlc.value, 1) - 1};
   }
   for (std::size_t i = 0; i < groups.size();
-       ++i) {  // two cut lineages may give one first event; the event of a version is unique
+       ++i) {  // two branches may give one first event; the event of a version is unique
     for (std::size_t j = 0; j < i; ++j) {
       if (groups[i].branch.event != groups[j].branch.event) continue;
       auto& later = rank(*groups[i].latest().version) < rank(*groups[j].latest().version) ? groups[j] : groups[i];
@@ -285,28 +292,28 @@ void split_forked(std::vector<Group>& groups) {
 
 void find_branches(std::vector<Group>& groups, const Marks& marks) {
   for (auto& g : groups) find_left(g, marks);
+  join(groups, gives_way);
   for (auto& g : groups) {
-    g.own = branch_by_lineage(g, groups);
+    g.own = branch_by_ancestors(g, groups);
     g.branch = branch_of(g, marks);
   }
   split_forked(groups);
 }
 
 struct Removal {
-  const Version* version;
+  Facts facts;
   Marker marker;
 };
 
 /// Takes out the groups of which others have removed the content, and which have changed nothing but attributes since.
 /// Their versions go to `hidden`. What a removal left on purpose stays.
-void take_removed(std::vector<Group>& groups, const std::vector<Removal>& removals, const KnownContents& known,
-                  std::vector<Dot>& hidden) {
+void take_removed(std::vector<Group>& groups, const std::vector<Removal>& removals, std::vector<Dot>& hidden) {
   std::erase_if(groups, [&](const Group& g) {
     const auto removes = [&](const Removal& removal) {
       const auto& left = removal.marker.left;
       const auto& left_dots = removal.marker.left_dots;
       return std::all_of(g.members.begin(), g.members.end(), [&](const Part* part) {
-        return known.is_removed(*part, *removal.version) &&
+        return has_seen_content(removal.facts, part->facts) &&
                std::find(left_dots.begin(), left_dots.end(), part->version->dot) == left_dots.end() &&
                std::none_of(left.begin(), left.end(), [&](const EventId& event) { return has(g.events, event); });
       });
@@ -325,7 +332,7 @@ bool beats(const Group& a, const Group& b) {
   }
   // The log has a plain name, and a database program would apply it to any version that it finds there.
   const auto has_log = [](const Group& g) {
-    return std::any_of(g.members.begin(), g.members.end(), [](const Part* m) { return is_logged(*m->version); });
+    return std::any_of(g.members.begin(), g.members.end(), [](const Part* m) { return m->facts.is_logged; });
   };
   if (has_log(a) != has_log(b)) return has_log(a);
   return rank(b.branch) < rank(a.branch);
@@ -340,7 +347,9 @@ std::vector<Shown> show(const std::vector<Group>& groups) {
   for (const auto& g : groups) {
     Shown s;
     s.plain = &g == winner;
-    s.entry = g.has_parts() ? merge_attributes(g.all()) : g.latest().entry;
+    auto merged = g.has_parts() ? merge_parts(g.all()) : g.latest();
+    s.entry = std::move(merged.entry);
+    s.facts = std::move(merged.facts);
     s.version = *g.latest().version;
     s.branch = g.branch;
     s.left = g.left;
@@ -408,40 +417,25 @@ View view_of(const Row& row, std::string_view plain_name) {
       view.hidden.push_back(v.dot);
       view.generation = std::max(view.generation, marker->generation);
       marks.add(*marker);
-      removals.push_back({&v, std::move(*marker)});
+      auto facts = facts_of(v);
+      if (facts.place) view.trails.push_back({v.dot, facts, !marker->left.empty()});
+      if (facts.is_removal) removals.push_back({std::move(facts), std::move(*marker)});
       continue;
     }
     auto entry = decode_entry(v.value);
     if (!entry) entry = unreadable_entry(v);
     view.generation = std::max(view.generation, entry->generation);
     const auto digest = content_digest(*entry);
-    live.push_back({&v, std::move(*entry), digest});
+    live.push_back({&v, std::move(*entry), digest, facts_of(v)});
   }
+  std::sort(view.trails.begin(), view.trails.end(),
+            [](const Trail& a, const Trail& b) { return b.facts.went_at() < a.facts.went_at(); });
   if (live.empty()) return view;
   auto groups = make_groups(live);
-  if (row.versions.size() > 1) {
-    const KnownContents known(row);
-    join_parts(groups, known);
-    take_removed(groups, removals, known, view.hidden);
-  }
+  join(groups, is_part_of);
+  take_removed(groups, removals, view.hidden);
   find_branches(groups, marks);
   view.names = show(groups);
-  std::sort(removals.begin(), removals.end(),
-            [](const Removal& a, const Removal& b) { return went_at(*b.version) < went_at(*a.version); });
-  for (auto& shown : view.names) {
-    for (const auto& removal : removals) {
-      const auto& marker = *removal.version;
-      if (!moved_to(marker)) continue;
-      if (!is_same_file(shown.version, marker)) {
-        // A marker that lists siblings would never be forgotten.
-        const bool may_stay =
-            !view.has_siblings() && shown.entry.type != FileType::kDirectory && removal.marker.left.empty();
-        if (may_stay && !shown.of_other_file) shown.of_other_file = marker.dot;
-      } else if (placed_at(shown.version) < went_at(marker)) {
-        shown.leads_away.push_back(marker.dot);
-      }
-    }
-  }
   name_siblings(view.names, plain_name);
   std::sort(view.names.begin(), view.names.end(),
             [](const Shown& a, const Shown& b) { return a.plain != b.plain ? a.plain : a.name < b.name; });
@@ -450,8 +444,8 @@ View view_of(const Row& row, std::string_view plain_name) {
 
 bool is_same_thing(const Shown& now, const Shown& before) {
   const auto is_directory = [](const Entry& entry) { return entry.type == FileType::kDirectory && !entry.unreadable; };
-  if (is_same_file(now.version, before.version)) return true;
-  return is_name_by_mender(now.version) && is_directory(now.entry) && is_directory(before.entry) &&
+  if (now.facts.is_same_file(before.facts)) return true;
+  return now.facts.origin == Facts::Origin::kRenewed && is_directory(now.entry) && is_directory(before.entry) &&
          now.entry.directory_id == before.entry.directory_id;
 }
 

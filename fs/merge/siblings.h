@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "fs/format/entry.h"
+#include "fs/format/facts.h"
 #include "storage/model/version.h"
 
 namespace kinfs::fs {
@@ -23,25 +23,28 @@ struct Shown {
   bool plain = false;         // the row's own name
   Entry entry;                // of `version`
   Version version;            // the version with the greatest clock among those behind this name
+  Facts facts;                // of `version`, with all that the others behind this name have seen and changed
   Branch branch;              // the branch that the version continues
   bool left = false;          // the plain name was removed, and this version stayed under its sibling name
   bool keeps_number = false;  // the oldest branch of a file keeps the file's undiverged node id
   std::vector<Dot> dots;      // all versions behind this name; a write on top of it supersedes them
-  /// Markers that say that the file went elsewhere, the latest first. A write on top leaves them: it is to go there
-  /// too.
-  std::vector<Dot> leads_away;
-  /// The latest marker that says where another file of this name went. A write or a removal leaves it to the late edits
-  /// of that file. Only a file without siblings has one.
-  std::optional<Dot> of_other_file;
 };
 
 /// Whether `now` is still the file or directory of `before`, also if a mender has put its name anew. A directory that a
 /// program has made again is another one, although it has the same id.
 bool is_same_thing(const Shown& now, const Shown& before);
 
+/// A marker that says where a file of this name went.
+struct Trail {
+  Dot dot;
+  Facts facts;
+  bool lists_siblings = false;
+};
+
 struct View {
   std::vector<Shown> names;      // the plain name first, if the row shows it; then the siblings by name
   std::vector<Dot> hidden;       // markers of removals, and versions that they have removed; see superseded_by_write
+  std::vector<Trail> trails;     // among `hidden`, the latest first
   std::uint64_t generation = 0;  // the greatest directory generation in any version or marker
   bool has_siblings() const { return names.size() > 1 || (names.size() == 1 && !names[0].plain); }
   const Shown* plain() const { return !names.empty() && names[0].plain ? &names[0] : nullptr; }

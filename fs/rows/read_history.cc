@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -49,10 +49,11 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
     if (result.added[i] == Dot{}) continue;  // a retry of what has been superseded since
     const auto& added = put.add.at(i);
     if (only_keeps_names(added)) continue;
+    const auto facts = facts_of(added);
     for (auto& open : it->second.all) {
       // A change of mode, say, may stand on what another host has saved since.
-      const bool upon =
-          is_first(added) || open.knows(added.lineage.front().event) || (open.removed && takes_plain_name(added));
+      const bool upon = facts.origin != Facts::Origin::kContinued || open.knows(facts.recent.front().event) ||
+                        (open.removed && takes_plain_name(added));
       std::erase_if(open.own, [&](const auto& own) { return !contains(result.live, own.first); });
       if (added.tombstone && open.name == id.name) {
         open.removed = true;

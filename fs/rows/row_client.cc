@@ -5,13 +5,30 @@
 #include <memory>
 #include <utility>
 
+#include "fs/format/facts.h"
 #include "fs/format/keys.h"
-#include "fs/merge/lineage.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/undo.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
+namespace {
+
+/// Returns Step::marker among the versions `dots` of `row`; null if there is none.
+const Version* marker_below(const Row& row, const std::vector<Dot>& dots, const Step& step) {
+  const bool is_made = step.parent == nullptr && step.kind == Step::Kind::kWrite;
+  if (step.after == nullptr || (!is_made && step.kind != Step::Kind::kMoveHere)) return nullptr;
+  const Version* out = nullptr;
+  for (const auto& dot : dots) {
+    const auto* old = row.find(dot);
+    if (old == nullptr || !old->tombstone || (out != nullptr && old->hlc < out->hlc)) continue;
+    const auto facts = facts_of(*old);
+    if ((facts.is_removal && is_made) || (facts.is_backup && step.after->type == FileType::kRegular)) out = old;
+  }
+  return out;
+}
+
+}  // namespace
 
 // --- reading ---
 
@@ -157,10 +174,10 @@ RowChange RowClient::keeping_names(RowChange change) {
 }
 
 Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, Bytes value,
-                           bool tombstone) {
+                           bool tombstone, Step step) {
   Version v;
   v.event = client_.next_event();
-  v.hlc = client_.next_hlc();
+  v.hlc = std::max(client_.next_hlc(), Hlc{step.later_than.value + 1});
   for (const auto& dot : dots) {
     const auto* old = shown ? shown->row.find(dot) : nullptr;
     if (old != nullptr && old->hlc >= v.hlc) v.hlc = Hlc{old->hlc.value + 1};
@@ -171,25 +188,25 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
   v.tombstone = tombstone;
   v.value = std::move(value);
   if (parent != nullptr) {
-    v.lineage = lineage_over(parent->version, root_of(parent->entry, nullptr));
-    return v;
+    step.parent = &parent->version;
+    step.before = &parent->entry;
+    step.past = &parent->facts;
   }
-  for (const auto& dot : dots) {
-    const auto* old = shown ? shown->row.find(dot) : nullptr;
-    if (old != nullptr && is_unlinked(*old) && !tombstone) say_made_over(v, *old);
-  }
+  if (shown) step.marker = marker_below(shown->row, dots, step);
+  facts_.write(step, client_.format_level(), &v);
   return v;
 }
 
-Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, const Entry& entry) {
-  auto out = version(shown, dots, parent, encode(entry), false);
+Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, const Entry& entry,
+                           Step step) {
+  step.after = &entry;
+  auto out = version(shown, dots, parent, encode(entry), false, std::move(step));
   out.tree = tree_of(entry);
-  if (parent != nullptr) out.lineage.front().root = root_of(parent->entry, &entry);
   return out;
 }
 
 RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const Shown& what,
-                             const std::optional<RowId>& to) {
+                             const std::optional<RowId>& to, Step step) {
   const auto& view = shown->view;
   auto dots = what.dots;
   if (!what.plain) {
@@ -199,16 +216,17 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
     marker.generation = view.generation;
     return keeping_names(row_put(shown, name, dots, version(shown, dots, &what, encode(marker), true)));
   }
-  // A late edit that moves leaves what says where its file went last: a mender brings both together.
-  const auto stays = to && !what.leads_away.empty() ? what.leads_away.front() : Dot{};
-  std::copy_if(view.hidden.begin(), view.hidden.end(), std::back_inserter(dots),
-               [&](const Dot& dot) { return dot != stays && dot != what.of_other_file; });
-  auto marker = version(shown, dots, &what, encode(marker_for(view, &what)), true);  // names the siblings that stay
+  const auto spent = spent_markers(view, &what.facts, /*takes_name=*/false);
+  dots.insert(dots.end(), spent.begin(), spent.end());
+  // When a late edit is renamed, keep the newest move marker, so that a mender brings both together.
+  if (const auto away = leading_away(view, what.facts); to && !away.empty()) std::erase(dots, away.front());
   if (to) {
-    say_place(marker, {to->directory, to->name});
+    step.place = {to->directory, to->name};
   } else {
-    say_unlinked(marker);
+    step.kind = Step::Kind::kRemoval;
   }
+  // The marker names the siblings that stay.
+  auto marker = version(shown, dots, &what, encode(marker_for(view, &what)), true, std::move(step));
   return keeping_names(row_put(shown, name, dots, std::move(marker)));
 }
 
@@ -236,7 +254,7 @@ Task<Result<std::vector<RowPtr>>> RowClient::put_over_known(DirectoryId id, std:
     const bool is_here = is_there(row, now->row);
     is_anywhere |= is_here;
     // A removal stands beside whatever others have made of the name.
-    was_put |= (is_here && is_unlinked(row.put.add.front())) || is_continued(row, now->row, {});
+    was_put |= (is_here && facts_of(row.put.add.front()).is_removal) || is_continued(row, now->row, {});
   }
   if (!is_anywhere) co_return std::move(done->states);
   if (was_put) co_return std::vector<RowPtr>(rows.size());
@@ -360,8 +378,7 @@ Task<Result<bool>> RowClient::put_place(DirectoryId id, PlaceState before, Direc
   shown->row = std::move(before.row);
   std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
-  auto next = version(shown, dots, nullptr, encode(place), false);
-  next.lineage = {Ancestor{EventId{}, Hlc{}, "."}};  // no name in the directory changes: see stat_of()
+  auto next = version(shown, dots, nullptr, encode(place), false, {.kind = Step::Kind::kNoName});
   RowPut put;
   put.sort_key = place_key();
   put.base = superseding(shown->row, dots);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "client/client.h"
+#include "fs/format/step.h"
 #include "fs/rows/page_guess.h"
 #include "fs/rows/read_history.h"
 #include "fs/rows/row_cache.h"
@@ -61,10 +62,12 @@ class RowClient {
                     std::optional<Version> add) const;
   /// Returns `change`, with a marker as its last version if siblings would get other names without one.
   RowChange keeping_names(RowChange change);
-  /// A version with a new event and a clock beyond all of `dots` of `shown`. `parent`: what it was made from, for its
-  /// lineage; may be null.
-  Version version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, Bytes value, bool tombstone);
-  Version version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, const Entry& entry);
+  /// A version with a new event and a clock beyond all of `dots` of `shown`. `parent`: what it was made from; may be
+  /// null. The pointers of `step` are filled in here, but for Step::merged.
+  Version version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, Bytes value, bool tombstone,
+                  Step step = {});
+  Version version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, const Entry& entry,
+                  Step step = {});
   /// One batch. The states that the rows have now, in the order of `rows`; null for one that must be fetched anew,
   /// because versions live there that are not known here.
   Task<Result<std::vector<RowPtr>>> put(DirectoryId id, std::vector<RowChange> rows, bool sync);
@@ -95,7 +98,9 @@ class RowClient {
   /// Does the same, but returns false and does nothing if others have said more.
   Task<Result<bool>> put_place_over_known(DirectoryId id, PlaceState before, DirectoryPlace place);
   /// Removes `what`, which `shown` shows, from its row. `to`: the row to which it moves; nullopt: it is gone.
-  RowChange removal(const RowPtr& shown, const std::string& name, const Shown& what, const std::optional<RowId>& to);
+  /// `step` says more about a move.
+  RowChange removal(const RowPtr& shown, const std::string& name, const Shown& what, const std::optional<RowId>& to,
+                    Step step = {});
   /// With `always`, every put returns once it is on disk at W.
   void sync_always(bool always) { syncs_always_ = always; }
 
@@ -117,6 +122,7 @@ class RowClient {
   Env& env_;
   VolumeId volume_;
   RowCache cache_;
+  FactWriter facts_;
   RowLocks locks_;
   ReadHistory history_;
   PageGuess pages_;

@@ -2,10 +2,14 @@
 
 #include <algorithm>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 
 namespace kinfs::fs {
 namespace {
+
+bool descends_from(const Version& version, const Version& older) {
+  return facts_of(version).descends_from(facts_of(older).self);
+}
 
 bool is_put(const RowChange& change, const Version& version) {
   const auto& add = change.put.add;
@@ -15,7 +19,7 @@ bool is_put(const RowChange& change, const Version& version) {
 bool is_made_from_put(const RowChange& change, const Version& version) {
   const auto& add = change.put.add;
   return !is_put(change, version) &&
-         std::any_of(add.begin(), add.end(), [&](const Version& added) { return descends_from(version, added.event); });
+         std::any_of(add.begin(), add.end(), [&](const Version& added) { return descends_from(version, added); });
 }
 
 }  // namespace
@@ -29,8 +33,8 @@ Undo undo_of(const RowChange& change, const Row& now) {
   // elsewhere may take its copy back at this moment, because of the put.
   const auto is_replaced = [&](const Version& old) {
     return std::any_of(now.versions.begin(), now.versions.end(), [&](const Version& version) {
-      return descends_from(version, old.event) && !is_put(change, version) && !is_made_from_put(change, version) &&
-             !(version.tombstone && has_gone_before(version));
+      return descends_from(version, old) && !is_put(change, version) && !is_made_from_put(change, version) &&
+             !facts_of(version).went;
     });
   };
   const auto& base = change.put.base;
@@ -39,24 +43,15 @@ Undo undo_of(const RowChange& change, const Row& now) {
     const bool is_replaced_here = base.context.covers(version.dot) && base.find(version.dot) == nullptr;
     if (!is_replaced_here || is_replaced(version)) continue;
     undo.gone.push_back(version.dot);
-    undo.again.push_back(version);
-    const auto entry = decode_entry(version.value);
-    if (version.tombstone || !entry) continue;
     // It comes back as a new file if versions that stay would hide it otherwise, or it would hide them. A marker that
     // it was moved does not: menders go by that, and bring the file to where it is now.
     const bool is_apart = now.find(version.dot) == nullptr &&
                           std::any_of(now.versions.begin(), now.versions.end(), [&](const Version& other) {
                             if (is_put(change, other)) return false;
-                            const bool hides = descends_from(other, version.event) && !moved_to(other);
-                            return hides || (!other.tombstone && is_same_file(other, version));
+                            const bool hides = descends_from(other, version) && !moved_to(other);
+                            return hides || (!other.tombstone && facts_of(other).is_same_file(facts_of(version)));
                           });
-    auto& again = undo.again.back();
-    again.lineage.clear();
-    if (is_apart) continue;
-    again.lineage = lineage_over(version, root_of(*entry, &*entry));
-    for (const auto& added : change.put.add) {
-      if (!only_keeps_names(added)) say_back(again, added);
-    }
+    undo.again.push_back({version, is_apart});
   }
   return undo;
 }
@@ -66,10 +61,11 @@ bool is_there(const RowChange& change, const Row& now) {
                      [&](const Version& version) { return is_put(change, version); });
 }
 
-bool is_continued(const RowChange& change, const Row& now, const std::vector<EventId>& undone) {
+bool is_continued(const RowChange& change, const Row& now, const std::vector<Version>& undone) {
   const auto is_by_undo = [&](const Version& version) {
-    return std::any_of(undone.begin(), undone.end(),
-                       [&](const EventId& event) { return version.event == event || descends_from(version, event); });
+    return std::any_of(undone.begin(), undone.end(), [&](const Version& back) {
+      return version.event == back.event || descends_from(version, back);
+    });
   };
   return std::any_of(now.versions.begin(), now.versions.end(),
                      [&](const Version& version) { return is_made_from_put(change, version) && !is_by_undo(version); });

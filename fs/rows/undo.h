@@ -9,9 +9,12 @@ namespace kinfs::fs {
 
 struct Undo {
   std::vector<Dot> gone;
-  /// Versions that the put had replaced, unless others have replaced them too. They still have their former events and
-  /// clocks.
-  std::vector<Version> again;
+  /// A version that the put had replaced, and that no other one has replaced too.
+  struct Again {
+    Version version;
+    bool is_apart = false;  // it comes back as a new file
+  };
+  std::vector<Again> again;
 };
 /// `now`: the row as it is.
 Undo undo_of(const RowChange& change, const Row& now);
@@ -20,7 +23,7 @@ Undo undo_of(const RowChange& change, const Row& now);
 bool is_there(const RowChange& change, const Row& now);
 
 /// Whether somebody has made a version of `now` from one that `change` puts: then it was put, and stays. `undone`: the
-/// events of versions that were put anew; these do not count.
-bool is_continued(const RowChange& change, const Row& now, const std::vector<EventId>& undone);
+/// versions that were put anew; these do not count.
+bool is_continued(const RowChange& change, const Row& now, const std::vector<Version>& undone);
 
 }  // namespace kinfs::fs

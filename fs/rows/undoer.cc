@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "fs/format/facts.h"
 #include "fs/format/keys.h"
-#include "fs/merge/lineage.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/row_client.h"
 #include "fs/rows/undo.h"
@@ -31,6 +31,24 @@ Task<bool> Undoer::take_back(Owed owed) {
   co_return settled != Settled::kStays;
 }
 
+Version Undoer::bring_back(const Undo::Again& again, const RowChange& change) {
+  auto old = again.version;
+  const auto entry = decode_entry(old.value);
+  if (old.tombstone || !entry) {
+    put_anew(client_.next_event(), std::max(client_.next_hlc(), Hlc{old.hlc.value + 1}), &old);
+    return old;
+  }
+  const Shown parent{.entry = *entry, .version = old, .facts = facts_of(old)};
+  Step step{.later_than = old.hlc};
+  for (const auto& added : change.put.add) {
+    if (!again.is_apart && !only_keeps_names(added)) step.undone.push_back(facts_of(added).self);
+  }
+  auto out = rows_.version(nullptr, {}, again.is_apart ? nullptr : &parent, *entry, std::move(step));
+  out.host = old.host;
+  out.time_ns = old.time_ns;
+  return out;
+}
+
 Task<Undoer::Settled> Undoer::settle(Owed* owed) {
   const auto& change = owed->change;
   const std::string name(name_of(change.put.sort_key));
@@ -38,27 +56,29 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
     RowId row_id{owed->directory, name};
     auto now = co_await rows_.row(std::move(row_id), Freshness::kRecent);
     if (!now) co_return Settled::kNotYet;
-    std::vector<EventId> undone;
-    for (const auto& [old, event] : owed->events) undone.push_back(event);
+    std::vector<Version> undone;
+    undone.reserve(owed->anew.size());
+    for (const auto& [old, version] : owed->anew) undone.push_back(version);
     if (!owed->always && is_continued(change, (*now)->row, undone)) co_return Settled::kStays;
     auto undo = undo_of(change, (*now)->row);
     const bool has_siblings = change.before && change.before->view.has_siblings();
     if (has_siblings) {  // the new marker for names takes the place of those that the put had seen
-      std::erase_if(undo.again, only_keeps_names);
+      std::erase_if(undo.again, [](const Undo::Again& again) { return only_keeps_names(again.version); });
       const auto earlier = markers_of_names(change.before->row, change.before->view);
       undo.gone.insert(undo.gone.end(), earlier.begin(), earlier.end());
     }
     auto back = rows_.row_put(*now, name, undo.gone, std::nullopt);
-    for (auto& version : undo.again) {
-      const auto [event, is_new] = owed->events.try_emplace(version.event);
-      if (is_new) event->second = client_.next_event();
-      version.event = event->second;
-      version.dot = {};
-      version.hlc = std::max(client_.next_hlc(), Hlc{version.hlc.value + 1});
+    for (const auto& again : undo.again) {
+      auto version = bring_back(again, change);
+      const auto first = owed->anew.find(again.version.event);
+      put_anew(first == owed->anew.end() ? version.event : first->second.event, version.hlc, &version);
+      owed->anew.insert_or_assign(again.version.event, version);
+      back.put.add.push_back(std::move(version));
     }
-    back.put.add = std::move(undo.again);
     if (has_siblings) {
-      const auto names = marker_of_names(change.before->view, owed->events);
+      std::map<EventId, EventId> events;
+      for (const auto& [old, version] : owed->anew) events[old] = version.event;
+      const auto names = marker_of_names(change.before->view, events);
       if (!owed->marker) owed->marker = rows_.version(nullptr, {}, nullptr, encode(names), true);
       back.put.add.push_back(*owed->marker);
     }

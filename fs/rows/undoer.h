@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "client/client.h"
-#include "fs/rows/row_state.h"
+#include "fs/rows/undo.h"
 
 namespace kinfs::fs {
 
@@ -37,12 +37,13 @@ class Undoer {
     DirectoryId directory{};
     RowChange change;
     bool always = false;
-    std::map<EventId, EventId> events;  // of what it had replaced, and of what puts that anew: a repeat has the same
+    std::map<EventId, Version> anew;    // by the events of what it had replaced: a repeat has the same events
     std::optional<Version> marker;      // that keeps the names of siblings: a repeat has the same
   };
   enum class Settled : std::uint8_t { kTakenBack, kStays, kNotYet };
   Task<bool> take_back(Owed owed);
   Task<Settled> settle(Owed* owed);
+  Version bring_back(const Undo::Again& again, const RowChange& change);
 
   Client& client_;
   RowClient& rows_;

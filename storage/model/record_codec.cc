@@ -96,6 +96,8 @@ void to_proto(const Version& v, record::Version& out) {
     p.set_root(a.root);
   }
   out.set_value(v.value);
+  if (!v.facts.empty()) out.set_facts(v.facts);
+  if (v.name_made) out.set_name_made(v.name_made->value);
   if (v.tree) to_proto(*v.tree, *out.mutable_tree());
 }
 
@@ -109,7 +111,10 @@ Result<Version> from_proto(record::Version& in) {
   if (in.lineage_size() > static_cast<int>(kMaxLineage)) {
     return corrupt(fmt::format("a version has {} ancestors, over {}", in.lineage_size(), kMaxLineage));
   }
+  if (in.facts().size() > kMaxFactsBytes) return corrupt("a version's facts are over 64 KiB");
   Version v;
+  v.facts = in.facts();
+  if (in.has_name_made()) v.name_made = Hlc{in.name_made()};
   v.dot = {NodeId{in.dot_node()}, in.dot_counter()};
   v.event = {ClientId{in.client()}, in.boot(), in.sequence()};
   v.hlc.value = in.hlc();
@@ -208,6 +213,7 @@ Result<void> check_row(const Row& row) {
       return fail(Errc::kTooLarge, fmt::format("a value of {} bytes is over {}", v.value.size(), kMaxValueBytes));
     }
     if (v.host.size() > kMaxHostBytes) return fail(Errc::kNameTooLong, "a host name is over 255 bytes");
+    if (v.facts.size() > kMaxFactsBytes) return fail(Errc::kInvalid, "a version's facts are over 64 KiB");
     if (v.lineage.size() > kMaxLineage) return fail(Errc::kInvalid, "a version has more than 16 ancestors");
     for (const Ancestor& a : v.lineage) {
       if (a.root.size() > kMaxRootBytes) return fail(Errc::kInvalid, "an ancestor's root is over 64 bytes");
@@ -572,14 +578,18 @@ Result<PartitionStat> decode_stat(ByteView bytes) {
   return PartitionStat{{read_be64(bytes, 0)}, static_cast<std::int64_t>(read_be64(bytes, 8))};
 }
 
-PartitionStat stat_of(const Version& version) {
+std::optional<Hlc> name_made_of(const Version& version) {
   const auto& lineage = version.lineage;
-  if (version.tombstone || lineage.empty() || lineage.front().root.empty()) return {version.hlc, version.time_ns};
-  if (lineage.size() == kMaxLineage) return {};  // it was cut: the first one is not here
-  // The ancestor's clock tells its time roughly. A host that has seen the ancestor itself knows better, and wins.
-  const Hlc first = lineage.back().hlc;
+  if (version.tombstone || lineage.empty() || lineage.front().root.empty()) return version.name_made;
+  return lineage.size() == kMaxLineage ? Hlc{} : lineage.back().hlc;  // a lineage that was cut lacks the first one
+}
+
+PartitionStat stat_of(const Version& version) {
+  const auto made = name_made_of(version);
+  if (!made) return {version.hlc, version.time_ns};
+  // The clock tells the time roughly. A host that has seen the first version itself knows better, and wins.
   constexpr std::int64_t kNsPerMs = 1'000'000;
-  return {{first.value - std::min<std::uint64_t>(first.value, 1)}, first.physical_ms() * kNsPerMs};
+  return {{made->value - std::min<std::uint64_t>(made->value, 1)}, made->physical_ms() * kNsPerMs};
 }
 
 PartitionStat stat_of(const Row& row) {
@@ -591,7 +601,7 @@ PartitionStat stat_of(const Row& row) {
 std::size_t scan_weight(ByteView sort_key, const Row& row) {
   std::size_t bytes = sort_key.size() + 24 * row.context.nodes().size() + 32 * row.context.clients().size();
   for (const Version& v : row.versions) {
-    bytes += 64 + v.host.size() + v.value.size();
+    bytes += 64 + v.host.size() + v.value.size() + v.facts.size();
     for (const Ancestor& a : v.lineage) bytes += 32 + a.root.size();
   }
   return bytes;

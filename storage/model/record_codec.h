@@ -64,9 +64,10 @@ Result<BlockLocation> decode_location(ByteView bytes);
 /// 16 bytes.
 Bytes encode_stat(const PartitionStat& stat);
 Result<PartitionStat> decode_stat(ByteView bytes);
-/// Returns the latest change of a name that `version` tells of. The version itself is that change if it removes the
-/// file, has no ancestor, or came from another name: then its newest ancestor has an empty root. Any other version was
-/// saved over the same name, and the result is about its oldest ancestor; empty if the lineage was cut.
+/// Returns Version::name_made, also for a version of format level 0. Such a version changes a name if it removes the
+/// file, has no ancestor, or came from another name: then its newest ancestor has an empty root.
+std::optional<Hlc> name_made_of(const Version& version);
+/// Returns the latest change of a name that `version` tells of: the version itself, or the making of its name.
 PartitionStat stat_of(const Version& version);
 /// Returns the latest stat of the row's versions.
 PartitionStat stat_of(const Row& row);

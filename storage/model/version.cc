@@ -57,6 +57,8 @@ Digest256 Version::digest() const {
   }
   w.bytes(value);
   if (tree) w.bytes(tree->file_id).u64(tree->level).bytes(bytes_view(tree->root));
+  if (!facts.empty()) w.bytes("facts").bytes(facts);
+  if (name_made) w.bytes("name").u64(name_made->value);
   return sha256(w.out());
 }
 

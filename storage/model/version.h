@@ -61,6 +61,7 @@ struct Ancestor {
 };
 
 inline constexpr std::size_t kMaxLineage = 16;
+inline constexpr std::size_t kMaxFactsBytes = 64 << 10;
 
 /// Content stored in blocks: a hash tree whose root, nodes and leaves are all blocks. A node is the concatenation
 /// of its children's hashes: a hole is all zeros, and holes at the end are left out.
@@ -85,6 +86,12 @@ struct Version {
   std::vector<Ancestor> lineage;  // newest first, at most kMaxLineage
   Bytes value;
   std::optional<BlockTree> tree = {};  // the blocks that `value` refers to: they are kept while the version lives
+  // From format level 1 on, the file layer sets these two instead of the lineage.
+  Bytes facts = {};                   // at most kMaxFactsBytes; only fs/format looks into them
+  std::optional<Hlc> name_made = {};  // set if the version changes no name: when its name was made; 0: unknown
+
+  /// Whether the version says anything of those before it.
+  bool tells_past() const { return !lineage.empty() || !facts.empty(); }
 
   bool operator==(const Version&) const = default;
   /// Returns the digest of the canonical encoding of every field but the dot. Copies of one event have equal

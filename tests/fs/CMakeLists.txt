@@ -9,11 +9,14 @@ add_executable(filesystem_test fake_client.cc filesystem_test.cc filesystem_sibl
                filesystem_elsewhere_test.cc filesystem_race_test.cc filesystem_times_test.cc filesystem_outage_test.cc
                filesystem_parts_test.cc follower_test.cc late_files_test.cc mender_test.cc undo_test.cc
                sibling_names_test.cc replacing_test.cc
-               writers_test.cc private_folders_test.cc)
+               writers_test.cc private_folders_test.cc facts_test.cc)
 target_link_libraries(filesystem_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(filesystem_test TEST_FILTER -All/Seeds* PROPERTIES TIMEOUT 120)
 add_test(NAME filesystem_seeds COMMAND filesystem_test --gtest_filter=All/Seeds* --gtest_brief=1)
 set_tests_properties(filesystem_seeds PROPERTIES TIMEOUT 300 PROCESSORS 4 LABELS unit)
+add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_filter=-All/Seeds*:LongApart.* --gtest_brief=1)
+set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
+                     ENVIRONMENT KINFS_TEST_LEVEL_0=1)
 
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.
 add_executable(mount_fake EXCLUDE_FROM_ALL fake_client.cc mount_fake.cc)

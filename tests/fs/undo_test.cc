@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "fs/merge/lineage.h"
+#include "fs/format/facts.h"
 #include "mount_fixture.h"
 
 namespace kinfs::fs::test {
@@ -84,14 +84,13 @@ TEST_F(Undone, AFileThatAMenderHasTakenAwayComesBack) {
   const auto change = removal();
   const auto now = row();
   const auto& file = now->view.names.front();
-  auto trace = rows.version(now, file.dots, &file, encode(Marker()), true);
-  say_went(trace, file.version.hlc);
-  say_place(trace, {root_directory(), "g"});
+  auto trace = rows.version(now, file.dots, &file, encode(Marker()), true,
+                            {.went = file.version.hlc, .place = NamePlace{root_directory(), "g"}});
   MUST(cluster.wait(rows.put_row(root_directory(), rows.row_put(now, "f", file.dots, std::move(trace)))));
   const auto undo = undo_of(change, row()->row);
   ASSERT_EQ(undo.again.size(), 1u);
-  EXPECT_EQ(undo.again.front().value, file.version.value);
-  EXPECT_TRUE(is_same_file(undo.again.front(), file.version));
+  EXPECT_EQ(undo.again.front().version.value, file.version.value);
+  EXPECT_FALSE(undo.again.front().is_apart);
 }
 
 }  // namespace

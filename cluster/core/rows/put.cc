@@ -250,7 +250,7 @@ std::size_t count_live(const std::vector<Version>& versions) {
 /// Counts the removals in `stored` that `put` goes over. A mount that takes back a move puts the file in their place.
 std::size_t count_taken_back(const Row& stored, const RowPut& put) {
   return static_cast<std::size_t>(std::ranges::count_if(stored.versions, [&](const Version& v) {
-    return v.tombstone && !v.lineage.empty() && put.base.context.covers(v.dot) && put.base.find(v.dot) == nullptr;
+    return v.tombstone && v.tells_past() && put.base.context.covers(v.dot) && put.base.find(v.dot) == nullptr;
   }));
 }
 

@@ -1,0 +1,151 @@
+#include "fs/format/step.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "fs/format/lineage.h"
+#include "storage/model/record_codec.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr std::size_t kRunsRemembered = 16'384;
+
+void add_newest(const Save& save, std::vector<Save>* saves) {
+  saves->insert(saves->begin(), save);
+  saves->resize(std::min(saves->size(), kMaxLineage));
+}
+
+/// Returns the facts that each version inherits from the one before.
+Facts inherited(const Facts& past) {
+  Facts out;
+  out.origin = Facts::Origin::kContinued;
+  out.identity = past.identity;
+  out.see(past);
+  out.recent = past.recent;
+  add_newest(past.self, &out.recent);
+  out.changed = past.changed;
+  out.placed = past.placed;
+  out.has_backups = past.has_backups;
+  return out;
+}
+
+/// Returns the facts of a file that takes the place of a marker. An identity that is left empty is that of a new file.
+Facts over_marker(const Facts& marker) {
+  auto out = inherited(marker);
+  out.has_backups |= marker.is_backup;
+  if (!marker.is_removal) return out;
+  out.origin = Facts::Origin::kNew;
+  out.identity.clear();
+  out.placed = {};
+  return out;
+}
+
+Facts over_parent(const Step& step, Hlc now) {
+  const auto& past = *step.past;
+  auto out = inherited(past);
+  if (step.merged != nullptr) {
+    out.see(*step.merged);
+    out.changed = step.merged->changed;
+  }
+  if (step.after == nullptr || has_same_content(*step.before, *step.after)) {
+    out.content = past.content;
+    out.undone = past.undone;
+    out.is_blank = past.is_blank && step.kind == Step::Kind::kWrite;
+  }
+  out.is_backup = past.is_backup && step.after != nullptr && step.kind == Step::Kind::kWrite;
+  if (step.after == nullptr && step.before->type == FileType::kDirectory)
+    out.last_content = content_digest(*step.before);
+  if (step.kind != Step::Kind::kMoveHere) return out;
+  out.placed = now;
+  // Another file has gone on with the identity of this one, and its edits must not replace these bytes.
+  if (step.leaves_siblings || past.is_backup) out.identity.clear(), out.content.clear();
+  return out;
+}
+
+/// Each edit changes the times. Only a change of attributes alone sets them for good.
+void note_changes(const Entry& before, const Entry& after, Facts* facts) {
+  const auto old = attributes_of(before);
+  const auto now = attributes_of(after);
+  const std::size_t end = has_same_content(before, after) ? kAttributes : kModified;
+  for (std::size_t attribute = 0; attribute < end; ++attribute) {
+    if (old[attribute] != now[attribute]) facts->changed[attribute] = facts->self;
+  }
+}
+
+std::optional<Hlc> name_made_before(const Step& step) {
+  if (step.kind == Step::Kind::kNoName) return Hlc{};
+  if (step.kind != Step::Kind::kWrite || step.parent == nullptr || step.after == nullptr) return std::nullopt;
+  return name_made_of(*step.parent).value_or(step.parent->hlc);
+}
+
+}  // namespace
+
+bool is_backup_name(std::string_view name, std::string_view new_name) {
+  constexpr std::array<std::string_view, 5> kEndings{".bak", ".old", ".orig", ".tmp", "___jb_old___"};
+  if (!new_name.starts_with(name)) return false;
+  const auto ending = new_name.substr(name.size());
+  return ending.ends_with('~') || std::find(kEndings.begin(), kEndings.end(), ending) != kEndings.end();
+}
+
+std::uint64_t FactWriter::run_for(const EventId& event, const std::vector<Save>& seen) {
+  const auto is_last = [&](const Save& save) {
+    if (save.event.client != event.client || save.event.boot != event.boot || event <= save.event) return false;
+    const auto& runs = runs_.contains(save.first_of_run()) ? runs_ : older_runs_;
+    const auto run = runs.find(save.first_of_run());
+    return run != runs.end() && run->second == save.event.sequence;
+  };
+  const auto last = std::find_if(seen.begin(), seen.end(), is_last);
+  const auto first = last == seen.end() ? event : last->first_of_run();
+  if (runs_.size() >= kRunsRemembered) older_runs_ = std::exchange(runs_, {});
+  runs_[first] = event.sequence;
+  return first.sequence;
+}
+
+void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
+  // A version with facts proves that the level has risen.
+  const auto has_facts = [](const Version* one) { return one != nullptr && !one->facts.empty(); };
+  if (level < FormatLevel::kFacts && !has_facts(step.parent) && !has_facts(step.marker)) {
+    version->lineage = write_lineage(step, version->hlc);
+    return;
+  }
+  if (version->tombstone && step.parent == nullptr) return;  // see only_keeps_names()
+  auto facts = step.marker != nullptr   ? over_marker(facts_of(*step.marker))
+               : step.parent != nullptr ? over_parent(step, version->hlc)
+                                        : Facts{};
+  // The marker of a backup continues the run, since the next save is made from the marker.
+  const bool branches_off = step.is_backup && !version->tombstone;
+  facts.self = {version->event, run_for(version->event, branches_off ? std::vector<Save>() : facts.seen), version->hlc};
+  if (facts.identity.empty()) facts.identity = {version->event};
+  if (facts.content.empty()) facts.content = {facts.self};
+  if (step.parent != nullptr && step.after != nullptr && step.merged == nullptr)
+    note_changes(*step.before, *step.after, &facts);
+  if (facts.origin == Facts::Origin::kNew && step.after != nullptr) {
+    facts.is_blank = step.after->type == FileType::kRegular && step.after->size == 0;
+  }
+  if (step.kind == Step::Kind::kRenewal) facts.origin = Facts::Origin::kRenewed;
+  for (const auto& save : step.undone) add_newest(save, &facts.undone);
+  for (const auto& event : step.makings) facts.recent.push_back({event, event.sequence, {}});
+  facts.placed = step.placed.value_or(facts.placed);
+  facts.place = step.place;
+  facts.went = step.went;
+  facts.is_removal = step.kind == Step::Kind::kRemoval;
+  facts.outlasts_name = step.outlasts_name;
+  facts.is_logged = step.is_logged && facts.origin == Facts::Origin::kContinued;
+  facts.is_backup |= step.is_backup;
+  version->facts = encode(facts);
+  version->name_made = name_made_before(step);
+}
+
+void put_anew(const EventId& event, Hlc hlc, Version* version) {
+  if (auto facts = decode_facts(*version)) {
+    facts->self = {event, event.sequence, hlc};
+    version->facts = encode(*facts);
+  }
+  version->dot = {};
+  version->event = event;
+  version->hlc = hlc;
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,65 @@
+// Gives a new version its facts (facts.h). The writer says what it does, in a Step, and needs to know no format.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "fs/format/facts.h"
+#include "storage/model/format_level.h"
+
+namespace kinfs::fs {
+
+/// How a version follows from those before it. All pointers may be null.
+struct Step {
+  enum class Kind : std::uint8_t {
+    kWrite,     // makes a file, or changes it under its name
+    kMoveHere,  // the parent comes from another name
+    kMoveOver,  // another file is renamed over the parent, which counts as a save
+    kRemoval,   // a marker; that of a move has a `place` instead
+    kRenewal,   // a mender puts the name of a directory
+    kNoName,    // the row is no name, and leaves the time of its directory alone
+  };
+  Kind kind = Kind::kWrite;
+  const Version* parent = nullptr;
+  const Entry* before = nullptr;    // of the parent, as its name shows it; set if the parent is
+  const Facts* past = nullptr;      // likewise
+  const Entry* after = nullptr;     // null for a marker
+  const Version* marker = nullptr;  // that the version supersedes: of a removal, or of a move to a backup's name
+  const Facts* merged = nullptr;    // a mender joins these with the parent, and changes nothing itself
+  std::vector<Save> undone;
+  std::vector<EventId> makings;  // of a directory's own row: see access.h
+  Hlc later_than;                // a clock that the version's must exceed
+  bool leaves_siblings = false;  // a sibling is moved away, and so becomes a file of its own
+  // See Facts for these.
+  std::optional<Hlc> placed, went;
+  std::optional<NamePlace> place;
+  bool outlasts_name = false;
+  bool is_logged = false;
+  bool is_backup = false;
+};
+
+/// Whether `new_name` is one that editors give to the file `name` just before they write that anew, such as `name~`.
+/// The new file then goes on as the old one, and late edits do not follow the backup.
+bool is_backup_name(std::string_view name, std::string_view new_name);
+
+/// Writes the facts of the versions of one client. Threading: one thread at a time.
+class FactWriter {
+ public:
+  /// Sets the facts of `version`, whose event and clock are set, in the format of `level`.
+  void write(const Step& step, FormatLevel level, Version* version);
+
+ private:
+  std::uint64_t run_for(const EventId& event, const std::vector<Save>& seen);
+
+  /// The last sequence of each run, by its first event. Only that version can be continued, so a run never forks. The
+  /// older half is forgotten when the newer one is full.
+  std::map<EventId, std::uint64_t> runs_, older_runs_;
+};
+
+/// Gives `version` another event and clock. It says the same of its past, and begins a run of its own.
+void put_anew(const EventId& event, Hlc hlc, Version* version);
+
+}  // namespace kinfs::fs

@@ -1,0 +1,195 @@
+// Tests what follows from the identity and the version vector of a file, at format level 1.
+#include "fs/format/facts.h"
+
+#include "late_fixture.h"
+
+namespace kinfs::fs::test {
+namespace {
+
+class LongApart : public LateEdits {
+ protected:
+  void SetUp() override {
+    cluster.level = kLatestLevel;
+    MUST(a.write("f", "old,"));
+    later();
+    cut(c);
+  }
+  void chmod(Mount& host, const std::string& path, std::uint32_t mode) {
+    MUST(cluster.wait(host.fs.setattr(host.node_of(path).value(), {.mode = mode}, 0, host.caller)));
+  }
+  /// Saves `f` in one of the ways of editors.
+  static void save(Mount& host, int way, const std::string& text) {
+    const bool by_rename = way % 2 == 1;
+    const bool with_backup = way % 4 >= 2;
+    if (with_backup) MUST(host.mv("f", "f~"));
+    MUST(host.write(by_rename ? "new" : "f", text));
+    if (by_rename) MUST(host.mv("new", "f"));
+    if (with_backup) MUST(host.rm("f~"));
+  }
+  const Version& stored(std::size_t host, const std::string& name) {
+    return cluster.rows(host).at({kVolumeHome, partition_key(root_directory()), sort_key(name)}).versions.back();
+  }
+  std::multiset<std::string> texts_of_f() {
+    mend();
+    later();
+    std::multiset<std::string> out;
+    for (const auto& name : b.ls()) {
+      if (name == "f" || name.starts_with("f.+")) out.insert(b.read(name));
+    }
+    return out;
+  }
+};
+
+TEST_F(LongApart, ADayOfSavesMergesWithAMoveAndAMode) {
+  for (int i = 1; i <= 500; ++i) save(c, i, std::to_string(i));
+  EXPECT_EQ(facts_of(stored(2, "f")).seen.size(), 2U);
+  EXPECT_LT(stored(2, "f").facts.size(), 500U);
+  EXPECT_EQ(cluster.rows(2).at({kVolumeHome, partition_key(root_directory()), sort_key("new")}).versions.size(), 1U);
+  chmod(a, "f", 0600);
+  MUST(a.mv("f", "g"));
+  heal();
+  all_have({{"g", "500"}});
+  EXPECT_EQ(b.stat("g")->mode, 0600U);
+}
+
+TEST_F(LongApart, AFileOfLevelZeroKeepsItsIdentity) {
+  cluster.level = FormatLevel::kLineages;
+  for (int i = 0; i < 30; ++i) MUST(a.write("older", std::to_string(i)));
+  heal();
+  cut(c);
+  chmod(a, "older", 0600);
+  cluster.level = kLatestLevel;
+  MUST(a.mv("older", "g"));
+  for (int i = 1; i <= 100; ++i) MUST(c.write("older", "save " + std::to_string(i)));
+  heal();
+  all_have({{"f", "old,"}, {"g", "save 100"}});
+  EXPECT_EQ(b.stat("g")->mode, 0600U);
+}
+
+TEST_F(LongApart, OneMountEditsTwoSiblingsInTurn) {
+  MUST(a.write("f", "a"));
+  MUST(c.write("f", "c"));
+  heal();
+  const auto names = a.ls();
+  ASSERT_EQ(names.size(), 2U);
+  for (int i = 0; i < 100; ++i) MUST(a.write(names[i % 2], std::to_string(i)));
+  all_have({{names[0], "98"}, {names[1], "99"}});
+}
+
+TEST_F(LongApart, AnEditFollowsALogThroughTwoWeeksOfRotation) {
+  append(c, "f", "late,");
+  Texts texts{{"f", ""}};
+  for (int day = 1; day <= 14; ++day) {
+    for (int n = day; n > 1; --n) MUST(a.mv("f." + std::to_string(n - 1), "f." + std::to_string(n)));
+    MUST(a.mv("f", "f.1"));
+    MUST(a.close(a.create("f").value()));
+    texts["f." + std::to_string(day)] = day == 14 ? "old,late," : "";
+  }
+  heal();
+  all_have(texts);
+}
+
+TEST_F(LongApart, EditsFollowFilesThatSwapTheirNames) {
+  MUST(a.write("g", "other,"));
+  heal();
+  cut(c);
+  append(c, "f", "of f");
+  append(c, "g", "of g");
+  MUST(a.mv("f", "h"));
+  MUST(a.mv("g", "f"));
+  MUST(a.mv("h", "g"));
+  heal();
+  all_have({{"f", "other,of g"}, {"g", "old,of f"}});
+}
+
+TEST_F(LongApart, AnEditDoesNotFollowABackup) {
+  MUST(c.write("f", "c"));
+  MUST(a.mv("f", "f~"));
+  MUST(a.write("f", "a"));
+  heal();
+  EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c"}));
+  EXPECT_EQ(b.read("f~"), "old,");
+}
+
+TEST_F(LongApart, AnEditDoesNotFollowAFileThatWasMovedAsideAndRemoved) {
+  MUST(c.write("f", "c"));
+  MUST(a.mv("f", "4F2A"));
+  MUST(a.write("f", "a"));
+  MUST(a.rm("4F2A"));
+  heal();
+  EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c"}));
+}
+
+TEST_F(LongApart, ARestoredBackupIsNotReplacedUnseen) {
+  MUST(a.mv("f", "f.bak"));
+  MUST(a.write("f", "new"));
+  heal();
+  cut(c);
+  MUST(c.write("f", "newer"));
+  MUST(a.rm("f"));
+  MUST(a.mv("f.bak", "f"));
+  heal();
+  EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"old,", "newer"}));
+}
+
+TEST_F(LongApart, AnOpenFileGoesOnAsTheBackup) {
+  heal();
+  const auto file = b.open("f", kAppend).value();
+  MUST(a.mv("f", "f.old"));
+  MUST(a.write("f", "new"));
+  later(2000);
+  MUST(b.write_at(file, 0, "more", true));
+  MUST(b.close(file));
+  all_have({{"f", "new"}, {"f.old", "old,more"}});
+}
+
+TEST_F(LongApart, AnEmptyNewFileGivesWayAndLeavesTheModeAlone) {
+  MUST(a.write("note", "text"));
+  chmod(a, "note", 0600);
+  later();
+  MUST(c.close(c.create("note").value()));
+  chmod(c, "note", 0666);
+  heal();
+  all_have({{"f", "old,"}, {"note", "text"}});
+  EXPECT_EQ(b.stat("note")->mode, 0600U);
+}
+
+TEST_F(LongApart, AFileThatWasEmptiedDoesNotGiveWay) {
+  MUST(a.write("f", "text"));
+  MUST(c.write("f", ""));
+  heal();
+  EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"", "text"}));
+}
+
+TEST_F(LongApart, AnEmptyFileCanBeMadeBesideASibling) {
+  MUST(a.write("f", "a"));
+  MUST(c.write("f", "c"));
+  heal();
+  MUST(b.rm("f"));
+  MUST(b.close(b.create("f").value()));
+  EXPECT_EQ(texts_of_f().size(), 2U);
+  EXPECT_EQ(b.read("f"), "");
+}
+
+TEST_F(LongApart, AnEmptyOpenFileAppendsToTheLargeOneThatItMet) {
+  const std::string large(100'000, 'x');
+  MUST(a.write("log", large));
+  MUST(c.close(c.create("log").value()));
+  const auto file = c.open("log", {.write = true, .append = true}).value();
+  heal();
+  MUST(c.write_at(file, 0, "more", true));
+  MUST(c.close(file));
+  all_have({{"f", "old,"}, {"log", large + "more"}});
+}
+
+TEST_F(LongApart, DamagedFactsReplaceNothing) {
+  MUST(a.write("f", "next"));
+  auto version = stored(0, "f");
+  ASSERT_EQ(encode(decode_facts(version).value()), version.facts);
+  version.facts.pop_back();
+  EXPECT_FALSE(decode_facts(version));
+  EXPECT_TRUE(facts_of(version).seen.empty());
+}
+
+}  // namespace
+}  // namespace kinfs::fs::test
