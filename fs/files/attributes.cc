@@ -23,7 +23,7 @@ Attr Attributes::of(const OpenFile& file) const {
   attr.mode = file.entry.mode;
   attr.uid = file.entry.uid;
   attr.gid = file.entry.gid;
-  attr.links = file.attached ? 1 : 0;
+  attr.links = file.attached() ? 1 : 0;
   attr.size = file.size();
   attr.mtime_ns = file.entry.mtime_ns;
   attr.ctime_ns = file.ctime_ns;

@@ -42,13 +42,13 @@ Task<Result<Unit>> BlockHolder::hold_open() {
     for (; !files.empty() && trees.size() + 2 <= kMaxTreesHeld; files.pop_back()) {
       const auto& file = files.back();
       // A file without a name is never put, so only holding its sealed tree keeps its new blocks.
-      if (!file->attached && file->content->dirty()) {
+      if (!file->attached() && file->content->dirty()) {
         const Use use(file);
         const auto guard = co_await file->writing.lock();
         (void)co_await files_.seal(file, SyncedBlocks::kNone);  // after an error, the next round tries again
       }
       add(file->entry);
-      if (file->pending) add(file->pending_entry);
+      if (file->draft.offered()) add(file->draft.offered()->entry);
       held.emplace_back(file, file->entry.root);
     }
     if (trees.empty() && held_for_ms_) continue;
@@ -78,7 +78,8 @@ Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
   const auto* base = row && file->shown ? shown_with(*row, file->shown->version.event) : nullptr;
   const auto* live = base != nullptr && base->entry.file_id == entry.file_id ? &base->entry : nullptr;
   auto put = co_await whole.put_again(live);
-  if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown && !file->is_overwritten) {
+  if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown &&
+      file->draft.fit() != Draft::Fit::kAnywhere) {
     // The hosts that are out of reach keep what this host needed. So waiting for the unchanged blocks saves none of
     // them, and puts the changes at risk. Some may be gone if this process alone was stopped: see kinfs-reclaim(7).
     const Entry opened = file->shown->entry;

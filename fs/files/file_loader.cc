@@ -75,7 +75,7 @@ Task<Result<FilePtr>> FileLoader::load(std::uint64_t node, Freshness fresh, std:
   const auto* shown = numbers_.shown_of(**row, at, node);
   if (const auto there = files_.find(node)) {
     // Another open was faster, and may have read an older state.
-    const bool is_older = there->attached && !there->being_changed() && there->at == at && there->base &&
+    const bool is_older = there->attached() && !there->being_changed() && there->at == at && there->base &&
                           there->base->row.context.compare((*row)->row.context) == std::partial_ordering::less;
     if (is_older && shown != nullptr && !shown->entry.unreadable) go_to(*there, *row, *shown);
     co_return there;
@@ -137,12 +137,13 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
   const auto* now = numbers_.shown_of(**row, at, file->node);
   if (now == nullptr || now->entry.unreadable || !file->fits_anywhere()) co_return false;
   // A save that took long was made apart from the others.
-  const bool is_late = shared_.env.mono_ms() - file->unpublished_ms > kOverlapMs;
-  if (is_late && !file->appended_from) co_return false;
-  if (file->appended_from) {
-    const auto size = file->content->size() - *file->appended_from;
+  const bool is_late = shared_.env.mono_ms() - file->draft.since_ms() > kOverlapMs;
+  const bool appends = file->draft.fit() == Draft::Fit::kAtTheEnd;
+  if (is_late && !appends) co_return false;
+  if (appends) {
+    const auto size = file->content->size() - file->draft.appended_from();
     if (size > kMostAppended || file->stays_behind(*now)) co_return false;
-    auto added = co_await file->content->read(*file->appended_from, size);
+    auto added = co_await file->content->read(file->draft.appended_from(), size);
     if (!added) co_return pass(std::move(added));
     auto content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
     const auto end = content->size();
@@ -152,7 +153,7 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
       co_return false;
     if (!written) co_return pass(std::move(written));
     file->goes_to(now->entry);
-    file->appended_from = end;
+    file->draft.fits_at_the_end(end);
     // If only attributes have changed, nothing is sealed.
     file->entry.file_id = now->entry.file_id;  // the blocks lie under it
     file->entry.size = now->entry.size;
@@ -168,11 +169,11 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
 }
 
 Task<Result<Unit>> FileLoader::refresh(FilePtr file, Freshness fresh, std::uint32_t thread) {
-  if (!file->attached || file->being_changed()) co_return Unit{};
+  if (!file->attached() || file->being_changed()) co_return Unit{};
   const RowId at = file->at;
   auto row = co_await shared_.rows.row(at, fresh, thread);
   if (!row) co_return pass(std::move(row));
-  if (!file->attached || file->being_changed() || file->at != at) co_return Unit{};
+  if (!file->attached() || file->being_changed() || file->at != at) co_return Unit{};
   const auto* shown = numbers_.shown_of(**row, at, file->node);
   if (shown == nullptr) co_return fail(Errc::kNotFound, file->name + " is no longer there");
   if (auto good = check_readable(*shown); !good) co_return pass(std::move(good));
@@ -182,7 +183,7 @@ Task<Result<Unit>> FileLoader::refresh(FilePtr file, Freshness fresh, std::uint3
 
 bool FileLoader::may_catch_up(const OpenFile& file) const {
   // A program that has the file open for writing may write on top of what it has read.
-  return file.attached && !file.created() && !file.being_changed() && file.writers.empty() &&
+  return file.attached() && !file.created() && !file.being_changed() && file.writers.empty() &&
          shared_.env.mono_ms() >= std::max(file.used_ms + kQuietMs, alone_until_ms_);
 }
 
@@ -231,7 +232,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   const RowId at = file->at;
   // A put with an unknown outcome is repeated as it was.
   const auto may = [&] {
-    return file->attached && !file->created() && file->at == at && !file->pending &&
+    return file->attached() && !file->created() && file->at == at && !file->draft.offered() &&
            (has_lock || !file->being_changed());
   };
   if (!may() || shared_.env.mono_ms() < alone_until_ms_) co_return Unit{};
@@ -260,7 +261,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   }
   if (!moved) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
-  file->is_overwritten = false;  // the program did not overwrite what is under this name
+  file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name
   shared_.inodes.move(file->node, Place{file->entry.type, file->entry.file_id, moved->at, moved->shown.name,
                                         moved->shown.version.event});
   shared_.stale_names.push_back(old);

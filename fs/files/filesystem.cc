@@ -108,22 +108,22 @@ std::optional<Error> Filesystem::take_loss(std::uint64_t handle) {
   if (it == handles_.end()) return std::nullopt;
   auto& [number, mine] = *it;
   const bool has_lost = mine.has_lost();
-  mine.losses = mine.file->losses.size();
-  return has_lost ? mine.file->lost : std::nullopt;
+  mine.losses = mine.file->draft.losses().size();
+  return has_lost ? mine.file->draft.lost() : std::nullopt;
 }
 
 /// Notes that the file was changed through `handle`.
 void Filesystem::changed(std::uint64_t handle) {
   const auto it = handles_.find(handle);
   if (it == handles_.end()) return;
-  if (!it->second.has_lost()) it->second.losses = it->second.file->losses.size();  // others have lost something
-  it->second.last = it->second.file->changes;
+  if (!it->second.has_lost()) it->second.losses = it->second.file->draft.losses().size();  // others have lost something
+  it->second.last = it->second.file->draft.changes();
 }
 
 Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags) {
   Opened out;
   out.handle = next_handle_++;
-  handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->losses.size()});
+  handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->draft.losses().size()});
   if (flags.truncate) changed(out.handle);
   ++file->handles;
   if (flags.write && !forgets_writers_) file->writers.add(out.handle, flags.append);
@@ -185,7 +185,8 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
   const FilePtr file = *found;
   const Use use(file);
-  if (handles_.at(handle).has_lost()) co_return tl::unexpected<Error>(*file->lost);  // it would write beside the hole
+  if (handles_.at(handle).has_lost())
+    co_return tl::unexpected<Error>(*file->draft.lost());  // it would write beside the hole
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
   auto written = co_await write_in_memory(file, handle, offset, std::move(data), append);
@@ -207,8 +208,8 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
     shared_.stale_pages.push_back(file->node);  // the kernel has cached these bytes at the end that it knew
   }
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
-  if (!append) file->appended_from.reset();
-  if (append && !file->unpublished()) file->appended_from = offset;
+  if (!append) file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
+  if (append && !file->unpublished()) file->draft.fits_at_the_end(offset);
   auto done = co_await file->content->write(offset, std::move(data));
   files_.count_written(*file);
   if (done || file->content->dirty()) {  // a failed write may have changed it too
@@ -231,13 +232,13 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
   const Writing writing(file);
   const auto guard = co_await file->writing.lock();
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
-  file->appended_from.reset();
+  file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
   file->writers.change(handle, /*appends=*/false);
   auto done = co_await file->content->truncate(size);
   files_.count_written(*file);
   if (!done) co_return pass(std::move(done));
   // While another handle keeps the file on its version, no program of this mount can look at a newer one.
-  file->is_overwritten |= is_unread && is_blind && !file->writers.keep_base(handle);
+  if (is_unread && is_blind && !file->writers.keep_base(handle)) file->draft.fits_anywhere();
   const auto now_ns = shared_.env.wall_ns();
   file->touch(shared_.env.mono_ms(), now_ns);
   file->entry.mtime_ns = now_ns;
@@ -245,7 +246,7 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
 }
 
 Task<Result<Unit>> Filesystem::change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller) {
-  if (!change.size && file->attached && !file->being_changed() && file->writers.keep_base()) {
+  if (!change.size && file->attached() && !file->being_changed() && file->writers.keep_base()) {
     auto is_done = co_await publisher_.change_newer(file, change);
     if (!is_done) co_return pass(std::move(is_done));
     if (*is_done) co_return Unit{};

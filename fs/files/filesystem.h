@@ -150,7 +150,7 @@ class Filesystem {
     /// Until then, the program cannot have read the file, and means to replace whatever it is by a truncation.
     std::int64_t blind_until_ms = 0;
     bool only_reads() const { return !write && !changes; }
-    bool has_lost() const { return losses < file->losses.size() && last > file->losses[losses]; }
+    bool has_lost() const { return losses < file->draft.losses().size() && last > file->draft.losses()[losses]; }
   };
   Result<FilePtr> file_of_handle(std::uint64_t handle);
   void changed(std::uint64_t handle);

@@ -74,7 +74,7 @@ Task<Result<Located>> Lookup::locate_told(DirectoryId directory, std::string nam
   if (meant == nullptr || meant == out->shown) co_return out;
   out->shown = meant;
   const auto open = files_.find(told);
-  out->file = open && open->attached ? open : nullptr;
+  out->file = open && open->attached() ? open : nullptr;
   co_return out;
 }
 

@@ -203,9 +203,9 @@ Task<Result<Unit>> NameChanges::remove(std::uint64_t parent, std::string name, b
   auto first = co_await lookup_.locate_told(directory, name);
   if (!first) co_return pass(std::move(first));
   const auto lock = co_await shared_.rows.lock(first->at);
-  const bool has_pending = first->file && first->file->at == first->at && first->file->pending;
-  if (has_pending && !first->file->perhaps_put) {
-    first->file->pending.reset();  // it was refused: files can be removed on a full disk
+  const bool has_pending = first->file && first->file->at == first->at && first->file->draft.offered();
+  if (has_pending && first->file->draft.state() == Draft::State::kOffered) {
+    first->file->draft.withdraw();  // it was refused: files can be removed on a full disk
   } else if (has_pending) {
     auto settled = co_await publisher_.put_pending(first->file, false);
     if (!settled) co_return pass(std::move(settled));
@@ -261,7 +261,7 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
   auto removing = remove_name(what.at.directory, removal(what));
   auto removed = co_await removing;
   if (!removed || !*removed) co_return removed;
-  if (!file || !file->attached) file = files_.find_at(node, what.at);  // opened meanwhile
+  if (!file || !file->attached()) file = files_.find_at(node, what.at);  // opened meanwhile
   shared_.inodes.unbind(node);
   if (file) files_.detach(file);
   publisher_.log_ends(what.at);

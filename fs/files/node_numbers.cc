@@ -11,7 +11,8 @@ std::vector<Standing> NodeNumbers::standing_at(const RowId& at) const {
   std::vector<Standing> out;
   for (const auto& file : files_.at(at)) {
     out.push_back({file->node, file->entry.file_id, file->shown ? file->shown->version.event : EventId{},
-                   file->pending ? file->pending->put.add.front().event : EventId{}, file->name});
+                   file->draft.offered() ? file->draft.offered()->change.put.add.front().event : EventId{},
+                   file->name});
   }
   for (const auto* inode : shared_.inodes.files_at(at)) {
     if (!files_.find(inode->node)) out.push_back({inode->node, inode->id, inode->event, EventId{}, inode->name});

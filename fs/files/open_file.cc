@@ -8,8 +8,7 @@
 namespace kinfs::fs {
 
 void OpenFile::touch(std::int64_t mono_ms, std::int64_t wall_ns) {
-  if (!unpublished()) unpublished_ms = mono_ms;
-  ++changes;
+  draft.change(mono_ms);
   ctime_ns = wall_ns;
 }
 

@@ -4,12 +4,7 @@
 // Invariants:
 //  - `shown` and `dots` say which versions the next put supersedes; only adopting, publishing and moving change
 //    them;
-//  - they never name bytes that a program which overwrites the file cannot have seen: see Writers;
-//  - a change raises `changes` before its call returns; `published` never exceeds the value that `changes` had when
-//    the content was sealed;
-//  - a put with an unknown outcome is `pending`, and is repeated with the same event before any other put of the
-//    row;
-//  - a detached file (unlinked, or replaced by a rename) is never put again.
+//  - they never name bytes that a program which overwrites the file cannot have seen: see Writers.
 //
 // Threading: inside the strand. `writing` serializes changes of the content; the row's lock (RowClient::lock), taken
 // before it, serializes puts.
@@ -24,6 +19,7 @@
 
 #include "client/client.h"
 #include "fs/content/file_content.h"
+#include "fs/files/draft.h"
 #include "fs/files/inode_table.h"
 #include "fs/files/writers.h"
 #include "fs/format/entry.h"
@@ -37,7 +33,6 @@ struct OpenFile {
   std::uint64_t node = 0;
   RowId at;
   std::string name;  // the name under which the row shows the file
-  bool attached = true;
 
   Entry entry;  // current attributes; size, content and root only as last sealed
   std::shared_ptr<FileContent> content;
@@ -48,25 +43,14 @@ struct OpenFile {
   std::optional<Shown> shown;  // the version on which this one is based; none for a new file
   std::vector<Dot> dots;
 
-  std::uint64_t changes = 0;
-  std::uint64_t published = 0;      // the value of `changes` at the last put
-  std::int64_t unpublished_ms = 0;  // the time of the first unpublished change
+  Draft draft;
   std::int64_t retry_ms = 0;        // the timer does not try again before this time
-  /// All blocks of `entry` and `pending_entry` were named by the row, held (Client::hold_trees) or put at this time
-  /// or later.
+  /// All blocks of `entry` and of the draft's offer were named by the row, held (Client::hold_trees) or put at this
+  /// time or later.
   std::int64_t blocks_ms = 0;
-  std::int64_t unsealed_ms = 0;  // when the first write since the last seal began: its blocks may be as old
-  std::optional<RowChange> pending;
-  Entry pending_entry;
-  std::uint64_t pending_changes = 0;
-  bool perhaps_put = false;           // an attempt of `pending` ended with an unknown outcome
+  std::int64_t unsealed_ms = 0;       // when the first write since the last seal began: its blocks may be as old
   bool synced = false;                // the published version is known to be on disk
   std::optional<Error> deferred;      // error of a background put: the next flush returns it, unless all is put by then
-  std::vector<std::uint64_t> losses;  // for each time that changes were given up, `published` before that
-  std::optional<Error> lost;          // why, the last time
-  /// Set while all changes since the last put are bytes added at the end: the size before them.
-  std::optional<std::uint64_t> appended_from;
-  bool is_overwritten = false;  // by a program that had not read the file: it does not care what others save meanwhile
   std::size_t handles = 0;
   std::size_t written_bytes = 0;  // of `content`, as last counted
   bool publishing = false;        // the timer or a release is publishing the file
@@ -76,13 +60,14 @@ struct OpenFile {
   /// Set while this mount has commits in the log of the file, which is a database: when it last said so at once.
   std::optional<std::int64_t> logged_ms;
 
-  bool unpublished() const { return attached && (changes != published || pending); }
+  bool attached() const { return draft.state() != Draft::State::kDetached; }
+  bool unpublished() const { return draft.is_unpublished(); }
   /// Whether another version must not replace this one now, because a change would be lost.
   bool being_changed() const { return unpublished() || writes > 0; }
-  bool created() const { return attached && !shown; }  // no row has the file yet
+  bool created() const { return attached() && !shown; }  // no row has the file yet
   std::uint64_t size() const { return entry.type == FileType::kRegular && content ? content->size() : entry.size; }
   /// Whether the changes can go on top of any other content.
-  bool fits_anywhere() const { return shown && (appended_from || is_overwritten); }
+  bool fits_anywhere() const { return shown && draft.fit() != Draft::Fit::kOnItsBase; }
   /// Whether `now`, which the row shows for the file, has newer bytes that this mount does not show, because a program
   /// may write to the older ones. No call of this mount may then remove or replace `now`.
   bool stays_behind(const Shown& now) const;

@@ -13,7 +13,7 @@ FilePtr OpenFiles::find(std::uint64_t node) const {
 
 FilePtr OpenFiles::find_at(std::uint64_t node, const RowId& at) const {
   auto file = find(node);
-  return file && file->attached && file->at == at ? file : nullptr;
+  return file && file->attached() && file->at == at ? file : nullptr;
 }
 
 FilePtr OpenFiles::named(const RowId& at, const std::string& name) const {
@@ -58,7 +58,7 @@ void OpenFiles::unlist(const FilePtr& file) {
 }
 
 void OpenFiles::detach(const FilePtr& file) {
-  file->attached = false;
+  file->draft.abandon();
   unlist(file);
   shared_.inodes.unbind(file->node);
   drop_if_idle(file);
@@ -88,8 +88,8 @@ void OpenFiles::drop(const FilePtr& file) {
   const FilePtr keep = std::move(it->second);  // `file` may refer to the table's own pointer
   files_.erase(it);
   written_bytes_ -= std::exchange(keep->written_bytes, 0);
-  if (!keep->attached) return;
-  keep->attached = false;
+  if (!keep->attached()) return;
+  keep->draft.abandon();
   unlist(keep);
   if (auto* inode = shared_.inodes.find(keep->node); inode != nullptr && inode->bound && keep->shown) {
     inode->event = keep->shown->version.event;

@@ -96,21 +96,21 @@ void Publisher::publish_later(const FilePtr& file) {
 }
 
 Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
-  if (!file->attached) co_return Unit{};
-  if (file->pending) {
-    auto kept = co_await holder_.keep(file, file->pending_entry);
+  if (!file->attached()) co_return Unit{};
+  if (file->draft.offered()) {
+    auto kept = co_await holder_.keep(file, file->draft.offered()->entry);
     if (!kept) co_return pass(std::move(kept));
     auto done = co_await put_pending(file, sync);
     if (!done) co_return pass(std::move(done));
   }
-  while (file->changes != file->published) {
+  while (file->draft.state() == Draft::State::kChanged) {
     auto done = co_await put_file(file, sync);
     if (!done) co_return pass(std::move(done));
     if (*done) break;
   }
   // Syncs a version that this mount or another has put without fsync. Repeats that if an open() moves the file to a
   // newer version meanwhile.
-  while (sync && !file->synced && file->changes == file->published) {
+  while (sync && !file->synced && file->draft.state() == Draft::State::kPublished) {
     auto done = co_await sync_published(file);
     if (!done) co_return pass(std::move(done));
   }
@@ -149,7 +149,7 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   std::int64_t ctime_ns = 0;
   {
     const auto guard = co_await file->writing.lock();
-    changes = file->changes;
+    changes = file->draft.changes();
     ctime_ns = file->ctime_ns;
     entry = file->entry;
     const bool has_had_file = file->shown || !file->base || !file->base->row.empty();
@@ -164,6 +164,7 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   if (!kept) co_return pass(std::move(kept));
   auto known = co_await loader_.know_base(file);
   if (!known) co_return pass(std::move(known));
+  if (!file->attached()) co_return true;
   if (auto older = file->writers.take_older_base()) {
     file->shown = std::move(older);
     file->dots.clear();
@@ -174,44 +175,38 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   if (entry.branch && shown->plain && shown->facts.is_logged) entry.branch->hlc = shared_.client.next_hlc();
   auto version = shared_.rows.version(file->base, file->dots, shown, entry, {.is_logged = file->logged_ms.has_value()});
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
-  file->pending =
+  auto change =
       shared_.rows.keeping_names(shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version)));
-  file->pending_entry = std::move(entry);
-  file->pending_changes = changes;
-  file->perhaps_put = false;
+  auto offered = file->draft.offer({std::move(change), std::move(entry), changes});
+  if (!offered) co_return pass(std::move(offered));
   co_return co_await put_pending(file, sync);
 }
 
 Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync) {
   std::vector<RowChange> rows;
-  rows.push_back(*file->pending);
-  const RowClient::Exclusive how{sync, file->perhaps_put};
+  rows.push_back(file->draft.offered()->change);
+  const RowClient::Exclusive how{sync, file->draft.state() == Draft::State::kInDoubt};
   auto put = file->fits_anywhere() ? shared_.rows.put_over_known(file->at.directory, std::move(rows), how)
                                    : shared_.rows.put(file->at.directory, std::move(rows), sync);
   auto done = co_await put;
   if (done && done->empty()) {
-    file->pending.reset();
+    file->draft.withdraw();
     auto is_on_top = co_await loader_.go_on_top(file);
     if (!is_on_top) co_return pass(std::move(is_on_top));
-    if (!*is_on_top) file->is_overwritten = false, file->appended_from.reset();  // it becomes a sibling
+    if (!*is_on_top) file->draft.no_longer_fits(file->draft.fit());  // it becomes a sibling
     co_return false;
   }
   if (!done) {
-    file->perhaps_put |= !refused_this_time(done.error().code);
-    file->is_overwritten = false;  // the program hears of the error: later, this must not replace what others save
+    if (!refused_this_time(done.error().code)) file->draft.doubt();
+    // The program hears of the error. Later, this must not replace what others save.
+    file->draft.no_longer_fits(Draft::Fit::kAnywhere);
     if (refused_for_good(done.error().code)) give_up(file, done.error());
     co_return pass(std::move(done));
   }
-  auto version = std::move(file->pending->put.add.front());
-  file->pending.reset();
-  file->published = file->pending_changes;
-  if (file->unpublished()) file->unpublished_ms = shared_.env.mono_ms();
+  const auto offer = file->draft.confirm(shared_.env.mono_ms(), file->writes > 0);
   // The first attempt may have sealed and put it without fsync.
-  file->synced = sync && (!file->pending_entry.root || file->pending_entry.blocks_synced);
-  published(file, done->front(), file->pending_entry, version);
-  file->is_overwritten = false;
-  if (!file->being_changed()) file->appended_from.reset();  // the file may go on to a version of another size
-  if (file->appended_from) file->appended_from = file->pending_entry.size;
+  file->synced = sync && (!offer.entry.root || offer.entry.blocks_synced);
+  published(file, done->front(), offer.entry, offer.change.put.add.front());
   co_return true;
 }
 
@@ -220,7 +215,7 @@ Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
   const auto lock = co_await shared_.rows.lock(at);
   auto row = co_await shared_.rows.row(at, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
-  if (!file->attached || file->being_changed() || file->at != at) co_return false;
+  if (!file->attached() || file->being_changed() || file->at != at) co_return false;
   const auto* newer = loader_.newer_than(*file, **row);
   if (newer == nullptr || newer->entry.unreadable) co_return false;
   auto entry = entry_on_top(newer->entry, &(*row)->view, newer);
@@ -237,12 +232,12 @@ Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
 /// Drops the changes of a put that was refused for good. The caller tells the program. From then on the file is what
 /// its row has, as on all hosts, and the next save goes on top of that.
 void Publisher::give_up(const FilePtr& file, const Error& why) {
-  file->pending.reset();
-  if (file->changes != file->pending_changes || file->writes > 0) return;  // later changes are put, with these
-  file->losses.push_back(std::exchange(file->published, file->changes));
+  const bool was_in_doubt = file->draft.state() == Draft::State::kInDoubt;
+  // Later changes are put, with these.
+  if (file->draft.withdraw().changes != file->draft.changes() || file->writes > 0) return;
+  file->draft.give_up(why);
   if (file->writers.empty()) given_up_.push_back(file->name + ": " + why.text);
-  file->lost = why;
-  if (file->perhaps_put) file->base = nullptr;  // some host may have the version all the same
+  if (was_in_doubt) file->base = nullptr;       // some host may have the version all the same
   if (!file->shown) return;                     // a new file, which is gone once it is closed
   file->entry = file->shown->entry;
   file->ctime_ns = file->shown->version.time_ns;
@@ -350,7 +345,7 @@ void Publisher::tick() {
   for (const auto& [node, file] : files_.all()) {
     under_way += file->publishing;
     if (file->handles == 0 && !file->publishing && !file->unpublished()) idle.push_back(file);
-    if (!file->publishing && file->unpublished() && file->unpublished_ms + kPublishMs <= now_ms &&
+    if (!file->publishing && file->unpublished() && file->draft.since_ms() + kPublishMs <= now_ms &&
         file->retry_ms <= now_ms) {
       due.push_back(file);
     }
@@ -359,7 +354,7 @@ void Publisher::tick() {
   count_backlog();
   // A full ring may leave tens of thousands of files to put. All at once, they would crowd out other calls.
   std::sort(due.begin(), due.end(), [](const FilePtr& a, const FilePtr& b) {
-    return std::tie(a->retry_ms, a->unpublished_ms) < std::tie(b->retry_ms, b->unpublished_ms);
+    return std::pair(a->retry_ms, a->draft.since_ms()) < std::pair(b->retry_ms, b->draft.since_ms());
   });
   due.resize(std::min(due.size(), kMostPutsAtOnce - std::min(kMostPutsAtOnce, under_way)));
   for (const auto& file : due) publish_later(file);

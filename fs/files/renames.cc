@@ -49,8 +49,8 @@ Task<Result<Unit>> Renames::rename(std::uint64_t from, std::string name, std::ui
       auto done = co_await publisher_.publish_locked(source->file, false);
       if (!done) co_return pass(std::move(done));
     }
-    if (target->file && target->file->attached && target->file->at != target->at) continue;
-    if (target->file && target->file->attached && target->file->pending) {
+    if (target->file && target->file->attached() && target->file->at != target->at) continue;
+    if (target->file && target->file->attached() && target->file->draft.offered()) {
       auto done = co_await publisher_.put_pending(target->file, false);
       if (!done) co_return pass(std::move(done));
     }
@@ -308,7 +308,7 @@ void Renames::moved(const Ends& ends, const RowPtr& state, const Version& versio
   const auto replaced = ends.to.shown != nullptr ? numbers_.node_for(ends.to.at, *ends.to.row, *ends.to.shown) : node;
   // Both files may have been opened or closed since the lookup.
   const auto now_open = [this](const FilePtr& then, std::uint64_t number, const RowId& at) {
-    return then && then->attached ? then : files_.find_at(number, at);
+    return then && then->attached() ? then : files_.find_at(number, at);
   };
   const FilePtr file = now_open(ends.from.file, node, ends.from.at);
   const FilePtr over = now_open(ends.to.file, replaced, ends.to.at);
@@ -332,7 +332,7 @@ void Renames::moved(const Ends& ends, const RowPtr& state, const Version& versio
                            file->shown->version.event != ends.from.shown->version.event;
   const bool clean = !file->being_changed() && !file->stays_behind(*ends.from.shown);
   files_.move(file, ends.to.at, ends.new_name);
-  file->is_overwritten = false;  // the program did not overwrite what is under this name
+  file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name
   file->synced = false;
   if (other_bytes && clean) file->goes_to(entry);
   if (!other_bytes || clean) publisher_.published(file, state, entry, version);
