@@ -13,9 +13,9 @@ add_library(kinfs_fs STATIC
             files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
             files/writers.cc format/access.cc
-            mount/mount_note.cc format/facts.cc format/step.cc files/draft.cc)
+            mount/mount_note.cc format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
-target_link_libraries(kinfs_fs PUBLIC kinfs_client)
+target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
 kinfs_proto(kinfs_fs fs/format format)
 
 # The mount: connects the file system to the kernel.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "fs/format/facts.h"
+#include "fs/rows/put_checks.h"
 
 namespace kinfs::fs {
 namespace {
@@ -21,7 +22,7 @@ constexpr std::string_view kLogSuffix = "-wal";
 /// Whether a put that failed with `code` can never succeed. After any other error the put may have taken effect on
 /// some host. It is then repeated with the same event, because a new event would conflict with it.
 bool refused_for_good(Errc code) {
-  return code == Errc::kInvalid || code == Errc::kTooLarge || code == Errc::kNameTooLong;
+  return code == Errc::kInvalid || code == Errc::kTooLarge || code == Errc::kNameTooLong || code == Errc::kInternal;
 }
 
 /// Whether a put that failed with `code` has taken effect nowhere.
@@ -178,7 +179,12 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
   auto change =
       shared_.rows.keeping_names(shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version)));
   auto offered = file->draft.offer({std::move(change), std::move(entry), changes});
-  if (!offered) co_return pass(std::move(offered));
+  if (!offered) co_return tl::unexpected<Error>(shared_.rows.refuse(file->name, offered.error()));
+  if (const auto good = check_save(file->draft.offered()->change); !good) {
+    const auto error = shared_.rows.refuse(file->name, good.error());
+    give_up(file, error);
+    co_return tl::unexpected<Error>(error);
+  }
   co_return co_await put_pending(file, sync);
 }
 

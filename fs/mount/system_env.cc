@@ -2,6 +2,7 @@
 #include "fs/mount/system_env.h"
 
 #include <signal.h>
+#include <spdlog/spdlog.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -51,6 +52,8 @@ std::optional<std::int64_t> started_ms(std::uint32_t process) {
 std::int64_t SystemEnv::mono_us() { return now_ns(CLOCK_BOOTTIME) / 1000; }
 
 std::int64_t SystemEnv::wall_ns() { return now_ns(CLOCK_REALTIME); }
+
+void SystemEnv::report(const std::string& words) { spdlog::error("{}", words); }
 
 bool SystemEnv::same_process(std::uint32_t then, std::int64_t then_ms, std::uint32_t now) {
   if (then == 0 || now == 0) return false;

@@ -14,6 +14,8 @@ class SystemEnv : public Env {
   /// Returns whether thread `then` still belongs to the process of thread `now`, and this process is older than
   /// `then_ms`. Reads /proc.
   bool same_process(std::uint32_t then, std::int64_t then_ms, std::uint32_t now) override;
+  /// Writes to the log.
+  void report(const std::string& words) override;
 };
 
 /// Whether a signal is pending that ends this thread. Most fatal signals become SIGKILL at once, but not behind one

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 namespace kinfs::fs {
 
@@ -15,6 +16,8 @@ class Env {
   /// Whether thread `now` belongs to the process that thread `then` belonged to at `then_ms` (mono_ms). False when that
   /// cannot be told.
   virtual bool same_process(std::uint32_t then, std::int64_t then_ms, std::uint32_t now) = 0;
+  /// Tells people that a write was refused because of a fault in kinfs.
+  virtual void report(const std::string& words) = 0;
 };
 
 /// The program that makes a call. thread 0: unknown, as in another pid namespace.

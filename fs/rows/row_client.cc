@@ -1,5 +1,7 @@
 #include "fs/rows/row_client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <memory>
@@ -8,6 +10,7 @@
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 #include "fs/merge/on_top.h"
+#include "fs/rows/put_checks.h"
 #include "fs/rows/undo.h"
 #include "storage/model/record_codec.h"
 
@@ -262,13 +265,25 @@ Task<Result<std::vector<RowPtr>>> RowClient::put_over_known(DirectoryId id, std:
   co_return std::move(done->states);
 }
 
+Error RowClient::refuse(std::string_view name, const Error& broken) {
+  Error out{Errc::kInternal, fmt::format("a change of {:?} is refused, and the stored file stays as it is: {}. This is "
+                                         "a fault in kinfs; please report it",
+                                         name, broken.text)};
+  env_.report(out.text);
+  return out;
+}
+
 Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::vector<RowChange>& rows,
                                                     PutOptions options) {
   options.sync |= syncs_always_;
   const auto sent = fresh_.now();
   std::vector<RowPut> puts;
   puts.reserve(rows.size());
-  for (const auto& row : rows) puts.push_back(row.put);
+  for (const auto& row : rows) {
+    if (const auto good = check_put(row); !good)
+      co_return tl::unexpected<Error>(refuse(name_of(row.put.sort_key), good.error()));
+    puts.push_back(row.put);
+  }
   auto done = co_await client_.put(volume_, partition_key(id), std::move(puts), options);
   if (!done) {
     // It may have been done all the same: what is in memory may be wrong.

@@ -9,7 +9,7 @@ add_executable(filesystem_test fake_client.cc filesystem_test.cc filesystem_sibl
                filesystem_elsewhere_test.cc filesystem_race_test.cc filesystem_times_test.cc filesystem_outage_test.cc
                filesystem_parts_test.cc follower_test.cc late_files_test.cc mender_test.cc undo_test.cc
                sibling_names_test.cc replacing_test.cc
-               writers_test.cc private_folders_test.cc facts_test.cc)
+               writers_test.cc private_folders_test.cc facts_test.cc put_checks_test.cc)
 target_link_libraries(filesystem_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(filesystem_test TEST_FILTER -All/Seeds* PROPERTIES TIMEOUT 120)
 add_test(NAME filesystem_seeds COMMAND filesystem_test --gtest_filter=All/Seeds* --gtest_brief=1)

@@ -39,6 +39,10 @@ class TestEnv : public Env {
   std::int64_t mono_us() override { return cluster_.now_ms() * 1000 + ++calls_; }  // never the same twice
   std::int64_t wall_ns() override { return cluster_.now_ms() * 1'000'000 + ++calls_; }
   bool same_process(std::uint32_t then, std::int64_t, std::uint32_t now) override { return then / 10 == now / 10; }
+  void report(const std::string& words) override { reports.push_back(words); }
+  ~TestEnv() override { EXPECT_EQ(reports, std::vector<std::string>()); }
+
+  std::vector<std::string> reports;  // a test that expects some takes them out
 
  private:
   FakeCluster& cluster_;

@@ -72,13 +72,14 @@ class MountClient : public cluster::RequestClient {
 /// The clocks of a simulated host. Each thread is a process.
 class MountEnv : public fs::Env {
  public:
-  MountEnv(const World& world, std::size_t host) : world_(world), host_(host) {}
+  MountEnv(World& world, std::size_t host) : world_(world), host_(host) {}
   std::int64_t mono_us() override { return world_.now_us(); }
   std::int64_t wall_ns() override { return world_.wall_ms(host_) * 1'000'000; }
   bool same_process(std::uint32_t then, std::int64_t, std::uint32_t now) override { return then == now; }
+  void report(const std::string& words) override { world_.complaints.insert(words); }
 
  private:
-  const World& world_;
+  World& world_;
   std::size_t host_;
 };
 

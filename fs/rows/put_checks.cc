@@ -1,0 +1,61 @@
+#include "fs/rows/put_checks.h"
+
+#include <algorithm>
+#include <set>
+
+namespace kinfs::fs {
+namespace {
+
+Result<void> check_view(const RowState& state) {
+  if (has_dot_clash(state.row)) return {};  // people must be able to resolve that
+  std::multiset<Dot> dots(state.view.hidden.begin(), state.view.hidden.end());
+  std::set<std::string_view> names;
+  for (const auto& shown : state.view.names) {
+    if (!names.insert(shown.name).second) return fail(Errc::kInternal, "two siblings have one name");
+    dots.insert(shown.dots.begin(), shown.dots.end());
+  }
+  for (const auto& version : state.row.versions) {
+    if (!version.tombstone && dots.count(version.dot) != 1)
+      return fail(Errc::kInternal, "a version has no name, or two");
+  }
+  return {};
+}
+
+Result<void> check_version(const Version& version) {
+  if (!version.facts.empty()) {
+    const auto facts = decode_facts(version);
+    if (!facts) return fail(Errc::kInternal, facts.error().text);
+    if (facts->has_seen(facts->self)) return fail(Errc::kInternal, "a version is its own ancestor");
+  }
+  if (version.tombstone) return {};
+  // An entry that cannot be read is moved as it is.
+  const auto entry = decode_entry(version.value);
+  if (entry && tree_of(*entry) != version.tree) return fail(Errc::kInternal, "a version would not keep its blocks");
+  return {};
+}
+
+}  // namespace
+
+Result<void> check_put(const RowChange& change) {
+  const auto& base = change.put.base;
+  for (const auto& version : base.versions) {
+    if (!base.context.covers(version.dot)) return fail(Errc::kInternal, "a version lies outside of its row's context");
+  }
+  for (const auto& version : change.put.add) {
+    if (auto good = check_version(version); !good) return good;
+  }
+  return change.before ? check_view(*change.before) : Result<void>();
+}
+
+Result<void> check_save(const RowChange& change) {
+  const auto entry = decode_entry(change.put.add.front().value);
+  if (!entry) return fail(Errc::kInternal, entry.error().text);
+  const auto is_replaced = [&](const Shown& shown) { return change.put.base.find(shown.version.dot) == nullptr; };
+  const auto& names = change.before->view.names;
+  if (std::count_if(names.begin(), names.end(), is_replaced) > 1 && !has_dot_clash(change.before->row)) {
+    return fail(Errc::kInternal, "a save would discard a sibling");
+  }
+  return {};
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,84 @@
+// Tests that a put which breaks an invariant is refused and reported, and changes nothing.
+#include "fs/rows/put_checks.h"
+
+#include "mount_fixture.h"
+
+namespace kinfs::fs::test {
+namespace {
+
+class BrokenPut : public Hosts {
+ protected:
+  void SetUp() override {
+    cut(c);
+    MUST(c.write("f", "sibling"));
+    later();
+    MUST(a.write("f", std::string(50'000, 'x')));
+    heal();
+    const auto row = cluster.wait(rows.row({root_directory(), "f"}, Freshness::kNow)).value();
+    const auto& file = *row->view.plain();
+    change = rows.row_put(row, "f", file.dots, rows.version(row, file.dots, &file, file.entry));
+    MUST(check_put(change));
+    MUST(check_save(change));
+  }
+  void is_refused(const std::string& words) {
+    const auto before = cluster.rows(0);
+    REFUSED(cluster.wait(rows.put_row(root_directory(), change)), Errc::kInternal);
+    EXPECT_EQ(cluster.rows(0), before);
+    const auto reports = std::exchange(a.env.reports, {});
+    ASSERT_EQ(reports.size(), 1U);
+    EXPECT_NE(reports.front().find(words), std::string::npos) << reports.front();
+  }
+
+  RowClient rows{a.client, a.env, kVolumeHome};
+  RowChange change;
+};
+
+TEST_F(BrokenPut, WithoutItsBlocks) {
+  change.put.add.front().tree.reset();
+  is_refused("would not keep its blocks");
+}
+
+TEST_F(BrokenPut, WithoutAContext) {
+  change.put.base.context = {};
+  is_refused("outside of its row's context");
+}
+
+TEST_F(BrokenPut, ThatIsItsOwnAncestor) {
+  auto facts = facts_of(change.put.add.front());
+  facts.seen.push_back(facts.self);
+  change.put.add.front().facts = encode(facts);
+  is_refused("its own ancestor");
+}
+
+TEST_F(BrokenPut, FromAViewThatLacksAVersion) {
+  auto state = *change.before;
+  state.view.names.pop_back();
+  change.before = std::make_shared<RowState>(state);
+  is_refused("has no name");
+}
+
+TEST_F(BrokenPut, ThatSavesOverASibling) {
+  change.put.base.versions.clear();
+  REFUSED(check_save(change), Errc::kInternal);
+}
+
+TEST_F(BrokenPut, OfAnEntryThatNoHostCouldReadFailsTheCall) {
+  REFUSED(cluster.wait(a.fs.setattr(a.node_of("f").value(), {.mode = 0100600}, 0, a.caller)), Errc::kInternal);
+  EXPECT_EQ(std::exchange(a.env.reports, {}).size(), 1U);
+  everywhere("f", std::string(50'000, 'x'));
+  MUST(a.write("f", "the next save works"));
+}
+
+TEST_F(BrokenPut, WhileAnotherOneIsInDoubt) {
+  Draft draft;
+  draft.change(0);
+  MUST(draft.offer({change, {}, draft.changes()}));
+  draft.doubt();
+  draft.change(1);
+  REFUSED(draft.offer({change, {}, draft.changes()}), Errc::kInternal);
+  draft.confirm(2, false);
+  EXPECT_EQ(draft.state(), Draft::State::kChanged);
+}
+
+}  // namespace
+}  // namespace kinfs::fs::test
