@@ -514,7 +514,7 @@ Result<std::string> Admin::pin(const std::vector<std::string>& arguments, bool o
   }
   auto changed = on ? pins_.add(arguments[0]) : pins_.remove(arguments[0]);
   if (!changed) return pass(std::move(changed));
-  pin_keeper_.set(pins_.paths());
+  pin_keeper_.pins_changed();
   return std::string("{}");
 }
 

@@ -398,8 +398,8 @@ void Daemon::Impl::start_care() {
   const ClientId client{read_be64(bytes_view(md5(w.out())))};
   tree_care = std::make_unique<TreeCare>(*own_requests, env, client, config.name);
   tree_care->started();
-  pin_keeper = std::make_unique<PinKeeper>(*own_requests, [this](auto files) { node->pin(std::move(files)); });
-  pin_keeper->set(pins->paths());
+  pin_keeper = std::make_unique<PinKeeper>(*own_requests, *pins, [this](auto files) { node->pin(std::move(files)); });
+  pin_keeper->pins_changed();
 }
 
 void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,

@@ -18,8 +18,7 @@ constexpr std::size_t kRowsPerRestMs = 10;
 
 }  // namespace
 
-void PinKeeper::set(std::set<std::string> paths) {
-  paths_ = std::move(paths);
+void PinKeeper::pins_changed() {
   is_due_ = has_new_paths_ = true;
   progress_.obstacle.reset();
   files_.reset();
@@ -35,8 +34,12 @@ void PinKeeper::saved(const Batch& batch) {
   const auto matters = [](const Version& v) { return v.tree || v.tombstone || fs::may_be_directory(v.value); };
   const auto before = std::pair(saved_.size(), has_new_directory_);
   for (const auto& [key, row] : batch.rows) {
+    // The last row of a move may lie in a directory that is not watched yet.
+    is_due_ |= pins_.awaits_move() &&
+               (key.sort_key == fs::place_key() || std::any_of(row.versions.begin(), row.versions.end(), matters));
     if (key.volume != kVolumeHome || !watched_.contains(key.partition_key)) continue;
-    is_due_ |= !progress_.not_found.empty() || std::any_of(row.versions.begin(), row.versions.end(), matters);
+    is_due_ |= key.sort_key == fs::place_key() || !progress_.not_found.empty() ||
+               std::any_of(row.versions.begin(), row.versions.end(), matters);
     // The next pass may be far off. What it may find pinned must stay until then.
     for (const auto& version : row.versions) {
       if (version.tree) saved_.insert(version.tree->file_id);
@@ -49,7 +52,7 @@ void PinKeeper::saved(const Batch& batch) {
 PinProgress PinKeeper::progress() const {
   auto out = progress_;
   const auto& node = *access_.node();
-  out.is_done = paths_.empty() || !node.roams(node.self()) || (!is_due_ && !pass_);
+  out.is_done = pins_.paths().empty() || !node.roams(node.self()) || (!is_due_ && !pass_);
   out.files_missing = out.files - std::min(out.files, whole_.size());
   return out;
 }
@@ -87,8 +90,11 @@ void PinKeeper::begin() {
   saved_.clear();  // files_ has them
   pass_.emplace();
   progress_.not_found.clear();
-  for (const auto& path : paths_) {
-    if (!find(path)) progress_.not_found.insert(path);
+  for (const auto& trail : pins_.follow(access_.store())) {
+    if (!find(trail.path)) progress_.not_found.insert(trail.path);
+    // The path leads nowhere until all rows of a move have arrived, and the files must stay meanwhile.
+    for (const auto& id : trail.folders) watch(id);
+    if (const auto id = trail.last()) take({.entry = {.type = fs::FileType::kDirectory, .directory_id = *id}});
   }
 }
 

@@ -2,7 +2,7 @@
 //
 // It works in passes. A pass walks the pinned directories in the own store, tells the node which files it must not
 // evict, and asks for their missing blocks, which the node then keeps. A large file or a directory that is saved in one
-// of these directories calls for another pass.
+// of these directories calls for another pass. Each pass first moves the pins to where their folders are now.
 //
 // Threading: the thread of the node.
 #pragma once
@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "cluster/core/upkeep/tree_shape.h"
+#include "daemon/tree/pins.h"
 #include "daemon/tree/tree_care.h"
 
 namespace kinfs::daemon {
@@ -33,9 +34,10 @@ struct PinProgress {
 class PinKeeper {
  public:
   /// `pin` is Node::pin.
-  PinKeeper(NodeAccess& access, std::function<void(std::optional<std::set<Bytes>>)> pin)
-      : access_(access), pin_(std::move(pin)) {}
-  void set(std::set<std::string> paths);
+  PinKeeper(NodeAccess& access, Pins& pins, std::function<void(std::optional<std::set<Bytes>>)> pin)
+      : access_(access), pins_(pins), pin_(std::move(pin)) {}
+  /// Call it at the start, and when a pin was added or removed.
+  void pins_changed();
   /// The store has taken `batch`.
   void saved(const Batch& batch);
   /// Does a few milliseconds of work.
@@ -74,8 +76,8 @@ class PinKeeper {
   void is_here(const Block& block);
 
   NodeAccess& access_;
+  Pins& pins_;
   const std::function<void(std::optional<std::set<Bytes>>)> pin_;
-  std::set<std::string> paths_;
   bool is_due_ = false;  // a pass
   bool has_new_paths_ = false;
   std::int64_t next_ms_ = 0;

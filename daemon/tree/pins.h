@@ -1,13 +1,16 @@
 // The paths that are pinned on this host, in a file of its data directory. Each begins with "/", the top of volume
-// home, and ends with a zero byte.
+// home, and ends with a zero byte. A second file has each path again, followed by the rest of its trail, so that a pin
+// follows its folders; older releases do not look at that file.
 //
 // Threading: none.
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
 
+#include "daemon/tree/folder_trail.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -21,13 +24,22 @@ class Pins {
   Result<void> add(const std::string& path);
   /// Fails with kNotFound if `path` is not pinned itself.
   Result<void> remove(const std::string& path);
+  /// Moves the pins to where their folders are now, and returns their trails. If that cannot be saved, the files still
+  /// lead to the same folders.
+  std::vector<FolderTrail> follow(const Reader& store);
+  /// Whether the last follow() met a move of which only some rows had arrived.
+  bool awaits_move() const { return awaits_move_; }
 
  private:
   explicit Pins(std::string file) : file_(std::move(file)) {}
+  using Folders = std::map<std::string, FolderTrail>;  // by path
   Result<void> save(std::set<std::string> paths);
+  Result<void> save_folders(const Folders& folders) const;
 
   std::string file_;
   std::set<std::string> paths_;
+  Folders folders_;
+  bool awaits_move_ = false;
 };
 
 }  // namespace kinfs::daemon

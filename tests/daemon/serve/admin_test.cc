@@ -34,7 +34,7 @@ class AdminTest : public cluster::GivingTest {
   const cluster::UnixServerCounters clients{};
   SilentAccess access;
   Pins pins = Pins::open("/nonexistent").value();
-  PinKeeper pin_keeper{access, [](const auto&) {}};
+  PinKeeper pin_keeper{access, pins, [](const auto&) {}};
   std::optional<Admin> admin;
 };
 

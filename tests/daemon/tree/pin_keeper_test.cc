@@ -1,6 +1,10 @@
 // Tests which files the node may evict while pinned directories change.
 #include "daemon/tree/pin_keeper.h"
 
+#include <unistd.h>
+
+#include <filesystem>
+
 #include "../../cluster/core_fixture.h"
 #include "fs/format/keys.h"
 #include "silent_access.h"
@@ -17,17 +21,26 @@ class PinKeeperTest : public cluster::CoreTest {
     access.of = &*node;
     access.disk = &disk;
     work = add_directory(fs::root_directory(), "work");
-    keeper.set({"/work"});
+    std::filesystem::create_directories(folder);
+    EXPECT_TRUE(pins.add("/work"));
+    keeper.pins_changed();
+  }
+  ~PinKeeperTest() override { std::filesystem::remove_all(folder); }
+  void save(const fs::DirectoryId& directory, const Bytes& sort_key, Version added) {
+    Row row;
+    add_version(row, std::move(added), {NodeId{2}, events});
+    Batch batch;
+    batch.rows.emplace_back(RowKey{kVolumeHome, fs::partition_key(directory), sort_key}, std::move(row));
+    ASSERT_TRUE(disk.apply(batch));
+    keeper.saved(batch);
+  }
+  void place(const fs::DirectoryId& id, const fs::DirectoryId& parent, const std::string& name) {
+    save(id, fs::place_key(), version(fs::encode(fs::DirectoryPlace{.moves = {{Hlc{events}, parent, name}}})));
   }
   void add(const fs::DirectoryId& parent, const std::string& name, const fs::Entry& entry) {
     auto added = version(fs::encode(entry));
     added.tree = fs::tree_of(entry);
-    Row row;
-    add_version(row, std::move(added), {NodeId{2}, events});
-    Batch batch;
-    batch.rows.emplace_back(RowKey{kVolumeHome, fs::partition_key(parent), fs::sort_key(name)}, std::move(row));
-    ASSERT_TRUE(disk.apply(batch));
-    keeper.saved(batch);
+    save(parent, fs::sort_key(name), std::move(added));
   }
   fs::DirectoryId add_directory(const fs::DirectoryId& parent, const std::string& name) {
     const auto id = fs::directory_id(parent, name, 0);
@@ -47,7 +60,9 @@ class PinKeeperTest : public cluster::CoreTest {
 
   SilentAccess access;
   std::optional<std::set<Bytes>> pinned;
-  PinKeeper keeper{access, [this](auto files) { pinned = std::move(files); }};
+  std::string folder = testing::TempDir() + "pins-" + std::to_string(::getpid());
+  Pins pins = Pins::open(folder).value();
+  PinKeeper keeper{access, pins, [this](auto files) { pinned = std::move(files); }};
   fs::DirectoryId work{};
 };
 
@@ -58,9 +73,32 @@ TEST_F(PinKeeperTest, OnlyFilesBelowAPinStay) {
   work_for(10);
   EXPECT_FALSE(may_evict(inside));
   EXPECT_TRUE(may_evict(outside));
-  keeper.set({});
+  ASSERT_TRUE(pins.remove("/work"));
+  keeper.pins_changed();
   work_for(10);
   EXPECT_TRUE(may_evict(inside));
+}
+
+TEST_F(PinKeeperTest, APinFollowsAMoveWhoseRowsArriveOneByOne) {
+  const auto inside = add_file(work, "inside");
+  ASSERT_TRUE(disk.put_block(inside, share(Bytes("inside"))));
+  ASSERT_TRUE(pins.add("/work/inside"));
+  const auto archive = add_directory(fs::root_directory(), "archive");
+  work_for(10);
+  const auto other = fs::directory_id(fs::root_directory(), "work", 1);
+  add(fs::root_directory(), "work", {.type = fs::FileType::kDirectory, .directory_id = other});
+  pins = Pins::open(folder).value();  // a new start
+  work_for(10);
+  EXPECT_FALSE(may_evict(inside));
+  place(work, archive, "2026");
+  work_for(10);
+  add(archive, "2026", {.type = fs::FileType::kDirectory, .directory_id = work});
+  work_for(10);
+  place(archive, fs::root_directory(), "archive");
+  work_for(10);
+  EXPECT_FALSE(may_evict(inside));
+  EXPECT_TRUE(may_evict(add_file(other, "outside")));
+  EXPECT_EQ(Pins::open(folder)->paths(), (std::set<std::string>{"/archive/2026", "/archive/2026/inside"}));
 }
 
 TEST_F(PinKeeperTest, NewFilesStayBeforeTheNextPass) {
