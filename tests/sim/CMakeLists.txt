@@ -3,7 +3,8 @@ add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc tree_menders.cc
             file_workload.cc branch_checker.cc document_workload.cc
             writer_workload.cc
-            theft_checker.cc world_disks.cc upgrader.cc)
+            theft_checker.cc world_disks.cc upgrader.cc
+            ledger.cc mount_bugs.cc day_model.cc day_workload.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
@@ -90,9 +91,12 @@ set_tests_properties(sim_seeds_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 # The same with programs that work in mounts.
 add_test(NAME sim_files COMMAND kinfs-sim --files --seeds 1..100)
 set(file_bugs ack-before-save prefix-supersede retry-is-new-event
-              leave-late-edits leave-late-files leave-loops leave-old-names take-unseen forget-writers)
+              leave-late-edits leave-late-files leave-loops leave-old-names take-unseen forget-writers
+              drop-siblings lose-moved copy-on-move deny-done reuse-events raise-without-absent raise-without-mounts)
 string(REPLACE ";" "," file_bugs "${file_bugs}")
 add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..800 --bug ${file_bugs})
+add_test(NAME sim_days_find_bugs COMMAND kinfs-sim --files --days --level 1 --find --seeds 1..200
+         --bug drop-siblings,lose-moved,copy-on-move,return-removed,short-memory,forget-branches,forget-modes)
 add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)
 add_test(NAME sim_roaming_find_bugs COMMAND kinfs-sim --files --roaming --find --seeds 1..800
          --bug hide-changes,hide-gap,ask-elsewhere,take-unseen)
@@ -100,7 +104,7 @@ add_test(NAME sim_power COMMAND kinfs-sim --files --power --seeds 1..100)
 add_test(NAME sim_power_find_bugs COMMAND kinfs-sim --files --power --find --seeds 1..800
          --bug rows-outlive-blocks,forget-absent,skip-inventory)
 set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs sim_power sim_power_find_bugs
-                     PROPERTIES TIMEOUT 600 PROCESSORS 8)
+                     sim_days_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario
 # finds look-once: that bug lets a degraded put stand, and the checkers allow a degraded put to be a second winner.

@@ -25,8 +25,8 @@ void BranchChecker::run_until(std::int64_t end_us) {
 }
 
 Task<Unit> BranchChecker::write() {
-  auto& mount = *mounts_.back();
   for (int number = 1; world_.now_us() < end_us_; ++number) {
+    auto& mount = *mounts_.back();
     const auto name = fmt::format("commit{}", number);
     const auto saved = co_await mount.save(fs::kRootNode, name, name, kCommitter);
     if (saved) (void)co_await mount.save(fs::kRootNode, "branch", std::to_string(number), kCommitter);
@@ -36,10 +36,10 @@ Task<Unit> BranchChecker::write() {
 }
 
 Task<Unit> BranchChecker::read(std::size_t host) {
-  auto& mount = *mounts_[host];
   int seen = 0;
   while (world_.now_us() < end_us_) {
     co_await rest(world_, world_.between(1'000, 300'000));
+    auto& mount = *mounts_[host];
     const auto text = co_await mount.read(fs::kRootNode, "branch", kFetcher);
     if (text ? text->empty() : text.error().code != Errc::kNotFound) continue;  // empty: it is being written here
     const int number = text ? std::stoi(*text) : 0;

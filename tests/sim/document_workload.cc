@@ -102,7 +102,9 @@ class Office {
 
   void mount(std::size_t host);
   template <class T>
-  Result<T> wait_for(Task<Result<T>> task);
+  Result<T> wait_for(Task<Result<T>> task) {
+    return run_to_end(world_, std::move(task));
+  }
   Task<Unit> work(std::size_t host);
   Task<Result<Unit>> operate(std::size_t host, SimMount& mount);
   Task<Result<Unit>> save_aside(SimMount& mount, std::size_t host, Bytes document, std::uint64_t save);
@@ -128,14 +130,6 @@ void Office::mount(std::size_t host) {
   mounts_.push_back(std::make_unique<SimMount>(
       world_, host, [](const RowKey&, const Row&) {}, mounts_.size()));
   desks_[host].mount = mounts_.back().get();
-}
-
-template <class T>
-Result<T> Office::wait_for(Task<Result<T>> task) {
-  const auto out = std::make_shared<std::optional<Result<T>>>();
-  spawn(std::move(task), [out](Result<T> done) { *out = std::move(done); });
-  world_.run_until([&] { return out->has_value(); }, 120 * kSecondUs);
-  return out->has_value() ? std::move(**out) : fail(Errc::kTimeout, "the call has no end");
 }
 
 void Office::make_documents() {

@@ -4,12 +4,10 @@
 
 #include <algorithm>
 #include <array>
-#include <iterator>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
-#include <sstream>
 #include <utility>
 
 #include "fs/format/entry.h"
@@ -17,6 +15,7 @@
 #include "fs/merge/siblings.h"
 #include "sim/branch_checker.h"
 #include "sim/enemy.h"
+#include "sim/ledger.h"
 #include "sim/mount.h"
 #include "sim/tree_menders.h"
 #include "sim/upgrader.h"
@@ -31,106 +30,15 @@ constexpr std::size_t kPrograms = 2;  // on each host
 constexpr std::size_t kDirectories = 3;
 constexpr std::array<const char*, 3> kNames{"a", "b.c", "d.tar.gz"};
 
-using Lines = std::set<Bytes>;
-
-Lines lines_of(const Bytes& text) {
-  Lines out;
-  std::istringstream in(text);
-  for (Bytes line; std::getline(in, line);) out.insert(line);
-  return out;
-}
-
-/// Counts those who have made a name that only one may make.
-using Winners = std::map<Bytes, int>;
-
-/// Knows which lines were written, and which of them may be gone.
-class Ledger {
- public:
-  explicit Ledger(std::size_t hosts) : shown_(hosts), met_(hosts) {}
-
-  /// The mount of `host` was given `row`. Siblings count as shown under the plain name.
-  void shows(std::size_t host, const RowKey& key, const Row& row) {
-    const Bytes name(fs::name_of(key.sort_key));
-    const auto& versions = row.versions;
-    const auto live = std::count_if(versions.begin(), versions.end(), [](const auto& v) { return !v.tombstone; });
-    for (const auto& version : row.versions) {
-      if (name.empty() || version.tombstone) continue;
-      const auto entry = fs::decode_entry(version.value);
-      if (!entry) continue;
-      const auto lines = lines_of(entry->content);
-      if (const auto met = met_[host].find(name); met != met_[host].end()) met->second.push_back(lines);
-      shown_[host][name].insert(lines.begin(), lines.end());
-      if (live > 1) in_two_files_.insert(lines.begin(), lines.end());  // programs may make separate files of siblings
-    }
-  }
-  /// A program of `host` is about to write the line.
-  void writes(std::size_t host, const Bytes& name, const Bytes& line) { shown_[host][name].insert(line); }
-  /// The name is about to have another file. If the one that was there has been moved, its edits from the other side of
-  /// a cut may stay here, since nothing says any more where that file went.
-  void takes(const Bytes& name) {
-    if (left_.erase(name) == 0) return;
-    for (auto& shown : shown_) in_two_files_.insert(shown[name].begin(), shown[name].end());
-  }
-  /// close(2) has succeeded, and the file had a name.
-  void wrote(const Bytes& line) { written_.insert(line); }
-  /// A program has replaced or removed what has the name, or may have. `by`: the line that it wrote instead.
-  void replaced(std::size_t host, const Bytes& name, const Bytes& by = {}) {
-    for (const auto& line : shown_[host][name]) {
-      if (line != by) may_go_.insert(line);
-    }
-  }
-  /// A program is about to move a file to that name.
-  void moves_to(std::size_t host, const Bytes& name) {
-    takes(name);
-    met_[host][name].clear();
-  }
-  /// The move has ended. Returns whether the mount has met another file than that of `from` there.
-  bool has_met_file(std::size_t host, const Bytes& name, const Bytes& from) {
-    const auto& own = shown_[host][from];
-    const auto files = std::exchange(met_[host][name], {});
-    met_[host].erase(name);
-    return std::any_of(files.begin(), files.end(), [&](const Lines& lines) {
-      return std::none_of(lines.begin(), lines.end(), [&](const Bytes& line) { return own.contains(line); });
-    });
-  }
-  /// A program has moved a file, or may have. The lines stay under the old name too: a write of another program, made
-  /// meanwhile, may end up under either. `leaves_copy`: the move has failed half-way, or has replaced a file. That name
-  /// then keeps the moved one, even if another host has moved it elsewhere.
-  void moved(std::size_t host, const Bytes& from, const Bytes& to, bool leaves_copy) {
-    const auto lines = shown_[host][from];
-    shown_[host][to].insert(lines.begin(), lines.end());
-    left_.insert(from);
-    if (leaves_copy) in_two_files_.insert(lines.begin(), lines.end());
-  }
-  bool may_be_in_two_files(const Bytes& line) const { return in_two_files_.contains(line); }
-  /// A program has made a name that others wanted too, and has reached enough owners.
-  void won(const Bytes& name) { ++winners_[name]; }
-  const Winners& winners() const { return winners_; }
-  /// Returns the lines that must be there.
-  Lines lines() const {
-    Lines out;
-    std::set_difference(written_.begin(), written_.end(), may_go_.begin(), may_go_.end(),
-                        std::inserter(out, out.end()));
-    return out;
-  }
-
- private:
-  std::vector<std::map<Bytes, Lines>> shown_;             // by host and name: names are used in one directory only
-  std::set<Bytes> left_;                                  // names of files that were moved away
-  std::vector<std::map<Bytes, std::vector<Lines>>> met_;  // files under names to which one is being moved
-  Lines written_, may_go_, in_two_files_;
-  Winners winners_;
-};
-
 /// One program: one call at a time.
 class Program {
  public:
   /// `variants`: of each name. The fewer there are, the more programs meet.
-  Program(World& world, Ledger& ledger, SimMount& mount, std::size_t host, std::uint32_t thread, std::int64_t variants,
-          RunResult& result)
+  Program(World& world, Ledger& ledger, const std::unique_ptr<SimMount>& mount, std::size_t host, std::uint32_t thread,
+          std::int64_t variants, RunResult& result)
       : world_(world),
         ledger_(ledger),
-        mount_(mount),
+        living_(mount),
         host_(host),
         caller_{1000, 1000, thread},
         variants_(variants),
@@ -147,8 +55,13 @@ class Program {
     while (world_.now_us() < end_us_ || result_.operations < kLeastCalls) {
       co_await rest(world_, world_.between(1'000, 180'000));
       ++result_.operations;
+      mount_ = living_.get();
+      began_ = ledger_.begin();
       const auto done = co_await operate();
       if (done) ++result_.answered;
+      if (!done && !may_have_worked(done) && done.error().code != Errc::kNotFound) {
+        result_.violations.push_back("a call fails, and no fault explains it: " + done.error().text);
+      }
     }
     co_return Unit{};
   }
@@ -158,12 +71,12 @@ class Program {
     constexpr std::int64_t kEachUs = 150'000;
     const auto number = world_.now_us() / kEachUs;
     const auto name = fmt::format("lock{}", number);
-    const auto unsure = mount_.unsure_puts();
+    const auto unsure = mount_->unsure_puts();
     auto taking =
-        number % 2 == 0 ? mount_.mkdir(fs::kRootNode, name, caller_) : mount_.make(fs::kRootNode, name, caller_);
+        number % 2 == 0 ? mount_->mkdir(fs::kRootNode, name, caller_) : mount_->make(fs::kRootNode, name, caller_);
     auto taken = co_await taking;
     tell("takes " + name, taken);
-    if (taken && mount_.unsure_puts() == unsure) ledger_.won(name);
+    if (taken && mount_->unsure_puts() == unsure) ledger_.won(name);
     if (!taken && taken.error().code != Errc::kExists) co_return taken;
     co_return Unit{};
   }
@@ -175,12 +88,14 @@ class Program {
     if (!directory) co_return pass(std::move(directory));
     const auto name = some_name(number);
     const auto dice = world_.chance();
-    if (dice < 0.2) co_return co_await look(*directory, name);
+    if (dice < 0.1) co_return co_await look(*directory, name);
+    if (dice < 0.15) co_return co_await chmod(*directory, name);
+    if (dice < 0.2) co_return co_await settle_sibling(*directory);
     // A file that nobody replaces must be there in the end.
     if (dice < 0.25) co_return co_await save(*directory, fmt::format("{}once{}-{}", number, caller_.thread, lines_));
     if (dice < 0.5) co_return co_await save(*directory, name);
     if (dice < 0.75) co_return co_await append(*directory, name);
-    if (dice < 0.84) co_return co_await remove(*directory, name, name);
+    if (dice < 0.84) co_return co_await remove(*directory, name);
     if (dice < 0.94 || number == 0) co_return co_await move(*directory, name);
     if (dice < 0.97) co_return co_await move_directory(number);
     co_return co_await remove_directory(number);
@@ -195,15 +110,15 @@ class Program {
   /// A directory may be in the mounted one, or in one that is there.
   Task<Result<Place>> place_of(std::size_t number) {
     const auto name = name_of(number);
-    auto node = co_await mount_.find(fs::kRootNode, name, caller_);
+    auto node = co_await mount_->find(fs::kRootNode, name, caller_);
     if (!node) co_return pass(std::move(node));
     if (*node != 0) co_return Place{fs::kRootNode, *node};
     for (std::size_t other = 1; other < kDirectories; ++other) {
       if (other == number) continue;
-      auto parent = co_await mount_.find(fs::kRootNode, name_of(other), caller_);
+      auto parent = co_await mount_->find(fs::kRootNode, name_of(other), caller_);
       if (!parent) co_return pass(std::move(parent));
       if (*parent == 0) continue;
-      node = co_await mount_.find(*parent, name, caller_);
+      node = co_await mount_->find(*parent, name, caller_);
       if (!node) co_return pass(std::move(node));
       if (*node != 0) co_return Place{*parent, *node};
     }
@@ -217,9 +132,9 @@ class Program {
     if (place->node != 0) co_return place->node;
     const auto name = name_of(number);
     auto node = Result<std::uint64_t>(0);
-    auto made = co_await mount_.mkdir(fs::kRootNode, name, caller_);
+    auto made = co_await mount_->mkdir(fs::kRootNode, name, caller_);
     if (!made && made.error().code != Errc::kExists) co_return pass(std::move(made));
-    node = co_await mount_.find(fs::kRootNode, name, caller_);
+    node = co_await mount_->find(fs::kRootNode, name, caller_);
     if (node && *node == 0) co_return fail(Errc::kNotFound, name);
     co_return node;
   }
@@ -231,31 +146,50 @@ class Program {
 
   Task<Result<Unit>> look(std::uint64_t directory, Bytes name) {
     if (world_.chance() < 0.5) {
-      auto listed = co_await mount_.list(directory);
+      auto listed = co_await mount_->list(directory);
       if (!listed) co_return pass(std::move(listed));
       co_return Unit{};
     }
-    auto text = co_await mount_.read(directory, std::move(name), caller_);
+    auto text = co_await mount_->read(directory, std::move(name), caller_);
     if (!text && text.error().code != Errc::kNotFound) co_return pass(std::move(text));
     co_return Unit{};
   }
-  /// Whether a call that ended so may have changed something.
+  /// Whether a call that ended so may have changed something. No program hears the answer of a mount that has died.
   template <class T>
-  static bool may_have_worked(const Result<T>& done) {
-    return done || done.error().code != Errc::kNotFound;
+  bool may_have_worked(const Result<T>& done) const {
+    const auto code = done || mount_ != living_.get() ? Errc::kTimeout : done.error().code;
+    return code == Errc::kTimeout || code == Errc::kUnavailable || code == Errc::kNoSpace;
+  }
+  Task<Result<Unit>> chmod(std::uint64_t directory, Bytes name) {
+    auto done =
+        co_await mount_->chmod(directory, name, static_cast<std::uint32_t>(world_.between(0600, 0677)), caller_);
+    tell("changes the mode of " + name, done);
+    co_return answered(std::move(done));
+  }
+  /// Removes a sibling, or makes it a file of its own.
+  Task<Result<Unit>> settle_sibling(std::uint64_t directory) {
+    auto names = co_await mount_->list(directory);
+    if (!names) co_return pass(std::move(names));
+    for (const auto& one : *names) {
+      if (one.type == fs::FileType::kDirectory || !fs::parse_sibling_name(one.name)) continue;
+      if (std::isdigit(static_cast<unsigned char>(one.name.front())) == 0) continue;  // of another checker
+      auto settling = world_.chance() < 0.3 ? remove(directory, one.name) : move(directory, one.name);
+      co_return co_await settling;
+    }
+    co_return Unit{};
   }
   Task<Result<Unit>> save(std::uint64_t directory, Bytes name) {
     const auto line = new_line();
     ledger_.writes(host_, name, line);
     ledger_.takes(name);
-    auto has_name = co_await mount_.save(directory, name, line + "\n", caller_);
-    if (may_have_worked(has_name)) ledger_.replaced(host_, name, line);
+    auto has_name = co_await mount_->save(directory, name, line + "\n", caller_);
+    if (may_have_worked(has_name)) ledger_.replaced(host_, name, began_, line);
     co_return ended("saves ", name, line, std::move(has_name));
   }
   Task<Result<Unit>> append(std::uint64_t directory, Bytes name) {
     const auto line = new_line();
     ledger_.writes(host_, name, line);
-    auto has_name = co_await mount_.append(directory, name, line + "\n", caller_);
+    auto has_name = co_await mount_->append(directory, name, line + "\n", caller_);
     co_return ended("appends to ", name, line, std::move(has_name));
   }
   Result<Unit> ended(const char* what, const Bytes& name, const Bytes& line, Result<bool> has_name) {
@@ -263,10 +197,11 @@ class Program {
     tell(what + name + ": " + line, has_name);
     return answered(std::move(has_name));
   }
-  /// `row`: the name, or that of which it is a sibling.
-  Task<Result<Unit>> remove(std::uint64_t directory, Bytes name, Bytes row) {
-    auto removed = co_await mount_.files().unlink(directory, name);
-    if (may_have_worked(removed)) ledger_.replaced(host_, row);
+  Task<Result<Unit>> remove(std::uint64_t directory, Bytes name) {
+    auto there = co_await mount_->find(directory, name, caller_);  // as the kernel does
+    if (!there || *there == 0) co_return answered(std::move(there));
+    auto removed = co_await mount_->files().unlink(directory, name);
+    if (may_have_worked(removed)) ledger_.replaced(host_, name, began_);
     tell("removes " + name, removed);
     co_return answered(std::move(removed));
   }
@@ -277,7 +212,7 @@ class Program {
     auto to = Result<std::uint64_t>(fs::kRootNode);
     if (place->parent == fs::kRootNode) to = co_await directory_of(number % (kDirectories - 1) + 1);
     if (!to || place->node == 0) co_return Unit{};
-    auto moved = co_await mount_.files().rename(place->parent, name_of(number), *to, name_of(number), {}, caller_);
+    auto moved = co_await mount_->files().rename(place->parent, name_of(number), *to, name_of(number), {}, caller_);
     tell("moves " + name_of(number) + (*to == fs::kRootNode ? " out" : " into another"), moved);
     co_return answered(std::move(moved));
   }
@@ -285,16 +220,14 @@ class Program {
   Task<Result<Unit>> remove_directory(std::size_t number) {
     const auto place = co_await place_of(number);
     if (!place || place->node == 0) co_return Unit{};
-    auto names = co_await mount_.list(place->node);
+    auto names = co_await mount_->list(place->node);
     if (!names) co_return pass(std::move(names));
     for (const auto& name : *names) {
       if (name.type == fs::FileType::kDirectory) co_return Unit{};
-      // Siblings are shown, and go, as versions of the plain name.
-      const auto sibling = fs::parse_sibling_name(name.name);
-      auto removed = co_await remove(place->node, name.name, sibling ? sibling->plain_name : name.name);
+      auto removed = co_await remove(place->node, name.name);
       if (!removed) co_return removed;
     }
-    auto removed = co_await mount_.files().rmdir(place->parent, name_of(number));
+    auto removed = co_await mount_->files().rmdir(place->parent, name_of(number));
     tell("removes " + name_of(number), removed);
     co_return answered(std::move(removed));
   }
@@ -303,14 +236,18 @@ class Program {
     auto to = co_await directory_of(number);
     if (!to) co_return pass(std::move(to));
     const auto new_name = some_name(number);
-    if (new_name == name) co_return Unit{};
-    const auto there = co_await mount_.find(*to, new_name, caller_);  // as the kernel does
+    const auto sibling = fs::parse_sibling_name(name);
+    if (new_name == (sibling ? sibling->plain_name : name)) co_return Unit{};  // day_workload.h resolves conflicts
+    const auto file = co_await mount_->find(directory, name, caller_);
+    if (!file || *file == 0) co_return Unit{};
+    const auto there = co_await mount_->find(*to, new_name, caller_);  // as the kernel does
     if (!there) co_return Unit{};
+    ledger_.takes(new_name);
     ledger_.moves_to(host_, new_name);
-    auto moved = co_await mount_.files().rename(directory, name, *to, new_name, {}, caller_);
+    auto moved = co_await mount_->files().rename(directory, name, *to, new_name, {}, caller_);
     const bool has_replaced = *there != 0 || ledger_.has_met_file(host_, new_name, name);
-    if (may_have_worked(moved)) ledger_.replaced(host_, new_name);
-    if (may_have_worked(moved)) ledger_.moved(host_, name, new_name, !moved || has_replaced);
+    if (may_have_worked(moved)) ledger_.replaced(host_, new_name, began_);
+    if (may_have_worked(moved)) ledger_.moved(host_, name, new_name, began_, !moved || has_replaced);
     tell("moves " + name + " to " + new_name, moved);
     co_return answered(std::move(moved));
   }
@@ -331,7 +268,9 @@ class Program {
 
   World& world_;
   Ledger& ledger_;
-  SimMount& mount_;
+  const std::unique_ptr<SimMount>& living_;
+  SimMount* mount_ = nullptr;  // of the present call: it may have died
+  std::uint64_t began_ = 0;    // Ledger::begin() of that call
   const std::size_t host_;
   const fs::Caller caller_;
   const std::int64_t variants_;
@@ -429,9 +368,8 @@ void judge(World& world, const Ledger& ledger, const TreeMenders& menders,
   }
 }
 
-}  // namespace
-
-RunResult run_files(const RunOptions& options) {
+/// Returns the world of a seed, and whether no fault is to touch its near hosts.
+std::pair<WorldOptions, bool> plan_of(const RunOptions& options) {
   std::mt19937_64 dice(options.seed * 0x9E3779B97F4A7C15ull);
   const auto chance = [&] { return std::uniform_real_distribution<double>(0, 1)(dice); };
   WorldOptions w;
@@ -454,7 +392,14 @@ RunResult run_files(const RunOptions& options) {
     w.roaming = 1 + dice() % 2;
     w.roaming_line_us = static_cast<std::int64_t>(dice() % 50'000);
   }
+  return {w, near_are_well};
+}
 
+}  // namespace
+
+RunResult run_files(const RunOptions& options) {
+  const auto [w, near_are_well] = plan_of(options);
+  const bool some_roam = w.roaming > 0;
   World world(w);
   RunResult result;
   result.hosts = w.hosts;
@@ -462,15 +407,26 @@ RunResult run_files(const RunOptions& options) {
   const std::int64_t variants = world.chance() < 0.3 ? 1 : 4;
   const auto load_us = world.between(kLeastLoadUs, kMostLoadUs);
   const TreeMenders menders(world, options.bug);
-  std::vector<std::unique_ptr<SimMount>> mounts;
+  std::vector<std::unique_ptr<SimMount>> mounts(w.hosts);
+  const auto new_mount = [&](std::size_t host, std::size_t number) {
+    return std::make_unique<SimMount>(
+        world, host, [&ledger, host](const RowKey& key, const Row& row) { ledger.shows(host, key, row); }, number);
+  };
+  std::unique_ptr<SimMount> dead;  // its calls still end
+  world.after(world.between(load_us / 2, load_us), [&, host = options.seed / 3 % w.hosts] {
+    world.trace(fmt::format("the mount of host{} dies", host + 1));
+    // It may owe the undoing of a move over a file.
+    for (const auto& name : mounts[host]->files().unpublished()) ledger.replaced(host, name, 0);
+    mounts[host]->die();
+    dead = std::exchange(mounts[host], new_mount(host, 1));
+  });
   Upgrader upgrader(world, mounts, options);
   std::vector<std::unique_ptr<Program>> programs;
   for (std::size_t host = 0; host < w.hosts; ++host) {
-    mounts.push_back(std::make_unique<SimMount>(
-        world, host, [&ledger, host](const RowKey& key, const Row& row) { ledger.shows(host, key, row); }));
+    mounts[host] = new_mount(host, 0);
     for (std::size_t i = 0; i < kPrograms; ++i) {
       const auto thread = static_cast<std::uint32_t>(10 * (host + 1) + i);
-      programs.push_back(std::make_unique<Program>(world, ledger, *mounts.back(), host, thread, variants, result));
+      programs.push_back(std::make_unique<Program>(world, ledger, mounts[host], host, thread, variants, result));
       programs.back()->run_until(load_us);
     }
   }

@@ -15,6 +15,7 @@
 #include <thread>
 #include <vector>
 
+#include "sim/day_workload.h"
 #include "sim/document_workload.h"
 #include "sim/file_workload.h"
 #include "sim/scenario.h"
@@ -123,7 +124,8 @@ const std::string& name_of(PlantedBug bug) {
 
 RunResult run(const RunOptions& options) {
   if (options.power) return run_documents(options);
-  return options.files ? with_writers(run_files(options), options) : run_seed(options);
+  if (options.days) return with_days({}, options);
+  return options.files ? with_days(with_writers(run_files(options), options), options) : run_seed(options);
 }
 
 int run_one(const RunOptions& options) {
@@ -198,10 +200,10 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
-  const bool thin =
-      totals.seeds >= 20 && (totals.mean(totals.operations) < 200 || totals.mean(totals.faults) < 3 ||
-                             (options.files ? totals.mean(totals.lines) < 20
-                                            : totals.mean(totals.siblings) < 1 || totals.mean(totals.lossy_cuts) < 1));
+  const bool thin = !options.days && totals.seeds >= 20 &&
+                    (totals.mean(totals.operations) < 200 || totals.mean(totals.faults) < 3 ||
+                     (options.files ? totals.mean(totals.lines) < 20
+                                    : totals.mean(totals.siblings) < 1 || totals.mean(totals.lossy_cuts) < 1));
   if (thin)
     fmt::print(
         "too little happened for this to prove anything: 200 operations and 3 faults are the least per seed, and {}\n",
@@ -266,6 +268,7 @@ int main(int argc, char** argv) {
   auto* files =
       app.add_flag("--files", options.files, "programs work with files in mounts, instead of clients with rows");
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
+  app.add_flag("--days", options.days, "with --files: only the last part of each run, two days apart")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
   app.add_option_function<std::string>(
          "--level", [&options](const std::string& name) { options.levels = kLevels.at(name); },

@@ -60,13 +60,24 @@ Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
 
 Task<Result<PutResult>> MountClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                          PutOptions options) {
-  for (const auto& put : rows) {
-    Row row;
-    row.versions = put.add;
-    shows_({volume, partition_key, put.sort_key}, row);
-  }
-  auto done = co_await RequestClient::put(volume, std::move(partition_key), std::move(rows), options);
+  const auto meant = rows;
+  const auto extra = bugs_.spoil(partition_key, &rows);
+  auto done = co_await RequestClient::put(volume, partition_key, std::move(rows), options);
   unsure_puts_ += !done || done->degraded;
+  for (std::size_t i = 0; done && i < done->rows.size(); ++i) {
+    auto row = meant[i].base;
+    for (std::size_t k = 0; k < meant[i].add.size(); ++k) {
+      if (const auto dot = done->rows[i].added[k]; dot != Dot{}) add_version(row, meant[i].add[k], dot);
+    }
+    shows_({volume, partition_key, meant[i].sort_key}, row);
+  }
+  if (extra) {
+    std::vector<RowPut> more(1, extra->second);
+    for (auto& version : more.front().add) version.event = next_event(), version.hlc = next_hlc();
+    options.exclusive = false;
+    (void)co_await RequestClient::put(volume, extra->first, std::move(more), options);
+  }
+  if (done && bugs_.denies(meant)) co_return fail(Errc::kInvalid, "refused");
   co_return done;
 }
 
@@ -77,7 +88,8 @@ Task<Result<Changes>> MountClient::changes(std::uint64_t after) {
 
 SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows, std::size_t number)
     : world_(world),
-      client_(world, host, ClientId{1000 + host + 10'000 * number}, std::move(shows)),
+      client_(world, host, ClientId{1000 + host + (world.bug() == PlantedBug::kReuseEvents ? 0 : 10'000 * number)},
+              std::move(shows)),
       env_(world, host),
       files_(client_, env_, kVolumeHome) {
   tick();
@@ -134,11 +146,12 @@ Task<Result<bool>> SimMount::write_and_close(Open file, Bytes text, bool append)
   co_return attr && attr->links > 0;
 }
 
-Task<Result<bool>> SimMount::save(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller) {
+Task<Result<bool>> SimMount::save(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller,
+                                  std::uint32_t mode) {
   const fs::OpenFlags flags{.write = true, .truncate = true};
   auto file = co_await open(directory, name, flags, caller);
   if (!file && file.error().code == Errc::kNotFound) {
-    auto created = co_await files_.create(directory, std::move(name), 0644, flags, caller);
+    auto created = co_await files_.create(directory, std::move(name), mode, flags, caller);
     if (!created) co_return pass(std::move(created));
     file = Open{created->found.attr.node, created->opened.handle};
   }
@@ -150,6 +163,16 @@ Task<Result<bool>> SimMount::append(std::uint64_t directory, std::string name, B
   auto file = co_await open(directory, std::move(name), {.read = true, .write = true}, caller);
   if (!file) co_return pass(std::move(file));
   co_return co_await write_and_close(*file, std::move(text), true);
+}
+
+Task<Result<Unit>> SimMount::chmod(std::uint64_t directory, std::string name, std::uint32_t mode, fs::Caller caller) {
+  auto node = co_await find(directory, name, caller);
+  if (!node) co_return pass(std::move(node));
+  if (*node == 0) co_return fail(Errc::kNotFound, name);
+  const fs::Change change{.mode = mode};
+  auto changed = co_await files_.setattr(*node, change, 0, caller);
+  if (!changed) co_return pass(std::move(changed));
+  co_return Unit{};
 }
 
 Task<Result<Bytes>> SimMount::read(std::uint64_t directory, std::string name, fs::Caller caller) {

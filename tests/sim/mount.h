@@ -12,12 +12,22 @@
 #include "cluster/core/request_client.h"
 #include "fs/files/filesystem.h"
 #include "fs/rows/env.h"
+#include "sim/mount_bugs.h"
 #include "sim/world.h"
 
 namespace kinfs::sim {
 
 /// Ends after `delay_us` of simulated time.
 Task<Unit> rest(World& world, std::int64_t delay_us);
+
+/// Runs the world until `task` ends, or for two minutes.
+template <class T>
+Result<T> run_to_end(World& world, Task<Result<T>> task) {
+  const auto out = std::make_shared<std::optional<Result<T>>>();
+  spawn(std::move(task), [out](Result<T> done) { *out = std::move(done); });
+  world.run_until([&] { return out->has_value(); }, 120'000'000);
+  return out->has_value() ? std::move(**out) : fail(Errc::kTimeout, "the call has no end");
+}
 
 /// Sends requests as the socket client of a mount does: to the own host and, while that gives no answer, to another
 /// host that it reaches. The mount of a roaming host turns to no other.
@@ -35,7 +45,11 @@ class MountClient : public cluster::RequestClient {
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
   Task<Result<Changes>> changes(std::uint64_t after) override;
-  FormatLevel format_level() const override { return level_; }
+  FormatLevel format_level() const override {
+    return world_.bug() == PlantedBug::kShortMemory ? FormatLevel{} : level_;
+  }
+  /// The level of the cluster, whatever this mount writes.
+  FormatLevel level() const { return level_; }
   /// Tells the daemon of `host` which level this mount reads, and learns that of the cluster.
   void meet(std::size_t host);
   /// From now on this is a mount of the latest release.
@@ -63,6 +77,7 @@ class MountClient : public cluster::RequestClient {
   World& world_;
   std::size_t host_;
   Shows shows_;
+  MountBugs bugs_{world_.bug()};
   FormatLevel reads_, level_ = {};
   std::uint64_t unsure_puts_ = 0;
   bool is_unmounted_ = false;
@@ -97,9 +112,11 @@ class SimMount {
   Task<Result<std::uint64_t>> find(std::uint64_t directory, std::string name, fs::Caller caller);
   Task<Result<Unit>> mkdir(std::uint64_t directory, std::string name, fs::Caller caller);
   /// echo TEXT > NAME. Returns whether the file still had a name when it was closed.
-  Task<Result<bool>> save(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller);
+  Task<Result<bool>> save(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller,
+                          std::uint32_t mode = 0644);
   /// echo TEXT >> NAME, for a file that is there. Returns the same.
   Task<Result<bool>> append(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller);
+  Task<Result<Unit>> chmod(std::uint64_t directory, std::string name, std::uint32_t mode, fs::Caller caller);
   Task<Result<Bytes>> read(std::uint64_t directory, std::string name, fs::Caller caller);
   Task<Result<std::vector<fs::Listed>>> list(std::uint64_t directory);
 

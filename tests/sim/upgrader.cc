@@ -46,7 +46,7 @@ void Upgrader::watch() {
 }
 
 void Upgrader::wait_for_level() {
-  const auto is_there = [this](const auto& mount) { return mount->client().format_level() == common_level(); };
+  const auto is_there = [this](const auto& mount) { return mount->client().level() == common_level(); };
   if (!world_.run_until([&] { return std::ranges::all_of(mounts_, is_there); }, 60'000'000)) {
     world_.complaints.insert("the format level does not rise");
   }

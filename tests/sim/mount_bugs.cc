@@ -1,0 +1,53 @@
+#include "sim/mount_bugs.h"
+
+#include "fs/format/facts.h"
+#include "fs/format/keys.h"
+
+namespace kinfs::sim {
+
+using cluster::PlantedBug;
+
+void MountBugs::spoil_file(Version* version) const {
+  if (auto entry = fs::decode_entry(version->value); entry && bug_ == PlantedBug::kForgetBranches) {
+    entry->branch.reset();
+    version->value = fs::encode(*entry);
+  }
+  if (auto facts = fs::decode_facts(*version); facts && bug_ == PlantedBug::kForgetModes) {
+    facts->changed = {};
+    version->facts = fs::encode(*facts);
+  }
+}
+
+std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std::vector<RowPut>* rows) {
+  std::optional<Extra> extra;
+  if (bug_ == PlantedBug::kNone) return extra;
+  for (auto& put : *rows) {
+    if (fs::name_of(put.sort_key).empty() || put.add.empty()) continue;
+    if (bug_ == PlantedBug::kDropSiblings) put.base.versions.clear();
+    auto& version = put.add.front();
+    if (!version.tombstone) {
+      spoil_file(&version);
+      last_[put.sort_key] = version;
+      if (auto moved = moved_.extract(put.sort_key)) extra = std::move(moved.mapped());
+      continue;
+    }
+    const auto to = fs::moved_to(version);
+    const auto file = last_.find(to ? fs::sort_key(to->second) : put.sort_key);
+    if (file == last_.end() || fs::may_be_directory(file->second.value)) continue;
+    if (to && bug_ == PlantedBug::kLoseMoved) {
+      auto& discard = moved_[put.sort_key] = {fs::partition_key(to->first), RowPut{file->first}};
+      discard.second.base.context.add(file->second.event);
+    }
+    if (bug_ == (to ? PlantedBug::kCopyOnMove : PlantedBug::kReturnRemoved)) {
+      extra = {partition_key, RowPut{put.sort_key, {}, {Version{.value = file->second.value}}}};
+    }
+  }
+  return extra;
+}
+
+bool MountBugs::denies(const std::vector<RowPut>& rows) const {
+  return bug_ == PlantedBug::kDenyDone && !rows.front().add.empty() &&
+         fs::facts_of(rows.front().add.front()).is_removal;
+}
+
+}  // namespace kinfs::sim
