@@ -1,6 +1,8 @@
 // Messages and batches in words, for traces.
 #include <fmt/format.h>
 
+#include "fs/format/keys.h"
+#include "fs/merge/siblings.h"
 #include "sim/world.h"
 
 namespace kinfs::sim {
@@ -15,6 +17,26 @@ std::string values_of(const Row& row) {
     out += fmt::format("{}{}{}@{}.{}/{}", out.size() > 1 ? " " : "", v.tombstone ? "-" : "",
                        v.value.empty() ? fmt::format("w{}", v.time_ns) : v.value,
                        static_cast<std::uint64_t>(v.dot.node), v.dot.counter, v.hlc.physical_ms() % 100000000);
+  }
+  return out + "}";
+}
+
+/// A row of a directory: its names with their texts and modes, then each version with its event and its parent.
+std::string files_of(const RowKey& key, const Row& row) {
+  const auto name = fs::name_of(key.sort_key);
+  const auto event = [](const EventId& e) {
+    return fmt::format("{}.{}", static_cast<std::uint64_t>(e.client), e.sequence);
+  };
+  auto out = fmt::format(" {}/{}={{", to_hex(key.partition_key).substr(2, 4), name);
+  for (const auto& shown : fs::view_of(row, name).names) {
+    out +=
+        fmt::format("{} {:?} {:o} {}; ", shown.name, shown.entry.content, shown.entry.mode, event(shown.version.event));
+  }
+  for (const auto& version : row.versions) {
+    const auto facts = fs::facts_of(version);
+    out += fmt::format(" {}{}", version.tombstone ? "-" : "", event(version.event));
+    if (!facts.recent.empty()) out += "<" + event(facts.recent.front().event);
+    if (facts.place) out += ">" + facts.place->second;
   }
   return out + "}";
 }
@@ -112,7 +134,10 @@ std::string describe(const cluster::Message& m) {
 std::string describe(const Batch& batch) {
   const auto name_of = [](const RowKey& key) { return key.partition_key + "/" + key.sort_key; };
   std::string out;
-  for (const auto& [key, row] : batch.rows) out += fmt::format(" {}={}", name_of(key), values_of(row));
+  for (const auto& [key, row] : batch.rows) {
+    const bool is_name = fs::directory_of(key.partition_key) && !fs::name_of(key.sort_key).empty();
+    out += is_name ? files_of(key, row) : fmt::format(" {}={}", name_of(key), values_of(row));
+  }
   for (const auto& key : batch.erase_rows) out += fmt::format(" {} is erased", name_of(key));
   for (const auto& h : batch.add_hints) {
     out += fmt::format(" +hint {} of {} for host{}", h.sequence, name_of(h.key), static_cast<std::uint64_t>(h.target));
