@@ -14,19 +14,22 @@ constexpr std::int64_t kOverlapMs = 1'000;       // of saves that others would s
 constexpr std::size_t kMostAppended = 16 << 20;  // that is written anew when others have appended too
 constexpr std::int64_t kQuietMs = 2'000;         // since its last read: no program is reading the file
 
-/// Whether `row` says that the version of `file` was removed, or that another file was renamed over it.
+/// Whether `row` proves that the version of `file` was removed, or that another file was renamed over it. What is
+/// written to such a file goes nowhere. A version that was only merged with this one, or that follows a backup, proves
+/// nothing.
 bool is_unlinked(const RowState& row, const OpenFile& file) {
   const auto& own = file.shown->facts.self;
-  const auto& versions = row.row.versions;
-  const auto& names = row.view.names;
-  return std::any_of(versions.begin(), versions.end(),
-                     [&](const Version& v) {
-                       const auto facts = facts_of(v);
-                       return facts.is_removal && facts.descends_from(own);
-                     }) ||
-         std::any_of(names.begin(), names.end(), [&](const Shown& shown) {
-           return shown.entry.file_id != file.entry.file_id && shown.facts.descends_from(own);
-         });
+  const auto removes = [&](const Version& version) {
+    const auto facts = facts_of(version);
+    return facts.is_removal && facts.set_aside <= own.hlc && facts.descends_from(own);
+  };
+  const auto replaces = [&](const Shown& shown) {
+    const auto& past = shown.facts.recent;
+    return shown.entry.file_id != file.entry.file_id && shown.facts.set_aside <= own.hlc &&
+           std::any_of(past.begin(), past.end(), [&](const Save& save) { return save.event == own.event; });
+  };
+  return std::any_of(row.row.versions.begin(), row.row.versions.end(), removes) ||
+         std::any_of(row.view.names.begin(), row.view.names.end(), replaces);
 }
 
 /// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes.
@@ -246,20 +249,14 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   }
   if (shown_with(**row, file->shown->version.event) != nullptr) co_return Unit{};
   const StaleName old{shared_.inodes.node_of(at.directory), file->name};
-  const bool is_replaced = is_unlinked(**row, *file);
-  const auto& versions = (*row)->row.versions;
-  const bool has_backups =
-      std::any_of(versions.begin(), versions.end(), [](const Version& v) { return facts_of(v).has_backups; });
-  std::optional<Moved> moved;
-  if (!is_replaced || has_backups) moved = co_await find_moved(at.directory, file->entry.file_id);
-  if (!may()) co_return Unit{};
-  if (is_replaced && !(moved && moved->shown.facts.is_backup)) {
+  if (is_unlinked(**row, *file)) {
     if (file->being_changed()) co_return Unit{};  // the edit wins
     files_.detach(file);
     shared_.stale_names.push_back(old);
     co_return Unit{};
   }
-  if (!moved) co_return Unit{};
+  const auto moved = co_await find_moved(at.directory, file->entry.file_id);
+  if (!moved || !may()) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
   file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name
   shared_.inodes.move(file->node, Place{file->entry.type, file->entry.file_id, moved->at, moved->shown.name,

@@ -263,6 +263,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   if (!own) co_return pass(std::move(own));
   const Entry entry = entry_on_top(std::move(*own), &view, to);
   Step step{.kind = to != nullptr ? Step::Kind::kMoveOver : Step::Kind::kMoveHere,
+            .moved = &from->facts,
             .later_than = from->version.hlc,
             .leaves_siblings = !from->plain,
             .is_backup = ends.makes_backup()};

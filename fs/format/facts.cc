@@ -39,7 +39,8 @@ std::vector<Save> read_saves(const StoredSaves& in, const EventId& own) {
 
 bool is_well_formed(const format::Facts& in) {
   const bool has_origin = in.origin() >= format::Facts::NEW && in.origin() <= format::Facts::RENEWED;
-  return has_origin && (in.origin() != format::Facts::CONTINUED || in.recent_size() > 0) &&
+  return has_origin && in.rights_size() <= kAttributes &&
+         (in.origin() != format::Facts::CONTINUED || in.recent_size() > 0) &&
          in.place_directory().size() == (in.place_name().empty() ? 0 : sizeof(DirectoryId)) &&
          (in.last_content().empty() || in.last_content().size() == sizeof(Digest256)) &&
          std::all_of(in.changed().begin(), in.changed().end(),
@@ -127,7 +128,8 @@ Bytes encode(const Facts& facts) {
   out.set_is_logged(facts.is_logged);
   out.set_is_blank(facts.is_blank);
   out.set_is_backup(facts.is_backup);
-  out.set_has_backups(facts.has_backups);
+  out.set_set_aside(facts.set_aside.value);
+  out.mutable_rights()->Add(facts.rights.begin(), facts.rights.end());
   return out.SerializeAsString();
 }
 
@@ -161,7 +163,8 @@ Result<Facts> decode_facts(const Version& version) {
   out.is_logged = in.is_logged();
   out.is_blank = in.is_blank();
   out.is_backup = in.is_backup();
-  out.has_backups = in.has_backups();
+  out.set_aside = Hlc{in.set_aside()};
+  out.rights.assign(in.rights().begin(), in.rights().end());
   return out;
 }
 

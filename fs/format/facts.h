@@ -65,13 +65,14 @@ struct Facts {
   bool is_logged = false;
   bool is_blank = false;     // the file was made empty under this name, and never written to
   bool is_backup = false;    // an editor has set the file aside, or this marker says so: see is_backup_name()
-  bool has_backups = false;  // an ancestor was set aside
+  Hlc set_aside;             // when an ancestor was last set aside; 0: never
 
   // Of markers alone.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which
   bool outlasts_name = false;             // the marker stays for late edits when another file takes the name
   std::optional<Hlc> went;                // set by menders: the file went at that time, before the marker was made
   std::optional<Digest256> last_content;  // of a directory that went: its content_digest()
+  std::vector<std::int64_t> rights;       // of a file that was set aside: its mode, owner and group
 
   Hlc went_at() const { return went.value_or(self.hlc); }
   /// Whether `save` is an ancestor.

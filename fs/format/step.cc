@@ -27,14 +27,14 @@ Facts inherited(const Facts& past) {
   add_newest(past.self, &out.recent);
   out.changed = past.changed;
   out.placed = past.placed;
-  out.has_backups = past.has_backups;
+  out.set_aside = past.set_aside;
   return out;
 }
 
 /// Returns the facts of a file that takes the place of a marker. An identity that is left empty is that of a new file.
 Facts over_marker(const Facts& marker) {
   auto out = inherited(marker);
-  out.has_backups |= marker.is_backup;
+  if (marker.is_backup) out.set_aside = marker.self.hlc;
   if (!marker.is_removal) return out;
   out.origin = Facts::Origin::kNew;
   out.identity.clear();
@@ -64,12 +64,20 @@ Facts over_parent(const Step& step, Hlc now) {
   return out;
 }
 
+/// Returns the attributes of `entry` that come before `end`.
+std::vector<std::int64_t> values_of(const Entry& entry, Attribute end) {
+  const auto all = attributes_of(entry);
+  return {all.begin(), all.begin() + end};
+}
+
 /// Each edit changes the times. Only a change of attributes alone sets them for good.
-void note_changes(const Entry& before, const Entry& after, Facts* facts) {
-  const auto old = attributes_of(before);
-  const auto now = attributes_of(after);
-  const std::size_t end = has_same_content(before, after) ? kAttributes : kModified;
-  for (std::size_t attribute = 0; attribute < end; ++attribute) {
+void note_changes(const Step& step, Facts* facts) {
+  if (step.marker == nullptr && step.parent == nullptr) return;
+  const auto old = step.marker != nullptr
+                       ? facts_of(*step.marker).rights
+                       : values_of(*step.before, has_same_content(*step.before, *step.after) ? kAttributes : kModified);
+  const auto now = attributes_of(*step.after);
+  for (std::size_t attribute = 0; attribute < old.size(); ++attribute) {
     if (old[attribute] != now[attribute]) facts->changed[attribute] = facts->self;
   }
 }
@@ -119,8 +127,10 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.self = {version->event, run_for(version->event, branches_off ? std::vector<Save>() : facts.seen), version->hlc};
   if (facts.identity.empty()) facts.identity = {version->event};
   if (facts.content.empty()) facts.content = {facts.self};
-  if (step.parent != nullptr && step.after != nullptr && step.merged == nullptr)
-    note_changes(*step.before, *step.after, &facts);
+  if (step.after != nullptr && step.merged == nullptr) note_changes(step, &facts);
+  if (step.is_backup && version->tombstone) facts.rights = values_of(*step.before, kModified);
+  // No file is placed before a marker that leads to it. Else two menders could each give way to the other's place.
+  if (step.moved != nullptr && facts.is_same_file(*step.moved)) facts.placed = version->hlc;
   if (facts.origin == Facts::Origin::kNew && step.after != nullptr) {
     facts.is_blank = step.after->type == FileType::kRegular && step.after->size == 0;
   }

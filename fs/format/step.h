@@ -29,6 +29,7 @@ struct Step {
   const Entry* after = nullptr;     // null for a marker
   const Version* marker = nullptr;  // that the version supersedes: of a removal, or of a move to a backup's name
   const Facts* merged = nullptr;    // a mender joins these with the parent, and changes nothing itself
+  const Facts* moved = nullptr;     // of the file that a program renames
   std::vector<Save> undone;
   std::vector<EventId> makings;  // of a directory's own row: see access.h
   Hlc later_than;                // a clock that the version's must exceed

@@ -33,6 +33,12 @@ const Trail* find_move(const View& view, const Facts& like) {
   return it == view.trails.end() ? nullptr : &*it;
 }
 
+/// Whether `marker` leads to a backup, while another host has made a backup too and has written the file anew.
+bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker) {
+  const auto file = find_file(row, marker);
+  return file && marker.set_aside < file->facts.set_aside && is_backup_name(at.name, marker.place->second);
+}
+
 }  // namespace
 
 bool LateFiles::may_concern(const Row& row) {
@@ -66,6 +72,7 @@ Task<bool> LateFiles::mend(RowId at) {
     if (const auto* version = row->row.find(dot); version != nullptr && !version->tombstone) all.gone.push_back(dot);
   }
   auto moves = row->view.trails;
+  std::erase_if(moves, [&](const Trail& move) { return is_shared_backup(at, *row, move.facts); });
   while (!moves.empty()) {
     std::vector<Trail> of_one_file, others;
     for (const auto& move : moves)

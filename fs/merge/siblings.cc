@@ -6,6 +6,8 @@
 //  - the order of a row's versions does not matter.
 #include "fs/merge/siblings.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <map>
 #include <numeric>
@@ -137,9 +139,19 @@ bool is_part_of(const Group& older, const Group& newer) {
   return replaces(older, newer) && !replaces(newer, older);
 }
 
-/// Whether `empty` is a new file that nobody has written to, and that was made without knowing of `other`.
+/// Whether some user may read `other` who may not read `own`.
+bool is_more_open(const Entry& other, const Entry& own) {
+  if ((own.mode & S_IROTH) != 0) return false;
+  return other.uid != own.uid || (other.mode & ~own.mode & (S_IRGRP | S_IROTH)) != 0 ||
+         ((other.mode & S_IRGRP) != 0 && other.gid != own.gid);
+}
+
+/// Whether `empty` is a new file that nobody has written to, and that was made without knowing of `other`. A private
+/// one stays: a program may be about to write a secret to it.
 bool gives_way(const Group& empty, const Group& other) {
-  const auto is_blank = [](const Part* part) { return part->facts.is_blank && !part->entry.branch; };
+  const auto is_blank = [&](const Part* part) {
+    return part->facts.is_blank && !part->entry.branch && !is_more_open(merge_parts(other.all()).entry, part->entry);
+  };
   return !empty.left && !other.left && other.has_parts() && other.latest().entry.type == FileType::kRegular &&
          std::all_of(empty.members.begin(), empty.members.end(), is_blank);
 }

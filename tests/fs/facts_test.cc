@@ -182,6 +182,71 @@ TEST_F(LongApart, AnEmptyOpenFileAppendsToTheLargeOneThatItMet) {
   all_have({{"f", "old,"}, {"log", large + "more"}});
 }
 
+TEST_F(LongApart, AFileThatComesBackFromItsBackupIsPlacedAnew) {
+  MUST(c.mv("f", "f.bak"));
+  later();
+  MUST(a.mv("f", "f.bak"));
+  MUST(a.mv("f.bak", "f"));
+  EXPECT_EQ(facts_of(stored(0, "f")).placed, stored(0, "f").hlc);
+  heal();
+  all_have({{"f", "old,"}});
+}
+
+TEST_F(LongApart, ABackupThatBothSidesMadeStays) {
+  MUST(a.mv("f", "f.bak"));
+  MUST(a.write("f", "new"));
+  MUST(c.mv("f", "f.bak"));
+  heal();
+  all_have({{"f", "new"}, {"f.bak", "old,"}});
+}
+
+TEST_F(LongApart, AnOpenFileFollowsItsBackupToAThirdName) {
+  heal();
+  const auto file = b.open("f", kAppend).value();
+  MUST(a.mv("f", "f.tmp"));
+  MUST(a.write("f", "new"));
+  MUST(a.mv("f.tmp", "f.1"));
+  later(2000);
+  MUST(b.write_at(file, 0, "more", true));
+  MUST(b.close(file));
+  all_have({{"f", "new"}, {"f.1", "old,more"}});
+}
+
+TEST_F(LongApart, AnEmptyOpenFileThatGaveWayKeepsWhatIsWrittenLater) {
+  MUST(c.close(c.create("out").value()));
+  const auto file = c.open("out", {.write = true}).value();
+  MUST(a.write("out", "text"));
+  heal();
+  MUST(a.write("out", "saved"));
+  later(2000);
+  MUST(c.write_at(file, 0, "output"));
+  MUST(c.close(file));
+  later();
+  std::multiset<std::string> texts;
+  for (const auto& name : b.ls()) texts.insert(b.read(name));
+  EXPECT_EQ(texts, (std::multiset<std::string>{"old,", "output", "saved"}));
+}
+
+TEST_F(LongApart, APrivateEmptyFileDoesNotGiveWayToAnOpenOne) {
+  MUST(a.write("token", "text"));
+  MUST(c.close(c.create("token").value()));
+  chmod(c, "token", 0600);
+  heal();
+  EXPECT_EQ(b.ls().size(), 3U);
+}
+
+TEST_F(LongApart, AnOlderModeDoesNotOpenTheFileThatFollowsABackup) {
+  chmod(c, "f", 0666);
+  later();
+  MUST(a.write("secret", "private"));
+  chmod(a, "secret", 0600);
+  MUST(a.mv("f", "f.old"));
+  MUST(a.mv("secret", "f"));
+  heal();
+  EXPECT_EQ(b.read("f"), "private");
+  EXPECT_EQ(b.stat("f")->mode, 0600U);
+}
+
 TEST_F(LongApart, DamagedFactsReplaceNothing) {
   MUST(a.write("f", "next"));
   auto version = stored(0, "f");
