@@ -69,7 +69,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(bad_lines 200)
   kinfs_e2e(rest 90)
   kinfs_e2e(new_disks 20 PROCESSORS 2)
-  kinfs_e2e(older_release 10)
+  kinfs_e2e(older_release 60)
   kinfs_e2e(failover 30 ALONE)
 
   # Longer runs of the same programs, which `tests/run --long` runs one after the other. Other arguments work too.

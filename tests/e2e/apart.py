@@ -71,6 +71,34 @@ class Files(Apart):
         for host in self.lab.each():
             self.assertEqual(os.stat(self.path(host, "to/c")).st_mode & 0o777, 0o600)
 
+    def test_a_day_of_saves_meets_a_move_and_a_mode(self):
+        self.make({"a": "a", "b": "b"})
+
+        def tidy():
+            for name in "ab":
+                os.chmod(self.path(1, name), 0o600)
+                os.rename(self.path(1, name), self.path(1, name + "2"))
+
+        def save():
+            for number in range(1, 501):
+                write(self.path(3, "a"), f"a {number}")
+                write(self.path(3, "new"), f"b {number}")
+                os.rename(self.path(3, "new"), self.path(3, "b"))
+        self.apart(tidy, save)
+        self.all_show({"a2": "a 500", "b2": "b 500"})
+        for name in ("a2", "b2"):
+            self.assertEqual(os.stat(self.path(3, name)).st_mode & 0o777, 0o600)
+
+    def test_edits_follow_files_that_are_renumbered(self):
+        self.make({str(n): f"photo {n}" for n in range(30)})
+        self.apart(lambda: [os.rename(self.path(1, str(n)), self.path(1, str(n + 1))) for n in reversed(range(30))],
+                   lambda: [write(self.path(3, str(n)), f"edited {n}") for n in range(30) if n % 3])
+        self.all_show({str(n + 1): f"edited {n}" if n % 3 else f"photo {n}" for n in range(30)})
+
+    def test_an_empty_new_file_gives_way(self):
+        self.apart(lambda: write(self.path(1, "note"), "text"), lambda: write(self.path(3, "note"), ""))
+        self.all_show({"note": "text"})
+
     def test_moved_to_two_places(self):
         self.make({"a": "a", "b": "b", "to/other": "other"})
 
@@ -93,11 +121,7 @@ class Files(Apart):
             os.rename(self.path(1, "a"), self.path(1, "to/a"))
             write(self.path(1, "a"), "new")
         self.apart(move, lambda: write(self.path(3, "a"), "edited"))
-
-        def is_there(host):
-            found = tree(self.path(host))
-            return found.get("to/a") == "a" and sorted(found.values()) == ["a", "edited", "new", "other"]
-        wait_until(lambda: all(map(is_there, self.lab.each())), MENDED, lambda: str(tree(self.path(2))))
+        self.all_show({"a": "new", "to/a": "edited", "to/other": "other"})
 
     def test_moved_here_and_written_to_there_without_a_cut(self):
         self.make({"log": "one\n", "to/other": "other"})

@@ -159,8 +159,8 @@ class Lab:
             options = [o for o in os.environ.get(name, "").split(":") if o and not o.startswith("log_path=")]
             os.environ[name] = ":".join(options + [f"log_path={self.reports}"])
 
-    def start(self):
-        must(program("kinfs"), "lab", "up", "--nodes", str(self.hosts), *self.options, self.root, timeout=60)
+    def start(self, programs=BIN):
+        must(os.path.join(programs, "kinfs"), "lab", "up", "--nodes", str(self.hosts), *self.options, self.root)
         return self
 
     def stop(self):
@@ -292,13 +292,14 @@ class LabTest(unittest.TestCase):
     """One lab for all tests of a class. Each test gets its own folder, which all hosts see."""
     hosts = 3
     options = ()
+    programs = BIN
     maxDiff = 4000
 
     @classmethod
     def setUpClass(cls):
         cls.lab = Lab(cls.hosts, cls.options)
         try:
-            cls.lab.start()
+            cls.lab.start(cls.programs)
         except BaseException:
             try:
                 cls.lab.stop()

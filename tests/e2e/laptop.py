@@ -308,7 +308,19 @@ class Room(WithLaptop):
             done = laptop.run("kinfs", *words)
             self.assertEqual(done.returncode, code, words)
             self.assertIn(said, done.stderr.decode())
-        os.rename(on(laptop, "a b"), on(laptop, "moved"))
+
+        def pin_is(name):
+            wait_until(lambda: laptop.must("kinfs", "pin", "--list") == f"{SHARED}/\n{SHARED}/{name}\n", 10, name)
+        os.mkdir(on(laptop, "old"))
+        os.rename(on(laptop, "a b"), on(laptop, "old/moved"))
+        os.mkdir(on(laptop, "a b"))
+        pin_is("old/moved")
+        self.restart(laptop)
+        os.rename(on(laptop, "old"), on(laptop, "older"))
+        pin_is("older/moved")
+        laptop.must("rm", "-r", f"{SHARED}/older")
+        pin_is("a b")
+        os.rmdir(on(laptop, "a b"))
         wait_until(lambda: "a b (not there now)" in laptop.must("kinfs", "pin", "--list"), 5, "the pin leads nowhere")
         for command, code in (("status", ATTENTION), ("sync", DONE)):
             done = laptop.run("kinfs", command)

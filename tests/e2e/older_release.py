@@ -11,18 +11,21 @@ import hashlib
 import json
 import os
 import shutil
+import signal
 import stat
 import sys
 import tarfile
 import tempfile
+import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import lab as e2e
 from lab import SLACK, Lab, LabTest, must, read, wait_until, write
 
 RELEASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "releases")
 FAR_AHEAD = 10_413_792_000  # 2300-01-01, which releases up to 747a78c showed as a year before 1901
-OTHER = ""
+OTHER = sys.argv[sys.argv.index("--with") + 1] if "--with" in sys.argv else ""
 
 
 def shown(root):
@@ -66,6 +69,15 @@ def fill(lab):
     write(lab.at(3, "report.txt"), "by host 3\n")
     lab.heal()
     wait_until(lambda: len(lab.names(1)) == 9 and lab.names(1) == lab.names(3), 20, "one sibling")
+
+
+def levels(lab, hosts=(1, 2, 3)):
+    return {lab.status(host)["format"]["level"] for host in hosts}
+
+
+def restart(lab, host, programs):
+    lab.lab("kill", host)
+    must(os.path.join(programs, "kinfs"), "lab", "start", lab.root, str(host))
 
 
 def lab_for(file):
@@ -133,6 +145,8 @@ class OlderData(unittest.TestCase):
                     if lab.options:  # the journal has to arrive first
                         wait_until(lambda: shown(lab.at(host)) == expected, 30, f"host {host} shows everything")
                     self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
+                wait_until(lambda: levels(lab) == {1}, 60, "the format level has risen")
+                self.assertEqual(shown(lab.at(2)), expected)
                 sibling = next(name for name in expected if ".+" in name)
                 os.rename(lab.at(1, sibling), lab.at(1, "report.txt"))
                 write(lab.at(2, "folder", "deep", "new"), "new\n")
@@ -145,11 +159,12 @@ class OlderData(unittest.TestCase):
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
 class TwoReleases(LabTest):
+    programs = OTHER
+
     def test_hosts_of_two_releases(self):
-        """Replaces the programs host by host, as an upgrade does, and then back."""
-        for number, (host, programs) in enumerate([(2, OTHER), (3, OTHER), (2, e2e.BIN), (1, OTHER), (3, e2e.BIN)]):
-            self.lab.lab("kill", host)
-            must(os.path.join(programs, "kinfs"), "lab", "start", self.lab.root, str(host))
+        """Replaces the programs host by host, as an upgrade does, and back. One host is always old."""
+        for number, (host, programs) in enumerate([(2, e2e.BIN), (3, e2e.BIN), (2, OTHER), (1, e2e.BIN), (3, OTHER)]):
+            restart(self.lab, host, programs)
             wait_until(lambda: all(self.lab.status(h)["safe"] for h in self.lab.each()), 60, "all is well")
             self.work(f"round{number}")
 
@@ -217,9 +232,11 @@ class TwoReleases(LabTest):
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
 class FoldersOfTwoReleases(LabTest):
+    programs = OTHER
+
     def test_ordinary_folders_merge_and_a_private_one_stays_apart(self):
-        self.lab.lab("kill", 3)
-        must(os.path.join(OTHER, "kinfs"), "lab", "start", self.lab.root, "3")
+        for host in (1, 2):
+            restart(self.lab, host, e2e.BIN)
         wait_until(lambda: all(self.lab.status(h)["safe"] for h in self.lab.each()), 60, "all is well")
         self.lab.cut(3)
         for host, mode in ((1, 0o700), (3, 0o755)):
@@ -233,13 +250,90 @@ class FoldersOfTwoReleases(LabTest):
             wait_until(lambda: os.listdir(folder) == [f"{stat.S_IMODE(os.stat(folder).st_mode):o}"], 20, folder)
 
 
+@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
+class Upgrade(LabTest):
+    programs = OTHER
+    options = ("--roaming",)
+
+    def keep_writing(self, host):
+        """Writes until self.end, but not while the host's lock is held for a new mount."""
+        number = 0
+        while not self.end.wait(0.1):
+            number += 1
+            name = f"{host}-{number % 100}"
+            data = f"{number},".encode() * (20_000 if number % 7 == 0 else 1)
+            with self.locks[host]:
+                write(self.path(host, name), data)
+                write(self.path(host, f"log{host}"), f"{number}\n", "a")
+            self.files[name] = data
+            self.files[f"log{host}"] = self.files.get(f"log{host}", "") + f"{number}\n"
+
+    def upgrade_daemon(self, host):
+        """The old mount goes on."""
+        def daemons():
+            found = e2e.processes_of(self.lab.root)
+            return [pid for pid, line in found if "kinfsd " in line and f"/host{host}" in line]
+        os.kill(daemons()[0], signal.SIGTERM)
+        wait_until(lambda: not daemons(), 30, "the daemon has ended")
+        self.lab.lab("start", host)
+
+    def upgrade_all(self):
+        def is_behind(reason):
+            def behind():
+                return [(b["host"], reason in b["reason"]) for b in self.lab.status(1)["format"]["behind"]]
+            wait_until(lambda: behind() == [("host3", True)], 90, lambda: self.lab.status(1)["format"])
+        for host in (1, 2):
+            self.upgrade_daemon(host)
+            with self.locks[host]:
+                restart(self.lab, host, e2e.BIN)
+        is_behind("has not been heard")
+        self.assertIn(b"host3 has not been heard", self.lab.kinfs(1, "status").stdout)
+        self.lab.heal()
+        is_behind("older release: upgrade it")
+        self.upgrade_daemon(3)
+        is_behind("has a mount of an older release")
+        self.end.wait(45)  # an idle mount holds the level back too
+        self.assertEqual(levels(self.lab), {0})
+        restart(self.lab, 3, e2e.BIN)
+        wait_until(lambda: levels(self.lab) == {1}, 90, "the level has risen")
+        self.end.wait(3)
+
+    def test_host_by_host_with_a_laptop_that_returns_last(self):
+        write(self.path(1, "thesis"), "draft")
+        self.lab.hold({"thesis": "draft"}, self.folder)
+        self.lab.cut(3)
+        self.files = {f"away{n}": os.urandom(1000 * n) for n in range(100)}
+        for name, data in {**self.files, "thesis": "edited away"}.items():
+            write(self.path(3, name), data)
+        os.rename(self.path(1, "thesis"), self.path(1, "final"))
+        self.files["final"] = "edited away"
+        self.end, self.locks = threading.Event(), {1: threading.Lock(), 2: threading.Lock()}
+        with ThreadPoolExecutor() as pool:
+            writers = [pool.submit(self.keep_writing, host) for host in self.locks]
+            try:
+                self.upgrade_all()
+            finally:
+                self.end.set()
+            for writer in writers:
+                writer.result()
+        self.lab.hold(self.files, self.folder, 30)
+        old = os.path.join(OTHER, "kinfs")
+        done = e2e.run(old, "get", "key", env={**os.environ, "KINFS_SOCKET": self.lab.state("host1", "kinfsd.sock")})
+        self.assertIn(b"upgrade kinfs on this host", done.stderr)
+        self.lab.lab("kill", 3)
+        done = e2e.run(old, "lab", "start", self.lab.root, "3")
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(b"this version of kinfs does not know: upgrade", done.stderr)
+        self.lab.lab("start", 3)
+        self.lab.hold(self.files, self.folder, 30)
+
+
 if __name__ == "__main__":
     if "--make" in sys.argv:
         make(sys.argv[sys.argv.index("--make") + 1])
         sys.exit()
     if "--with" in sys.argv:
         at = sys.argv.index("--with")
-        OTHER = sys.argv[at + 1]
         sys.argv[at + 1:at + 2] = []
         sys.argv.remove("--with")
     e2e.main()
