@@ -256,7 +256,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
     co_return Unit{};
   }
   const auto moved = co_await find_moved(at.directory, file->entry.file_id);
-  if (!moved || !may()) co_return Unit{};
+  if (!moved || moved->at == at || !may()) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
   file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name
   shared_.inodes.move(file->node, Place{file->entry.type, file->entry.file_id, moved->at, moved->shown.name,

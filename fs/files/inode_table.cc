@@ -22,17 +22,27 @@ std::uint64_t next_number(std::uint64_t node) {
   return next > kRootNode ? next : kRootNode + 1;
 }
 
+/// Whether `shown` alone, of all names, was made from `save`.
+bool is_only_heir(const View& view, const Shown& shown, const Save& save) {
+  return std::none_of(view.names.begin(), view.names.end(),
+                      [&](const Shown& other) { return &other != &shown && other.facts.has_seen(save); });
+}
+
 int sureness(const Standing& standing, const RowState& state, const Shown& shown) {
   if (shown.entry.type == FileType::kDirectory) return 0;
   const bool same_file = standing.file == shown.entry.file_id;
-  int out = same_file ? kSameFile : 0;
+  // A call on the node's name must not reach a sibling by a guess: it would replace what nobody has chosen.
+  const bool may_guess = shown.plain || standing.name == shown.name;
+  int out = same_file && may_guess ? kSameFile : 0;
   for (const auto& dot : shown.dots) {
     const auto* version = state.row.find(dot);
     if (version == nullptr) continue;
     if (version->event == standing.event || version->event == standing.pending) out = kSameEvent;
     if (out >= kDescends || !same_file) continue;
     const auto recent = facts_of(*version).recent;
-    if (std::any_of(recent.begin(), recent.end(), [&](const auto& a) { return a.event == standing.event; })) {
+    if (std::any_of(recent.begin(), recent.end(), [&](const auto& a) {
+          return a.event == standing.event && (may_guess || is_only_heir(state.view, shown, a));
+        })) {
       out = kDescends;
     }
   }

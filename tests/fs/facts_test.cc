@@ -247,6 +247,18 @@ TEST_F(LongApart, AnOlderModeDoesNotOpenTheFileThatFollowsABackup) {
   EXPECT_EQ(b.stat("f")->mode, 0600U);
 }
 
+TEST_F(LongApart, ANodeOfThePlainNameDoesNotLeadToTheSiblingOfAnotherHost) {
+  const auto node = b.node_of("f").value();
+  MUST(c.write("f", "c"));
+  later();
+  save(a, 1, "a");
+  heal();
+  const auto opened = cluster.wait(b.fs.open(node, {.write = true, .truncate = true}, b.caller));
+  ASSERT_FALSE(opened);
+  EXPECT_EQ(opened.error().code, Errc::kNotFound);
+  EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c"}));
+}
+
 TEST_F(LongApart, DamagedFactsReplaceNothing) {
   MUST(a.write("f", "next"));
   auto version = stored(0, "f");
