@@ -151,6 +151,10 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
 void put_anew(const EventId& event, Hlc hlc, Version* version) {
   if (auto facts = decode_facts(*version)) {
     facts->self = {event, event.sequence, hlc};
+    if (facts->origin == Facts::Origin::kNew) {
+      facts->identity = {event};
+      facts->content = {facts->self};
+    }
     version->facts = encode(*facts);
   }
   version->dot = {};
