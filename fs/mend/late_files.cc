@@ -200,7 +200,8 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
 }
 
 /// Puts `file` to `end`: as the next version of what is there if only one of them was edited, else beside it. Returns
-/// the put; none: it was there already.
+/// the put; none: the file was removed there. It is put even if it is there already: another mender may be taking that
+/// version away in favour of `file`, and each would remove what the other relies on.
 Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) {
   std::vector<Copy> out;
   const RowId to = end.at;
@@ -231,7 +232,6 @@ Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) 
     }
     Entry joined = shown->entry;
     joined.branch = view.has_siblings() ? joined.branch : std::nullopt;
-    if (before != &file && attributes_of(before->entry) == attributes_of(joined)) co_return out;  // nothing new
     auto next = rows_.version(there, dots, before, joined, {.merged = &shown->facts, .placed = end.clock});
     next.host = shown->version.host;
     next.time_ns = shown->version.time_ns;
