@@ -177,7 +177,8 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
     entry.branch = to->branch;
     entry.branch->left = to->left;
   }
-  auto version = shared_.rows.version(row, dots, from, entry, {.kind = Step::Kind::kMoveOver});
+  auto version =
+      shared_.rows.version(row, dots, from, entry, {.kind = Step::Kind::kMoveOver, .leaves_siblings = to == nullptr});
   if (from->plain) {
     dots.insert(dots.end(), spent.begin(), spent.end());
     left = marker_for(row->view, from);
@@ -265,7 +266,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   Step step{.kind = to != nullptr ? Step::Kind::kMoveOver : Step::Kind::kMoveHere,
             .moved = &from->facts,
             .later_than = from->version.hlc,
-            .leaves_siblings = !from->plain,
+            .leaves_siblings = to == nullptr && !from->plain,
             .is_backup = ends.makes_backup()};
   if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};
   const auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry, std::move(step));

@@ -33,7 +33,7 @@ struct Step {
   std::vector<Save> undone;
   std::vector<EventId> makings;  // of a directory's own row: see access.h
   Hlc later_than;                // a clock that the version's must exceed
-  bool leaves_siblings = false;  // a sibling is moved away, and so becomes a file of its own
+  bool leaves_siblings = false;  // the parent is a sibling, and becomes a file of its own
   // See Facts for these.
   std::optional<Hlc> placed, went;
   std::optional<NamePlace> place;

@@ -259,6 +259,16 @@ TEST_F(LongApart, ANodeOfThePlainNameDoesNotLeadToTheSiblingOfAnotherHost) {
   EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c"}));
 }
 
+TEST_F(LongApart, ASiblingThatTakesTheFreePlainNameIsAnotherFile) {
+  MUST(a.write("f", "a"));
+  MUST(c.write("f", "c"));
+  heal();
+  const auto sibling = b.ls().back();
+  MUST(b.mv("f", "g"));
+  MUST(b.mv(sibling, "f"));
+  EXPECT_FALSE(facts_of(stored(0, "f")).is_same_file(facts_of(stored(0, "g"))));
+}
+
 TEST_F(LongApart, DamagedFactsReplaceNothing) {
   MUST(a.write("f", "next"));
   auto version = stored(0, "f");
