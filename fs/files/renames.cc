@@ -8,12 +8,22 @@
 
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
 namespace {
 
 constexpr int kMaxDepth = 4096;  // of a path: ends the walk if moves on two hosts have made a loop
 constexpr int kMostTries = 5;    // to move a file that others write to all the time
+constexpr std::int64_t kSavingMs = 30'000;  // from the making of a temporary file to its rename
+
+/// Whether a rename of `file` over `other` is a save of that one: `client` has just made the file. Any other file must
+/// not follow the moves of `other`, or it would replace what somebody has brought to safety.
+bool is_save(const Shown& file, const Shown& other, Client& client) {
+  const auto made = name_made_of(file.version).value_or(file.version.hlc);
+  return file.facts.is_same_file(other.facts) || (file.facts.placed == Hlc{} && file.version.host == client.host() &&
+                                                  client.next_hlc().physical_ms() - made.physical_ms() <= kSavingMs);
+}
 
 }  // namespace
 
@@ -178,7 +188,7 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
     entry.branch->left = to->left;
   }
   auto version =
-      shared_.rows.version(row, dots, from, entry, {.kind = Step::Kind::kMoveOver, .leaves_siblings = to == nullptr});
+      shared_.rows.version(row, dots, from, entry, {.kind = Step::Kind::kMoveOver, .begins_file = to == nullptr});
   if (from->plain) {
     dots.insert(dots.end(), spent.begin(), spent.end());
     left = marker_for(row->view, from);
@@ -266,7 +276,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   Step step{.kind = to != nullptr ? Step::Kind::kMoveOver : Step::Kind::kMoveHere,
             .moved = &from->facts,
             .later_than = from->version.hlc,
-            .leaves_siblings = to == nullptr && !from->plain,
+            .begins_file = to == nullptr ? !from->plain : !is_save(*from, *to, shared_.client),
             .is_backup = ends.makes_backup()};
   if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};
   const auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry, std::move(step));

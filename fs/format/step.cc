@@ -57,11 +57,11 @@ Facts over_parent(const Step& step, Hlc now) {
   out.is_backup = past.is_backup && step.after != nullptr && step.kind == Step::Kind::kWrite;
   if (step.after == nullptr && step.before->type == FileType::kDirectory)
     out.last_content = content_digest(*step.before);
-  if (step.leaves_siblings) out.identity.clear();
+  if (step.begins_file) out.identity.clear();
   if (step.kind != Step::Kind::kMoveHere) return out;
   out.placed = now;
   // Another file has gone on with the identity of this one, and its edits must not replace these bytes.
-  if (step.leaves_siblings || past.is_backup) out.identity.clear(), out.content.clear();
+  if (step.begins_file || past.is_backup) out.identity.clear(), out.content.clear();
   return out;
 }
 

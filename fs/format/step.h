@@ -33,7 +33,7 @@ struct Step {
   std::vector<Save> undone;
   std::vector<EventId> makings;  // of a directory's own row: see access.h
   Hlc later_than;                // a clock that the version's must exceed
-  bool leaves_siblings = false;  // the parent is a sibling, and becomes a file of its own
+  bool begins_file = false;      // the version does not take its parent's identity
   // See Facts for these.
   std::optional<Hlc> placed, went;
   std::optional<NamePlace> place;

@@ -10,9 +10,8 @@ namespace {
 const Part* last_to_change(std::vector<const Part*> parts, std::size_t attribute) {
   const auto* first = parts.front();
   std::erase_if(parts, [&](const Part* part) {
-    // An empty file that has only given way says nothing of the other one.
-    return part->digest != first->digest &&
-           (attribute >= kModified || (part->facts.is_blank && !has_seen_content(first->facts, part->facts)));
+    // A file that was removed or replaced, or has given way, says nothing of the other one.
+    return part->digest != first->digest && (attribute >= kModified || !part->facts.is_same_file(first->facts));
   });
   const Part* last = first;
   Save latest;

@@ -269,6 +269,26 @@ TEST_F(LongApart, ASiblingThatTakesTheFreePlainNameIsAnotherFile) {
   EXPECT_FALSE(facts_of(stored(0, "f")).is_same_file(facts_of(stored(0, "g"))));
 }
 
+TEST_F(LongApart, AnOldFileThatReplacesAnotherDoesNotFollowItsMove) {
+  MUST(c.write("other", "other,"));
+  later(60'000);
+  MUST(a.mv("f", "safe"));
+  MUST(c.mv("other", "f"));
+  heal();
+  all_have({{"safe", "old,"}, {"f", "other,"}});
+}
+
+TEST_F(LongApart, TheModeOfARemovedFileDoesNotOpenTheNextOne) {
+  MUST(a.rm("f"));
+  MUST(a.write("f", "secret"));
+  chmod(a, "f", 0600);
+  later();
+  chmod(c, "f", 0666);
+  heal();
+  all_have({{"f", "secret"}});
+  EXPECT_EQ(b.stat("f")->mode, 0600U);
+}
+
 TEST_F(LongApart, DamagedFactsReplaceNothing) {
   MUST(a.write("f", "next"));
   auto version = stored(0, "f");
