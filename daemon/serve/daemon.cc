@@ -57,7 +57,7 @@ constexpr std::int64_t kNoteRunMs = 1000;
 constexpr std::int64_t kSweepMs = 1000;
 constexpr std::int64_t kCareMs = 50;
 constexpr std::int64_t kLookForDamageMs = 1000;
-constexpr std::int64_t kRebuildAgainMs = 10 * 60'000;
+constexpr std::int64_t kRebuildAgainMs = 600'000;
 constexpr std::int64_t kReopenAgainMs = 10'000;  // a disk that fails for good must not cause constant restarts
 
 Result<void> make_data_dir(const std::string& path) {

@@ -63,9 +63,9 @@ struct Facts {
   /// Commits lie in the write-ahead log beside this database. They fit these bytes alone, so the version counts as an
   /// edit, and has the first claim to the name.
   bool is_logged = false;
-  bool is_blank = false;     // the file was made empty under this name, and never written to
-  bool is_backup = false;    // an editor has set the file aside, or this marker says so: see is_backup_name()
-  Hlc set_aside;             // when an ancestor was last set aside; 0: never
+  bool is_blank = false;   // the file was made empty under this name, and never written to
+  bool is_backup = false;  // an editor has set the file aside, or this marker says so: see is_backup_name()
+  Hlc set_aside;           // when an ancestor was last set aside; 0: never
 
   // Of markers alone.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which

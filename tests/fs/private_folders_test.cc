@@ -36,7 +36,7 @@ class PrivateFolders : public Hosts {
   std::string folder_of(Mount& host, const std::string& parent = "") {
     later();
     for (const auto& name : b.ls(parent)) {
-      auto path = parent.empty() ? name : parent + "/" + name;
+      auto path = parent.empty() ? name : (parent + "/").append(name);
       if (b.exists(path + "/" + host.client.host())) return path;
     }
     return "nowhere";
@@ -64,7 +64,7 @@ class PrivateFolders : public Hosts {
     return b.ls();
   }
   void empty(const std::string& path) {
-    for (const auto& name : b.ls(path)) MUST(b.rm(path + "/" + name));
+    for (const auto& name : b.ls(path)) MUST(b.rm((path + "/").append(name)));
   }
 };
 

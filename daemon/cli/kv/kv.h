@@ -26,7 +26,7 @@ struct KvOptions {
   std::optional<std::string> context;  // get: unused
   bool all = false;
   bool if_unchanged = false;  // put only
-  bool json = false;  // get only
+  bool json = false;          // get only
 };
 
 int kv_get(const KvOptions& options);

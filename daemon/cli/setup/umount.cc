@@ -61,9 +61,10 @@ int umount(const UmountOptions& options) {
   if (auto done = unmount(directory, /*detach=*/false); !done) return give_up(done.error());
   if (!is_served || is_still_mounted(*there, places)) return kExitDone;
   if (process == nullptr) {
-    complain(fmt::format("{} is unmounted; the process that served it was not found, and may still publish what was "
-                         "written",
-                         directory));
+    complain(
+        fmt::format("{} is unmounted; the process that served it was not found, and may still publish what was "
+                    "written",
+                    directory));
     return kExitAttention;
   }
   // The mount now publishes what was written. That can take long, if the hosts are slow.
