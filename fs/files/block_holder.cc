@@ -7,7 +7,7 @@
 namespace kinfs::fs {
 namespace {
 
-constexpr std::int64_t kHoldAgainMs = 1'000;  // after holding failed
+constexpr std::int64_t kHoldAgainMs = 1'000;  // after holding failed, and until a daemon has said how long it lasts
 constexpr std::size_t kCopyBytes = 1 << 20;
 constexpr std::int64_t kSyncedAfterNs = 120'000'000'000;  // hosts sync unasked long before, and so do their kernels
 
@@ -23,7 +23,7 @@ void BlockHolder::tick() {
   holding_ = true;
   spawn(hold_open(), [this](Result<Unit>&& done) {
     holding_ = false;
-    next_hold_ms_ = shared_.env.mono_ms() + (done ? hold_every_ms() : kHoldAgainMs);
+    next_hold_ms_ = shared_.env.mono_ms() + (done && held_for_ms_ ? hold_every_ms() : kHoldAgainMs);
   });
 }
 
