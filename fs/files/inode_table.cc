@@ -28,18 +28,26 @@ bool is_only_heir(const View& view, const Shown& shown, const Save& save) {
                       [&](const Shown& other) { return &other != &shown && other.facts.has_seen(save); });
 }
 
-int sureness(const Standing& standing, const RowState& state, const Shown& shown) {
+/// Returns the facts of each version behind a name.
+std::vector<Facts> facts_behind(const Row& row, const Shown& shown) {
+  if (shown.dots.size() == 1) return {shown.facts};
+  std::vector<Facts> out;
+  for (const auto& dot : shown.dots) {
+    if (const auto* version = row.find(dot)) out.push_back(facts_of(*version));
+  }
+  return out;
+}
+
+int sureness(const Standing& standing, const RowState& state, const Shown& shown, const std::vector<Facts>& behind) {
   if (shown.entry.type == FileType::kDirectory) return 0;
   const bool same_file = standing.file == shown.entry.file_id;
   // A call on the node's name must not reach a sibling by a guess: it would replace what nobody has chosen.
   const bool may_guess = shown.plain || standing.name == shown.name;
   int out = same_file && may_guess ? kSameFile : 0;
-  for (const auto& dot : shown.dots) {
-    const auto* version = state.row.find(dot);
-    if (version == nullptr) continue;
-    if (version->event == standing.event || version->event == standing.pending) out = kSameEvent;
+  for (const auto& facts : behind) {
+    if (facts.self.event == standing.event || facts.self.event == standing.pending) out = kSameEvent;
     if (out >= kDescends || !same_file) continue;
-    const auto recent = facts_of(*version).recent;
+    const auto& recent = facts.recent;
     if (std::any_of(recent.begin(), recent.end(), [&](const auto& a) {
           return a.event == standing.event && (may_guess || is_only_heir(state.view, shown, a));
         })) {
@@ -60,9 +68,10 @@ std::vector<std::uint64_t> match(const RowState& state, const std::vector<Standi
     const Standing* standing;
   };
   std::vector<Pair> pairs;
-  for (std::size_t i = 0; i < names.size(); ++i) {
+  for (std::size_t i = 0; i < names.size() && !standing.empty(); ++i) {
+    const auto behind = facts_behind(state.row, names[i]);
     for (const auto& s : standing) {
-      if (const int sure = sureness(s, state, names[i]); sure != 0) pairs.push_back({sure, i, &s});
+      if (const int sure = sureness(s, state, names[i], behind); sure != 0) pairs.push_back({sure, i, &s});
     }
   }
   std::sort(pairs.begin(), pairs.end(), [&](const Pair& a, const Pair& b) {
