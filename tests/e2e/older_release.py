@@ -128,7 +128,7 @@ class OlderData(unittest.TestCase):
             ours = json.loads(read(lab.state("lab.json")))
             ours["cluster_id"] = theirs["cluster_id"]
             for mine, old in zip(ours["hosts"], theirs["hosts"]):
-                mine["public_key"] = old["public_key"]
+                mine["public_key"], mine["port"] = old["public_key"], old["port"]
             write(lab.state("lab.json"), json.dumps(ours))
             for host in lab.each():
                 lab.lab("start", host)
@@ -329,6 +329,10 @@ class Upgrade(LabTest):
 
 
 if __name__ == "__main__":
+    if "KINFS_OWN_NETWORK" not in os.environ:  # the stored members have ports that other labs may be using
+        os.environ["KINFS_OWN_NETWORK"] = "1"
+        os.execvp("unshare", ["unshare", "--net", sys.executable, "-B", *sys.argv])
+    must("ip", "link", "set", "lo", "up")
     if "--make" in sys.argv:
         make(sys.argv[sys.argv.index("--make") + 1])
         sys.exit()
