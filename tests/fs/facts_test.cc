@@ -289,6 +289,13 @@ TEST_F(LongApart, TheModeOfARemovedFileDoesNotOpenTheNextOne) {
   EXPECT_EQ(b.stat("f")->mode, 0600U);
 }
 
+TEST(VersionVector, KeepsTheLatestRunsAndClaimsNoOthers) {
+  const auto save = [](std::uint64_t boot) { return Save{{ClientId{1}, boot, 1}, 1, Hlc{boot}}; };
+  Facts facts;
+  for (std::uint64_t boot = 1; boot <= 1000; ++boot) facts.see({.self = save(boot)});
+  for (std::uint64_t boot = 1; boot <= 1000; ++boot) EXPECT_EQ(facts.has_seen(save(boot)), boot > 1000 - 64) << boot;
+}
+
 TEST_F(LongApart, DamagedFactsReplaceNothing) {
   MUST(a.write("f", "next"));
   auto version = stored(0, "f");
