@@ -49,10 +49,9 @@ std::vector<FolderTrail> Pins::follow(const Reader& store) {
   if (folders == folders_ || (awaits_move_ && paths.size() < paths_.size())) return out;
   // A crash between the two files must find the folders of the old paths and of the new ones.
   auto both = folders;
-  both.merge(folders_);
-  if (save_folders(both) && paths != paths_) (void)save(paths);
-  paths_ = std::move(paths);
-  folders_ = std::move(folders);
+  both.insert(folders_.begin(), folders_.end());
+  // After a failure the pins stay as they are on disk, so the next call tries again.
+  if (save_folders(both) && (paths == paths_ || save(std::move(paths)))) folders_ = std::move(folders);
   return out;
 }
 

@@ -79,6 +79,17 @@ TEST_F(PinKeeperTest, OnlyFilesBelowAPinStay) {
   EXPECT_TRUE(may_evict(inside));
 }
 
+TEST_F(PinKeeperTest, AMoveThatCannotBeSavedIsSavedByTheNextPass) {
+  work_for(10);
+  place(work, fs::root_directory(), "moved");
+  add(fs::root_directory(), "moved", {.type = fs::FileType::kDirectory, .directory_id = work});
+  std::filesystem::rename(folder, folder + "-away");
+  EXPECT_EQ(pins.follow(disk).front().path, "/moved");
+  std::filesystem::rename(folder + "-away", folder);
+  pins.follow(disk);
+  EXPECT_EQ(Pins::open(folder)->paths(), std::set<std::string>{"/moved"});
+}
+
 TEST_F(PinKeeperTest, APinFollowsAMoveWhoseRowsArriveOneByOne) {
   const auto inside = add_file(work, "inside");
   ASSERT_TRUE(disk.put_block(inside, share(Bytes("inside"))));
