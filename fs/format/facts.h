@@ -67,7 +67,7 @@ struct Facts {
   bool is_backup = false;  // an editor has set the file aside, or this marker says so: see is_backup_name()
   Hlc set_aside;           // when an ancestor was last set aside; 0: never
 
-  // Of markers alone.
+  // Only markers have these.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which
   bool outlasts_name = false;             // the marker stays for late edits when another file takes the name
   std::optional<Hlc> went;                // set by menders: the file went at that time, before the marker was made

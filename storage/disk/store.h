@@ -1,4 +1,4 @@
-// What one node keeps on its disk: rows, hints, counters, and blocks.
+// A store keeps one node's rows, hints, counters and blocks on its disk.
 //
 // The cluster core may use only Reader: synchronous, and always up to date with every applied batch. Writes reach
 // the store only as the core's effects. The program that runs the core carries them out in order.

@@ -26,7 +26,7 @@ struct HostLevels {
   bool operator==(const HostLevels&) const = default;
 };
 
-/// The last word of a member. Of two words the later one counts.
+/// The last word of a member. The later of two words counts.
 struct LevelWord {
   HostLevels reads;
   Hlc said;
