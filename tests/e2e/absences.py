@@ -38,8 +38,13 @@ class Absences(WithLaptop):
         for host in hosts:
             host.kill(*PROGRAMS)
         names = {host.name for host in hosts}
-        wait_until(lambda: all(h["state"] == "down" for h in self.near[0].status()["hosts"] if h["name"] in names), 20,
-                   f"{names} are away")
+        others = [host for host in self.near if host not in hosts]
+        for other in others:
+            wait_until(lambda: all(h["state"] == "down" for h in other.status()["hosts"] if h["name"] in names), 20,
+                       f"{other.name} takes {names} for away")
+        # Each host notes a departure by itself, after a second of silence. It keeps what is saved until then.
+        for other, since in [(other, other.status()["uptime_s"]) for other in others]:
+            wait_until(lambda: other.status()["uptime_s"] > since + 2, 20, f"{other.name} has noted the departure")
 
     def save_often(self, host, name="file"):
         for _ in range(SAVES):
