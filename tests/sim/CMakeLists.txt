@@ -96,6 +96,7 @@ set(file_bugs ack-before-save prefix-supersede retry-is-new-event
 string(REPLACE ";" "," file_bugs "${file_bugs}")
 add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..800 --bug ${file_bugs})
 add_test(NAME sim_menders_cross COMMAND kinfs-sim --files --seeds 1455..1455)
+add_test(NAME sim_mount_reconnects_late COMMAND kinfs-sim --files --seeds 8207165..8207165)
 add_test(NAME sim_days_find_bugs COMMAND kinfs-sim --files --days --level 1 --find --seeds 1..200
          --bug drop-siblings,lose-moved,copy-on-move,return-removed,short-memory,forget-branches,forget-modes)
 add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)

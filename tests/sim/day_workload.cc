@@ -22,6 +22,8 @@ constexpr int kCallsOfADay = 16;
 constexpr int kVersionsAtLevelZero = 6;       // on each side; notes and menders need the rest of a lineage
 constexpr std::int64_t kStaleUs = 1'100'000;  // until a mount asks again
 
+constexpr std::int64_t kReconnectUs = 3'000'000;  // until a mount has found its restarted daemon: see MountClient::ask
+
 class Days {
  public:
   Days(World& world, const RunOptions& options)
@@ -225,6 +227,7 @@ void Days::day(bool upgrades) {
   wait(kStaleUs);
   settle();
   upgrader_.wait_for_level();
+  if (upgrades) wait(kReconnectUs);
   files_ = list();
   for (auto& words : judge_merge(sides, files_)) world_.complaints.insert("after a day, " + words);
   check_hosts();
