@@ -22,8 +22,6 @@ constexpr int kCallsOfADay = 16;
 constexpr int kVersionsAtLevelZero = 6;       // on each side; notes and menders need the rest of a lineage
 constexpr std::int64_t kStaleUs = 1'100'000;  // until a mount asks again
 
-constexpr std::int64_t kReconnectUs = 3'000'000;  // until a mount has found its restarted daemon: see MountClient::ask
-
 class Days {
  public:
   Days(World& world, const RunOptions& options)

@@ -53,7 +53,7 @@ Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
     if (world_.now_us() + 2 * kPauseUs > until_us) co_return fail(Errc::kTimeout, "no host answers");
     // A mount may find its restarted daemon late, and miss changes meanwhile.
     const bool follows = std::holds_alternative<cluster::ChangesRequest>(request);
-    const auto most_us = std::min(kSilenceUs, until_us - world_.now_us() - kPauseUs);
+    const auto most_us = std::min(kReconnectUs, until_us - world_.now_us() - kPauseUs);
     co_await rest(world_, follows ? world_.between(kPauseUs, most_us) : kPauseUs);
   }
 }

@@ -17,6 +17,8 @@
 
 namespace kinfs::sim {
 
+inline constexpr std::int64_t kReconnectUs = 3'000'000;  // at most, until a mount follows its restarted daemon again
+
 /// Ends after `delay_us` of simulated time.
 Task<Unit> rest(World& world, std::int64_t delay_us);
 
