@@ -114,7 +114,7 @@ const std::map<std::string, PlantedBug> kBugs{
 };
 
 const std::map<std::string, Levels> kLevels{
-    {"0", Levels::kOldest}, {"1", Levels::kLatest}, {"rising", Levels::kRising}};
+    {"0", Levels::kOldest}, {"latest", Levels::kLatest}, {"rising", Levels::kRising}};
 
 const std::string& name_of(PlantedBug bug) {
   static const std::string none = "none";
