@@ -221,8 +221,8 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
   }
   const auto spent = spent_markers(view, &what.facts, /*takes_name=*/false);
   dots.insert(dots.end(), spent.begin(), spent.end());
-  // When a late edit is renamed, keep the newest move marker, so that a mender brings both together.
-  if (const auto away = leading_away(view, what.facts); to && !away.empty()) std::erase(dots, away.front());
+  // When a late edit is renamed or removed, keep the newest move marker: it leads other late edits to the file.
+  if (const auto away = leading_away(view, what.facts); !away.empty()) std::erase(dots, away.front());
   if (to) {
     step.place = {to->directory, to->name};
   } else {
