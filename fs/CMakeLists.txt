@@ -5,7 +5,9 @@ add_library(kinfs_fs STATIC
             format/entry.cc format/file_time.cc format/keys.cc format/place.cc
             format/lineage.cc merge/on_top.cc merge/parts.cc merge/siblings.cc
             mend/late_files.cc mend/mender.cc
-            content/block_cache.cc content/file_content.cc content/sending.cc
+            content/block_cache.cc content/file_content.cc content/holes.cc content/sending.cc
+            format/acl.cc format/links.cc format/xattrs.cc mend/late_links.cc rows/link_rows.cc rows/subdirectories.cc
+            files/exchange.cc files/links.cc files/xattr_calls.cc
             rows/page_guess.cc rows/read_history.cc rows/row_cache.cc rows/row_client.cc rows/row_locks.cc
             rows/name_index.cc rows/row_sync.cc rows/undo.cc rows/undoer.cc rows/unsynced_rows.cc
             files/attributes.cc files/block_holder.cc files/file_loader.cc files/filesystem.cc files/inode_table.cc

@@ -64,6 +64,7 @@ struct FileContent::Impl {
   Bytes file_id;
 
   std::uint64_t size = 0;
+  std::uint64_t stored = 0;  // leaves of the tree that are no holes; never too few
   bool dirty = false;
   std::uint8_t height = 0;
   Digest256 root = kHole;  // the hash of node (height, 0); out of date while that is a dirty node or a buffer
@@ -113,6 +114,11 @@ struct FileContent::Impl {
   static Task<Result<Unit>> ensure_path(Self self, std::uint64_t last_block);
   void cut_tree(std::uint64_t to);
   void grow_tree(std::uint64_t to);
+
+  // Holes
+  bool has_dirty_node_below(const NodeName& top) const;
+  static Task<Result<std::uint64_t>> next_leaf(Self self, std::uint64_t from, std::uint64_t to, bool data);
+  static Task<std::uint64_t> stored_before(Self self, std::uint64_t block);
 
   // Sending
   static Task<Unit> send(Self self, BlockName name, SharedBytes bytes, BlockUse use = BlockUse::kKept);

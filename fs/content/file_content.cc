@@ -299,6 +299,7 @@ Task<Result<Unit>> FileContent::Impl::truncate(Self self, std::uint64_t to) {
     std::erase_if(self->sending, [](const auto& s) { return s.second.failed; });
     self->root = kHole;
     self->height = 0;
+    self->stored = 0;
   } else {
     const auto last = (to - 1) / kBlockBytes;
     const std::size_t rest = to % kBlockBytes;
@@ -306,11 +307,13 @@ Task<Result<Unit>> FileContent::Impl::truncate(Self self, std::uint64_t to) {
       auto loaded = co_await load_buffer(self, last);
       if (!loaded) co_return loaded;
     }
+    const auto stored = co_await stored_before(self, last + 1);
     auto path = co_await ensure_path(self, last);
     if (!path) co_return path;
     const auto buffer = self->buffers.find(last);
     if (rest != 0 && buffer->second.bytes.size() > rest) buffer->second.bytes.resize(rest);
     self->cut_tree(to);
+    self->stored = stored;
   }
   self->size = to;
   self->dirty = true;
@@ -348,6 +351,7 @@ FileContent::FileContent(Client& client, BlockCache& cache, VolumeId volume, con
   if (entry.root) {
     impl_->height = entry.root->level;
     impl_->root = entry.root->hash;
+    impl_->stored = Impl::blocks_in(used_bytes(entry.size, entry.holes));
     impl_->unsynced_below = !entry.blocks_synced;
   } else if (!entry.content.empty()) {
     impl_->buffers[0] = Impl::Buffer{entry.content, 0};

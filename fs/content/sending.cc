@@ -78,6 +78,9 @@ Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block
   trim_zeros(bytes);
   if (bytes.size() < bytes.capacity() / 2) bytes.shrink_to_fit();  // the cache counts the size, not the capacity
   const Digest256 hash = bytes.empty() ? kHole : sha256(bytes);
+  const auto& old = self->height == 0 ? self->root : self->nodes.at(parent).children[block % kFanOut];
+  if (hash != kHole) ++self->stored;
+  if (old != kHole) --self->stored;
   if (self->height == 0) {
     self->root = hash;
   } else {
@@ -280,6 +283,9 @@ Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, SyncedBlocks
   self->send_synced = false;
   if (!sealed) co_return sealed;
   entry->size = self->size;
+  const auto blocks = blocks_in(self->size);
+  const bool tells_holes = !is_inline && self->client.format_level() >= FormatLevel::kComplete;
+  entry->holes = tells_holes ? blocks - std::min(blocks, self->stored) : 0;
   self->dirty = false;
   co_return Unit{};
 }

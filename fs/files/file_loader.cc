@@ -51,10 +51,23 @@ void go_on_with(OpenFile& file, const RowPtr& state, const Shown& shown) {
   };
   for (const auto attribute : {&Entry::mode, &Entry::uid, &Entry::gid}) take(attribute);
   for (const auto attribute : {&Entry::mtime_ns, &Entry::atime_ns}) take(attribute);
+  take(&Entry::acl);
+  auto xattrs = shown.entry.xattrs;
+  if (file.content->dirty() || !has_same_content(file.entry, shown.entry)) xattrs.erase(kCapability);
+  merge_xattrs(xattrs, &file.entry.xattrs);
   if (!file.unpublished()) file.ctime_ns = shown.version.time_ns;
   file.base = state;
   file.shown = shown;
   file.dots = superseded_by_write(state->view, &shown);
+}
+
+/// Returns the directory in which `file` may be since it left `row`: that of its body if it has got a second name.
+DirectoryId where_to_look(const RowId& at, const RowState& row, const OpenFile& file) {
+  for (const auto& trail : row.view.trails) {
+    if (trail.facts.place->second == kBodyName && trail.facts.is_same_file(file.shown->facts))
+      return trail.facts.place->first;
+  }
+  return at.directory;
 }
 
 Result<void> check_readable(const Shown& shown) {
@@ -101,6 +114,7 @@ void FileLoader::go_to(OpenFile& file, const RowPtr& row, const Shown& shown) {
   for (const auto right : {&Entry::mode, &Entry::uid, &Entry::gid}) {
     file.entry.*right = file.shown->entry.*right = shown.entry.*right;
   }
+  file.entry.acl = file.shown->entry.acl = shown.entry.acl;
 }
 
 const Shown* FileLoader::newer_than(const OpenFile& file, const RowState& row) const {
@@ -162,6 +176,7 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
     file->entry.size = now->entry.size;
     file->entry.content = now->entry.content;
     file->entry.root = now->entry.root;
+    file->entry.holes = now->entry.holes;
     file->entry.blocks_synced = now->entry.blocks_synced;
     file->content = std::move(content);
     files_.count_written(*file);
@@ -255,7 +270,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
     shared_.stale_names.push_back(old);
     co_return Unit{};
   }
-  const auto moved = co_await find_moved(at.directory, file->entry.file_id);
+  const auto moved = co_await find_moved(where_to_look(at, **row, *file), file->entry.file_id);
   if (!moved || moved->at == at || !may()) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
   file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name

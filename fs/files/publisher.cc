@@ -37,6 +37,8 @@ void set_attributes(const Change& change, Entry* entry) {
   if (change.uid) entry->uid = *change.uid;
   if (change.gid) entry->gid = *change.gid;
   if (change.mtime_ns) entry->mtime_ns = *change.mtime_ns;
+  if (change.acl) entry->acl = *change.acl;
+  for (const auto& [name, xattr] : change.xattrs) set_xattr(name, xattr, &entry->xattrs);
   // 0 means that nobody has set it.
   if (change.atime_ns) entry->atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
 }

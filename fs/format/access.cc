@@ -57,7 +57,7 @@ std::set<EventId> makings_in(const Version& version, const DirectoryAttributes& 
 void narrow(DirectoryAttributes* out, const DirectoryAttributes& other) {
   if (out->uid != other.uid && access_of(*out) == access_of(other)) return;  // two members of one team
   out->mode = (out->mode & other.mode) | ((out->mode | other.mode) & (kStickyBit | 0700));
-  if (out->uid != other.uid || out->gid != other.gid) out->mode &= ~kNotOwners;
+  if (out->uid != other.uid || out->gid != other.gid || out->acl != other.acl) out->mode &= ~kNotOwners;
   if (out->uid != other.uid) out->uid = 0;
   out->gid = std::min(out->gid, other.gid);
 }
@@ -117,6 +117,7 @@ void keep_private(const Row& row, DirectoryAttributes* merged) {
   }
   if (stems.size() < 2 || !closed) return;
   merged->mode = closed->mode;
+  merged->acl = closed->acl;
   merged->uid = closed->uid;
   merged->gid = closed->gid;
 }

@@ -108,6 +108,10 @@ mode_t format_of(FileType type) {
     case FileType::kSymlink: return S_IFLNK;
     case FileType::kFifo: return S_IFIFO;
     case FileType::kSocket: return S_IFSOCK;
+    case FileType::kCharacterDevice:
+      return S_IFCHR;
+    case FileType::kBlockDevice:
+      return S_IFBLK;
   }
   return S_IFREG;
 }

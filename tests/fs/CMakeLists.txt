@@ -18,6 +18,11 @@ add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_filter=-All/
 set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
                      ENVIRONMENT KINFS_TEST_LEVEL_0=1)
 
+# These need format level 2.
+add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xattrs_test.cc)
+target_link_libraries(complete_files_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
+gtest_discover_tests(complete_files_test PROPERTIES TIMEOUT 300)
+
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.
 add_executable(mount_fake EXCLUDE_FROM_ALL fake_client.cc mount_fake.cc)
 target_link_libraries(mount_fake PRIVATE kinfs_fuse fmt::fmt Threads::Threads)

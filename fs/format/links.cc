@@ -1,0 +1,15 @@
+#include "fs/format/links.h"
+
+#include "fs/format/keys.h"
+
+namespace kinfs::fs {
+
+DirectoryId body_directory(const FileId& file, const NamePlace& at) {
+  return directory_id(at.first, kBodyName + Bytes(bytes_view(file)) + at.second, 0);
+}
+
+Entry pointer_to(const DirectoryId& body, FileType type, const FileId& link) {
+  return {.type = type, .file_id = link, .body = body};
+}
+
+}  // namespace kinfs::fs
