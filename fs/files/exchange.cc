@@ -21,13 +21,14 @@ Task<Result<Renames::Half>> Renames::half_of(Ends ends) {
     auto good = co_await check_loop(from.entry.directory_id, ends.to_directory, ends.name);
     if (!good) co_return pass(std::move(good));
   }
+  ends.is_exchange = true;
   auto own = co_await entry_at_new_name(ends);
   if (!own) co_return pass(std::move(own));
   auto entry = entry_on_top(std::move(*own), &ends.to.row->view, nullptr);
   Step step{.kind = Step::Kind::kMoveHere, .moved = &from.facts, .later_than = ends.to.row->row.latest()};
   if (is_directory) step.place = {ends.from.at.directory, ends.from.at.name};
   auto version = shared_.rows.version(nullptr, {}, &from, entry, std::move(step));
-  ends.keeps_identity = ends.is_exchange = true;
+  ends.keeps_identity = true;
   ends.to.shown = nullptr;  // nothing is replaced
   ends.to.file = nullptr;
   co_return Half{std::move(ends), std::move(entry), std::move(version)};

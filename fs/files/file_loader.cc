@@ -21,7 +21,7 @@ bool is_unlinked(const RowState& row, const OpenFile& file) {
   const auto& own = file.shown->facts.self;
   const auto removes = [&](const Version& version) {
     const auto facts = facts_of(version);
-    return facts.is_removal && facts.set_aside <= own.hlc && facts.descends_from(own);
+    return facts.is_removal && row.view.links.empty() && facts.set_aside <= own.hlc && facts.descends_from(own);
   };
   const auto replaces = [&](const Shown& shown) {
     const auto& past = shown.facts.recent;
@@ -71,6 +71,7 @@ DirectoryId where_to_look(const RowId& at, const RowState& row, const OpenFile& 
 }
 
 Result<void> check_readable(const Shown& shown) {
+  if (shown.entry.body) return fail(Errc::kUnavailable, shown.name + " is a hard link to a file that no host has");
   if (!shown.entry.unreadable) return {};
   auto why = decode_entry(shown.entry.unreadable->value);
   return fail(why ? Errc::kCorrupt : why.error().code,
@@ -138,7 +139,9 @@ const std::string& FileLoader::name_told(const OpenFile& file) const {
 
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {
   if (!file.shown || !file.base) return true;  // the process may have read it
-  const auto seen = shared_.rows.history().seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
+  const auto& history = shared_.rows.history();
+  const auto seen = is_body(file.at) ? history.seen_in_body(file.at, *file.base, *file.shown, caller)
+                                     : history.seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
   if (!seen) return false;
   if (seen->shown.name == file.shown->name && seen->dots.size() == file.shown->dots.size()) return true;
   file.dots = seen->dots;
@@ -212,6 +215,9 @@ Task<Unit> FileLoader::catch_up(FilePtr file) {
     drop_other_pages(*file);
   } else if (done.error().code != Errc::kNotFound) {
     alone_until_ms_ = shared_.env.mono_ms() + kAloneMs;
+  } else if (const auto row = shared_.rows.known(file->at);
+             row && where_to_look(file->at, *row, *file) != file->at.directory) {
+    co_await follow(file, /*has_lock=*/false);
   }
   co_return Unit{};
 }

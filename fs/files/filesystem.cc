@@ -51,7 +51,7 @@ Task<Result<Found>> Filesystem::lookup(std::uint64_t parent, std::string name, C
   if (!shared_.promised.empty()) {
     const RowId at{*directory, name};
     auto kept = co_await links_.keep_promises(at);
-    if (!kept) co_return pass(std::move(kept));
+    if (!kept && kept.error().code != Errc::kNoSpace) co_return pass(std::move(kept));
   }
   co_return co_await lookup_.lookup(*directory, std::move(name), caller);
 }
@@ -165,7 +165,7 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   Result<Unit> good = Unit{};
   if (file->entry.type != FileType::kRegular) good = fail(Errc::kInvalid, file->name + " is no regular file");
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
-  if (good) good = links_.check_name(*file, caller.thread).map([] { return Unit{}; });
+  if (good) good = links_.open_by_name(*file, caller, flags.read && !flags.truncate).map([] { return Unit{}; });
   if (good && flags.read && !flags.truncate) loader_.remember_read(*file, caller);
   if (good && flags.truncate) good = co_await truncate(file, 0, 0, caller);
   if (!good) {
@@ -450,11 +450,11 @@ Task<Result<Found>> Filesystem::link(std::uint64_t node, std::uint64_t parent, s
   co_return co_await links_.link(node, std::move(to), caller);
 }
 
-Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name) {
+Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name, Caller caller) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   RowId at{*directory, std::move(name)};
-  co_return co_await links_.unlink(std::move(at));
+  co_return co_await links_.unlink(std::move(at), caller);
 }
 
 Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name) {
@@ -477,7 +477,7 @@ Task<Result<std::vector<Listed>>> Filesystem::readdir(std::uint64_t handle, std:
                                                       bool with_attributes) {
   const RowId all{listings_.directory_of(handle), ""};
   auto kept = co_await links_.keep_promises(all);
-  if (!kept) co_return pass(std::move(kept));
+  if (!kept && kept.error().code != Errc::kNoSpace) co_return pass(std::move(kept));
   co_return co_await listings_.read(handle, cookie, size, with_attributes);
 }
 

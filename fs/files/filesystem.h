@@ -84,7 +84,7 @@ class Filesystem {
   Task<Result<Found>> symlink(std::uint64_t parent, std::string name, std::string target, Caller caller);
   /// See Links for these four.
   Task<Result<Found>> link(std::uint64_t node, std::uint64_t parent, std::string name, Caller caller);
-  Task<Result<Unit>> unlink(std::uint64_t parent, std::string name);
+  Task<Result<Unit>> unlink(std::uint64_t parent, std::string name, Caller caller = {});
   Task<Result<Unit>> rmdir(std::uint64_t parent, std::string name);
   Task<Result<Unit>> rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
                             RenameFlags flags, Caller caller);

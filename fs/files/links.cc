@@ -15,6 +15,15 @@ bool may_pass(Errc code) {
   return code == Errc::kTimeout || code == Errc::kUnavailable || code == Errc::kBusy || code == Errc::kNoSpace;
 }
 
+/// The kernel has only checked that the caller may write to `directory`, which may be null, and tells only one of the
+/// caller's groups. A directory to which only its group may write proves another one.
+bool may_decide(const Entry& file, const DirectoryState* directory, const Caller& caller) {
+  const bool is_of_team =
+      directory != nullptr && directory->attributes.gid == file.gid && (directory->attributes.mode & 022) == 020;
+  return caller.uid == 0 || caller.uid == file.uid ||
+         (file.mode & (caller.gid == file.gid || is_of_team ? 020 : 02)) != 0;
+}
+
 }  // namespace
 
 bool Links::is_temporary(const Inode& inode) const {
@@ -84,33 +93,47 @@ Task<Result<Found>> Links::put_link(std::uint64_t node, RowId to, Caller caller)
   auto out = added.map([](Unit) { return Found{}; });
   if (added) out = co_await names_.put_name(to, *pointer, caller);
   // After any other error the pointer may be there.
-  if (!added || (!out && out.error().code == Errc::kExists && shared_.rows.undoer().owed().empty())) {
+  if (!added || (!out && (out.error().code == Errc::kExists || is_refusal(out.error().code)) &&
+                 shared_.rows.undoer().owed().empty())) {
     shared_.unlinked.emplace_back(Unlinked{body_of(*pointer), pointer->file_id}, std::nullopt);
     co_await drop_unlinked();
   }
   co_return out;
 }
 
-Result<void> Links::check_name(const OpenFile& file, std::uint32_t thread) {
+Result<void> Links::open_by_name(const OpenFile& file, const Caller& caller, bool reads) {
   auto* inode = shared_.inodes.find(file.node);
-  if (inode == nullptr || !inode->reached_by || inode->reached_by->first != thread) return {};
+  if (inode == nullptr || !inode->reached_by || inode->reached_by->first != caller.thread) return {};
   const auto link = std::exchange(inode->reached_by, std::nullopt)->second;
   const auto body = shared_.rows.known(file.at);
-  if (!body || body->view.has_link(link)) return {};
+  if (!body) return {};
+  for (const auto& [dot, one] : body->view.links) {
+    if (one.id != link) continue;
+    const auto& [directory, name] = one.place;
+    if (reads && file.shown->plain) shared_.rows.history().opened({directory, name}, name, *file.shown, caller, true);
+    return {};
+  }
   return fail(Errc::kNotFound, "the name leads to another file now");
 }
 
 /// Returns the name that the sibling of a linked file has in its body; any other name as it is.
-Task<Result<RowId>> Links::own_name(RowId name) {
+Task<Result<RowId>> Links::own_name(RowId name, Caller caller) {
   if (!parse_sibling_name(name.name)) co_return name;
   auto file = co_await lookup_.resolve(name.directory, name.name, Freshness::kRecent);
   if (!file) co_return pass(std::move(file));
-  if (is_body(file->at) && !file->shown->plain) name = {file->at.directory, file->shown->name};
+  if (!is_body(file->at) || file->shown->plain) co_return name;
+  const auto& view = file->row->view;
+  if (view.link_count > 1 && !may_decide(view.names.front().entry, shared_.rows.known(name.directory), caller)) {
+    co_return fail(Errc::kAccess, "only a user who may write to a file with several names can resolve its conflict");
+  }
+  name = {file->at.directory, file->shown->name};
   co_return name;
 }
 
 /// If `name` is the last one of a linked file, its siblings become files of their own, under the names that they have.
 Task<Result<Unit>> Links::set_siblings_free(RowId name) {
+  const auto row = shared_.rows.known(name);  // the kernel has just looked a pointer up
+  if (!row || row->view.plain() == nullptr || !row->view.plain()->entry.body) co_return Unit{};
   const auto file = co_await lookup_.resolve(name.directory, name.name, Freshness::kRecent);
   if (!file || !file->link || file->row->view.link_count > 1) co_return Unit{};
   for (const auto& sibling : file->row->view.names) {
@@ -124,7 +147,7 @@ Task<Result<Unit>> Links::set_siblings_free(RowId name) {
   co_return Unit{};
 }
 
-Task<Result<Unit>> Links::unlink(RowId name) {
+Task<Result<Unit>> Links::unlink(RowId name, Caller caller) {
   if (!shared_.promised.empty()) {
     auto guard = co_await promising_.lock();
     const auto it = std::ranges::find_if(shared_.promised, [&](const auto& one) { return one.second.first == name; });
@@ -136,11 +159,9 @@ Task<Result<Unit>> Links::unlink(RowId name) {
     auto kept = co_await keep_promises(name);
     if (!kept) co_return kept;
   }
-  auto own = co_await own_name(name);
+  auto own = co_await own_name(name, caller);
   if (!own) co_return pass(std::move(own));
-  Result<Unit> done = Unit{};
-  const auto row = shared_.rows.known(name);  // the kernel has just looked a pointer up
-  if (row && row->view.plain() != nullptr && row->view.plain()->entry.body) done = co_await set_siblings_free(name);
+  auto done = co_await set_siblings_free(name);
   if (done) done = co_await names_.remove(own->directory, own->name, /*is_directory=*/false);
   co_await drop_unlinked();
   co_return done;
@@ -150,9 +171,9 @@ Task<Result<Unit>> Links::rename(RowId from, RowId to, RenameFlags flags, Caller
   auto done = co_await keep_promises(from);
   if (done) done = co_await keep_promises(to);
   if (!done) co_return done;
-  auto source = co_await own_name(from);
+  auto source = co_await own_name(from, caller);
   if (!source) co_return pass(std::move(source));
-  auto target = co_await own_name(to);
+  auto target = co_await own_name(to, caller);
   if (!target) co_return pass(std::move(target));
   if (*source != from || *target != to) {
     const auto& other = *source != from ? to : from;
@@ -164,7 +185,8 @@ Task<Result<Unit>> Links::rename(RowId from, RowId to, RenameFlags flags, Caller
       co_return fail(Errc::kNotPermitted, "a hard link cannot replace the sibling of a linked file; remove that first");
     }
   }
-  done = co_await renames_.rename(*source, *target, flags, caller);
+  if (*target == to && !flags.exchange && !flags.no_replace) done = co_await set_siblings_free(to);
+  if (done) done = co_await renames_.rename(*source, *target, flags, caller);
   co_await drop_unlinked();
   co_return done;
 }
@@ -177,7 +199,7 @@ Task<Result<bool>> Links::drop(Unlinked gone, std::optional<Caller> saver, std::
   const auto file = files_.named(at, kBodyName);
   if (const auto body = shared_.rows.known(at); body && body->view.plain() != nullptr && !gone.seen) {
     const auto& now = *body->view.plain();
-    const auto read = saver ? shared_.rows.history().seen_by(at, kBodyName, *body, now, *saver) : std::nullopt;
+    const auto read = saver ? shared_.rows.history().seen_in_body(at, *body, now, *saver) : std::nullopt;
     gone.seen = file && file->stays_behind(now) ? *file->shown : read ? read->shown : now;
   }
   auto was_last = co_await drop_link(shared_.rows, gone);

@@ -20,12 +20,14 @@ class Links {
   /// Fails with kExists; with kTooLarge beyond kMostLinks; and with kNotPermitted for a directory, for the sibling of a
   /// linked file, and below format level 2.
   Task<Result<Found>> link(std::uint64_t node, RowId to, Caller caller);
-  /// See NameChanges::remove.
-  Task<Result<Unit>> unlink(RowId name);
+  /// See NameChanges::remove. This and rename() fail with kAccess for the sibling of a file with several names, unless
+  /// the caller owns that file or may write to it.
+  Task<Result<Unit>> unlink(RowId name, Caller caller);
   /// See Renames::rename.
   Task<Result<Unit>> rename(RowId from, RowId to, RenameFlags flags, Caller caller);
-  /// Fails with kNotFound if `thread` has reached `file` by a name that another host has taken from it since.
-  Result<void> check_name(const OpenFile& file, std::uint32_t thread);
+  /// Fails with kNotFound if `caller` has reached `file` by a name that another host has taken from it since. Else, if
+  /// it `reads`, tells the ReadHistory of that name.
+  Result<void> open_by_name(const OpenFile& file, const Caller& caller, bool reads);
 
   /// Puts the names that are promised to the file `name`. An empty name stands for all files of its directory.
   Task<Result<Unit>> keep_promises(RowId name);
@@ -37,7 +39,7 @@ class Links {
   bool is_temporary(const Inode& inode) const;
   Task<Result<Found>> put_link(std::uint64_t node, RowId to, Caller caller);
   Task<Result<Entry>> make_body(Inode inode, RowId to, Caller caller);
-  Task<Result<RowId>> own_name(RowId name);
+  Task<Result<RowId>> own_name(RowId name, Caller caller);
   Task<Result<Unit>> set_siblings_free(RowId name);
   void end_promise(std::uint64_t node);
   Task<Unit> drop_unlinked();

@@ -10,6 +10,8 @@
 namespace kinfs::fs {
 namespace {
 
+constexpr std::int64_t kAwaitedNs = 3600'000'000'000;  // then a pointer without a body is shown, so that rm(1) works
+
 template <class T>
 Task<Unit> done_anyhow(Task<T> task) {
   (void)co_await task;
@@ -109,8 +111,15 @@ Task<Result<Located>> Lookup::resolve(DirectoryId directory, std::string name, F
   // One of the two rows is out of date.
   if (!out.link && fresh != Freshness::kNow) co_return co_await resolve(directory, name, Freshness::kNow, thread);
   out.shown = find_linked(*out.row, pointer->shown->name, name);
-  if (out.shown == nullptr && !own->exists()) co_return own;
+  if (out.shown == nullptr && (!own->exists() || shared_.env.wall_ns() - own->shown->version.time_ns > kAwaitedNs))
+    co_return own;
   if (out.shown == nullptr) co_return fail(Errc::kUnavailable, name + " is a hard link to a file that has not arrived");
+  // Another host may have linked a file that has a number here. It keeps that number.
+  const auto node = node_id(out.shown->entry.file_id, nullptr);
+  if (const auto* inode = shared_.inodes.find(node); inode != nullptr && inode->bound && !is_body(inode->at)) {
+    (void)co_await shared_.rows.row(inode->at, Freshness::kNow);
+    if (const auto open = files_.find(node)) co_await loader_.follow(open, /*has_lock=*/false);
+  }
   out.file = files_.find_at(numbers_.node_for(out.at, *out.row, *out.shown), out.at);
   co_return out;
 }
@@ -149,6 +158,11 @@ Task<Result<Located>> Lookup::locate_cut(DirectoryId directory, std::string name
 }
 
 Task<Result<Found>> Lookup::found(std::string name, Located located) {
+  if (located.shown != nullptr && located.shown->entry.body) {
+    auto body = co_await resolve(located.at.directory, name, Freshness::kRecent);
+    if (!body) co_return pass(std::move(body));
+    located = std::move(*body);
+  }
   Found out;
   if (!located.exists()) {
     for (const auto& row : rows_of({located.at.directory, name})) shared_.inodes.told_absent(row, name);
@@ -161,11 +175,6 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
     const Place place{file.entry.type, file.entry.file_id, located.at, name, EventId{}};
     shared_.inodes.remember(file.node, place).attributes = told_of(out.attr);
     co_return out;
-  }
-  if (located.shown->entry.body) {
-    auto body = co_await resolve(located.at.directory, name, Freshness::kRecent);
-    if (!body) co_return pass(std::move(body));
-    co_return co_await found(std::move(name), std::move(*body));
   }
   if (is_body(located.at)) name = located.shown->name;
   std::optional<DirectoryState> state;
@@ -189,7 +198,7 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
   }
   auto& inode = shared_.inodes.remember(node, Place{entry.type, id, located.at, name, located.shown->version.event});
   // No table knows the names of a linked file, so the kernel could not be told to drop them.
-  out.valid_ms = is_body(located.at) ? 0 : attributes_.valid_ms(located.row.get());
+  out.valid_ms = is_body(located.at) || entry.body ? 0 : attributes_.valid_ms(located.row.get());
   if (state) {
     // The kernel cannot be told to ask for this name again: it would unmount what is mounted below.
     out.valid_ms = std::min<std::uint32_t>(out.valid_ms, FreshnessRules::kKernelMs);

@@ -41,7 +41,7 @@ class Lookup {
   /// Resolves a name. `thread`: see RowClient::row. Fails with kNameTooLong.
   Task<Result<Located>> locate(DirectoryId directory, std::string name, Freshness fresh, std::uint32_t thread = 0);
   /// Does the same, and goes on from a pointer to its body (fs/format/links.h). It also finds the siblings of linked
-  /// files. Fails with kUnavailable if the body has not arrived.
+  /// files. Fails with kUnavailable if the body has not arrived; after an hour, returns the pointer instead.
   Task<Result<Located>> resolve(DirectoryId directory, std::string name, Freshness fresh, std::uint32_t thread = 0);
   /// Resolves a name that is to be removed or moved. `name` means the version that the kernel got last, which the
   /// program has seen, and not a version that has taken the name since.

@@ -226,6 +226,7 @@ Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
   if (!file->attached() || file->being_changed() || file->at != at) co_return false;
   const auto* newer = loader_.newer_than(*file, **row);
   if (newer == nullptr || newer->entry.unreadable) co_return false;
+  if (find_xattr(change.xattrs, kCapability) != nullptr) co_return false;  // it is meant for the bytes that are open
   auto entry = entry_on_top(newer->entry, &(*row)->view, newer);
   set_attributes(change, &entry);
   const auto dots = superseded_by_write((*row)->view, newer);

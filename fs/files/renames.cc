@@ -173,7 +173,10 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   const bool to_plain = ends.new_name == ends.to.at.name;
   const auto spent = spent_markers(row->view, &from->facts, /*takes_name=*/true);
   std::vector<Dot> dots = to_plain ? spent : from->dots;
-  Entry entry = from->entry;
+  Result<Entry> own = from->entry;
+  if (from->entry.body) own = co_await entry_at_new_name(ends);
+  if (!own) co_return pass(std::move(own));
+  Entry entry = std::move(*own);
   entry.generation = std::max(entry.generation, row->view.generation);
   entry.branch.reset();
   Marker left;
@@ -208,16 +211,12 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   std::vector<RowChange> rows;
   rows.push_back(shared_.rows.keeping_names(std::move(put)));
   auto done = co_await shared_.rows.put_over_known(ends.from_directory, std::move(rows));
+  if (done ? done->empty() : is_refusal(done.error().code)) give_back(entry);
   if (!done) co_return pass(std::move(done));
   if (done->empty()) co_return false;
   if (to != nullptr && to->entry.type == FileType::kDirectory) {
     (void)co_await names_.bury(to->entry.directory_id, ends.to.at, std::move(over));
   }
-  // A pointer that stays in its row keeps its link.
-  std::erase_if(dots, [&](const Dot& dot) {
-    const auto pointers = pointers_among(row->row, {dot});
-    return !pointers.empty() && pointers.front().link == entry.file_id;
-  });
   shared_.note_unlinked(*row, dots);
   moved(ends, done->front(), version, entry);
   co_return true;
@@ -278,6 +277,13 @@ Task<Result<bool>> Renames::leave_to_menders(Ends ends) {
 Task<Result<Entry>> Renames::entry_at_new_name(Ends ends) {
   const auto& from = *ends.from.shown;
   if (from.entry.body) {
+    // An editor that sets the last name aside leaves the body. Else the edits of other hosts would go into the backup.
+    const auto at = body_of(from.entry);
+    const auto body = shared_.rows.known(at);
+    if (body && body->view.link_count == 1 && body->view.names.size() == 1 && files_.at(at).empty() &&
+        ends.is_set_aside()) {
+      co_return body->view.names.front().entry;
+    }
     auto pointer = pointer_to(*from.entry.body, from.entry.type, file_id(shared_.client.next_event()));
     auto added = co_await add_link(shared_.rows, pointer, ends.to.at);
     if (added) co_return pointer;
@@ -298,8 +304,8 @@ void Renames::give_back(const Entry& entry) {
   shared_.unlinked.emplace_back(Unlinked{body_of(entry), entry.file_id}, std::nullopt);
 }
 
-/// Puts `arrival`, and removes the old name. `state` gets that of the new name's row.
-Task<Result<bool>> Renames::put_move(Ends ends, RowChange arrival, RowPtr* state) {
+/// Puts `arrival`, and removes the old name. `state` gets that of the new name's row, once that is put.
+Task<Result<bool>> Renames::put_move(Ends ends, RowChange arrival, std::optional<RowPtr>* state) {
   std::vector<RowChange> rows;
   rows.push_back(std::move(arrival));
   const bool same_directory = ends.from_directory == ends.to_directory;
@@ -313,7 +319,8 @@ Task<Result<bool>> Renames::put_move(Ends ends, RowChange arrival, RowPtr* state
   *state = done->front();
   if (!same_directory) {
     auto removed = co_await remove_old_name(ends);
-    if (removed ? !*removed : removed.error().code == Errc::kNotFound) {
+    if (removed ? !*removed
+                : removed.error().code == Errc::kNotFound || (ends.linking && is_refusal(removed.error().code))) {
       const bool is_back = co_await shared_.rows.undoer().take_back(ends.to_directory, std::move(*placed));
       // Another program has gone on with the file under its new name.
       if (!is_back) removed = co_await leave_to_menders(ends);
@@ -357,9 +364,10 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
     arrival.put.add.push_back(link_for(shared_.rows, linking->old_pointer, ends.from.at));
     arrival.put.add.push_back(link_for(shared_.rows, linking->new_pointer, linking->new_name));
   }
-  RowPtr state;
+  std::optional<RowPtr> state;
   auto done = co_await put_move(ends, std::move(arrival), &state);
-  if (done ? !*done : done.error().code == Errc::kNotFound) give_back(entry);
+  if (done ? !*done : done.error().code == Errc::kNotFound || (!state && is_refusal(done.error().code)))
+    give_back(entry);
   if (!done || !*done) co_return done;
   shared_.note_unlinked(*ends.from.row, from->dots);
   shared_.note_unlinked(*ends.to.row, dots, caller);
@@ -371,7 +379,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
       (void)co_await names_.bury(ends.to.shown->entry.directory_id, ends.to.at, std::move(over));
     }
   }
-  moved(ends, state, version, entry);
+  moved(ends, *state, version, entry);
   co_return true;
 }
 

@@ -50,10 +50,11 @@ class Renames {
     bool is_exchange = false;
     std::optional<Linking> linking;
 
-    bool makes_backup() const {
-      return !is_exchange && !from.shown->entry.body && from_directory == to_directory &&
-             from.type() == FileType::kRegular && is_backup_name(name, new_name);
+    bool is_set_aside() const {
+      return !is_exchange && from_directory == to_directory && from.type() == FileType::kRegular &&
+             is_backup_name(name, new_name);
     }
+    bool makes_backup() const { return is_set_aside() && !from.shown->entry.body; }
   };
   Task<Result<Unit>> rename(Ends ends, RenameFlags flags, Caller caller);
   /// These return whether the name was moved; if not, others have changed a row of it.
@@ -68,7 +69,7 @@ class Renames {
   Task<Result<bool>> move_to_row(Ends ends, PlaceState over, Caller caller);
   Task<Result<Entry>> entry_at_new_name(Ends ends);
   void give_back(const Entry& entry);
-  Task<Result<bool>> put_move(Ends ends, RowChange arrival, RowPtr* state);
+  Task<Result<bool>> put_move(Ends ends, RowChange arrival, std::optional<RowPtr>* state);
   RowChange removal(const Ends& ends);
   // exchange.cc
   struct Half;

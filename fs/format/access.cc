@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "fs/format/acl.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 
@@ -29,8 +30,10 @@ struct Access {
 
 Access access_of(const DirectoryAttributes& attributes) {
   Access out{.uid = attributes.uid, .group = attributes.mode >> 3 & 07, .others = attributes.mode & 07};
-  if (attributes.gid == attributes.uid) out.group = (out.group & kMayList) | (out.others & kMayWrite);
-  if (out.group != out.others) out.gid = attributes.gid;
+  // With an ACL, the bits of the group are only its mask.
+  const bool has_team = attributes.acl.empty() ? attributes.gid != attributes.uid : has_full_group(attributes.acl);
+  if (!has_team) out.group = (out.group & kMayList) | (out.others & kMayWrite);
+  if (out.group != out.others && (attributes.acl.empty() || attributes.gid != attributes.uid)) out.gid = attributes.gid;
   out.is_sticky = (attributes.mode & kStickyBit) != 0 && ((out.group | out.others) & kMayWrite) != 0;
   // In a team's directory each member has the owner's rights. Git needs two such directories to be one.
   if (out.group == (kMayList | kMayWrite) && !out.is_sticky) out.uid = kAnyOwner;
@@ -55,7 +58,7 @@ std::set<EventId> makings_in(const Version& version, const DirectoryAttributes& 
 
 /// Leaves in `out` the rights that `other` gives too. All hosts take the versions of a row in the same order.
 void narrow(DirectoryAttributes* out, const DirectoryAttributes& other) {
-  if (out->uid != other.uid && access_of(*out) == access_of(other)) return;  // two members of one team
+  if (out->uid != other.uid && has_same_access(*out, other)) return;  // two members of one team
   out->mode = (out->mode & other.mode) | ((out->mode | other.mode) & (kStickyBit | 0700));
   if (out->uid != other.uid || out->gid != other.gid || out->acl != other.acl) out->mode &= ~kNotOwners;
   if (out->uid != other.uid) out->uid = 0;
@@ -65,7 +68,7 @@ void narrow(DirectoryAttributes* out, const DirectoryAttributes& other) {
 }  // namespace
 
 bool has_same_access(const DirectoryAttributes& a, const DirectoryAttributes& b) {
-  return access_of(a) == access_of(b);
+  return access_of(a) == access_of(b) && a.acl == b.acl;
 }
 
 DirectoryId id_of_new(const NewDirectory& made, std::uint64_t generation) {

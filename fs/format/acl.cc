@@ -47,6 +47,13 @@ Bytes acl_of(const Rights& rights) {
   return out;
 }
 
+bool has_full_group(ByteView acl) {
+  for (auto at = kHeader.size(); at + kEntryBytes <= acl.size(); at += kEntryBytes) {
+    if ((acl[at] == ACL_GROUP_OBJ || acl[at] == ACL_GROUP) && acl[at + kPermissionsAt] == 07) return true;
+  }
+  return false;
+}
+
 Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask) {
   Rights out{~umask & 0777, {}};
   if (default_acl != nullptr) out = rights_of(*default_acl).value_or(out);

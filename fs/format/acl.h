@@ -19,6 +19,8 @@ struct Rights {
 Result<Rights> rights_of(ByteView acl);
 /// Returns the ACL as programs see it.
 Bytes acl_of(const Rights& rights);
+/// Whether some group has all permissions in `acl`, before its mask.
+bool has_full_group(ByteView acl);
 /// Returns the rights of a file that is made with `mode`. `default_acl` is that of its directory, or null.
 Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask);
 

@@ -49,7 +49,7 @@ class LateFiles {
   Task<Result<Moved>> bring_to_body(RowId at, RowPtr row, std::vector<Trail> moves, End body, std::vector<End> ends);
   Task<Result<Unit>> link_moved(End end, End body);
   Task<Result<Unit>> restore_name(RowId body, RowPtr row);
-  Task<Result<Unit>> give_name(RowId body, FileType type, RowId at);
+  Task<Result<Unit>> give_name(RowId body, Shown file, RowId at);
   Task<Result<End>> follow(Facts marker);
   static std::vector<Dot> dead_ends(const RowState& row, const Shown& file, const std::vector<Trail>& moves,
                                     const std::vector<End>& ends);

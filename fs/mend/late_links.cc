@@ -23,11 +23,13 @@ bool is_first_pointer(const Shown& pointer) { return pointer.version.name_made.h
 
 /// Puts a pointer to `body` into row `at`, beside what is there, and then its link. In this order a second try finds
 /// that something is missing. The pointers of several tries are one name.
-Task<Result<Unit>> LateFiles::give_name(RowId body, FileType type, RowId at) {
+Task<Result<Unit>> LateFiles::give_name(RowId body, Shown file, RowId at) {
   auto row = co_await rows_.row(at, Freshness::kNow);
   if (!row) co_return pass(std::move(row));
-  const auto pointer =
-      entry_on_top(pointer_to(body.directory, type, file_id(rows_.next_event())), &(*row)->view, nullptr);
+  auto pointer =
+      entry_on_top(pointer_to(body.directory, file.entry.type, file_id(rows_.next_event())), &(*row)->view, nullptr);
+  // A file that a program has put there keeps the plain name.
+  if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), Hlc{}, file.version.host};
   auto change = rows_.row_put(*row, at.name, {}, rows_.version(*row, {}, nullptr, pointer));
   auto done = co_await rows_.put_row(at.directory, std::move(change));
   if (!done) co_return done;
@@ -45,14 +47,14 @@ Task<Result<Unit>> LateFiles::restore_name(RowId body, RowPtr row) {
   }
   if (!last) co_return Unit{};
   const RowId at{last->unlinked->first, last->unlinked->second};
-  co_return co_await give_name(body, file.entry.type, at);
+  co_return co_await give_name(body, file, at);
 }
 
 /// Makes a name of `body` of the file that another host has moved to `end`.
 Task<Result<Unit>> LateFiles::link_moved(End end, End body) {
   auto copies = co_await copy(*end.file, body);
   if (!copies) co_return pass(std::move(copies));
-  auto named = co_await give_name(body.at, end.file->entry.type, end.at);
+  auto named = co_await give_name(body.at, *end.file, end.at);
   if (!named) co_return named;
   Moved moved;
   leave(end.row, *end.file, body, &moved);

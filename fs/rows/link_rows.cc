@@ -28,6 +28,7 @@ std::vector<Unlinked> pointers_among(const Row& row, const std::vector<Dot>& dot
 }
 
 Version link_for(RowClient& rows, const Entry& pointer, const RowId& at) {
+  rows.unsynced().links(at.directory, *pointer.body);
   return rows.version(nullptr, {}, nullptr, encode(Marker{.link = Link{pointer.file_id, {at.directory, at.name}}}),
                       true);
 }

@@ -14,6 +14,9 @@ inline bool is_body(const RowId& at) { return at.name == kBodyName; }
 /// Entry::body of `pointer` must be set.
 inline RowId body_of(const Entry& pointer) { return {*pointer.body, kBodyName}; }
 
+/// Whether a put that has failed with `code` has taken effect nowhere. No read fails in this way.
+inline bool is_refusal(Errc code) { return code == Errc::kNoSpace || code == Errc::kTooLarge; }
+
 /// A pointer that is gone, and whose link is to go.
 struct Unlinked {
   RowId body;

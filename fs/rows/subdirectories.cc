@@ -24,7 +24,7 @@ std::optional<std::uint32_t> Subdirectories::links(const DirectoryId& id, const 
   const auto it = counts_.find(id);
   if (it == counts_.end()) return std::nullopt;
   const auto& count = it->second;
-  const bool is_old = !count.is_large && !state.is_followed && now.ms - count.counted.ms > kTrustedMs;
+  const bool is_old = !state.is_followed && now.ms - count.counted.ms > kTrustedMs;
   if (count.all && state.stat <= count.stat && !is_old) return *count.all + 2;
   return count.is_large ? std::optional(1U) : std::nullopt;
 }
@@ -36,6 +36,7 @@ void Subdirectories::paged(const DirectoryId& id, const Bytes& from, const Direc
   if (from.empty()) {
     count.is_large = !page.complete;
     count.so_far = 0;
+    count.first_stat = stat;
     count.next.clear();
   } else if (count.next.empty() || count.next < from) {
     return;
@@ -47,7 +48,7 @@ void Subdirectories::paged(const DirectoryId& id, const Bytes& from, const Direc
   count.next = page.complete ? Bytes() : std::max(count.next, page.next);
   if (!page.complete) return;
   count.all = count.so_far;
-  count.stat = stat;
+  count.stat = count.first_stat;
   count.counted = sent;
 }
 

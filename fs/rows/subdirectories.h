@@ -28,7 +28,7 @@ class Subdirectories {
  private:
   struct Count {
     std::optional<std::uint32_t> all;
-    PartitionStat stat;
+    PartitionStat stat, first_stat;  // of `all`, and of the pass that is under way
     Moment counted;
     bool is_large = false;
     Bytes next;                // where the pass that is under way goes on

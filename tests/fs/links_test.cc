@@ -46,6 +46,12 @@ class HardLinks : public LateEdits {
     heal();
     return "to/" + b.ls("to").back();
   }
+  void has_both(const std::string& in_sibling, const std::string& in_f) {
+    mend();
+    later();
+    EXPECT_EQ(c.read(c.ls().at(1)), in_sibling);
+    EXPECT_EQ(c.read("f"), in_f);
+  }
   void link_as_git_does() {
     MUST(a.write("tmp_obj", "object"));
     MUST(cluster.wait(a.fs.setattr(*a.node_of("tmp_obj"), {.mode = 0444}, 0, a.caller)));
@@ -198,9 +204,7 @@ TEST_F(HardLinks, ASaveOverTheLastNameKeepsAnEditThatItHasNotSeen) {
   later();
   MUST(a.write("new", "one,a,"));
   MUST(a.mv("new", "f"));
-  mend();
-  later();
-  EXPECT_EQ((std::set{c.read("f"), c.read(c.ls().at(1))}), (std::set<std::string>{"one,a,", "one,b,"}));
+  has_both("one,b,", "one,a,");
 }
 
 TEST_F(HardLinks, SiblingsStandBesideEachNameAndAreResolvedForAll) {
@@ -222,6 +226,60 @@ TEST_F(HardLinks, ASiblingOutlastsTheLastName) {
 TEST_F(HardLinks, ASiblingCanBeRemoved) {
   MUST(b.rm(conflict()));
   all_have({{"f", "one,a,"}, {"to/g", "one,a,"}});
+}
+
+TEST_F(HardLinks, AnEditorKeepsAnEditThatCameWithTheFirstLink) {
+  EXPECT_EQ(b.read("f"), "one,");
+  MUST(ln(a, "f", "to/g"));
+  append(a, "f", "a,");
+  later();
+  MUST(b.write("f", "one,b,"));
+  has_both("one,a,", "one,b,");
+}
+
+TEST_F(HardLinks, AnEditorKeepsAFileThatHasTakenTheName) {
+  MUST(ln(a, "f", "to/g"));
+  EXPECT_EQ(b.read("f"), "one,");
+  MUST(a.write("new", "one,a,"));
+  MUST(a.mv("new", "f"));
+  later();
+  MUST(b.write("f", "one,b,"));
+  has_both("one,a,", "one,b,");
+}
+
+TEST_F(HardLinks, AnEditorKeepsAnEditWhileSnapshotsRotate) {
+  MUST(ln(b, "f", "to/old"));
+  EXPECT_EQ(b.read("f"), "one,");
+  append(a, "f", "a,");
+  later();
+  MUST(b.rm("to/old"));
+  MUST(ln(b, "f", "to/new"));
+  MUST(b.write("f", "one,b,"));
+  has_both("one,a,", "one,b,");
+}
+
+TEST_F(HardLinks, AnEditDoesNotVanishInABackup) {
+  link_and_cut();
+  MUST(a.rm("to/g"));
+  append(c, "f", "c,");
+  MUST(a.mv("f", "f~"));
+  MUST(a.write("f", "one,a,"));
+  heal();
+  has_both("one,c,", "one,a,");
+  EXPECT_EQ(b.read("f~"), "one,");
+}
+
+TEST_F(HardLinks, AFileKeepsItsNumberWhenAnotherHostLinksIt) {
+  const auto file = *b.open("f", {.read = true});
+  MUST(ln(a, "f", "to/g"));
+  EXPECT_EQ(*b.node_of("to/g"), file.node);
+}
+
+TEST_F(HardLinks, AStrangerCannotReplaceASibling) {
+  const auto sibling = conflict();
+  b.caller = {7, 7, 20};
+  MUST(b.write("to/mine", "mine"));
+  EXPECT_EQ(b.mv("to/mine", sibling).error().code, Errc::kAccess);
 }
 
 TEST_F(HardLinks, GitLeavesNoTrace) {
