@@ -99,6 +99,11 @@ Result<void> TreeWalk::entry(const kinfs::fs::DirectoryId& directory, const std:
 /// empty.
 Result<void> TreeWalk::folder(const kinfs::fs::DirectoryId& id, const std::string& path, const std::string& only,
                               Left& left) {
+  if (fs::is_local(id)) {
+    if (only.empty()) return {};
+    return fail(Errc::kRefused,
+                fmt::format("{} is a local folder: the cluster knows nothing of its contents", printable(path)));
+  }
   Bytes from;
   while (true) {
     auto page = session_.call([&](auto& c) { return c.scan(kVolumeHome, kinfs::fs::partition_key(id), from, {}); });
