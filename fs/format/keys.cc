@@ -66,7 +66,6 @@ bool is_local(const DirectoryId& id) { return bytes_view(id).ends_with(kLocalMar
 bool is_local_file(ByteView file_id) { return file_id.ends_with(kLocalMark); }
 bool is_local_top(const DirectoryId& id) { return bytes_view(id).ends_with(kLocalTopMark); }
 DirectoryId as_local_top(const DirectoryId& shared) { return marked(shared, kLocalTopMark); }
-DirectoryId local_hidden_parent() { return marked({}, kLocalMark); }
 
 std::uint64_t name_hash(std::string_view name) {
   CanonicalWriter w;

@@ -29,8 +29,6 @@ bool is_local_file(ByteView file_id);
 bool is_local_top(const DirectoryId& id);
 /// Returns the id that a new directory gets instead of `shared` when it is to be the top of a local folder.
 DirectoryId as_local_top(const DirectoryId& shared);
-/// A local id that no directory has: the parent for hidden directories of local files.
-DirectoryId local_hidden_parent();
 /// The shared row of a local top that lists the hosts with contents. No file can have this name.
 inline constexpr std::string_view kHoldersName = "/";
 

@@ -15,7 +15,6 @@ TEST(LocalIds, EverythingBelowATopIsLocal) {
   EXPECT_FALSE(is_local(shared));
   EXPECT_EQ(to_hex(bytes_view(top).substr(9)), "ff6c6f63616c54");
   EXPECT_EQ(to_hex(bytes_view(directory_id(top, "d", 1)).substr(9)), "ff6c6f63616c49");
-  EXPECT_TRUE(is_local(directory_id(local_hidden_parent(), "d", 0)));
   EXPECT_TRUE(is_local(file_id({}, top)));
   EXPECT_EQ(file_id({}, shared), file_id({}));
 }
