@@ -99,10 +99,15 @@ TEST_F(Local, ContentsGoToTheLocalVolumeAlone) {
   REFUSED(cluster.wait(files.rmdir(kRootNode, "top")), Errc::kNotEmpty);
   EXPECT_TRUE(files.local_folders().has_border_between(top, kRootNode));
   REFUSED(cluster.wait(files.rename(top, "file", kRootNode, "file", {}, a.caller)), Errc::kInternal);
+  const auto node = cluster.wait(files.lookup(top, "file", a.caller)).value().attr.node;
+  MUST(cluster.wait(files.link(node, top, "second", a.caller)));
+  EXPECT_FALSE(files.local_folders().has_border_between(node, top));
+  EXPECT_TRUE(files.local_folders().has_border_between(node, kRootNode));
   cluster.run();
   ASSERT_FALSE(cluster.blocks.empty());
   for (const auto& [key, bytes] : cluster.blocks) EXPECT_EQ(key.volume, kVolumeLocal);
-  for (const auto& [key, row] : cluster.rows(0)) EXPECT_EQ(key.volume == kVolumeLocal, name_of(key.sort_key) == "file");
+  for (const auto& [key, row] : cluster.rows(0))
+    EXPECT_EQ(key.volume == kVolumeLocal, !key.sort_key.empty() && name_of(key.sort_key) != "top");
 }
 
 }  // namespace
