@@ -23,6 +23,9 @@ class LocalStore(room.Shortly):
     def sent_bytes(self):
         return json.loads(self.two.must("ip", "-j", "-s", "link", "show", "eth0"))[0]["stats64"]["tx"]["bytes"]
 
+    def listed(self):
+        return self.one.must("kinfs", "local", "--list", SHARED)
+
     def used_mib(self):
         return int(self.two.must("du", "-sm", "/var/lib/kinfs/local/blocks").split()[0])
 
@@ -45,7 +48,7 @@ class LocalStore(room.Shortly):
 
     def test_a_holder_cannot_leave_and_a_lost_one_keeps_no_folder(self):
         write(self.on(self.two, "d/f"), "the only copy")
-        wait_until(lambda: "files on host2" in self.one.must("kinfs", "local", "--list"), 10, "host2 is a holder")
+        wait_until(lambda: "files on host2" in self.listed(), 10, "host2 is a holder")
         self.two.kill("kinfsd")
         self.two.must("timeout", "9", "sh", "-c", f"sleep 1; ls -l {SHARED}")  # the shared folder is still served
         self.two.start()
@@ -55,7 +58,7 @@ class LocalStore(room.Shortly):
         self.one.must("kinfs", "leave", "--lost", "host2", "--force")
         os.rmdir(self.on(self.one, "d"))
         os.makedirs(self.on(self.one, "d"), exist_ok=True)
-        wait_until(lambda: "d (empty)" in self.one.must("kinfs", "local", "--list"), 10, "host2 is no holder")
+        wait_until(lambda: "d (empty)" in self.listed(), 10, "host2 is no holder")
 
 
 if __name__ == "__main__":
