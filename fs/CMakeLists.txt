@@ -16,6 +16,8 @@ add_library(kinfs_fs STATIC
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
             files/writers.cc format/access.cc
             mount/mount_note.cc format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc)
+target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/control.cc local/routing_client.cc
+               mount/id_map.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
 kinfs_proto(kinfs_fs fs/format format)
@@ -25,7 +27,8 @@ pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/notice_thread.cc)
 target_link_libraries(kinfs_fuse PUBLIC kinfs_fs PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
-add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc)
+add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc
+               mount/mount_options.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_fuse kinfs_cluster spdlog::spdlog fmt::fmt Threads::Threads)
 set_target_properties(mount.kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 

@@ -45,8 +45,8 @@ PYTHON_SLEEP = ("sleep", r"\btime\.sleep\s*\(", "tests/e2e/lab.py", "wait_until(
 ADAPTERS = {  # start of an include -> the files that may
     "rocksdb/": {f"storage/disk/rocks_{name}" for name in (
         "store.cc", "items.cc", "items.h", "hooks.h", "options.cc", "options.h", "salvage.cc", "salvage.h", "errors.h",
-        "order.cc", "order.h", "refs.cc", "refs.h")} | {"tests/bench/block_bench.cc",
-                                                        "tests/storage/disk/raw_database.cc"},
+        "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h")} | {
+            "tests/bench/block_bench.cc", "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_ops.cc"},
     "cryptopp/": {"storage/base/bytes.cc"},
@@ -62,6 +62,7 @@ PARTS = {
     "fs/rows": {"fs/rows", "fs/merge", "fs/format"},
     "fs/files": {"fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
     "fs/mend": {"fs/mend", "fs/rows", "fs/merge", "fs/format"},
+    "fs/local": {"fs/local", "fs/files", "fs/format"},
     "storage/base": {"storage/base"},
     "storage/model": {"storage/model", "storage/base"},
     "daemon/base": {"daemon/base"},

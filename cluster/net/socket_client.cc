@@ -16,6 +16,7 @@
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/event_loop.h"
 #include "cluster/net/socket_client_impl.h"
+#include "storage/model/local_volume.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -166,7 +167,7 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->id = next_id_++;
   call->rows = row_names(request);
   call->cost = answer_bytes(request);
-  call->at_home = is_for_own_daemon(request);
+  call->at_home = is_for_own_daemon(request) || is_for_local_volume(request);
   if (std::holds_alternative<ChangesRequest>(request)) follow_id_ = call->id;
   const auto [now_ms, slept_ms] = awake_time();
   if (!call->at_home) used_ms_ = now_ms + slept_ms;
@@ -464,6 +465,8 @@ EventId SocketClient::next_event() { return {impl_->options_.client, impl_->opti
 Hlc SocketClient::next_hlc() { return impl_->clock_.next(EventLoop::wall_ms()); }
 FormatLevel SocketClient::format_level() const { return impl_->level_; }
 const std::string& SocketClient::host() const { return impl_->options_.host; }
+
+bool SocketClient::is_elsewhere() const { return impl_->is_away(); }
 
 SocketClient::Counters SocketClient::counters() const {
   const auto& s = impl_->sent_;

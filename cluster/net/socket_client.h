@@ -85,6 +85,8 @@ class SocketClient : public Client {
     std::uint64_t went_over = 0, came_back = 0;  // connections to other hosts' daemons; returns to the own one
   };
   Counters counters() const;
+  /// Whether requests go to another host's daemon now.
+  bool is_elsewhere() const;
 
  private:
   struct Impl;

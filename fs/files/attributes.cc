@@ -93,7 +93,9 @@ Task<Result<Attr>> Attributes::of_directory(DirectoryId id, std::uint64_t node) 
   auto& rows = shared_.rows;
   auto state = co_await rows.directory(id, Freshness::kRecent);
   if (!state) co_return pass(std::move(state));
-  if (!rows.subdirectories().links(id, *state, rows.fresh().now())) {
+  // A local folder has no stat while this host's daemon is down. Counting would stall `ls -l` of the folder above.
+  const bool can_count = !is_local_top(id) || state->stat != PartitionStat{};
+  if (can_count && !rows.subdirectories().links(id, *state, rows.fresh().now())) {
     co_await rows.count_subdirectories(id);
     if (const auto* now = rows.known(id)) state = *now;
   }
@@ -131,6 +133,7 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   if (change.atime_ns && shared_.client.format_level() >= FormatLevel::kComplete) {
     attributes.atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
   }
+  if (const auto& rule = change.local_rule) attributes.local_rules.set(rule->first, rule->second, version.hlc);
   version.value = encode(attributes);
   auto base = superseding(shown->row, dots);
   auto done = co_await shared_.rows.put_directory(id, std::move(base), attributes, std::move(version), std::nullopt);

@@ -538,7 +538,7 @@ Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name,
   }
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
   entry.mtime_ns = shared_.env.wall_ns();
-  entry.file_id = file_id(shared_.client.next_event());
+  entry.file_id = file_id(shared_.client.next_event(), in);
   const RowId at{in, name};
   const auto file = files_.add(numbers_.number_for_new(at, entry.file_id), at);
   file->name = name;

@@ -37,6 +37,7 @@
 #include "fs/files/follower.h"
 #include "fs/files/links.h"
 #include "fs/files/listings.h"
+#include "fs/files/local_folders.h"
 #include "fs/files/lookup.h"
 #include "fs/files/name_changes.h"
 #include "fs/files/node_numbers.h"
@@ -128,6 +129,7 @@ class Filesystem {
   Task<Result<std::vector<Listed>>> readdir(std::uint64_t handle, std::uint64_t cookie, std::size_t size,
                                             bool with_attributes);
   void releasedir(std::uint64_t handle) { listings_.close(handle); }
+  LocalFolders& local_folders() { return local_folders_; }
 
   // --- the whole ---
   Task<Result<StoreUsage>> statfs();
@@ -191,6 +193,7 @@ class Filesystem {
   Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_};
   Links links_{shared_, files_, lookup_, names_, renames_};
   Listings listings_{shared_, files_, numbers_, lookup_};
+  LocalFolders local_folders_{shared_, lookup_, attributes_};
   Follower follower_{shared_, numbers_};
   std::unordered_map<std::uint64_t, Handle> handles_;
   std::uint64_t next_handle_ = 1;

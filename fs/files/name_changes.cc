@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "fs/files/local_folders.h"
 #include "fs/format/acl.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
@@ -43,7 +44,7 @@ Task<Result<Found>> NameChanges::make(std::uint64_t parent, std::string name, En
   auto given = co_await give_rights(*directory, caller, &entry);
   if (!given) co_return pass(std::move(given));
   entry.mtime_ns = shared_.env.wall_ns();
-  entry.file_id = file_id(shared_.client.next_event());
+  entry.file_id = file_id(shared_.client.next_event(), *directory);
   RowId at{*directory, std::move(name)};
   co_return co_await put_name(std::move(at), std::move(entry), caller);
 }
@@ -137,6 +138,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
     if (!parent) co_return pass(std::move(parent));
     directory.parent_uid = parent->attributes.uid;
   }
+  directory.is_local_top = co_await is_local_by_rule(shared_, at);
   auto again = co_await find_removed(directory, *generation);
   Made made;
   made.id = again ? again->id : id_of_new(directory, ++*generation);

@@ -295,7 +295,8 @@ Task<Result<Entry>> Renames::entry_at_new_name(Ends ends) {
     auto synced = co_await holder_.sync_before_move(from);
     if (!synced) co_return pass(std::move(synced));
   }
-  co_return co_await holder_.copy(from.entry, keeps_id ? from.entry.file_id : file_id(shared_.client.next_event()));
+  co_return co_await holder_.copy(
+      from.entry, keeps_id ? from.entry.file_id : file_id(shared_.client.next_event(), ends.to_directory));
 }
 
 /// Notes that `entry`, if it is a pointer, is in no row. While an undoing is owed, it may still be in one.

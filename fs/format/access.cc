@@ -65,6 +65,11 @@ void narrow(DirectoryAttributes* out, const DirectoryAttributes& other) {
   out->gid = std::min(out->gid, other.gid);
 }
 
+DirectoryId id_by_name(const NewDirectory& made, std::string_view name, std::uint64_t generation) {
+  const auto id = directory_id(made.parent, name, generation);
+  return made.is_local_top ? as_local_top(id) : id;
+}
+
 }  // namespace
 
 bool has_same_access(const DirectoryAttributes& a, const DirectoryAttributes& b) {
@@ -80,14 +85,14 @@ DirectoryId id_of_new(const NewDirectory& made, std::uint64_t generation) {
     append_be32(name, access.gid);
     append_be32(name, (access.is_sticky ? kStickyBit : 0) | access.group << 3 | access.others);
   }
-  return directory_id(made.parent, name, generation);
+  return id_by_name(made, name, generation);
 }
 
 std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t generation) {
   auto closed = made;  // cp -a and tar make a directory private, and give it its mode when it is full
   closed.attributes.mode = 0700;
   std::vector<DirectoryId> out{id_of_new(made, generation)};
-  for (const auto& id : {directory_id(made.parent, made.name, generation), id_of_new(closed, generation)}) {
+  for (const auto& id : {id_by_name(made, made.name, generation), id_of_new(closed, generation)}) {
     if (std::find(out.begin(), out.end(), id) == out.end()) out.push_back(id);
   }
   return out;

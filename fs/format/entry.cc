@@ -83,17 +83,19 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
   format::DirectoryAttributes in;
   if (auto ok = parse(in, bytes, "a directory's row"); !ok) return pass(std::move(ok));
   if (in.mode() > 07777) return corrupt("a directory's mode has more than permission bits");
-  return DirectoryAttributes{in.mode(),
-                             in.uid(),
-                             in.gid(),
-                             in.mtime_ns(),
-                             Hlc{in.mtime_set()},
-                             Hlc{in.mode_set()},
-                             Hlc{in.owner_set()},
-                             has_unknown(in) || are_too_new(in.xattrs()),
-                             in.acl(),
-                             read_xattrs(in.xattrs()),
-                             in.atime_ns()};
+  DirectoryAttributes out{in.mode(),
+                          in.uid(),
+                          in.gid(),
+                          in.mtime_ns(),
+                          Hlc{in.mtime_set()},
+                          Hlc{in.mode_set()},
+                          Hlc{in.owner_set()},
+                          has_unknown(in) || are_too_new(in.xattrs()),
+                          in.acl(),
+                          read_xattrs(in.xattrs()),
+                          in.atime_ns()};
+  out.of_later_release |= !out.local_rules.read(in);
+  return out;
 }
 
 Result<void> check_shape(const Entry& e) {
@@ -265,6 +267,7 @@ Bytes encode(const DirectoryAttributes& attributes) {
   out.set_acl(attributes.acl);
   write_xattrs(attributes.xattrs, out.mutable_xattrs());
   out.set_atime_ns(attributes.atime_ns);
+  attributes.local_rules.write(out);
   return serialize(out);
 }
 
@@ -293,6 +296,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
     out.of_later_release |= a->of_later_release;
     merge_xattrs(a->xattrs, &out.xattrs);
     if (take(atime, v.hlc, v)) out.atime_ns = a->atime_ns;
+    out.local_rules.merge(a->local_rules);
     if (take(mode, a->mode_set, v)) {
       out.acl = a->acl;
       out.mode = a->mode;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "fs/format/local_rules.h"
 #include "fs/format/xattrs.h"
 #include "storage/base/bytes.h"
 #include "storage/base/result.h"
@@ -119,6 +120,7 @@ struct DirectoryAttributes {
   Bytes acl;                      // has the clock of the mode
   Xattrs xattrs;
   std::int64_t atime_ns = 0;  // as set by utimes, by the latest version; 0: never
+  LocalRules local_rules = {};
   bool operator==(const DirectoryAttributes&) const = default;
 };
 

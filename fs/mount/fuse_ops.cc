@@ -11,6 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -23,6 +24,7 @@
 
 #include "fs/format/entry.h"
 #include "fs/format/file_time.h"
+#include "fs/local/control.h"
 #include "fs/mount/connection.h"
 #include "fs/mount/mount_table.h"
 #include "fs/mount/notice_thread.h"
@@ -93,12 +95,13 @@ enum Kind : std::size_t {
   kFsyncdir,
   kStatfs,
   kCreate,
+  kIoctl,
   kKinds
 };
 constexpr std::array<const char*, kKinds> kKindNames = {
-    "lookup", "forget",  "getattr", "setattr",    "readlink", "mknod",  "mkdir", "unlink",
-    "rmdir",  "symlink", "rename",  "open",       "read",     "write",  "flush", "release",
-    "fsync",  "opendir", "readdir", "releasedir", "fsyncdir", "statfs", "create"};
+    "lookup", "forget",  "getattr", "setattr",    "readlink", "mknod",  "mkdir",  "unlink",
+    "rmdir",  "symlink", "rename",  "open",       "read",     "write",  "flush",  "release",
+    "fsync",  "opendir", "readdir", "releasedir", "fsyncdir", "statfs", "create", "ioctl"};
 static_assert(kKindNames.back() != nullptr, "each Kind has a name");
 
 mode_t format_of(FileType type) {
@@ -116,13 +119,15 @@ mode_t format_of(FileType type) {
   return S_IFREG;
 }
 
-struct stat stat_of(const Attr& attr) {
+const IdMap& ids_of(fuse_req_t req);
+
+struct stat stat_of(const Attr& attr, const IdMap& ids) {
   struct stat st {};
   st.st_ino = attr.node;
   st.st_mode = format_of(attr.type) | attr.mode;
   st.st_nlink = attr.links;
-  st.st_uid = attr.uid;
-  st.st_gid = attr.gid;
+  st.st_uid = ids.users().shown(attr.uid);
+  st.st_gid = ids.groups().shown(attr.gid);
   st.st_size = static_cast<off_t>(attr.size);
   st.st_blksize = kBlockBytes;
   st.st_blocks = static_cast<blkcnt_t>((attr.size + kBlockSize - 1) / kBlockSize);
@@ -134,19 +139,20 @@ struct stat stat_of(const Attr& attr) {
 
 double seconds(std::uint32_t ms) { return ms / 1000.0; }
 
-fuse_entry_param entry_of(const Found& found) {
+fuse_entry_param entry_of(const Found& found, const IdMap& ids) {
   fuse_entry_param entry{};
   entry.ino = found.attr.node;
   entry.entry_timeout = seconds(found.valid_ms);
   if (found.attr.node == 0) return entry;
-  entry.attr = stat_of(found.attr);
+  entry.attr = stat_of(found.attr, ids);
   entry.attr_timeout = seconds(found.attr.valid_ms);
   return entry;
 }
 
 Caller caller_of(fuse_req_t req) {
   const auto* context = fuse_req_ctx(req);
-  return Caller{context->uid, context->gid, static_cast<std::uint32_t>(context->pid)};
+  return Caller{ids_of(req).users().stored(context->uid), ids_of(req).groups().stored(context->gid),
+                static_cast<std::uint32_t>(context->pid)};
 }
 
 OpenFlags flags_of(int flags) {
@@ -203,6 +209,7 @@ namespace {
 using Server = FuseServer::Impl;
 
 Server& server_of(fuse_req_t req) { return *static_cast<Server*>(fuse_req_userdata(req)); }
+const IdMap& ids_of(fuse_req_t req) { return server_of(req).options.ids; }
 
 void drop_stale_names(Server& server) {
   for (auto& name : server.filesystem.take_stale_names()) server.drop_name(std::move(name));
@@ -264,7 +271,7 @@ constexpr auto kReplyDone = [](Server&, fuse_req_t req, Unit) { fuse_reply_err(r
 
 /// Takes back the count of a lookup whose reply the kernel did not accept.
 constexpr auto kReplyEntry = [](Server& server, fuse_req_t req, Found found) {
-  const auto entry = entry_of(found);
+  const auto entry = entry_of(found, server.options.ids);
   if (fuse_reply_entry(req, &entry) == 0) {
     server.filesystem.told(found.attr);
   } else if (found.attr.node != 0) {
@@ -273,7 +280,7 @@ constexpr auto kReplyEntry = [](Server& server, fuse_req_t req, Found found) {
 };
 
 constexpr auto kReplyAttr = [](Server& server, fuse_req_t req, Attr attr) {
-  const auto st = stat_of(attr);
+  const auto st = stat_of(attr, server.options.ids);
   if (fuse_reply_attr(req, &st, seconds(attr.valid_ms)) == 0) server.filesystem.told(attr);
 };
 
@@ -337,8 +344,8 @@ void op_setattr(fuse_req_t req, fuse_ino_t node, struct stat* st, int set, fuse_
   clock_gettime(CLOCK_REALTIME, &now);
   Change change;
   if (set & FUSE_SET_ATTR_MODE) change.mode = st->st_mode & 07777;
-  if (set & FUSE_SET_ATTR_UID) change.uid = st->st_uid;
-  if (set & FUSE_SET_ATTR_GID) change.gid = st->st_gid;
+  if (set & FUSE_SET_ATTR_UID) change.uid = ids_of(req).users().stored_by_chown(st->st_uid);
+  if (set & FUSE_SET_ATTR_GID) change.gid = ids_of(req).groups().stored_by_chown(st->st_gid);
   if (set & FUSE_SET_ATTR_SIZE) change.size = static_cast<std::uint64_t>(st->st_size);
   if (set & FUSE_SET_ATTR_MTIME) change.mtime_ns = stored_time(st->st_mtim);
   if (set & FUSE_SET_ATTR_ATIME) change.atime_ns = stored_time(st->st_atim);
@@ -386,12 +393,22 @@ void op_symlink(fuse_req_t req, const char* target, fuse_ino_t parent, const cha
       [&](Filesystem& fs) { return fs.symlink(parent, name, target, caller_of(req)); }, kReplyEntry);
 }
 
+/// Answers with EXDEV if the border of a local folder lies between two nodes. mv(1) then copies.
+bool refuse_across_border(fuse_req_t req, fuse_ino_t a, fuse_ino_t b) {
+  auto& server = server_of(req);
+  const std::lock_guard lock(server.strand);
+  if (!server.filesystem.local_folders().has_border_between(a, b)) return false;
+  fuse_reply_err(req, EXDEV);
+  return true;
+}
+
 void op_rename(fuse_req_t req, fuse_ino_t from, const char* name, fuse_ino_t to, const char* new_name, unsigned flags) {
   const RenameFlags how{(flags & RENAME_NOREPLACE) != 0, (flags & RENAME_EXCHANGE) != 0};
   if ((flags & ~static_cast<unsigned>(RENAME_NOREPLACE | RENAME_EXCHANGE)) != 0) {
     fuse_reply_err(req, EINVAL);
     return;
   }
+  if (refuse_across_border(req, from, to)) return;
   run(req, kRename, About::kChange,
       [&](Filesystem& fs) { return fs.rename(from, name, to, new_name, how, caller_of(req)); }, kReplyDone);
 }
@@ -427,7 +444,7 @@ void op_create(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
         auto out = info;
         out.fh = created.opened.handle;
         out.keep_cache = created.opened.keep_cache;
-        const auto entry = entry_of(created.found);
+        const auto entry = entry_of(created.found, server.options.ids);
         if (fuse_reply_create(r, &entry, &out) == 0) return note_open(server, entry.ino, out);
         server.filesystem.release(created.opened.handle);
         server.filesystem.forget(created.found.attr.node, 1);
@@ -490,7 +507,7 @@ void reply_names(Server& server, fuse_req_t req, const std::vector<Listed>& name
     std::size_t length = 0;
     if (!full && plus) {
       fuse_entry_param entry{};
-      if (name.found) entry = entry_of(*name.found);
+      if (name.found) entry = entry_of(*name.found, server.options.ids);
       if (!name.found) entry.attr.st_ino = name.node;
       if (!name.found) entry.attr.st_mode = format_of(name.type);
       length = fuse_add_direntry_plus(req, buffer.data() + used, size - used, name.name.c_str(), &entry,
@@ -563,6 +580,21 @@ void op_statfs(fuse_req_t req, fuse_ino_t) {
                     });
 }
 
+void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info*, unsigned, const void* in,
+              std::size_t size, std::size_t) {
+  if (!is_local_control(command, size)) return (void)fuse_reply_err(req, ENOTTY);
+  const auto& options = server_of(req).options;
+  const bool is_read_only = std::ranges::count(options.kernel_options, "ro") != 0;
+  const auto acts_for = [&options, caller = fuse_req_ctx(req)->uid](std::uint32_t owner) {
+    return caller == 0 || caller == options.ids.users().shown(owner);
+  };
+  const Bytes request(static_cast<const char*>(in), size);
+  run(
+      req, kIoctl, About::kNodeChange,
+      [&](Filesystem& fs) { return answer_local_control(fs.local_folders(), node, request, is_read_only, acts_for); },
+      [](Server&, fuse_req_t r, const Bytes& answer) { fuse_reply_ioctl(r, 0, answer.data(), answer.size()); });
+}
+
 // libfuse answers all other requests (extended attributes, fallocate, locks, …) with ENOSYS. The kernel then does
 // without, and does not ask again.
 fuse_lowlevel_ops operations() {
@@ -594,6 +626,7 @@ fuse_lowlevel_ops operations() {
   ops.releasedir = op_releasedir;
   ops.fsyncdir = op_fsyncdir;
   ops.statfs = op_statfs;
+  ops.ioctl = op_ioctl;
   return ops;
 }
 

@@ -23,6 +23,10 @@ add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xa
 target_link_libraries(complete_files_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(complete_files_test PROPERTIES TIMEOUT 300)
 
+add_executable(local_test fake_client.cc id_map_test.cc local_folders_test.cc)
+target_link_libraries(local_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
+gtest_discover_tests(local_test PROPERTIES TIMEOUT 120)
+
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.
 add_executable(mount_fake EXCLUDE_FROM_ALL fake_client.cc mount_fake.cc)
 target_link_libraries(mount_fake PRIVATE kinfs_fuse fmt::fmt Threads::Threads)
