@@ -48,7 +48,7 @@ ADAPTERS = {  # start of an include -> the files that may
         "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h")} | {
             "tests/bench/block_bench.cc", "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
-    "fuse": {"fs/mount/fuse_ops.cc"},
+    "fuse": {"fs/mount/fuse_call.h"},
     "cryptopp/": {"storage/base/bytes.cc"},
     "systemd/": {"daemon/serve/notify.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
