@@ -20,6 +20,8 @@ inline constexpr std::size_t kMostLinks = 8192;    // of one file: with the long
 
 /// Returns the directory for the body of `file`, which has the name `at`. Hosts that link it apart get the same one.
 DirectoryId body_directory(const FileId& file, const NamePlace& at);
+/// Decodes no value that is too large for a pointer.
+bool is_pointer(const Version& version);
 /// Returns the entry of a pointer. `link` tells it from all others.
 Entry pointer_to(const DirectoryId& body, FileType type, const FileId& link);
 
