@@ -8,8 +8,6 @@
 namespace kinfs::fs {
 namespace {
 
-bool is_acl(std::string_view name) { return name == kAccessAcl || name == kDefaultAcl; }
-
 Result<void> check_name(const std::string& name) {
   constexpr std::array<std::string_view, 3> kSpaces{"user.", "trusted.", "security."};
   if (std::ranges::find(kSpaces, name) != kSpaces.end()) return fail(Errc::kInvalid, name + " is only a name space");

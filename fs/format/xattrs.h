@@ -17,6 +17,8 @@ inline constexpr const char* kAccessAcl = "system.posix_acl_access";
 inline constexpr const char* kDefaultAcl = "system.posix_acl_default";
 inline constexpr const char* kCapability = "security.capability";
 
+inline bool is_acl(std::string_view name) { return name == kAccessAcl || name == kDefaultAcl; }
+
 struct Xattr {
   std::optional<Bytes> value;  // nullopt: it was removed
   Hlc set;

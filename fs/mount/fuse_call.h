@@ -17,7 +17,7 @@
 namespace kinfs::fs {
 
 /// The kind of request, on which the errno for an error depends.
-enum class About { kName, kNode, kChange, kNodeChange };
+enum class About { kName, kNode, kChange, kNodeChange, kLink };
 
 int errno_of(Errc code, About about);
 
@@ -46,12 +46,19 @@ enum Kind : std::size_t {
   kStatfs,
   kCreate,
   kIoctl,
+  kLink,
+  kGetxattr,
+  kListxattr,
+  kSetxattr,
+  kFallocate,
+  kLseek,
   kKinds
 };
 inline constexpr std::array<const char*, kKinds> kKindNames = {
-    "lookup", "forget",  "getattr", "setattr",    "readlink", "mknod",  "mkdir",  "unlink",
-    "rmdir",  "symlink", "rename",  "open",       "read",     "write",  "flush",  "release",
-    "fsync",  "opendir", "readdir", "releasedir", "fsyncdir", "statfs", "create", "ioctl"};
+    "lookup", "forget",   "getattr",   "setattr",    "readlink",  "mknod",  "mkdir",  "unlink",
+    "rmdir",  "symlink",  "rename",    "open",       "read",      "write",  "flush",  "release",
+    "fsync",  "opendir",  "readdir",   "releasedir", "fsyncdir",  "statfs", "create", "ioctl",
+    "link",   "getxattr", "listxattr", "setxattr",   "fallocate", "lseek"};
 static_assert(kKindNames.back() != nullptr, "each Kind has a name");
 
 struct FuseServer::Impl final : KernelCache {
@@ -64,6 +71,7 @@ struct FuseServer::Impl final : KernelCache {
   std::function<void()> ready;
   int connection = -1;  // no request is read from this one, so that it may outlive the process
   fuse_buf request{};
+  bool clears_set_id = false;  // of that request
   bool mounted = false;
   bool resumed = false;
 
@@ -159,10 +167,11 @@ void run_interruptible(fuse_req_t req, Kind kind, About about, Call call, Reply 
 inline Caller caller_of(fuse_req_t req) {
   const auto* context = fuse_req_ctx(req);
   return Caller{ids_of(req).users().stored(context->uid), ids_of(req).groups().stored(context->gid),
-                static_cast<std::uint32_t>(context->pid)};
+                static_cast<std::uint32_t>(context->pid), context->umask, server_of(req).clears_set_id};
 }
 
 /// Returns the callbacks for all requests but INIT.
 fuse_lowlevel_ops operations();
+void add_xattr_operations(fuse_lowlevel_ops* ops);
 
 }  // namespace kinfs::fs

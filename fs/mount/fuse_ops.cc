@@ -46,7 +46,8 @@ struct stat stat_of(const Attr& attr, const IdMap& ids) {
   st.st_gid = ids.groups().shown(attr.gid);
   st.st_size = static_cast<off_t>(attr.size);
   st.st_blksize = kBlockBytes;
-  st.st_blocks = static_cast<blkcnt_t>((attr.size + kBlockSize - 1) / kBlockSize);
+  st.st_blocks = static_cast<blkcnt_t>((used_bytes(attr.size, attr.holes) + kBlockSize - 1) / kBlockSize);
+  st.st_rdev = attr.device;
   st.st_mtim = file_time(attr.mtime_ns);
   st.st_ctim = file_time(attr.ctime_ns);
   st.st_atim = file_time(attr.atime_ns);
@@ -148,18 +149,14 @@ void op_readlink(fuse_req_t req, fuse_ino_t node) {
                     [](Server&, fuse_req_t r, std::string target) { fuse_reply_readlink(r, target.c_str()); });
 }
 
-void op_mknod(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, dev_t) {
+void op_mknod(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, dev_t device) {
   FileType type = FileType::kRegular;
-  if (S_ISFIFO(mode)) {
-    type = FileType::kFifo;
-  } else if (S_ISSOCK(mode)) {
-    type = FileType::kSocket;
-  } else if (!S_ISREG(mode) && (mode & S_IFMT) != 0) {
-    fuse_reply_err(req, EPERM);  // devices belong to one host
-    return;
+  for (const auto one : {FileType::kFifo, FileType::kSocket, FileType::kCharacterDevice, FileType::kBlockDevice}) {
+    if (format_of(one) == (mode & S_IFMT)) type = one;
   }
-  run(req, kMknod, About::kChange,
-      [&](Filesystem& fs) { return fs.mknod(parent, name, type, mode & 07777, caller_of(req)); }, kReplyEntry);
+  run(
+      req, kMknod, About::kChange,
+      [&](Filesystem& fs) { return fs.mknod(parent, name, type, mode & 07777, caller_of(req), device); }, kReplyEntry);
 }
 
 void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode) {
@@ -168,7 +165,9 @@ void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode) 
 }
 
 void op_unlink(fuse_req_t req, fuse_ino_t parent, const char* name) {
-  run(req, kUnlink, About::kChange, [&](Filesystem& fs) { return fs.unlink(parent, name); }, kReplyDone);
+  run(
+      req, kUnlink, About::kChange, [&](Filesystem& fs) { return fs.unlink(parent, name, caller_of(req)); },
+      kReplyDone);
 }
 
 void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char* name) {
@@ -200,8 +199,12 @@ void op_rename(fuse_req_t req, fuse_ino_t from, const char* name, fuse_ino_t to,
       [&](Filesystem& fs) { return fs.rename(from, name, to, new_name, how, caller_of(req)); }, kReplyDone);
 }
 
-// The rows cannot hold hard links yet. Programs that try one fall back at EPERM.
-void op_link(fuse_req_t req, fuse_ino_t, fuse_ino_t, const char*) { fuse_reply_err(req, EPERM); }
+void op_link(fuse_req_t req, fuse_ino_t node, fuse_ino_t parent, const char* name) {
+  if (refuse_across_border(req, node, parent)) return;
+  run(
+      req, kLink, About::kLink, [&](Filesystem& fs) { return fs.link(node, parent, name, caller_of(req)); },
+      kReplyEntry);
+}
 
 void note_open(Server& server, std::uint64_t node, const fuse_file_info& info) {
   if ((info.flags & O_ACCMODE) == O_RDWR) server.mappable.emplace(info.fh, node);
@@ -246,11 +249,32 @@ void op_read(fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, fuse_fi
 
 void op_write(fuse_req_t req, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* fi) {
   Bytes bytes(data, size);
-  run(req, kWrite, About::kChange,
+  run(
+      req, kWrite, About::kChange,
       [&](Filesystem& fs) {
-        return fs.write(fi->fh, static_cast<std::uint64_t>(offset), std::move(bytes), (fi->flags & O_APPEND) != 0);
+        return fs.write(fi->fh, static_cast<std::uint64_t>(offset), std::move(bytes), (fi->flags & O_APPEND) != 0,
+                        server_of(req).clears_set_id);
       },
       [](Server&, fuse_req_t r, std::size_t written) { fuse_reply_write(r, written); });
+}
+
+void op_fallocate(fuse_req_t req, fuse_ino_t, int mode, off_t offset, off_t length, fuse_file_info* fi) {
+  constexpr int kZeroes = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE;
+  if ((mode & ~(kZeroes | FALLOC_FL_KEEP_SIZE)) != 0) return (void)fuse_reply_err(req, EOPNOTSUPP);
+  const Allocation range{static_cast<std::uint64_t>(offset), static_cast<std::uint64_t>(offset + length),
+                         (mode & kZeroes) != 0, (mode & FALLOC_FL_KEEP_SIZE) != 0};
+  run(
+      req, kFallocate, About::kChange, [&](Filesystem& fs) { return fs.allocate(fi->fh, range, caller_of(req)); },
+      kReplyDone);
+}
+
+void op_lseek(fuse_req_t req, fuse_ino_t, off_t offset, int whence, fuse_file_info* fi) {
+  run_interruptible(
+      req, kLseek, About::kNode,
+      [&](Filesystem& fs) { return fs.seek(fi->fh, static_cast<std::uint64_t>(offset), whence == SEEK_DATA); },
+      [](Server&, fuse_req_t r, std::optional<std::uint64_t> at) {
+        return at ? fuse_reply_lseek(r, static_cast<off_t>(*at)) : fuse_reply_err(r, ENXIO);
+      });
 }
 
 void op_flush(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
@@ -384,8 +408,7 @@ void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_fil
 
 }  // namespace
 
-// libfuse answers all other requests (extended attributes, fallocate, locks, …) with ENOSYS. The kernel then does
-// without, and does not ask again.
+// libfuse answers all other requests with ENOSYS. The kernel then does without, and does not ask again.
 fuse_lowlevel_ops operations() {
   fuse_lowlevel_ops ops{};
   ops.lookup = op_lookup;
@@ -414,13 +437,16 @@ fuse_lowlevel_ops operations() {
   ops.releasedir = op_releasedir;
   ops.fsyncdir = op_fsyncdir;
   ops.statfs = op_statfs;
+  ops.fallocate = op_fallocate;
+  ops.lseek = op_lseek;
+  add_xattr_operations(&ops);
   ops.ioctl = op_ioctl;
   return ops;
 }
 
 int errno_of(Errc code, About about) {
-  const bool change = about == About::kChange || about == About::kNodeChange;
-  const bool by_node = about == About::kNode || about == About::kNodeChange;
+  const bool change = about != About::kName && about != About::kNode;
+  const bool by_node = about != About::kName && about != About::kChange;
   switch (code) {
     case Errc::kNotFound:
       return by_node ? ESTALE : ENOENT;  // ESTALE: the kernel looks the path up anew
@@ -431,7 +457,7 @@ int errno_of(Errc code, About about) {
     case Errc::kNameTooLong:
       return ENAMETOOLONG;
     case Errc::kTooLarge:
-      return EFBIG;
+      return about == About::kLink ? EMLINK : EFBIG;
     case Errc::kNotDirectory:
       return ENOTDIR;
     case Errc::kIsDirectory:

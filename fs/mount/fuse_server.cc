@@ -1,6 +1,5 @@
 // Begins, serves and ends the connection to the kernel. See fuse_ops.h.
 #include <fcntl.h>
-#include <linux/fuse.h>
 #include <poll.h>
 #include <unistd.h>
 
@@ -11,29 +10,17 @@
 #include "fs/mount/connection.h"
 #include "fs/mount/fuse_call.h"
 #include "fs/mount/mount_table.h"
+#include "fs/mount/raw_requests.h"
 #include "fs/mount/system_env.h"
 
 namespace kinfs::fs {
 namespace {
 
-constexpr std::size_t kMaxTransfer = 1 << 20;
-constexpr unsigned kMaxBackground = 64;
 constexpr std::chrono::seconds kWriteBackTime{10};
 
 void op_init(void* data, fuse_conn_info* conn) {
   auto& server = *static_cast<Server*>(data);
   conn->max_write = kMaxTransfer;
-  conn->max_readahead = kMaxTransfer;
-  conn->max_background = kMaxBackground;
-  conn->congestion_threshold = kMaxBackground * 3 / 4;
-  conn->time_gran = 1;
-  // These capabilities stay off, in this order: an open adopts remote sizes and times, and drops the pages itself;
-  // the kernel clears set-user bits; the targets of links are not kept for ever; writes come here at once; and the
-  // parts of a large direct write come one after the other, because at the end of a file each part begins where the
-  // one before has ended.
-  conn->want &= ~static_cast<unsigned>(FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_CACHE_SYMLINKS |
-                                       FUSE_CAP_WRITEBACK_CACHE | FUSE_CAP_ASYNC_DIO);
-  conn->want |= conn->capable & FUSE_CAP_PARALLEL_DIROPS;
   if (server.ready) server.ready();
 }
 
@@ -54,24 +41,12 @@ Result<fuse_session*> new_session(Server& server) {
   return session;
 }
 
-/// Tells libfuse what the kernel said when the connection began. The kernel says it only once, to a process that has
-/// died since. libfuse answers, and the kernel ignores that, because it has no request with this number.
+/// libfuse serves nothing before an INIT. The real one is answered here, or was by a process that has died since.
 void repeat_init(fuse_session* session) {
-  struct {
-    fuse_in_header header{};
-    fuse_init_in init{};
-  } request;
-  request.header.len = sizeof request;
-  request.header.opcode = FUSE_INIT;
-  request.header.unique = ~std::uint64_t{1};  // the numbers of requests are even
-  request.init.major = FUSE_KERNEL_VERSION;
-  request.init.minor = FUSE_KERNEL_MINOR_VERSION;
-  request.init.max_readahead = kMaxTransfer;
-  request.init.flags = FUSE_ASYNC_READ | FUSE_BIG_WRITES | FUSE_MAX_PAGES | FUSE_PARALLEL_DIROPS | FUSE_DO_READDIRPLUS |
-                       FUSE_READDIRPLUS_AUTO | FUSE_ATOMIC_O_TRUNC;
+  auto request = init_for_libfuse();
   fuse_buf buffer{};
-  buffer.mem = &request;
-  buffer.size = sizeof request;
+  buffer.mem = request.data();
+  buffer.size = request.size();
   fuse_session_process_buf(session, &buffer);
 }
 
@@ -145,6 +120,13 @@ bool FuseServer::serve_next() {
   const int size = fuse_session_receive_buf(impl_->session, &impl_->request);
   if (size == -EINTR || size == -EAGAIN) return true;
   if (size <= 0) return false;
+  const ByteView request(static_cast<const char*>(impl_->request.mem), static_cast<std::size_t>(size));
+  if (const auto reply = reply_to_init(request); !reply.empty()) {
+    if (::write(requests(), reply.data(), reply.size()) < 0) return false;
+    repeat_init(impl_->session);
+    return true;
+  }
+  impl_->clears_set_id = clears_set_id(request);
   fuse_session_process_buf(impl_->session, &impl_->request);
   return fuse_session_exited(impl_->session) == 0;
 }
