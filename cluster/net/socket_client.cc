@@ -76,6 +76,10 @@ struct LimitCheck {
     if (r.trees.size() <= kMaxTreesHeld) return std::nullopt;
     return Error{Errc::kInvalid, fmt::format("{} trees; at most {} are allowed", r.trees.size(), kMaxTreesHeld)};
   }
+  std::optional<Error> operator()(const LockCall& r) const {
+    if (std::max(r.held.size(), r.awaited.size()) <= kMaxLockRanges) return check_key(r.file_id);
+    return Error{Errc::kTooLarge, fmt::format("more than {} locks on one file", kMaxLockRanges)};
+  }
   std::optional<Error> operator()(const UsageRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const ChangesRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const AdminRequest&) const { return std::nullopt; }
@@ -426,6 +430,14 @@ Task<Result<Changes>> SocketClient::changes(std::uint64_t after) {
   if (!impl_->roams_) co_return Changes{};  // and the daemon may be of a release that does not know the question
   Request request = ChangesRequest{impl_->options_.client, after};
   auto task = impl_->ask<Changes>(std::move(request));
+  co_return co_await task;
+}
+
+Task<Result<LockResult>> SocketClient::lock(Bytes, LockCall call) {
+  // Below that level, the daemon may be of a release that does not know the question.
+  if (impl_->roams_ || format_level() < FormatLevel::kComplete) co_return LockResult{};
+  Request request = std::move(call);
+  auto task = impl_->ask<LockResult>(std::move(request));
   co_return co_await task;
 }
 

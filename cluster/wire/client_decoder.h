@@ -44,6 +44,8 @@ class ClientDecoder : public FieldDecoder {
         return hold_trees(*in.mutable_hold_trees());
       case wire::Request::kChanges:
         return ChangesRequest{ClientId{in.changes().client()}, in.changes().after()};
+      case wire::Request::kLock:
+        return lock_call(*in.mutable_lock());
       case wire::Request::KIND_NOT_SET:
         break;
     }
@@ -85,6 +87,8 @@ class ClientDecoder : public FieldDecoder {
         return TreesHeld{in.trees_held().for_ms()};
       case wire::Answer::kChanges:
         return changes(*in.mutable_changes());
+      case wire::Answer::kLock:
+        return lock_result(in.lock());
       case wire::Answer::KIND_NOT_SET:
         break;
     }
@@ -172,6 +176,12 @@ class ClientDecoder : public FieldDecoder {
     for (int i = 0; i < in.sort_key_size() && !error(); ++i)
       out.rows.emplace_back(key(in.mutable_partition_key(i)), key(in.mutable_sort_key(i)));
     return out;
+  }
+
+  LockResult lock_result(const wire::LockResult& in) {
+    require(in.verdict() <= static_cast<std::uint32_t>(LockResult::Verdict::kUndecided), "a verdict of the kind {}",
+            in.verdict());
+    return {static_cast<LockResult::Verdict>(in.verdict()), lock_range(in.obstacle())};
   }
 
   AdminRequest admin(wire::Admin& in) {

@@ -173,6 +173,24 @@ class FieldDecoder {
     return {std::move(file_id), static_cast<std::uint8_t>(level), block_hash(root)};
   }
 
+  LockRange lock_range(const wire::LockRange& in) {
+    require(in.first() <= in.last() && in.last() <= kFlockByte, "a lock from byte {} to {}", in.first(), in.last());
+    return {in.first(), in.last(), in.is_exclusive()};
+  }
+
+  LockCall lock_call(wire::LockCall& in) {
+    require(in.verb() <= static_cast<std::uint32_t>(LockCall::Verb::kAwait), "a lock call of the kind {}", in.verb());
+    require(in.sequence() != 0, "a lock call without a number");
+    length(std::max(in.held_size(), in.awaited_size()), static_cast<int>(kMaxLockRanges), "locks");
+    LockCall out{VolumeId{in.volume()}, key(in.mutable_file_id()), in.holder(), in.sequence()};
+    if (error_) return out;
+    out.verb = static_cast<LockCall::Verb>(in.verb());
+    out.wish = {lock_range(in.wish().range()), in.wish().ticket()};
+    for (const auto& range : in.held()) out.held.push_back(lock_range(range));
+    for (const auto& wish : in.awaited()) out.awaited.push_back({lock_range(wish.range()), wish.ticket()});
+    return out;
+  }
+
   Error failure(wire::Failure& in) {
     const auto code = errc_of(in.code());
     require(code.has_value(), "an error of an unknown kind, {}", static_cast<int>(in.code()));

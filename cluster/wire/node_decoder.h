@@ -61,6 +61,10 @@ class NodeDecoder : public ClientDecoder {
         return SyncBlocks{block_set(*in.mutable_sync_blocks())};
       case wire::NodeHeader::kSyncBlocksReply:
         return SyncBlocksReply{in.sync_blocks_reply().all()};
+      case wire::NodeHeader::kLock:
+        return lock_call(*in.mutable_lock());
+      case wire::NodeHeader::kLockVote:
+        return lock_vote(in.lock_vote());
       default:
         return upkeep_body(in);
     }
@@ -276,6 +280,14 @@ class NodeDecoder : public ClientDecoder {
           {VolumeId{need.volume()}, tree(std::move(id), need.level(), need.root()), node(need.member())});
     }
     for (const auto& c : in.contact()) out.contacts.push_back({node(c.node()), {c.listed()}, {c.left()}});
+    return out;
+  }
+
+  LockVote lock_vote(const wire::LockVote& in) {
+    LockVote out{std::nullopt, in.remembers()};
+    if (in.has_obstacle()) out.obstacle = lock_range(in.obstacle());
+    length(in.groups_size(), kMaxMembers, "groups of owners");
+    for (int i = 0; i < in.groups_size() && !error(); ++i) out.groups.push_back(nodes(in.groups(i).owners()));
     return out;
   }
 
