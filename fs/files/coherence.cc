@@ -1,0 +1,162 @@
+#include "fs/files/coherence.h"
+
+#include <array>
+#include <utility>
+
+#include "fs/format/keys.h"
+
+namespace kinfs::fs {
+namespace {
+
+/// Whether the creator of `file` could surely have opened `other` instead.
+bool may_stand_for(const Entry& other, const OpenFile& file) {
+  if (other.type != FileType::kRegular || other.unreadable) return false;
+  const std::uint32_t wanted = file.writers.empty() ? 04 : 06;
+  const auto rights = other.uid == file.entry.uid ? other.mode >> 6 : other.mode >> 3 & other.mode;
+  return file.entry.uid == 0 || (rights & wanted) == wanted;
+}
+
+/// A lease on a name, which ends with this object. An exclusive put that loses a race may be visible for a moment, and
+/// a host that opened it then would lock the wrong file. So the creators of a lock file take turns.
+class NameLease {
+ public:
+  NameLease(Shared& shared, const RowId& at)
+      : client_(shared.client), directory_(partition_key(at.directory)), call_{shared.volume, directory_ + at.name} {}
+  NameLease(const NameLease&) = delete;
+  NameLease& operator=(const NameLease&) = delete;
+  ~NameLease() {
+    if (call_.sequence != 0) spawn(call(LockCall::Verb::kHold));
+  }
+
+  Task<Result<Unit>> take() {
+    using Verdict = LockResult::Verdict;
+    call_.holder = read_be64(bytes_view(file_id(client_.next_event())));
+    call_.wish = {{0, 0, true}, client_.next_hlc().value};
+    for (;;) {
+      auto result = co_await call(LockCall::Verb::kTake);
+      if (!result) co_return pass(std::move(result));
+      if (result->verdict != Verdict::kRefused && result->verdict != Verdict::kUndecided) co_return Unit{};
+      (void)co_await call(LockCall::Verb::kAwait);
+    }
+  }
+
+ private:
+  Task<Result<LockResult>> call(LockCall::Verb verb) {
+    ++call_.sequence;
+    call_.verb = verb;
+    call_.awaited.assign(verb == LockCall::Verb::kHold ? 0 : 1, call_.wish);
+    return client_.lock(directory_, call_);
+  }
+
+  Client& client_;
+  Bytes directory_;
+  LockCall call_;
+};
+
+}  // namespace
+
+Task<Result<Unit>> Coherence::claim_name(FilePtr file, bool for_lock) {
+  if (shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return Unit{};
+  const RowId at = file->at;
+  const auto is_untouched = [&] {
+    return file->created() && file->at == at && file->draft.changes() == 1 && file->writes == 0 && file->base &&
+           file->draft.state() == Draft::State::kChanged;
+  };
+  if (!is_untouched()) co_return Unit{};
+  const auto lock = co_await shared_.rows.lock(at);
+  // A lease for every empty file would double the time that it takes to make one.
+  const bool takes_turn = for_lock || at.name.find("lock") != std::string::npos;
+  NameLease lease(shared_, at);
+  if (takes_turn) {
+    auto taken = co_await lease.take();
+    if (!taken) co_return taken;
+  }
+  for (bool reads_first = takes_turn; is_untouched(); reads_first = false) {
+    if (!reads_first) {
+      auto is_put = co_await publisher_.put_if_unnamed(file);
+      if (!is_put) co_return pass(std::move(is_put));
+      if (*is_put) break;
+    }
+    auto row = co_await shared_.rows.row(at, reads_first ? Freshness::kNow : Freshness::kRecent);
+    if (!row) co_return pass(std::move(row));
+    const auto* other = (*row)->view.find(at.name);
+    if (other == nullptr) {
+      file->base = *row;
+      file->dots = superseded_by_write((*row)->view, nullptr);
+      continue;
+    }
+    if (!is_untouched() || !may_stand_for(other->entry, *file) || (!for_lock && other->entry.size != 0)) break;
+    file->draft = Draft();
+    adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *other);
+    shared_.inodes.move(file->node, Place{FileType::kRegular, other->entry.file_id, at, at.name, other->version.event});
+  }
+  co_return Unit{};
+}
+
+Task<Result<bool>> Coherence::read_anew(FilePtr file) {
+  const RowId at = file->at;
+  auto row = co_await shared_.rows.row(at, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  if (!file->attached() || !file->shown) co_return true;
+  if (file->being_changed() || file->at != at) co_return false;
+  const auto* now = numbers_.shown_of(**row, at, file->node);
+  if (now == nullptr) {
+    // Programs that remove their lock file check next whether the name still leads to the file that they have locked.
+    StaleName name{shared_.inodes.node_of(at.directory), file->name};
+    co_await loader_.follow(file, /*has_lock=*/false);
+    if (kernel_ != nullptr) co_await kernel_->drop_name(std::move(name));
+    co_return file->at == at;
+  }
+  if (now->entry.unreadable) co_return fail(Errc::kFormat, file->name + " has a version that this host cannot read");
+  if (!file->shown->facts.descends_from(now->facts.self)) {
+    adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *now);
+    file->blocks_ms = shared_.env.mono_ms();
+  }
+  co_return true;
+}
+
+Task<Unit> Coherence::forget_row(RowId at) {
+  shared_.rows.heard_of(at);
+  const auto node = shared_.inodes.told(at, at.name);
+  if (node != 0 && kernel_ != nullptr) co_await kernel_->drop_pages(node);
+  co_return Unit{};
+}
+
+Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
+  // A write-ahead log that is open here fits no other version of its database (publisher.h).
+  if (!files_.at({file->at.directory, file->at.name + "-wal"}).empty()) co_return Unit{};
+  // Other programs may keep writing their own ranges. Each put of these brings the file up to date too (patches.h).
+  constexpr int kRounds = 3;
+  for (int round = 0; round < kRounds && file->attached(); ++round) {
+    auto published = co_await before_release(file, /*with_maps=*/false);
+    if (!published) co_return published;
+    auto is_current = co_await read_anew(file);
+    if (!is_current) co_return pass(std::move(is_current));
+    if (*is_current) break;
+  }
+  const auto* inode = shared_.inodes.find(file->node);
+  if (inode == nullptr || !file->shown || inode->cached == file->shown->version.event) co_return Unit{};
+  const auto event = file->shown->version.event;
+  if (kernel_ != nullptr) co_await kernel_->drop_pages(file->node);
+  if (auto* known = shared_.inodes.find(file->node)) known->cached = known->sized = event;
+  // SQLite decides by stat(2) of these whether the last holder has left the database half changed.
+  static constexpr std::array kCompanions{"-journal", "-wal"};
+  for (const auto* suffix : kCompanions) {
+    RowId companion{file->at.directory, file->at.name + suffix};
+    co_await forget_row(std::move(companion));
+  }
+  co_return Unit{};
+}
+
+Task<Result<Unit>> Coherence::before_release(FilePtr file, bool with_maps) {
+  Result<Unit> done = Unit{};
+  {
+    const Use use(file);
+    if (with_maps && kernel_ != nullptr && file->writers.keep_base()) co_await kernel_->drop_pages(file->node);
+    if (file->unpublished()) done = co_await publisher_.publish(file, false);
+  }
+  files_.drop_if_idle(file);
+  co_return done;
+}
+
+}  // namespace kinfs::fs
