@@ -10,7 +10,8 @@ namespace {
 
 /// Whether the creator of `file` could surely have opened `other` instead.
 bool may_stand_for(const Entry& other, const OpenFile& file) {
-  if (other.type != FileType::kRegular || other.unreadable) return false;
+  if (other.type != FileType::kRegular || other.unreadable || other.body) return false;
+  if (!other.acl.empty()) return file.entry.uid == 0 || (other.uid == file.entry.uid && (other.mode & 0600) == 0600);
   const std::uint32_t wanted = file.writers.empty() ? 04 : 06;
   const auto rights = other.uid == file.entry.uid ? other.mode >> 6 : other.mode >> 3 & other.mode;
   return file.entry.uid == 0 || (rights & wanted) == wanted;

@@ -1,12 +1,12 @@
-#define FUSE_USE_VERSION 312
 #include "fs/mount/lock_ops.h"
 
-#include <fuse_lowlevel.h>
 #include <sys/file.h>
 
 #include <cerrno>
 #include <memory>
 #include <utility>
+
+#include "fs/mount/fuse_call.h"
 
 namespace kinfs::fs {
 namespace {
