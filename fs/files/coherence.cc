@@ -124,8 +124,6 @@ Task<Unit> Coherence::forget_row(RowId at) {
 }
 
 Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
-  // A write-ahead log that is open here fits no other version of its database (publisher.h).
-  if (!files_.at({file->at.directory, file->at.name + "-wal"}).empty()) co_return Unit{};
   // Other programs may keep writing their own ranges. Each put of these brings the file up to date too (patches.h).
   constexpr int kRounds = 3;
   for (int round = 0; round < kRounds && file->attached(); ++round) {

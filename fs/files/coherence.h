@@ -29,6 +29,10 @@ class Coherence {
   /// file, so that both hosts lock the same one. Unless `for_lock`, it does so only while that file is empty too.
   /// In all other cases, and if the creator may not open the other file, `file` stays unpublished.
   Task<Result<Unit>> claim_name(FilePtr file, bool for_lock);
+  /// Whether `file` is a database whose write-ahead log is open here. That log fits no other version (publisher.h).
+  bool has_open_log(const OpenFile& file) const {
+    return !files_.at({file.at.directory, file.at.name + "-wal"}).empty();
+  }
   /// Publishes the file, moves it to its newest version, and has the kernel forget the older one.
   Task<Result<Unit>> after_locking(FilePtr file);
   /// Publishes the file; `with_maps`: also what was written through shared maps.

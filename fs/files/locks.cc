@@ -102,6 +102,9 @@ Task<Unit> Locks::end_reservation(Locked locked) {
 }
 
 Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
+  // SQLite leaves its commits in the log if it sees another user of the database. A user on another host shares no
+  // memory with it, does not know these commits, and would remove the log.
+  if (coherence_.has_open_log(*locked->file)) co_return LockVerdict::kNotShared;
   if (locked->is_reserved && is_sure(*locked) && locked->leased.size() < kMaxLockRanges / 4) {
     if (std::ranges::count(locked->leased, wish.range) == 0) locked->leased.push_back(wish.range);
     co_return LockVerdict::kGranted;
