@@ -14,6 +14,7 @@ add_library(kinfs_fs STATIC
             files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc files/open_file.cc
             files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
+            files/coherence.cc locks/kept_locks.cc locks/lock_table.cc files/locks.cc files/patches.cc
             files/writers.cc format/access.cc
             mount/mount_note.cc format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc)
 target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/control.cc local/routing_client.cc
@@ -25,7 +26,7 @@ kinfs_proto(kinfs_fs fs/format format)
 # The mount: connects the file system to the kernel.
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/fuse_server.cc mount/raw_requests.cc
-            mount/xattr_ops.cc mount/notice_thread.cc)
+            mount/xattr_ops.cc mount/lock_ops.cc mount/notice_thread.cc)
 target_link_libraries(kinfs_fuse PUBLIC kinfs_fs PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
 add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "fs/files/patches.h"
 #include "fs/format/facts.h"
 
 namespace kinfs::fs {
@@ -159,21 +160,29 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
   // A save that took long was made apart from the others.
   const bool is_late = shared_.env.mono_ms() - file->draft.since_ms() > kOverlapMs;
   const bool appends = file->draft.fit() == Draft::Fit::kAtTheEnd;
-  if (is_late && !appends) co_return false;
+  std::shared_ptr<FileContent> content;
+  if (file->draft.fit() == Draft::Fit::kInLockedRanges) {
+    content = co_await with_patches(shared_, file, now->entry);
+    if (!content) co_return false;
+  } else if (is_late && !appends) {
+    co_return false;
+  }
   if (appends) {
     const auto size = file->content->size() - file->draft.appended_from();
     if (size > kMostAppended || file->stays_behind(*now)) co_return false;
     auto added = co_await file->content->read(file->draft.appended_from(), size);
     if (!added) co_return pass(std::move(added));
-    auto content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
+    content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
     const auto end = content->size();
     auto written = co_await content->write(end, std::move(*added));
     // The end of the other version may be out of reach for weeks, or damaged.
     if (!written && (written.error().code == Errc::kUnavailable || written.error().code == Errc::kCorrupt))
       co_return false;
     if (!written) co_return pass(std::move(written));
-    file->goes_to(now->entry);
     file->draft.fits_at_the_end(end);
+  }
+  if (content) {
+    file->goes_to(now->entry);
     // If only attributes have changed, nothing is sealed.
     file->entry.file_id = now->entry.file_id;  // the blocks lie under it
     file->entry.size = now->entry.size;

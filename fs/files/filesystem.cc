@@ -89,6 +89,7 @@ Task<Result<StoreUsage>> Filesystem::statfs() { co_return co_await shared_.clien
 
 void Filesystem::tick() {
   shared_.rows.tick();
+  locks_.tick();
   publisher_.tick();
   holder_.tick();
   links_.tick();
@@ -212,6 +213,8 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   const Writing writing(file);
   const auto size = data.size();
   auto guard = co_await file->writing.lock();
+  const bool is_patch = !append && locks_.guards_part(file->node, offset, size);
+  if (is_patch) file->writers.has_seen(handle);
   file->writers.change(handle, append);
   if (append && offset != file->content->size()) {
     offset = file->content->size();
@@ -219,6 +222,8 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   }
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
   if (!append) file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
+  if (is_patch) file->draft.patch(offset, size);
+  if (!is_patch) file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
   if (append && !file->unpublished()) file->draft.fits_at_the_end(offset);
   auto done = co_await file->content->write(offset, std::move(data));
   files_.count_written(*file);
@@ -239,6 +244,7 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
   const auto guard = co_await file->writing.lock();
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
   file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
+  file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
   file->writers.change(handle, /*appends=*/false);
   auto done = co_await file->content->truncate(size);
   files_.count_written(*file);
@@ -276,6 +282,7 @@ Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, 
     const auto guard = co_await file->writing.lock();
     if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
     file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
+    file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
     file->writers.change(handle, /*appends=*/false);
     done = co_await file->content->punch(range.from, range.to);
     files_.count_written(*file);
@@ -368,7 +375,9 @@ Task<Result<Unit>> Filesystem::flush(std::uint64_t handle) {
     co_return Unit{};
   }
   const Use use(file);
-  auto done = co_await publisher_.publish(file, false);
+  // A shell closes a copy of the descriptor of its lock file before flock(1) runs.
+  auto done = co_await coherence_.claim_name(file, /*for_lock=*/false);
+  if (done && file->unpublished()) done = co_await publisher_.publish(file, false);
   if (auto lost = take_loss(handle)) co_return tl::unexpected<Error>(*lost);
   co_return done;
 }

@@ -38,6 +38,7 @@
 #include "fs/files/links.h"
 #include "fs/files/listings.h"
 #include "fs/files/local_folders.h"
+#include "fs/files/locks.h"
 #include "fs/files/lookup.h"
 #include "fs/files/name_changes.h"
 #include "fs/files/node_numbers.h"
@@ -114,6 +115,7 @@ class Filesystem {
   Task<Result<Unit>> fsync_directory(std::uint64_t node);
   /// Closes a handle. Publishing continues in the background.
   void release(std::uint64_t handle);
+  Locks& locks() { return locks_; }
 
   // --- extended attributes, with the ACLs (xattr_calls.cc) ---
   /// Returns nullopt if there is no such attribute.
@@ -196,6 +198,8 @@ class Filesystem {
   LocalFolders local_folders_{shared_, lookup_, attributes_};
   Follower follower_{shared_, numbers_};
   std::unordered_map<std::uint64_t, Handle> handles_;
+  Coherence coherence_{shared_, files_, numbers_, loader_, publisher_};
+  Locks locks_{shared_, coherence_, [this](std::uint64_t handle) { return file_of_handle(handle); }};
   std::uint64_t next_handle_ = 1;
   std::int64_t next_follow_ms_ = 0;                // see FileLoader::follow
   bool syncs_names_ = false, syncs_data_ = false;  // see sync_all()

@@ -146,7 +146,7 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
   co_return Unit{};
 }
 
-Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
+Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) {
   Entry entry;
   std::uint64_t changes = 0;
   std::int64_t ctime_ns = 0;
@@ -187,15 +187,16 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
     give_up(file, error);
     co_return tl::unexpected<Error>(error);
   }
-  co_return co_await put_pending(file, sync);
+  co_return co_await put_pending(file, sync, exclusive);
 }
 
-Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync) {
+Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusive) {
   std::vector<RowChange> rows;
   rows.push_back(file->draft.offered()->change);
   const RowClient::Exclusive how{sync, file->draft.state() == Draft::State::kInDoubt};
-  auto put = file->fits_anywhere() ? shared_.rows.put_over_known(file->at.directory, std::move(rows), how)
-                                   : shared_.rows.put(file->at.directory, std::move(rows), sync);
+  exclusive |= file->fits_anywhere();
+  auto put = exclusive ? shared_.rows.put_over_known(file->at.directory, std::move(rows), how)
+                       : shared_.rows.put(file->at.directory, std::move(rows), sync);
   auto done = co_await put;
   if (done && done->empty()) {
     file->draft.withdraw();

@@ -42,6 +42,12 @@ Task<Result<GetResult>> RoutingClient::get_top(VolumeId volume, Bytes partition_
   co_return shared;
 }
 
+Task<Result<LockResult>> RoutingClient::lock(Bytes partition_key, LockCall call) {
+  if (is_local(directory_in(partition_key))) co_return LockResult{};
+  auto shared = inner_.lock(std::move(partition_key), std::move(call));
+  co_return co_await shared;
+}
+
 Task<Result<ScanResult>> RoutingClient::scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) {
   const auto directory = directory_in(partition_key);
   if (is_local_top(directory) && from.empty()) return scan_top(volume, std::move(partition_key), limit);

@@ -30,6 +30,7 @@ class RoutingClient final : public Client {
   Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) override;
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
+  Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override { return inner_.usage(); }
   Task<Result<Changes>> changes(std::uint64_t after) override;

@@ -12,6 +12,7 @@
 #include <unordered_map>
 
 #include "fs/mount/fuse_ops.h"
+#include "fs/mount/lock_ops.h"
 #include "fs/mount/notice_thread.h"
 
 namespace kinfs::fs {
@@ -89,6 +90,7 @@ struct FuseServer::Impl final : KernelCache {
   // A name waits for the lock of its directory, which a program holds while it creates a name there. Pages must not
   // wait behind that.
   std::optional<NoticeThread> names, pages;
+  std::optional<LockOps> locks;
 
   /// Waits for no page, and so for no request.
   bool drop_attributes(std::uint64_t node) override {

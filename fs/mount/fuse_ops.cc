@@ -218,7 +218,7 @@ void op_open(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
         auto out = info;
         out.fh = opened.handle;
         out.keep_cache = opened.keep_cache;
-        out.noflush = (info.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY;
+        out.noflush = (info.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY && !server.filesystem.locks().has_any(node);
         if (opened.other_size) server.drop_attributes(node);  // the reply drops the pages
         if (fuse_reply_open(r, &out) == 0) return note_open(server, node, out);
         server.filesystem.release(opened.handle);
@@ -277,21 +277,24 @@ void op_lseek(fuse_req_t req, fuse_ino_t, off_t offset, int whence, fuse_file_in
       });
 }
 
-void op_flush(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
-  run_interruptible(req, kFlush, About::kChange, [&](Filesystem& fs) { return fs.flush(fi->fh); }, kReplyDone);
+void op_flush(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
+  run_interruptible(
+      req, kFlush, About::kChange,
+      [&](Filesystem& fs) { return server_of(req).locks->close(fs.flush(fi->fh), node, fi->lock_owner); }, kReplyDone);
 }
 
 void op_fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* fi) {
   run_interruptible(req, kFsync, About::kChange, [&](Filesystem& fs) { return fs.fsync(fi->fh); }, kReplyDone);
 }
 
-void op_release(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
+void op_release(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   auto& server = server_of(req);
   {
     const std::lock_guard lock(server.strand);
     ++server.counts[kRelease];
     server.mappable.erase(fi->fh);
     server.filesystem.release(fi->fh);
+    server.filesystem.locks().release(node, fi->fh);
   }
   fuse_reply_err(req, 0);
 }
@@ -431,6 +434,11 @@ fuse_lowlevel_ops operations() {
   ops.flush = op_flush;
   ops.fsync = op_fsync;
   ops.release = op_release;
+  ops.getlk = [](auto req, auto, auto* fi, auto* range) { server_of(req).locks->get(req, *fi, *range); };
+  ops.setlk = [](auto req, auto node, auto* fi, auto* range, int waits) {
+    server_of(req).locks->set(req, node, *fi, *range, waits != 0);
+  };
+  ops.flock = [](auto req, auto node, auto* fi, int how) { server_of(req).locks->flock(req, node, *fi, how); };
   ops.opendir = op_opendir;
   ops.readdir = op_readdir;
   ops.readdirplus = op_readdirplus;

@@ -56,12 +56,14 @@ FuseServer::FuseServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
   ::fcntl(requests(), F_SETFL, O_NONBLOCK);  // a request is taken back when its program is killed
   impl_->names.emplace(connection(), requests());
   impl_->pages.emplace(connection(), requests());
+  impl_->locks.emplace(impl_->filesystem.locks(), impl_->strand, impl_->session, *impl_->names, *impl_->pages);
 }
 
 FuseServer::~FuseServer() {
   unmount();
   impl_->names.reset();
   impl_->pages.reset();
+  impl_->locks.reset();
   fuse_session_destroy(impl_->session);
   ::close(impl_->connection);
   std::free(impl_->request.mem);
@@ -114,6 +116,7 @@ void FuseServer::begin(std::function<void()> ready) {
   if (impl_->resumed) repeat_init(impl_->session);
   const std::lock_guard lock(impl_->strand);
   impl_->filesystem.tell(impl_.get());
+  impl_->filesystem.locks().tell(&*impl_->locks);
 }
 
 bool FuseServer::serve_next() {
@@ -134,6 +137,7 @@ bool FuseServer::serve_next() {
 void FuseServer::end() {
   const std::lock_guard lock(impl_->strand);
   impl_->filesystem.tell(nullptr);
+  impl_->locks->end();
 }
 
 void FuseServer::unmount() {

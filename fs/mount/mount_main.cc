@@ -268,13 +268,16 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   fuse.ids = options.ids;
   fuse.debug = options.debug;
   mount.directories = std::make_unique<DirectoryLog>(shift.directories);
+  std::map<std::uint64_t, Bytes> locks;
   const bool continues = shift.connection >= 0;
   if (continues) {
     // No process makes a handle each microsecond: this number is beyond all that the one before has made.
-    mount.filesystem->resume(mount.directories->read(), static_cast<std::uint64_t>(mount.env.mono_us()));
+    mount.filesystem->resume(mount.directories->read(&locks), static_cast<std::uint64_t>(mount.env.mono_us()));
   }
   mount.filesystem->watch_directories(
       [&mount](std::uint64_t node, const Place* place) { mount.directories->note(node, place); });
+  mount.filesystem->locks().resume(
+      locks, [&mount](std::uint64_t node, const Bytes& held) { mount.directories->note_locks(node, held); });
   if (continues) return FuseServer::resume(*mount.filesystem, mount.strand, std::move(fuse), shift.connection);
   auto server = FuseServer::mount(*mount.filesystem, mount.strand, std::move(fuse));
   if (server && !hand_over(shift, (*server)->connection(), (*server)->device())) {
