@@ -134,6 +134,8 @@ enum class PlantedBug : std::uint32_t {
   kShortMemory,     // versions name their last ancestors alone, at any format level
   kForgetBranches,  // an edit of a sibling does not carry its branch on
   kForgetModes,     // a version does not say when its attributes were changed
+  kDropOtherLinks,  // the removal of a link takes the file's other links too
+  kForgetXattrs,    // a version drops the extended attributes that were set before
   kReuseEvents,     // a mount uses the events of the dead one before it again
   kSkipRenewals,    // a mount does not renew its locks
 };

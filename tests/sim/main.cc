@@ -18,6 +18,7 @@
 #include "sim/day_workload.h"
 #include "sim/document_workload.h"
 #include "sim/file_workload.h"
+#include "sim/link_workload.h"
 #include "sim/lock_workload.h"
 #include "sim/scenario.h"
 #include "sim/workload.h"
@@ -115,6 +116,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"deny-done", PlantedBug::kDenyDone},
     {"short-memory", PlantedBug::kShortMemory},
     {"forget-branches", PlantedBug::kForgetBranches},
+    {"drop-other-links", PlantedBug::kDropOtherLinks},
+    {"forget-xattrs", PlantedBug::kForgetXattrs},
     {"forget-modes", PlantedBug::kForgetModes},
     {"reuse-events", PlantedBug::kReuseEvents},
 };
@@ -129,6 +132,7 @@ const std::string& name_of(PlantedBug bug) {
 }
 
 RunResult run(const RunOptions& options) {
+  if (options.links) return run_links(options);
   if (options.locks) return run_locks(options);
   if (options.power) return run_documents(options);
   if (options.days) return with_days({}, options);
@@ -207,6 +211,10 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
+  if (options.links) {
+    fmt::print("{:.1f} changes were tried per seed; 40 are the least\n", totals.mean(totals.operations));
+    return totals.seeds >= 20 && totals.mean(totals.operations) < 40 ? 1 : 0;
+  }
   if (options.locks) {
     fmt::print("{:.1f} reads of a counter were checked per seed; 20 are the least\n", totals.mean(totals.lines));
     return totals.seeds >= 20 && totals.mean(totals.lines) < 20 ? 1 : 0;
@@ -281,6 +289,7 @@ int main(int argc, char** argv) {
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
   app.add_flag("--days", options.days, "with --files: only the last part of each run, two days apart")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
+  app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_option_function<std::string>(
          "--level", [&options](const std::string& name) { options.levels = kLevels.at(name); },
