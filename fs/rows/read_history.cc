@@ -60,6 +60,9 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
       std::erase_if(open.own, [&](const auto& own) { return !contains(result.live, own.first); });
       if (added.tombstone && open.name == id.name) {
         open.removed = true;
+        // A program that moves the name takes its earlier saves to be safe, also those that stay here as siblings.
+        const auto left = decode_marker(added.value).value_or(Marker{}).left_dots;
+        std::erase_if(open.own, [&](const auto& own) { return contains(left, own.first); });
       } else if (upon) {
         open.own.emplace_back(result.added[i], added.event);
         open.removed = false;

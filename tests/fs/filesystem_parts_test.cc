@@ -117,6 +117,23 @@ TEST_F(Parts, AFileThatWasChangedBackIsAConflictToo) {
   EXPECT_EQ(b.ls().size(), 2u);
 }
 
+TEST_F(Hosts, ASaveAfterAMoveKeepsTheEarlierSaveThatStayedAsASibling) {
+  MUST(b.write("f", "old"));
+  EXPECT_EQ(a.read("f"), "old");
+  cut(a);
+  MUST(a.write("f", "first"));
+  later();
+  MUST(b.write("f", "of b"));
+  heal();
+  const auto sibling = c.ls().back();
+  MUST(a.lookup("f"));
+  MUST(a.mv("f", "moved"));
+  later();
+  MUST(b.write("f", "new"));
+  MUST(a.write("f", "second"));
+  everywhere(sibling, "first");
+}
+
 TEST_F(Hosts, ASaveAfterChmodDoesNotOverwriteASibling) {
   MUST(a.write("f", "old"));
   later();
