@@ -3,6 +3,7 @@
 #include <array>
 #include <utility>
 
+#include "fs/files/name_lease.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::fs {
@@ -16,43 +17,6 @@ bool may_stand_for(const Entry& other, const OpenFile& file) {
   const auto rights = other.uid == file.entry.uid ? other.mode >> 6 : other.mode >> 3 & other.mode;
   return file.entry.uid == 0 || (rights & wanted) == wanted;
 }
-
-/// A lease on a name, which ends with this object. An exclusive put that loses a race may be visible for a moment, and
-/// a host that opened it then would lock the wrong file. So the creators of a lock file take turns.
-class NameLease {
- public:
-  NameLease(Shared& shared, const RowId& at)
-      : client_(shared.client), directory_(partition_key(at.directory)), call_{shared.volume, directory_ + at.name} {}
-  NameLease(const NameLease&) = delete;
-  NameLease& operator=(const NameLease&) = delete;
-  ~NameLease() {
-    if (call_.sequence != 0) spawn(call(LockCall::Verb::kHold));
-  }
-
-  Task<Result<Unit>> take() {
-    using Verdict = LockResult::Verdict;
-    call_.holder = read_be64(bytes_view(file_id(client_.next_event())));
-    call_.wish = {{0, 0, true}, client_.next_hlc().value};
-    for (;;) {
-      auto result = co_await call(LockCall::Verb::kTake);
-      if (!result) co_return pass(std::move(result));
-      if (result->verdict != Verdict::kRefused && result->verdict != Verdict::kUndecided) co_return Unit{};
-      (void)co_await call(LockCall::Verb::kAwait);
-    }
-  }
-
- private:
-  Task<Result<LockResult>> call(LockCall::Verb verb) {
-    ++call_.sequence;
-    call_.verb = verb;
-    call_.awaited.assign(verb == LockCall::Verb::kHold ? 0 : 1, call_.wish);
-    return client_.lock(directory_, call_);
-  }
-
-  Client& client_;
-  Bytes directory_;
-  LockCall call_;
-};
 
 }  // namespace
 

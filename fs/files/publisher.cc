@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "fs/files/name_lease.h"
 #include "fs/format/facts.h"
 #include "fs/rows/put_checks.h"
 
@@ -100,6 +101,16 @@ void Publisher::publish_later(const FilePtr& file) {
 
 Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
   if (!file->attached()) co_return Unit{};
+  std::optional<NameLease> turn;
+  if (file->unpublished() && file->shown && file->draft.fit() == Draft::Fit::kInLockedRanges) {
+    auto taken = co_await turn.emplace(shared_, file->at).take();
+    if (!taken) co_return taken;
+    // After an error of these two, the put finds out what others have written.
+    const auto row = co_await shared_.rows.row(file->at, Freshness::kNow);
+    if (row && !file->draft.offered() && shown_with(**row, file->shown->version.event) == nullptr) {
+      (void)co_await loader_.go_on_top(file);
+    }
+  }
   if (file->draft.offered()) {
     auto kept = co_await holder_.keep(file, file->draft.offered()->entry);
     if (!kept) co_return pass(std::move(kept));

@@ -31,6 +31,7 @@ class LockRun {
     LockRange range;
     std::uint64_t doubts;  // MountClient::unsure_locks() at the request
     std::int64_t asked_us;
+    std::uint64_t node;
     bool holds = false;
     int passes = 0;
     bool is_sure() const { return !mount->client().is_dead() && mount->client().unsure_locks() == doubts; }
@@ -96,12 +97,18 @@ Task<Unit> LockRun::take_turn(SimMount* mount, SimMount::Open file, std::uint32_
   if (has_records_) range = {record * kCounterBytes, (record + 1) * kCounterBytes - 1, world_.chance() < 0.8};
   const auto request = std::make_shared<fs::LockRequest>(fs::Lock{range, pid, file.handle, pid}, world_.chance() < 0.9);
   if (world_.chance() < 0.1) world_.after(world_.between(0, 100'000), [request] { request->interrupt(); });
-  const auto tenure = tenures_.insert(tenures_.end(), {mount, range, mount->client().unsure_locks(), world_.now_us()});
+  const auto tenure =
+      tenures_.insert(tenures_.end(), {mount, range, mount->client().unsure_locks(), world_.now_us(), file.node});
   ++result_.operations;
   const auto outcome = co_await mount->files().locks().lock(request);
   if (outcome == fs::LockOutcome::kLocked) {
     ++result_.answered;
     world_.trace(fmt::format("program {} of {} locks record {}", pid, mount->client().host(), record));
+    for (const auto& other : tenures_) {
+      // A reader that joins another one of its mount asks no host, and is as sure as that one.
+      const bool is_joined = other.holds && other.mount == mount && other.range == range;
+      if (is_joined) tenure->doubts = std::min(tenure->doubts, other.doubts);
+    }
     check_grant(*tenure);
     tenure->holds = true;
     co_await count(mount, file.handle, record, range.is_exclusive);
@@ -134,6 +141,8 @@ Task<Unit> LockRun::count(SimMount* mount, std::uint64_t handle, std::size_t rec
 void LockRun::check_grant(const Tenure& granted) {
   for (auto& other : tenures_) {
     if (!other.range.excludes(granted.range)) continue;
+    // After a cut, two programs of one mount may have opened two siblings.
+    if (other.mount == granted.mount && other.node != granted.node && !had_majorities()) continue;
     if (other.holds && (other.mount == granted.mount || (other.is_sure() && granted.is_sure()))) {
       world_.complaints.insert(
           fmt::format("{} got a lock that {} held", granted.mount->client().host(), other.mount->client().host()));
