@@ -16,6 +16,10 @@
 #include "storage/disk/damage.h"
 #include "storage/disk/rocks_hooks.h"
 
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>  // defines Cache since RocksDB 8
+#endif
+
 namespace kinfs {
 namespace {
 
