@@ -22,11 +22,13 @@ std::uint32_t directories_in(const RowState* row) {
 std::optional<std::uint32_t> Subdirectories::links(const DirectoryId& id, const DirectoryState& state,
                                                    Moment now) const {
   const auto it = counts_.find(id);
-  if (it == counts_.end()) return std::nullopt;
+  // The folder above a local one can be listed while this host's daemon is down.
+  const auto uncounted = is_local_top(id) ? std::optional(1U) : std::nullopt;
+  if (it == counts_.end()) return uncounted;
   const auto& count = it->second;
   const bool is_old = !state.is_followed && now.ms - count.counted.ms > kTrustedMs;
   if (count.all && state.stat <= count.stat && !is_old) return *count.all + 2;
-  return count.is_large ? std::optional(1U) : std::nullopt;
+  return count.is_large ? std::optional(1U) : uncounted;
 }
 
 void Subdirectories::paged(const DirectoryId& id, const Bytes& from, const DirectoryPage& page,
