@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "fs/files/name_lease.h"
+#include "fs/files/patches.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::fs {
@@ -18,19 +19,25 @@ bool may_stand_for(const Entry& other, const OpenFile& file) {
   return file.entry.uid == 0 || (rights & wanted) == wanted;
 }
 
+/// Blocks and clocks are no locks.
+bool is_named_lock(const std::string& name) {
+  const auto at = name.rfind("lock");
+  return at == 0 || (at != std::string::npos && name[at - 1] != 'b' && name[at - 1] != 'c');
+}
+
 }  // namespace
 
 Task<Result<Unit>> Coherence::claim_name(FilePtr file, bool for_lock) {
   if (shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return Unit{};
   const RowId at = file->at;
   const auto is_untouched = [&] {
-    return file->created() && file->at == at && file->draft.changes() == 1 && file->writes == 0 && file->base &&
-           file->draft.state() == Draft::State::kChanged;
+    return file->created() && file->at == at && (for_lock ? file->size() == 0 : file->draft.changes() == 1) &&
+           file->writes == 0 && file->base && file->draft.state() == Draft::State::kChanged;
   };
   if (!is_untouched()) co_return Unit{};
   const auto lock = co_await shared_.rows.lock(at);
   // A lease for every empty file would double the time that it takes to make one.
-  const bool takes_turn = for_lock || at.name.find("lock") != std::string::npos;
+  const bool takes_turn = for_lock || is_named_lock(at.name);
   NameLease lease(shared_, at);
   if (takes_turn) {
     auto taken = co_await lease.take();
@@ -73,7 +80,11 @@ Task<Result<bool>> Coherence::read_anew(FilePtr file) {
     co_return file->at == at;
   }
   if (now->entry.unreadable) co_return fail(Errc::kFormat, file->name + " has a version that this host cannot read");
-  if (!file->shown->facts.descends_from(now->facts.self)) {
+  const auto base = file->shown->version.event;
+  const bool may_move = co_await keeps_locked_bytes(shared_, file, now->entry);
+  if (!file->attached() || file->being_changed() || file->at != at || file->shown->version.event != base)
+    co_return false;
+  if (may_move && !file->shown->facts.descends_from(now->facts.self)) {
     adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *now);
     file->blocks_ms = shared_.env.mono_ms();
   }

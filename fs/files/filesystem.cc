@@ -214,7 +214,7 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   const auto size = data.size();
   auto guard = co_await file->writing.lock();
   const bool is_patch = !append && locks_.guards_part(file->node, offset, size);
-  if (is_patch) file->writers.has_seen(handle);
+  if (is_patch || file->is_locked_whole()) file->writers.has_seen(handle);
   file->writers.change(handle, append);
   if (append && offset != file->content->size()) {
     offset = file->content->size();
@@ -236,7 +236,9 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
 
 Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller) {
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
-  const bool is_unread = size == 0 && !file->being_changed() && !loader_.rebase(*file, caller);
+  const bool is_unread =
+      size == 0 && !file->being_changed() && !file->is_locked_whole() && !loader_.rebase(*file, caller);
+  if (file->is_locked_whole()) file->writers.has_seen(handle);
   const auto through = handles_.find(handle);
   const bool is_blind = through == handles_.end() || shared_.env.mono_ms() < through->second.blind_until_ms;
   const Use use(file);

@@ -13,6 +13,7 @@ using LockVerdict = LockResult::Verdict;
 constexpr std::int64_t kRenewLeaseMs = 2'000;
 constexpr std::int64_t kTrustLeaseMs = kLockLeaseMs - 1'000;  // clocks differ in their rates
 constexpr std::int64_t kUndecidedMs = kLockLeaseMs + 2'000;   // then a request that does not wait is refused
+constexpr std::int64_t kKeepUnpublishedMs = 60'000;  // then others get the range, and the changes may become a sibling
 constexpr int kTakesToReserve = 6;                            // within one tick
 
 bool is_denial(LockVerdict verdict) { return verdict == LockVerdict::kRefused || verdict == LockVerdict::kUndecided; }
@@ -125,7 +126,8 @@ Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
     auto read = co_await coherence_.after_locking(file);
     // Two hosts may have made equal files apart, which now show as one, under the id of the other.
     const bool has_other_id = is_first && locked->file_id != file->entry.file_id;
-    if (read ? !has_other_id : verdict == LockVerdict::kAlone) co_return verdict;
+    // A program that frees space may need a lock. The file stays on its version then.
+    if (read ? !has_other_id : verdict == LockVerdict::kAlone || read.error().code == Errc::kNoSpace) co_return verdict;
     locked->leased.pop_back();
     if (!read) co_return pass(std::move(read));
     co_await renew(locked);
@@ -189,7 +191,7 @@ Task<Result<LockOutcome>> Locks::lock(LockRequestPtr request) {
   auto file = file_of_(wish.handle);
   if (!file) co_return pass(std::move(file));
   auto claimed = co_await coherence_.claim_name(*file, /*for_lock=*/true);
-  if (!claimed) co_return pass(std::move(claimed));
+  if (!claimed && claimed.error().code != Errc::kNoSpace) co_return pass(std::move(claimed));
   const auto one = locked(*file);
   // As in Linux, flock gives up its shared lock first. Else two programs that upgrade would wait for each other.
   if (wish.range.first == kFlockByte && !one->table.covers(wish.range))
@@ -218,7 +220,7 @@ Task<Result<std::optional<Lock>>> Locks::test(Lock wish) {
   auto file = file_of_(wish.handle);
   if (!file) co_return pass(std::move(file));
   auto claimed = co_await coherence_.claim_name(*file, /*for_lock=*/true);
-  if (!claimed) co_return pass(std::move(claimed));
+  if (!claimed && claimed.error().code != Errc::kNoSpace) co_return pass(std::move(claimed));
   const auto one = locked(*file);
   const auto turn = co_await one->turn.lock();
   if (const auto* own = one->table.obstacle(wish)) co_return *own;
@@ -245,7 +247,9 @@ Task<Unit> Locks::narrow(Locked locked) {
   if (owed == Released::kNothing) co_return Unit{};
   if (locked->file && locked->lease != Lease::kNone) {
     const auto published = co_await coherence_.before_release(locked->file, owed == Released::kExclusive);
-    if (!published) {
+    const auto now_ms = shared_.env.mono_ms();
+    locked->failing_ms = published ? std::nullopt : std::optional(locked->failing_ms.value_or(now_ms));
+    if (!published && now_ms - *locked->failing_ms < kKeepUnpublishedMs) {
       locked->owed = std::max(locked->owed, owed);
       co_return Unit{};
     }
@@ -255,6 +259,8 @@ Task<Unit> Locks::narrow(Locked locked) {
 }
 
 Task<Unit> Locks::changed(Locked locked, Released released) {
+  if (locked->file)
+    locked->file->locked = locked->lease == Lease::kNone ? std::vector<LockRange>() : locked->table.ranges();
   if (keep_) keep_(locked->node, encode_locks(*locked));
   locked->owed = std::max(locked->owed, released);
   if (locked->owed == Released::kNothing) co_return Unit{};

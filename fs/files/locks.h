@@ -4,7 +4,7 @@
 // Invariants:
 //  - a range enters the table after the owners have granted it and the file has been read anew; a reservation
 //    does both for all ranges, until the next tick;
-//  - a range leaves the lease after it has left the table and the file has been published;
+//  - a range leaves the lease after it has left the table and the file has been published, or that has failed for long;
 //  - once a lease may have lapsed, no lock moves the file to another version until all its locks have ended. So the
 //    writes of two hosts that both believed to hold a lock become siblings.
 //
@@ -98,6 +98,7 @@ class Locks {
     Released owed = Released::kNothing;  // has left the table, and is still in `leased`
     Lease lease = Lease::kNone;
     std::int64_t renewed_ms = 0, sure_until_ms = 0;
+    std::optional<std::int64_t> failing_ms;  // since when the put before a release fails
     int takes = 0;             // counts towards a reservation
     bool is_reserved = false;  // the owners hold kReservation for this mount
     bool is_taking = false;    // any other call would release the range that is being granted

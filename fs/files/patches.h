@@ -13,4 +13,8 @@ namespace kinfs::fs {
 /// bytes too, or a block cannot be read: both versions must stay then. The caller holds file->writing.
 Task<std::shared_ptr<FileContent>> with_patches(Shared& shared, FilePtr file, Entry newer);
 
+/// Whether `newer` leaves alone all that programs have locked of `file`. They rely on these bytes, and a roaming host
+/// heeds no lock. False also if that cannot be told.
+Task<bool> keeps_locked_bytes(Shared& shared, FilePtr file, Entry newer);
+
 }  // namespace kinfs::fs

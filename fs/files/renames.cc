@@ -340,6 +340,8 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   if (to != nullptr) {
     // As with O_TRUNC, a version that arrived after the saving process opened the name becomes a sibling.
     seen = shared_.rows.history().seen_by(ends.to.at, ends.new_name, *ends.to.row, *to, caller);
+    const auto& open = ends.to.file;
+    if (open && open->is_locked_whole() && open->shown && has_same_content(open->shown->entry, to->entry)) seen.reset();
     if (ends.to.is_unseen()) seen = ReadHistory::Seen{*ends.to.file->shown, {}};
     if (seen && (seen->shown.name != to->name || seen->dots.size() < to->dots.size())) {
       dots = seen->dots;

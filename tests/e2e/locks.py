@@ -72,6 +72,32 @@ class Near(LockTest):
         on_hosts(count, (1, 2, 3))
         self.lab.hold({"file": b"00000150"}, self.folder)
 
+    def test_counter_that_is_truncated_through_another_descriptor(self):
+        write(self.path(1, "file"), "0")
+
+        def count(host):
+            with self.open(host) as lock, self.open(host) as file:
+                for _ in range(30):
+                    fcntl.flock(lock, LOCK_EX)
+                    value = int(os.pread(file.fileno(), 8, 0))
+                    os.ftruncate(file.fileno(), 0)
+                    os.pwrite(file.fileno(), b"%d" % (value + 1), 0)
+                    fcntl.flock(lock, LOCK_UN)
+        on_hosts(count)
+        self.lab.hold({"file": "60"}, self.folder)
+
+    def test_a_second_lock_does_not_hide_a_write_that_ignored_the_first(self):
+        for name, first in (("records", 0), ("sqlite", 0x40000002)):
+            os.mkdir(self.path(1, name))
+            write(self.path(1, name, "file"), "old")
+            with self.open(1, name + "/file") as file:
+                fcntl.lockf(file, LOCK_SH, 510, first)
+                write(self.path(2, name, "file"), "two")
+                fcntl.lockf(file, LOCK_EX, 510, first)
+                os.pwrite(file.fileno(), b"O", 0)
+            sibling = self.lab.siblings("file", os.path.join(self.folder, name))
+            self.assertEqual({read(self.path(3, name, one)) for one in ("file", sibling)}, {b"Old", b"two"})
+
     def test_counter_in_a_shared_map(self):
         write(self.path(1, "file"), b"\0")
 
