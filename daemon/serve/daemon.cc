@@ -426,7 +426,7 @@ void Daemon::Impl::start_local_holders() {
   };
   local_holders = std::make_unique<LocalHolders>(*tree_care, env, LocalHolders::Host{self, local_store, is_gone});
   // A store that exists is opened before any request waits. If that fails, the shared files are still served.
-  if (local_store().value_or(nullptr) != nullptr) local_holders->look_through();
+  if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();
 }
 
 Result<void> Daemon::Impl::open_local() {

@@ -47,14 +47,18 @@ bool LocalHolders::is_busy() const {
 }
 
 bool LocalHolders::holds_any() {
+  // A store that cannot be read may hold the only copies.
+  if (!host_.store()) return true;
+  if (std::exchange(has_missed_, false)) after_.clear(), look_through();
   while (next_partition_ < kPartitions) look_through_page();
-  return std::any_of(known_tops_.begin(), known_tops_.end(),
-                     [this](const auto& top) { return has_contents(top).value_or(false); });
+  return has_missed_ || std::any_of(known_tops_.begin(), known_tops_.end(),
+                                    [this](const auto& top) { return has_contents(top).value_or(true); });
 }
 
 void LocalHolders::look_through_page() {
   const auto* store = host_.store().value_or(nullptr);
   if (store == nullptr) {
+    has_missed_ |= !host_.store();
     next_partition_ = kPartitions;
     return;
   }
@@ -63,6 +67,7 @@ void LocalHolders::look_through_page() {
     const bool has_more = page && !page->complete;
     after_ = has_more ? page->last : Bytes();
     if (!has_more) ++next_partition_;
+    has_missed_ |= !page;
     if (!page) continue;
     keys += page->items.size();
     for (const auto& item : page->items) {

@@ -56,6 +56,7 @@ class LocalHolders {
   bool is_reporting_ = false;
   std::uint16_t next_partition_ = kPartitions;  // of look_through()
   Bytes after_;                                 // the last row of it that was looked at
+  bool has_missed_ = false;                     // some rows could not be read
 };
 
 }  // namespace kinfs::daemon

@@ -39,7 +39,7 @@ bool LocalFolders::has_border_between(std::uint64_t a, std::uint64_t b) const {
 Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t node) {
   auto id = shared_.directory_of(node);
   if (!id) co_return pass(std::move(id));
-  Description out;
+  Description out{.hides_owners = hides_owners_};
   if (is_local_top(*id)) {
     out.kind = Kind::kTop;
     // The cache of rows would take this row for a name.

@@ -25,6 +25,7 @@ class LocalFolders {
     Kind kind = Kind::kShared;
     std::vector<LocalRule> rules;      // of a shared directory
     std::vector<std::string> holders;  // of a top: the hosts that have something in it
+    bool hides_owners = false;         // the mount shows all files as one user's or one group's
   };
   /// Whether the caller may act as the owner with this stored number.
   using ActsFor = std::function<bool(std::uint32_t uid)>;
@@ -35,6 +36,7 @@ class LocalFolders {
   /// Whether exactly one of two nodes, files or directories, has its contents in a local folder. A file can be neither
   /// moved nor linked across that border.
   bool has_border_between(std::uint64_t a, std::uint64_t b) const;
+  void hide_owners() { hides_owners_ = true; }
   /// Fails with kNotDirectory for a file.
   Task<Result<Description>> describe(std::uint64_t node);
   /// Sets or withdraws a rule of a shared directory. Fails with kAccess unless the caller owns the directory, or the
@@ -47,6 +49,7 @@ class LocalFolders {
   Shared& shared_;
   Lookup& lookup_;
   Attributes& attributes_;
+  bool hides_owners_ = false;
 };
 
 }  // namespace kinfs::fs

@@ -23,6 +23,7 @@ enum class Letter : char {
   kTop = 't',
   kInside = 'i',
   kHolder = 'h',
+  kHidesOwners = 'o',
   kRefusal = 'e',
   kNoAnswer = 'u',  // from the hosts
 };
@@ -69,6 +70,7 @@ Bytes pack_description(const LocalFolders::Description& folder) {
   ControlWords words;
   if (folder.kind == LocalFolders::Kind::kTop) words.push_back({Letter::kTop});
   if (folder.kind == LocalFolders::Kind::kInside) words.push_back({Letter::kInside});
+  if (folder.hides_owners) words.push_back({Letter::kHidesOwners});
   for (const auto& rule : folder.rules) words.push_back(word_of(rule));
   for (const auto& host : folder.holders) words.push_back({Letter::kHolder, host});
   return pack_words(words);
@@ -99,6 +101,7 @@ Result<LocalFolders::Description> describe_folder(int directory) {
   for (const auto& word : *answer) {
     if (word.letter == Letter::kTop) out.kind = LocalFolders::Kind::kTop;
     if (word.letter == Letter::kInside) out.kind = LocalFolders::Kind::kInside;
+    out.hides_owners |= word.letter == Letter::kHidesOwners;
     if (word.letter == Letter::kHolder) out.holders.push_back(word.text);
     if (auto rule = rule_in(word)) out.rules.push_back(std::move(*rule));
   }

@@ -116,6 +116,7 @@ void FuseServer::begin(std::function<void()> ready) {
   if (impl_->resumed) repeat_init(impl_->session);
   const std::lock_guard lock(impl_->strand);
   impl_->filesystem.tell(impl_.get());
+  if (impl_->options.ids.hides_owners()) impl_->filesystem.local_folders().hide_owners();
   impl_->filesystem.locks().tell(&*impl_->locks);
 }
 

@@ -41,6 +41,7 @@ class IdMap {
   /// malformed or contradicts an earlier one.
   Result<void> take_option(std::string_view option);
 
+  bool hides_owners() const { return users_.all_ || groups_.all_; }
   const Numbers& users() const { return users_; }
   const Numbers& groups() const { return groups_; }
 

@@ -53,6 +53,25 @@ class Near(LabTest):
         self.sh(2, f"echo 2 > {folder}/two")
         self.is_held_by(folder, "host1", "host2")
 
+    def test_links_and_attributes_are_moved_and_an_outer_conflict_stays(self):
+        self.sh(1, "mkdir d; echo old > a.txt; ln a.txt d/a.txt; echo x > d/f; ln d/f d/g; setfattr -n user.a -v 1 d/f;"
+                   "setfacl -m u:7:r d/f; chmod 444 d/f")
+        wait_until(lambda: os.stat(self.path(2, "a.txt")).st_nlink == 2, 10, "the link on host 2")
+        self.lab.cut(2)
+        for host in self.lab.each():
+            self.sh(host, f"echo {host} > a.txt")
+        self.lab.heal()
+        wait_until(lambda: len(os.listdir(self.path(1, "d"))) == 4, 15, "the sibling")
+        look = "cat a*.txt d/a*.txt; stat -c '%h %a' d/g; getfattr -dm - d/g"
+        before = self.sh(1, look)
+        self.sh(1, "kinfs local d")
+        self.assertEqual(self.sh(1, look), before)
+
+    def test_private_files_are_not_moved_into_an_open_folder(self):
+        self.sh(1, "kinfs local d; chmod 755 d; mkdir -m 700 d.kinfs-shared; echo secret > d.kinfs-shared/f")
+        self.assertIn("needs the owner, group, mode and ACL", self.sh(1, "kinfs local d", ATTENTION))
+        self.assertEqual(self.sh(1, "ls d; cat d.kinfs-shared/f"), "secret\n")
+
     def test_a_rule_makes_new_folders_local(self):
         self.sh(1, "kinfs local --name cache .; mkdir -p p/cache/sub; seq 99999 > p/cache/sub/f; sync p/cache")
         self.is_held_by("p/cache", "host1")

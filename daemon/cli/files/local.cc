@@ -236,6 +236,11 @@ Result<int> SideChange::run() const {
   if (*old != State::kAbsent && (*now == State::kOldSide || *old == State::kNewSide)) {
     return fail(Errc::kExists, fmt::format("{} is in the way; rename it", printable(parent_.path_of(old_name_))));
   }
+  if (above->hides_owners && (*now == State::kOldSide || *old != State::kAbsent)) {
+    return fail(Errc::kRefused, fmt::format("the mount option uid= or gid= hides the owners in {}, so a copy would "
+                                            "lose them; use a mount without it, or remove the folder first",
+                                            printable(path_)));
+  }
   if (*now == State::kOldSide) {
     if (auto done = set_aside(had_rule); !done) return pass(std::move(done));
   } else if (*now == State::kAbsent && *old == State::kAbsent && to_local_) {

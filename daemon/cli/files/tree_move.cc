@@ -17,6 +17,7 @@
 #include "daemon/base/config.h"
 #include "daemon/cli/common/session.h"
 #include "fs/format/entry.h"
+#include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -72,8 +73,12 @@ Result<void> copy_xattrs(const OpenPath& from, const OpenPath& to) {
   for (const auto* inherited : {"system.posix_acl_access", "system.posix_acl_default"}) {
     if (::fgetxattr(to.fd(), inherited, nullptr, 0) > 0) ::fremovexattr(to.fd(), inherited);
   }
-  std::istringstream names(buffer.substr(0, static_cast<std::size_t>(listed)));
-  for (std::string name; std::getline(names, name, '\0');) {
+  std::istringstream list(buffer.substr(0, static_cast<std::size_t>(listed)));
+  std::vector<std::string> names;
+  for (std::string name; std::getline(list, name, '\0');) names.push_back(name);
+  std::ranges::stable_partition(names,
+                                [](const auto& name) { return name != fs::kAccessAcl; });  // it may forbid writing
+  for (const auto& name : names) {
     const auto size = ::fgetxattr(from.fd(), name.c_str(), buffer.data(), buffer.size());
     if (size < 0 || ::fsetxattr(to.fd(), name.c_str(), buffer.data(), static_cast<std::size_t>(size), 0) != 0) {
       return failure_at("copy the attributes of", from.path());
@@ -182,11 +187,11 @@ Result<void> remove_regular(const OpenPath& from, const std::string& name, const
   auto original = from.open(name, O_RDONLY);
   auto copy = to.open(name, O_RDONLY);
   if (!original || !copy) return pass(std::move(original ? copy : original));
+  auto before = original->status();
+  auto is_same = is_safe_copy(*original, *copy);
   if (has_writer(*original)) return stays(original->path(), "is open for writing; end the program that has it");
   // While a file is open for writing, a mount keeps to its version, and unlink(2) leaves a newer one of another host.
   [[maybe_unused]] const auto keeps_version = from.open(name, O_WRONLY);
-  auto before = original->status();
-  auto is_same = is_safe_copy(*original, *copy);
   auto after = from.status(name);
   if (!before || !after) return pass(std::move(before ? after : before));
   const auto stamp = [](const FileStatus& st) {
@@ -194,6 +199,25 @@ Result<void> remove_regular(const OpenPath& from, const std::string& name, const
   };
   if (stamp(*before) != stamp(*after)) return stays(original->path(), "was changed meanwhile");
   return remove_original(std::move(is_same), from, name, to);
+}
+
+bool is_copied(const OpenPath& from, const std::string& name, const OpenPath& to) {
+  const auto original = from.open(name, O_RDONLY);
+  const auto copy = to.open(name, O_RDONLY);
+  return original && copy && is_safe_copy(*original, *copy).value_or(false);
+}
+
+/// Whether folder `to` lets nobody in whom `from` keeps out.
+bool is_as_closed(const OpenPath& from, const OpenPath& to) {
+  const auto acl = [](const OpenPath& folder) {
+    std::string value(XATTR_SIZE_MAX, '\0');
+    const auto size = ::fgetxattr(folder.fd(), fs::kAccessAcl, value.data(), value.size());
+    return value.substr(0, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  };
+  const auto a = from.status();
+  const auto b = to.status();
+  return a && b && a->st_uid == b->st_uid && a->st_gid == b->st_gid && (b->st_mode & ~a->st_mode & 077) == 0 &&
+         acl(from) == acl(to);
 }
 
 /// Links `name` in `to` to the file at `path` below `folder`, and returns whether that succeeded.
@@ -218,6 +242,10 @@ class TreeMove {
   Result<void> copy(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   Result<void> remove(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
 
+  void note_copy(const FileStatus& st, const OpenPath& to, const std::string& name) {
+    copies_.emplace(st.st_ino, to.path_of(name).substr(top_.path_of("").size()));
+  }
+
   const OpenPath& top_;
   std::map<ino_t, std::string> copies_;  // of files with several names: the first one's path below `top_`
   std::set<std::string> failed_;         // paths of originals
@@ -236,13 +264,18 @@ void TreeMove::each_name(const OpenPath& from, const OpenPath& to, Step step) {
       if (name == unfinished_name()) return stays(path, "is left from an interrupted move; remove it");
       return (this->*step)(from, name, st, to);
     });
-    if (done) continue;
+    if (done || (fs::parse_sibling_name(name) && done.error().code == Errc::kNotFound)) continue;
     failed_.insert(path);
     problems_.push_back(done.error());
   }
 }
 
 void TreeMove::copy_folder(const OpenPath& from, const OpenPath& to) {
+  if (!is_as_closed(from, to)) {
+    failed_.insert(from.path());
+    return problems_.push_back(
+        stays(to.path(), "needs the owner, group, mode and ACL of " + printable(from.path())).value());
+  }
   const Writable writable(to);
   remove_unfinished(to);
   each_name(from, to, &TreeMove::copy);
@@ -257,22 +290,28 @@ Result<void> TreeMove::copy(const OpenPath& from, const std::string& name, const
     if (auto made = is_there ? Result<void>() : make_folder_like(*below, to, name); !made) return made;
     return to.open_folder(name).map([&](const OpenPath& copy) { copy_folder(*below, copy); });
   }
-  if (is_there) return {};
+  if (is_there) {
+    if (st.st_nlink > 1 && S_ISREG(st.st_mode) && is_copied(from, name, to)) note_copy(st, to, name);
+    return {};
+  }
   const auto first = copies_.find(st.st_ino);
   if (first != copies_.end() && link_below(top_, first->second, to, name)) return {};
   auto done =
       finish_copy(S_ISREG(st.st_mode) ? copy_regular(from, name, to) : copy_special(from, name, st, to), to, name);
-  if (done && st.st_nlink > 1) copies_.emplace(st.st_ino, to.path_of(name).substr(top_.path_of("").size()));
+  if (done && st.st_nlink > 1) note_copy(st, to, name);
   return done;
 }
 
 void TreeMove::empty_folder(const OpenPath& from, const OpenPath& to) {
+  if (failed_.contains(from.path())) return;
   if (::fsync(to.fd()) != 0) return problems_.push_back(failure_at("sync", to.path()).value());
   const Writable writable(from);
   each_name(from, to, &TreeMove::remove);
 }
 
 Result<void> TreeMove::remove(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to) {
+  // The sibling of a linked file goes with its name. To remove it would discard it for the file's other names.
+  if (st.st_nlink > 1 && S_ISREG(st.st_mode) && fs::parse_sibling_name(name)) return {};
   auto copy = to.status(name);
   if (!copy) return pass(std::move(copy));
   if ((copy->st_mode & S_IFMT) != (st.st_mode & S_IFMT)) return remove_original(false, from, name, to);
