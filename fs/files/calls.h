@@ -35,8 +35,8 @@ struct Change {
   std::optional<std::uint32_t> mode, uid, gid;
   std::optional<std::uint64_t> size;
   std::optional<std::int64_t> mtime_ns, atime_ns;
-  std::optional<Bytes> acl;  // comes with a mode
-  Xattrs xattrs;             // to set or to remove
+  std::optional<Bytes> acl;                                   // comes with a mode
+  Xattrs xattrs;                                              // to set or to remove
   std::optional<std::pair<LocalRule, bool>> local_rule = {};  // of a directory, and whether it is to hold
 };
 

@@ -14,7 +14,7 @@ constexpr std::int64_t kRenewLeaseMs = 2'000;
 constexpr std::int64_t kTrustLeaseMs = kLockLeaseMs - 1'000;  // clocks differ in their rates
 constexpr std::int64_t kUndecidedMs = kLockLeaseMs + 2'000;   // then a request that does not wait is refused
 constexpr std::int64_t kKeepUnpublishedMs = 60'000;  // then others get the range, and the changes may become a sibling
-constexpr int kTakesToReserve = 6;                            // within one tick
+constexpr int kTakesToReserve = 6;                   // within one tick
 
 bool is_denial(LockVerdict verdict) { return verdict == LockVerdict::kRefused || verdict == LockVerdict::kUndecided; }
 

@@ -99,9 +99,9 @@ class Locks {
     Lease lease = Lease::kNone;
     std::int64_t renewed_ms = 0, sure_until_ms = 0;
     std::optional<std::int64_t> failing_ms;  // since when the put before a release fails
-    int takes = 0;             // counts towards a reservation
-    bool is_reserved = false;  // the owners hold kReservation for this mount
-    bool is_taking = false;    // any other call would release the range that is being granted
+    int takes = 0;                           // counts towards a reservation
+    bool is_reserved = false;                // the owners hold kReservation for this mount
+    bool is_taking = false;                  // any other call would release the range that is being granted
   };
   using Locked = std::shared_ptr<LockedFile>;
 

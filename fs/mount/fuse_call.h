@@ -7,6 +7,7 @@
 
 #include <array>
 #include <atomic>
+#include <bit>
 #include <cerrno>
 #include <optional>
 #include <unordered_map>
@@ -151,7 +152,7 @@ void run_interruptible(fuse_req_t req, Kind kind, About about, Call call, Reply 
     const std::lock_guard lock(server.strand);
     server.interruptible.emplace(ticket, Server::Interruptible{req});
   }
-  fuse_req_interrupt_func(req, on_interrupt, reinterpret_cast<void*>(ticket));
+  fuse_req_interrupt_func(req, on_interrupt, std::bit_cast<void*>(ticket));
   const std::lock_guard lock(server.strand);
   server.interruptible.at(ticket).registered = true;
   ++server.counts[kind];
