@@ -79,8 +79,11 @@ void note_changes(const Step& step, Facts* facts) {
                        : values_of(*step.before, has_same_content(*step.before, *step.after) ? kAttributes : kModified);
   if (step.marker == nullptr && step.before->acl != step.after->acl) facts->changed[kMode] = facts->self;
   const auto now = attributes_of(*step.after);
+  // Clocks of two hosts have no order within a millisecond. A chmod(2) that follows a replacement at once must win.
+  auto change = facts->self;
+  if (step.kind == Step::Kind::kMoveOver) change.hlc = Hlc{Hlc::from_ms(change.hlc.physical_ms()).value - 1};
   for (std::size_t attribute = 0; attribute < old.size(); ++attribute) {
-    if (old[attribute] != now[attribute]) facts->changed[attribute] = facts->self;
+    if (old[attribute] != now[attribute]) facts->changed[attribute] = change;
   }
 }
 

@@ -46,7 +46,7 @@ class Names(LabTest):
     def test_what_another_host_has_replaced_can_be_changed(self):
         write(self.path(1, "f"), "old")
         self.lab.agree(["f"], self.folder)
-        for mode in (0o600, 0o640, 0o755):
+        for mode in (0o600, 0o640, 0o755) * 20:
             os.stat(self.path(2, "f"))
             write(self.path(1, "new"), "new")
             os.replace(self.path(1, "new"), self.path(1, "f"))
