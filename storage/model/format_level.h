@@ -14,9 +14,8 @@ namespace kinfs {
 enum class FormatLevel : std::uint32_t {
   kLineages = 0,  // all releases
   kFacts = 1,     // Version::facts
-  kComplete = 2,  // hard links, extended attributes, device files, locks between hosts, local folders
 };
-inline constexpr auto kLatestLevel = FormatLevel::kComplete;
+inline constexpr auto kLatestLevel = FormatLevel::kFacts;
 
 constexpr std::uint32_t number_of(FormatLevel level) { return static_cast<std::uint32_t>(level); }
 
