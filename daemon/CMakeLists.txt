@@ -13,7 +13,8 @@ target_link_libraries(kinfs_care PUBLIC kinfs_core kinfs_fs)
 add_library(kinfs_daemon STATIC serve/admin.cc serve/attention.cc serve/clocks.cc base/config.cc serve/daemon.cc
             base/exit_code.cc tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/rebuild.cc serve/notify.cc
             serve/own_requests.cc tree/pin_keeper.cc tree/pins.cc join/reception.cc serve/run_file.cc serve/runner.cc
-            serve/space.cc serve/host_log.cc base/numbers.cc serve/levels.cc tree/folder_trail.cc)
+            serve/space.cc serve/host_log.cc base/numbers.cc serve/levels.cc tree/folder_trail.cc
+            serve/local_node.cc tree/local_holders.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon
   PUBLIC kinfs_care kinfs_cluster fmt::fmt Threads::Threads

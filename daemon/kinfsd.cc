@@ -17,6 +17,7 @@
 #include "daemon/base/usage.h"
 #include "daemon/join/key_file.h"
 #include "daemon/serve/daemon.h"
+#include "daemon/serve/local_node.h"
 #include "storage/base/bytes.h"
 #include "storage/base/heap.h"
 #include "storage/disk/damage.h"
@@ -54,7 +55,9 @@ std::optional<Error> is_of_another_user(const std::string& data_dir) {
 /// Gives up the unreadable part of the database, at the operator's request and whether or not other hosts have
 /// copies; see daemon/serve/rebuild.h.
 int salvage(const Config& config) {
-  const auto& path = config.data_dir;
+  const auto local = LocalNode::path_of(config);
+  const bool is_local = noted_damage(config.data_dir).empty() && !noted_damage(local).empty();
+  const auto& path = is_local ? local : config.data_dir;
   if (noted_damage(path).empty()) {
     return complain({Errc::kRefused, path + " is not known to be damaged: nothing was done"}, kExitRefused);
   }
@@ -62,8 +65,15 @@ int salvage(const Config& config) {
   if (!done) return complain(done.error(), exit_code_of(done.error().code));
   // Keep the damaged database for good if it may have data that no other host has. Otherwise the daemon deletes it
   // when the other hosts have sent the missing part.
-  auto kept = done->only_here ? keep_damaged_database(path) : Result<std::string>(path + "/db.damaged");
+  auto kept = done->only_here || is_local ? keep_damaged_database(path) : Result<std::string>(path + "/db.damaged");
   if (!kept) return complain(kept.error(), exit_code_of(kept.error().code));
+  if (is_local) {
+    fmt::print(
+        "{} entries of local folders could be read, and are in a new database. No other host has the rest. The damaged "
+        "database is kept in {}\n",
+        done->entries, *kept);
+    return kExitDone;
+  }
   fmt::print(
       "{} entries could be read, and are in a new database. In {} of {} partitions rows may be missing: start kinfsd, "
       "and other hosts that have them give them back. The damaged database is kept in {}\n",

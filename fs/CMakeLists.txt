@@ -5,25 +5,32 @@ add_library(kinfs_fs STATIC
             format/entry.cc format/file_time.cc format/keys.cc format/place.cc
             format/lineage.cc merge/on_top.cc merge/parts.cc merge/siblings.cc
             mend/late_files.cc mend/mender.cc
-            content/block_cache.cc content/file_content.cc
+            content/block_cache.cc content/file_content.cc content/holes.cc content/sending.cc
+            format/acl.cc format/links.cc format/xattrs.cc mend/late_links.cc rows/link_rows.cc rows/subdirectories.cc
+            files/exchange.cc files/links.cc files/xattr_calls.cc
             rows/page_guess.cc rows/read_history.cc rows/row_cache.cc rows/row_client.cc rows/row_locks.cc
             rows/name_index.cc rows/row_sync.cc rows/undo.cc rows/undoer.cc rows/unsynced_rows.cc
             files/attributes.cc files/block_holder.cc files/file_loader.cc files/filesystem.cc files/inode_table.cc
             files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc files/open_file.cc
             files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
+            files/coherence.cc locks/kept_locks.cc locks/lock_table.cc files/locks.cc files/patches.cc
             files/writers.cc format/access.cc
             mount/mount_note.cc format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc)
+target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/control.cc local/routing_client.cc
+               mount/id_map.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
 kinfs_proto(kinfs_fs fs/format format)
 
 # The mount: connects the file system to the kernel.
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
-add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/notice_thread.cc)
+add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/fuse_server.cc mount/raw_requests.cc
+            mount/xattr_ops.cc mount/lock_ops.cc mount/notice_thread.cc)
 target_link_libraries(kinfs_fuse PUBLIC kinfs_fs PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
-add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc)
+add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc
+               mount/mount_options.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_fuse kinfs_cluster spdlog::spdlog fmt::fmt Threads::Threads)
 set_target_properties(mount.kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 

@@ -45,10 +45,10 @@ PYTHON_SLEEP = ("sleep", r"\btime\.sleep\s*\(", "tests/e2e/lab.py", "wait_until(
 ADAPTERS = {  # start of an include -> the files that may
     "rocksdb/": {f"storage/disk/rocks_{name}" for name in (
         "store.cc", "items.cc", "items.h", "hooks.h", "options.cc", "options.h", "salvage.cc", "salvage.h", "errors.h",
-        "order.cc", "order.h", "refs.cc", "refs.h")} | {"tests/bench/block_bench.cc",
-                                                        "tests/storage/disk/raw_database.cc"},
+        "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h")} | {
+            "tests/bench/block_bench.cc", "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
-    "fuse": {"fs/mount/fuse_ops.cc"},
+    "fuse": {"fs/mount/fuse_call.h"},
     "cryptopp/": {"storage/base/bytes.cc"},
     "systemd/": {"daemon/serve/notify.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
@@ -60,8 +60,10 @@ PARTS = {
     "fs/merge": {"fs/merge", "fs/format"},
     "fs/content": {"fs/content", "fs/format"},
     "fs/rows": {"fs/rows", "fs/merge", "fs/format"},
-    "fs/files": {"fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
+    "fs/locks": {"fs/locks", "fs/format"},
+    "fs/files": {"fs/files", "fs/locks", "fs/rows", "fs/content", "fs/merge", "fs/format"},
     "fs/mend": {"fs/mend", "fs/rows", "fs/merge", "fs/format"},
+    "fs/local": {"fs/local", "fs/files", "fs/format"},
     "storage/base": {"storage/base"},
     "storage/model": {"storage/model", "storage/base"},
     "daemon/base": {"daemon/base"},

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/locks.h"
 #include "client/task.h"
 #include "storage/base/result.h"
 #include "storage/disk/store.h"
@@ -110,6 +111,9 @@ class Client {
   /// Returns the changes after number `after`, without those of this client. Waits up to a second if there are none.
   /// The first call passes 0.
   virtual Task<Result<Changes>> changes(std::uint64_t after) = 0;
+  /// Takes, tests, renews or releases locks on a file (locks.h). `partition_key` is that of the file's row. It is not
+  /// sent: a client that keeps some directories on its own host answers kNotShared for them.
+  virtual Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) = 0;
 
   /// A new event of this client; never the same twice.
   virtual EventId next_event() = 0;

@@ -102,7 +102,7 @@ struct ChangesRequest {
 };
 using Request = std::variant<GetRequest, ScanRequest, PutRequest, PutBlockRequest, GetBlockRequest, UsageRequest,
                              AdminRequest, AdmitRequest, SyncBlocksRequest, ChangeMemberRequest, VolumesRequest,
-                             HoldTreesRequest, ChangesRequest>;
+                             HoldTreesRequest, ChangesRequest, LockCall>;
 
 struct BlockStored {
   bool degraded = false;
@@ -128,7 +128,7 @@ struct TreesHeld {
   std::uint32_t for_ms = 0;  // 0: for ever
 };
 using Answer = std::variant<Error, GetResult, ScanResult, PutResult, BlockStored, BlockFound, StoreUsage, AdminAnswer,
-                            Admitted, BlocksSynced, VolumesAre, TreesHeld, Changes>;
+                            Admitted, BlocksSynced, VolumesAre, TreesHeld, Changes, LockResult>;
 
 // --- Messages between nodes ---
 
@@ -349,11 +349,18 @@ struct Reclaim {
   BlockSet blocks;
 };
 
+/// An owner's answer to a LockCall (locks/tally.h). A call that waits gets a second one when its range becomes free.
+struct LockVote {
+  std::optional<LockRange> obstacle;             // none: the sender consents
+  bool remembers = false;                        // no restart has made the sender forget a lease that may still last
+  std::vector<std::vector<NodeId>> groups = {};  // the file's owners in each layout of the last kLockLeaseMs
+};
+
 using Body = std::variant<Ping, Pong, Gossip, ReadRow, ReadRowReply, ReadPage, ReadPageReply, WriteRows, WriteRowsReply,
                           WriteBlock, WriteBlockReply, ReadBlock, ReadBlockReply, Forward, ForwardReply, Refusal,
                           ComparePartitions, ComparePartitionsReply, CompareItems, CompareItemsReply, SyncBlocks,
                           SyncBlocksReply, HandOver, SyncStore, SyncStoreReply, Reap, ListTrees, ListTreesReply,
-                          Reclaim, ListNeeds, ListNeedsReply>;
+                          Reclaim, ListNeeds, ListNeedsReply, LockCall, LockVote>;
 
 template <class... T>
 bool is_one_of(const Body& body) {
@@ -365,7 +372,7 @@ inline bool is_answer(const Body& body) {
   if (const auto* gossip = std::get_if<Gossip>(&body)) return gossip->reply;
   return is_one_of<Pong, ReadRowReply, ReadPageReply, WriteRowsReply, WriteBlockReply, ReadBlockReply, ForwardReply,
                    Refusal, ComparePartitionsReply, CompareItemsReply, SyncBlocksReply, SyncStoreReply, ListTreesReply,
-                   ListNeedsReply>(body);
+                   ListNeedsReply, LockVote>(body);
 }
 
 struct Message {

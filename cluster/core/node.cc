@@ -83,8 +83,9 @@ void note_sender(NodeParts& node, const Message& message) {
   core.note_traffic(message.body);
 }
 
-/// Mounts send these by themselves, and no other host is asked.
+/// Mounts send these by themselves, so they do not end a rest.
 bool is_routine(const Request& request) {
+  if (const auto* call = std::get_if<LockCall>(&request)) return call->verb == LockCall::Verb::kHold;
   return std::holds_alternative<ChangesRequest>(request) || std::holds_alternative<HoldTreesRequest>(request) ||
          std::holds_alternative<UsageRequest>(request);
 }
@@ -126,6 +127,7 @@ Result<void> Node::start(Time now) {
   if (auto read = parts_->levels.start(meta, /*is_new=*/!*stored); !read) return read;
   core.rest.start(core.now.mono_ms);
   if (auto started = parts_->hints.start(); !started) return started;
+  parts_->lock_voter.start(/*is_new=*/!*stored);
   parts_->journal.start();
   parts_->sums.start();
   parts_->anti_entropy.start();
@@ -209,6 +211,8 @@ void Node::tick(Time now) {
   parts_->reads.tick();
   parts_->blocks.tick();
   parts_->forwarder.tick();
+  parts_->lock_voter.tick();
+  parts_->locks.tick();
   parts_->hints.tick();
   parts_->journal.tick();
   parts_->relay.tick();

@@ -121,6 +121,10 @@ enum class PlantedBug : std::uint32_t {
   kForgetWriters,         // an open file goes on to the version of another host although a program may write to it
   kRaiseWithoutAbsent,    // the format level rises although a host that is away cannot read it
   kRaiseWithoutMounts,    // the format level rises although a mount cannot read it
+  kForgetLeases,          // an owner that has just restarted votes as if it knew all locks
+  kForgetLockOwners,      // new owners grant locks without regard to the owners before them
+  kLockByOneVote,         // the consent of one owner grants a lock
+  kJumpLockQueue,         // a free lock goes to the first host that asks, and not to the one that has waited
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file
@@ -130,7 +134,10 @@ enum class PlantedBug : std::uint32_t {
   kShortMemory,     // versions name their last ancestors alone, at any format level
   kForgetBranches,  // an edit of a sibling does not carry its branch on
   kForgetModes,     // a version does not say when its attributes were changed
+  kDropOtherLinks,  // the removal of a link takes the file's other links too
+  kForgetXattrs,    // a version drops the extended attributes that were set before
   kReuseEvents,     // a mount uses the events of the dead one before it again
+  kSkipRenewals,    // a mount does not renew its locks
 };
 
 class Layout;

@@ -8,6 +8,7 @@
 #include "cluster/core/core.h"
 #include "cluster/core/deferred_messages.h"
 #include "cluster/core/dot_reservation.h"
+#include "cluster/core/locks/lock_coordinator.h"
 #include "cluster/core/members/bans.h"
 #include "cluster/core/members/heartbeat.h"
 #include "cluster/core/members/level_keeper.h"
@@ -78,6 +79,8 @@ struct NodeParts {
   DeferredMessages deferred;
   DotReservation reservation;
   BackgroundSync background_sync{core};
+  LockVoter lock_voter{core};
+  LockCoordinator locks{core, lock_voter};
 };
 
 }  // namespace kinfs::cluster

@@ -89,4 +89,10 @@ Task<Result<Changes>> RequestClient::changes(std::uint64_t after) {
   co_return part_of<Changes>(co_await ask(std::move(request)));
 }
 
+Task<Result<LockResult>> RequestClient::lock(Bytes, LockCall call) {
+  if (format_level() < FormatLevel::kComplete) co_return LockResult{};
+  Request request = std::move(call);
+  co_return part_of<LockResult>(co_await ask(std::move(request)));
+}
+
 }  // namespace kinfs::cluster

@@ -31,6 +31,7 @@ class RequestClient : public Client {
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
   Task<Result<Changes>> changes(std::uint64_t after) override;
+  Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
 
   EventId next_event() override { return {id_, 1, ++sequence_}; }
   Hlc next_hlc() override { return clock_.next(wall_ms()); }

@@ -119,6 +119,8 @@ void route(NodeParts& node, Message& message) {
                  [&](Reclaim& b) { node.reclaimer.reclaim(message, b); },
                  [&](ListNeeds& b) { node.inventory.list_needs(message, b); },
                  [&](ListNeedsReply& b) { node.inventory.replied(message, b); },
+                 [&](LockCall& b) { node.locks.vote(from, id, b); },
+                 [&](LockVote& b) { node.locks.voted(id, from, std::move(b)); },
              },
              message.body);
 }
@@ -139,6 +141,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
           [&](SyncBlocksRequest& r) { node.blocks.sync(asker, r.blocks); },
           [&](HoldTreesRequest& r) { node.tree_refs.hold(asker, std::move(r)); },
           [&](ChangesRequest& r) { node.feed.ask(asker, r); },
+          [&](LockCall& r) { node.locks.ask(asker, std::move(r)); },
           [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
           [&](ChangeMemberRequest& r) {
             if (r.change == ChangeMemberRequest::Change::kBan) return node.bans.ban(asker, r.host);

@@ -16,6 +16,7 @@
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/event_loop.h"
 #include "cluster/net/socket_client_impl.h"
+#include "storage/model/local_volume.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -74,6 +75,10 @@ struct LimitCheck {
   std::optional<Error> operator()(const HoldTreesRequest& r) const {
     if (r.trees.size() <= kMaxTreesHeld) return std::nullopt;
     return Error{Errc::kInvalid, fmt::format("{} trees; at most {} are allowed", r.trees.size(), kMaxTreesHeld)};
+  }
+  std::optional<Error> operator()(const LockCall& r) const {
+    if (std::max(r.held.size(), r.awaited.size()) <= kMaxLockRanges) return check_key(r.file_id);
+    return Error{Errc::kTooLarge, fmt::format("more than {} locks on one file", kMaxLockRanges)};
   }
   std::optional<Error> operator()(const UsageRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const ChangesRequest&) const { return std::nullopt; }
@@ -166,7 +171,7 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->id = next_id_++;
   call->rows = row_names(request);
   call->cost = answer_bytes(request);
-  call->at_home = is_for_own_daemon(request);
+  call->at_home = is_for_own_daemon(request) || is_for_local_volume(request);
   if (std::holds_alternative<ChangesRequest>(request)) follow_id_ = call->id;
   const auto [now_ms, slept_ms] = awake_time();
   if (!call->at_home) used_ms_ = now_ms + slept_ms;
@@ -428,6 +433,14 @@ Task<Result<Changes>> SocketClient::changes(std::uint64_t after) {
   co_return co_await task;
 }
 
+Task<Result<LockResult>> SocketClient::lock(Bytes, LockCall call) {
+  // Below that level, the daemon may be of a release that does not know the question.
+  if (impl_->roams_ || format_level() < FormatLevel::kComplete) co_return LockResult{};
+  Request request = std::move(call);
+  auto task = impl_->ask<LockResult>(std::move(request));
+  co_return co_await task;
+}
+
 Task<Result<void>> SocketClient::change_member(ChangeMemberRequest change) {
   Request request = std::move(change);
   auto task = impl_->ask<Admitted>(std::move(request));
@@ -464,6 +477,8 @@ EventId SocketClient::next_event() { return {impl_->options_.client, impl_->opti
 Hlc SocketClient::next_hlc() { return impl_->clock_.next(EventLoop::wall_ms()); }
 FormatLevel SocketClient::format_level() const { return impl_->level_; }
 const std::string& SocketClient::host() const { return impl_->options_.host; }
+
+bool SocketClient::is_elsewhere() const { return impl_->is_away(); }
 
 SocketClient::Counters SocketClient::counters() const {
   const auto& s = impl_->sent_;

@@ -57,6 +57,7 @@ class SocketClient : public Client {
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
   Task<Result<Changes>> changes(std::uint64_t after) override;
+  Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   /// Sends an AdminRequest to the own daemon.
   Task<Result<std::string>> admin(std::string command, std::vector<std::string> arguments);
   /// Goes to the own daemon alone.
@@ -85,6 +86,8 @@ class SocketClient : public Client {
     std::uint64_t went_over = 0, came_back = 0;  // connections to other hosts' daemons; returns to the own one
   };
   Counters counters() const;
+  /// Whether requests go to another host's daemon now.
+  bool is_elsewhere() const;
 
  private:
   struct Impl;

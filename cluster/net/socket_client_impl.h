@@ -53,6 +53,8 @@ struct SocketClient::Impl {
     std::atomic<std::uint64_t> went_over{0}, came_back{0};
   } sent_;
 
+  bool is_away() const { return away_; }
+
  private:
   enum : std::uint64_t { kWakeEvent, kTimerEvent, kSocketEvent, kTrialEvent, kLineEvent, kMonitorEvent, kWatchedEvent };
 

@@ -12,6 +12,28 @@ std::uint64_t raw(NodeId id) { return static_cast<std::uint64_t>(id); }
 wire::ItemKind kind_of(ItemKind kind) { return kind == ItemKind::kRow ? wire::ITEM_ROW : wire::ITEM_BLOCK; }
 std::uint32_t raw(VolumeId id) { return static_cast<std::uint32_t>(id); }
 
+void put(wire::LockRange* out, const LockRange& in) {
+  out->set_first(in.first);
+  out->set_last(in.last);
+  out->set_is_exclusive(in.is_exclusive);
+}
+
+void put(wire::LockWish* out, const LockWish& in) {
+  put(out->mutable_range(), in.range);
+  out->set_ticket(in.ticket);
+}
+
+void put(wire::LockCall* out, const LockCall& in) {
+  out->set_volume(raw(in.volume));
+  out->set_file_id(in.file_id);
+  out->set_holder(in.holder);
+  out->set_sequence(in.sequence);
+  out->set_verb(static_cast<std::uint32_t>(in.verb));
+  put(out->mutable_wish(), in.wish);
+  for (const auto& range : in.held) put(out->add_held(), range);
+  for (const auto& wish : in.awaited) put(out->add_awaited(), wish);
+}
+
 wire::FailureCode code_of(Errc code) {
   switch (code) {
     case Errc::kNotFound:
@@ -466,6 +488,22 @@ struct BodyWriter {
   void operator()(wire::NodeHeader* out, const SyncBlocks& in) { put(out->mutable_sync_blocks(), in.blocks); }
   void operator()(wire::NodeHeader* out, const SyncBlocksReply& in) {
     out->mutable_sync_blocks_reply()->set_all(in.all);
+  }
+
+  void operator()(wire::Request* out, const LockCall& in) { put(out->mutable_lock(), in); }
+  void operator()(wire::Answer* out, const LockResult& in) {
+    out->mutable_lock()->set_verdict(static_cast<std::uint32_t>(in.verdict));
+    put(out->mutable_lock()->mutable_obstacle(), in.obstacle);
+  }
+  void operator()(wire::NodeHeader* out, const LockCall& in) { put(out->mutable_lock(), in); }
+  void operator()(wire::NodeHeader* out, const LockVote& in) {
+    auto* vote = out->mutable_lock_vote();
+    if (in.obstacle) put(vote->mutable_obstacle(), *in.obstacle);
+    vote->set_remembers(in.remembers);
+    for (const auto& group : in.groups) {
+      auto* to = vote->add_groups();
+      for (const auto owner : group) to->add_owners(raw(owner));
+    }
   }
 };
 

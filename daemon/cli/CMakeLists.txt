@@ -5,7 +5,7 @@ add_library(kinfs_cli STATIC files/conflicts.cc kv/context_token.cc setup/host_c
             files/not_here.cc files/pin.cc state/status.cc state/sync.cc common/tree_walk.cc kv/typed.cc kv/volumes.cc
             setup/invitations.cc setup/stolen.cc setup/host_checks.cc common/host_status.cc setup/pasted_code.cc
             common/progress.cc common/thefts.cc common/waiting.cc common/volume_lookup.cc kv/writes.cc
-            setup/mounting.cc)
+            setup/mounting.cc files/local.cc files/open_path.cc files/tree_move.cc)
 target_link_libraries(kinfs_cli PUBLIC kinfs_daemon kinfs_fs nlohmann_json::nlohmann_json)
 
 add_executable(kinfs main.cc)

@@ -10,6 +10,7 @@
 #include "daemon/base/usage.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/conflicts.h"
+#include "daemon/cli/files/local.h"
 #include "daemon/cli/files/not_here.h"
 #include "daemon/cli/files/pin.h"
 #include "daemon/cli/kv/kv.h"
@@ -26,6 +27,7 @@
 #include "daemon/cli/state/scrub.h"
 #include "daemon/cli/state/status.h"
 #include "daemon/cli/state/sync.h"
+#include "fs/mount/id_map.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -37,6 +39,7 @@ struct Words {
   StatusOptions status;
   SyncOptions sync;
   PinOptions pin;
+  LocalOptions local;
   RingOptions ring;
   WalkOptions walk;
   MountOptions mount;
@@ -63,11 +66,36 @@ using Run = std::function<int()>;
 
 constexpr int kMaxReplicas = 15;  // as quorum.n of the configuration
 
+/// Checks the options at once, so that a wrong one does not use an invitation up.
+void take_id_options(const std::string& prefix, const std::vector<std::string>& values, SetUpOptions& to) {
+  for (const auto& value : values) to.id_options.push_back(prefix + value);
+  fs::IdMap ids;
+  for (const auto& option : to.id_options) {
+    if (const auto taken = ids.take_option(option); !taken) throw CLI::ValidationError(printable(taken.error().text));
+  }
+}
+
+void add_id_options(CLI::App* command, SetUpOptions& to) {
+  const auto add = [&](const char* flag, const char* prefix, const char* words) {
+    const auto take = [prefix, &to](const std::vector<std::string>& values) { take_id_options(prefix, values, to); };
+    command->add_option_function<std::vector<std::string>>(flag, take, words)
+        ->allow_extra_args(false)
+        ->delimiter(',')
+        ->needs("--mount");
+  };
+  add("--uidmap", "uidmap=", "STORED:HERE: swap these user numbers in the mount; may be repeated");
+  add("--gidmap", "gidmap=", "STORED:HERE: the same for groups");
+  add("--uid", "uid=", "show all files as those of this user number");
+  add("--gid", "gid=", "show all files as those of this group number");
+  add("-o", "", "the same four as mount options: uidmap=STORED:HERE,…");
+}
+
 void add_set_up(CLI::App& app, Words& w, Run& run) {
   const auto host = [](CLI::App* c, SetUpOptions& o) {
     c->add_option("--name", o.name, "this host's name in the cluster (the host name)");
     c->add_option("--address", o.address, "HOST or HOST:PORT under which the others reach it (found out)");
     c->add_option("--mount", o.mount, "mount volume home at this folder, which is made");
+    add_id_options(c, o);
     c->add_option("--config", o.config, fmt::format("the configuration to write ({})", kDefaultConfigFile));
   };
   auto* i = app.add_subcommand("init", "make a cluster of this host, to which others can be invited");
@@ -232,6 +260,18 @@ void add_pins(CLI::App& app, Words& w, Run& run) {
   n->callback([&] { run = [&] { return not_here(w.walk); }; });
 }
 
+void add_local(CLI::App& app, Words& w, Run& run) {
+  auto* l = app.add_subcommand("local", "let each host keep its own files in a folder, which are never sent");
+  l->add_option("DIR", w.local.path, "a folder in a mount");
+  l->add_option("--name", w.local.names, "each new folder of this name below DIR instead; may be repeated")
+      ->allow_extra_args(false);
+  l->add_flag("--undo", w.local.undo, "share the folder again; with --name, withdraw that rule");
+  auto* list =
+      l->add_flag("--list", w.local.list, "print the local folders and the rules")->excludes("--name", "--undo");
+  l->add_flag("--json", w.local.json, "one object a line: path, kind, hosts or name")->needs(list);
+  l->callback([&] { run = [&] { return local(w.local); }; });
+}
+
 void add_mounts(CLI::App& app, Words& w, Run& run) {
   auto* m = app.add_subcommand("mount", "mount a volume of kind fs");
   m->add_option("VOLUME", w.mount.volume, "home")->required();
@@ -293,6 +333,7 @@ int main_of(int argc, char** argv) {
   add_typed(app, words, run);
   add_views(app, words, run);
   add_pins(app, words, run);
+  add_local(app, words, run);
   add_mounts(app, words, run);
   add_lab(app, words, run);
   const auto typed = with_code_in_one_piece({argv + 1, argv + argc});

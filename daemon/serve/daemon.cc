@@ -31,11 +31,13 @@
 #include "daemon/serve/fresh_answers.h"
 #include "daemon/serve/host_log.h"
 #include "daemon/serve/levels.h"
+#include "daemon/serve/local_node.h"
 #include "daemon/serve/notify.h"
 #include "daemon/serve/own_requests.h"
 #include "daemon/serve/rebuild.h"
 #include "daemon/serve/run_file.h"
 #include "daemon/serve/runner.h"
+#include "daemon/tree/local_holders.h"
 #include "daemon/tree/pin_keeper.h"
 #include "daemon/tree/pins.h"
 #include "daemon/tree/tree_care.h"
@@ -44,6 +46,7 @@
 #include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
 #include "storage/disk/rocks_store.h"
+#include "storage/model/local_volume.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -142,6 +145,9 @@ struct Daemon::Impl {
   fs::SystemEnv env;
   std::unique_ptr<OwnRequests> own_requests;
   std::unique_ptr<TreeCare> tree_care;
+  std::unique_ptr<LocalHolders> local_holders;
+  std::unique_ptr<LocalNode> local;                             // null until it is needed
+  std::optional<std::pair<Error, std::int64_t>> local_failure;  // why it could not be opened, and when
   std::optional<Pins> pins;
   std::unique_ptr<PinKeeper> pin_keeper;
   std::unique_ptr<Reception> reception;
@@ -176,6 +182,9 @@ struct Daemon::Impl {
   Result<void> open_all();
   void start_node(std::vector<Member> members, Bytes last_run);
   void start_care();
+  void start_local_holders();
+  Result<void> open_local();
+  void ask_local(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms);
   Result<Bytes> look_at_last_run();
   Result<void> open_store();
   Result<void> end_founding();
@@ -227,6 +236,7 @@ Result<void> Daemon::Impl::open_all() {
     spdlog::log(is_warning ? spdlog::level::warn : spdlog::level::info, "{}", line);
   });
   start_care();
+  start_local_holders();
   if (auto ended = end_founding(); !ended) return ended;
   return serve(*keys);
 }
@@ -378,6 +388,7 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
               },
               [this](const Batch& batch) {
                 if (tree_care) tree_care->saved(batch);
+                if (local_holders) local_holders->saved(batch);
                 if (pin_keeper) pin_keeper->saved(batch);
               }});
 }
@@ -402,6 +413,51 @@ void Daemon::Impl::start_care() {
   pin_keeper->pins_changed();
 }
 
+void Daemon::Impl::start_local_holders() {
+  const auto local_store = [this]() -> Result<const Reader*> {
+    if (!local && ::access(LocalNode::path_of(config).c_str(), F_OK) != 0 && errno == ENOENT) return nullptr;
+    if (auto opened = open_local(); !opened) return pass(std::move(opened));
+    return &local->store();
+  };
+  const auto is_gone = [this](NodeId host) {
+    const auto& roles = node->layouts().head().roles;
+    const auto role = roles.find(host);
+    return role != roles.end() && role->second.part != Role::Part::kMember;
+  };
+  local_holders = std::make_unique<LocalHolders>(*tree_care, env, LocalHolders::Host{self, local_store, is_gone});
+  // A store that exists is opened before any request waits. If that fails, the shared files are still served.
+  if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();
+}
+
+Result<void> Daemon::Impl::open_local() {
+  if (local) return {};
+  const auto now_ms = EventLoop::mono_ms();
+  if (local_failure && now_ms - local_failure->second < kReopenAgainMs) return tl::unexpected(local_failure->first);
+  LocalNode::Hooks hooks;
+  hooks.saved = [this](const Batch& batch) { local_holders->saved(batch); };
+  hooks.fatal = [this](const Error& error) {
+    fatal = error;
+    loop.stop();
+  };
+  auto opened = LocalNode::open(loop, config, machine_boot_id(), std::move(hooks));
+  if (!opened) {
+    if (!local_failure || local_failure->first != opened.error()) spdlog::error("{}", opened.error().text);
+    local_failure.emplace(opened.error(), now_ms);
+    return pass(std::move(opened));
+  }
+  local = std::move(*opened);
+  return {};
+}
+
+void Daemon::Impl::ask_local(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms) {
+  if (asker.way != Way::kUnixSocket)
+    return reply(asker, Error{Errc::kRefused, "local folders are served to their own host only"});
+  if (stopping_since) return hang_up(asker);
+  if (const auto opened = open_local(); !opened) return reply(asker, opened.error());
+  local->request(std::move(request), ttl_ms,
+                 [this, asker](cluster::Answer answer) { reply(asker, std::move(answer)); });
+}
+
 void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
                               std::uint32_t ttl_ms) {
   const Waiting asker{way, connection, id, cluster::awake_ms() + ttl_ms};
@@ -409,12 +465,20 @@ void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t i
     host_log->heard(transport->visitor_of(cluster::Visitor::kClient, connection), EventLoop::mono_ms());
     return reply(asker, Error{Errc::kRefused, "that host is no member of this cluster any more"});
   }
+  if (is_for_local_volume(request)) return ask_local(asker, std::move(request), ttl_ms);
   if (std::holds_alternative<cluster::AdmitRequest>(request)) {
     return reply(asker, Error{Errc::kRefused, "a host joins by an invitation: kinfs invite here, kinfs join there"});
   }
   if (std::holds_alternative<cluster::ChangeMemberRequest>(request) && way != Way::kUnixSocket) {
     return reply(asker, Error{Errc::kRefused, fmt::format("{} changes its cluster at a word on its own socket only, {}",
                                                           config.name, config.socket)});
+  }
+  const auto* change = std::get_if<cluster::ChangeMemberRequest>(&request);
+  if (change != nullptr && change->change == cluster::ChangeMemberRequest::Change::kLeave &&
+      local_holders->holds_any()) {
+    return reply(asker, Error{Errc::kRefused,
+                              "this host has files in local folders, and no other host has a copy of them. Mount it, "
+                              "and remove them or move them elsewhere first; `kinfs local --list` shows the folders"});
   }
   const auto* volumes = std::get_if<cluster::VolumesRequest>(&request);
   if (volumes != nullptr && volumes->change != cluster::VolumesRequest::Change::kNone && way != Way::kUnixSocket) {
@@ -445,6 +509,7 @@ void Daemon::Impl::on_fresh_request(Way way, std::uint64_t connection, std::uint
 /// Returns for how long the loop needs no timer.
 std::int64_t Daemon::Impl::quiet_ms() const {
   if (stopping_since || !fresh_answers.idle() || !pin_keeper->idle()) return 0;
+  if (local_holders->is_busy() || (local && local->is_busy())) return 0;
   const auto for_node_ms = node->next_tick_ms() - cluster::awake_ms();
   return tree_care->idle() ? for_node_ms : std::min(for_node_ms, kCareMs);
 }
@@ -541,7 +606,8 @@ void Daemon::Impl::stop_when_idle() {
 /// refuses all writes once it has to rewrite a damaged table.
 void Daemon::Impl::look_for_damage() {
   if (stopping_since) return;
-  if (store->must_be_reopened() && EventLoop::mono_ms() - opened_ms >= kReopenAgainMs) {
+  const bool is_stuck = store->must_be_reopened() || (local && local->store().must_be_reopened());
+  if (is_stuck && EventLoop::mono_ms() - opened_ms >= kReopenAgainMs) {
     spdlog::error("the database takes no writes any more, since the disk failed one: stopping, to open it again");
     return begin_anew();
   }
@@ -596,6 +662,7 @@ Result<void> Daemon::run() {
   d.loop.rest_by([&d] { return d.quiet_ms(); });
   d.loop.every(Runner::kTickMs, [&d] {
     d.runner->tick();
+    if (d.local) d.local->tick();
     d.fresh_answers.tick(*d.node, Runner::now());
     if (!d.stopping_since) d.pin_keeper->tick(EventLoop::mono_ms());
     d.stop_when_idle();
@@ -603,6 +670,7 @@ Result<void> Daemon::run() {
   d.loop.every(kSweepMs, [&d] { d.sweep(); });
   d.loop.every(kCareMs, [&d] {
     if (!d.stopping_since) d.tree_care->tick();
+    if (!d.stopping_since) d.local_holders->tick();
   });
   d.loop.every(kLookAtPeersMs, [&d] { d.look_at_peers(); });
   d.loop.every(kNoteRunMs, [&d] { d.run_file->note(d.store->written()); });
@@ -619,6 +687,7 @@ Result<void> Daemon::run() {
   notify_ready(d.state_in_words());
   d.loop.run();
   d.own_requests->close();
+  if (const auto closed = d.local ? d.local->close() : Result<void>(); !closed && !d.fatal) d.fatal = closed.error();
   if (d.fatal && !d.is_to_be_rebuilt) {
     return fail(Errc::kIo, fmt::format("{} cannot be synced any more: {}. Nothing that was confirmed is lost; look at "
                                        "the disk, then start kinfsd again",

@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "fs/format/keys.h"
+#include "fs/format/links.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -15,6 +16,8 @@ constexpr std::int64_t kLeastRestMs = 200;  // after a pass
 constexpr std::int64_t kRestAfterErrorMs = 1000;
 constexpr std::int64_t kMostUnwalkedMs = 30'000;
 constexpr std::size_t kRowsPerRestMs = 10;
+
+bool leads_further(const Version& version) { return fs::may_be_directory(version.value) || fs::is_pointer(version); }
 
 }  // namespace
 
@@ -31,7 +34,7 @@ void PinKeeper::tell_node() {
 }
 
 void PinKeeper::saved(const Batch& batch) {
-  const auto matters = [](const Version& v) { return v.tree || v.tombstone || fs::may_be_directory(v.value); };
+  const auto matters = [](const Version& v) { return v.tree || v.tombstone || leads_further(v); };
   const auto before = std::pair(saved_.size(), has_new_directory_);
   for (const auto& [key, row] : batch.rows) {
     // The last row of a move may lie in a directory that is not watched yet.
@@ -43,7 +46,7 @@ void PinKeeper::saved(const Batch& batch) {
     // The next pass may be far off. What it may find pinned must stay until then.
     for (const auto& version : row.versions) {
       if (version.tree) saved_.insert(version.tree->file_id);
-      has_new_directory_ |= fs::may_be_directory(version.value);
+      has_new_directory_ |= leads_further(version);
     }
   }
   if (before != std::pair(saved_.size(), has_new_directory_)) tell_node();
@@ -133,10 +136,11 @@ bool PinKeeper::find(const std::string& path) {
 
 void PinKeeper::take(const fs::Shown& shown) {
   const auto& entry = shown.entry;
-  if (entry.type != fs::FileType::kDirectory) {
+  const auto below = entry.body.value_or(entry.directory_id);  // a linked file lies in a directory of its own
+  if (entry.type != fs::FileType::kDirectory && !entry.body) {
     if (const auto tree = fs::tree_of(entry); tree && tree->root != cluster::kHole) pass_->trees.emplace(*tree, 1);
-  } else if (pass_->seen.insert(entry.directory_id).second) {
-    pass_->pages.emplace_back(entry.directory_id, Bytes());
+  } else if (pass_->seen.insert(below).second) {
+    pass_->pages.emplace_back(below, Bytes());
   }
 }
 

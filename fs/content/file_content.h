@@ -7,7 +7,7 @@
 //  - a hole takes no space, and an all-zero block becomes a hole.
 //
 // Threading: coroutines of the owner's strand. Reads may be awaited while writes go on. The caller (OpenFile)
-// serializes writes, truncate and seal with an AsyncMutex.
+// serializes write, truncate, punch, seek and seal with an AsyncMutex.
 #pragma once
 
 #include <cstdint>
@@ -45,7 +45,13 @@ class FileContent {
   Task<Result<Unit>> write(std::uint64_t offset, Bytes data);
   /// Cuts the file, or extends it with a hole.
   Task<Result<Unit>> truncate(std::uint64_t size);
-  /// Sends all dirty blocks, waits until every block is confirmed, and fills in size, content or root, and
+  /// Makes zeros of the bytes from `from` up to `to` or the end of the file, and holes of the whole blocks among them.
+  Task<Result<Unit>> punch(std::uint64_t from, std::uint64_t to);
+  /// Returns the first offset from `from` on that lies in data, or else in a hole; size() if there is none.
+  Task<Result<std::uint64_t>> seek(std::uint64_t from, bool data);
+  /// Counts the blocks that take no space. The count may be too low while the content is dirty.
+  std::uint64_t holes() const;
+  /// Sends all dirty blocks, waits until every block is confirmed, and fills in size, content or root, holes and
   /// blocks_synced. After an error all content is still here and dirty: call seal() again.
   Task<Result<Unit>> seal(Entry& entry, SyncedBlocks synced);
   Task<Result<Unit>> seal(Entry& entry, bool sync) {

@@ -16,6 +16,13 @@ std::uint32_t Attributes::valid_ms(const RowState* row) const {
   return shared_.rows.fresh().kernel_may_keep_ms(row->as_of);
 }
 
+void Attributes::count_names(const RowState* row, Attr* attr) const {
+  if (shared_.promised.contains(attr->node)) attr->links = 2;
+  if (row == nullptr || row->view.links.empty()) return;
+  attr->links = row->view.link_count;
+  attr->ctime_ns = std::max(attr->ctime_ns, row->view.linked_ns);
+}
+
 Attr Attributes::of(const OpenFile& file) const {
   Attr attr;
   attr.node = file.node;
@@ -31,6 +38,10 @@ Attr Attributes::of(const OpenFile& file) const {
   attr.valid_ms = file.base && file.base->view.has_siblings() ? 0 : FreshnessRules::kKernelMs;
   if (loader_.may_catch_up(file)) attr.valid_ms = valid_ms(file.base.get());
   if (file.shown && !file.unpublished()) attr.version = file.shown->version.event;
+  attr.holes = file.content ? file.content->holes() : 0;
+  attr.device = file.entry.device;
+  const auto now = is_body(file.at) ? shared_.rows.known(file.at) : nullptr;
+  if (file.attached()) count_names(now ? now.get() : file.base.get(), &attr);
   return attr;
 }
 
@@ -48,6 +59,9 @@ Attr Attributes::of(std::uint64_t node, const RowState& row, const Shown& shown)
   attr.atime_ns = entry.atime_ns != 0 ? entry.atime_ns : entry.mtime_ns;
   attr.valid_ms = valid_ms(&row);
   attr.version = shown.version.event;
+  attr.holes = entry.holes;
+  attr.device = entry.device;
+  count_names(&row, &attr);
   return attr;
 }
 
@@ -59,15 +73,33 @@ Attr Attributes::of(std::uint64_t node, const DirectoryState& directory) const {
   const bool is_nobodys = node == kRootNode && directory.attributes.owner_set == Hlc{};
   attr.uid = is_nobodys ? top_uid_ : directory.attributes.uid;
   attr.gid = is_nobodys ? top_gid_ : directory.attributes.gid;
-  attr.links = 2;
+  const auto* inode = shared_.inodes.find(node);
+  const auto links = inode == nullptr
+                         ? std::nullopt
+                         : shared_.rows.subdirectories().links(inode->id, directory, shared_.rows.fresh().now());
+  attr.links = links.value_or(1);
   attr.size = 4096;
   attr.mtime_ns = directory.mtime_ns();
   attr.ctime_ns = directory.stat.last_time_ns;
   for (const auto& v : directory.row.versions) attr.ctime_ns = std::max(attr.ctime_ns, v.time_ns);
-  attr.atime_ns = attr.mtime_ns;
+  attr.atime_ns = directory.attributes.atime_ns != 0 ? directory.attributes.atime_ns : attr.mtime_ns;
   attr.valid_ms =
       directory.is_followed ? FreshnessRules::kKernelMs : shared_.rows.fresh().kernel_may_keep_ms(directory.as_of);
+  if (!links) attr.valid_ms = 0;  // a listing counts nothing: the kernel asks again if a program looks at this one
   return attr;
+}
+
+Task<Result<Attr>> Attributes::of_directory(DirectoryId id, std::uint64_t node) {
+  auto& rows = shared_.rows;
+  auto state = co_await rows.directory(id, Freshness::kRecent);
+  if (!state) co_return pass(std::move(state));
+  // A local folder has no stat while this host's daemon is down. Counting would stall `ls -l` of the folder above.
+  const bool can_count = !is_local_top(id) || state->stat != PartitionStat{};
+  if (can_count && !rows.subdirectories().links(id, *state, rows.fresh().now())) {
+    co_await rows.count_subdirectories(id);
+    if (const auto* now = rows.known(id)) state = *now;
+  }
+  co_return of(node, *state);
 }
 
 Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t node, Change change) {
@@ -96,6 +128,12 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   if (change.uid || change.gid) attributes.owner_set = version.hlc;
   if (change.mtime_ns) attributes.mtime_ns = *change.mtime_ns;
   if (change.mtime_ns) attributes.mtime_set = version.hlc;
+  if (change.acl) attributes.acl = *change.acl;
+  for (const auto& [name, xattr] : change.xattrs) set_xattr(name, xattr, &attributes.xattrs);
+  if (change.atime_ns && shared_.client.format_level() >= FormatLevel::kComplete) {
+    attributes.atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
+  }
+  if (const auto& rule = change.local_rule) attributes.local_rules.set(rule->first, rule->second, version.hlc);
   version.value = encode(attributes);
   auto base = superseding(shown->row, dots);
   auto done = co_await shared_.rows.put_directory(id, std::move(base), attributes, std::move(version), std::nullopt);

@@ -23,12 +23,16 @@ class Attributes {
   Attr of(const OpenFile& file) const;
   Attr of(std::uint64_t node, const RowState& row, const Shown& shown) const;
   Attr of(std::uint64_t node, const DirectoryState& directory) const;
+  /// Returns the attributes of a directory, after it has counted the subdirectories if that is due.
+  Task<Result<Attr>> of_directory(DirectoryId id, std::uint64_t node);
   /// Returns how long the kernel may keep what `row` shows. `row` is null for a file that has no row yet.
   std::uint32_t valid_ms(const RowState* row) const;
   /// Changes a directory and returns its attributes. Fails with kIsDirectory if `change` sets a size.
   Task<Result<Attr>> change_directory(DirectoryId id, std::uint64_t node, Change change);
 
  private:
+  void count_names(const RowState* row, Attr* attr) const;
+
   Shared& shared_;
   const FileLoader& loader_;
   std::uint32_t top_uid_ = 0, top_gid_ = 0;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -19,6 +20,7 @@ struct Attr {
   std::int64_t mtime_ns = 0, ctime_ns = 0, atime_ns = 0;
   std::uint32_t valid_ms = 0;  // how long the kernel may keep these attributes
   EventId version{};           // of a file: the version with this size; zero: none yet
+  std::uint64_t holes = 0, device = 0;  // see Entry
 };
 
 /// The answer to a lookup. If attr.node is 0, the name does not exist now; the kernel must not remember that
@@ -33,6 +35,25 @@ struct Change {
   std::optional<std::uint32_t> mode, uid, gid;
   std::optional<std::uint64_t> size;
   std::optional<std::int64_t> mtime_ns, atime_ns;
+  std::optional<Bytes> acl;                                   // comes with a mode
+  Xattrs xattrs;                                              // to set or to remove
+  std::optional<std::pair<LocalRule, bool>> local_rule = {};  // of a directory, and whether it is to hold
+};
+
+/// The arguments of setxattr(2) and removexattr(2).
+struct XattrChange {
+  std::string name;
+  std::optional<Bytes> value;  // nullopt: it is to be removed
+  bool must_be_new = false, must_be_there = false;
+  /// For an access ACL: whether the program may keep the set-group-id bit of a file of this group. Empty: it may.
+  std::function<bool(std::uint32_t gid)> keeps_set_group;
+};
+
+/// The arguments of fallocate(2).
+struct Allocation {
+  std::uint64_t from = 0, to = 0;
+  bool zeroes = false;
+  bool keeps_size = false;
 };
 
 struct OpenFlags {

@@ -15,6 +15,11 @@ void Draft::change(std::int64_t now_ms) {
   ++changes_;
 }
 
+void Draft::patch(std::uint64_t offset, std::uint64_t size) {
+  if (!is_unpublished()) fit_ = Fit::kInLockedRanges, patches_.clear();
+  if (fit_ == Fit::kInLockedRanges) patches_.push_back({offset, size, changes_});
+}
+
 Result<void> Draft::offer(Offer offer) {
   if (state() != State::kChanged || offer.changes <= published_ || offer.changes > changes_) {
     return fail(Errc::kInternal, "a put is made although none is due, or before the last one has ended");
@@ -34,6 +39,8 @@ Draft::Offer Draft::confirm(std::int64_t now_ms, bool is_being_written) {
   no_longer_fits(Fit::kAnywhere);
   // The file may now go on to a version of another size.
   if (!is_unpublished() && !is_being_written) no_longer_fits(Fit::kAtTheEnd);
+  std::erase_if(patches_, [this](const Patch& patch) { return patch.changes < published_; });
+  if (patches_.empty()) no_longer_fits(Fit::kInLockedRanges);
   return done;
 }
 

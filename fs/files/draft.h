@@ -27,9 +27,10 @@ class Draft {
   };
   /// Where the changes may go if other hosts have saved the file meanwhile.
   enum class Fit : std::uint8_t {
-    kOnItsBase,  // nowhere else: they become a sibling
-    kAtTheEnd,   // all of them are appended bytes
-    kAnywhere,   // a program that had not read the file has overwritten it
+    kOnItsBase,       // nowhere else: they become a sibling
+    kAtTheEnd,        // all of them are appended bytes
+    kAnywhere,        // a program that had not read the file has overwritten it
+    kInLockedRanges,  // all of them are patches()
   };
   struct Offer {
     RowChange change;
@@ -63,6 +64,13 @@ class Draft {
   std::uint64_t appended_from() const { return appended_from_; }
   void fits_at_the_end(std::uint64_t from) { fit_ = Fit::kAtTheEnd, appended_from_ = from; }
   void fits_anywhere() { fit_ = Fit::kAnywhere; }
+  /// An unpublished write to a range that is locked against other hosts (fs/files/patches.h).
+  struct Patch {
+    std::uint64_t offset = 0, size = 0;
+    std::uint64_t changes = 0;  // changes() before the write
+  };
+  void patch(std::uint64_t offset, std::uint64_t size);
+  const std::vector<Patch>& patches() const { return patches_; }
   /// Goes back to Fit::kOnItsBase from `fit`, and from no other one.
   void no_longer_fits(Fit fit) { fit_ = fit_ == fit ? Fit::kOnItsBase : fit_; }
 
@@ -78,6 +86,7 @@ class Draft {
   bool is_in_doubt_ = false, is_detached_ = false;
   Fit fit_ = Fit::kOnItsBase;
   std::uint64_t appended_from_ = 0;
+  std::vector<Patch> patches_;
   std::vector<std::uint64_t> losses_;
   std::optional<Error> lost_;
 };

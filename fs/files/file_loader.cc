@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "fs/files/patches.h"
 #include "fs/format/facts.h"
 
 namespace kinfs::fs {
@@ -21,7 +22,7 @@ bool is_unlinked(const RowState& row, const OpenFile& file) {
   const auto& own = file.shown->facts.self;
   const auto removes = [&](const Version& version) {
     const auto facts = facts_of(version);
-    return facts.is_removal && facts.set_aside <= own.hlc && facts.descends_from(own);
+    return facts.is_removal && row.view.links.empty() && facts.set_aside <= own.hlc && facts.descends_from(own);
   };
   const auto replaces = [&](const Shown& shown) {
     const auto& past = shown.facts.recent;
@@ -51,13 +52,27 @@ void go_on_with(OpenFile& file, const RowPtr& state, const Shown& shown) {
   };
   for (const auto attribute : {&Entry::mode, &Entry::uid, &Entry::gid}) take(attribute);
   for (const auto attribute : {&Entry::mtime_ns, &Entry::atime_ns}) take(attribute);
+  take(&Entry::acl);
+  auto xattrs = shown.entry.xattrs;
+  if (file.content->dirty() || !has_same_content(file.entry, shown.entry)) xattrs.erase(kCapability);
+  merge_xattrs(xattrs, &file.entry.xattrs);
   if (!file.unpublished()) file.ctime_ns = shown.version.time_ns;
   file.base = state;
   file.shown = shown;
   file.dots = superseded_by_write(state->view, &shown);
 }
 
+/// Returns the directory in which `file` may be since it left `row`: that of its body if it has got a second name.
+DirectoryId where_to_look(const RowId& at, const RowState& row, const OpenFile& file) {
+  for (const auto& trail : row.view.trails) {
+    if (trail.facts.place->second == kBodyName && trail.facts.is_same_file(file.shown->facts))
+      return trail.facts.place->first;
+  }
+  return at.directory;
+}
+
 Result<void> check_readable(const Shown& shown) {
+  if (shown.entry.body) return fail(Errc::kUnavailable, shown.name + " is a hard link to a file that no host has");
   if (!shown.entry.unreadable) return {};
   auto why = decode_entry(shown.entry.unreadable->value);
   return fail(why ? Errc::kCorrupt : why.error().code,
@@ -101,6 +116,7 @@ void FileLoader::go_to(OpenFile& file, const RowPtr& row, const Shown& shown) {
   for (const auto right : {&Entry::mode, &Entry::uid, &Entry::gid}) {
     file.entry.*right = file.shown->entry.*right = shown.entry.*right;
   }
+  file.entry.acl = file.shown->entry.acl = shown.entry.acl;
 }
 
 const Shown* FileLoader::newer_than(const OpenFile& file, const RowState& row) const {
@@ -124,7 +140,9 @@ const std::string& FileLoader::name_told(const OpenFile& file) const {
 
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {
   if (!file.shown || !file.base) return true;  // the process may have read it
-  const auto seen = shared_.rows.history().seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
+  const auto& history = shared_.rows.history();
+  const auto seen = is_body(file.at) ? history.seen_in_body(file.at, *file.base, *file.shown, caller)
+                                     : history.seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
   if (!seen) return false;
   if (seen->shown.name == file.shown->name && seen->dots.size() == file.shown->dots.size()) return true;
   file.dots = seen->dots;
@@ -142,26 +160,35 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
   // A save that took long was made apart from the others.
   const bool is_late = shared_.env.mono_ms() - file->draft.since_ms() > kOverlapMs;
   const bool appends = file->draft.fit() == Draft::Fit::kAtTheEnd;
-  if (is_late && !appends) co_return false;
+  std::shared_ptr<FileContent> content;
+  if (file->draft.fit() == Draft::Fit::kInLockedRanges) {
+    content = co_await with_patches(shared_, file, now->entry);
+    if (!content) co_return false;
+  } else if (is_late && !appends) {
+    co_return false;
+  }
   if (appends) {
     const auto size = file->content->size() - file->draft.appended_from();
     if (size > kMostAppended || file->stays_behind(*now)) co_return false;
     auto added = co_await file->content->read(file->draft.appended_from(), size);
     if (!added) co_return pass(std::move(added));
-    auto content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
+    content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
     const auto end = content->size();
     auto written = co_await content->write(end, std::move(*added));
     // The end of the other version may be out of reach for weeks, or damaged.
     if (!written && (written.error().code == Errc::kUnavailable || written.error().code == Errc::kCorrupt))
       co_return false;
     if (!written) co_return pass(std::move(written));
-    file->goes_to(now->entry);
     file->draft.fits_at_the_end(end);
+  }
+  if (content) {
+    file->goes_to(now->entry);
     // If only attributes have changed, nothing is sealed.
     file->entry.file_id = now->entry.file_id;  // the blocks lie under it
     file->entry.size = now->entry.size;
     file->entry.content = now->entry.content;
     file->entry.root = now->entry.root;
+    file->entry.holes = now->entry.holes;
     file->entry.blocks_synced = now->entry.blocks_synced;
     file->content = std::move(content);
     files_.count_written(*file);
@@ -197,6 +224,9 @@ Task<Unit> FileLoader::catch_up(FilePtr file) {
     drop_other_pages(*file);
   } else if (done.error().code != Errc::kNotFound) {
     alone_until_ms_ = shared_.env.mono_ms() + kAloneMs;
+  } else if (const auto row = shared_.rows.known(file->at);
+             row && where_to_look(file->at, *row, *file) != file->at.directory) {
+    co_await follow(file, /*has_lock=*/false);
   }
   co_return Unit{};
 }
@@ -255,7 +285,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
     shared_.stale_names.push_back(old);
     co_return Unit{};
   }
-  const auto moved = co_await find_moved(at.directory, file->entry.file_id);
+  const auto moved = co_await find_moved(where_to_look(at, **row, *file), file->entry.file_id);
   if (!moved || moved->at == at || !may()) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
   file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name

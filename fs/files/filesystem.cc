@@ -21,6 +21,9 @@ bool is_surely_allowed(const Entry& entry, const OpenFlags& flags, const Caller&
   return caller.uid == entry.uid && (entry.mode & wanted) == wanted;
 }
 
+/// The set-group-id bit gives no right while the group may not execute the file.
+std::uint32_t without_set_id(std::uint32_t mode) { return mode & ((mode & 010) != 0 ? ~06000U : ~04000U); }
+
 }  // namespace
 
 Filesystem::Filesystem(Client& client, Env& env, VolumeId volume) : shared_(client, env, volume) {}
@@ -45,6 +48,11 @@ void Filesystem::resume(const std::map<std::uint64_t, Place>& directories, std::
 Task<Result<Found>> Filesystem::lookup(std::uint64_t parent, std::string name, Caller caller) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
+  if (!shared_.promised.empty()) {
+    const RowId at{*directory, name};
+    auto kept = co_await links_.keep_promises(at);
+    if (!kept && kept.error().code != Errc::kNoSpace) co_return pass(std::move(kept));
+  }
   co_return co_await lookup_.lookup(*directory, std::move(name), caller);
 }
 
@@ -59,16 +67,14 @@ void Filesystem::told(const Attr& attr) {
 }
 
 Task<Result<Attr>> Filesystem::getattr(std::uint64_t node) {
-  if (const auto open = files_.find(node)) co_await loader_.catch_up(open);
+  if (const auto open = files_.find(node)) {
+    co_await loader_.catch_up(open);
+    if (is_body(open->at)) (void)co_await shared_.rows.row(open->at, Freshness::kRecent);  // for st_nlink
+  }
   if (const auto open = files_.find(node)) co_return attributes_.of(*open);
   auto inode = shared_.inode_of(node);
   if (!inode) co_return pass(std::move(inode));
-  if ((*inode)->directory()) {
-    const DirectoryId id = (*inode)->id;
-    auto state = co_await shared_.rows.directory(id, Freshness::kRecent);
-    if (!state) co_return pass(std::move(state));
-    co_return attributes_.of(node, *state);
-  }
+  if ((*inode)->directory()) co_return co_await attributes_.of_directory((*inode)->id, node);
   const RowId at = (*inode)->at;
   auto row = co_await shared_.rows.row(at, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
@@ -83,8 +89,10 @@ Task<Result<StoreUsage>> Filesystem::statfs() { co_return co_await shared_.clien
 
 void Filesystem::tick() {
   shared_.rows.tick();
+  locks_.tick();
   publisher_.tick();
   holder_.tick();
+  links_.tick();
   follower_.tick();
   // Markers of removals are forgotten after some minutes.
   const auto now_ms = shared_.env.mono_ms();
@@ -158,6 +166,7 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   Result<Unit> good = Unit{};
   if (file->entry.type != FileType::kRegular) good = fail(Errc::kInvalid, file->name + " is no regular file");
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
+  if (good) good = links_.open_by_name(*file, caller, flags.read && !flags.truncate).map([] { return Unit{}; });
   if (good && flags.read && !flags.truncate) loader_.remember_read(*file, caller);
   if (good && flags.truncate) good = co_await truncate(file, 0, 0, caller);
   if (!good) {
@@ -179,7 +188,8 @@ Task<Result<Bytes>> Filesystem::read(std::uint64_t handle, std::uint64_t offset,
   co_return co_await content->read(offset, size);
 }
 
-Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append) {
+Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
+                                            bool clears_set_id) {
   auto found = file_of_handle(handle);
   if (!found) co_return pass(std::move(found));
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
@@ -190,6 +200,7 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
   auto written = co_await write_in_memory(file, handle, offset, std::move(data), append);
+  if (clears_set_id) clear_set_id(*file);
   changed(handle);
   if (!written || !syncs_data_) co_return written;
   auto synced = co_await publisher_.publish(file, true);
@@ -202,6 +213,8 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   const Writing writing(file);
   const auto size = data.size();
   auto guard = co_await file->writing.lock();
+  const bool is_patch = !append && locks_.guards_part(file->node, offset, size);
+  if (is_patch || file->is_locked_whole()) file->writers.has_seen(handle);
   file->writers.change(handle, append);
   if (append && offset != file->content->size()) {
     offset = file->content->size();
@@ -209,14 +222,12 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   }
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
   if (!append) file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
+  if (is_patch) file->draft.patch(offset, size);
+  if (!is_patch) file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
   if (append && !file->unpublished()) file->draft.fits_at_the_end(offset);
   auto done = co_await file->content->write(offset, std::move(data));
   files_.count_written(*file);
-  if (done || file->content->dirty()) {  // a failed write may have changed it too
-    const auto now_ns = shared_.env.wall_ns();
-    file->touch(shared_.env.mono_ms(), now_ns);
-    file->entry.mtime_ns = now_ns;
-  }
+  if (done || file->content->dirty()) modified(*file);  // a failed write may have changed it too
   if (!done) co_return pass(std::move(done));
   guard.release();
   if (files_.written_bytes() > kMaxWrittenBytes) co_await publisher_.limit_written();
@@ -225,7 +236,9 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
 
 Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller) {
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
-  const bool is_unread = size == 0 && !file->being_changed() && !loader_.rebase(*file, caller);
+  const bool is_unread =
+      size == 0 && !file->being_changed() && !file->is_locked_whole() && !loader_.rebase(*file, caller);
+  if (file->is_locked_whole()) file->writers.has_seen(handle);
   const auto through = handles_.find(handle);
   const bool is_blind = through == handles_.end() || shared_.env.mono_ms() < through->second.blind_until_ms;
   const Use use(file);
@@ -233,19 +246,71 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
   const auto guard = co_await file->writing.lock();
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
   file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
+  file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
   file->writers.change(handle, /*appends=*/false);
   auto done = co_await file->content->truncate(size);
   files_.count_written(*file);
   if (!done) co_return pass(std::move(done));
   // While another handle keeps the file on its version, no program of this mount can look at a newer one.
   if (is_unread && is_blind && !file->writers.keep_base(handle)) file->draft.fits_anywhere();
-  const auto now_ns = shared_.env.wall_ns();
-  file->touch(shared_.env.mono_ms(), now_ns);
-  file->entry.mtime_ns = now_ns;
+  modified(*file);
+  if (caller.clears_set_id) clear_set_id(*file);
   co_return Unit{};
 }
 
+void Filesystem::modified(OpenFile& file) {
+  file.entry.mtime_ns = shared_.env.wall_ns();
+  file.touch(shared_.env.mono_ms(), file.entry.mtime_ns);
+  if (find_xattr(file.entry.xattrs, kCapability) == nullptr) return;
+  set_xattr(kCapability, {std::nullopt, shared_.client.next_hlc()}, &file.entry.xattrs);
+}
+
+void Filesystem::clear_set_id(OpenFile& file) {
+  if (without_set_id(file.entry.mode) == file.entry.mode) return;
+  file.entry.mode = without_set_id(file.entry.mode);
+  file.touch(shared_.env.mono_ms(), shared_.env.wall_ns());
+  follower_.drop_attributes(file.node);
+}
+
+Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, Caller caller) {
+  auto found = file_of_handle(handle);
+  if (!found) co_return pass(std::move(found));
+  const FilePtr file = *found;
+  const Use use(file);
+  co_await loader_.follow(file, /*has_lock=*/false);
+  Result<Unit> done = Unit{};
+  if (range.zeroes && range.from < file->size()) {
+    const Writing writing(file);
+    const auto guard = co_await file->writing.lock();
+    if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
+    file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
+    file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
+    file->writers.change(handle, /*appends=*/false);
+    done = co_await file->content->punch(range.from, range.to);
+    files_.count_written(*file);
+    modified(*file);
+  }
+  if (done && !range.keeps_size && range.to > file->size()) done = co_await truncate(file, range.to, handle, caller);
+  changed(handle);
+  if (done && syncs_data_) done = co_await publisher_.publish(file, true);
+  co_return done;
+}
+
+Task<Result<std::optional<std::uint64_t>>> Filesystem::seek(std::uint64_t handle, std::uint64_t from, bool data) {
+  auto file = file_of_handle(handle);
+  if (!file) co_return pass(std::move(file));
+  const auto guard = co_await (*file)->writing.lock();
+  const auto content = (*file)->content;
+  if (from >= content->size()) co_return std::nullopt;
+  auto at = co_await content->seek(from, data);
+  if (!at) co_return pass(std::move(at));
+  co_return data&&* at == content->size() ? std::nullopt : std::optional(*at);
+}
+
 Task<Result<Unit>> Filesystem::change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller) {
+  if (const auto mode = without_set_id(file->entry.mode); caller.clears_set_id && mode != file->entry.mode) {
+    change.mode = change.mode.value_or(mode);
+  }
   if (!change.size && file->attached() && !file->being_changed() && file->writers.keep_base()) {
     auto is_done = co_await publisher_.change_newer(file, change);
     if (!is_done) co_return pass(std::move(is_done));
@@ -312,7 +377,9 @@ Task<Result<Unit>> Filesystem::flush(std::uint64_t handle) {
     co_return Unit{};
   }
   const Use use(file);
-  auto done = co_await publisher_.publish(file, false);
+  // A shell closes a copy of the descriptor of its lock file before flock(1) runs.
+  auto done = co_await coherence_.claim_name(file, /*for_lock=*/false);
+  if (done && file->unpublished()) done = co_await publisher_.publish(file, false);
   if (auto lost = take_loss(handle)) co_return tl::unexpected<Error>(*lost);
   co_return done;
 }
@@ -330,6 +397,9 @@ Task<Result<Unit>> Filesystem::fsync(std::uint64_t handle) {
 Task<Result<Unit>> Filesystem::fsync_directory(std::uint64_t node) {
   auto directory = shared_.directory_of(node);
   if (!directory) co_return pass(std::move(directory));
+  const RowId all{*directory, ""};
+  auto kept = co_await links_.keep_promises(all);
+  if (!kept) co_return kept;
   // New files that no program has closed yet have no row.
   std::vector<Task<Result<Unit>>> tasks;
   for (const auto& file : files_.created_in(*directory)) tasks.push_back(publisher_.publish(file, false));
@@ -363,8 +433,12 @@ Task<Result<Found>> Filesystem::mkdir(std::uint64_t parent, std::string name, st
 }
 
 Task<Result<Found>> Filesystem::mknod(std::uint64_t parent, std::string name, FileType type, std::uint32_t mode,
-                                      Caller caller) {
+                                      Caller caller, std::uint64_t device) {
   Entry entry;
+  if (type == FileType::kCharacterDevice || type == FileType::kBlockDevice) {
+    if (auto good = shared_.check_level(Errc::kNotPermitted, "device files"); !good) co_return pass(std::move(good));
+    entry.device = device;
+  }
   entry.type = type;
   entry.mode = mode;
   co_return co_await names_.make(parent, std::move(name), std::move(entry), caller);
@@ -378,6 +452,50 @@ Task<Result<Found>> Filesystem::symlink(std::uint64_t parent, std::string name, 
   entry.size = target.size();
   entry.content = std::move(target);
   co_return co_await names_.make(parent, std::move(name), std::move(entry), caller);
+}
+
+Task<Result<Found>> Filesystem::link(std::uint64_t node, std::uint64_t parent, std::string name, Caller caller) {
+  auto directory = shared_.directory_of(parent);
+  if (!directory) co_return pass(std::move(directory));
+  RowId to{*directory, std::move(name)};
+  co_return co_await links_.link(node, std::move(to), caller);
+}
+
+Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name, Caller caller) {
+  auto directory = shared_.directory_of(parent);
+  if (!directory) co_return pass(std::move(directory));
+  RowId at{*directory, std::move(name)};
+  co_return co_await links_.unlink(std::move(at), caller);
+}
+
+Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name) {
+  auto directory = shared_.directory_of(parent);
+  if (!directory) co_return pass(std::move(directory));
+  co_return co_await names_.remove(*directory, std::move(name), /*is_directory=*/true);
+}
+
+Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
+                                      RenameFlags flags, Caller caller) {
+  auto from_directory = shared_.directory_of(from);
+  if (!from_directory) co_return pass(std::move(from_directory));
+  auto to_directory = shared_.directory_of(to);
+  if (!to_directory) co_return pass(std::move(to_directory));
+  RowId source{*from_directory, std::move(name)}, target{*to_directory, std::move(new_name)};
+  co_return co_await links_.rename(std::move(source), std::move(target), flags, caller);
+}
+
+Task<Result<std::vector<Listed>>> Filesystem::readdir(std::uint64_t handle, std::uint64_t cookie, std::size_t size,
+                                                      bool with_attributes) {
+  const RowId all{listings_.directory_of(handle), ""};
+  auto kept = co_await links_.keep_promises(all);
+  if (!kept && kept.error().code != Errc::kNoSpace) co_return pass(std::move(kept));
+  co_return co_await listings_.read(handle, cookie, size, with_attributes);
+}
+
+Task<Result<Unit>> Filesystem::publish_all() {
+  const Moment any_time{std::numeric_limits<std::int64_t>::max()};
+  co_await links_.settle(any_time);
+  co_return co_await publisher_.publish_all();
 }
 
 /// Opens a file that the kernel has not looked up.
@@ -413,25 +531,25 @@ Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name,
     }
     if (flags.exclusive || made.error().code != Errc::kExists) co_return pass(std::move(made));
   }
-  auto located = co_await lookup_.locate(in, name, Freshness::kAtOpen, caller.thread);
+  Entry entry;
+  entry.mode = mode;
+  auto given = co_await names_.give_rights(in, caller, &entry);
+  if (!given) co_return pass(std::move(given));
+  auto located = co_await lookup_.resolve(in, name, Freshness::kAtOpen, caller.thread);
   if (!located) co_return pass(std::move(located));
   if (located->exists()) {
     if (flags.exclusive) co_return fail(Errc::kExists, name + " exists");
     if (located->type() == FileType::kDirectory) co_return fail(Errc::kIsDirectory, name + " is a directory");
     // The kernel found no such name, so it has checked no permission. It does when it looks again.
-    const auto& entry = located->file ? located->file->entry : located->shown->entry;
-    if (!is_surely_allowed(entry, flags, caller)) co_return fail(Errc::kNotFound, name + " has been made meanwhile");
+    const auto& other = located->file ? located->file->entry : located->shown->entry;
+    if (!is_surely_allowed(other, flags, caller)) co_return fail(Errc::kNotFound, name + " has been made meanwhile");
     auto there = co_await lookup_.found(name, std::move(*located));
     if (!there) co_return pass(std::move(there));
     co_return co_await open_found(*there, flags, caller);
   }
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
-  Entry entry;
-  entry.mode = mode;
-  entry.uid = caller.uid;
-  entry.gid = names_.group_for(in, caller, nullptr);
   entry.mtime_ns = shared_.env.wall_ns();
-  entry.file_id = file_id(shared_.client.next_event());
+  entry.file_id = file_id(shared_.client.next_event(), in);
   const RowId at{in, name};
   const auto file = files_.add(numbers_.number_for_new(at, entry.file_id), at);
   file->name = name;

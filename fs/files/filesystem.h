@@ -3,7 +3,7 @@
 //
 // This class has the calls and the handles of open files. The other files of this folder have a part of the work each:
 //   lookup, attributes, listings      what is there
-//   name_changes, renames             making, removing and moving names
+//   name_changes, renames, links      making, removing and moving names
 //   open_files, file_loader, writers  which files are open, and which version each stands on
 //   publisher, block_holder           how what was written reaches the ring, and stays there
 //   inode_table, node_numbers         inode numbers
@@ -35,7 +35,10 @@
 #include "fs/files/calls.h"
 #include "fs/files/file_loader.h"
 #include "fs/files/follower.h"
+#include "fs/files/links.h"
 #include "fs/files/listings.h"
+#include "fs/files/local_folders.h"
+#include "fs/files/locks.h"
 #include "fs/files/lookup.h"
 #include "fs/files/name_changes.h"
 #include "fs/files/node_numbers.h"
@@ -77,19 +80,16 @@ class Filesystem {
   /// Notes that the kernel has `attr`. Call it once the answer is out, before anything else.
   void told(const Attr& attr);
   Task<Result<Found>> mkdir(std::uint64_t parent, std::string name, std::uint32_t mode, Caller caller);
-  /// Makes a regular file, a fifo or a socket. The caller refuses devices with kNotPermitted.
-  Task<Result<Found>> mknod(std::uint64_t parent, std::string name, FileType type, std::uint32_t mode, Caller caller);
+  /// Makes a regular file, a fifo, a socket or a device file. The last fails with kNotPermitted below format level 2.
+  Task<Result<Found>> mknod(std::uint64_t parent, std::string name, FileType type, std::uint32_t mode, Caller caller,
+                            std::uint64_t device = 0);
   Task<Result<Found>> symlink(std::uint64_t parent, std::string name, std::string target, Caller caller);
-  Task<Result<Unit>> unlink(std::uint64_t parent, std::string name) {
-    return names_.remove(parent, std::move(name), /*is_directory=*/false);
-  }
-  Task<Result<Unit>> rmdir(std::uint64_t parent, std::string name) {
-    return names_.remove(parent, std::move(name), /*is_directory=*/true);
-  }
+  /// See Links for these four.
+  Task<Result<Found>> link(std::uint64_t node, std::uint64_t parent, std::string name, Caller caller);
+  Task<Result<Unit>> unlink(std::uint64_t parent, std::string name, Caller caller = {});
+  Task<Result<Unit>> rmdir(std::uint64_t parent, std::string name);
   Task<Result<Unit>> rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
-                            RenameFlags flags, Caller caller) {
-    return renames_.rename(from, std::move(name), to, std::move(new_name), flags, caller);
-  }
+                            RenameFlags flags, Caller caller);
   /// Makes a file and opens it, or opens the one that has the name by now. This mount sees a new file at once, other
   /// mounts once it is published. Fails with kNotFound when the kernel must check whether `caller` may open the file.
   Task<Result<Created>> create(std::uint64_t parent, std::string name, std::uint32_t mode, OpenFlags flags,
@@ -103,29 +103,42 @@ class Filesystem {
   Task<Result<Opened>> open(std::uint64_t node, OpenFlags flags, Caller caller);
   Task<Result<Bytes>> read(std::uint64_t handle, std::uint64_t offset, std::size_t size);
   /// With `append`, writes at the end and ignores `offset`. Returns the number of bytes written: always all.
-  Task<Result<std::size_t>> write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append);
+  Task<Result<std::size_t>> write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
+                                  bool clears_set_id = false);
+  /// fallocate(2). It reserves no space.
+  Task<Result<Unit>> allocate(std::uint64_t handle, Allocation range, Caller caller);
+  /// SEEK_DATA, or else SEEK_HOLE. Returns nullopt if there is none from `from` on.
+  Task<Result<std::optional<std::uint64_t>>> seek(std::uint64_t handle, std::uint64_t from, bool data);
   Task<Result<Unit>> flush(std::uint64_t handle);
   Task<Result<Unit>> fsync(std::uint64_t handle);
   /// Returns once the current rows of the directory are on disk at W.
   Task<Result<Unit>> fsync_directory(std::uint64_t node);
   /// Closes a handle. Publishing continues in the background.
   void release(std::uint64_t handle);
+  Locks& locks() { return locks_; }
+
+  // --- extended attributes, with the ACLs (xattr_calls.cc) ---
+  /// Returns nullopt if there is no such attribute.
+  Task<Result<std::optional<Bytes>>> getxattr(std::uint64_t node, std::string name);
+  Task<Result<std::vector<std::string>>> listxattr(std::uint64_t node);
+  /// Returns false if the attribute must be there, and is not. Fails with kExists if it must be new; with kNoSpace; and
+  /// with kUnsupported for an unknown name space and below format level 2.
+  Task<Result<bool>> setxattr(std::uint64_t node, XattrChange change, Caller caller);
 
   // --- directories ---
   Result<std::uint64_t> opendir(std::uint64_t node) { return listings_.open(node); }
   /// See Listings::read.
   Task<Result<std::vector<Listed>>> readdir(std::uint64_t handle, std::uint64_t cookie, std::size_t size,
-                                            bool with_attributes) {
-    return listings_.read(handle, cookie, size, with_attributes);
-  }
+                                            bool with_attributes);
   void releasedir(std::uint64_t handle) { listings_.close(handle); }
+  LocalFolders& local_folders() { return local_folders_; }
 
   // --- the whole ---
   Task<Result<StoreUsage>> statfs();
   /// Publishes old changes and drops stale state. Call it several times a second.
   void tick();
   /// See Publisher::publish_all.
-  Task<Result<Unit>> publish_all() { return publisher_.publish_all(); }
+  Task<Result<Unit>> publish_all();
   /// Bytes of all files that are written and not sent; about kMaxWrittenBytes at most.
   std::size_t written_bytes() const { return files_.written_bytes(); }
   /// Names of files that have unpublished changes, for the log.
@@ -156,6 +169,11 @@ class Filesystem {
   void changed(std::uint64_t handle);
   /// Returns the error of changes that were given up, if the program of `handle` made some and was not told yet.
   std::optional<Error> take_loss(std::uint64_t handle);
+  struct Extended;
+  Task<Result<Extended>> extended(std::uint64_t node);
+  /// Notes that the content of `file` has changed.
+  void modified(OpenFile& file);
+  void clear_set_id(OpenFile& file);
   Opened open_handle(const FilePtr& file, const OpenFlags& flags);
   void handle_used(std::uint64_t handle, const OpenFile& file);
   /// `handle` is 0 if the truncation does not come through one.
@@ -175,9 +193,13 @@ class Filesystem {
   Lookup lookup_{shared_, files_, numbers_, loader_, attributes_};
   NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_};
   Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_};
+  Links links_{shared_, files_, lookup_, names_, renames_};
   Listings listings_{shared_, files_, numbers_, lookup_};
+  LocalFolders local_folders_{shared_, lookup_, attributes_};
   Follower follower_{shared_, numbers_};
   std::unordered_map<std::uint64_t, Handle> handles_;
+  Coherence coherence_{shared_, files_, numbers_, loader_, publisher_};
+  Locks locks_{shared_, coherence_, [this](std::uint64_t handle) { return file_of_handle(handle); }};
   std::uint64_t next_handle_ = 1;
   std::int64_t next_follow_ms_ = 0;                // see FileLoader::follow
   bool syncs_names_ = false, syncs_data_ = false;  // see sync_all()

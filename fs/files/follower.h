@@ -22,6 +22,10 @@ class Follower {
   void tell(KernelCache* kernel) { kernel_ = kernel; }
   /// The kernel may keep names that a process gave it which has died since.
   void resumed() { is_resumed_ = true; }
+  /// Makes the kernel ask for the attributes of `node` again.
+  void drop_attributes(std::uint64_t node) {
+    if (kernel_ != nullptr) kernel_->drop_attributes(node);
+  }
   /// Begins to follow if that is possible. Call it several times a second.
   void tick();
 

@@ -38,6 +38,13 @@ std::vector<Facts> facts_behind(const Row& row, const Shown& shown) {
   return out;
 }
 
+/// Whether the version with `facts`, which is behind `shown`, has the bytes that the name shows.
+bool has_bytes_of(const Facts& facts, const Row& row, const Shown& shown) {
+  if (facts.self.event == shown.version.event) return true;
+  const auto entry = decode_entry(std::ranges::find(row.versions, facts.self.event, &Version::event)->value);
+  return entry && has_same_content(*entry, shown.entry);
+}
+
 int sureness(const Standing& standing, const RowState& state, const Shown& shown, const std::vector<Facts>& behind) {
   if (shown.entry.type == FileType::kDirectory) return 0;
   const bool same_file = standing.file == shown.entry.file_id;
@@ -45,6 +52,8 @@ int sureness(const Standing& standing, const RowState& state, const Shown& shown
   const bool may_guess = shown.plain || standing.name == shown.name;
   int out = same_file && may_guess ? kSameFile : 0;
   for (const auto& facts : behind) {
+    // A change of attributes alone stands behind any one of the edits that have replaced its bytes.
+    if (!may_guess && !has_bytes_of(facts, state.row, shown)) continue;
     if (facts.self.event == standing.event || facts.self.event == standing.pending) out = kSameEvent;
     if (out >= kDescends || !same_file) continue;
     const auto& recent = facts.recent;

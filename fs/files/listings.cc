@@ -34,7 +34,7 @@ Result<std::uint64_t> Listings::open(std::uint64_t node) {
 }
 
 /// Fills the handle's page with the names of `page` and of files that have no row yet, and numbers them.
-void Listings::number_page(Handle& handle, const DirectoryPage& page, std::uint64_t from) {
+void Listings::number_page(Handle& handle, const DirectoryPage& page, const Bodies& bodies, std::uint64_t from) {
   auto rows = page.rows;
   handle.next = page.next;
   handle.at_end = page.complete;
@@ -57,7 +57,11 @@ void Listings::number_page(Handle& handle, const DirectoryPage& page, std::uint6
     const auto own = files_.named(at, name);
     for (const auto& shown : row->view.names) {
       if (shown.plain && own && own->created()) continue;
-      names.push_back(Name{shown.name, name_hash(name), at, row, shown.name, 0});
+      const auto body = shown.entry.body && bodies.contains(*shown.entry.body) ? bodies.at(*shown.entry.body) : nullptr;
+      names.push_back(Name{shown.name, name_hash(name), at, row, shown.name, 0, body});
+      for (std::size_t i = 1; body && shown.plain && i < body->view.names.size(); ++i) {
+        names.push_back(Name{linked_name(body->view.names[i], name), name_hash(name), at, row, shown.name, 0, body, i});
+      }
     }
   }
   const auto lowest = from & ~kOrdinalMask;
@@ -66,8 +70,9 @@ void Listings::number_page(Handle& handle, const DirectoryPage& page, std::uint6
     if (hash < lowest || hash > handle.page_to) continue;
     names.push_back(Name{file->name, hash, file->at, nullptr, file->name, file->node});
   }
+  // A link comes before its siblings. So `rm -r` takes only the name, and leaves the conflict to the other names.
   std::sort(names.begin(), names.end(), [](const Name& a, const Name& b) {
-    return std::tie(a.cookie, a.at.name, a.name) < std::tie(b.cookie, b.at.name, b.name);
+    return std::tie(a.cookie, a.at.name, a.index, a.name) < std::tie(b.cookie, b.at.name, b.index, b.name);
   });
   std::uint64_t hash = 0;
   std::uint64_t ordinal = 0;
@@ -78,6 +83,29 @@ void Listings::number_page(Handle& handle, const DirectoryPage& page, std::uint6
     name.cookie |= ordinal;
     handle.page.push_back(std::move(name));
   }
+}
+
+/// Returns the rows of the linked files of `page`, as far as they can be had.
+Task<Listings::Bodies> Listings::fetch_bodies(const DirectoryPage* page) {
+  constexpr std::size_t kAtOnce = 64;
+  Bodies out;
+  for (const auto& [name, row] : page->rows) {
+    for (const auto& shown : row->view.names) {
+      if (shown.entry.body) out.emplace(*shown.entry.body, nullptr);
+    }
+  }
+  for (auto next = out.begin(); next != out.end();) {
+    std::vector<Task<Result<RowPtr>>> gets;
+    for (auto it = next; it != out.end() && gets.size() < kAtOnce; ++it) {
+      gets.push_back(shared_.rows.row({it->first, kBodyName}, Freshness::kRecent));
+    }
+    const auto rows = co_await when_all(std::move(gets));
+    for (const auto& row : rows) {
+      if (row && !(*row)->view.names.empty()) next->second = *row;
+      ++next;
+    }
+  }
+  co_return out;
 }
 
 Task<Result<Unit>> Listings::fill_page(std::uint64_t number, std::uint64_t cookie) {
@@ -99,10 +127,11 @@ Task<Result<Unit>> Listings::fill_page(std::uint64_t number, std::uint64_t cooki
   auto page = co_await shared_.rows.list(directory, from, began);
   if (!page) co_return pass(std::move(page));
   co_await add_published(std::move(created), std::move(from), &*page);
+  const auto bodies = co_await fetch_bodies(&*page);
   it = handles_.find(number);
   if (it == handles_.end()) co_return fail(Errc::kIo, kNoHandle);
   it->second.began = began;
-  number_page(it->second, *page, cookie <= kDotDotCookie ? 0 : cookie);
+  number_page(it->second, *page, bodies, cookie <= kDotDotCookie ? 0 : cookie);
   co_return Unit{};
 }
 
@@ -130,12 +159,12 @@ Task<Result<Found>> Listings::listed(DirectoryId directory, Name pending) {
   if (pending.row) {
     // The page may be old when the program asks for more. Show what this mount has changed since.
     if (auto now = shared_.rows.known(pending.at)) located.row = std::move(now);
-    located.shown = located.row->view.find(pending.shown);
+    located.shown = located.row->view.find(pending.name);
   } else if (const auto open = files_.find(pending.only_here); open && open->created()) {
     located.file = open;
   }
   if (!located.exists()) {  // put, or made anew, since the page was read
-    auto now = co_await lookup_.locate(directory, pending.name, Freshness::kRecent);
+    auto now = co_await lookup_.resolve(directory, pending.name, Freshness::kRecent);
     if (!now) co_return pass(std::move(now));
     located = std::move(*now);
   }
@@ -148,7 +177,7 @@ Task<std::optional<Listed>> Listings::describe(DirectoryId directory, Name name,
   Listed out{name.name, name.cookie, 0, FileType::kRegular, std::nullopt};
   if (with_attributes) {
     auto found = co_await listed(directory, name);
-    if (!found && found.error().code == Errc::kNotFound) co_return std::nullopt;
+    if (found ? found->attr.node == 0 : found.error().code == Errc::kNotFound) co_return std::nullopt;
     if (found) out.found = std::move(*found);
   }
   // If a directory's own row cannot be fetched, its name is listed all the same. A program that looks at the
@@ -158,7 +187,8 @@ Task<std::optional<Listed>> Listings::describe(DirectoryId directory, Name name,
     out.type = out.found->attr.type;
   } else if (name.row) {
     const auto* shown = name.row->view.find(name.shown);
-    out.node = numbers_.node_for(name.at, *name.row, *shown);
+    out.node = name.body ? numbers_.node_for(body_of(shown->entry), *name.body, name.body->view.names[name.index])
+                         : numbers_.node_for(name.at, *name.row, *shown);
     out.type = shown->entry.type;
   } else {
     out.node = name.only_here;

@@ -29,6 +29,10 @@ class Listings {
   /// are "." and "..". `with_attributes` is for the kernel's READDIRPLUS.
   Task<Result<std::vector<Listed>>> read(std::uint64_t handle, std::uint64_t cookie, std::size_t size,
                                          bool with_attributes);
+  /// Returns the directory of `handle`; all zero if there is no such handle.
+  DirectoryId directory_of(std::uint64_t handle) const {
+    return handles_.contains(handle) ? handles_.at(handle).directory : DirectoryId{};
+  }
   void close(std::uint64_t handle) { handles_.erase(handle); }
 
  private:
@@ -40,6 +44,8 @@ class Listings {
     RowPtr row;         // null: the file has no row yet, only this mount knows it
     std::string shown;  // its name in row->view
     std::uint64_t only_here = 0;
+    RowPtr body;            // of a pointer, unless it has not arrived
+    std::size_t index = 0;  // among the names of `body`
   };
   struct Handle {
     std::uint64_t node = 0;
@@ -52,9 +58,11 @@ class Listings {
     Moment began;  // the pass over the directory
   };
 
+  using Bodies = std::map<DirectoryId, RowPtr>;
+  Task<Bodies> fetch_bodies(const DirectoryPage* page);
   Task<Result<Unit>> fill_page(std::uint64_t handle, std::uint64_t cookie);
   Task<Unit> add_published(std::vector<RowId> created, Bytes from, DirectoryPage* page);
-  void number_page(Handle& handle, const DirectoryPage& page, std::uint64_t from);
+  void number_page(Handle& handle, const DirectoryPage& page, const Bodies& bodies, std::uint64_t from);
   Task<Result<Found>> listed(DirectoryId directory, Name name);
   Task<std::optional<Listed>> describe(DirectoryId directory, Name name, bool with_attributes);
   Task<Unit> fetch_directories(std::vector<Name> names);

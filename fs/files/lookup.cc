@@ -10,6 +10,8 @@
 namespace kinfs::fs {
 namespace {
 
+constexpr std::int64_t kAwaitedNs = 3600'000'000'000;  // then a pointer without a body is shown, so that rm(1) works
+
 template <class T>
 Task<Unit> done_anyhow(Task<T> task) {
   (void)co_await task;
@@ -24,6 +26,13 @@ std::vector<RowId> rows_of(const RowId& at) {
   std::vector<RowId> out{at};
   if (const auto sibling = parse_sibling_name(at.name)) out.push_back({at.directory, sibling->plain_name});
   return out;
+}
+
+/// Returns the version of `body` that has `name` beside the name `pointer`; null if there is none.
+const Shown* find_linked(const RowState& body, std::string_view pointer, std::string_view name) {
+  const auto& names = body.view.names;
+  const auto it = std::ranges::find_if(names, [&](const Shown& one) { return linked_name(one, pointer) == name; });
+  return it == names.end() ? nullptr : &*it;
 }
 
 }  // namespace
@@ -66,6 +75,55 @@ Task<Result<Located>> Lookup::locate(DirectoryId directory, std::string name, Fr
   co_return out;
 }
 
+/// Returns the name beside which `name` would stand if it were the sibling of a linked file.
+Task<Result<Located>> Lookup::pointer_beside(DirectoryId directory, std::string name, Freshness fresh) {
+  const auto sibling = parse_sibling_name(name);
+  if (!sibling->may_be_cut) co_return co_await locate(directory, sibling->plain_name, fresh);
+  Bytes from;
+  do {
+    auto page = co_await shared_.rows.scan(directory, from, Moment{});
+    if (!page) co_return pass(std::move(page));
+    for (const auto& [plain, row] : page->rows) {
+      const auto* pointer = row->view.plain();
+      if (pointer == nullptr || !pointer->entry.body) continue;
+      const auto at = body_of(pointer->entry);
+      const auto body = co_await shared_.rows.row(at, fresh);
+      if (body && find_linked(**body, plain, name) != nullptr) co_return Located{{directory, plain}, row, pointer};
+    }
+    from = std::move(page->next);
+  } while (!from.empty());
+  co_return Located{};
+}
+
+Task<Result<Located>> Lookup::resolve(DirectoryId directory, std::string name, Freshness fresh, std::uint32_t thread) {
+  auto own = co_await locate(directory, name, fresh, thread);
+  if (!own || (own->shown != nullptr ? !own->shown->entry.body : own->exists() || !parse_sibling_name(name)))
+    co_return own;
+  auto pointer = own;
+  if (!own->exists()) pointer = co_await pointer_beside(directory, name, Freshness::kRecent);
+  if (!pointer) co_return pointer;
+  if (pointer->shown == nullptr || !pointer->shown->entry.body) co_return own;
+  Located out{.at = body_of(pointer->shown->entry)};
+  auto body = co_await shared_.rows.row(out.at, fresh, thread);
+  if (!body) co_return pass(std::move(body));
+  out.row = *body;
+  if (out.row->view.has_link(pointer->shown->entry.file_id)) out.link = pointer->shown->entry.file_id;
+  // One of the two rows is out of date.
+  if (!out.link && fresh != Freshness::kNow) co_return co_await resolve(directory, name, Freshness::kNow, thread);
+  out.shown = find_linked(*out.row, pointer->shown->name, name);
+  if (out.shown == nullptr && (!own->exists() || shared_.env.wall_ns() - own->shown->version.time_ns > kAwaitedNs))
+    co_return own;
+  if (out.shown == nullptr) co_return fail(Errc::kUnavailable, name + " is a hard link to a file that has not arrived");
+  // Another host may have linked a file that has a number here. It keeps that number.
+  const auto node = node_id(out.shown->entry.file_id, nullptr);
+  if (const auto* inode = shared_.inodes.find(node); inode != nullptr && inode->bound && !is_body(inode->at)) {
+    (void)co_await shared_.rows.row(inode->at, Freshness::kNow);
+    if (const auto open = files_.find(node)) co_await loader_.follow(open, /*has_lock=*/false);
+  }
+  out.file = files_.find_at(numbers_.node_for(out.at, *out.row, *out.shown), out.at);
+  co_return out;
+}
+
 Task<Result<Located>> Lookup::locate_told(DirectoryId directory, std::string name) {
   auto out = co_await locate(directory, name, Freshness::kRecent);
   if (!out || out->shown == nullptr) co_return out;
@@ -100,6 +158,11 @@ Task<Result<Located>> Lookup::locate_cut(DirectoryId directory, std::string name
 }
 
 Task<Result<Found>> Lookup::found(std::string name, Located located) {
+  if (located.shown != nullptr && located.shown->entry.body) {
+    auto body = co_await resolve(located.at.directory, name, Freshness::kRecent);
+    if (!body) co_return pass(std::move(body));
+    located = std::move(*body);
+  }
   Found out;
   if (!located.exists()) {
     for (const auto& row : rows_of({located.at.directory, name})) shared_.inodes.told_absent(row, name);
@@ -113,6 +176,7 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
     shared_.inodes.remember(file.node, place).attributes = told_of(out.attr);
     co_return out;
   }
+  if (is_body(located.at)) name = located.shown->name;
   std::optional<DirectoryState> state;
   if (located.shown->entry.type == FileType::kDirectory) {
     // This release does not know what it may do in there.
@@ -133,7 +197,8 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
     shared_.stale_names.push_back(shared_.name_of(*inode));
   }
   auto& inode = shared_.inodes.remember(node, Place{entry.type, id, located.at, name, located.shown->version.event});
-  out.valid_ms = attributes_.valid_ms(located.row.get());
+  // No table knows the names of a linked file, so the kernel could not be told to drop them.
+  out.valid_ms = is_body(located.at) || entry.body ? 0 : attributes_.valid_ms(located.row.get());
   if (state) {
     // The kernel cannot be told to ask for this name again: it would unmount what is mounted below.
     out.valid_ms = std::min<std::uint32_t>(out.valid_ms, FreshnessRules::kKernelMs);
@@ -176,7 +241,7 @@ Task<Result<Found>> Lookup::ask(DirectoryId directory, std::string name, Caller 
   const auto began_us = shared_.env.mono_us();
   const RowId at{directory, name};
   co_await fetch_both(at);
-  auto located = co_await locate(directory, name, Freshness::kRecent, caller.thread);
+  auto located = co_await resolve(directory, name, Freshness::kRecent, caller.thread);
   // Close-to-open also holds for new files, so an absent name is fetched anew each time. The create that often
   // follows uses this answer. So do programs that ask several times in a row, as git does for each object.
   const auto has_just_asked = [&](const RowState& row) {
@@ -185,17 +250,21 @@ Task<Result<Found>> Lookup::ask(DirectoryId directory, std::string name, Caller 
            shared_.rows.fresh().is_still_absent(row.looked_up_us);
   };
   if (located && !located->exists() && located->row->asked_us < began_us && !has_just_asked(*located->row)) {
-    located = co_await locate(directory, name, Freshness::kNow, caller.thread);
+    located = co_await resolve(directory, name, Freshness::kNow, caller.thread);
   }
   if (located && located->shown != nullptr && located->row->asked_us < began_us && is_known_elsewhere(*located)) {
-    located = co_await locate(directory, name, Freshness::kNow, caller.thread);
+    located = co_await resolve(directory, name, Freshness::kNow, caller.thread);
   }
   if (!located) co_return pass(std::move(located));
   if (located->row && located->row->asked_us >= began_us) {
     located->row->looked_up_by = caller.thread;
     located->row->looked_up_us = shared_.env.mono_us();
   }
-  co_return co_await found(name, std::move(*located));
+  const auto link = located->link;
+  auto out = co_await found(name, std::move(*located));
+  if (auto* inode = out && link ? shared_.inodes.find(out->attr.node) : nullptr)
+    inode->reached_by = {caller.thread, *link};
+  co_return out;
 }
 
 std::optional<Found> Lookup::remembered(const RowId& at) {
@@ -217,7 +286,6 @@ std::optional<Found> Lookup::remembered(const RowId& at) {
     const auto& [mode, uid, gid, size, mtime_ns] = inode->attributes;
     out.attr = {.node = node, .type = inode->type, .mode = mode, .uid = uid, .gid = gid, .size = size};
     out.attr.mtime_ns = out.attr.ctime_ns = out.attr.atime_ns = mtime_ns;
-    if (inode->directory()) out.attr.links = 2;
   }
   out.attr.valid_ms = 0;
   return out;

@@ -21,6 +21,7 @@ struct Located {
   RowPtr row;
   const Shown* shown = nullptr;  // of `row`; null: absent, or only here
   FilePtr file;                  // the open file that lives at this name, if any
+  std::optional<FileId> link;    // by which the name leads to the row of a linked file
   bool exists() const { return shown != nullptr || file != nullptr; }
   /// Whether this mount shows an older version than `shown`: see OpenFile::stays_behind.
   bool is_unseen() const { return shown != nullptr && file != nullptr && file->stays_behind(*shown); }
@@ -39,6 +40,9 @@ class Lookup {
   Task<Result<Found>> lookup(DirectoryId directory, std::string name, Caller caller);
   /// Resolves a name. `thread`: see RowClient::row. Fails with kNameTooLong.
   Task<Result<Located>> locate(DirectoryId directory, std::string name, Freshness fresh, std::uint32_t thread = 0);
+  /// Does the same, and goes on from a pointer to its body (fs/format/links.h). It also finds the siblings of linked
+  /// files. Fails with kUnavailable if the body has not arrived; after an hour, returns the pointer instead.
+  Task<Result<Located>> resolve(DirectoryId directory, std::string name, Freshness fresh, std::uint32_t thread = 0);
   /// Resolves a name that is to be removed or moved. `name` means the version that the kernel got last, which the
   /// program has seen, and not a version that has taken the name since.
   Task<Result<Located>> locate_told(DirectoryId directory, std::string name);
@@ -50,6 +54,7 @@ class Lookup {
   bool is_known_elsewhere(const Located& located) const;
   std::optional<Found> remembered(const RowId& at);
   Task<Result<Located>> locate_cut(DirectoryId directory, std::string name);
+  Task<Result<Located>> pointer_beside(DirectoryId directory, std::string name, Freshness fresh);
   Task<Unit> fetch_both(RowId at);
 
   Shared& shared_;

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "fs/files/local_folders.h"
+#include "fs/format/acl.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 
@@ -16,29 +18,44 @@ constexpr std::uint32_t kSetGroup = 02000;
 
 }  // namespace
 
-std::uint32_t NameChanges::group_for(const DirectoryId& directory, const Caller& caller, std::uint32_t* mode) const {
+Task<Result<Unit>> NameChanges::give_rights(DirectoryId directory, Caller caller, Entry* entry) {
   // The known state is fresh enough: the kernel has just checked permissions with it.
-  const auto* state = shared_.rows.known(directory);
-  if (state == nullptr || (state->attributes.mode & kSetGroup) == 0) return caller.gid;
-  if (mode != nullptr) *mode |= kSetGroup;
-  return state->attributes.gid;
+  while (shared_.rows.known(directory) == nullptr) {
+    auto state = co_await shared_.rows.directory(directory, Freshness::kRecent);
+    if (!state) co_return pass(std::move(state));
+  }
+  const auto& parent = shared_.rows.known(directory)->attributes;
+  entry->uid = caller.uid;
+  entry->gid = (parent.mode & kSetGroup) != 0 ? parent.gid : caller.gid;
+  if (entry->type == FileType::kSymlink) co_return Unit{};
+  const auto* default_acl = find_xattr(parent.xattrs, kDefaultAcl);
+  auto rights = inherit(default_acl, entry->mode, caller.umask);
+  entry->mode = rights.mode;
+  entry->acl = std::move(rights.acl);
+  if (entry->type != FileType::kDirectory) co_return Unit{};
+  entry->mode |= parent.mode & kSetGroup;
+  if (default_acl != nullptr) entry->xattrs[kDefaultAcl] = parent.xattrs.at(kDefaultAcl);
+  co_return Unit{};
 }
 
 Task<Result<Found>> NameChanges::make(std::uint64_t parent, std::string name, Entry entry, Caller caller) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
-  const DirectoryId in = *directory;
-  RowId at{in, name};
-  const auto lock = co_await shared_.rows.lock(at);
-  entry.uid = caller.uid;
-  entry.gid = group_for(in, caller, nullptr);
+  auto given = co_await give_rights(*directory, caller, &entry);
+  if (!given) co_return pass(std::move(given));
   entry.mtime_ns = shared_.env.wall_ns();
-  entry.file_id = file_id(shared_.client.next_event());
+  entry.file_id = file_id(shared_.client.next_event(), *directory);
+  RowId at{*directory, std::move(name)};
+  co_return co_await put_name(std::move(at), std::move(entry), caller);
+}
+
+Task<Result<Found>> NameChanges::put_name(RowId at, Entry entry, Caller caller) {
+  const auto lock = co_await shared_.rows.lock(at);
   for (;;) {
-    auto located = co_await lookup_.locate(in, name, Freshness::kAtOpen, caller.thread);
+    auto located = co_await lookup_.locate(at.directory, at.name, Freshness::kAtOpen, caller.thread);
     if (!located) co_return pass(std::move(located));
-    if (located->exists()) co_return fail(Errc::kExists, name + " exists");
-    auto making = entry.type == FileType::kDirectory ? make_directory(std::move(*located), entry.mode, caller)
+    if (located->exists()) co_return fail(Errc::kExists, at.name + " exists");
+    auto making = entry.type == FileType::kDirectory ? make_directory(std::move(*located), entry, caller)
                                                      : put_new(std::move(*located), entry);
     auto made = co_await making;
     if (!made) co_return pass(std::move(made));
@@ -46,12 +63,14 @@ Task<Result<Found>> NameChanges::make(std::uint64_t parent, std::string name, En
   }
 }
 
-Task<Result<std::optional<Found>>> NameChanges::make_directory(Located located, std::uint32_t mode, Caller caller) {
+Task<Result<std::optional<Found>>> NameChanges::make_directory(Located located, Entry rights, Caller caller) {
   const RowId at = located.at;
   DirectoryAttributes attributes;
-  attributes.mode = mode;
-  attributes.uid = caller.uid;
-  attributes.gid = group_for(at.directory, caller, &attributes.mode);
+  attributes.mode = rights.mode;
+  attributes.uid = rights.uid;
+  attributes.gid = rights.gid;
+  attributes.acl = std::move(rights.acl);
+  attributes.xattrs = std::move(rights.xattrs);
   attributes.mtime_ns = shared_.env.wall_ns();
   // Put the directory first and its name second, so that a name always leads to a directory.
   Entry entry;
@@ -119,6 +138,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
     if (!parent) co_return pass(std::move(parent));
     directory.parent_uid = parent->attributes.uid;
   }
+  directory.is_local_top = co_await is_local_by_rule(shared_, at);
   auto again = co_await find_removed(directory, *generation);
   Made made;
   made.id = again ? again->id : id_of_new(directory, ++*generation);
@@ -196,10 +216,7 @@ Task<Result<bool>> NameChanges::bury(DirectoryId id, RowId at, PlaceState before
   }
 }
 
-Task<Result<Unit>> NameChanges::remove(std::uint64_t parent, std::string name, bool is_directory) {
-  auto found = shared_.directory_of(parent);
-  if (!found) co_return pass(std::move(found));
-  const DirectoryId directory = *found;
+Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, bool is_directory) {
   auto first = co_await lookup_.locate_told(directory, name);
   if (!first) co_return pass(std::move(first));
   const auto lock = co_await shared_.rows.lock(first->at);
@@ -264,6 +281,7 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
   if (!file || !file->attached()) file = files_.find_at(node, what.at);  // opened meanwhile
   shared_.inodes.unbind(node);
   if (file) files_.detach(file);
+  shared_.note_unlinked(*what.row, what.shown->dots);
   publisher_.log_ends(what.at);
   co_return true;
 }

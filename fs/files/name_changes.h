@@ -29,8 +29,10 @@ class NameChanges {
 
   /// Makes a directory, or a file that is put at once. Fails with kExists.
   Task<Result<Found>> make(std::uint64_t parent, std::string name, Entry entry, Caller caller);
+  /// Does the same with an entry that is complete.
+  Task<Result<Found>> put_name(RowId at, Entry entry, Caller caller);
   /// unlink(2) and, with `is_directory`, rmdir(2). Fails with kNotFound, kNotEmpty, kIsDirectory or kNotDirectory.
-  Task<Result<Unit>> remove(std::uint64_t parent, std::string name, bool is_directory);
+  Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory);
 
   /// Returns what is known of the place of a directory that is to be removed. Fails with kNotEmpty, and calls it
   /// `name`, if there are names in it.
@@ -42,9 +44,8 @@ class NameChanges {
   /// Whether a mender has removed the name of a directory first, since it is at `to` now. It says so of a directory
   /// that was removed, too: then `to` is where it was.
   bool has_gone_to(const Located& what, const RowId& to) const;
-  /// Returns the group of a new entry in `directory`. If the directory has the set-group bit, the entry gets the
-  /// directory's group, and `mode`, unless null, gets the bit too.
-  std::uint32_t group_for(const DirectoryId& directory, const Caller& caller, std::uint32_t* mode) const;
+  /// Gives a new entry of `directory` its owner, group, mode and ACLs. Its type and the wanted mode must be set.
+  Task<Result<Unit>> give_rights(DirectoryId directory, Caller caller, Entry* entry);
 
  private:
   RowChange removal(const Located& what) {
@@ -52,7 +53,7 @@ class NameChanges {
   }
   /// These return nullopt if others have changed the row of the name. Then nothing that was known of it holds.
   Task<Result<std::optional<Found>>> put_new(Located located, Entry entry);
-  Task<Result<std::optional<Found>>> make_directory(Located located, std::uint32_t mode, Caller caller);
+  Task<Result<std::optional<Found>>> make_directory(Located located, Entry rights, Caller caller);
   struct Made {
     DirectoryId id{};
     bool has_attributes = false;  // of this call; else another host makes the directory too

@@ -18,6 +18,12 @@ bool OpenFile::stays_behind(const Shown& now) const {
          !shown->facts.descends_from(now.facts.self) && shown->version.event != now.version.event;
 }
 
+bool OpenFile::is_locked_whole() const {
+  return std::ranges::any_of(locked, [](const LockRange& range) {
+    return range.is_exclusive && (range.first == kFlockByte || (range.first == 0 && range.last == kLastLockByte));
+  });
+}
+
 void OpenFile::goes_to(const Entry& next) {
   if (shown && !writers.empty() && !has_same_content(shown->entry, next)) writers.leave(*shown);
 }

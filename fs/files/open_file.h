@@ -57,6 +57,7 @@ struct OpenFile {
   int writes = 0;                 // calls that are changing `content`
   std::int64_t used_ms = 0;       // the time of the last open or read
   Writers writers;
+  std::vector<LockRange> locked;  // by programs of this mount, against other hosts
   /// Set while this mount has commits in the log of the file, which is a database: when it last said so at once.
   std::optional<std::int64_t> logged_ms;
 
@@ -71,6 +72,9 @@ struct OpenFile {
   /// Whether `now`, which the row shows for the file, has newer bytes that this mount does not show, because a program
   /// may write to the older ones. No call of this mount may then remove or replace `now`.
   bool stays_behind(const Shown& now) const;
+  /// Whether a program has locked the whole file exclusively. Writers are then taken to know the version that the lock
+  /// has brought, through whichever descriptor they write.
+  bool is_locked_whole() const;
   /// Notes that the content is about to become that of `next`, which other hosts may have written.
   void goes_to(const Entry& next);
   /// Bases the file on its own version of `event`, which `state` has. Returns false if it has not.

@@ -116,6 +116,7 @@ Task<Result<Unit>> OpenFiles::seal(FilePtr file, SyncedBlocks synced) {
   file->entry.size = entry.size;
   file->entry.content = std::move(entry.content);
   file->entry.root = entry.root;
+  file->entry.holes = entry.holes;
   file->entry.blocks_synced = entry.blocks_synced;
   co_return Unit{};
 }

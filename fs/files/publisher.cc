@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "fs/files/name_lease.h"
 #include "fs/format/facts.h"
 #include "fs/rows/put_checks.h"
 
@@ -37,6 +38,8 @@ void set_attributes(const Change& change, Entry* entry) {
   if (change.uid) entry->uid = *change.uid;
   if (change.gid) entry->gid = *change.gid;
   if (change.mtime_ns) entry->mtime_ns = *change.mtime_ns;
+  if (change.acl) entry->acl = *change.acl;
+  for (const auto& [name, xattr] : change.xattrs) set_xattr(name, xattr, &entry->xattrs);
   // 0 means that nobody has set it.
   if (change.atime_ns) entry->atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
 }
@@ -98,6 +101,16 @@ void Publisher::publish_later(const FilePtr& file) {
 
 Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
   if (!file->attached()) co_return Unit{};
+  std::optional<NameLease> turn;
+  if (file->unpublished() && file->shown && file->draft.fit() == Draft::Fit::kInLockedRanges) {
+    auto taken = co_await turn.emplace(shared_, file->at).take();
+    if (!taken) co_return taken;
+    // After an error of these two, the put finds out what others have written.
+    const auto row = co_await shared_.rows.row(file->at, Freshness::kNow);
+    if (row && !file->draft.offered() && shown_with(**row, file->shown->version.event) == nullptr) {
+      (void)co_await loader_.go_on_top(file);
+    }
+  }
   if (file->draft.offered()) {
     auto kept = co_await holder_.keep(file, file->draft.offered()->entry);
     if (!kept) co_return pass(std::move(kept));
@@ -144,7 +157,7 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
   co_return Unit{};
 }
 
-Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
+Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) {
   Entry entry;
   std::uint64_t changes = 0;
   std::int64_t ctime_ns = 0;
@@ -185,15 +198,16 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync) {
     give_up(file, error);
     co_return tl::unexpected<Error>(error);
   }
-  co_return co_await put_pending(file, sync);
+  co_return co_await put_pending(file, sync, exclusive);
 }
 
-Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync) {
+Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusive) {
   std::vector<RowChange> rows;
   rows.push_back(file->draft.offered()->change);
   const RowClient::Exclusive how{sync, file->draft.state() == Draft::State::kInDoubt};
-  auto put = file->fits_anywhere() ? shared_.rows.put_over_known(file->at.directory, std::move(rows), how)
-                                   : shared_.rows.put(file->at.directory, std::move(rows), sync);
+  exclusive |= file->fits_anywhere();
+  auto put = exclusive ? shared_.rows.put_over_known(file->at.directory, std::move(rows), how)
+                       : shared_.rows.put(file->at.directory, std::move(rows), sync);
   auto done = co_await put;
   if (done && done->empty()) {
     file->draft.withdraw();
@@ -224,6 +238,7 @@ Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
   if (!file->attached() || file->being_changed() || file->at != at) co_return false;
   const auto* newer = loader_.newer_than(*file, **row);
   if (newer == nullptr || newer->entry.unreadable) co_return false;
+  if (find_xattr(change.xattrs, kCapability) != nullptr) co_return false;  // it is meant for the bytes that are open
   auto entry = entry_on_top(newer->entry, &(*row)->view, newer);
   set_attributes(change, &entry);
   const auto dots = superseded_by_write((*row)->view, newer);

@@ -41,7 +41,9 @@ class Publisher {
   void publish_later(const FilePtr& file);
   /// Repeats the put of `file` with the unknown outcome. The caller holds the lock of the file's row. Returns false if
   /// others have changed the file since. Its changes are then on top of that, and must be put anew.
-  Task<Result<bool>> put_pending(FilePtr file, bool sync);
+  Task<Result<bool>> put_pending(FilePtr file, bool sync, bool exclusive = false);
+  /// Puts a new file, unless others have changed its row: then returns false. The caller holds the lock of the row.
+  Task<Result<bool>> put_if_unnamed(FilePtr file) { return put_file(std::move(file), false, /*exclusive=*/true); }
   /// Changes the attributes of the newer version that `file` stays behind, and leaves the file on its own. A version
   /// of the old bytes would be a sibling. Returns false and does nothing if the file is not behind.
   Task<Result<bool>> change_newer(FilePtr file, Change change);
@@ -72,7 +74,7 @@ class Publisher {
   FilePtr database_of(const RowId& log) const;
   Task<Unit> log_changes(FilePtr log);
   Task<Result<Unit>> sync_published(FilePtr file);
-  Task<Result<bool>> put_file(FilePtr file, bool sync);
+  Task<Result<bool>> put_file(FilePtr file, bool sync, bool exclusive = false);
   void give_up(const FilePtr& file, const Error& why);
   void count_backlog();
 

@@ -27,18 +27,19 @@ bool is_save(const Shown& file, const Shown& other, Client& client) {
 
 }  // namespace
 
-Task<Result<Unit>> Renames::rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
-                                   RenameFlags flags, Caller caller) {
-  auto from_directory = shared_.directory_of(from);
-  if (!from_directory) co_return pass(std::move(from_directory));
-  auto to_directory = shared_.directory_of(to);
-  if (!to_directory) co_return pass(std::move(to_directory));
-  if (flags.exchange) co_return fail(Errc::kInvalid, "names cannot be exchanged in one step");
-  Ends ends;
-  ends.from_directory = *from_directory;
-  ends.to_directory = *to_directory;
-  ends.name = name;
-  ends.new_name = new_name;
+Task<Result<Unit>> Renames::rename(RowId from, RowId to, RenameFlags flags, Caller caller) {
+  return rename(Ends{from.directory, to.directory, std::move(from.name), std::move(to.name)}, flags, caller);
+}
+
+Task<Result<Unit>> Renames::move_to_body(RowId from, Linking linking, Caller caller) {
+  Ends ends{from.directory, *linking.old_pointer.body, std::move(from.name), kBodyName};
+  ends.linking = std::move(linking);
+  return rename(std::move(ends), {.no_replace = true}, caller);
+}
+
+Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) {
+  const auto& name = ends.name;
+  const auto& new_name = ends.new_name;
   std::optional<Shown> meant;
   for (int tries = 1;; ++tries) {
     ends.is_last_try = tries >= kMostTries;
@@ -60,7 +61,10 @@ Task<Result<Unit>> Renames::rename(std::uint64_t from, std::string name, std::ui
       if (!done) co_return pass(std::move(done));
     }
     if (target->file && target->file->attached() && target->file->at != target->at) continue;
-    if (target->file && target->file->attached() && target->file->draft.offered()) {
+    if (flags.exchange && target->file && target->file->unpublished()) {
+      auto done = co_await publisher_.publish_locked(target->file, false);
+      if (!done) co_return pass(std::move(done));
+    } else if (target->file && target->file->attached() && target->file->draft.offered()) {
       auto done = co_await publisher_.put_pending(target->file, false);
       if (!done) co_return pass(std::move(done));
     }
@@ -84,6 +88,10 @@ Task<Result<Unit>> Renames::rename(std::uint64_t from, std::string name, std::ui
 Task<Result<bool>> Renames::rename_locked(Ends ends, RenameFlags flags, Caller caller) {
   const bool same_row = ends.from.at == ends.to.at;
   if (same_row && (ends.name == ends.new_name || ends.from.shown == ends.to.shown)) co_return true;
+  if (flags.exchange) co_return co_await exchange(std::move(ends));
+  if (ends.linking && numbers_.node_for(ends.from.at, *ends.from.row, *ends.from.shown) != ends.linking->node) {
+    co_return fail(Errc::kNotFound, ends.name + " is another file now");
+  }
   if (flags.no_replace && ends.to.exists()) co_return fail(Errc::kExists, ends.new_name + " exists");
   auto over = co_await check_replace(ends);
   if (!over) co_return pass(std::move(over));
@@ -165,7 +173,10 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   const bool to_plain = ends.new_name == ends.to.at.name;
   const auto spent = spent_markers(row->view, &from->facts, /*takes_name=*/true);
   std::vector<Dot> dots = to_plain ? spent : from->dots;
-  Entry entry = from->entry;
+  Result<Entry> own = from->entry;
+  if (from->entry.body) own = co_await entry_at_new_name(ends);
+  if (!own) co_return pass(std::move(own));
+  Entry entry = std::move(*own);
   entry.generation = std::max(entry.generation, row->view.generation);
   entry.branch.reset();
   Marker left;
@@ -200,11 +211,13 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   std::vector<RowChange> rows;
   rows.push_back(shared_.rows.keeping_names(std::move(put)));
   auto done = co_await shared_.rows.put_over_known(ends.from_directory, std::move(rows));
+  if (done ? done->empty() : is_refusal(done.error().code)) give_back(entry);
   if (!done) co_return pass(std::move(done));
   if (done->empty()) co_return false;
   if (to != nullptr && to->entry.type == FileType::kDirectory) {
     (void)co_await names_.bury(to->entry.directory_id, ends.to.at, std::move(over));
   }
+  shared_.note_unlinked(*row, dots);
   moved(ends, done->front(), version, entry);
   co_return true;
 }
@@ -212,7 +225,16 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
 RowChange Renames::removal(const Ends& ends) {
   Step step{.is_backup = ends.makes_backup()};
   step.outlasts_name = ends.keeps_identity && !step.is_backup && ends.from.type() != FileType::kDirectory;
-  return shared_.rows.removal(ends.from.row, ends.from.at.name, *ends.from.shown, ends.to.at, std::move(step));
+  const auto& from = ends.from;
+  auto out = shared_.rows.removal(from.row, from.at.name, *from.shown, ends.to.at, std::move(step));
+  if (!ends.linking) return out;
+  const auto pointer =
+      entry_on_top(ends.linking->old_pointer, &from.row->view, from.shown->plain ? nullptr : from.shown);
+  out.put.add.push_back(shared_.rows.version(from.row, {}, nullptr, pointer));
+  // The name stays, and so does the time of its directory.
+  const auto made = name_made_of(from.shown->version).value_or(from.shown->version.hlc);
+  out.put.add.front().name_made = out.put.add.back().name_made = made;
+  return out;
 }
 
 Task<Result<bool>> Renames::remove_old_name(Ends ends) {
@@ -220,7 +242,11 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
   auto removing = names_.remove_name(from.directory, removal(ends));
   auto removed = co_await removing;
   if (!removed) co_return pass(std::move(removed));
-  if (*removed || names_.has_gone_to(ends.from, ends.to.at)) co_return true;
+  if (*removed) co_return true;
+  if (names_.has_gone_to(ends.from, ends.to.at)) {
+    if (ends.linking) give_back(ends.linking->old_pointer);  // another host has put its own
+    co_return true;
+  }
   const auto row = shared_.rows.known(from);
   const auto names = row ? row->view.names : std::vector<Shown>();
   const bool is_there = std::any_of(names.begin(), names.end(),
@@ -247,6 +273,64 @@ Task<Result<bool>> Renames::leave_to_menders(Ends ends) {
   co_return true;
 }
 
+/// A sibling becomes a file of its own, and a pointer gets a new link.
+Task<Result<Entry>> Renames::entry_at_new_name(Ends ends) {
+  const auto& from = *ends.from.shown;
+  if (from.entry.body) {
+    // An editor that sets the last name aside leaves the body. Else the edits of other hosts would go into the backup.
+    const auto at = body_of(from.entry);
+    const auto body = shared_.rows.known(at);
+    if (body && body->view.link_count == 1 && body->view.names.size() == 1 && files_.at(at).empty() &&
+        ends.is_set_aside()) {
+      co_return body->view.names.front().entry;
+    }
+    auto pointer = pointer_to(*from.entry.body, from.entry.type, file_id(shared_.client.next_event()));
+    auto added = co_await add_link(shared_.rows, pointer, ends.to.at);
+    if (added) co_return pointer;
+    give_back(pointer);
+    co_return pass(std::move(added));
+  }
+  const bool keeps_id = from.plain || from.entry.unreadable;
+  if (keeps_id && !ends.to.row->row.empty()) {
+    auto synced = co_await holder_.sync_before_move(from);
+    if (!synced) co_return pass(std::move(synced));
+  }
+  co_return co_await holder_.copy(
+      from.entry, keeps_id ? from.entry.file_id : file_id(shared_.client.next_event(), ends.to_directory));
+}
+
+/// Notes that `entry`, if it is a pointer, is in no row. While an undoing is owed, it may still be in one.
+void Renames::give_back(const Entry& entry) {
+  if (!entry.body || !shared_.rows.undoer().owed().empty()) return;
+  shared_.unlinked.emplace_back(Unlinked{body_of(entry), entry.file_id}, std::nullopt);
+}
+
+/// Puts `arrival`, and removes the old name. `state` gets that of the new name's row, once that is put.
+Task<Result<bool>> Renames::put_move(Ends ends, RowChange arrival, std::optional<RowPtr>* state) {
+  std::vector<RowChange> rows;
+  rows.push_back(std::move(arrival));
+  const bool same_directory = ends.from_directory == ends.to_directory;
+  if (same_directory) rows.push_back(removal(ends));
+  std::optional<RowChange> placed;
+  if (!same_directory) placed = rows.front();
+  // Between directories, the destination is put first: both names exist for a moment, never neither.
+  auto done = co_await shared_.rows.put_over_known(ends.to_directory, std::move(rows));
+  if (!done) co_return pass(std::move(done));
+  if (done->empty()) co_return false;
+  *state = done->front();
+  if (!same_directory) {
+    auto removed = co_await remove_old_name(ends);
+    if (removed ? !*removed
+                : removed.error().code == Errc::kNotFound || (ends.linking && is_refusal(removed.error().code))) {
+      const bool is_back = co_await shared_.rows.undoer().take_back(ends.to_directory, std::move(*placed));
+      // Another program has gone on with the file under its new name.
+      if (!is_back) removed = co_await leave_to_menders(ends);
+    }
+    if (!removed || !*removed) co_return removed;
+  }
+  co_return true;
+}
+
 Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller caller) {
   const auto* from = ends.from.shown;
   const auto* to = ends.to.shown;
@@ -256,6 +340,8 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   if (to != nullptr) {
     // As with O_TRUNC, a version that arrived after the saving process opened the name becomes a sibling.
     seen = shared_.rows.history().seen_by(ends.to.at, ends.new_name, *ends.to.row, *to, caller);
+    const auto& open = ends.to.file;
+    if (open && open->is_locked_whole() && open->shown && has_same_content(open->shown->entry, to->entry)) seen.reset();
     if (ends.to.is_unseen()) seen = ReadHistory::Seen{*ends.to.file->shown, {}};
     if (seen && (seen->shown.name != to->name || seen->dots.size() < to->dots.size())) {
       dots = seen->dots;
@@ -265,42 +351,29 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   for (const auto& trail : view.trails) {  // the file comes back
     if (trail.facts.is_same_file(from->facts) && !view.has_siblings()) dots.push_back(trail.dot);
   }
-  const bool keeps_id = from->plain || from->entry.unreadable;
-  if (keeps_id && !ends.to.row->row.empty()) {
-    auto synced = co_await holder_.sync_before_move(*from);
-    if (!synced) co_return pass(std::move(synced));
-  }
-  auto own = co_await holder_.copy(from->entry, keeps_id ? from->entry.file_id : file_id(shared_.client.next_event()));
+  auto own = co_await entry_at_new_name(ends);
   if (!own) co_return pass(std::move(own));
   const Entry entry = entry_on_top(std::move(*own), &view, to);
   Step step{.kind = to != nullptr ? Step::Kind::kMoveOver : Step::Kind::kMoveHere,
             .moved = &from->facts,
             .later_than = from->version.hlc,
-            .begins_file = to == nullptr ? !from->plain : !is_save(*from, *to, shared_.client),
+            .begins_file = entry.body || (to == nullptr ? !from->plain : !is_save(*from, *to, shared_.client)),
             .is_backup = ends.makes_backup()};
   if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};
   const auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry, std::move(step));
   ends.keeps_identity = to == nullptr && facts_of(version).is_same_file(from->facts);
-  std::vector<RowChange> rows;
-  rows.push_back(shared_.rows.keeping_names(shared_.rows.row_put(ends.to.row, ends.to.at.name, dots, version)));
-  const bool same_directory = ends.from_directory == ends.to_directory;
-  if (same_directory) rows.push_back(removal(ends));
-  std::optional<RowChange> placed;
-  if (!same_directory) placed = rows.front();
-  // Between directories, the destination is put first: both names exist for a moment, never neither.
-  auto done = co_await shared_.rows.put_over_known(ends.to_directory, std::move(rows));
-  if (!done) co_return pass(std::move(done));
-  if (done->empty()) co_return false;
-  const RowPtr state = done->front();
-  if (!same_directory) {
-    auto removed = co_await remove_old_name(ends);
-    if (removed ? !*removed : removed.error().code == Errc::kNotFound) {
-      const bool is_back = co_await shared_.rows.undoer().take_back(ends.to_directory, std::move(*placed));
-      // Another program has gone on with the file under its new name.
-      if (!is_back) removed = co_await leave_to_menders(ends);
-    }
-    if (!removed || !*removed) co_return removed;
+  auto arrival = shared_.rows.keeping_names(shared_.rows.row_put(ends.to.row, ends.to.at.name, dots, version));
+  if (const auto& linking = ends.linking) {
+    arrival.put.add.push_back(link_for(shared_.rows, linking->old_pointer, ends.from.at));
+    arrival.put.add.push_back(link_for(shared_.rows, linking->new_pointer, linking->new_name));
   }
+  std::optional<RowPtr> state;
+  auto done = co_await put_move(ends, std::move(arrival), &state);
+  if (done ? !*done : done.error().code == Errc::kNotFound || (!state && is_refusal(done.error().code)))
+    give_back(entry);
+  if (!done || !*done) co_return done;
+  shared_.note_unlinked(*ends.from.row, from->dots);
+  shared_.note_unlinked(*ends.to.row, dots, caller);
   if (entry.type == FileType::kDirectory) {
     Move before{Hlc{}, ends.from.at.directory, ends.from.at.name};
     Move now{version.hlc, ends.to.at.directory, ends.to.at.name};
@@ -309,7 +382,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
       (void)co_await names_.bury(ends.to.shown->entry.directory_id, ends.to.at, std::move(over));
     }
   }
-  moved(ends, state, version, entry);
+  moved(ends, *state, version, entry);
   co_return true;
 }
 

@@ -25,10 +25,19 @@ class Renames {
         lookup_(lookup),
         names_(names) {}
 
-  /// rename(2). Fails with kInvalid for an exchange, and for a directory that would move below itself. Fails like
-  /// NameChanges::remove if the name to replace cannot be removed.
-  Task<Result<Unit>> rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
-                            RenameFlags flags, Caller caller);
+  /// rename(2), between names that are given with their directories. Fails with kInvalid for a directory that would
+  /// move below itself, and for an exchange of names that have siblings. Fails like NameChanges::remove if the name to
+  /// replace cannot be removed.
+  Task<Result<Unit>> rename(RowId from, RowId to, RenameFlags flags, Caller caller);
+  /// The second name of a file (fs/format/links.h).
+  struct Linking {
+    std::uint64_t node = 0;
+    Entry old_pointer, new_pointer;
+    RowId new_name;
+  };
+  /// Moves the file to its body, with both links, and leaves the old pointer. Fails with kExists if the body is taken,
+  /// and with kNotFound if `from` is not the name of the node any more.
+  Task<Result<Unit>> move_to_body(RowId from, Linking linking, Caller caller);
 
  private:
   /// The old and the new name of a move.
@@ -38,11 +47,16 @@ class Renames {
     Located from, to;
     bool is_last_try = false;
     bool keeps_identity = false;  // the file is still itself under the new name, and no save of another one
+    bool is_exchange = false;
+    std::optional<Linking> linking;
 
-    bool makes_backup() const {
-      return from_directory == to_directory && from.type() == FileType::kRegular && is_backup_name(name, new_name);
+    bool is_set_aside() const {
+      return !is_exchange && from_directory == to_directory && from.type() == FileType::kRegular &&
+             is_backup_name(name, new_name);
     }
+    bool makes_backup() const { return is_set_aside() && !from.shown->entry.body; }
   };
+  Task<Result<Unit>> rename(Ends ends, RenameFlags flags, Caller caller);
   /// These return whether the name was moved; if not, others have changed a row of it.
   Task<Result<bool>> rename_locked(Ends ends, RenameFlags flags, Caller caller);
   Task<Result<PlaceState>> check_replace(Ends ends);
@@ -53,7 +67,15 @@ class Renames {
   Task<Result<bool>> move_within_row(Ends ends, PlaceState over);
   std::vector<const Shown*> staying(const Ends& ends) const;
   Task<Result<bool>> move_to_row(Ends ends, PlaceState over, Caller caller);
+  Task<Result<Entry>> entry_at_new_name(Ends ends);
+  void give_back(const Entry& entry);
+  Task<Result<bool>> put_move(Ends ends, RowChange arrival, std::optional<RowPtr>* state);
   RowChange removal(const Ends& ends);
+  // exchange.cc
+  struct Half;
+  Task<Result<Half>> half_of(Ends ends);
+  Task<Result<bool>> exchange(Ends ends);
+  Task<Result<bool>> put_exchange(const Half* there, const Half* back);
   /// Removes the old name of a file that has a new one in another directory. Returns false if others have edited the
   /// file meanwhile, and fails with kNotFound if they have removed or moved it.
   Task<Result<bool>> remove_old_name(Ends ends);

@@ -8,6 +8,7 @@
 #include "fs/content/block_cache.h"
 #include "fs/files/calls.h"
 #include "fs/files/inode_table.h"
+#include "fs/rows/link_rows.h"
 #include "fs/rows/row_client.h"
 
 namespace kinfs::fs {
@@ -27,6 +28,10 @@ struct Shared {
   void kernel_keeps(Inode& inode, std::uint32_t valid_ms) {
     if (valid_ms > FreshnessRules::kKernelMs) inode.is_kept_long = true;
   }
+  /// Fails with `code` until all hosts read format level 2. `feature` is a plural, for the message.
+  Result<void> check_level(Errc code, const std::string& feature) const;
+  /// Notes that the versions `dots` are gone from `row`. `saver`: the program that has renamed a file over them.
+  void note_unlinked(const RowState& row, const std::vector<Dot>& dots, std::optional<Caller> saver = {});
   StaleName name_of(const Inode& inode) const { return {inodes.node_of(inode.at.directory), inode.name}; }
 
   Client& client;
@@ -37,6 +42,8 @@ struct Shared {
   InodeTable inodes;
   std::vector<std::uint64_t> stale_pages;  // nodes whose pages the kernel must drop
   std::vector<StaleName> stale_names;      // names that the kernel must look up anew
+  std::vector<std::pair<Unlinked, std::optional<Caller>>> unlinked;  // for Links; with the program that saves over them
+  std::unordered_map<std::uint64_t, std::pair<RowId, Moment>> promised;  // by node: a name that Links has not put yet
 };
 
 }  // namespace kinfs::fs

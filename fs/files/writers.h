@@ -30,6 +30,10 @@ class Writers {
   /// Notes that the file is being changed through `handle`: at its end if `appends`, else anywhere. Takes no notice of
   /// a handle that was not added.
   void change(std::uint64_t handle, bool appends);
+  /// Notes that the program of `handle` knows the present version, because it has locked the file.
+  void has_seen(std::uint64_t handle) {
+    if (const auto it = writers_.find(handle); it != writers_.end()) it->second.last_seen.reset();
+  }
   /// Returns, once, the version on which the next put must stand instead of the file's base; nullopt if the base is
   /// right.
   std::optional<Shown> take_older_base() { return std::exchange(older_base_, std::nullopt); }

@@ -27,6 +27,7 @@ struct NewDirectory {
   std::uint32_t parent_uid = 0;
   std::string_view name;
   DirectoryAttributes attributes;
+  bool is_local_top = false;
 };
 
 /// Returns the id of the directory. One that all may read, made by the owner of its parent, has the id that releases up

@@ -47,6 +47,26 @@ void write_branch(const Branch& in, format::Branch& out) {
   out.set_left(in.left);
 }
 
+using StoredXattrs = google::protobuf::RepeatedPtrField<format::Xattr>;
+
+void write_xattrs(const Xattrs& in, StoredXattrs* out) {
+  for (const auto& [name, xattr] : in) {
+    auto& to = *out->Add();
+    to.set_name(name);
+    if (xattr.value) to.set_value(*xattr.value);
+    to.set_set(xattr.set.value);
+  }
+}
+
+Xattrs read_xattrs(const StoredXattrs& in) {
+  Xattrs out;
+  for (const auto& one : in)
+    out[one.name()] = {one.has_value() ? std::optional(one.value()) : std::nullopt, Hlc{one.set()}};
+  return out;
+}
+
+bool are_too_new(const StoredXattrs& in) { return std::any_of(in.begin(), in.end(), has_unknown<format::Xattr>); }
+
 /// Changes what a move changes, and keeps all other fields, also those that this release does not know.
 Bytes encode_unreadable(const Entry& entry) {
   const Bytes& value = entry.unreadable->value;
@@ -63,15 +83,27 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
   format::DirectoryAttributes in;
   if (auto ok = parse(in, bytes, "a directory's row"); !ok) return pass(std::move(ok));
   if (in.mode() > 07777) return corrupt("a directory's mode has more than permission bits");
-  return DirectoryAttributes{
-      in.mode(),           in.uid(),       in.gid(), in.mtime_ns(), Hlc{in.mtime_set()}, Hlc{in.mode_set()},
-      Hlc{in.owner_set()}, has_unknown(in)};
+  DirectoryAttributes out{in.mode(),
+                          in.uid(),
+                          in.gid(),
+                          in.mtime_ns(),
+                          Hlc{in.mtime_set()},
+                          Hlc{in.mode_set()},
+                          Hlc{in.owner_set()},
+                          has_unknown(in) || are_too_new(in.xattrs()),
+                          in.acl(),
+                          read_xattrs(in.xattrs()),
+                          in.atime_ns()};
+  out.of_later_release |= !out.local_rules.read(in);
+  return out;
 }
 
 Result<void> check_shape(const Entry& e) {
   if (e.blocks_synced && !e.root) return corrupt("an entry without blocks says that they are synced");
   const bool has_content = e.root.has_value() || !e.content.empty() || e.size != 0;
-  if (e.type == FileType::kRegular) {
+  if (e.body) {
+    if (has_content || e.type == FileType::kDirectory) return corrupt("a hard link has content, or is a directory");
+  } else if (e.type == FileType::kRegular) {
     if (e.size > kMaxFileBytes) return corrupt("an entry's size is over the limit");
     if (!e.root) {
       if (e.size > kInlineBytes || e.content.size() != e.size) return corrupt("an entry's content is not of its size");
@@ -110,6 +142,11 @@ std::optional<BlockTree> tree_of(const Entry& entry) {
   return BlockTree{Bytes(bytes_view(entry.file_id)), entry.root->level, entry.root->hash};
 }
 
+std::uint64_t used_bytes(std::uint64_t size, std::uint64_t holes) {
+  const auto blocks = (size + kBlockBytes - 1) / kBlockBytes;
+  return std::min(size, (blocks - std::min(blocks, holes)) * kBlockBytes);
+}
+
 Bytes encode(const Entry& entry) {
   if (entry.unreadable) return encode_unreadable(entry);
   format::Entry out;
@@ -126,7 +163,12 @@ Bytes encode(const Entry& entry) {
     out.mutable_root()->set_level(entry.root->level);
     write_digest(entry.root->hash, out.mutable_root()->mutable_hash());
     out.set_blocks_synced(entry.blocks_synced);
+    out.set_holes(entry.holes);
   }
+  out.set_device(entry.device);
+  if (!entry.acl.empty()) out.set_acl(entry.acl);
+  write_xattrs(entry.xattrs, out.mutable_xattrs());
+  if (entry.body) write_digest(*entry.body, out.mutable_body());
   write_digest(entry.directory_id, out.mutable_directory_id());
   out.set_generation(entry.generation);
   if (entry.branch) write_branch(*entry.branch, *out.mutable_branch());
@@ -142,13 +184,13 @@ bool may_be_directory(ByteView value) {
 Result<Entry> decode_entry(ByteView bytes) {
   format::Entry in;
   if (auto ok = parse(in, bytes, "an entry"); !ok) return pass(std::move(ok));
-  if (has_unknown(in) || (in.has_root() && has_unknown(in.root())) ||
+  if (has_unknown(in) || are_too_new(in.xattrs()) || (in.has_root() && has_unknown(in.root())) ||
       (in.has_branch() &&
        (has_unknown(in.branch()) || has_unknown(in.branch().event()) || has_unknown(in.branch().base())))) {
     return too_new("an entry");
   }
   Entry e;
-  if (in.type() < format::Entry::REGULAR || in.type() > format::Entry::SOCKET) {
+  if (in.type() < format::Entry::REGULAR || in.type() > format::Entry::BLOCK_DEVICE) {
     return corrupt("an entry is of type " + std::to_string(in.type()) + ", which there is none of");
   }
   e.type = static_cast<FileType>(in.type());
@@ -169,7 +211,12 @@ Result<Entry> decode_entry(ByteView bytes) {
     root.level = static_cast<std::uint8_t>(in.root().level());
     if (!read_digest(in.root().hash(), root.hash)) return corrupt("an entry's root is not of 32 bytes");
     e.root = root;
+    e.holes = in.holes();
   }
+  e.device = in.device();
+  e.acl = in.acl();
+  e.xattrs = read_xattrs(in.xattrs());
+  if (!in.body().empty() && !read_digest(in.body(), e.body.emplace())) return corrupt("a hard link leads nowhere");
   e.blocks_synced = in.blocks_synced();
   e.generation = in.generation();
   if (in.has_branch()) {
@@ -187,7 +234,7 @@ Entry unreadable_entry(const Version& version) {
   e.file_id = file_id(version.event);
   format::Entry in;
   if (!parse(in, version.value, "an entry")) return e;
-  if (in.type() >= format::Entry::REGULAR && in.type() <= format::Entry::SOCKET) {
+  if (in.type() >= format::Entry::REGULAR && in.type() <= format::Entry::BLOCK_DEVICE) {
     e.type = static_cast<FileType>(in.type());
   }
   e.mode = in.mode() & 07777;
@@ -217,6 +264,10 @@ Bytes encode(const DirectoryAttributes& attributes) {
   out.set_mtime_set(attributes.mtime_set.value);
   out.set_mode_set(attributes.mode_set.value);
   out.set_owner_set(attributes.owner_set.value);
+  out.set_acl(attributes.acl);
+  write_xattrs(attributes.xattrs, out.mutable_xattrs());
+  out.set_atime_ns(attributes.atime_ns);
+  attributes.local_rules.write(out);
   return serialize(out);
 }
 
@@ -231,7 +282,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
   // hosts agree. Versions that cannot be decoded are skipped.
   using Rank = std::tuple<Hlc, Hlc, EventId>;
   DirectoryAttributes out;
-  Rank mode, owner, mtime;
+  Rank mode, owner, mtime, atime;
   const auto take = [](Rank& best, Hlc set, const Version& v) {
     const Rank rank{set, v.hlc, v.event};
     if (rank < best) return false;
@@ -243,7 +294,11 @@ DirectoryAttributes merge_attributes(const Row& row) {
     const auto a = read_attributes(v.value);
     if (!a) continue;
     out.of_later_release |= a->of_later_release;
+    merge_xattrs(a->xattrs, &out.xattrs);
+    if (take(atime, v.hlc, v)) out.atime_ns = a->atime_ns;
+    out.local_rules.merge(a->local_rules);
     if (take(mode, a->mode_set, v)) {
+      out.acl = a->acl;
       out.mode = a->mode;
       out.mode_set = a->mode_set;
     }
@@ -272,6 +327,10 @@ Bytes encode(const Marker& marker) {
     to.set_counter(dot.counter);
   }
   out.set_generation(marker.generation);
+  if (marker.link) {
+    write_digest(marker.link->id, out.mutable_link_id());
+    write_place(marker.link->place, *out.mutable_link_place());
+  }
   for (const auto& [event, branch] : marker.kept) {
     auto& to = *out.add_kept();
     write_event(event, *to.mutable_version());
@@ -295,6 +354,11 @@ Result<Marker> decode_marker(ByteView bytes) {
     m.left_dots.push_back({NodeId{dot.node()}, dot.counter()});
   }
   m.generation = in.generation();
+  if (in.has_link_place()) {
+    auto place = read_place(in.link_place());
+    if (!place || !read_digest(in.link_id(), m.link.emplace().id)) return corrupt("a hard link has no name, or no id");
+    m.link->place = std::move(*place);
+  }
   for (const auto& kept : in.kept()) {
     if (has_unknown(kept) || has_unknown(kept.branch())) return too_new("a removal");
     m.kept.emplace(read_event(kept.version()), read_branch(kept.branch()));
@@ -306,12 +370,13 @@ Result<Marker> decode_marker(ByteView bytes) {
 
 bool has_same_content(const Entry& a, const Entry& b) {
   return a.type == b.type && a.size == b.size && a.root == b.root && a.content == b.content &&
-         a.unreadable == b.unreadable;
+         a.unreadable == b.unreadable && a.device == b.device && a.body == b.body;
 }
 
 Digest256 content_digest(const Entry& entry) {
   if (entry.unreadable) return sha256(entry.unreadable->value);
   CanonicalWriter w;
+  if (entry.body) return sha256(w.u64(0).bytes(bytes_view(*entry.body)).out());
   w.u64(static_cast<std::uint64_t>(entry.type));
   switch (entry.type) {
     case FileType::kRegular:
@@ -327,6 +392,10 @@ Digest256 content_digest(const Entry& entry) {
       break;
     case FileType::kDirectory:
       w.bytes(bytes_view(entry.directory_id));
+      break;
+    case FileType::kCharacterDevice:
+    case FileType::kBlockDevice:
+      w.u64(entry.device);
       break;
     case FileType::kFifo:
     case FileType::kSocket:

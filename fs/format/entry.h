@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "fs/format/local_rules.h"
+#include "fs/format/xattrs.h"
 #include "storage/base/bytes.h"
 #include "storage/base/result.h"
 #include "storage/model/version.h"
@@ -26,7 +28,18 @@ inline constexpr std::size_t kBlockBytes = BlockTree::kLeafBytes;  // stored wit
 inline constexpr std::size_t kFanOut = BlockTree::kFanOut;         // a level-1 node covers one span
 inline constexpr std::uint64_t kMaxFileBytes = 1ull << 50;
 
-enum class FileType : std::uint8_t { kRegular = 1, kDirectory = 2, kSymlink = 3, kFifo = 4, kSocket = 5 };
+enum class FileType : std::uint8_t {
+  kRegular = 1,
+  kDirectory = 2,
+  kSymlink = 3,
+  kFifo = 4,
+  kSocket = 5,
+  kCharacterDevice = 6,
+  kBlockDevice = 7
+};
+
+/// A name, by the directory and the key of its row.
+using NamePlace = std::pair<DirectoryId, std::string>;
 
 /// The root of a tree of blocks. Level 0 is one data block; level n covers kFanOut^n data blocks. An all-zero hash
 /// is a hole.
@@ -81,11 +94,20 @@ struct Entry {
   /// Set if the other fields are only what could be read. The file is listed, and can be moved and removed; nothing
   /// else may change it.
   std::optional<Unreadable> unreadable;
+  std::uint64_t device = 0;  // of a device file: its number
+  std::uint64_t holes = 0;   // blocks below the root that take no space; 0 if the file was written below level 2
+  Bytes acl;                 // see acl.h
+  Xattrs xattrs;
+  /// Set in a pointer (links.h). It has only a type besides, and `file_id` is the id of its link.
+  std::optional<DirectoryId> body;
   bool operator==(const Entry&) const = default;
 };
 
 /// Returns the tree that leads to the file's blocks; nullopt if it has no blocks.
 std::optional<BlockTree> tree_of(const Entry& entry);
+
+/// Returns how many bytes of a file of `size` lie outside of its `holes`.
+std::uint64_t used_bytes(std::uint64_t size, std::uint64_t holes);
 
 /// The value of row (directory id, ""): a directory's attributes.
 struct DirectoryAttributes {
@@ -95,7 +117,18 @@ struct DirectoryAttributes {
   Hlc mtime_set;                  // when utimes set mtime_ns, which holds until a name in the directory changes
   Hlc mode_set, owner_set;        // for merging field by field: the later one wins
   bool of_later_release = false;  // a version has fields that this release does not know: change nothing
+  Bytes acl;                      // has the clock of the mode
+  Xattrs xattrs;
+  std::int64_t atime_ns = 0;  // as set by utimes, by the latest version; 0: never
+  LocalRules local_rules = {};
   bool operator==(const DirectoryAttributes&) const = default;
+};
+
+/// One name of a linked file, as the file's own row knows it: see links.h.
+struct Link {
+  FileId id{};
+  NamePlace place;
+  bool operator==(const Link&) const = default;
 };
 
 /// The value of a tombstone: which versions its writer left on purpose. A marker that says nothing encodes to no
@@ -107,6 +140,7 @@ struct Marker {
   std::uint64_t generation = 0;  // the greatest directory generation ever seen in the row
   /// The branches of versions, by their events, as if these versions carried them. A marker with these removes nothing.
   std::map<EventId, Branch> kept;
+  std::optional<Link> link;  // a marker with this says nothing else
   bool operator==(const Marker&) const = default;
 };
 

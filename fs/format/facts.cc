@@ -130,6 +130,7 @@ Bytes encode(const Facts& facts) {
   out.set_is_backup(facts.is_backup);
   out.set_set_aside(facts.set_aside.value);
   out.mutable_rights()->Add(facts.rights.begin(), facts.rights.end());
+  if (facts.unlinked) write_place(*facts.unlinked, *out.mutable_unlinked());
   return out.SerializeAsString();
 }
 
@@ -165,6 +166,7 @@ Result<Facts> decode_facts(const Version& version) {
   out.is_backup = in.is_backup();
   out.set_aside = Hlc{in.set_aside()};
   out.rights.assign(in.rights().begin(), in.rights().end());
+  out.unlinked = read_place(in.unlinked());
   return out;
 }
 

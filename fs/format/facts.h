@@ -38,9 +38,6 @@ using AttributeValues = std::array<std::int64_t, kAttributes>;
 AttributeValues attributes_of(const Entry& entry);
 void set_attribute_values(const AttributeValues& values, Entry* entry);
 
-/// A name, by the directory and the key of its row.
-using NamePlace = std::pair<DirectoryId, std::string>;
-
 struct Facts {
   enum class Origin : std::uint8_t {
     kNew = 1,        // the first version of its file
@@ -73,6 +70,7 @@ struct Facts {
   std::optional<Hlc> went;                // set by menders: the file went at that time, before the marker was made
   std::optional<Digest256> last_content;  // of a directory that went: its content_digest()
   std::vector<std::int64_t> rights;       // of a file that was set aside: its mode, owner and group
+  std::optional<NamePlace> unlinked;      // in the row of a linked file: the name that was removed
 
   Hlc went_at() const { return went.value_or(self.hlc); }
   /// Whether `save` is an ancestor.

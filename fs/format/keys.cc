@@ -18,6 +18,19 @@ constexpr std::uint64_t kForRoot = 6;
 
 constexpr char kDirectoryPrefix = 'd';  // of partition keys; other kinds of partitions get other letters
 
+// Local ids end with one of these. A shared id does so by chance once in 2^55, and 72 bits of the hash remain.
+constexpr std::string_view kLocalTopMark = "\xFFlocalT";
+constexpr std::string_view kLocalMark = "\xFFlocalI";
+
+Digest128 marked(Digest128 id, std::string_view mark) {
+  std::copy_backward(mark.begin(), mark.end(), id.end());
+  return id;
+}
+
+Digest128 id_within(const DirectoryId& parent, const Digest128& id) {
+  return is_local(parent) ? marked(id, kLocalMark) : id;
+}
+
 Digest128 id_of(const CanonicalWriter& w) { return short_sha256(w.out()); }
 
 std::uint64_t number_of(const CanonicalWriter& w) {
@@ -36,7 +49,7 @@ DirectoryId root_directory() {
 
 DirectoryId directory_id(const DirectoryId& parent, std::string_view name, std::uint64_t generation) {
   CanonicalWriter w;
-  return id_of(w.u64(kForDirectory).bytes(bytes_view(parent)).bytes(name).u64(generation));
+  return id_within(parent, id_of(w.u64(kForDirectory).bytes(bytes_view(parent)).bytes(name).u64(generation)));
 }
 
 FileId file_id(const EventId& created_by) {
@@ -44,6 +57,15 @@ FileId file_id(const EventId& created_by) {
   w.u64(kForFile).u64(static_cast<std::uint64_t>(created_by.client)).u64(created_by.boot).u64(created_by.sequence);
   return id_of(w);
 }
+
+FileId file_id(const EventId& created_by, const DirectoryId& directory) {
+  return id_within(directory, file_id(created_by));
+}
+
+bool is_local(const DirectoryId& id) { return bytes_view(id).ends_with(kLocalMark) || is_local_top(id); }
+bool is_local_file(ByteView file_id) { return file_id.ends_with(kLocalMark); }
+bool is_local_top(const DirectoryId& id) { return bytes_view(id).ends_with(kLocalTopMark); }
+DirectoryId as_local_top(const DirectoryId& shared) { return marked(shared, kLocalTopMark); }
 
 std::uint64_t name_hash(std::string_view name) {
   CanonicalWriter w;

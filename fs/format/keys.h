@@ -15,8 +15,22 @@ namespace kinfs::fs {
 inline constexpr unsigned kCookieBits = 8;
 
 DirectoryId root_directory();
+/// The result is local if `parent` is.
 DirectoryId directory_id(const DirectoryId& parent, std::string_view name, std::uint64_t generation);
 FileId file_id(const EventId& created_by);
+/// Returns the id of a new file in `directory`. It is local if the directory is.
+FileId file_id(const EventId& created_by, const DirectoryId& directory);
+
+/// Whether each host has its own names in this directory, or its own blocks of this file. The id alone says so.
+bool is_local(const DirectoryId& id);
+/// The same for a file id as the keys of blocks have it.
+bool is_local_file(ByteView file_id);
+/// Whether the directory is local, and its parent is shared.
+bool is_local_top(const DirectoryId& id);
+/// Returns the id that a new directory gets instead of `shared` when it is to be the top of a local folder.
+DirectoryId as_local_top(const DirectoryId& shared);
+/// The shared row of a local top that lists the hosts with contents. No file can have this name.
+inline constexpr std::string_view kHoldersName = "/";
 
 /// Returns 63 bits, of which the lowest kCookieBits are zero.
 std::uint64_t name_hash(std::string_view name);

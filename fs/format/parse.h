@@ -6,6 +6,7 @@
 #include <limits>
 #include <string>
 
+#include "fs/format/entry.h"
 #include "fs/format/format.pb.h"
 #include "storage/base/bytes.h"
 #include "storage/base/result.h"
@@ -30,6 +31,19 @@ Result<void> parse(Message& out, ByteView bytes, const char* what) {
 
 inline tl::unexpected<Error> too_new(const char* what) {
   return fail(Errc::kFormat, std::string(what) + " has fields that this version of kinfs does not know: upgrade");
+}
+
+inline void write_place(const NamePlace& in, format::NamePlace& out) {
+  out.set_directory(Bytes(bytes_view(in.first)));
+  out.set_name(in.second);
+}
+
+/// Returns nullopt unless `in` is a whole place.
+inline std::optional<NamePlace> read_place(const format::NamePlace& in) {
+  if (in.directory().size() != sizeof(DirectoryId) || in.name().empty()) return std::nullopt;
+  NamePlace out{{}, in.name()};
+  std::copy(in.directory().begin(), in.directory().end(), out.first.begin());
+  return out;
 }
 
 inline void write_event(const EventId& in, format::Event& out) {

@@ -77,9 +77,13 @@ void note_changes(const Step& step, Facts* facts) {
   const auto old = step.marker != nullptr
                        ? facts_of(*step.marker).rights
                        : values_of(*step.before, has_same_content(*step.before, *step.after) ? kAttributes : kModified);
+  if (step.marker == nullptr && step.before->acl != step.after->acl) facts->changed[kMode] = facts->self;
   const auto now = attributes_of(*step.after);
+  // Clocks of two hosts have no order within a millisecond. A chmod(2) that follows a replacement at once must win.
+  auto change = facts->self;
+  if (step.kind == Step::Kind::kMoveOver) change.hlc = Hlc{Hlc::from_ms(change.hlc.physical_ms()).value - 1};
   for (std::size_t attribute = 0; attribute < old.size(); ++attribute) {
-    if (old[attribute] != now[attribute]) facts->changed[attribute] = facts->self;
+    if (old[attribute] != now[attribute]) facts->changed[attribute] = change;
   }
 }
 
@@ -133,13 +137,14 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   // No file is placed before a marker that leads to it. Else two menders could each give way to the other's place.
   if (step.moved != nullptr && facts.is_same_file(*step.moved)) facts.placed = version->hlc;
   if (facts.origin == Facts::Origin::kNew && step.after != nullptr) {
-    facts.is_blank = step.after->type == FileType::kRegular && step.after->size == 0;
+    facts.is_blank = step.after->type == FileType::kRegular && step.after->size == 0 && !step.after->body;
   }
   if (step.kind == Step::Kind::kRenewal) facts.origin = Facts::Origin::kRenewed;
   for (const auto& save : step.undone) add_newest(save, &facts.undone);
   for (const auto& event : step.makings) facts.recent.push_back({event, event.sequence, {}});
   facts.placed = step.placed.value_or(facts.placed);
   facts.place = step.place;
+  facts.unlinked = step.unlinked;
   facts.went = step.went;
   facts.is_removal = step.kind == Step::Kind::kRemoval;
   facts.outlasts_name = step.outlasts_name;

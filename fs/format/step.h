@@ -36,7 +36,7 @@ struct Step {
   bool begins_file = false;      // the version does not take its parent's identity
   // See Facts for these.
   std::optional<Hlc> placed, went;
-  std::optional<NamePlace> place;
+  std::optional<NamePlace> place, unlinked;
   bool outlasts_name = false;
   bool is_logged = false;
   bool is_backup = false;

@@ -12,7 +12,9 @@ namespace {
 
 constexpr int kMostMovesFollowed = 16;
 
-bool may_move(const Shown& shown) { return shown.entry.type != FileType::kDirectory && !shown.entry.unreadable; }
+bool may_move(const Shown& shown) {
+  return shown.entry.type != FileType::kDirectory && !shown.entry.unreadable && !shown.entry.body;
+}
 
 std::optional<Shown> find_file(const RowState& row, const Facts& like) {
   const auto& names = row.view.names;
@@ -67,6 +69,10 @@ Task<bool> LateFiles::mend(RowId at) {
   auto got = co_await rows_.row(at, Freshness::kNow);
   if (!got) co_return false;
   const RowPtr row = *got;
+  if (is_body(at) && row->view.links.empty() && !row->view.names.empty()) {
+    const auto restored = co_await restore_name(at, row);
+    co_return restored.has_value();
+  }
   Moved all;
   for (const auto& dot : row->view.hidden) {
     if (const auto* version = row->row.find(dot); version != nullptr && !version->tombstone) all.gone.push_back(dot);
@@ -78,11 +84,13 @@ Task<bool> LateFiles::mend(RowId at) {
     for (const auto& move : moves)
       (&move == &moves.front() || move.facts.is_same_file(moves.front().facts) ? of_one_file : others).push_back(move);
     moves = std::move(others);
-    if (of_one_file.size() == 1 && !find_file(*row, of_one_file.front().facts)) continue;
+    const bool may_be_unlinked = of_one_file.front().facts.place->second == kBodyName && row->view.hidden.size() > 1;
+    if (of_one_file.size() == 1 && !may_be_unlinked && !find_file(*row, of_one_file.front().facts)) continue;
     auto moved = co_await bring_together(at, row, std::move(of_one_file));
     if (!moved) co_return false;
     all.gone.insert(all.gone.end(), moved->gone.begin(), moved->gone.end());
     std::move(moved->traces.begin(), moved->traces.end(), std::back_inserter(all.traces));
+    all.unlinked.insert(all.unlinked.end(), moved->unlinked.begin(), moved->unlinked.end());
     std::move(moved->copies.begin(), moved->copies.end(), std::back_inserter(all.copies));
   }
   if (all.gone.empty()) co_return true;
@@ -116,7 +124,10 @@ Task<Result<Unit>> LateFiles::remove(RowId at, RowPtr row, Moved moved) {
   rows.back().put.add = std::move(moved.traces);
   auto done = co_await rows_.put_over_known(at.directory, std::move(rows));
   if (!done) co_return pass(std::move(done));
-  if (!done->empty()) co_return Unit{};
+  if (!done->empty()) {
+    for (const auto& gone : moved.unlinked) (void)co_await drop_link(rows_, gone);  // an error leaves a link too many
+    co_return Unit{};
+  }
   auto now = co_await rows_.row(at, Freshness::kNow);
   if (!now) co_return pass(std::move(now));
   for (auto& copy : moved.copies) {
@@ -154,6 +165,7 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
     if (!end) co_return pass(std::move(end));
     ends.push_back(std::move(*end));
   }
+  if (const auto i = move_to_body(*row, ends)) co_return co_await bring_to_body(at, row, moves, ends[*i], ends);
   // A file never goes to a place that is older than its own: a mender would bring it back from there, without end.
   const bool is_somewhere = std::any_of(ends.begin(), ends.end(), [](const End& end) { return end.file.has_value(); });
   std::vector<Shown> here;

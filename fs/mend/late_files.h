@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "fs/format/facts.h"
+#include "fs/rows/link_rows.h"
 #include "fs/rows/row_client.h"
 
 namespace kinfs::fs {
@@ -41,8 +42,14 @@ class LateFiles {
     std::vector<Dot> gone;        // versions that are to be removed from the old name
     std::vector<Version> traces;  // markers that say there where these went
     std::vector<Copy> copies;     // of them
+    std::vector<Unlinked> unlinked;  // the pointers among them
   };
   Task<Result<Moved>> bring_together(RowId at, RowPtr row, std::vector<Trail> moves);
+  static std::optional<std::size_t> move_to_body(const RowState& row, const std::vector<End>& ends);
+  Task<Result<Moved>> bring_to_body(RowId at, RowPtr row, std::vector<Trail> moves, End body, std::vector<End> ends);
+  Task<Result<Unit>> link_moved(End end, End body);
+  Task<Result<Unit>> restore_name(RowId body, RowPtr row);
+  Task<Result<Unit>> give_name(RowId body, Shown file, RowId at);
   Task<Result<End>> follow(Facts marker);
   static std::vector<Dot> dead_ends(const RowState& row, const Shown& file, const std::vector<Trail>& moves,
                                     const std::vector<End>& ends);

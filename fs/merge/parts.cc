@@ -41,6 +41,7 @@ Part merge_parts(const std::vector<const Part*>& parts) {
   for (std::size_t attribute = 0; attribute < kAttributes; ++attribute) {
     const auto* last = last_to_change(parts, attribute);
     values[attribute] = attributes_of(last->entry)[attribute];
+    if (attribute == kMode) out.entry.acl = last->entry.acl;
     out.facts.changed[attribute] = last->facts.changed[attribute];
   }
   set_attribute_values(values, &out.entry);
@@ -48,6 +49,9 @@ Part merge_parts(const std::vector<const Part*>& parts) {
   for (const auto* part : parts) {
     if (part->version->event == out.version->event) continue;
     out.facts.see(part->facts);
+    auto xattrs = part->entry.xattrs;
+    if (part->digest != out.digest) xattrs.erase(kCapability);  // it was given to other bytes
+    if (part->digest == out.digest || part->facts.is_same_file(out.facts)) merge_xattrs(xattrs, &out.entry.xattrs);
     for (const auto& save : part->facts.content) {
       const bool is_new = std::find(content.begin(), content.end(), save) == content.end();
       if (is_new && part->digest == out.digest && content.size() < kMaxLineage) content.push_back(save);

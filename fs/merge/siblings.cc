@@ -1,7 +1,7 @@
 // See siblings.h.
 //
 // Invariants:
-//  - every dot is in exactly one of the names or in `hidden`, but for markers that cannot be decoded;
+//  - every dot is in exactly one of the names, in `links` or in `hidden`, but for markers that cannot be decoded;
 //  - no two names are equal;
 //  - the order of a row's versions does not matter.
 #include "fs/merge/siblings.h"
@@ -13,6 +13,7 @@
 #include <numeric>
 #include <tuple>
 
+#include "fs/format/links.h"
 #include "fs/merge/parts.h"
 
 namespace kinfs::fs {
@@ -82,7 +83,7 @@ struct Group {
   bool left = false;  // see Shown::left
   const Part& latest() const { return *members.front(); }
   bool is_directory() const { return latest().entry.type == FileType::kDirectory; }
-  bool has_parts() const { return !is_directory() && !latest().entry.unreadable; }
+  bool has_parts() const { return !is_directory() && !latest().entry.unreadable && !latest().entry.body; }
   /// All versions behind the name, the one whose content counts first.
   std::vector<const Part*> all() const {
     auto out = members;
@@ -143,7 +144,7 @@ bool is_part_of(const Group& older, const Group& newer) {
 bool is_more_open(const Entry& other, const Entry& own) {
   if ((own.mode & S_IROTH) != 0) return false;
   return other.uid != own.uid || (other.mode & ~own.mode & (S_IRGRP | S_IROTH)) != 0 ||
-         ((other.mode & S_IRGRP) != 0 && other.gid != own.gid);
+         ((other.mode & S_IRGRP) != 0 && (other.gid != own.gid || other.acl != own.acl));
 }
 
 /// Whether `empty` is a new file that nobody has written to, and that was made without knowing of `other`. A private
@@ -318,8 +319,10 @@ struct Removal {
 };
 
 /// Takes out the groups of which others have removed the content, and which have changed nothing but attributes since.
-/// Their versions go to `hidden`. What a removal left on purpose stays.
-void take_removed(std::vector<Group>& groups, const std::vector<Removal>& removals, std::vector<Dot>& hidden) {
+/// Their versions go to `hidden`. What a removal left on purpose stays. The content of a linked file must have been
+/// seen at the removal of each name.
+void take_removed(std::vector<Group>& groups, const std::vector<Removal>& removals, bool is_linked,
+                  std::vector<Dot>& hidden) {
   std::erase_if(groups, [&](const Group& g) {
     const auto removes = [&](const Removal& removal) {
       const auto& left = removal.marker.left;
@@ -331,6 +334,7 @@ void take_removed(std::vector<Group>& groups, const std::vector<Removal>& remova
       });
     };
     if (!g.has_parts() || std::none_of(removals.begin(), removals.end(), removes)) return false;
+    if (is_linked && !std::all_of(removals.begin(), removals.end(), removes)) return false;
     for (const auto* part : g.all()) hidden.push_back(part->version->dot);
     return true;
   });
@@ -401,7 +405,19 @@ void name_siblings(std::vector<Shown>& shown, std::string_view plain_name) {
   }
 }
 
+void count_links(View* view) {
+  auto& links = view->links;
+  std::sort(links.begin(), links.end(), [](const auto& a, const auto& b) { return a.second.place < b.second.place; });
+  for (std::size_t i = 0; i < links.size(); ++i) {
+    if (i == 0 || links[i].second.place != links[i - 1].second.place) ++view->link_count;
+  }
+}
+
 }  // namespace
+
+bool View::has_link(const FileId& id) const {
+  return std::any_of(links.begin(), links.end(), [&](const auto& link) { return link.second.id == id; });
+}
 
 const Shown* View::find(std::string_view name) const {
   const auto it = std::find_if(names.begin(), names.end(), [&](const Shown& s) { return s.name == name; });
@@ -421,11 +437,17 @@ View view_of(const Row& row, std::string_view plain_name) {
   std::vector<Part> live;
   std::vector<Removal> removals;
   Marks marks;
-  live.reserve(row.versions.size());
+  const bool is_linked = plain_name == kBodyName;
+  if (!is_linked) live.reserve(row.versions.size());
   for (const auto& v : row.versions) {
     if (v.tombstone) {
       auto marker = decode_marker(v.value);
       if (!marker) continue;
+      if (is_linked) view.linked_ns = std::max(view.linked_ns, v.time_ns);
+      if (marker->link) {
+        view.links.emplace_back(v.dot, std::move(*marker->link));
+        continue;
+      }
       view.hidden.push_back(v.dot);
       view.generation = std::max(view.generation, marker->generation);
       marks.add(*marker);
@@ -442,10 +464,11 @@ View view_of(const Row& row, std::string_view plain_name) {
   }
   std::sort(view.trails.begin(), view.trails.end(),
             [](const Trail& a, const Trail& b) { return b.facts.went_at() < a.facts.went_at(); });
+  count_links(&view);
   if (live.empty()) return view;
   auto groups = make_groups(live);
   join(groups, is_part_of);
-  take_removed(groups, removals, view.hidden);
+  if (view.links.empty()) take_removed(groups, removals, is_linked, view.hidden);
   find_branches(groups, marks);
   view.names = show(groups);
   name_siblings(view.names, plain_name);
@@ -468,6 +491,11 @@ std::string sibling_name(std::string_view plain_name, std::string_view host, std
   label.append(host).append("-").append(tag);
   std::string out(cut_utf8(plain_name.substr(0, at), kMaxNameBytes - label.size() - extension.size()));
   return out.append(label).append(extension);
+}
+
+std::string linked_name(const Shown& shown, std::string_view name) {
+  if (shown.plain) return std::string(name);
+  return sibling_name(name, host_label(shown.branch.host), shown.name.substr(shown.name.rfind('-') + 1));
 }
 
 std::optional<ParsedSibling> parse_sibling_name(std::string_view name) {

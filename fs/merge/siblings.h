@@ -46,9 +46,13 @@ struct View {
   std::vector<Dot> hidden;       // markers of removals, and versions that they have removed; see superseded_by_write
   std::vector<Trail> trails;     // among `hidden`, the latest first
   std::uint64_t generation = 0;  // the greatest directory generation in any version or marker
+  std::vector<std::pair<Dot, Link>> links;  // of a linked file (fs/format/links.h), by place; not among `hidden`
+  std::uint32_t link_count = 0;             // their places: two hosts may have made one name
+  std::int64_t linked_ns = 0;               // when a linked file last got or lost a name
   bool has_siblings() const { return names.size() > 1 || (names.size() == 1 && !names[0].plain); }
   const Shown* plain() const { return !names.empty() && names[0].plain ? &names[0] : nullptr; }
   const Shown* find(std::string_view name) const;
+  bool has_link(const FileId& id) const;
   /// Returns the dots of all versions and markers: what a put supersedes when it replaces the whole row.
   std::vector<Dot> all_dots() const;
 };
@@ -60,6 +64,9 @@ View view_of(const Row& row, std::string_view plain_name);
 /// Returns the name of a sibling: `report.txt`, `host1`, `ab3d` -> `report.+host1-ab3d.txt`. The last extension is
 /// kept (`.tar.*` as one; a leading dot begins no extension). The stem is cut so that the name fits kMaxNameBytes.
 std::string sibling_name(std::string_view plain_name, std::string_view host, std::string_view tag);
+/// Returns the name that `shown`, of the row of a linked file, has beside `name`, which points to that row.
+std::string linked_name(const Shown& shown, std::string_view name);
+
 /// Returns the plain name from which a sibling name was made; nullopt if `name` does not have the form of a sibling
 /// name. If the stem may have been cut, `may_be_cut` is set: `plain_name` may then be incomplete, and the caller
 /// searches the directory for it.

@@ -31,6 +31,15 @@ Bytes record_of(std::uint64_t node, const Place* place) {
   return out + body;
 }
 
+/// The record of a file's locks begins with the node 0, which no directory has.
+Bytes record_of_locks(std::uint64_t node, const Bytes& locks) {
+  Bytes out;
+  append_be64(out, 2 * sizeof node + locks.size());
+  append_be64(out, 0);
+  append_be64(out, node);
+  return out + locks;
+}
+
 /// Takes the parts of a record from its front.
 class Reader {
  public:
@@ -54,6 +63,7 @@ class Reader {
     return std::string(
         take(static_cast<std::size_t>(static_cast<unsigned char>(size[0]) << 8 | static_cast<unsigned char>(size[1]))));
   }
+  ByteView rest() const { return left_; }
   bool at_end() const { return left_.empty(); }
   bool good() const { return good_; }
 
@@ -64,7 +74,7 @@ class Reader {
 
 }  // namespace
 
-std::map<std::uint64_t, Place> DirectoryLog::read() const {
+std::map<std::uint64_t, Place> DirectoryLog::read(std::map<std::uint64_t, Bytes>* locks) const {
   struct stat st {};
   if (::fstat(file_, &st) != 0) return {};
   Bytes all(static_cast<std::size_t>(st.st_size), '\0');
@@ -78,6 +88,11 @@ std::map<std::uint64_t, Place> DirectoryLog::read() const {
     const auto number = record.take(kNumber);
     if (!log.good() || !record.good()) break;  // the process died while it wrote this record
     const auto node = read_be64(number);
+    if (node == 0) {
+      const auto file = record.take(kNumber);
+      if (locks != nullptr && record.good()) (*locks)[read_be64(file)] = record.rest();
+      continue;
+    }
     if (record.at_end()) {
       out.erase(node);
       continue;
@@ -103,9 +118,18 @@ void DirectoryLog::note(std::uint64_t node, const Place* place) {
   if (size_ >= shorten_at_) shorten();
 }
 
+void DirectoryLog::note_locks(std::uint64_t node, const Bytes& locks) {
+  append(record_of_locks(node, locks));
+  if (size_ >= shorten_at_) shorten();
+}
+
 void DirectoryLog::shorten() {
   Bytes all;
-  for (const auto& [node, place] : read()) all += record_of(node, &place);
+  std::map<std::uint64_t, Bytes> locks;
+  for (const auto& [node, place] : read(&locks)) all += record_of(node, &place);
+  for (const auto& [node, held] : locks) {
+    if (!held.empty()) all += record_of_locks(node, held);
+  }
   if (::ftruncate(file_, 0) != 0) return;
   size_ = 0;
   append(all);

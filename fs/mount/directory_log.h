@@ -19,8 +19,10 @@ class DirectoryLog {
   /// `file` is a memfd that the next process gets too. The caller closes it.
   explicit DirectoryLog(int file) : file_(file) { shorten(); }
 
-  /// Returns the directories by node.
-  std::map<std::uint64_t, Place> read() const;
+  /// Returns the directories by node. Fills `locks`, if given, with the last note_locks() of each file.
+  std::map<std::uint64_t, Place> read(std::map<std::uint64_t, Bytes>* locks = nullptr) const;
+  /// Notes the locks on a file (fs/locks/kept_locks.h); empty: it has none any more.
+  void note_locks(std::uint64_t node, const Bytes& locks);
   /// Notes that the kernel knows `node` as `place`, or, if `place` is null, that it has forgotten `node`.
   void note(std::uint64_t node, const Place* place);
 

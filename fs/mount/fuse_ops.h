@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "fs/files/filesystem.h"
+#include "fs/mount/id_map.h"
 #include "storage/base/result.h"
 
 namespace kinfs::fs {
@@ -28,6 +29,7 @@ struct FuseOptions {
   std::string directory;
   std::string device;                       // of the mount to continue, as device() returned it
   std::vector<std::string> kernel_options;  // ro, nosuid, … as mount(8) has them
+  IdMap ids;
   bool allow_other = false;
   bool debug = false;
 };

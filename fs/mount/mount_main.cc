@@ -25,20 +25,18 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <charconv>
-#include <climits>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <optional>
-#include <sstream>
 #include <string>
 #include <vector>
 
 #include "cluster/net/socket_client.h"
 #include "fs/files/filesystem.h"
+#include "fs/local/routing_client.h"
 #include "fs/mount/connection.h"
 #include "fs/mount/crash.h"
 #include "fs/mount/directory_log.h"
@@ -46,6 +44,7 @@
 #include "fs/mount/guardian.h"
 #include "fs/mount/mount_helper.h"
 #include "fs/mount/mount_note.h"
+#include "fs/mount/mount_options.h"
 #include "fs/mount/mount_table.h"
 #include "fs/mount/system_env.h"
 #include "storage/base/heap.h"
@@ -59,163 +58,12 @@ namespace {
 // program that reads from another host waits for each request.
 constexpr std::size_t kReadAheadBytes = 1 << 20;
 
-// The exit codes of kinfs(1).
-enum Exit : int { kDone = 0, kUsage = 2, kUnreachable = 3, kRefused = 4, kInternal = 5 };
-
-constexpr const char* kUsageText =
-    "usage: mount.kinfs VOLUME DIRECTORY [-o OPTION,...] [-f]\n"
-    "  socket=PATH   of kinfsd (/run/kinfs/kinfsd.sock)\n"
-    "  host=NAME     by which siblings name this host (the host's name)\n"
-    "  client=HEX    identity of this mount, up to 16 hexadecimal digits (a new one at each start)\n"
-    "  pidfile=FILE  gets the number of the process that serves\n"
-    "  log=FILE      (the system's log; with -f: standard error)\n"
-    "  wait=SECONDS  for a kinfsd that is not there yet (30 for mount(8) and fstab, else 0)\n"
-    "  fuse_debug    log every request of the kernel\n"
-    "  and what mount(8) has for all file systems: ro, nosuid, nodev, noexec, noatime, _netdev, ...\n"
-    "-f: stay in the foreground\n";
-
 // systemd gives an automount up after five failures in ten seconds, and a mount after 90 seconds. It restarts a kinfsd
 // that has failed after 15.
 constexpr std::uint32_t kFstabWaitS = 30;
 constexpr int kPublishAttempts = 3;
 constexpr std::int64_t kTickMs = 250;
 constexpr int kTicksBeforeRest = 40;  // without a request of the kernel; then a tick comes once a second
-
-struct Options {
-  std::string volume;
-  std::string directory;
-  std::string socket = "/run/kinfs/kinfsd.sock";
-  std::string host;
-  std::string pidfile;
-  std::string log;
-  std::optional<std::uint64_t> client;
-  std::vector<std::string> kernel;
-  std::optional<std::uint32_t> wait_s;
-  std::string mount_namespace;  // empty: this one
-  bool is_for_fstab = false;    // mount(8) runs this program, or an option is one of fstab
-  bool is_fake = false;         // mount -f
-  bool foreground = false;
-  bool debug = false;
-};
-
-struct Refusal {
-  int code;
-  std::string text;
-};
-
-// --- the command line ---
-
-bool one_of(const std::string& word, std::initializer_list<const char*> words) {
-  return std::any_of(words.begin(), words.end(), [&](const char* w) { return word == w; });
-}
-
-std::optional<Refusal> take_option(const std::string& word, Options& out) {
-  const auto equals = word.find('=');
-  const auto name = word.substr(0, equals);
-  const auto value = equals == std::string::npos ? std::string() : word.substr(equals + 1);
-  const bool has_value = !value.empty();
-  std::string* target = name == "socket"    ? &out.socket
-                        : name == "host"    ? &out.host
-                        : name == "pidfile" ? &out.pidfile
-                        : name == "log"     ? &out.log
-                                            : nullptr;
-  if (target != nullptr) {
-    if (!has_value) return Refusal{kUsage, fmt::format("option {} needs a value: {}=...", name, name)};
-    *target = value;
-    return std::nullopt;
-  }
-  if (name == "client") {
-    std::uint64_t client = 0;
-    const auto* end = value.data() + value.size();
-    const auto parsed = std::from_chars(value.data(), end, client, 16);
-    if (!has_value || parsed.ec != std::errc() || parsed.ptr != end) {
-      return Refusal{kUsage, fmt::format("client={}: up to 16 hexadecimal digits are expected", value)};
-    }
-    out.client = client;
-    return std::nullopt;
-  }
-  if (name == "wait") {
-    const auto* end = value.data() + value.size();
-    const auto parsed = std::from_chars(value.data(), end, out.wait_s.emplace());
-    if (parsed.ec == std::errc() && parsed.ptr == end) return std::nullopt;
-    return Refusal{kUsage, fmt::format("wait={}: a number of seconds is expected, such as wait=30", value)};
-  }
-  out.is_for_fstab |= one_of(name, {"nofail", "_netdev"}) || name.starts_with("x-systemd.");
-  if (name == "fuse_debug") {
-    out.debug = true;
-    return std::nullopt;
-  }
-  if (one_of(word, {"ro", "rw", "nosuid", "suid", "nodev", "dev", "noexec", "exec", "noatime", "atime", "sync", "async",
-                    "dirsync"})) {
-    out.kernel.push_back(word);
-    return std::nullopt;
-  }
-  if (name == "remount") {
-    return Refusal{kRefused,
-                   "a mount keeps the options that it was mounted with; to change them unmount it (umount), "
-                   "then mount it anew"};
-  }
-  // These options are for mount(8) and systemd only, or have no effect here.
-  if (one_of(name, {"defaults",    "_netdev",       "auto",     "noauto",     "user",     "nouser",
-                    "users",       "owner",         "group",    "nofail",     "relatime", "norelatime",
-                    "strictatime", "nostrictatime", "lazytime", "nolazytime", "diratime", "nodiratime",
-                    "silent",      "loud",          "nomand",   "comment",    "uhelper",  "default_permissions",
-                    "allow_other"}) ||
-      name.starts_with("x-") || name.starts_with("X-")) {
-    return std::nullopt;
-  }
-  return Refusal{kUsage, fmt::format("unknown option {}\n{}", name, kUsageText)};
-}
-
-std::optional<Refusal> take_options(const std::string& list, Options& out) {
-  std::istringstream words(list);
-  for (std::string word; std::getline(words, word, ',');) {
-    if (word.empty()) continue;
-    if (auto refusal = take_option(word, out)) return refusal;
-  }
-  return std::nullopt;
-}
-
-std::optional<Refusal> parse(int argc, char** argv, Options& out) {
-  std::vector<std::string> places;
-  bool is_by_mount = is_run_by_mount();
-  for (int i = 1; i < argc; ++i) {
-    const std::string word = argv[i];
-    if (word == "-o" && i + 1 < argc) {
-      if (auto refusal = take_options(argv[++i], out)) return refusal;
-    } else if (word.starts_with("-o") && word.size() > 2) {
-      if (auto refusal = take_options(word.substr(2), out)) return refusal;
-    } else if (word == "-f") {
-      out.foreground = true;
-    } else if (one_of(word, {"-n", "-s", "-v", "-w"})) {
-      is_by_mount |= one_of(word, {"-n", "-s"});  // mount(8) passes all four on, and a person has no use for these
-    } else if (word == "-t" && i + 1 < argc) {
-      ++i;  // mount(8) passes the type
-    } else if (word == "-N" && i + 1 < argc) {
-      out.mount_namespace = argv[++i];
-    } else if (word == "-r") {
-      out.kernel.push_back("ro");
-    } else if (word.starts_with("-")) {
-      return Refusal{kUsage, fmt::format("unknown option {}\n{}", word, kUsageText)};
-    } else {
-      places.push_back(word);
-    }
-  }
-  if (places.size() != 2) return Refusal{kUsage, kUsageText};
-  out.is_fake = is_by_mount && out.foreground;
-  out.is_for_fstab |= is_by_mount;
-  // mount(8) turns the volume's name into a path if a file has that name: from /, where systemd runs it, home
-  // becomes /home.
-  out.volume = places[0].substr(places[0].rfind('/') + 1);
-  out.directory = places[1];
-  if (out.host.empty()) {
-    std::array<char, HOST_NAME_MAX + 1> name{};
-    gethostname(name.data(), name.size() - 1);
-    out.host = name.data();
-    out.host = out.host.substr(0, out.host.find('.'));
-  }
-  return std::nullopt;
-}
 
 // --- the place ---
 
@@ -316,6 +164,7 @@ std::uint64_t random_client() {
 struct Mount {
   std::mutex strand;
   std::unique_ptr<cluster::SocketClient> client;
+  std::optional<RoutingClient> routes;
   SystemEnv env;
   std::unique_ptr<DirectoryLog> directories;
   std::unique_ptr<Filesystem> filesystem;
@@ -416,15 +265,19 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   fuse.device = shift.device;
   fuse.kernel_options = options.kernel;
   fuse.allow_other = ::geteuid() == 0;
+  fuse.ids = options.ids;
   fuse.debug = options.debug;
   mount.directories = std::make_unique<DirectoryLog>(shift.directories);
+  std::map<std::uint64_t, Bytes> locks;
   const bool continues = shift.connection >= 0;
   if (continues) {
     // No process makes a handle each microsecond: this number is beyond all that the one before has made.
-    mount.filesystem->resume(mount.directories->read(), static_cast<std::uint64_t>(mount.env.mono_us()));
+    mount.filesystem->resume(mount.directories->read(&locks), static_cast<std::uint64_t>(mount.env.mono_us()));
   }
   mount.filesystem->watch_directories(
       [&mount](std::uint64_t node, const Place* place) { mount.directories->note(node, place); });
+  mount.filesystem->locks().resume(
+      locks, [&mount](std::uint64_t node, const Bytes& held) { mount.directories->note_locks(node, held); });
   if (continues) return FuseServer::resume(*mount.filesystem, mount.strand, std::move(fuse), shift.connection);
   auto server = FuseServer::mount(*mount.filesystem, mount.strand, std::move(fuse));
   if (server && !hand_over(shift, (*server)->connection(), (*server)->device())) {
@@ -450,8 +303,9 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
                                client.error().text)};
   }
   mount.client = std::move(*client);
-  mount.filesystem = std::make_unique<Filesystem>(*mount.client, mount.env, kVolumeHome);
-  mount.filesystem->own_top(::geteuid(), ::getegid());
+  mount.routes.emplace(*mount.client, [inner = mount.client.get()] { return inner->is_elsewhere(); });
+  mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
+  mount.filesystem->own_top(options.ids.users().stored(::geteuid()), options.ids.groups().stored(::getegid()));
   const auto has = [&](const char* option) {
     return std::find(options.kernel.begin(), options.kernel.end(), option) != options.kernel.end();
   };
@@ -591,7 +445,7 @@ int launch(const Options& options) {
 
 int main_of(int argc, char** argv) {
   Options options;
-  auto refusal = parse(argc, argv, options);
+  auto refusal = parse_command_line(argc, argv, options);
   if (!refusal) refusal = check_volume(options);
   if (!refusal && options.is_fake) return kDone;
   if (!refusal && !options.mount_namespace.empty()) {

@@ -28,7 +28,7 @@ void NoticeThread::add(std::function<void()> notice) {
 void NoticeThread::run(int connection, int device) {
   // If this process is killed while this thread waits in the kernel for a program, and that program for an answer, the
   // kernel ends the program's request only once nobody has the descriptor that it was read from.
-  if (::unshare(CLONE_FILES) == 0) {
+  if (connection >= 0 && ::unshare(CLONE_FILES) == 0) {
     ::syscall(SYS_dup3, connection, device, 0);  // the thread sanitizer takes dup2() for a change in all threads
     if (device > 0) ::close_range(0, static_cast<unsigned>(device) - 1, 0);
     ::close_range(static_cast<unsigned>(device) + 1, ~0U, 0);

@@ -15,7 +15,7 @@ namespace kinfs::fs {
 class NoticeThread {
  public:
   /// `connection`: the descriptor of the FUSE connection that no request is read from. Notices find it under the number
-  /// `device`, and can use no other descriptor.
+  /// `device`, and can use no other descriptor. With -1, the thread keeps all descriptors of the process.
   NoticeThread(int connection, int device) : thread_([this, connection, device] { run(connection, device); }) {}
   /// Waits for the present notice, and drops the others. Unmount first: that ends what a notice waits for.
   ~NoticeThread();

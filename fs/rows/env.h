@@ -24,6 +24,8 @@ class Env {
 struct Caller {
   std::uint32_t uid = 0, gid = 0;
   std::uint32_t thread = 0;
+  std::uint32_t umask = 0;
+  bool clears_set_id = false;  // the change takes the set-user-id and set-group-id bits from its file
 };
 
 }  // namespace kinfs::fs

@@ -31,7 +31,8 @@ bool gives_only_attributes(const Version* version, const Shown& shown) {
 
 }  // namespace
 
-void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller) {
+void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller,
+                         bool is_link) {
   if (caller.thread == 0) return;
   const auto [it, is_new] = opens_.try_emplace(id);
   if (is_new) it->second.at = order_.insert(order_.end(), id);
@@ -39,10 +40,11 @@ void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& 
   auto& opens = it->second.all;
   std::erase_if(opens, [&](const Open& o) { return o.thread == caller.thread && o.name == name; });
   if (opens.size() == kMaxOpensOfRow) opens.pop_front();
-  opens.push_back(Open{caller.thread, env_.mono_ms(), name, shown, {}});
+  opens.push_back(Open{caller.thread, env_.mono_ms(), name, shown, {}, false, is_link});
 }
 
 void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& result) {
+  if (!put.add.empty()) own_ = put.add.front().event.client;
   const auto it = opens_.find(id);
   if (it == opens_.end()) return;
   for (std::size_t i = 0; i < result.added.size(); ++i) {
@@ -50,6 +52,7 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
     const auto& added = put.add.at(i);
     if (only_keeps_names(added)) continue;
     const auto facts = facts_of(added);
+    if (facts.unlinked) continue;  // the file has other names
     for (auto& open : it->second.all) {
       // A change of mode, say, may stand on what another host has saved since.
       const bool upon = facts.origin != Facts::Origin::kContinued || open.knows(facts.recent.front().event) ||
@@ -57,6 +60,9 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
       std::erase_if(open.own, [&](const auto& own) { return !contains(result.live, own.first); });
       if (added.tombstone && open.name == id.name) {
         open.removed = true;
+        // A program that moves the name takes its earlier saves to be safe, also those that stay here as siblings.
+        const auto left = decode_marker(added.value).value_or(Marker{}).left_dots;
+        std::erase_if(open.own, [&](const auto& own) { return contains(left, own.first); });
       } else if (upon) {
         open.own.emplace_back(result.added[i], added.event);
         open.removed = false;
@@ -75,16 +81,40 @@ bool ReadHistory::Open::knows(const EventId& event) const {
          std::any_of(own.begin(), own.end(), [&](const auto& put) { return put.second == event; });
 }
 
-std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std::string& name, const RowState& state,
-                                                      const Shown& now, const Caller& caller) const {
+const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const Caller& caller) const {
   const auto it = opens_.find(id);
-  if (it == opens_.end() || caller.thread == 0) return std::nullopt;
+  if (it == opens_.end() || caller.thread == 0) return nullptr;
   const auto& opens = it->second.all;
   const auto open = std::find_if(opens.rbegin(), opens.rend(), [&](const Open& o) {
     return o.name == name && env_.mono_ms() - o.at_ms <= kRememberMs &&
            env_.same_process(o.thread, o.at_ms, caller.thread);
   });
-  if (open == opens.rend()) return std::nullopt;
+  return open == opens.rend() ? nullptr : &*open;
+}
+
+/// `open` has read another row than that of `now`, so only the bytes and their writer can be compared.
+ReadHistory::Seen ReadHistory::seen_elsewhere(const Open& open, const Shown& now) const {
+  const bool is_own =
+      std::ranges::any_of(now.facts.content, [&](const Save& save) { return save.event.client == own_; });
+  if (is_own || has_same_content(open.shown.entry, now.entry)) return {now, now.dots};
+  return {open.shown, {}};
+}
+
+std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, const RowState& state, const Shown& now,
+                                                           const Caller& caller) const {
+  if (auto seen = seen_by(id, now.name, state, now, caller); seen || !now.plain) return seen;
+  for (const auto& [dot, link] : state.view.links) {
+    const auto* open = last_open({link.place.first, link.place.second}, link.place.second, caller);
+    if (open != nullptr && open->shown.facts.is_same_file(now.facts)) return seen_elsewhere(*open, now);
+  }
+  return std::nullopt;
+}
+
+std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std::string& name, const RowState& state,
+                                                      const Shown& now, const Caller& caller) const {
+  const auto* open = last_open(id, name, caller);
+  if (open == nullptr || now.entry.body) return std::nullopt;
+  if (open->is_link) return seen_elsewhere(*open, now);
   // A reader takes what stands behind one name for one version, also if two daemons put it.
   const auto known = [&](const Shown& shown) {
     const bool is_known = std::any_of(shown.dots.begin(), shown.dots.end(), [&](const Dot& dot) {

@@ -24,8 +24,9 @@ class ReadHistory {
  public:
   explicit ReadHistory(Env& env) : env_(env) {}
 
-  /// `caller` opened `name`, as it knows it, of row `id` for reading, and was shown `shown`.
-  void opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller);
+  /// `caller` opened `name`, as it knows it, of row `id` for reading, and was shown `shown`. `is_link`: the name is a
+  /// pointer, and `shown` is of its body.
+  void opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller, bool is_link = false);
   /// This mount has put `put` to row `id`: a process that had read what it was made from knows the new version too.
   void put(const RowId& id, const RowPut& put, const PutRowResult& result);
 
@@ -39,6 +40,9 @@ class ReadHistory {
   std::optional<Seen> seen_by(const RowId& id, const std::string& name, const RowState& state, const Shown& now,
                               const Caller& caller) const;
 
+  /// Does the same for the row of a linked file. The process may also have read it before it had a second name.
+  std::optional<Seen> seen_in_body(const RowId& id, const RowState& state, const Shown& now,
+                                   const Caller& caller) const;
   /// Forgets what was read too long ago.
   void tick();
 
@@ -50,6 +54,7 @@ class ReadHistory {
     Shown shown;
     std::vector<std::pair<Dot, EventId>> own;  // written upon that through this mount since
     bool removed = false;                      // by this mount, and it has put nothing under the name since
+    bool is_link = false;
     bool knows(const Dot& dot) const;
     bool knows(const EventId& event) const;
   };
@@ -58,7 +63,11 @@ class ReadHistory {
     std::list<RowId>::iterator at;  // in order_
   };
 
+  const Open* last_open(const RowId& id, const std::string& name, const Caller& caller) const;
+  Seen seen_elsewhere(const Open& open, const Shown& now) const;
+
   Env& env_;
+  ClientId own_{};  // of this mount, once it has put something
   std::map<RowId, Opens> opens_;
   std::list<RowId> order_;  // the row that was opened last, last
 };

@@ -18,7 +18,7 @@ constexpr Moment kLongAgo{-1'000'000};
 
 std::size_t bytes_of(const RowState& state) {
   std::size_t bytes = kRowOverhead;
-  for (const auto& v : state.row.versions) bytes += 2 * v.value.size() + v.lineage.size() * 96;
+  for (const auto& v : state.row.versions) bytes += sizeof v + 2 * v.value.size() + v.lineage.size() * 96;
   return bytes;
 }
 

@@ -110,6 +110,7 @@ Task<Result<DirectoryPage>> RowClient::scan(DirectoryId id, Bytes from, Moment b
   cache_.store_directory(id, std::move(own), got->stat, sent);
   if (got->degraded) cache_.missed(id);
   cache_.paged(id, sent, from, page);
+  subdirectories_.paged(id, from, page, got->stat, sent);
   if (page.complete) cache_.passed(id, began);
   cache_.make_room();
   co_return page;
@@ -117,7 +118,19 @@ Task<Result<DirectoryPage>> RowClient::scan(DirectoryId id, Bytes from, Moment b
 
 Task<Result<DirectoryPage>> RowClient::list(DirectoryId id, Bytes from, Moment began) {
   if (auto page = cache_.page(id, from)) co_return std::move(*page);
+  auto counted = std::exchange(counted_, std::nullopt);
+  if (counted && counted->id == id && from.empty() && counted->puts == puts_ &&
+      fresh_.is_same_call(counted->answered_us)) {
+    co_return std::move(counted->page);
+  }
   co_return co_await scan(id, std::move(from), began);
+}
+
+Task<Unit> RowClient::count_subdirectories(DirectoryId id) {
+  const auto puts = puts_;
+  auto page = co_await scan(id, Bytes(), fresh_.now());
+  if (page && page->complete) counted_ = {id, std::move(*page), puts, env_.mono_us()};
+  co_return Unit{};
 }
 
 Task<Result<PlaceState>> RowClient::place(DirectoryId id) {
@@ -221,8 +234,8 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
   }
   const auto spent = spent_markers(view, &what.facts, /*takes_name=*/false);
   dots.insert(dots.end(), spent.begin(), spent.end());
-  // When a late edit is renamed, keep the newest move marker, so that a mender brings both together.
-  if (const auto away = leading_away(view, what.facts); to && !away.empty()) std::erase(dots, away.front());
+  // When a late edit is renamed or removed, keep the newest move marker: it leads other late edits to the file.
+  if (const auto away = leading_away(view, what.facts); !away.empty()) std::erase(dots, away.front());
   if (to) {
     step.place = {to->directory, to->name};
   } else {
@@ -285,6 +298,7 @@ Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::v
     puts.push_back(row.put);
   }
   auto done = co_await client_.put(volume_, partition_key(id), std::move(puts), options);
+  ++puts_;
   if (!done) {
     // It may have been done all the same: what is in memory may be wrong.
     for (const auto& row : rows) cache_.forget(RowId{id, std::string(name_of(row.put.sort_key))});
@@ -298,6 +312,8 @@ Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::v
     const auto& put = rows[i].put;
     out.states.push_back(after_put(id, put, done->rows.at(i), sent));
     unsynced_.put(id, std::string(name_of(put.sort_key)), options.sync);
+    const auto* directory = known(id);
+    subdirectories_.put(id, rows[i], out.states.back().get(), directory != nullptr ? directory->stat : PartitionStat{});
     for (const auto& v : put.add) cache_.changed(id, stat_of(v));
   }
   co_return out;
@@ -367,6 +383,7 @@ Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryA
   own.versions.front().dot = result.added.front();
   own.versions.front().hlc = result.clocks.at(0);
   cache_.store_own(id, std::move(own), attributes, made_by ? std::optional(sent) : std::nullopt, made_by.value_or(0));
+  if (made_by) subdirectories_.paged(id, {}, {}, known(id)->stat, sent);
   // Another host may have made the same directory. After one look, no absent name needs to be asked for.
   if (made_by && follows()) (void)co_await scan(id, Bytes(), Moment{});
   co_return Unit{};

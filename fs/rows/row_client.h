@@ -17,6 +17,7 @@
 #include "fs/rows/read_history.h"
 #include "fs/rows/row_cache.h"
 #include "fs/rows/row_locks.h"
+#include "fs/rows/subdirectories.h"
 #include "fs/rows/undoer.h"
 #include "fs/rows/unsynced_rows.h"
 
@@ -38,6 +39,9 @@ class RowClient {
   Task<Result<DirectoryPage>> scan(DirectoryId id, Bytes from, Moment began);
   /// Does the same, but from memory if the rows are followed. The page may lack the place.
   Task<Result<DirectoryPage>> list(DirectoryId id, Bytes from, Moment began);
+  /// Reads the first page for subdirectories(). The kernel asks for a directory's attributes when a program opens it,
+  /// so a listing that follows at once takes this page. After an error nothing is counted.
+  Task<Unit> count_subdirectories(DirectoryId id);
   /// Where a directory is: always asked for.
   Task<Result<PlaceState>> place(DirectoryId id);
   /// Whether there are names in a directory: always asked for. `place` is set only if there are none.
@@ -54,9 +58,14 @@ class RowClient {
   /// See RowCache for these three.
   void follow(bool on) { cache_.follow(on); }
   bool follows() const { return cache_.follows(); }
-  void heard_of(const RowId& id) { cache_.heard_of(id); }
+  void heard_of(const RowId& id) {
+    cache_.heard_of(id);
+    subdirectories_.outdate(id.directory);
+  }
+  const Subdirectories& subdirectories() const { return subdirectories_; }
 
   // --- writing ---
+  EventId next_event() { return client_.next_event(); }
   /// `add` on top of `shown`, superseding `dots` of it.
   RowChange row_put(const RowPtr& shown, const std::string& name, const std::vector<Dot>& dots,
                     std::optional<Version> add) const;
@@ -128,6 +137,15 @@ class RowClient {
   RowLocks locks_;
   ReadHistory history_;
   PageGuess pages_;
+  Subdirectories subdirectories_;
+  struct Counted {
+    DirectoryId id{};
+    DirectoryPage page;
+    std::uint64_t puts = 0;  // puts_ when it was asked for
+    std::int64_t answered_us = 0;
+  };
+  std::optional<Counted> counted_;  // by the last count_subdirectories()
+  std::uint64_t puts_ = 0;          // of names, that have ended
   UnsyncedRows unsynced_;
   Undoer undoer_{client_, *this};
   bool syncs_always_ = false;

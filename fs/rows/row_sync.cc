@@ -62,9 +62,15 @@ Task<Result<Unit>> RowSync::sync(DirectoryId id) {
   // A second sync waits for the first: what that one has taken over is not on disk yet.
   RowId own_row{id, ""};
   const auto guard = co_await rows_.lock(std::move(own_row));
+  Result<Unit> done = Unit{};
+  const auto bodies = rows_.unsynced().take_bodies(id);
+  for (const auto& body : bodies) {
+    if (done) done = co_await sync(body);
+    if (!done) rows_.unsynced().links(id, body);
+  }
+  if (!done) co_return done;
   const auto todo = rows_.unsynced().take(id);
   if (todo.empty()) co_return Unit{};
-  Result<Unit> done = Unit{};
   if (todo.all || todo.names.size() > kRowsToFetch) {
     done = co_await sync_all(id);
   } else {

@@ -48,6 +48,20 @@ void UnsyncedRows::give_back(const DirectoryId& id, const Rows& rows) {
   if (rows.all && !is_implied) directories_[id].all = true;
 }
 
+void UnsyncedRows::links(const DirectoryId& id, const DirectoryId& body) {
+  if (links_.size() == 2 * kMaxUnsyncedDirectories) links_.pop_front();
+  links_.emplace_back(id, body);
+}
+
+std::vector<DirectoryId> UnsyncedRows::take_bodies(const DirectoryId& id) {
+  std::vector<DirectoryId> out;
+  std::erase_if(links_, [&](const auto& link) {
+    if (link.first == id) out.push_back(link.second);
+    return link.first == id;
+  });
+  return out;
+}
+
 void UnsyncedRows::all_synced(const DirectoryId& id, std::uint64_t since) {
   if (synced_since_.size() >= kMaxUnsyncedDirectories) synced_since_.clear();
   if (losses_ != 0 && losses_ == since) synced_since_.insert(id);

@@ -12,6 +12,8 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include <deque>
+#include <vector>
 #include "fs/rows/row_state.h"
 
 namespace kinfs::fs {
@@ -32,11 +34,17 @@ class UnsyncedRows {
   void give_back(const DirectoryId& id, const Rows& rows);
   /// All rows of `id` were put again; `since`: losses() as of the beginning.
   void all_synced(const DirectoryId& id, std::uint64_t since);
+  /// A name in directory `id` leads to the linked file in `body`, which must be synced first. Only the latest of these
+  /// are kept: hosts sync unasked within seconds.
+  void links(const DirectoryId& id, const DirectoryId& body);
+  /// Returns and forgets them.
+  std::vector<DirectoryId> take_bodies(const DirectoryId& id);
   /// How often all was forgotten.
   std::uint64_t losses() const { return losses_; }
 
  private:
   std::unordered_map<DirectoryId, Rows, DirectoryHash> directories_;
+  std::deque<std::pair<DirectoryId, DirectoryId>> links_;
   std::uint64_t losses_ = 0;
   std::unordered_set<DirectoryId, DirectoryHash> synced_since_;  // whole, since the last loss
 };

@@ -14,7 +14,6 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
-#include <map>
 #include <mutex>
 #include <set>
 
@@ -23,6 +22,7 @@
 #include "storage/disk/data_directory.h"
 #include "storage/disk/manifest_mark.h"
 #include "storage/disk/rocks_errors.h"
+#include "storage/disk/rocks_hints.h"
 #include "storage/disk/rocks_hooks.h"
 #include "storage/disk/rocks_items.h"
 #include "storage/disk/rocks_options.h"
@@ -59,11 +59,15 @@ class Rocks : public Store {
   Result<Row> get(const RowKey& key) const override;
   Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const override;
   Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override;
-  Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const override;
-  Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const override;
-  std::uint64_t hint_count(NodeId target) const override;
-  std::vector<NodeId> hint_targets() const override;
-  Result<std::uint64_t> last_hint_sequence() const override;
+  Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const override {
+    return hints_->hints(target, after, limit);
+  }
+  Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const override {
+    return hints_->block_hints(target, after, limit);
+  }
+  std::uint64_t hint_count(NodeId target) const override { return hints_->hint_count(target); }
+  std::vector<NodeId> hint_targets() const override { return hints_->hint_targets(); }
+  Result<std::uint64_t> last_hint_sequence() const override { return hints_->last_hint_sequence(); }
   Result<std::optional<NodeMeta>> meta() const override;
   Result<SharedBytes> get_block(const BlockKey& key) const override;
   Result<bool> has_block(const BlockKey& key) const override;
@@ -82,12 +86,6 @@ class Rocks : public Store {
   Result<std::uint64_t> forget_lost_blocks() override;
 
  private:
-  /// The changes that one batch makes to the hints.
-  struct HintChanges {
-    std::map<Bytes, std::uint64_t> sequences;  // by index key; 0: none
-    std::map<NodeId, std::int64_t> counts;     // change of the number of hints of each target
-  };
-
   const std::string& path() const { return directory_.path(); }
   /// Returns the value of a key; nullopt if there is none.
   Result<std::optional<Bytes>> read(Family family, ByteView key) const;
@@ -99,21 +97,10 @@ class Rocks : public Store {
   Result<void> write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums = {});
   Result<void> check_room(std::uint64_t bytes, std::uint64_t reserves);
 
-  Result<std::uint64_t> sequence_of(const Bytes& index_key, HintChanges& changes) const;
-  Result<void> add_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
-                        const Bytes& key, HintChanges& changes) const;
   Result<void> erase_blocks(rocksdb::WriteBatch& out, const std::vector<BlockKey>& keys, SumChanges& sums,
                             std::vector<BlockLocation>& freed) const;
   void to_free(const std::vector<BlockLocation>& locations);
   Result<void> renew_block(const BlockKey& key, BlockLocation at, std::uint64_t put_at);
-  Result<void> drop_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
-                         const Bytes& key, HintChanges& changes) const;
-  Result<void> gather_hints(rocksdb::WriteBatch& out, const Batch& batch, HintChanges& changes) const;
-  void count_hints();
-  using HintVisitor = Result<void> (*)(void* out, const HintOrder& at, ByteView key);
-  Result<void> visit_hints(HintKind kind, NodeId target, std::uint64_t after, std::size_t limit, HintVisitor visit,
-                           void* out) const;
-  void note_hints(const Batch& batch, const HintChanges& changes);
 
   DataDirectory directory_;
   std::unique_ptr<rocksdb::DB> db_;
@@ -122,6 +109,7 @@ class Rocks : public Store {
   std::unique_ptr<BlockFiles> blocks_;
   std::unique_ptr<LogUpToLostBlock> log_filter_;
   std::unique_ptr<RocksItems> items_;
+  std::unique_ptr<RocksHints> hints_;
   // Held while RocksDB writes, and guards these fields.
   std::mutex log_mutex_;
   bool must_resume_ = false;  // after a failed write, RocksDB refuses writes until Resume()
@@ -134,11 +122,6 @@ class Rocks : public Store {
 
   std::mutex freed_mutex_;
   std::vector<BlockLocation> freed_;  // the next sync() frees these
-  mutable std::mutex hints_mutex_;
-  // No hint of (kind, target) is left below this sequence: a search need not step over dropped ones.
-  mutable std::map<std::pair<HintKind, NodeId>, std::uint64_t> floors_;
-  std::uint64_t floors_lowered_ = 0;
-  std::map<NodeId, std::int64_t> hint_counts_;  // under the same mutex
 };
 
 Rocks::~Rocks() { (void)close(); }
@@ -195,7 +178,7 @@ Result<void> Rocks::start() {
   items_ =
       std::make_unique<RocksItems>(*db_, RocksItems::Families{families_[kRows], families_[kBlocks], families_[kSums]});
   if (const auto started = items_->start(); !started.ok()) write_failed(started);
-  count_hints();
+  hints_ = std::make_unique<RocksHints>(*db_, families_[kHints], path());
   mark->renew();
   if (auto ok = mark_what_was_cut(); !ok) return ok;
   return directory_.commit();
@@ -272,108 +255,6 @@ Result<PartitionStat> Rocks::stat(VolumeId volume, ByteView partition_key) const
   auto value = read(kStats, row_key_prefix(volume, partition_key));
   if (!value) return pass(std::move(value));
   return *value ? decode_stat(**value) : PartitionStat{};
-}
-
-Result<void> Rocks::visit_hints(HintKind kind, NodeId target, std::uint64_t after, std::size_t limit, HintVisitor visit,
-                                void* out) const {
-  if (limit == 0 || after == UINT64_MAX) return {};
-  std::uint64_t floor = 0, lowered = 0;
-  {
-    const std::lock_guard lock(hints_mutex_);
-    lowered = floors_lowered_;
-    if (const auto at = floors_.find({kind, target}); at != floors_.end()) floor = at->second;
-  }
-  const Bytes end = hint_order_key(kind, target, UINT64_MAX) + '\0';
-  const Slice upper = slice(end);
-  auto options = iteration();
-  options.iterate_upper_bound = &upper;
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, families_[kHints]));
-  const std::uint64_t from = std::max(after + 1, floor);
-  std::uint64_t first = UINT64_MAX;
-  for (it->Seek(hint_order_key(kind, target, from)); it->Valid() && limit > 0; it->Next(), --limit) {
-    const auto at = parse_hint_order_key(kind, view(it->key()));
-    if (!at) return tl::unexpected<Error>(at.error());
-    first = std::min(first, at->sequence);
-    if (auto ok = visit(out, *at, view(it->value())); !ok) return ok;
-  }
-  if (!it->status().ok()) return rocks_fail(it->status(), path());
-  // If no hint was added meanwhile, the first one found from the floor on is the new floor.
-  const std::lock_guard lock(hints_mutex_);
-  if (floors_lowered_ == lowered && after < std::max<std::uint64_t>(floor, 1)) floors_[{kind, target}] = first;
-  return {};
-}
-
-Result<std::vector<Hint>> Rocks::hints(NodeId target, std::uint64_t after, std::size_t limit) const {
-  std::vector<Hint> out;
-  const auto visit = [](void* list, const HintOrder& at, ByteView bytes) -> Result<void> {
-    auto key = parse_row_key(bytes);
-    if (!key) return pass(std::move(key));
-    static_cast<std::vector<Hint>*>(list)->push_back({at.target, at.sequence, std::move(*key)});
-    return {};
-  };
-  if (auto ok = visit_hints(HintKind::kRow, target, after, limit, visit, &out); !ok) return pass(std::move(ok));
-  return out;
-}
-
-Result<std::vector<BlockHint>> Rocks::block_hints(NodeId target, std::uint64_t after, std::size_t limit) const {
-  std::vector<BlockHint> out;
-  const auto visit = [](void* list, const HintOrder& at, ByteView bytes) -> Result<void> {
-    auto key = parse_block_key(bytes);
-    if (!key) return pass(std::move(key));
-    static_cast<std::vector<BlockHint>*>(list)->push_back({at.target, at.sequence, std::move(*key)});
-    return {};
-  };
-  if (auto ok = visit_hints(HintKind::kBlock, target, after, limit, visit, &out); !ok) return pass(std::move(ok));
-  return out;
-}
-
-/// Counts the hints. Unreadable ones are left out, so that everything else can be served.
-void Rocks::count_hints() {
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kHints]));
-  for (const HintKind kind : {HintKind::kRow, HintKind::kBlock}) {
-    for (it->Seek(Slice(reinterpret_cast<const char*>(&kind), 1));
-         it->Valid() && it->key()[0] == static_cast<char>(kind); it->Next()) {
-      const auto at = parse_hint_order_key(kind, view(it->key()));
-      if (at) ++hint_counts_[at->target];
-    }
-    if (is_damage(it->status())) note_damage(path(), it->status().ToString());
-  }
-}
-
-std::uint64_t Rocks::hint_count(NodeId target) const {
-  const std::lock_guard lock(hints_mutex_);
-  const auto it = hint_counts_.find(target);
-  return it == hint_counts_.end() ? 0 : static_cast<std::uint64_t>(std::max<std::int64_t>(it->second, 0));
-}
-
-std::vector<NodeId> Rocks::hint_targets() const {
-  const std::lock_guard lock(hints_mutex_);
-  std::vector<NodeId> out;
-  for (const auto& [target, count] : hint_counts_) {
-    if (count > 0) out.push_back(target);
-  }
-  return out;
-}
-
-Result<std::uint64_t> Rocks::last_hint_sequence() const {
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kHints]));
-  std::uint64_t last = 0;
-  for (const HintKind kind : {HintKind::kRow, HintKind::kBlock}) {
-    // Jump from target to target: the last hint of each has its greatest sequence.
-    it->Seek(hint_order_key(kind, NodeId{0}, 0));
-    while (it->Valid() && !it->key().empty() && it->key()[0] == static_cast<char>(kind)) {
-      const auto first = parse_hint_order_key(kind, view(it->key()));
-      if (!first) return tl::unexpected<Error>(first.error());
-      it->SeekForPrev(hint_order_key(kind, first->target, UINT64_MAX));
-      if (!it->Valid()) break;
-      const auto at = parse_hint_order_key(kind, view(it->key()));
-      if (!at) return tl::unexpected<Error>(at.error());
-      last = std::max(last, at->sequence);
-      it->Next();
-    }
-    if (!it->status().ok()) return rocks_fail(it->status(), path());
-  }
-  return last;
 }
 
 Result<std::optional<NodeMeta>> Rocks::meta() const {
@@ -516,76 +397,6 @@ Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChang
   return {};
 }
 
-Result<std::uint64_t> Rocks::sequence_of(const Bytes& index_key, HintChanges& changes) const {
-  if (const auto it = changes.sequences.find(index_key); it != changes.sequences.end()) return it->second;
-  auto value = read(kHints, index_key);
-  if (!value) return pass(std::move(value));
-  if (!*value) return 0;
-  if ((*value)->size() != 8) return fail(Errc::kCorrupt, path() + ": a hint's index entry does not have 8 bytes");
-  return read_be64(**value);
-}
-
-Result<void> Rocks::add_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
-                             const Bytes& key, HintChanges& changes) const {
-  const Bytes index_key = hint_index_key(kind, target, key);
-  auto before = sequence_of(index_key, changes);
-  if (!before) return pass(std::move(before));
-  if (*before == sequence) return {};
-  if (*before == 0) ++changes.counts[target];
-  if (*before != 0) out.Delete(families_[kHints], hint_order_key(kind, target, *before));
-  out.Put(families_[kHints], hint_order_key(kind, target, sequence), key);
-  Bytes value;
-  append_be64(value, sequence);
-  out.Put(families_[kHints], index_key, value);
-  changes.sequences[index_key] = sequence;
-  return {};
-}
-
-Result<void> Rocks::drop_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
-                              const Bytes& key, HintChanges& changes) const {
-  const Bytes index_key = hint_index_key(kind, target, key);
-  auto before = sequence_of(index_key, changes);
-  if (!before) return pass(std::move(before));
-  if (*before != sequence || sequence == 0) return {};
-  out.Delete(families_[kHints], hint_order_key(kind, target, sequence));
-  out.Delete(families_[kHints], index_key);
-  --changes.counts[target];
-  changes.sequences[index_key] = 0;
-  return {};
-}
-
-Result<void> Rocks::gather_hints(rocksdb::WriteBatch& out, const Batch& batch, HintChanges& changes) const {
-  const auto row = HintKind::kRow;
-  const auto block = HintKind::kBlock;
-  for (const Hint& h : batch.add_hints) {
-    if (auto ok = add_hint(out, row, h.target, h.sequence, row_key_bytes(h.key), changes); !ok) return ok;
-  }
-  for (const BlockHint& h : batch.add_block_hints) {
-    if (auto ok = add_hint(out, block, h.target, h.sequence, block_key_bytes(h.key), changes); !ok) return ok;
-  }
-  for (const Hint& h : batch.drop_hints) {
-    if (auto ok = drop_hint(out, row, h.target, h.sequence, row_key_bytes(h.key), changes); !ok) return ok;
-  }
-  for (const BlockHint& h : batch.drop_block_hints) {
-    if (auto ok = drop_hint(out, block, h.target, h.sequence, block_key_bytes(h.key), changes); !ok) return ok;
-  }
-  return {};
-}
-
-void Rocks::note_hints(const Batch& batch, const HintChanges& changes) {
-  if (changes.sequences.empty()) return;
-  const std::lock_guard lock(hints_mutex_);
-  for (const auto& [target, more] : changes.counts) hint_counts_[target] += more;
-  if (batch.add_hints.empty() && batch.add_block_hints.empty()) return;
-  ++floors_lowered_;
-  const auto lower = [&](HintKind kind, NodeId target, std::uint64_t sequence) {
-    const auto it = floors_.find({kind, target});
-    if (it != floors_.end()) it->second = std::min(it->second, sequence);
-  };
-  for (const Hint& h : batch.add_hints) lower(HintKind::kRow, h.target, h.sequence);
-  for (const BlockHint& h : batch.add_block_hints) lower(HintKind::kBlock, h.target, h.sequence);
-}
-
 Result<void> Rocks::apply(const Batch& batch) {
   if (batch.empty()) return {};
   if (auto ok = check_batch(batch); !ok) return ok;
@@ -608,8 +419,8 @@ Result<void> Rocks::apply(const Batch& batch) {
   for (const auto& [leaf, more] : batch.sum_corrections) sums.add(leaf, more);
   std::vector<BlockLocation> freed;
   if (auto ok = erase_blocks(out, batch.erase_blocks, sums, freed); !ok) return ok;
-  HintChanges changes;
-  if (auto ok = gather_hints(out, batch, changes); !ok) return ok;
+  RocksHints::Changes changes;
+  if (auto ok = hints_->gather_hints(out, batch, changes); !ok) return ok;
   write_refs(batch, {families_[kRefs], families_[kMeta]}, out);
   if (batch.meta) {
     out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
@@ -617,7 +428,7 @@ Result<void> Rocks::apply(const Batch& batch) {
     out.Put(families_[kMeta], slice(kLevelWordsKey), encode_level_words(batch.meta->level_words));
   }
   if (auto ok = write(out, batch.makes_room(), sums); !ok) return ok;
-  note_hints(batch, changes);
+  hints_->note_hints(batch, changes);
   to_free(freed);
   return {};
 }

@@ -14,8 +14,9 @@ namespace kinfs {
 enum class FormatLevel : std::uint32_t {
   kLineages = 0,  // all releases
   kFacts = 1,     // Version::facts
+  kComplete = 2,  // hard links, extended attributes, device files, locks between hosts, local folders
 };
-inline constexpr auto kLatestLevel = FormatLevel::kFacts;
+inline constexpr auto kLatestLevel = FormatLevel::kComplete;
 
 constexpr std::uint32_t number_of(FormatLevel level) { return static_cast<std::uint32_t>(level); }
 

@@ -145,7 +145,7 @@ class OlderData(unittest.TestCase):
                     if lab.options:  # the journal has to arrive first
                         wait_until(lambda: shown(lab.at(host)) == expected, 30, f"host {host} shows everything")
                     self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
-                wait_until(lambda: levels(lab) == {1}, 60, "the format level has risen")
+                wait_until(lambda: levels(lab) == {2}, 60, "the format level has risen")
                 self.assertEqual(shown(lab.at(2)), expected)
                 sibling = next(name for name in expected if ".+" in name)
                 os.rename(lab.at(1, sibling), lab.at(1, "report.txt"))

@@ -1,6 +1,6 @@
 # The file layer over a ring that keeps its promises (fake_client.h): no kernel, no sockets, no threads.
 add_executable(fs_test fake_client.cc entry_test.cc file_time_test.cc place_test.cc siblings_test.cc
-               file_content_test.cc)
+               file_content_test.cc lock_table_test.cc)
 target_link_libraries(fs_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(fs_test PROPERTIES TIMEOUT 120)
 
@@ -17,6 +17,15 @@ set_tests_properties(filesystem_seeds PROPERTIES TIMEOUT 300 PROCESSORS 4 LABELS
 add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_filter=-All/Seeds*:LongApart.* --gtest_brief=1)
 set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
                      ENVIRONMENT KINFS_TEST_LEVEL_0=1)
+
+# These need format level 2.
+add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xattrs_test.cc)
+target_link_libraries(complete_files_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
+gtest_discover_tests(complete_files_test PROPERTIES TIMEOUT 300)
+
+add_executable(local_test fake_client.cc id_map_test.cc local_folders_test.cc)
+target_link_libraries(local_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
+gtest_discover_tests(local_test PROPERTIES TIMEOUT 120)
 
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.
 add_executable(mount_fake EXCLUDE_FROM_ALL fake_client.cc mount_fake.cc)

@@ -146,6 +146,7 @@ class FakeClient : public Client {
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
   Task<Result<Changes>> changes(std::uint64_t after) override;
+  Task<Result<LockResult>> lock(Bytes, LockCall) override { co_return LockResult{}; }
 
   EventId next_event() override { return {client_, boot_, ++sequence_}; }
   Hlc next_hlc() override;

@@ -117,5 +117,43 @@ TEST_F(Parts, AFileThatWasChangedBackIsAConflictToo) {
   EXPECT_EQ(b.ls().size(), 2u);
 }
 
+TEST_F(Hosts, ASaveAfterAMoveKeepsTheEarlierSaveThatStayedAsASibling) {
+  MUST(b.write("f", "old"));
+  EXPECT_EQ(a.read("f"), "old");
+  cut(a);
+  MUST(a.write("f", "first"));
+  later();
+  MUST(b.write("f", "of b"));
+  heal();
+  const auto sibling = c.ls().back();
+  MUST(a.lookup("f"));
+  MUST(a.mv("f", "moved"));
+  later();
+  MUST(b.write("f", "new"));
+  MUST(a.write("f", "second"));
+  everywhere(sibling, "first");
+}
+
+TEST_F(Hosts, ASaveAfterChmodDoesNotOverwriteASibling) {
+  MUST(a.write("f", "old"));
+  later();
+  cut(b);
+  cut(c);
+  MUST(b.write("f", "of b"));
+  later();
+  MUST(c.write("f", "of c"));
+  const auto node = *a.node_of("f");
+  MUST(cluster.wait(a.fs.setattr(node, {.mode = 0600}, 0, a.caller)));
+  heal();
+  const auto sibling = b.ls().back();
+  const auto text = b.read(sibling);
+  const auto opened = cluster.wait(a.fs.open(node, {.write = true, .truncate = true}, a.caller));  // by a cached name
+  MUST(opened);
+  MUST(a.write_at({node, opened->handle}, 0, "new"));
+  MUST(a.close({node, opened->handle}));
+  everywhere(sibling, text);
+  everywhere("f", "new");
+}
+
 }  // namespace
 }  // namespace kinfs::fs::test

@@ -282,7 +282,7 @@ TEST_F(Files, Directories) {
   REFUSED(b.rm("none"), Errc::kNotFound);
   REFUSED(b.lookup("d/e/f/g"), Errc::kNotDirectory);
   EXPECT_EQ(b.stat("d")->type, FileType::kDirectory);
-  EXPECT_EQ(b.stat("d")->links, 2u);
+  EXPECT_EQ(b.stat("d")->links, 3U);
   MUST(b.remove_all("d"));
   agree({});
   MUST(c.mkdir("d"));
@@ -643,20 +643,21 @@ TEST_F(Costs, ListingThenReading) {
   for (int i = 0; i < 50; ++i) MUST(a.write("d/f" + std::to_string(i), "small"));
   MUST(a.mkdir("d/e"));
   later();
-  (void)b.stat("d");
+  (void)b.lookup("d");
   cluster.calls = {};
+  (void)b.stat("d");
   const auto names = b.listing("d", 1 << 20, true);
   EXPECT_EQ(names.size(), 51u);
   EXPECT_EQ(cluster.calls.scans, 1u);
   EXPECT_EQ(cluster.calls.gets, 1u) << "the subdirectory's own row";
   for (const auto& name : names) MUST(b.stat("d/" + name.name));
-  EXPECT_EQ(cluster.calls.round_trips(), 2u);
+  EXPECT_EQ(cluster.calls.round_trips(), 3U) << "the subdirectory's names, for st_nlink";
   for (const auto& name : names) {
     if (name.type == FileType::kRegular) {
       EXPECT_EQ(b.read("d/" + name.name), "small");
     }
   }
-  EXPECT_EQ(cluster.calls.round_trips(), 52u) << "open(2) asks once, as long as nobody tells of changes";
+  EXPECT_EQ(cluster.calls.round_trips(), 53U) << "open(2) asks once, as long as nobody tells of changes";
   EXPECT_EQ(cluster.calls.puts, 0u);
 }
 
@@ -664,7 +665,7 @@ TEST_F(Costs, NamesOfOneDirectoryThatAreLookedUpInARowAreFetchedByThePage) {
   MUST(a.mkdir("d"));
   for (int i = 0; i < 50; ++i) MUST(a.write("d/f" + std::to_string(i), "small"));
   later();
-  (void)b.stat("d");
+  (void)b.lookup("d");
   cluster.calls = {};
   for (int i = 0; i < 50; ++i) MUST(b.stat("d/f" + std::to_string(i)));
   EXPECT_EQ(cluster.calls.scans, 1u);
@@ -675,7 +676,7 @@ TEST_F(Costs, NamesThatAreNotThereAreAskedForOneByOne) {
   MUST(a.mkdir("d"));
   for (int i = 0; i < 50; ++i) MUST(a.write("d/f" + std::to_string(i), "small"));
   later();
-  (void)b.stat("d");
+  (void)b.lookup("d");
   cluster.calls = {};
   for (int i = 0; i < 50; ++i) EXPECT_FALSE(b.exists("d/g" + std::to_string(i)));
   EXPECT_EQ(cluster.calls.scans, 1u) << "what is there is known after it, and that is no answer for a new name";

@@ -46,22 +46,24 @@ inline PartitionStat sample_stat() { return {Hlc{123456789}, 987654321}; }
 inline std::vector<Request> sample_requests() {
   RowPut put{"sort", superseding(sample_row(), {Dot{NodeId{1}, 10}}), {sample_version(9, "new")}};
   RowPut first{"", {}, {sample_version(11, Bytes(5000, 'x')), sample_version(12, "")}};
-  return {GetRequest{VolumeId{2}, Bytes("key\0with zero", 13), "sort"},
-          ScanRequest{VolumeId{1}, "dir", "from", {100, 7}},
-          PutRequest{VolumeId{1}, "dir", {put, first}, {true}},
-          PutRequest{VolumeId{1}, "dir", {first}, {false, true}},
-          PutBlockRequest{sample_block_key(), share(Bytes(3000, 'b')), {true}},
-          PutBlockRequest{sample_block_key(), share({}), {false}},
-          GetBlockRequest{sample_block_key()},
-          UsageRequest{},
-          AdminRequest{"cut", {"a", "", "c"}},
-          AdmitRequest{{NodeId{4}, "host4", "tcp://[::1]:7946", Bytes(32, 'k'), 3, "cellar", 1}, true},
-          SyncBlocksRequest{sample_block_set()},
-          ChangeMemberRequest{"host4", ChangeMemberRequest::Change::kShare, true, 3, "attic"},
-          VolumesRequest{},
-          VolumesRequest{VolumesRequest::Change::kSet, "notes", crdt::Type::kLww},
-          HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}},
-          ChangesRequest{ClientId{7}, 1ull << 60}};
+  return {
+      GetRequest{VolumeId{2}, Bytes("key\0with zero", 13), "sort"},
+      ScanRequest{VolumeId{1}, "dir", "from", {100, 7}},
+      PutRequest{VolumeId{1}, "dir", {put, first}, {true}},
+      PutRequest{VolumeId{1}, "dir", {first}, {false, true}},
+      PutBlockRequest{sample_block_key(), share(Bytes(3000, 'b')), {true}},
+      PutBlockRequest{sample_block_key(), share({}), {false}},
+      GetBlockRequest{sample_block_key()},
+      UsageRequest{},
+      AdminRequest{"cut", {"a", "", "c"}},
+      AdmitRequest{{NodeId{4}, "host4", "tcp://[::1]:7946", Bytes(32, 'k'), 3, "cellar", 1}, true},
+      SyncBlocksRequest{sample_block_set()},
+      ChangeMemberRequest{"host4", ChangeMemberRequest::Change::kShare, true, 3, "attic"},
+      VolumesRequest{},
+      VolumesRequest{VolumesRequest::Change::kSet, "notes", crdt::Type::kLww},
+      HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}},
+      ChangesRequest{ClientId{7}, 1ull << 60},
+      LockCall{VolumeId{1}, "file", 7, 8, LockCall::Verb::kAwait, {{1, 2, true}, 3}, {{4, kFlockByte}}, {{{5, 6}, 9}}}};
 }
 
 inline Volumes sample_volumes() {
@@ -90,6 +92,7 @@ inline std::vector<Answer> sample_answers() {
   out.push_back(BlocksSynced{true});
   out.push_back(VolumesAre{sample_volumes()});
   out.push_back(TreesHeld{14'400'000});
+  out.push_back(LockResult{LockResult::Verdict::kUndecided, {1, 2, true}});
   out.push_back(Changes{1ull << 60, true, {{"directory", "name"}, {"", ""}}});
   return out;
 }
@@ -181,6 +184,9 @@ inline std::vector<Message> sample_messages() {
       SyncStoreReply{"a run"},
       Reap{},
       Reap{5, "a run", Hlc{9}, {{"k", md5("d")}, {Bytes("k\0", 2), {}}}}};
+  bodies.push_back(LockCall{VolumeId{1}, "file", 7, 8});
+  bodies.push_back(LockVote{});
+  bodies.push_back(LockVote{LockRange{}, true, {{NodeId{1}}, {NodeId{1}, NodeId{2}}}});
   for (auto& body : sample_reclaiming()) bodies.push_back(std::move(body));
   for (auto& write : sample_writes()) bodies.push_back(std::move(write));
   for (auto& request : sample_requests()) bodies.push_back(Forward{std::move(request)});
@@ -279,6 +285,16 @@ struct Dump {
   std::string operator()(const HoldTreesRequest& v) const { return all(v.volume, v.trees); }
   std::string operator()(const TreesHeld& v) const { return all(v.for_ms); }
   std::string operator()(const ChangesRequest& v) const { return all(static_cast<std::uint64_t>(v.client), v.after); }
+  std::string operator()(const LockRange& v) const { return all(v.first, v.last, v.is_exclusive); }
+  std::string operator()(const LockWish& v) const { return all(v.range, v.ticket); }
+  std::string operator()(const LockCall& v) const {
+    return all(v.volume, v.file_id, v.holder, v.sequence, static_cast<std::uint64_t>(v.verb), v.wish, v.held,
+               v.awaited);
+  }
+  std::string operator()(const LockResult& v) const { return all(static_cast<std::uint64_t>(v.verdict), v.obstacle); }
+  std::string operator()(const LockVote& v) const {
+    return all(v.obstacle.has_value(), v.obstacle.value_or(LockRange{}), v.remembers, v.groups);
+  }
   std::string operator()(const Changes& v) const { return all(v.number, v.everything, v.rows); }
 
   std::string operator()(const VolumesRequest& v) const {

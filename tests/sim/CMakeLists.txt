@@ -4,7 +4,7 @@ add_library(kinfs_simulation STATIC
             file_workload.cc branch_checker.cc document_workload.cc
             writer_workload.cc
             theft_checker.cc world_disks.cc upgrader.cc
-            ledger.cc mount_bugs.cc day_model.cc day_workload.cc)
+            ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
@@ -97,7 +97,7 @@ string(REPLACE ";" "," file_bugs "${file_bugs}")
 add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..800 --bug ${file_bugs})
 add_test(NAME sim_menders_cross COMMAND kinfs-sim --files --seeds 1455..1455)
 add_test(NAME sim_mount_reconnects_late COMMAND kinfs-sim --files --seeds 8207165..8207165)
-add_test(NAME sim_days_find_bugs COMMAND kinfs-sim --files --days --level 1 --find --seeds 1..200
+add_test(NAME sim_days_find_bugs COMMAND kinfs-sim --files --days --level latest --find --seeds 1..200
          --bug drop-siblings,lose-moved,copy-on-move,return-removed,short-memory,forget-branches,forget-modes)
 add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)
 add_test(NAME sim_roaming_find_bugs COMMAND kinfs-sim --files --roaming --find --seeds 1..800
@@ -107,6 +107,14 @@ add_test(NAME sim_power_find_bugs COMMAND kinfs-sim --files --power --find --see
          --bug rows-outlive-blocks,forget-absent,skip-inventory)
 set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs sim_power sim_power_find_bugs
                      sim_days_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
+
+add_test(NAME sim_locks COMMAND kinfs-sim --locks --seeds 1..100)
+add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..800
+         --bug forget-leases,forget-lock-owners,lock-by-one-vote,jump-lock-queue,skip-renewals,take-unseen)
+add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
+add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
+         --bug drop-other-links,leave-late-files,forget-xattrs)
+set_tests_properties(sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario
 # finds look-once: that bug lets a degraded put stand, and the checkers allow a degraded put to be a second winner.

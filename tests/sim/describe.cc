@@ -97,6 +97,14 @@ struct Describe {
   std::string operator()(const cluster::Reclaim& r) const {
     return fmt::format("nobody needs {} blocks of {}", r.blocks.hashes.size(), r.blocks.file_id);
   }
+  std::string operator()(const LockCall& c) const {
+    constexpr std::array kVerbs{"hold", "take", "test", "await"};
+    return fmt::format("lock call {} of {:x}: {}, with {} held and {} awaited", c.sequence, c.holder,
+                       kVerbs.at(static_cast<std::size_t>(c.verb)), c.held.size(), c.awaited.size());
+  }
+  std::string operator()(const cluster::LockVote& v) const {
+    return fmt::format("{}{}", v.obstacle ? "objects" : "consents", v.remembers ? "" : ", after a restart");
+  }
   std::string operator()(const cluster::WriteBlock&) const { return "write block"; }
   std::string operator()(const cluster::WriteBlockReply&) const { return "block written"; }
   std::string operator()(const cluster::ReadBlock&) const { return "read block"; }

@@ -178,18 +178,39 @@ class Program {
     }
     co_return Unit{};
   }
+  /// Returns whether the file still had a name when it was closed.
+  Task<Result<bool>> write(std::uint64_t directory, Bytes name, Bytes line, bool appends) {
+    const fs::OpenFlags flags{.read = appends, .write = true, .truncate = !appends};
+    auto& files = mount_->files();
+    auto file = co_await mount_->open(directory, name, flags, caller_);
+    if (!appends && !file && file.error().code == Errc::kNotFound) {
+      const auto made = co_await files.create(directory, name, 0644, flags, caller_);
+      file = made.map([](const auto& one) { return SimMount::Open{one.found.attr.node, one.opened.handle}; });
+    }
+    if (!file) co_return pass(std::move(file));
+    if (!appends) ledger_.truncated(host_, file->node);
+    ledger_.writes_to(host_, file->node, line);
+    const auto written = co_await files.write(file->handle, 0, line + "\n", appends);
+    const auto flushed = co_await files.flush(file->handle);
+    const auto attr = co_await files.getattr(file->node);
+    files.release(file->handle);
+    ledger_.closed(line);
+    if (!written || !flushed) co_return tl::unexpected<Error>(written ? flushed.error() : written.error());
+    co_return attr.has_value() && attr->links > 0;
+  }
+
   Task<Result<Unit>> save(std::uint64_t directory, Bytes name) {
     const auto line = new_line();
     ledger_.writes(host_, name, line);
     ledger_.takes(name);
-    auto has_name = co_await mount_->save(directory, name, line + "\n", caller_);
+    auto has_name = co_await write(directory, name, line, /*appends=*/false);
     if (may_have_worked(has_name)) ledger_.replaced(host_, name, began_, line);
     co_return ended("saves ", name, line, std::move(has_name));
   }
   Task<Result<Unit>> append(std::uint64_t directory, Bytes name) {
     const auto line = new_line();
     ledger_.writes(host_, name, line);
-    auto has_name = co_await mount_->append(directory, name, line + "\n", caller_);
+    auto has_name = co_await write(directory, name, line, /*appends=*/true);
     co_return ended("appends to ", name, line, std::move(has_name));
   }
   Result<Unit> ended(const char* what, const Bytes& name, const Bytes& line, Result<bool> has_name) {

@@ -50,6 +50,12 @@ void Ledger::shows(std::size_t host, const RowKey& key, const Row& row) {
   if (known.versions != row.versions) show_names(host, name, known);
 }
 
+void Ledger::truncated(std::size_t host, std::uint64_t node) {
+  for (const auto& [line, file] : unclosed_) {
+    if (file == std::pair(host, node)) may_go_.insert(line);
+  }
+}
+
 void Ledger::takes(const Bytes& name) {
   if (left_.erase(name) == 0) return;
   for (auto& shown : shown_) {

@@ -26,6 +26,11 @@ class Ledger {
   std::uint64_t begin() { return ++moment_; }
   /// A program of `host` is about to write the line.
   void writes(std::size_t host, const Bytes& name, const Bytes& line) { shown_[host][name][line] = kStill; }
+  /// A program is about to write the line to the open file `node`, whatever name other hosts give that meanwhile.
+  void writes_to(std::size_t host, std::uint64_t node, const Bytes& line) { unclosed_[line] = {host, node}; }
+  void closed(const Bytes& line) { unclosed_.erase(line); }
+  /// A program has opened `node` with O_TRUNC.
+  void truncated(std::size_t host, std::uint64_t node);
   /// The name is about to have another file, and will not say any more where the one before it went. That file's edits
   /// from the other side of a cut may stay here.
   void takes(const Bytes& name);
@@ -57,6 +62,7 @@ class Ledger {
   std::vector<std::map<Bytes, std::vector<Lines>>> met_;  // files under names to which one is being moved
   std::vector<std::set<EventId>> plain_;                  // by host: versions that it has shown under a plain name
   std::set<Bytes> left_;                                  // names of files that were moved away
+  std::map<Bytes, std::pair<std::size_t, std::uint64_t>> unclosed_;  // by line: its host and node
   Lines written_, may_go_, in_two_files_;
   std::map<Bytes, int> winners_;
   std::uint64_t moment_ = 0;

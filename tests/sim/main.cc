@@ -18,6 +18,8 @@
 #include "sim/day_workload.h"
 #include "sim/document_workload.h"
 #include "sim/file_workload.h"
+#include "sim/link_workload.h"
+#include "sim/lock_workload.h"
 #include "sim/scenario.h"
 #include "sim/workload.h"
 #include "sim/writer_workload.h"
@@ -102,6 +104,11 @@ const std::map<std::string, PlantedBug> kBugs{
     {"skip-inventory", PlantedBug::kSkipInventory},
     {"raise-without-absent", PlantedBug::kRaiseWithoutAbsent},
     {"raise-without-mounts", PlantedBug::kRaiseWithoutMounts},
+    {"forget-leases", PlantedBug::kForgetLeases},
+    {"forget-lock-owners", PlantedBug::kForgetLockOwners},
+    {"lock-by-one-vote", PlantedBug::kLockByOneVote},
+    {"jump-lock-queue", PlantedBug::kJumpLockQueue},
+    {"skip-renewals", PlantedBug::kSkipRenewals},
     {"drop-siblings", PlantedBug::kDropSiblings},
     {"lose-moved", PlantedBug::kLoseMoved},
     {"copy-on-move", PlantedBug::kCopyOnMove},
@@ -109,12 +116,14 @@ const std::map<std::string, PlantedBug> kBugs{
     {"deny-done", PlantedBug::kDenyDone},
     {"short-memory", PlantedBug::kShortMemory},
     {"forget-branches", PlantedBug::kForgetBranches},
+    {"drop-other-links", PlantedBug::kDropOtherLinks},
+    {"forget-xattrs", PlantedBug::kForgetXattrs},
     {"forget-modes", PlantedBug::kForgetModes},
     {"reuse-events", PlantedBug::kReuseEvents},
 };
 
 const std::map<std::string, Levels> kLevels{
-    {"0", Levels::kOldest}, {"1", Levels::kLatest}, {"rising", Levels::kRising}};
+    {"0", Levels::kOldest}, {"latest", Levels::kLatest}, {"rising", Levels::kRising}};
 
 const std::string& name_of(PlantedBug bug) {
   static const std::string none = "none";
@@ -123,6 +132,8 @@ const std::string& name_of(PlantedBug bug) {
 }
 
 RunResult run(const RunOptions& options) {
+  if (options.links) return run_links(options);
+  if (options.locks) return run_locks(options);
   if (options.power) return run_documents(options);
   if (options.days) return with_days({}, options);
   return options.files ? with_days(with_writers(run_files(options), options), options) : run_seed(options);
@@ -200,6 +211,14 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
+  if (options.links) {
+    fmt::print("{:.1f} changes were tried per seed; 40 are the least\n", totals.mean(totals.operations));
+    return totals.seeds >= 20 && totals.mean(totals.operations) < 40 ? 1 : 0;
+  }
+  if (options.locks) {
+    fmt::print("{:.1f} reads of a counter were checked per seed; 20 are the least\n", totals.mean(totals.lines));
+    return totals.seeds >= 20 && totals.mean(totals.lines) < 20 ? 1 : 0;
+  }
   const bool thin = !options.days && totals.seeds >= 20 &&
                     (totals.mean(totals.operations) < 200 || totals.mean(totals.faults) < 3 ||
                      (options.files ? totals.mean(totals.lines) < 20
@@ -270,6 +289,8 @@ int main(int argc, char** argv) {
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
   app.add_flag("--days", options.days, "with --files: only the last part of each run, two days apart")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
+  app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
+  app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_option_function<std::string>(
          "--level", [&options](const std::string& name) { options.levels = kLevels.at(name); },
          "with --files: the format level; without it, the seeds take turns")

@@ -86,6 +86,18 @@ Task<Result<Changes>> MountClient::changes(std::uint64_t after) {
   co_return co_await RequestClient::changes(after);
 }
 
+Task<Result<LockResult>> MountClient::lock(Bytes partition_key, LockCall call) {
+  if (world_.bug() == PlantedBug::kSkipRenewals && call.verb == LockCall::Verb::kHold && !call.held.empty()) {
+    co_return LockResult{LockResult::Verdict::kGranted};
+  }
+  const auto has_ended = std::make_shared<bool>(false);
+  world_.after(kLockLeaseMs * 1000 / 2, [this, has_ended] { unsure_locks_ += !*has_ended; });
+  auto result = co_await RequestClient::lock(std::move(partition_key), std::move(call));
+  *has_ended = true;
+  unsure_locks_ += !result || result->verdict == LockResult::Verdict::kAlone;
+  co_return result;
+}
+
 SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows, std::size_t number)
     : world_(world),
       client_(world, host, ClientId{1000 + host + (world.bug() == PlantedBug::kReuseEvents ? 0 : 10'000 * number)},

@@ -47,6 +47,7 @@ class MountClient : public cluster::RequestClient {
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
   Task<Result<Changes>> changes(std::uint64_t after) override;
+  Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   FormatLevel format_level() const override {
     return world_.bug() == PlantedBug::kShortMemory ? FormatLevel{} : level_;
   }
@@ -65,6 +66,8 @@ class MountClient : public cluster::RequestClient {
   bool is_dead() const { return is_dead_; }
   /// Counts the puts that reached too few owners, or had no answer.
   std::uint64_t unsure_puts() const { return unsure_puts_; }
+  /// Counts the lock calls that reached too few owners, or had no answer for half a lease.
+  std::uint64_t unsure_locks() const { return unsure_locks_; }
 
  private:
   /// Fails with kTimeout if no host answers within the time that a system call waits.
@@ -81,7 +84,7 @@ class MountClient : public cluster::RequestClient {
   Shows shows_;
   MountBugs bugs_{world_.bug()};
   FormatLevel reads_, level_ = {};
-  std::uint64_t unsure_puts_ = 0;
+  std::uint64_t unsure_puts_ = 0, unsure_locks_ = 0;
   bool is_unmounted_ = false;
   bool is_dead_ = false;
 };

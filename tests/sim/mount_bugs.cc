@@ -12,6 +12,11 @@ void MountBugs::spoil_file(Version* version) const {
     entry->branch.reset();
     version->value = fs::encode(*entry);
   }
+  if (auto entry = fs::decode_entry(version->value); entry && bug_ == PlantedBug::kForgetXattrs) {
+    std::erase_if(entry->xattrs,
+                  [&](const auto& one) { return one.second.set.physical_ms() < version->hlc.physical_ms(); });
+    version->value = fs::encode(*entry);
+  }
   if (auto facts = fs::decode_facts(*version); facts && bug_ == PlantedBug::kForgetModes) {
     facts->changed = {};
     version->facts = fs::encode(*facts);
@@ -25,6 +30,9 @@ std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std
     if (fs::name_of(put.sort_key).empty() || put.add.empty()) continue;
     if (bug_ == PlantedBug::kDropSiblings) put.base.versions.clear();
     auto& version = put.add.front();
+    if (bug_ == PlantedBug::kDropOtherLinks && fs::facts_of(version).unlinked) {
+      std::erase_if(put.base.versions, [](const Version& other) { return other.tombstone; });
+    }
     if (!version.tombstone) {
       spoil_file(&version);
       last_[put.sort_key] = version;

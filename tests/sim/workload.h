@@ -22,6 +22,8 @@ struct RunOptions {
   bool files = false;    // see file_workload.h
   bool power = false;    // with files: see document_workload.h
   bool days = false;     // with files: only day_workload.h
+  bool links = false;    // see link_workload.h
+  bool locks = false;    // see lock_workload.h
   bool roaming = false;  // with files: some hosts roam; else they do in two of five runs
   std::optional<Levels> levels;  // with files; none: the seeds take turns
 };

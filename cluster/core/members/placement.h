@@ -48,6 +48,7 @@ class Placement {
   const LayoutHistory& history() const { return history_; }
   const Layout& head() const { return *head_; }
   const Layout& reading() const { return *reading_; }
+  const std::map<LayoutId, std::shared_ptr<const Layout>>& active() const { return layouts_; }
   /// The members of all active layouts.
   const std::set<NodeId>& hosts() const { return hosts_; }
 

@@ -319,7 +319,8 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t par
   result.gone = row.gone;
   for (const auto& v : row.versions) result.live.push_back(v.dot);
   if (row.versions.size() > 1) ++core_.counters.siblings_made;
-  if (row.versions.size() >= kManySiblings) ++core_.counters.puts_beside_many;
+  const auto live = std::ranges::count(row.versions, false, &Version::tombstone);  // each hard link is a marker
+  if (static_cast<std::size_t>(live) >= kManySiblings) ++core_.counters.puts_beside_many;
   return result;
 }
 

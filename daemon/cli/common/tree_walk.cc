@@ -7,6 +7,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "fs/format/keys.h"
+#include "fs/format/links.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -30,6 +31,27 @@ Result<fs::DirectoryId> step(Session& session, const fs::DirectoryId& directory,
     return fail(Errc::kNotDirectory, fmt::format("{} is no folder", printable(path)));
   }
   return shown->entry.directory_id;
+}
+
+/// Returns the names that a mount shows for `row`: a hard link stands for its file, and brings the file's siblings.
+Result<fs::View> shown_names(Session& session, const Row& row, std::string_view name) {
+  auto view = fs::view_of(row, name);
+  for (std::size_t i = 0, own = view.names.size(); i < own; ++i) {
+    if (!view.names[i].entry.body) continue;
+    const auto pointer = view.names[i];
+    auto body = session.call([&](auto& c) {
+      return c.get(kVolumeHome, fs::partition_key(*pointer.entry.body), fs::sort_key(fs::kBodyName));
+    });
+    if (!body) return pass(std::move(body));
+    for (auto& shown : fs::view_of(body->row, fs::kBodyName).names) {
+      if (!shown.plain && !pointer.plain) continue;
+      auto& to = shown.plain ? view.names[i] : view.names.emplace_back();
+      shown.name = fs::linked_name(shown, pointer.name);
+      shown.plain &= pointer.plain;
+      to = std::move(shown);
+    }
+  }
+  return view;
 }
 
 }  // namespace
@@ -99,6 +121,11 @@ Result<void> TreeWalk::entry(const kinfs::fs::DirectoryId& directory, const std:
 /// empty.
 Result<void> TreeWalk::folder(const kinfs::fs::DirectoryId& id, const std::string& path, const std::string& only,
                               Left& left) {
+  if (fs::is_local(id)) {
+    if (only.empty()) return {};
+    return fail(Errc::kRefused,
+                fmt::format("{} is a local folder: the cluster knows nothing of its contents", printable(path)));
+  }
   Bytes from;
   while (true) {
     auto page = session_.call([&](auto& c) { return c.scan(kVolumeHome, kinfs::fs::partition_key(id), from, {}); });
@@ -106,16 +133,18 @@ Result<void> TreeWalk::folder(const kinfs::fs::DirectoryId& id, const std::strin
     degraded_ = degraded_ || page->degraded;
     for (const auto& [key, row] : page->rows) {
       const auto name = kinfs::fs::name_of(key);
-      if (!name.empty()) look_at(row, name, path, only, left);
+      if (name.empty()) continue;
+      auto view = shown_names(session_, row, name);
+      if (!view) return pass(std::move(view));
+      look_at(*view, name, path, only, left);
     }
     if (page->complete || page->rows.empty()) return {};
     from = page->rows.back().first + '\0';
   }
 }
 
-void TreeWalk::look_at(const Row& row, std::string_view name, const std::string& path, const std::string& only,
+void TreeWalk::look_at(const fs::View& view, std::string_view name, const std::string& path, const std::string& only,
                        Left& left) {
-  const auto view = kinfs::fs::view_of(row, name);
   if (!only.empty() && view.find(only) == nullptr) return;
   found_ = true;
   for (const auto& shown : view.names) {

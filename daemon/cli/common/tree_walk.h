@@ -51,7 +51,8 @@ class TreeWalk {
   /// Visits `name` in `directory` and, if it is a directory, everything below it. Fails with kNotFound.
   Result<void> entry(const kinfs::fs::DirectoryId& directory, const std::string& path, const std::string& name);
   Result<void> folder(const kinfs::fs::DirectoryId& id, const std::string& path, const std::string& only, Left& left);
-  void look_at(const Row& row, std::string_view name, const std::string& path, const std::string& only, Left& left);
+  void look_at(const kinfs::fs::View& view, std::string_view name, const std::string& path, const std::string& only,
+               Left& left);
 
   Session& session_;
   Visit visit_;

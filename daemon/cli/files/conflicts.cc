@@ -29,6 +29,9 @@ const char* type_name(fs::FileType type) {
       return "fifo";
     case fs::FileType::kSocket:
       return "socket";
+    case fs::FileType::kCharacterDevice:
+    case fs::FileType::kBlockDevice:
+      return "device";
   }
   return "file";
 }

@@ -393,10 +393,12 @@ int NewHost::mount() const {
   if (options_.mount.empty()) return kExitDone;
   const auto directory = absolute_path(options_.mount);
   if (auto made = make_folder(directory); !made) return give_up(made.error());
-  const auto code = is_resumed_ && is_mounted() ? kExitDone : daemon::mount({config_.socket, "home", directory, {}});
+  const auto code =
+      is_resumed_ && is_mounted() ? kExitDone : daemon::mount({config_.socket, "home", directory, options_.id_options});
   if (code != kExitDone) return code;
   auto options = config_.name == own_host_name() ? std::string() : fmt::format("host={},", config_.name);
   if (config_.socket != default_config().socket) options += fmt::format("socket={},", config_.socket);
+  for (const auto& option : options_.id_options) options += option + ",";
   // No _netdev: systemd would wait for a network, and a laptop needs its files without one.
   fmt::print(
       "mounted at {}; for each start of the machine, add to /etc/fstab:\n"

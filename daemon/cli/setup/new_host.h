@@ -15,10 +15,11 @@
 namespace kinfs::daemon {
 
 struct SetUpOptions {
-  std::string config;   // empty: kDefaultConfigFile
-  std::string name;     // empty: the configuration's, else the host name
-  std::string address;  // HOST, HOST:PORT or tcp://HOST:PORT; empty: found automatically
-  std::string mount;    // where to mount volume home; empty: nowhere
+  std::string config;                        // empty: kDefaultConfigFile
+  std::string name;                          // empty: the configuration's, else the host name
+  std::string address;                       // HOST, HOST:PORT or tcp://HOST:PORT; empty: found automatically
+  std::string mount;                         // where to mount volume home; empty: nowhere
+  std::vector<std::string> id_options = {};  // of that mount; see fs/mount/id_map.h
 };
 
 /// Returns the IP address from which this machine reaches `towards` (tcp://HOST:PORT; empty: any host), else the first

@@ -7,6 +7,7 @@
 
 #include "../../cluster/core_fixture.h"
 #include "fs/format/keys.h"
+#include "fs/format/links.h"
 #include "silent_access.h"
 
 namespace kinfs::daemon {
@@ -110,6 +111,18 @@ TEST_F(PinKeeperTest, APinFollowsAMoveWhoseRowsArriveOneByOne) {
   EXPECT_FALSE(may_evict(inside));
   EXPECT_TRUE(may_evict(add_file(other, "outside")));
   EXPECT_EQ(Pins::open(folder)->paths(), (std::set<std::string>{"/archive/2026", "/archive/2026/inside"}));
+}
+
+TEST_F(PinKeeperTest, AFileStaysThatHasOneNameBelowAPin) {
+  const auto body = fs::body_directory({}, {fs::root_directory(), "outside"});
+  const auto block = add_file(body, fs::kBodyName);
+  work_for(10);
+  EXPECT_TRUE(may_evict(block));
+  add(work, "link", fs::pointer_to(body, fs::FileType::kRegular, {}));
+  EXPECT_FALSE(may_evict(block));
+  work_for(10);
+  ASSERT_TRUE(pinned);
+  EXPECT_FALSE(may_evict(block));
 }
 
 TEST_F(PinKeeperTest, NewFilesStayBeforeTheNextPass) {

@@ -1,0 +1,84 @@
+#include "cluster/core/locks/lock_coordinator.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kinfs::cluster {
+namespace {
+
+constexpr std::int64_t kRepeatLockCallMs = 200;
+
+}  // namespace
+
+void LockCoordinator::ask(const Asker& asker, LockCall call) {
+  const auto id = core_.new_id();
+  if (core_.roams() || core_.dots.level() < FormatLevel::kComplete) return core_.answer(id, asker, LockResult{});
+  if (polls_.size() >= core_.config.max_under_way) {
+    return core_.answer(id, asker, Error{Errc::kBusy, "this host has too many lock calls under way; try again"});
+  }
+  if (core_.bug(PlantedBug::kJumpLockQueue)) call.awaited.clear();
+  const auto partition = partition_of(call.volume, call.file_id);
+  auto majorities = core_.placement.write_quorums(partition);
+  for (auto& group : majorities) group.quorum = 0;
+  raise_to_majority(majorities);
+  auto& poll = polls_[id] = {asker, call, core_.placement.owners(partition), std::move(majorities), core_.now.mono_ms};
+  send(id, poll);
+  if (contains(poll.owners, core_.config.self)) vote(core_.config.self, id, call);
+}
+
+void LockCoordinator::send(std::uint64_t id, Poll& poll) {
+  poll.sent_ms = core_.now.mono_ms;
+  for (const auto owner : poll.owners) {
+    if (owner == core_.config.self || poll.votes.contains(owner)) continue;
+    core_.send(id, owner, id, core_.timeout_ms(owner), poll.call);
+  }
+}
+
+void LockCoordinator::vote(NodeId from, std::uint64_t id, const LockCall& call) {
+  for (auto& ballot : voter_.vote(from, id, call)) {
+    if (ballot.to == core_.config.self) {
+      voted(ballot.id, ballot.to, std::move(ballot.vote));
+    } else {
+      core_.send(core_.new_id(), ballot.to, ballot.id, core_.config.request_timeout_ms, std::move(ballot.vote));
+    }
+  }
+}
+
+void LockCoordinator::voted(std::uint64_t id, NodeId from, LockVote vote) {
+  const auto it = polls_.find(id);
+  if (it == polls_.end() || !contains(it->second.owners, from)) return;
+  // An owner's consent may overtake its earlier objection.
+  const auto known = it->second.votes.try_emplace(from, vote).first;
+  if (!vote.obstacle) known->second = std::move(vote);
+  if (settle(it->second)) polls_.erase(it);
+}
+
+bool LockCoordinator::settle(Poll& poll) {
+  using Verdict = LockResult::Verdict;
+  const auto age_ms = core_.now.mono_ms - poll.began_ms;
+  const bool is_final = std::ranges::all_of(poll.owners, [&](NodeId owner) {
+    return poll.votes.contains(owner) || !core_.peers.healthy(owner) ||
+           age_ms >= 2 * std::int64_t{core_.timeout_ms(owner)};
+  });
+  if (!poll.asker) return is_final;
+  auto result = tally(poll.call.verb, poll.majorities, poll.votes, is_final);
+  if (core_.bug(PlantedBug::kLockByOneVote) && poll.votes.size() == 1 && !poll.votes.begin()->second.obstacle) {
+    result = LockResult{Verdict::kGranted};
+  }
+  if (!result) return false;
+  const bool is_free = result->verdict == Verdict::kGranted || result->verdict == Verdict::kAlone;
+  if (!is_free && poll.call.verb == LockCall::Verb::kAwait && age_ms < kLockAwaitMs) return false;
+  core_.answer(core_.new_id(), *poll.asker, *result);
+  poll.asker.reset();
+  return is_final;
+}
+
+void LockCoordinator::tick() {
+  for (auto it = polls_.begin(); it != polls_.end();) it = settle(it->second) ? polls_.erase(it) : std::next(it);
+  for (auto& [id, poll] : polls_) {
+    if (core_.now.mono_ms - poll.sent_ms >= kRepeatLockCallMs) send(id, poll);
+  }
+  if (!polls_.empty()) core_.tick_soon();
+}
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,48 @@
+// Brings a client's lock call to the owners of the file's id, and answers with the result of their votes (tally.h).
+// It keeps nothing between calls, so a mount whose daemon dies renews its locks through any other.
+//
+// Threading: none.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "cluster/core/core.h"
+#include "cluster/core/locks/lock_voter.h"
+#include "cluster/core/locks/tally.h"
+
+namespace kinfs::cluster {
+
+class LockCoordinator {
+ public:
+  LockCoordinator(Core& core, LockVoter& voter) : core_(core), voter_(voter) {}
+
+  /// Answers with a LockResult, or with kBusy if too many calls are under way.
+  void ask(const Asker& asker, LockCall call);
+  /// Has this node vote on question `id` of `from`, and delivers the votes.
+  void vote(NodeId from, std::uint64_t id, const LockCall& call);
+  void voted(std::uint64_t id, NodeId from, LockVote vote);
+  void tick();
+
+ private:
+  /// A poll goes on after its answer, until each healthy owner has voted: a lost release would block others.
+  struct Poll {
+    std::optional<Asker> asker;  // none once it is answered
+    LockCall call;
+    std::vector<NodeId> owners;
+    OwnerQuorums majorities;
+    std::int64_t began_ms = 0, sent_ms = 0;
+    LockVotes votes = {};
+  };
+  void send(std::uint64_t id, Poll& poll);
+  /// Answers if the votes allow it. Returns whether the poll is over.
+  bool settle(Poll& poll);
+
+  Core& core_;
+  LockVoter& voter_;
+  std::map<std::uint64_t, Poll> polls_;  // by the id of their messages
+};
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,58 @@
+// An owner's side of locks: enters calls into its leases, and votes on them. Nothing goes to the disk.
+//
+// Leases go by Time::mono_ms: a node that stood still has missed the renewals, and must not take that for their end.
+//
+// Threading: none.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "cluster/core/core.h"
+#include "cluster/core/locks/lease_table.h"
+
+namespace kinfs::cluster {
+
+inline constexpr std::int64_t kLockAwaitMs = 500;  // see LockCall::Verb::kAwait
+
+class LockVoter {
+ public:
+  explicit LockVoter(Core& core) : core_(core) {}
+  /// `is_new`: the node has never run on this disk, and so has forgotten no lease.
+  void start(bool is_new);
+
+  /// A vote for question `id` of node `to`, which may be this node.
+  struct Ballot {
+    NodeId to{};
+    std::uint64_t id = 0;
+    LockVote vote;
+  };
+  /// Returns the vote on `call`, and new votes for the waiting calls whose ranges it has freed.
+  std::vector<Ballot> vote(NodeId from, std::uint64_t id, const LockCall& call);
+  void tick();
+
+ private:
+  struct Waiting {
+    LockCall call;
+    std::int64_t until_ms = 0;
+  };
+  struct RecentLayout {
+    std::shared_ptr<const Layout> layout;
+    std::optional<std::int64_t> ended_ms;
+  };
+  void note_layouts();
+  LockVote consent(const LockCall& call) const;
+
+  Core& core_;
+  LeaseTable leases_;
+  std::map<std::pair<NodeId, std::uint64_t>, Waiting> waiting_;  // by asker and id
+  std::map<LayoutId, RecentLayout> layouts_;                     // active within the last kLockLeaseMs
+  std::int64_t remembers_from_ms_ = 0;
+  std::int64_t next_sweep_ms_ = 0;
+};
+
+}  // namespace kinfs::cluster

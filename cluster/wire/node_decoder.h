@@ -1,0 +1,321 @@
+// Decodes the messages between nodes, which may carry a request or an answer. Private to codec.cc.
+#pragma once
+
+#include "cluster/wire/client_decoder.h"
+
+namespace kinfs::cluster::decoding {
+
+class NodeDecoder : public ClientDecoder {
+ public:
+  using ClientDecoder::ClientDecoder;
+
+  Body body(wire::NodeHeader& in) {
+    switch (in.body_case()) {
+      case wire::NodeHeader::kPing:
+        if (!in.ping().has_from()) return Ping{std::nullopt, in.ping().rests()};
+        return Ping{member(*in.mutable_ping()->mutable_from()), in.ping().rests()};
+      case wire::NodeHeader::kPong:
+        return pong(in.pong());
+      case wire::NodeHeader::kGossip:
+        return gossip(*in.mutable_gossip());
+      case wire::NodeHeader::kReadRow:
+        return read_row(*in.mutable_read_row());
+      case wire::NodeHeader::kReadRowReply:
+        return read_row_reply(in.read_row_reply());
+      case wire::NodeHeader::kReadPage:
+        return read_page(*in.mutable_read_page());
+      case wire::NodeHeader::kReadPageReply:
+        return read_page_reply(*in.mutable_read_page_reply());
+      case wire::NodeHeader::kWriteRows:
+        return write_rows(*in.mutable_write_rows());
+      case wire::NodeHeader::kWriteRowsReply:
+        return write_rows_reply(*in.mutable_write_rows_reply());
+      case wire::NodeHeader::kHandOver:
+        return hand_over(*in.mutable_hand_over());
+      case wire::NodeHeader::kWriteBlock: {
+        auto& write = *in.mutable_write_block();
+        return WriteBlock{block_key(*write.mutable_key()), needed_payload(), write.sync(), nodes(write.hint_for()),
+                          write.age_ms()};
+      }
+      case wire::NodeHeader::kWriteBlockReply:
+        return WriteBlockReply{};
+      case wire::NodeHeader::kReadBlock:
+        return ReadBlock{block_key(*in.mutable_read_block()->mutable_key()), in.read_block().with_age()};
+      case wire::NodeHeader::kReadBlockReply:
+        return ReadBlockReply{take_payload(), in.read_block_reply().age_ms()};
+      case wire::NodeHeader::kForward:
+        return Forward{request(*in.mutable_forward())};
+      case wire::NodeHeader::kForwardReply:
+        return ForwardReply{answer(*in.mutable_forward_reply())};
+      case wire::NodeHeader::kRefusal:
+        return Refusal{failure(*in.mutable_refusal())};
+      case wire::NodeHeader::kComparePartitions:
+        return compare_partitions(in.compare_partitions());
+      case wire::NodeHeader::kComparePartitionsReply:
+        return ComparePartitionsReply{indexes(in.compare_partitions_reply().differing(), kMaxSums)};
+      case wire::NodeHeader::kCompareItems:
+        return compare_items(*in.mutable_compare_items());
+      case wire::NodeHeader::kCompareItemsReply:
+        return compare_items_reply(*in.mutable_compare_items_reply());
+      case wire::NodeHeader::kSyncBlocks:
+        return SyncBlocks{block_set(*in.mutable_sync_blocks())};
+      case wire::NodeHeader::kSyncBlocksReply:
+        return SyncBlocksReply{in.sync_blocks_reply().all()};
+      case wire::NodeHeader::kLock:
+        return lock_call(*in.mutable_lock());
+      case wire::NodeHeader::kLockVote:
+        return lock_vote(in.lock_vote());
+      default:
+        return upkeep_body(in);
+    }
+  }
+
+ private:
+  /// The messages by which removed rows and unused blocks are erased.
+  Body upkeep_body(wire::NodeHeader& in) {
+    switch (in.body_case()) {
+      case wire::NodeHeader::kSyncStore:
+        return sync_store(*in.mutable_sync_store());
+      case wire::NodeHeader::kSyncStoreReply:
+        return SyncStoreReply{bounded(in.mutable_sync_store_reply()->mutable_run(), kMaxNameBytes, "a start's name")};
+      case wire::NodeHeader::kReap:
+        return reap(*in.mutable_reap());
+      case wire::NodeHeader::kListTrees:
+        return list_trees(*in.mutable_list_trees());
+      case wire::NodeHeader::kListTreesReply:
+        return list_trees_reply(*in.mutable_list_trees_reply());
+      case wire::NodeHeader::kReclaim:
+        return Reclaim{block_set(*in.mutable_reclaim())};
+      case wire::NodeHeader::kListNeeds:
+        return list_needs(*in.mutable_list_needs());
+      case wire::NodeHeader::kListNeedsReply:
+        return list_needs_reply(*in.mutable_list_needs_reply());
+      default:
+        break;
+    }
+    unknown("message");
+    return Ping{};
+  }
+
+  ReadRow read_row(wire::ReadRow& in) {
+    return {{VolumeId{in.volume()}, key(in.mutable_partition_key()), key(in.mutable_sort_key())},
+            known(in.known()),
+            in.knows_lacks(),
+            in.to_restore()};
+  }
+
+  ReadPage read_page(wire::ReadPage& in) {
+    return {VolumeId{in.volume()},  key(in.mutable_partition_key()),
+            key(in.mutable_from()), limit(in.limit()),
+            known(in.known()),      in.knows_lacks()};
+  }
+
+  ReadRowReply read_row_reply(const wire::ReadRowReply& in) {
+    return {row(in.row()), stat(in.stat()), in.same(), Hlc{in.floor()}, in.lacks()};
+  }
+
+  ReadPageReply read_page_reply(wire::ReadPageReply& in) {
+    require(in.same() || in.complete() || in.rows_size() > 0, "a page that was cut before it began");
+    return {{rows(*in.mutable_rows(), true), in.complete()}, stat(in.stat()), in.same(), Hlc{in.floor()}, in.lacks()};
+  }
+
+  Pong pong(const wire::Pong& in) {
+    require(in.reaches_size() <= static_cast<int>(kMaxReached), "{} hosts that are reached; at most {} are allowed",
+            in.reaches_size(), kMaxReached);
+    Pong out{in.full(), {}, in.owes(), in.lacks(), in.wall_ms()};
+    for (const auto node : in.reaches()) out.reaches.push_back(NodeId{node});
+    out.rule = std::clamp(PlacementRule{in.rule()}, kCommonRule, kLatestRule);
+    if (in.has_owes_you()) out.owes_you = in.owes_you();
+    out.is_short_of_room = in.is_short_of_room();
+    out.given_percent = std::min(in.given_percent(), 100u);
+    out.needs_stamp = in.needs_stamp();
+    return out;
+  }
+
+  Layouts layouts(const std::string& in) { return in.empty() ? Layouts{} : taken(decode_layouts(in)); }
+
+  template <class List>
+  std::vector<NodeId> nodes(const List& in) {
+    length(in.size(), kMaxMembers, "nodes");
+    std::vector<NodeId> out;
+    if (error()) return out;
+    out.reserve(static_cast<std::size_t>(in.size()));
+    for (const auto id : in) out.push_back(node(id));
+    return out;
+  }
+
+  ItemKind item_kind(wire::ItemKind in) {
+    require(in == wire::ITEM_ROW || in == wire::ITEM_BLOCK, "items of an unknown kind, {}", static_cast<int>(in));
+    return in == wire::ITEM_BLOCK ? ItemKind::kBlock : ItemKind::kRow;
+  }
+
+  std::uint16_t partition(std::uint32_t in) {
+    require(in < kPartitions, "partition {}; there are {}", in, kPartitions);
+    return static_cast<std::uint16_t>(in);
+  }
+
+  std::optional<Digest128> known(const std::string& in) {
+    if (in.empty()) return std::nullopt;
+    return digest(in);
+  }
+
+  Digest128 digest(const std::string& in) {
+    Digest128 out{};
+    require(in.size() == out.size(), "a digest of {} bytes", in.size());
+    std::copy_n(in.begin(), std::min(in.size(), out.size()), out.begin());
+    return out;
+  }
+
+  Bytes item_key(std::string* in) { return bounded(in, kMaxItemKeyBytes, "the key of an item"); }
+
+  template <class List>
+  std::vector<std::uint32_t> indexes(const List& in, int most) {
+    length(in.size(), most, "indexes");
+    std::vector<std::uint32_t> out;
+    if (error()) return out;
+    for (const auto index : in) {
+      require(out.empty() || out.back() < index, "indexes that are not ascending");
+      out.push_back(index);
+    }
+    return out;
+  }
+
+  WriteRows write_rows(wire::WriteRows& in) {
+    return {VolumeId{in.volume()},
+            key(in.mutable_partition_key()),
+            rows(*in.mutable_rows(), false),
+            in.sync(),
+            nodes(in.hint_for()),
+            in.exclusive()};
+  }
+
+  WriteRowsReply write_rows_reply(wire::WriteRowsReply& in) {
+    return {rows(*in.mutable_unseen(), false), in.claimed()};
+  }
+
+  HandOver hand_over(wire::HandOver& in) {
+    HandOver out{{}, in.sync(), in.relay(), nodes(in.hint_for())};
+    length(in.writes_size(), kMaxRows, "keys");
+    for (auto& write : *in.mutable_writes()) {
+      if (error()) break;
+      out.writes.push_back(
+          {VolumeId{write.volume()}, key(write.mutable_partition_key()), rows(*write.mutable_rows(), false)});
+    }
+    return out;
+  }
+
+  ComparePartitions compare_partitions(const wire::ComparePartitions& in) {
+    ComparePartitions out;
+    length(in.sums_size(), kMaxSums, "sums");
+    for (const auto& s : in.sums()) {
+      if (error()) break;
+      out.sums.push_back({item_kind(s.kind()), partition(s.partition()), s.items(), digest(s.digest())});
+    }
+    return out;
+  }
+
+  CompareItems compare_items(wire::CompareItems& in) {
+    CompareItems out{item_kind(in.kind()), partition(in.partition()), item_key(in.mutable_after()), {}};
+    require(in.leaf_size() == static_cast<int>(kLeaves), "{} leaves", in.leaf_size());
+    if (!error()) out.leaves.assign(in.leaf().begin(), in.leaf().end());
+    return out;
+  }
+
+  template <class List>
+  std::vector<Item> items(List& in) {
+    std::vector<Item> out;
+    length(in.size(), kMaxItems, "items");
+    for (auto& item : in) {
+      if (error()) break;
+      require(out.empty() || out.back().key < item.key(), "items that are not ascending");
+      out.push_back({item_key(item.mutable_key()), digest(item.digest())});
+    }
+    return out;
+  }
+
+  SyncStore sync_store(wire::SyncStore& in) {
+    SyncStore out{bounded(in.mutable_run(), kMaxNameBytes, "a start's name"), {}};
+    require(in.partition_size() == in.floor_size(), "columns of different lengths");
+    length(in.floor_size(), kPartitions, "floors");
+    for (int i = 0; i < in.floor_size() && !error(); ++i)
+      out.floors.emplace_back(partition(in.partition(i)), in.floor(i));
+    return out;
+  }
+
+  Reap reap(wire::Reap& in) {
+    return {partition(in.partition()), bounded(in.mutable_run(), kMaxNameBytes, "a start's name"), Hlc{in.floor()},
+            items(*in.mutable_items())};
+  }
+
+  ListTrees list_trees(wire::ListTrees& in) {
+    return {VolumeId{in.volume()}, bounded(in.mutable_file_id(), kMaxFileIdBytes, "a file id"),
+            bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(),
+            in.has_blocks() ? block_set(*in.mutable_blocks()) : BlockSet{}};
+  }
+
+  ListTreesReply list_trees_reply(wire::ListTreesReply& in) {
+    ListTreesReply out;
+    require(in.level_size() == in.root_size(), "columns of different lengths");
+    length(in.level_size(), kMaxTrees, "trees of blocks");
+    for (int i = 0; i < in.level_size() && !error(); ++i) out.trees.push_back(tree({}, in.level(i), in.root(i)));
+    out.after = bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list");
+    length(in.kept_size(), static_cast<int>(kMaxBlocksOfSet), "blocks");
+    for (int i = 0; i < in.kept_size() && !error(); ++i) out.kept.push_back(block_hash(in.kept(i)));
+    return out;
+  }
+
+  ListNeeds list_needs(wire::ListNeeds& in) {
+    return {bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(), in.with_live()};
+  }
+
+  ListNeedsReply list_needs_reply(wire::ListNeedsReply& in) {
+    ListNeedsReply out{{}, known(in.live()).value_or(Digest128{})};
+    out.last = bounded(in.mutable_last(), kMaxItemKeyBytes, "a place in a list");
+    length(in.need_size(), static_cast<int>(kMostNeeds), "trees of blocks");
+    length(in.contact_size(), kMaxMembers, "contacts");
+    if (error()) return out;
+    for (auto& need : *in.mutable_need()) {
+      auto id = bounded(need.mutable_file_id(), kMaxFileIdBytes, "a file id");
+      out.needs.push_back(
+          {VolumeId{need.volume()}, tree(std::move(id), need.level(), need.root()), node(need.member())});
+    }
+    for (const auto& c : in.contact()) out.contacts.push_back({node(c.node()), {c.listed()}, {c.left()}});
+    return out;
+  }
+
+  LockVote lock_vote(const wire::LockVote& in) {
+    LockVote out{std::nullopt, in.remembers()};
+    if (in.has_obstacle()) out.obstacle = lock_range(in.obstacle());
+    length(in.groups_size(), kMaxMembers, "groups of owners");
+    for (int i = 0; i < in.groups_size() && !error(); ++i) out.groups.push_back(nodes(in.groups(i).owners()));
+    return out;
+  }
+
+  Gossip gossip(wire::Gossip& in) {
+    return {members(*in.mutable_members()),
+            in.reply(),
+            layouts(in.layouts()),
+            horizons(in),
+            taken(decode_volumes(in.volumes())),
+            Hlc{in.limit()},
+            decode_level_words(in.level_words())};
+  }
+
+  std::vector<std::pair<NodeId, Hlc>> horizons(const wire::Gossip& in) {
+    std::vector<std::pair<NodeId, Hlc>> out;
+    require(in.horizon_size() == in.horizon_of_size(), "columns of different lengths");
+    length(in.horizon_size(), kMaxMembers, "horizons");
+    for (int i = 0; i < in.horizon_size() && !error(); ++i) out.emplace_back(node(in.horizon_of(i)), in.horizon(i));
+    return out;
+  }
+
+  CompareItemsReply compare_items_reply(wire::CompareItemsReply& in) {
+    CompareItemsReply out{indexes(in.differing(), kLeaves), items(*in.mutable_items()), in.all(),
+                          item_key(in.mutable_last())};
+    require(out.differing.empty() || out.differing.back() < kLeaves, "a leaf that there is not");
+    require(out.all == out.last.empty(), "an answer that does not say how far it goes");
+    return out;
+  }
+};
+
+}  // namespace kinfs::cluster::decoding

@@ -1,0 +1,301 @@
+#include "daemon/cli/files/local.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/file.h>
+#include <sys/fsuid.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/session.h"
+#include "daemon/cli/files/tree_move.h"
+#include "fs/local/control.h"
+
+namespace kinfs::daemon {
+namespace {
+
+using FolderKind = fs::LocalFolders::Kind;
+
+template <class T>
+Result<T> with_path(const std::string& path, Result<T> result) {
+  if (!result) result.error().text = fmt::format("{}: {}", printable(path), result.error().text);
+  return result;
+}
+
+Result<fs::LocalFolders::Description> description_of(const OpenPath& folder) {
+  return with_path(folder.path(), fs::describe_folder(folder.fd()));
+}
+
+bool has_rule(const fs::LocalFolders::Description& folder, const fs::LocalRule& rule) {
+  return std::find(folder.rules.begin(), folder.rules.end(), rule) != folder.rules.end();
+}
+
+/// Follows symbolic links. The path need not be there.
+Result<std::string> path_in_mount(const std::string& given) {
+  std::error_code error;
+  auto path = std::filesystem::absolute(given, error).string();
+  if (!error) path = std::filesystem::weakly_canonical(path, error).string();
+  if (error) return fail(Errc::kRefused, fmt::format("'{}': {}", printable(given), error.message()));
+  if (path.size() > 1 && path.back() == '/') path.pop_back();
+  if (mount_above(path)) return path;
+  return fail(Errc::kRefused, fmt::format("{} lies in no mount of kinfs; name a folder in one", printable(path)));
+}
+
+// --- listing ---
+
+void print_description(const OpenPath& folder, const fs::LocalFolders::Description& about, bool json) {
+  if (about.kind != FolderKind::kShared) {
+    const bool is_top = about.kind == FolderKind::kTop;
+    if (json)
+      return print_json({{"path", folder.path()}, {"kind", is_top ? "folder" : "inside"}, {"hosts", about.holders}});
+    const auto contents = about.holders.empty() ? "empty" : fmt::format("files on {}", fmt::join(about.holders, ", "));
+    return fmt::print("{} ({})\n", printable(folder.path()), is_top ? printable(contents) : "inside a local folder");
+  }
+  for (const auto& rule : about.rules) {
+    if (rule.at_any_depth) {
+      if (json) print_json({{"path", folder.path()}, {"kind", "rule"}, {"name", rule.name}});
+      if (!json) fmt::print("{} (each new folder named {} below it)\n", printable(folder.path()), printable(rule.name));
+    } else if (!folder.status(rule.name)) {
+      if (json) print_json({{"path", folder.path_of(rule.name)}, {"kind", "absent"}});
+      if (!json) fmt::print("{} (not there now)\n", printable(folder.path_of(rule.name)));
+    }
+  }
+}
+
+/// Passes over folders that the user may not read, and goes on after errors. Returns the exit code.
+int list_below(const Result<OpenPath>& folder, bool json) {
+  const auto about = folder.and_then(description_of);
+  if (!about) return give_up(about.error());
+  print_description(*folder, *about, json);
+  if (about->kind != FolderKind::kShared) return kExitDone;
+  const auto names = folder->names();
+  const auto own = folder->status();
+  if (!names || !own) return give_up(names ? own.error() : names.error());
+  int code = kExitDone;
+  for (const auto& name : *names) {
+    const auto st = folder->status(name);
+    if (st ? !S_ISDIR(st->st_mode) || st->st_dev != own->st_dev : st.error().code == Errc::kNotFound) continue;
+    if (::faccessat(folder->fd(), name.c_str(), R_OK | X_OK, 0) != 0 && errno == EACCES) continue;
+    code = std::max(code, list_below(folder->open_folder(name), json));
+  }
+  return code;
+}
+
+/// Lists the mount of the working directory, or else all mounts.
+int list_without_path(bool json) {
+  if (const auto here = mount_above(absolute_path("."))) return list_below(OpenPath::folder(here->directory), json);
+  std::optional<int> code;
+  for (const auto& one : mounts()) {
+    if (is_kinfs(one)) code = std::max(code.value_or(kExitDone), list_below(OpenPath::folder(one.directory), json));
+  }
+  return code ? *code : give_up({Errc::kRefused, "kinfs is not mounted on this host; mount it first"});
+}
+
+// --- changing ---
+
+int change_rules(const std::string& path, const LocalOptions& options) {
+  const auto folder = OpenPath::folder(path);
+  const auto about = folder.and_then(description_of);
+  if (!about) return give_up(about.error());
+  for (const auto& name : options.names) {
+    if (options.undo && !has_rule(*about, {name, true})) {
+      return give_up({Errc::kNotFound, fmt::format("{} has no rule for {}; `kinfs local --list` shows the rules",
+                                                   printable(path), printable(name))});
+    }
+    const auto done = with_path(path, fs::set_local_rule(folder->fd(), {name, true}, !options.undo));
+    if (!done) return give_up(done.error());
+    fmt::print("New folders named {} below {} are {}. To change one that exists, run: kinfs local {}FOLDER\n",
+               printable(name), printable(path), options.undo ? "shared" : "local", options.undo ? "--undo " : "");
+  }
+  return kExitDone;
+}
+
+/// Makes one folder local or shared. Each step looks at what is there, so a second run continues the first.
+class SideChange {
+ public:
+  SideChange(const OpenPath& parent, const std::string& name, bool to_local)
+      : parent_(parent),
+        name_(name),
+        old_name_(name + (to_local ? ".kinfs-shared" : ".kinfs-local")),
+        path_(parent.path_of(name)),
+        to_local_(to_local) {}
+  /// Returns the exit code.
+  Result<int> run() const;
+
+ private:
+  enum class State { kAbsent, kOldSide, kNewSide };
+  Result<State> state_of(const std::string& name) const;
+  Result<void> set_rule(bool holds) const {
+    return with_path(path_, fs::set_local_rule(parent_.fd(), {name_, false}, holds));
+  }
+  Result<void> check_owner(const std::string& name) const;
+  Result<void> set_aside(bool had_rule) const;
+  Result<void> make_local_like(const OpenPath& old) const;
+  Result<int> make_anew() const;
+  Result<int> move_over(const OpenPath& old) const;
+
+  const OpenPath& parent_;
+  const std::string name_, old_name_, path_;
+  const bool to_local_;
+};
+
+Result<SideChange::State> SideChange::state_of(const std::string& name) const {
+  auto about = parent_.open_folder(name).and_then(description_of);
+  if (about) return (about->kind != FolderKind::kShared) == to_local_ ? State::kNewSide : State::kOldSide;
+  if (about.error().code == Errc::kNotFound) return State::kAbsent;
+  return pass(std::move(about));
+}
+
+/// Another user could not give the new folder its owner.
+Result<void> SideChange::check_owner(const std::string& name) const {
+  auto st = parent_.status(name);
+  if (!st) return pass(std::move(st));
+  if (::geteuid() == 0 || ::geteuid() == st->st_uid) return {};
+  return fail(Errc::kAccess, fmt::format("{} belongs to another user; only its owner, or root, may change it",
+                                         printable(parent_.path_of(name))));
+}
+
+Result<void> SideChange::set_aside(bool had_rule) const {
+  if (auto allowed = check_owner(name_); !allowed) return allowed;
+  if (auto set = set_rule(to_local_); !set) return set;
+  if (::renameat2(parent_.fd(), name_.c_str(), parent_.fd(), old_name_.c_str(), RENAME_NOREPLACE) == 0) return {};
+  Result<void> failure = failure_at("rename", path_);
+  if (const auto back = set_rule(had_rule); !back) complain(back.error().text);
+  return failure;
+}
+
+/// The id of a directory depends on the user and the mode of its mkdir(2). With those of the owner, the owner's own
+/// mkdir finds the folder again after rm -r, and with it the contents on other hosts.
+Result<void> SideChange::make_local_like(const OpenPath& old) const {
+  auto st = old.status();
+  if (!st) return pass(std::move(st));
+  const auto make = [&] { return ::mkdirat(parent_.fd(), name_.c_str(), (st->st_mode & ALLPERMS) | S_IRWXU) == 0; };
+  const auto mask = ::umask(0);
+  ::setfsgid(st->st_gid);
+  ::setfsuid(st->st_uid);
+  const bool is_made = make();
+  ::setfsuid(::geteuid());
+  ::setfsgid(::getegid());
+  ::umask(mask);
+  if (!is_made && !make()) return failure_at("make", path_);
+  return parent_.open_folder(name_).and_then([&](const OpenPath& made) { return copy_attributes(old, made); });
+}
+
+/// In the folder of another user, only the owner of an existing folder may set its rule.
+Result<int> SideChange::make_anew() const {
+  if (::faccessat(parent_.fd(), ".", W_OK, 0) != 0) return failure_at("make", path_);
+  if (check_owner(".")) {
+    if (auto set = set_rule(true); !set) return pass(std::move(set));
+  }
+  if (::mkdirat(parent_.fd(), name_.c_str(), ACCESSPERMS) != 0) return failure_at("make", path_);
+  return run();
+}
+
+Result<int> SideChange::move_over(const OpenPath& old) const {
+  if (::flock(old.fd(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    return fail(Errc::kBusy, fmt::format("another `kinfs local` is at work on {}; wait for its end", printable(path_)));
+  }
+  if (!parent_.status(name_)) {
+    if (auto made = to_local_ ? make_local_like(old) : make_folder_like(old, parent_, name_); !made)
+      return pass(std::move(made));
+  }
+  auto folder = parent_.open_folder(name_);
+  if (!folder) return pass(std::move(folder));
+  const auto owner = [](const OpenPath& one) { return one.status().map([](const auto& st) { return st.st_uid; }); };
+  if (state_of(name_) != State::kNewSide || owner(old) != owner(*folder)) {
+    return fail(Errc::kExists,
+                fmt::format("{} was made by another user or program; move the files by hand", printable(path_)));
+  }
+  if (::fsync(parent_.fd()) != 0) return failure_at("sync", parent_.path());
+  const auto problems = move_contents(old, *folder);
+  for (const auto& problem : problems) complain(problem.text);
+  if (!problems.empty()) return kExitAttention;
+  if (::unlinkat(parent_.fd(), old_name_.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT)
+    return failure_at("remove", old.path());
+  return kExitDone;
+}
+
+Result<int> SideChange::run() const {
+  auto above = description_of(parent_);
+  if (!above) return pass(std::move(above));
+  if (above->kind != FolderKind::kShared) {
+    return fail(Errc::kRefused,
+                fmt::format("{} lies in a local folder, and is local with it; `kinfs local --list` names that folder",
+                            printable(path_)));
+  }
+  const bool had_rule = has_rule(*above, {name_, false});
+  auto now = state_of(name_);
+  auto old = state_of(old_name_);
+  if (!now || !old) return pass(std::move(now ? old : now));
+  if (*old != State::kAbsent && (*now == State::kOldSide || *old == State::kNewSide)) {
+    return fail(Errc::kExists, fmt::format("{} is in the way; rename it", printable(parent_.path_of(old_name_))));
+  }
+  if (above->hides_owners && (*now == State::kOldSide || *old != State::kAbsent)) {
+    return fail(Errc::kRefused, fmt::format("the mount option uid= or gid= hides the owners in {}, so a copy would "
+                                            "lose them; use a mount without it, or remove the folder first",
+                                            printable(path_)));
+  }
+  if (*now == State::kOldSide) {
+    if (auto done = set_aside(had_rule); !done) return pass(std::move(done));
+  } else if (*now == State::kAbsent && *old == State::kAbsent && to_local_) {
+    return make_anew();
+  } else if (had_rule != to_local_) {
+    if (auto set = set_rule(to_local_); !set) return pass(std::move(set));
+  } else if (*old == State::kAbsent && !to_local_) {
+    return fail(Errc::kNotFound,
+                fmt::format("{} is no local folder; `kinfs local --list` shows them", printable(path_)));
+  }
+  if (*now != State::kOldSide && *old == State::kAbsent) return kExitDone;
+  const auto moved = check_owner(old_name_)
+                         .and_then([&] { return parent_.open_folder(old_name_); })
+                         .and_then([&](const OpenPath& folder) { return move_over(folder); });
+  const int code = moved ? *moved : give_up(moved.error());
+  if (code != kExitDone)
+    complain(fmt::format("the files that were not moved are in {}; the same command continues the move",
+                         printable(parent_.path_of(old_name_))));
+  return code;
+}
+
+int change_side(const std::filesystem::path& path, bool to_local) {
+  if (mount_at(path))
+    return give_up(
+        {Errc::kRefused, fmt::format("{} is the top of a mount; name a folder in it", printable(path.native()))});
+  const auto parent = OpenPath::folder(path.parent_path());
+  if (!parent) return give_up(parent.error());
+  const auto code = SideChange(*parent, path.filename(), to_local).run();
+  if (!code) return give_up(code.error());
+  if (*code != kExitDone) return *code;
+  const auto shown = printable(path.native());
+  if (to_local)
+    fmt::print("{} is local: each host has its own files in it, and no other host has a copy of them.\n", shown);
+  if (!to_local)
+    fmt::print(
+        "{0} is shared. If other hosts have files in it, these stay in {0}.kinfs-local until you run this command "
+        "there.\n",
+        shown);
+  if (std::error_code error; std::filesystem::current_path(error).empty())
+    fmt::print("The working directory was replaced. To enter the new one, run: cd \"$PWD\"\n");
+  return kExitDone;
+}
+
+}  // namespace
+
+int local(const LocalOptions& options) {
+  if (!options.path) {
+    if (options.list) return list_without_path(options.json);
+    complain("local needs a folder in a mount, or --list");
+    return kExitUsage;
+  }
+  const auto path = path_in_mount(*options.path);
+  if (!path) return give_up(path.error());
+  if (options.list) return list_below(OpenPath::folder(*path), options.json);
+  return options.names.empty() ? change_side(*path, !options.undo) : change_rules(*path, options);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,26 @@
+// Moves the contents of one folder into another where rename(2) cannot: across the border of a local folder.
+//
+// Invariants:
+//  - A copy gets its name when it is whole, and replaces nothing.
+//  - An original is removed only if its copy is on disk and has the same bytes, and no program here may write to it.
+// There is no other state, so the same call continues a move that was interrupted.
+#pragma once
+
+#include <vector>
+
+#include "daemon/cli/files/open_path.h"
+
+namespace kinfs::daemon {
+
+/// Keeps owners, modes, times, holes, hard links and the extended attributes of files and folders. Returns the reasons
+/// for what stays in `from`; none if it is empty now.
+std::vector<Error> move_contents(const OpenPath& from, const OpenPath& to);
+
+/// Gives `to` the owner, the extended attributes, the mode and the times of `from`.
+Result<void> copy_attributes(const OpenPath& from, const OpenPath& to);
+
+/// Makes the folder `name` in `parent`, with the attributes of `like`. It is made under another name first, so no rule
+/// for local folders applies to it.
+Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name);
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,62 @@
+// Tells the cluster in which local folders this host has something.
+//
+// The top directory of a local folder has one shared row with the name kHoldersName, and each host with contents has a
+// version in it. Mounts never show the row, but to the mender it is a name like any other. So a folder that one host
+// has removed comes back, with the folders above it, while another host has files in it, and goes once none has. No
+// file is lost with its folder, and none takes up space where no path leads.
+//
+// Threading: the loop's thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+
+#include "fs/rows/row_client.h"
+
+namespace kinfs::daemon {
+
+class LocalHolders {
+ public:
+  struct Host {
+    NodeId self{};
+    /// Returns the store of local folders; null if this host has never had one.
+    std::function<Result<const Reader*>()> store;
+    /// Whether a host is known to be no member any more. Its version is then dropped.
+    std::function<bool(NodeId)> is_gone;
+  };
+  LocalHolders(Client& ring, fs::Env& env, Host host)
+      : env_(env), host_(std::move(host)), rows_(ring, env, kVolumeHome) {}
+
+  /// One of the two stores has taken `batch`.
+  void saved(const Batch& batch);
+  /// Goes through the local store, a page at each tick(). Call it after a start: the last run may have ended between a
+  /// save and its report.
+  void look_through() { next_partition_ = 0; }
+  /// Call it several times a second while is_busy(), else about once a second.
+  void tick();
+  bool is_busy() const;
+  /// Whether this host has something in any local folder. Ends a look_through() first, which may take seconds.
+  bool holds_any();
+
+ private:
+  void note(const RowKey& key);
+  void look_through_page();
+  Result<bool> has_contents(const fs::DirectoryId& top) const;
+  /// Returns false if it must be tried again.
+  Task<bool> report(fs::DirectoryId top);
+  Task<Unit> report_due();
+
+  fs::Env& env_;
+  const Host host_;
+  fs::RowClient rows_;
+  std::map<fs::DirectoryId, std::int64_t> due_ms_;
+  std::set<fs::DirectoryId> known_tops_;
+  bool is_reporting_ = false;
+  std::uint16_t next_partition_ = kPartitions;  // of look_through()
+  Bytes after_;                                 // the last row of it that was looked at
+  bool has_missed_ = false;                     // some rows could not be read
+};
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,293 @@
+// Sends and syncs the blocks of a FileContent.
+#include <algorithm>
+#include <iterator>
+
+#include "fs/content/content_tree.h"
+
+namespace kinfs::fs {
+namespace {
+
+void trim_zeros(Bytes& bytes) { bytes.resize(bytes.find_last_not_of('\0') + 1); }  // npos + 1 is 0
+
+}  // namespace
+
+Bytes FileContent::Impl::encode_node(const Node& node) {
+  std::size_t count = kFanOut;
+  while (count > 0 && node.children[count - 1] == kHole) --count;
+  Bytes out;
+  out.reserve(count * kHashBytes);
+  for (std::size_t i = 0; i < count; ++i) out.append(bytes_view(node.children[i]));
+  return out;
+}
+
+std::size_t FileContent::Impl::failed() const {
+  return static_cast<std::size_t>(
+      std::count_if(sending.begin(), sending.end(), [](const auto& s) { return s.second.failed; }));
+}
+
+void FileContent::Impl::note_unsynced(const BlockName& name) {
+  unsynced.insert(name);
+  if (unsynced.size() <= kMaxUnsynced) return;
+  unsynced.clear();
+  unsynced_below = true;
+}
+
+Task<Unit> FileContent::Impl::put_one(Self self, BlockName name, SharedBytes bytes, bool sync) {
+  auto done = co_await self->client.put_block(self->key_of(name), bytes, PutOptions{sync});
+  const auto at = self->sending.find(name);
+  if (done) {
+    self->cache.insert(name.second, bytes, at == self->sending.end() ? BlockUse::kKept : at->second.use);
+    if (sync) {
+      self->unsynced.erase(name);
+    } else {
+      self->note_unsynced(name);
+    }
+    if (at != self->sending.end()) self->sending.erase(at);
+  } else {
+    self->send_error = done.error();
+    if (at != self->sending.end()) at->second.failed = true;
+  }
+  self->cache.slots.release();
+  self->slots.release();
+  co_return Unit{};
+}
+
+/// Starts sending a block, and returns once a slot was free. The caller has put the hash into the tree.
+Task<Unit> FileContent::Impl::send(Self self, BlockName name, SharedBytes bytes, BlockUse use) {
+  const auto at = self->sending.find(name);
+  if (at != self->sending.end() && !at->second.failed) co_return Unit{};
+  self->sending[name] = Sending{bytes, use};
+  co_await self->slots.acquire();
+  co_await self->cache.slots.acquire();
+  spawn(put_one(self, name, bytes, self->send_synced));
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block) {
+  const NodeName parent{1, block / kFanOut};
+  if (self->height > 0) {
+    auto ok = co_await ensure_node(self, parent);
+    if (!ok) co_return ok;
+  }
+  const auto at = self->buffers.find(block);
+  if (at == self->buffers.end()) co_return Unit{};
+  Bytes bytes = std::move(at->second.bytes);
+  const bool whole = !at->second.loaded && bytes.size() == kBlockBytes;
+  const auto use = whole ? BlockUse::kStreamed : BlockUse::kKept;
+  self->buffers.erase(at);
+  trim_zeros(bytes);
+  if (bytes.size() < bytes.capacity() / 2) bytes.shrink_to_fit();  // the cache counts the size, not the capacity
+  const Digest256 hash = bytes.empty() ? kHole : sha256(bytes);
+  const auto& old = self->height == 0 ? self->root : self->nodes.at(parent).children[block % kFanOut];
+  if (hash != kHole) ++self->stored;
+  if (old != kHole) --self->stored;
+  if (self->height == 0) {
+    self->root = hash;
+  } else {
+    Node& node = self->nodes.at(parent);
+    node.dirty = node.dirty || node.children[block % kFanOut] != hash;
+    node.children[block % kFanOut] = hash;
+  }
+  if (hash != kHole) co_await send(self, BlockName{span_of(0, block), hash}, share(std::move(bytes)), use);
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileContent::Impl::send_buffers(Self self) {
+  std::vector<std::uint64_t> blocks;
+  for (const auto& buffer : self->buffers) blocks.push_back(buffer.first);
+  for (const auto block : blocks) {
+    auto sent = co_await send_buffer(self, block);
+    if (!sent) co_return sent;
+  }
+  co_return Unit{};
+}
+
+/// Sends dirty nodes from the bottom up: each node's hash goes into its parent, the top's into `root`.
+Task<Result<Unit>> FileContent::Impl::send_nodes(Self self) {
+  for (std::uint8_t level = 1; level <= self->height; ++level) {
+    std::vector<std::uint64_t> indexes;
+    for (auto it = self->nodes.lower_bound(NodeName{level, 0}); it != self->nodes.end() && it->first.first == level;
+         ++it) {
+      if (it->second.dirty) indexes.push_back(it->first.second);
+    }
+    for (const auto index : indexes) {
+      const NodeName name{level, index};
+      const NodeName parent{static_cast<std::uint8_t>(level + 1), index / kFanOut};
+      if (level < self->height) {
+        auto ok = co_await ensure_node(self, parent);
+        if (!ok) co_return ok;
+      }
+      Node& node = self->nodes.at(name);  // dirty nodes are never dropped
+      Bytes bytes = encode_node(node);
+      const Digest256 hash = bytes.empty() ? kHole : sha256(bytes);
+      node.dirty = false;
+      if (level == self->height) {
+        self->root = hash;
+      } else {
+        Node& above = self->nodes.at(parent);
+        above.dirty = above.dirty || above.children[index % kFanOut] != hash;
+        above.children[index % kFanOut] = hash;
+      }
+      if (hash != kHole) co_await send(self, BlockName{span_of(level, index), hash}, share(std::move(bytes)));
+    }
+  }
+  co_return Unit{};
+}
+
+/// Sends failed blocks again, and waits for all blocks on their way.
+Task<Unit> FileContent::Impl::send_failed(Self self) {
+  self->send_error.reset();
+  std::vector<std::pair<BlockName, SharedBytes>> again;
+  for (const auto& [name, block] : self->sending) {
+    if (block.failed) again.emplace_back(name, block.bytes);
+  }
+  for (const auto& [name, bytes] : again) co_await send(self, name, bytes);
+  co_await self->slots.drained();
+  co_return Unit{};
+}
+
+/// Syncs blocks on the hosts that have them. If it is not certain that these have them all, sends the blocks again.
+Task<Result<Unit>> FileContent::Impl::sync_set(Self self, BlockSet blocks) {
+  Result<bool> synced = false;
+  if (!self->puts_again) synced = co_await self->client.sync_blocks(blocks);
+  if (!synced) co_return tl::unexpected<Error>(synced.error());
+  for (const auto& hash : blocks.hashes) {
+    const BlockName name{blocks.span, hash};
+    if (*synced) {
+      self->unsynced.erase(name);
+      continue;
+    }
+    auto bytes = co_await fetch(self, name);
+    if (!bytes) co_return pass(std::move(bytes));
+    const SharedBytes block = *bytes;
+    co_await send(self, name, block);
+    // Failed blocks stay in memory. Stop here, or they might become the whole file.
+    if (self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
+  }
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileContent::Impl::sync_blocks(Self self) {
+  std::vector<Task<Result<Unit>>> tasks;
+  BlockSet set{self->volume, self->file_id, 0, {}};
+  for (auto it = self->unsynced.begin(); it != self->unsynced.end();) {
+    set.span = it->first;
+    set.hashes.push_back(it->second);
+    ++it;
+    const bool last = it == self->unsynced.end() || it->first != set.span || set.hashes.size() == kMaxBlocksOfSet;
+    if (!last) continue;
+    tasks.push_back(sync_set(self, set));
+    set.hashes.clear();
+  }
+  auto results = co_await when_all(std::move(tasks));
+  co_await self->slots.drained();
+  for (auto& result : results) {
+    if (!result) co_return pass(std::move(result));
+  }
+  co_return Unit{};
+}
+
+/// Syncs the whole tree below `at`. Needed when another host wrote it without fsync: nobody knows which replicas
+/// have it.
+Task<Result<Unit>> FileContent::Impl::sync_tree(Self self, NodeName at, Digest256 hash) {
+  if (hash == kHole) co_return Unit{};
+  if (self->live) {
+    const auto theirs = co_await hash_of(self->live, at);
+    if (theirs && *theirs == hash) co_return Unit{};
+  }
+  const BlockName name{span_of(at.first, at.second), hash};
+  BlockSet set{self->volume, self->file_id, name.first, {hash}};
+  std::vector<Digest256> children;
+  if (at.first > 0) {
+    auto bytes = co_await fetch(self, name);
+    if (!bytes) co_return pass(std::move(bytes));
+    auto node = decode_node(**bytes);
+    if (!node) co_return pass(std::move(node));
+    children = std::move(node->children);
+  }
+  if (at.first == 1 && !self->live) {  // leaves have the span of their node
+    std::copy_if(children.begin(), children.end(), std::back_inserter(set.hashes),
+                 [](const Digest256& h) { return h != kHole; });
+    children.clear();
+  }
+  auto synced = co_await sync_set(self, std::move(set));
+  if (!synced) co_return synced;
+  for (std::size_t i = 0; i < children.size(); ++i) {
+    const NodeName child{static_cast<std::uint8_t>(at.first - 1), at.second * kFanOut + i};
+    auto below = co_await sync_tree(self, child, children[i]);
+    if (!below) co_return below;
+  }
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry, bool syncs_below) {
+  co_await send_failed(self);
+  auto sent = co_await send_buffers(self);
+  if (sent) sent = co_await send_nodes(self);
+  if (!sent) co_return sent;
+  co_await self->slots.drained();
+  if (self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
+  if (self->send_synced) {
+    if (self->unsynced_below && syncs_below) {
+      auto below = co_await sync_tree(self, NodeName{self->height, 0}, self->root);
+      if (!below) co_return below;
+    }
+    auto synced = co_await sync_blocks(self);
+    const auto code = synced ? Errc::kInternal : synced.error().code;
+    if (code == Errc::kCorrupt || code == Errc::kNotFound || code == Errc::kUnavailable) {
+      // Some of these blocks may have been replaced hours ago and reclaimed since, which cannot be told while a
+      // host is away. Only the blocks that the tree names count.
+      self->unsynced.clear();
+      self->unsynced_below = syncs_below = true;
+      synced = co_await sync_tree(self, NodeName{self->height, 0}, self->root);
+      co_await self->slots.drained();
+    }
+    if (!synced) co_return synced;
+    if (self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
+    if (syncs_below) self->unsynced_below = false;
+  }
+  entry->blocks_synced = self->send_synced && !self->unsynced_below;
+  entry->content.clear();
+  entry->root = TreeRoot{self->height, self->root};
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileContent::Impl::seal_inline(Self self, Entry* entry) {
+  auto content = co_await read_piece(self, 0, 0, self->size);
+  if (!content) co_return pass(std::move(content));
+  // No tree names the blocks that were sent before the file became small: it does not matter whether they arrived.
+  co_await self->slots.drained();
+  std::erase_if(self->sending, [&](const auto& s) { return s.second.failed && s.first.second != self->root; });
+  entry->content = std::move(*content);
+  entry->root.reset();
+  entry->blocks_synced = false;
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileContent::Impl::put_again(Self self) {
+  self->puts_again = self->send_synced = true;
+  auto put = co_await sync_tree(self, NodeName{self->height, 0}, self->root);
+  co_await self->slots.drained();
+  self->puts_again = self->send_synced = false;
+  self->live.reset();
+  if (put && self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
+  co_return put;
+}
+
+Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, SyncedBlocks synced) {
+  const bool is_inline = self->size <= kInlineBytes;
+  // Blocks sent from here on are synced at once. Blocks streamed earlier are synced in sets afterwards.
+  self->send_synced = synced != SyncedBlocks::kNone;
+  auto sealing = is_inline ? seal_inline(self, entry) : seal_tree(self, entry, synced == SyncedBlocks::kAll);
+  auto sealed = co_await sealing;
+  self->send_synced = false;
+  if (!sealed) co_return sealed;
+  entry->size = self->size;
+  const auto blocks = blocks_in(self->size);
+  const bool tells_holes = !is_inline && self->client.format_level() >= FormatLevel::kComplete;
+  entry->holes = tells_holes ? blocks - std::min(blocks, self->stored) : 0;
+  self->dirty = false;
+  co_return Unit{};
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,136 @@
+#include "fs/files/coherence.h"
+
+#include <array>
+#include <utility>
+
+#include "fs/files/name_lease.h"
+#include "fs/files/patches.h"
+#include "fs/format/keys.h"
+
+namespace kinfs::fs {
+namespace {
+
+/// Whether the creator of `file` could surely have opened `other` instead.
+bool may_stand_for(const Entry& other, const OpenFile& file) {
+  if (other.type != FileType::kRegular || other.unreadable || other.body) return false;
+  if (!other.acl.empty()) return file.entry.uid == 0 || (other.uid == file.entry.uid && (other.mode & 0600) == 0600);
+  const std::uint32_t wanted = file.writers.empty() ? 04 : 06;
+  const auto rights = other.uid == file.entry.uid ? other.mode >> 6 : other.mode >> 3 & other.mode;
+  return file.entry.uid == 0 || (rights & wanted) == wanted;
+}
+
+/// Blocks and clocks are no locks.
+bool is_named_lock(const std::string& name) {
+  const auto at = name.rfind("lock");
+  return at == 0 || (at != std::string::npos && name[at - 1] != 'b' && name[at - 1] != 'c');
+}
+
+}  // namespace
+
+Task<Result<Unit>> Coherence::claim_name(FilePtr file, bool for_lock) {
+  if (shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return Unit{};
+  const RowId at = file->at;
+  const auto is_untouched = [&] {
+    return file->created() && file->at == at && (for_lock ? file->size() == 0 : file->draft.changes() == 1) &&
+           file->writes == 0 && file->base && file->draft.state() == Draft::State::kChanged;
+  };
+  if (!is_untouched()) co_return Unit{};
+  const auto lock = co_await shared_.rows.lock(at);
+  // A lease for every empty file would double the time that it takes to make one.
+  const bool takes_turn = for_lock || is_named_lock(at.name);
+  NameLease lease(shared_, at);
+  if (takes_turn) {
+    auto taken = co_await lease.take();
+    if (!taken) co_return taken;
+  }
+  for (bool reads_first = takes_turn; is_untouched(); reads_first = false) {
+    if (!reads_first) {
+      auto is_put = co_await publisher_.put_if_unnamed(file);
+      if (!is_put) co_return pass(std::move(is_put));
+      if (*is_put) break;
+    }
+    auto row = co_await shared_.rows.row(at, reads_first ? Freshness::kNow : Freshness::kRecent);
+    if (!row) co_return pass(std::move(row));
+    const auto* other = (*row)->view.find(at.name);
+    if (other == nullptr) {
+      file->base = *row;
+      file->dots = superseded_by_write((*row)->view, nullptr);
+      continue;
+    }
+    if (!is_untouched() || !may_stand_for(other->entry, *file) || (!for_lock && other->entry.size != 0)) break;
+    file->draft = Draft();
+    adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *other);
+    shared_.inodes.move(file->node, Place{FileType::kRegular, other->entry.file_id, at, at.name, other->version.event});
+  }
+  co_return Unit{};
+}
+
+Task<Result<bool>> Coherence::read_anew(FilePtr file) {
+  const RowId at = file->at;
+  auto row = co_await shared_.rows.row(at, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  if (!file->attached() || !file->shown) co_return true;
+  if (file->being_changed() || file->at != at) co_return false;
+  const auto* now = numbers_.shown_of(**row, at, file->node);
+  if (now == nullptr) {
+    // Programs that remove their lock file check next whether the name still leads to the file that they have locked.
+    StaleName name{shared_.inodes.node_of(at.directory), file->name};
+    co_await loader_.follow(file, /*has_lock=*/false);
+    if (kernel_ != nullptr) co_await kernel_->drop_name(std::move(name));
+    co_return file->at == at;
+  }
+  if (now->entry.unreadable) co_return fail(Errc::kFormat, file->name + " has a version that this host cannot read");
+  const auto base = file->shown->version.event;
+  const bool may_move = co_await keeps_locked_bytes(shared_, file, now->entry);
+  if (!file->attached() || file->being_changed() || file->at != at || file->shown->version.event != base)
+    co_return false;
+  if (may_move && !file->shown->facts.descends_from(now->facts.self)) {
+    adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *now);
+    file->blocks_ms = shared_.env.mono_ms();
+  }
+  co_return true;
+}
+
+Task<Unit> Coherence::forget_row(RowId at) {
+  shared_.rows.heard_of(at);
+  const auto node = shared_.inodes.told(at, at.name);
+  if (node != 0 && kernel_ != nullptr) co_await kernel_->drop_pages(node);
+  co_return Unit{};
+}
+
+Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
+  // Other programs may keep writing their own ranges. Each put of these brings the file up to date too (patches.h).
+  constexpr int kRounds = 3;
+  for (int round = 0; round < kRounds && file->attached(); ++round) {
+    auto published = co_await before_release(file, /*with_maps=*/false);
+    if (!published) co_return published;
+    auto is_current = co_await read_anew(file);
+    if (!is_current) co_return pass(std::move(is_current));
+    if (*is_current) break;
+  }
+  const auto* inode = shared_.inodes.find(file->node);
+  if (inode == nullptr || !file->shown || inode->cached == file->shown->version.event) co_return Unit{};
+  const auto event = file->shown->version.event;
+  if (kernel_ != nullptr) co_await kernel_->drop_pages(file->node);
+  if (auto* known = shared_.inodes.find(file->node)) known->cached = known->sized = event;
+  // SQLite decides by stat(2) of these whether the last holder has left the database half changed.
+  static constexpr std::array kCompanions{"-journal", "-wal"};
+  for (const auto* suffix : kCompanions) {
+    RowId companion{file->at.directory, file->at.name + suffix};
+    co_await forget_row(std::move(companion));
+  }
+  co_return Unit{};
+}
+
+Task<Result<Unit>> Coherence::before_release(FilePtr file, bool with_maps) {
+  Result<Unit> done = Unit{};
+  {
+    const Use use(file);
+    if (with_maps && kernel_ != nullptr && file->writers.keep_base()) co_await kernel_->drop_pages(file->node);
+    if (file->unpublished()) done = co_await publisher_.publish(file, false);
+  }
+  files_.drop_if_idle(file);
+  co_return done;
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,54 @@
+// Makes the bytes of a file follow its lock from host to host: the next holder reads what the last one wrote.
+//
+// Threading: inside the strand.
+#pragma once
+
+#include <cstdint>
+
+#include "fs/files/publisher.h"
+
+namespace kinfs::fs {
+
+/// Notices to the kernel for which a lock waits. Each task ends when the kernel has done it.
+class AwaitedNotices {
+ public:
+  virtual ~AwaitedNotices() = default;
+  /// Writes the changed pages of shared maps, then drops all pages and the attributes.
+  virtual Task<Unit> drop_pages(std::uint64_t node) = 0;
+  virtual Task<Unit> drop_name(StaleName name) = 0;
+};
+
+class Coherence {
+ public:
+  Coherence(Shared& shared, OpenFiles& files, const NodeNumbers& numbers, FileLoader& loader, Publisher& publisher)
+      : shared_(shared), files_(files), numbers_(numbers), loader_(loader), publisher_(publisher) {}
+  /// `kernel` may be null.
+  void tell(AwaitedNotices* kernel) { kernel_ = kernel; }
+
+  /// Puts a new file that is still untouched exclusively. If another host has made the name first, `file` becomes that
+  /// file, so that both hosts lock the same one. Unless `for_lock`, it does so only while that file is empty too.
+  /// In all other cases, and if the creator may not open the other file, `file` stays unpublished.
+  Task<Result<Unit>> claim_name(FilePtr file, bool for_lock);
+  /// Whether `file` is a database whose write-ahead log is open here. That log fits no other version (publisher.h).
+  bool has_open_log(const OpenFile& file) const {
+    return !files_.at({file.at.directory, file.at.name + "-wal"}).empty();
+  }
+  /// Publishes the file, moves it to its newest version, and has the kernel forget the older one.
+  Task<Result<Unit>> after_locking(FilePtr file);
+  /// Publishes the file; `with_maps`: also what was written through shared maps.
+  Task<Result<Unit>> before_release(FilePtr file, bool with_maps);
+
+ private:
+  /// Returns false if a program has changed the file meanwhile, or it has moved.
+  Task<Result<bool>> read_anew(FilePtr file);
+  Task<Unit> forget_row(RowId at);
+
+  Shared& shared_;
+  OpenFiles& files_;
+  const NodeNumbers& numbers_;
+  FileLoader& loader_;
+  Publisher& publisher_;
+  AwaitedNotices* kernel_ = nullptr;
+};
+
+}  // namespace kinfs::fs

@@ -1,0 +1,55 @@
+// Reads and changes the rules for local folders (fs/format/local_rules.h).
+//
+// Threading: inside the strand.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "fs/files/lookup.h"
+
+namespace kinfs::fs {
+
+/// Whether a rule makes a new directory at `at` the top of a local folder. If the hosts of a directory above do not
+/// answer, its last known rules count.
+Task<bool> is_local_by_rule(Shared& shared, RowId at);
+
+class LocalFolders {
+ public:
+  static constexpr std::size_t kMostRules = 32;  // of one directory
+
+  enum class Kind : std::uint8_t { kShared = 0, kTop = 1, kInside = 2 };
+  struct Description {
+    Kind kind = Kind::kShared;
+    std::vector<LocalRule> rules;      // of a shared directory
+    std::vector<std::string> holders;  // of a top: the hosts that have something in it
+    bool hides_owners = false;         // the mount shows all files as one user's or one group's
+  };
+  /// Whether the caller may act as the owner with this stored number.
+  using ActsFor = std::function<bool(std::uint32_t uid)>;
+
+  LocalFolders(Shared& shared, Lookup& lookup, Attributes& attributes)
+      : shared_(shared), lookup_(lookup), attributes_(attributes) {}
+
+  /// Whether exactly one of two nodes, files or directories, has its contents in a local folder. A file can be neither
+  /// moved nor linked across that border.
+  bool has_border_between(std::uint64_t a, std::uint64_t b) const;
+  void hide_owners() { hides_owners_ = true; }
+  /// Fails with kNotDirectory for a file.
+  Task<Result<Description>> describe(std::uint64_t node);
+  /// Sets or withdraws a rule of a shared directory. Fails with kAccess unless the caller owns the directory, or the
+  /// one folder that the rule is about; with kRefused below FormatLevel::kComplete; with kInvalid or kTooLarge.
+  Task<Result<Unit>> set_rule(std::uint64_t node, LocalRule rule, bool holds, ActsFor acts_for);
+
+ private:
+  Task<bool> owns_folder(RowId at, ActsFor acts_for);
+
+  Shared& shared_;
+  Lookup& lookup_;
+  Attributes& attributes_;
+  bool hides_owners_ = false;
+};
+
+}  // namespace kinfs::fs

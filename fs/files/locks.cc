@@ -1,0 +1,317 @@
+#include "fs/files/locks.h"
+
+#include <algorithm>
+
+#include "fs/format/keys.h"
+
+namespace kinfs::fs {
+namespace {
+
+using LockVerb = LockCall::Verb;
+using LockVerdict = LockResult::Verdict;
+
+constexpr std::int64_t kRenewLeaseMs = 2'000;
+constexpr std::int64_t kTrustLeaseMs = kLockLeaseMs - 1'000;  // clocks differ in their rates
+constexpr std::int64_t kUndecidedMs = kLockLeaseMs + 2'000;   // then a request that does not wait is refused
+constexpr std::int64_t kKeepUnpublishedMs = 60'000;  // then others get the range, and the changes may become a sibling
+constexpr int kTakesToReserve = 6;                   // within one tick
+
+bool is_denial(LockVerdict verdict) { return verdict == LockVerdict::kRefused || verdict == LockVerdict::kUndecided; }
+
+}  // namespace
+
+void Locks::resume(const std::map<std::uint64_t, Bytes>& kept, Keep keep) {
+  keep_ = std::move(keep);
+  for (const auto& [node, bytes] : kept) {
+    auto locks = decode_locks(bytes);
+    if (!locks) continue;
+    auto& one = *(files_[node] = std::make_shared<LockedFile>());
+    static_cast<KeptLocks&>(one) = std::move(*locks);
+    one.node = node;
+    one.leased = one.table.ranges();
+  }
+}
+
+Locks::Locked Locks::locked(const FilePtr& file) {
+  auto& out = files_[file->node];
+  if (!out) {
+    out = std::make_shared<LockedFile>();
+    out->node = file->node;
+    out->file_id = file->entry.file_id;
+    // SQLite locks NAME-shm several times for each query, to guard memory that other hosts cannot see anyway.
+    if (!file->at.name.ends_with("-shm")) out->holder = read_be64(bytes_view(file_id(shared_.client.next_event()))) | 1;
+  }
+  out->file = file;
+  out->directory = file->at.directory;
+  return out;
+}
+
+bool Locks::is_sure(const LockedFile& locked) const {
+  return locked.lease == Lease::kSure && shared_.env.mono_ms() < locked.sure_until_ms;
+}
+
+Task<Result<LockResult>> Locks::call(Locked locked, LockVerb verb, LockWish wish) {
+  const auto sent_ms = shared_.env.mono_ms();
+  if (locked->holder == 0) co_return LockResult{};
+  locked->is_reserved = false;
+  // The clock goes on in the process that takes the mount over.
+  last_sequence_ = std::max(last_sequence_ + 1, static_cast<std::uint64_t>(shared_.env.mono_us()));
+  LockCall call{shared_.volume, Bytes(bytes_view(locked->file_id)), locked->holder, last_sequence_, verb, wish};
+  call.held = locked->leased;
+  for (const auto& request : locked->requests) {
+    if (locked->table.obstacle(request->lock_) == nullptr)
+      call.awaited.push_back({request->lock_.range, request->ticket_});
+  }
+  const bool begins = verb == LockVerb::kTake && call.held.empty();
+  if (verb == LockVerb::kTake) locked->is_taking = true;
+  auto result = co_await shared_.client.lock(partition_key(locked->directory), std::move(call));
+  if (verb == LockVerb::kTake) locked->is_taking = false;
+  if (!result) co_return result;
+  const auto verdict = result->verdict;
+  if (verdict == LockVerdict::kNotShared) {
+    locked->lease = Lease::kNone;
+  } else if (verdict == LockVerdict::kGranted && (begins || is_sure(*locked))) {
+    locked->lease = Lease::kSure;
+    locked->sure_until_ms = std::max(locked->sure_until_ms, sent_ms + kTrustLeaseMs);
+  } else if (!is_sure(*locked) || (verdict == LockVerdict::kAlone && verb == LockVerb::kTake)) {
+    locked->lease = Lease::kLapsed;
+  }
+  co_return result;
+}
+
+Task<Unit> Locks::renew(Locked locked) {
+  const LockWish none;
+  locked->renewed_ms = shared_.env.mono_ms();
+  (void)co_await call(locked, LockVerb::kHold, none);  // after an error, the next call or the lease's end does the same
+  co_return Unit{};
+}
+
+Task<Unit> Locks::reserve(Locked locked) {
+  const LockWish all{kReservation};
+  locked->renewed_ms = shared_.env.mono_ms();
+  const auto result = co_await call(locked, LockVerb::kTake, all);
+  locked->is_reserved = result && result->verdict == LockVerdict::kGranted;
+  if (!locked->is_reserved) co_await renew(locked);
+  co_return Unit{};
+}
+
+Task<Unit> Locks::end_reservation(Locked locked) {
+  const auto turn = co_await locked->turn.lock();
+  if (!std::exchange(locked->is_reserved, false)) co_return Unit{};
+  locked->owed = std::max(locked->owed, Released::kShared);
+  co_return co_await narrow(locked);
+}
+
+Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
+  // SQLite leaves its commits in the log if it sees another user of the database. A user on another host shares no
+  // memory with it, does not know these commits, and would remove the log.
+  if (coherence_.has_open_log(*locked->file)) co_return LockVerdict::kNotShared;
+  if (locked->is_reserved && is_sure(*locked) && locked->leased.size() < kMaxLockRanges / 4) {
+    if (std::ranges::count(locked->leased, wish.range) == 0) locked->leased.push_back(wish.range);
+    co_return LockVerdict::kGranted;
+  }
+  if (std::exchange(locked->is_reserved, false)) co_await narrow(locked);
+  const FilePtr file = locked->file;
+  const bool is_first = locked->leased.empty();
+  for (;;) {
+    if (is_first) locked->file_id = file->entry.file_id;
+    if (is_first) locked->renewed_ms = shared_.env.mono_ms();
+    auto result = co_await call(locked, LockVerb::kTake, wish);
+    if (!result) co_return pass(std::move(result));
+    const auto verdict = result->verdict;
+    if (is_denial(verdict)) co_return verdict;
+    locked->leased.push_back(wish.range);
+    if (verdict == LockVerdict::kNotShared || (!is_first && !is_sure(*locked))) co_return verdict;
+    if (++locked->takes == kTakesToReserve && is_sure(*locked)) co_await reserve(locked);
+    auto read = co_await coherence_.after_locking(file);
+    // Two hosts may have made equal files apart, which now show as one, under the id of the other.
+    const bool has_other_id = is_first && locked->file_id != file->entry.file_id;
+    // A program that frees space may need a lock. The file stays on its version then.
+    if (read ? !has_other_id : verdict == LockVerdict::kAlone || read.error().code == Errc::kNoSpace) co_return verdict;
+    locked->leased.pop_back();
+    if (!read) co_return pass(std::move(read));
+    co_await renew(locked);
+  }
+}
+
+bool Locks::would_deadlock(const LockedFile& locked, const Lock& wish) const {
+  constexpr int kLongestChain = 10;  // as in Linux
+  const auto obstacle_of = [this](std::uint64_t owner) -> const Lock* {
+    for (const auto& [node, file] : files_) {
+      for (const auto& request : file->requests) {
+        const auto& lock = request->lock_;
+        if (request->waits_ && lock.owner == owner && lock.range.first != kFlockByte) return file->table.obstacle(lock);
+      }
+    }
+    return nullptr;
+  };
+  const auto* obstacle = wish.range.first == kFlockByte ? nullptr : locked.table.obstacle(wish);
+  for (int step = 0; obstacle != nullptr && step < kLongestChain; ++step) {
+    if (obstacle->owner == wish.owner) return true;
+    obstacle = obstacle_of(obstacle->owner);
+  }
+  return false;
+}
+
+Task<Result<LockOutcome>> Locks::contend(Locked locked, LockRequestPtr request) {
+  const Lock lock = request->lock_;
+  const LockWish wish{lock.range, request->ticket_};
+  const auto until_ms = shared_.env.mono_ms() + kUndecidedMs;
+  while (!request->is_interrupted_) {
+    auto turn = co_await locked->turn.lock();
+    if (request->is_interrupted_) break;
+    const Promise<Unit> woken = request->woken_ = Promise<Unit>();
+    if (locked->table.obstacle(lock) != nullptr) {
+      if (!request->waits_) co_return LockOutcome::kHeldByOther;
+      if (would_deadlock(*locked, lock)) co_return LockOutcome::kDeadlock;
+    } else {
+      Result<LockVerdict> verdict = LockVerdict::kGranted;
+      if (!locked->table.covers(lock.range)) {
+        request->has_asked_ = true;
+        verdict = co_await take(locked, wish);
+      }
+      if (!verdict) co_return pass(std::move(verdict));
+      if (!is_denial(*verdict)) {
+        locked->owed = std::max(locked->owed, locked->table.set(lock));
+        if (locked->owed == Released::kNothing) locked->leased = locked->table.ranges();
+        co_return LockOutcome::kLocked;
+      }
+      const bool is_final = *verdict == LockVerdict::kRefused || shared_.env.mono_ms() >= until_ms;
+      if (is_final && !request->waits_) co_return LockOutcome::kHeldByOther;
+      spawn(call(locked, LockVerb::kAwait, wish), [woken](const Result<LockResult>&) { woken.set(Unit{}); });
+    }
+    turn.release();
+    co_await woken;
+  }
+  co_return LockOutcome::kInterrupted;
+}
+
+Task<Result<LockOutcome>> Locks::lock(LockRequestPtr request) {
+  const Lock wish = request->lock_;
+  auto file = file_of_(wish.handle);
+  if (!file) co_return pass(std::move(file));
+  auto claimed = co_await coherence_.claim_name(*file, /*for_lock=*/true);
+  if (!claimed && claimed.error().code != Errc::kNoSpace) co_return pass(std::move(claimed));
+  const auto one = locked(*file);
+  // As in Linux, flock gives up its shared lock first. Else two programs that upgrade would wait for each other.
+  if (wish.range.first == kFlockByte && !one->table.covers(wish.range))
+    co_await unlock(one->node, wish.owner, wish.range);
+  // The other half is left for unlocks, which may split a range.
+  if (one->table.all().size() + one->requests.size() >= kMaxLockRanges / 2) {
+    co_return fail(Errc::kTooLarge, (*file)->name + " has too many locks");
+  }
+  request->ticket_ = shared_.client.next_hlc().value;
+  one->requests.push_back(request);
+  auto outcome = co_await contend(one, request);
+  std::erase(one->requests, request);
+  if (outcome == LockOutcome::kLocked) {
+    if (one->lease != Lease::kNone) (*file)->writers.has_seen(wish.handle);
+    co_await changed(one, Released::kNothing);
+  } else if (request->has_asked_) {
+    // Some owners may have granted the range, or keep a place in their queue.
+    const auto turn = co_await one->turn.lock();
+    if (outcome) co_await renew(one);
+    if (!outcome) spawn(renew(one));
+  }
+  co_return outcome;
+}
+
+Task<Result<std::optional<Lock>>> Locks::test(Lock wish) {
+  auto file = file_of_(wish.handle);
+  if (!file) co_return pass(std::move(file));
+  auto claimed = co_await coherence_.claim_name(*file, /*for_lock=*/true);
+  if (!claimed && claimed.error().code != Errc::kNoSpace) co_return pass(std::move(claimed));
+  const auto one = locked(*file);
+  const auto turn = co_await one->turn.lock();
+  if (const auto* own = one->table.obstacle(wish)) co_return *own;
+  if (one->is_reserved && is_sure(*one)) co_return std::nullopt;
+  const LockWish asked{wish.range};
+  auto result = co_await call(one, LockVerb::kTest, asked);
+  while (result && result->obstacle == kReservation) {
+    (void)co_await call(one, LockVerb::kAwait, asked);
+    result = co_await call(one, LockVerb::kTest, asked);
+  }
+  if (!result) co_return pass(std::move(result));
+  if (result->verdict != LockVerdict::kRefused) co_return std::nullopt;
+  co_return Lock{result->obstacle};
+}
+
+Task<Unit> Locks::narrow(Locked locked) {
+  if (locked->is_reserved) {  // end_reservation() does the rest, and repeats a put that fails here
+    (void)co_await coherence_.before_release(locked->file, /*with_maps=*/false);
+    co_return Unit{};
+  }
+  // Ranges that leave the table during the put may have writes that it lacks.
+  auto ranges = locked->table.ranges();
+  const auto owed = std::exchange(locked->owed, Released::kNothing);
+  if (owed == Released::kNothing) co_return Unit{};
+  if (locked->file && locked->lease != Lease::kNone) {
+    const auto published = co_await coherence_.before_release(locked->file, owed == Released::kExclusive);
+    const auto now_ms = shared_.env.mono_ms();
+    locked->failing_ms = published ? std::nullopt : std::optional(locked->failing_ms.value_or(now_ms));
+    if (!published && now_ms - *locked->failing_ms < kKeepUnpublishedMs) {
+      locked->owed = std::max(locked->owed, owed);
+      co_return Unit{};
+    }
+  }
+  if (ranges.size() <= kMaxLockRanges) locked->leased = std::move(ranges);
+  co_return co_await renew(locked);
+}
+
+Task<Unit> Locks::changed(Locked locked, Released released) {
+  if (locked->file)
+    locked->file->locked = locked->lease == Lease::kNone ? std::vector<LockRange>() : locked->table.ranges();
+  if (keep_) keep_(locked->node, encode_locks(*locked));
+  locked->owed = std::max(locked->owed, released);
+  if (locked->owed == Released::kNothing) co_return Unit{};
+  const auto turn = co_await locked->turn.lock();
+  co_await narrow(locked);
+  const auto requests = locked->requests;
+  for (const auto& request : requests) {
+    if (locked->table.obstacle(request->lock_) == nullptr) request->wake();
+  }
+  co_return Unit{};
+}
+
+Task<Unit> Locks::unlock(std::uint64_t node, std::uint64_t owner, LockRange range) {
+  if (!has_any(node)) co_return Unit{};
+  const auto one = files_.at(node);
+  const auto released = one->table.clear(owner, range);
+  if (released != Released::kNothing) co_await changed(one, released);
+  co_return Unit{};
+}
+
+void Locks::release(std::uint64_t node, std::uint64_t handle) {
+  if (!has_any(node)) return;
+  const auto one = files_.at(node);
+  const auto released = one->table.clear_handle(handle);
+  if (released != Released::kNothing) spawn(changed(one, released));
+  if (one->is_reserved) spawn(end_reservation(one));
+}
+
+bool Locks::guards_part(std::uint64_t node, std::uint64_t offset, std::size_t size) const {
+  const auto it = files_.find(node);
+  if (it == files_.end() || size == 0 || !is_sure(*it->second)) return false;
+  const auto& table = it->second->table;
+  return table.covers({offset, offset + size - 1, true}) && !table.covers({0, kLastLockByte, true});
+}
+
+void Locks::tick() {
+  const auto now_ms = shared_.env.mono_ms();
+  std::vector<Locked> due, reserved;
+  std::erase_if(files_, [&](const auto& entry) {
+    const Locked& one = entry.second;
+    one->takes = one->is_reserved ? kTakesToReserve - 1 : 0;
+    if (one->is_reserved) reserved.push_back(one);
+    if (now_ms - one->renewed_ms < kRenewLeaseMs) return false;
+    if (!one->leased.empty()) due.push_back(one);
+    return one.use_count() == 1;  // no lease, and no call under way
+  });
+  for (const auto& one : reserved) spawn(end_reservation(one));
+  for (const auto& one : due) {
+    if (!one->is_taking) spawn(renew(one));
+    if (one->owed != Released::kNothing && one->turn.idle()) spawn(changed(one, Released::kNothing));
+  }
+}
+
+}  // namespace kinfs::fs

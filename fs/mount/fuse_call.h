@@ -1,0 +1,180 @@
+// What all callbacks of libfuse share: the server's state, and the way from a request to its reply. Private to
+// fs/mount.
+#pragma once
+
+#define FUSE_USE_VERSION 312
+#include <fuse_lowlevel.h>
+
+#include <array>
+#include <atomic>
+#include <bit>
+#include <cerrno>
+#include <optional>
+#include <unordered_map>
+
+#include "fs/mount/fuse_ops.h"
+#include "fs/mount/lock_ops.h"
+#include "fs/mount/notice_thread.h"
+
+namespace kinfs::fs {
+
+/// The kind of request, on which the errno for an error depends.
+enum class About { kName, kNode, kChange, kNodeChange, kLink };
+
+int errno_of(Errc code, About about);
+
+enum Kind : std::size_t {
+  kLookup,
+  kForget,
+  kGetattr,
+  kSetattr,
+  kReadlink,
+  kMknod,
+  kMkdir,
+  kUnlink,
+  kRmdir,
+  kSymlink,
+  kRename,
+  kOpen,
+  kRead,
+  kWrite,
+  kFlush,
+  kRelease,
+  kFsync,
+  kOpendir,
+  kReaddir,
+  kReleasedir,
+  kFsyncdir,
+  kStatfs,
+  kCreate,
+  kIoctl,
+  kLink,
+  kGetxattr,
+  kListxattr,
+  kSetxattr,
+  kFallocate,
+  kLseek,
+  kKinds
+};
+inline constexpr std::array<const char*, kKinds> kKindNames = {
+    "lookup", "forget",   "getattr",   "setattr",    "readlink",  "mknod",  "mkdir",  "unlink",
+    "rmdir",  "symlink",  "rename",    "open",       "read",      "write",  "flush",  "release",
+    "fsync",  "opendir",  "readdir",   "releasedir", "fsyncdir",  "statfs", "create", "ioctl",
+    "link",   "getxattr", "listxattr", "setxattr",   "fallocate", "lseek"};
+static_assert(kKindNames.back() != nullptr, "each Kind has a name");
+
+struct FuseServer::Impl final : KernelCache {
+  Impl(Filesystem& f, std::mutex& s, FuseOptions o) : filesystem(f), strand(s), options(std::move(o)) {}
+
+  Filesystem& filesystem;
+  std::mutex& strand;
+  FuseOptions options;
+  fuse_session* session = nullptr;
+  std::function<void()> ready;
+  int connection = -1;  // no request is read from this one, so that it may outlive the process
+  fuse_buf request{};
+  bool clears_set_id = false;  // of that request
+  bool mounted = false;
+  bool resumed = false;
+
+  // Inside the strand.
+  std::array<std::uint64_t, kKinds> counts{};
+  struct Interruptible {
+    fuse_req_t req;
+    bool interrupted = false;  // by any signal
+    bool registered = false;   // libfuse has ended the registration, and no longer holds the request for it
+  };
+  std::unordered_map<std::uint64_t, Interruptible> interruptible;  // requests that may end early
+  std::unordered_map<std::uint64_t, std::uint64_t> mappable;       // handle -> node, if a shared map may write to it
+  std::atomic<std::uint64_t> next_ticket{1};
+
+  // A name waits for the lock of its directory, which a program holds while it creates a name there. Pages must not
+  // wait behind that.
+  std::optional<NoticeThread> names, pages;
+  std::optional<LockOps> locks;
+
+  /// Waits for no page, and so for no request.
+  bool drop_attributes(std::uint64_t node) override {
+    return fuse_lowlevel_notify_inval_inode(session, node, -1, 0) == 0;
+  }
+  /// A step of the kernel's epoch (since 6.16) would need no thread, but it drops all names, and with them the mounts
+  /// below any of them.
+  void drop_name(StaleName stale) override {
+    names->add([this, stale = std::move(stale)] {
+      fuse_lowlevel_notify_inval_entry(session, stale.parent, stale.name.data(), stale.name.size());
+    });
+  }
+};
+
+using Server = FuseServer::Impl;
+
+inline Server& server_of(fuse_req_t req) { return *static_cast<Server*>(fuse_req_userdata(req)); }
+inline const IdMap& ids_of(fuse_req_t req) { return server_of(req).options.ids; }
+
+inline void drop_stale_names(Server& server) {
+  for (auto& name : server.filesystem.take_stale_names()) server.drop_name(std::move(name));
+}
+
+/// Starts `call` inside the strand, and passes its result to `reply`.
+template <class Call, class Reply>
+void run(fuse_req_t req, Kind kind, About about, Call call, Reply reply) {
+  auto& server = server_of(req);
+  const std::lock_guard lock(server.strand);
+  ++server.counts[kind];
+  spawn(call(server.filesystem), [&server, req, about, reply](auto&& result) {
+    drop_stale_names(server);
+    if (result) {
+      reply(server, req, std::move(*result));
+    } else {
+      fuse_reply_err(req, errno_of(result.error().code, about));
+    }
+  });
+}
+
+/// Notes that a signal has come. The kernel reports only the first one, and a program that handles it may get
+/// another one later that kills it. The request is not answered here: libfuse may call this while it registers the
+/// request, and then still holds it.
+inline void on_interrupt(fuse_req_t req, void* ticket) {
+  auto& server = server_of(req);
+  const std::lock_guard lock(server.strand);
+  const auto it = server.interruptible.find(reinterpret_cast<std::uint64_t>(ticket));
+  if (it != server.interruptible.end()) it->second.interrupted = true;
+}
+
+/// Does the same as run(), for calls that leave nothing behind when no program waits for them any more: a program
+/// that is being killed gets EINTR, and the call continues by itself. The interrupt is registered before the strand
+/// is taken, because libfuse holds a lock of the request while it calls on_interrupt.
+template <class Call, class Reply>
+void run_interruptible(fuse_req_t req, Kind kind, About about, Call call, Reply reply) {
+  auto& server = server_of(req);
+  const auto ticket = server.next_ticket++;
+  {
+    const std::lock_guard lock(server.strand);
+    server.interruptible.emplace(ticket, Server::Interruptible{req});
+  }
+  fuse_req_interrupt_func(req, on_interrupt, std::bit_cast<void*>(ticket));
+  const std::lock_guard lock(server.strand);
+  server.interruptible.at(ticket).registered = true;
+  ++server.counts[kind];
+  spawn(call(server.filesystem), [&server, req, about, reply, ticket](auto&& result) {
+    drop_stale_names(server);
+    if (server.interruptible.erase(ticket) == 0) return;  // answered
+    if (result) {
+      reply(server, req, std::move(*result));
+    } else {
+      fuse_reply_err(req, errno_of(result.error().code, about));
+    }
+  });
+}
+
+inline Caller caller_of(fuse_req_t req) {
+  const auto* context = fuse_req_ctx(req);
+  return Caller{ids_of(req).users().stored(context->uid), ids_of(req).groups().stored(context->gid),
+                static_cast<std::uint32_t>(context->pid), context->umask, server_of(req).clears_set_id};
+}
+
+/// Returns the callbacks for all requests but INIT.
+fuse_lowlevel_ops operations();
+void add_xattr_operations(fuse_lowlevel_ops* ops);
+
+}  // namespace kinfs::fs

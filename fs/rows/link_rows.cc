@@ -1,0 +1,77 @@
+#include "fs/rows/link_rows.h"
+
+#include <algorithm>
+
+#include "fs/merge/on_top.h"
+
+namespace kinfs::fs {
+namespace {
+
+/// Returns the markers of the names that were removed before.
+std::vector<Dot> earlier_removals(const RowState& body) {
+  auto dots = body.view.hidden;
+  std::erase_if(dots, [&](const Dot& dot) { return !facts_of(*body.row.find(dot)).unlinked; });
+  return dots;
+}
+
+}  // namespace
+
+std::vector<Unlinked> pointers_among(const Row& row, const std::vector<Dot>& dots) {
+  std::vector<Unlinked> out;
+  for (const auto& dot : dots) {
+    const auto* version = row.find(dot);
+    if (version == nullptr || version->tombstone) continue;
+    const auto entry = decode_entry(version->value);
+    if (entry && entry->body) out.push_back({body_of(*entry), entry->file_id});
+  }
+  return out;
+}
+
+Version link_for(RowClient& rows, const Entry& pointer, const RowId& at) {
+  rows.unsynced().links(at.directory, *pointer.body);
+  return rows.version(nullptr, {}, nullptr, encode(Marker{.link = Link{pointer.file_id, {at.directory, at.name}}}),
+                      true);
+}
+
+Task<Result<Unit>> add_link(RowClient& rows, Entry pointer, RowId at) {
+  const auto body = body_of(pointer);
+  auto row = co_await rows.row(body, Freshness::kRecent);
+  if (!row) co_return pass(std::move(row));
+  const auto& view = (*row)->view;
+  if (view.names.empty()) co_return fail(Errc::kNotFound, "the file is no longer there");
+  const auto& file = view.names.front();
+  const auto dots = superseded_by_write(view, &file);
+  const auto entry = entry_on_top(file.entry, &view, &file);
+  auto change =
+      rows.row_put(*row, body.name, dots, rows.version(*row, dots, &file, entry, {.is_logged = file.facts.is_logged}));
+  change.put.add.push_back(link_for(rows, pointer, at));
+  co_return co_await rows.put_row(body.directory, rows.keeping_names(std::move(change)));
+}
+
+Task<Result<bool>> drop_link(RowClient& rows, Unlinked gone) {
+  auto row = co_await rows.row(gone.body, Freshness::kRecent);
+  if (row && !(*row)->view.has_link(gone.link)) row = co_await rows.row(gone.body, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  const auto& view = (*row)->view;
+  auto dots = earlier_removals(**row);
+  Step step{.kind = Step::Kind::kRemoval};
+  bool is_last = true;
+  for (const auto& [dot, link] : view.links) {
+    is_last &= link.id == gone.link;
+    if (link.id != gone.link) continue;
+    dots.push_back(dot);
+    step.unlinked = link.place;
+  }
+  if (!step.unlinked || view.names.empty()) co_return fail(Errc::kNotFound, "the link has not arrived, or is gone");
+  const auto& file = view.names.front();
+  const auto& seen = gone.seen && !has_same_content(gone.seen->entry, file.entry) ? *gone.seen : file;
+  if (is_last && &seen == &file) dots.insert(dots.end(), file.dots.begin(), file.dots.end());
+  if (is_last) dots.insert(dots.end(), view.hidden.begin(), view.hidden.end());
+  auto change =
+      rows.row_put(*row, gone.body.name, dots, rows.version(*row, dots, &seen, Bytes(), true, std::move(step)));
+  auto done = co_await rows.put_row(gone.body.directory, std::move(change));
+  if (!done) co_return pass(std::move(done));
+  co_return is_last;
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,165 @@
+"""Tests `kinfs local` as an ordinary user, who has the mounts and no socket."""
+import errno
+import json
+import os
+import shutil
+import subprocess
+
+import lab as e2e
+from joining import ATTENTION, DONE, REFUSED, USAGE
+from lab import LabTest, read, run, wait_until, write
+
+ANNA, BERT = 5001, 5002
+DESCRIBE = "find . -printf '%p %y %m %U %s %T@ %l\\n' -type f -exec cksum {} ';' | sort"
+
+
+class Near(LabTest):
+    hosts = 2
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        os.chmod(cls.lab.directory, 0o755)
+        shutil.copy(shutil.which(e2e.program("kinfs")), cls.lab.directory)  # the build may lie in a private folder
+        for host in cls.lab.each():
+            wait_until(lambda: e2e.kinfs("local", "--name", "x", cls.lab.at(host)).returncode == DONE, 30, "level 2")
+
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(self.lab.heal)
+        os.chown(self.path(1), ANNA, ANNA)
+        wait_until(lambda: os.stat(self.path(2)).st_uid == ANNA, 5, "the new owner on host 2")
+
+    def sh(self, host, line, code=DONE, user=ANNA):
+        done = run("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "sh", "-ec",
+                   f"PATH={self.lab.directory}:$PATH; {line}", cwd=self.path(host))
+        text = (done.stdout + done.stderr).decode()
+        self.assertEqual(done.returncode, code, text)
+        return text
+
+    def lists(self, host, folder, *names):
+        wait_until(lambda: sorted(os.listdir(self.path(host, folder))) == list(names), 15,
+                   lambda: f"{names} in {folder!r} on host {host}: {self.sh(host, 'find .')}")
+
+    def is_held_by(self, folder, *hosts):
+        for host in self.lab.each():
+            def holders():
+                return json.loads(e2e.kinfs("local", "--list", "--json", self.path(host, folder)).stdout or "{}")
+            wait_until(lambda: holders().get("hosts") == list(hosts), 10, lambda: f"{hosts}: {holders()}")
+
+    def fill_on_both(self, folder):
+        self.sh(1, f"kinfs local {folder}; echo 1 > {folder}/one")
+        self.is_held_by(folder, "host1")
+        self.sh(2, f"echo 2 > {folder}/two")
+        self.is_held_by(folder, "host1", "host2")
+
+    def test_links_and_attributes_are_moved_and_an_outer_conflict_stays(self):
+        self.sh(1, "mkdir d; echo old > a.txt; ln a.txt d/a.txt; echo x > d/f; ln d/f d/g; setfattr -n user.a -v 1 d/f;"
+                   "setfacl -m u:7:r d/f; chmod 444 d/f")
+        wait_until(lambda: os.stat(self.path(2, "a.txt")).st_nlink == 2, 10, "the link on host 2")
+        self.lab.cut(2)
+        for host in self.lab.each():
+            self.sh(host, f"echo {host} > a.txt")
+        self.lab.heal()
+        wait_until(lambda: len(os.listdir(self.path(1, "d"))) == 4, 15, "the sibling")
+        look = "cat a*.txt d/a*.txt; stat -c '%h %a' d/g; getfattr -dm - d/g"
+        before = self.sh(1, look)
+        self.sh(1, "kinfs local d")
+        self.assertEqual(self.sh(1, look), before)
+
+    def test_private_files_are_not_moved_into_an_open_folder(self):
+        self.sh(1, "kinfs local d; chmod 755 d; mkdir -m 700 d.kinfs-shared; echo secret > d.kinfs-shared/f")
+        self.assertIn("needs the owner, group, mode and ACL", self.sh(1, "kinfs local d", ATTENTION))
+        self.assertEqual(self.sh(1, "ls d; cat d.kinfs-shared/f"), "secret\n")
+
+    def test_a_rule_makes_new_folders_local(self):
+        self.sh(1, "kinfs local --name cache .; mkdir -p p/cache/sub; seq 99999 > p/cache/sub/f; sync p/cache")
+        self.is_held_by("p/cache", "host1")
+        self.lists(2, "p/cache")
+        with self.assertRaises(OSError) as refusal:
+            os.rename(self.path(1, "p/cache/sub"), self.path(1, "p/sub"))
+        self.assertEqual(refusal.exception.errno, errno.EXDEV)
+        self.sh(1, "mv p/cache/sub/f p/cache/g; mv p/cache/g p; seq 99999 | cmp - p/g")
+        self.lists(2, "p", "cache", "g")
+        self.assertIn("named cache", self.sh(2, "kinfs local --list"))
+        self.sh(1, "kinfs local --undo --name cache .; mkdir cache; touch cache/f")
+        self.lists(2, "cache", "f")
+
+    def test_a_folder_goes_there_and_back_unchanged(self):
+        self.sh(1, "mkdir -m 750 d d/closed; cd d; seq 99999 > big; echo a > closed/f; ln -s nowhere link; "
+                   "mkfifo pipe; truncate -s 1M hole; chmod 444 closed/f; chmod 555 closed")
+        before = self.sh(1, f"cd d; {DESCRIBE}")
+        self.assertEqual(self.sh(1, f"kinfs local d >/dev/null; cd d; {DESCRIBE}"), before)
+        self.is_held_by("d", "host1")
+        self.lists(2, "d")
+        self.assertEqual(self.sh(1, f"kinfs local --undo d >/dev/null; cd d; {DESCRIBE}"), before)
+        self.lists(2, "d", "big", "closed", "hole", "link", "pipe")
+        self.lab.agree(["d"], self.folder)
+
+    def test_a_move_or_removal_leaves_the_files_of_another_host(self):
+        self.sh(1, "mkdir -p p/d")
+        self.fill_on_both("p/d")
+        self.assertEqual(self.lab.conflicts(1, self.folder), (0, ""))
+        self.sh(1, "rm -r p/d; mkdir -p p/d; touch p/d/new; mv p/d p/e")
+        self.lists(2, "p/e", "two")
+        self.sh(1, "rm -r p")
+        self.is_held_by("p/e", "host2")
+        self.sh(2, "grep 2 p/e/two; rm p/e/two")
+        self.lab.agree([], self.folder, 15)
+
+    def test_undo_leaves_the_files_of_another_host(self):
+        self.fill_on_both("d")
+        self.sh(2, "echo other > d/one")
+        self.sh(1, "kinfs local --undo d")
+        self.is_held_by("d.kinfs-local", "host2")
+        self.lists(2, "d", "one")
+        self.assertIn("d.kinfs-local/one differs", self.sh(2, "kinfs local --undo d", ATTENTION))
+        self.sh(2, "mv d.kinfs-local/one d.kinfs-local/mine; kinfs local --undo d")
+        self.lab.hold({"one": "1\n", "two": "2\n", "mine": "other\n"}, f"{self.folder}/d")
+        self.lab.agree(["d"], self.folder)
+
+    def test_the_edits_of_a_host_that_was_away_come_back(self):
+        self.sh(1, "mkdir d; echo old > d/f")
+        self.lab.hold({"f": "old\n"}, f"{self.folder}/d")
+        self.lab.cut(2)
+        self.sh(2, "echo edit >> d/f; echo new > d/g")
+        self.sh(1, "kinfs local d")
+        self.lab.heal()
+        self.lists(2, "d.kinfs-shared", "f", "g")
+        self.lists(2, "d")
+        self.assertEqual(self.sh(2, "kinfs local d >/dev/null; cat d/*"), "old\nedit\nnew\n")
+        self.assertEqual(self.sh(1, "cat d/*"), "old\n")
+
+    def test_a_move_is_continued_and_spares_open_files(self):
+        os.mkdir(self.path(1, "d"))
+        files = {f"f{number}": os.urandom(20000) for number in range(30)}
+        for name, data in files.items():
+            write(self.path(1, "d", name), data)
+        with open(self.path(1, "d/f9"), "ab"):
+            with subprocess.Popen([e2e.program("kinfs"), "local", self.path(1, "d")]) as first:
+                wait_until(lambda: os.path.exists(self.path(1, "d.kinfs-shared")), 10, "the move begins")
+                first.kill()
+            self.assertIn("f9 is open for writing", self.sh(1, "kinfs local d", ATTENTION, user=0))
+        self.sh(1, "kinfs local d", user=0)
+        self.assertEqual({name: read(self.path(1, "d", name)) for name in os.listdir(self.path(1, "d"))}, files)
+        self.lab.agree(["d"], self.folder)
+
+    def test_refusals(self):
+        self.sh(1, "chmod 777 .; mkdir d; touch file; kinfs local l")
+        for words, user, code, text in (
+                ("d", BERT, REFUSED, "another user"), ("--name n d", BERT, REFUSED, "only the owner"),
+                ("file", ANNA, REFUSED, "Not a directory"), ("l/below", ANNA, REFUSED, "lies in a local folder"),
+                ("..", 0, REFUSED, "top of a mount"), ("../..", ANNA, REFUSED, "in no mount"),
+                ("--name a/b d", ANNA, REFUSED, "without a slash"), ("--undo d", ANNA, ATTENTION, "no local folder"),
+                ("--undo --name n d", ANNA, ATTENTION, "no rule"), ("", ANNA, USAGE, "needs a folder")):
+            self.assertIn(text, self.sh(1, f"kinfs local {words}", code, user))
+        self.assertIn("is local", self.sh(1, "kinfs local own", user=BERT))
+        self.lists(1, "", "d", "file", "l", "own")
+
+
+class Roaming(Near):
+    options = ("--roaming",)  # host 1 is near
+
+
+if __name__ == "__main__":
+    e2e.main()

@@ -1,0 +1,267 @@
+"""Tests flock, fcntl and OFD locks between the mounts of several hosts."""
+import contextlib
+import errno
+import fcntl
+import mmap
+import os
+import signal
+import sqlite3
+import struct
+import time
+from concurrent.futures import ThreadPoolExecutor
+from fcntl import LOCK_EX, LOCK_NB, LOCK_SH, LOCK_UN
+
+import lab as e2e
+from lab import SLACK, LabTest, must, read, run, wait_until, write
+
+FLOCK = struct.Struct("hhqqi4x")
+
+
+def on_hosts(work, hosts=(1, 2)):
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(work, hosts))
+
+
+def gets(lock, file, mode, *extent):
+    try:
+        lock(file, mode | LOCK_NB, *extent)
+        return True
+    except BlockingIOError:
+        return False
+
+
+def add_one(file, offset=0):
+    value = int(os.pread(file.fileno(), 8, offset) or b"0")
+    os.pwrite(file.fileno(), b"%08d" % (value + 1), offset)
+
+
+class LockTest(LabTest):
+    def open(self, host, name="file", flags=os.O_RDWR | os.O_CREAT):
+        file = open(os.open(self.path(host, name), flags), "rb", buffering=0)
+        self.addCleanup(self.close, file)
+        return file
+
+    @staticmethod
+    def close(file):
+        with contextlib.suppress(OSError):  # its mount may have been killed
+            file.close()
+
+    def check_takeover(self, host):
+        held = self.open(host)
+        fcntl.flock(held, LOCK_EX)
+        os.fsync(held)
+        pidfile = self.lab.state(f"host{host}", "mount.pid")
+        before = read(pidfile)
+        os.kill(int(before), signal.SIGKILL)
+        wait_until(lambda: read(pidfile) != before, 10, "another process serves the mount")
+        other = self.open(host)
+        self.assertFalse(gets(fcntl.flock, other, LOCK_EX))
+        self.close(held)
+        wait_until(lambda: gets(fcntl.flock, other, LOCK_EX), 2, "the lock ends with its descriptor")
+
+
+class Near(LockTest):
+    def test_counter_in_a_new_file(self):
+        def count(host):
+            file = self.open(host)
+            for _ in range(50):
+                fcntl.lockf(file, LOCK_EX)
+                add_one(file)
+                fcntl.lockf(file, LOCK_UN)
+            file.close()
+        on_hosts(count, (1, 2, 3))
+        self.lab.hold({"file": b"00000150"}, self.folder)
+
+    def test_counter_that_is_truncated_through_another_descriptor(self):
+        write(self.path(1, "file"), "0")
+
+        def count(host):
+            with self.open(host) as lock, self.open(host) as file:
+                for _ in range(30):
+                    fcntl.flock(lock, LOCK_EX)
+                    value = int(os.pread(file.fileno(), 8, 0))
+                    os.ftruncate(file.fileno(), 0)
+                    os.pwrite(file.fileno(), b"%d" % (value + 1), 0)
+                    fcntl.flock(lock, LOCK_UN)
+        on_hosts(count)
+        self.lab.hold({"file": "60"}, self.folder)
+
+    def test_a_second_lock_does_not_hide_a_write_that_ignored_the_first(self):
+        for name, first in (("records", 0), ("sqlite", 0x40000002)):
+            os.mkdir(self.path(1, name))
+            write(self.path(1, name, "file"), "old")
+            with self.open(1, name + "/file") as file:
+                fcntl.lockf(file, LOCK_SH, 510, first)
+                write(self.path(2, name, "file"), "two")
+                fcntl.lockf(file, LOCK_EX, 510, first)
+                os.pwrite(file.fileno(), b"O", 0)
+            sibling = self.lab.siblings("file", os.path.join(self.folder, name))
+            self.assertEqual({read(self.path(3, name, one)) for one in ("file", sibling)}, {b"Old", b"two"})
+
+    def test_counter_in_a_shared_map(self):
+        write(self.path(1, "file"), b"\0")
+
+        def count(host):
+            with self.open(host) as file, mmap.mmap(file.fileno(), 1) as memory:
+                for _ in range(30):
+                    fcntl.flock(file, LOCK_EX)
+                    memory[0] += 1
+                    fcntl.flock(file, LOCK_UN)
+        on_hosts(count)
+        self.lab.hold({"file": bytes([60])}, self.folder)
+
+    def test_shells_race_for_new_lock_files(self):
+        write(self.path(1, "count"), "0\n")
+        for number in range(15):
+            script = f"exec 9>lock{number}; flock 9; n=$(cat count); echo $((n + 1)) >count"
+            on_hosts(lambda host: must("sh", "-ec", script, cwd=self.path(host)))
+        self.assertEqual(read(self.path(3, "count")), b"30\n")
+        self.assertEqual(len(os.listdir(self.path(3))), 16)
+
+    def test_removed_lock_file_is_noticed(self):
+        write(self.path(1, "file"), "")
+        late = self.open(2)
+        os.unlink(self.path(1, "file"))
+        fcntl.flock(late, LOCK_EX)
+        self.assertFalse(os.path.exists(self.path(2, "file")))
+
+    def test_records_of_two_hosts_come_together(self):
+        write(self.path(1, "file"), b"0" * 100_000)
+        files = {0: self.open(1), 99_992: self.open(2)}
+        for offset, file in files.items():
+            fcntl.lockf(file, LOCK_EX, 8, offset)
+            add_one(file, offset)
+        for file in files.values():
+            file.close()
+        self.lab.hold({"file": b"00000001" + b"0" * 99_991 + b"1"}, self.folder)
+
+    def test_unlocked_write_to_a_locked_record_is_kept(self):
+        write(self.path(1, "file"), b"0" * 16)
+        with self.open(1) as file:
+            fcntl.lockf(file, LOCK_EX, 8)
+            add_one(file)
+            write(self.path(2, "file"), b"7" * 16, "r+")
+        self.lab.siblings("file", self.folder)
+
+    def test_ranges_and_modes(self):
+        one, two = self.open(1), self.open(2)
+        fcntl.lockf(one, LOCK_EX, 30, 10)
+        fcntl.lockf(one, LOCK_SH, 10, 20)
+        self.assertFalse(gets(fcntl.lockf, two, LOCK_SH, 1, 19))
+        self.assertFalse(gets(fcntl.lockf, two, LOCK_EX, 1, 20))
+        self.assertTrue(gets(fcntl.lockf, two, LOCK_SH, 10, 20))
+        self.assertTrue(gets(fcntl.lockf, two, LOCK_EX, 0, 40))
+        self.assertTrue(gets(fcntl.flock, one, LOCK_EX))
+        found = fcntl.fcntl(two, fcntl.F_GETLK, FLOCK.pack(fcntl.F_RDLCK, 0, 25, 0, 0))
+        self.assertEqual(FLOCK.unpack(found), (fcntl.F_WRLCK, 0, 30, 10, 0))
+
+    def test_any_close_ends_a_posix_lock_but_no_ofd_lock(self):
+        one, two = self.open(1), self.open(2)
+        fcntl.lockf(one, LOCK_EX, 1, 0)
+        fcntl.fcntl(one, fcntl.F_OFD_SETLK, FLOCK.pack(fcntl.F_WRLCK, 0, 1, 1, 0))
+        self.open(1, flags=os.O_RDONLY).close()
+        self.assertTrue(gets(fcntl.lockf, two, LOCK_EX, 1, 0))
+        self.assertFalse(gets(fcntl.lockf, two, LOCK_EX, 1, 1))
+        one.close()
+        wait_until(lambda: gets(fcntl.lockf, two, LOCK_EX, 1, 1), 2, "the OFD lock ends")
+
+    def test_reservation_shows_only_real_locks(self):
+        for name in ("tested", "taken"):
+            busy, other = self.open(1, name), self.open(2, name)
+            for _ in range(30):
+                fcntl.lockf(busy, LOCK_EX, 1, 0)
+                fcntl.lockf(busy, LOCK_UN)
+            fcntl.lockf(busy, LOCK_EX, 1, 1)
+            if name == "tested":
+                found = fcntl.fcntl(other, fcntl.F_GETLK, FLOCK.pack(fcntl.F_WRLCK, 0, 0, 0, 0))
+                self.assertEqual(FLOCK.unpack(found), (fcntl.F_WRLCK, 0, 1, 1, 0))
+            self.assertEqual([gets(fcntl.lockf, other, LOCK_EX, 1, byte) for byte in (0, 1)], [True, False])
+
+    def test_signal_ends_a_wait(self):
+        fcntl.flock(self.open(1), LOCK_EX)
+        for host in (1, 2):
+            self.assertEqual(run("flock", "-w", "0.2", self.path(host, "file"), "true", timeout=5).returncode, 1)
+
+    def test_deadlock_on_one_host_is_reported(self):
+        def cross(file, byte):
+            try:
+                fcntl.lockf(file, LOCK_EX, 1, byte)
+                return 0
+            except OSError as error:
+                return error.errno
+            finally:
+                file.close()
+        file = self.open(1)
+        fcntl.lockf(file, LOCK_EX, 1, 0)
+        child = os.fork()
+        if child == 0:
+            fcntl.lockf(file, LOCK_EX, 1, 1)
+            os._exit(cross(file, 0))
+        question = FLOCK.pack(fcntl.F_WRLCK, 0, 1, 1, 0)
+        wait_until(lambda: FLOCK.unpack(fcntl.fcntl(file, fcntl.F_GETLK, question))[4] == child, 5, "the child locks")
+        self.assertEqual({cross(file, 1), os.WEXITSTATUS(os.waitpid(child, 0)[1])}, {0, errno.EDEADLK})
+
+    def test_sqlite(self):
+        def connect(host):
+            return contextlib.closing(sqlite3.connect(self.path(host, "db"), timeout=60, isolation_level=None))
+
+        def insert(host):
+            with connect(host) as database:
+                database.execute("create table if not exists t (host, number)")
+                for number in range(200):
+                    database.execute("insert into t values (?, ?)", (host, number))
+        on_hosts(insert)
+        with connect(3) as database:
+            self.assertEqual(database.execute("select count(*) from t").fetchall(), [(400,)])
+            self.assertEqual(database.execute("pragma integrity_check").fetchall(), [("ok",)])
+        self.lab.agree(["db"], self.folder)
+
+    def test_takeover_keeps_locks(self):
+        self.check_takeover(1)
+
+
+class Faults(LockTest):
+    def test_cut_off_host_locks_alone(self):
+        write(self.path(3, "file"), "")
+        self.lab.cut(3)
+        self.addCleanup(self.lab.heal)
+        began = time.monotonic()
+        self.assertEqual([gets(fcntl.flock, self.open(host), LOCK_EX) for host in (1, 2, 3, 3)],
+                         [True, False, True, False])
+        self.assertLess(time.monotonic() - began, 5 * SLACK)
+
+    def test_lock_of_a_dead_host_ends_and_others_last(self):
+        fcntl.flock(self.open(1, "kept"), LOCK_EX)
+        dying, heir = self.open(3), self.open(2)
+        fcntl.lockf(dying, LOCK_EX)
+        add_one(dying)
+        os.fsync(dying)
+        self.lab.lab("kill", 3)
+        began = time.monotonic()
+        self.assertFalse(gets(fcntl.lockf, heir, LOCK_EX))
+        fcntl.lockf(heir, LOCK_EX)
+        self.assertLess(time.monotonic() - began, 12 * SLACK)
+        self.assertEqual(heir.read(), b"00000001")
+        self.assertFalse(gets(fcntl.flock, self.open(2, "kept"), LOCK_EX))
+        self.close(dying)
+        self.lab.lab("start", 3)
+        began = time.monotonic()
+        self.assertEqual([gets(fcntl.flock, self.open(3, name), LOCK_EX) for name in ("kept", "new")], [False, True])
+        self.assertLess(time.monotonic() - began, 3 * SLACK)
+
+
+class Roaming(LockTest):
+    hosts = 2
+    options = ("--roaming",)  # host 2
+
+    def test_locks_stay_on_the_host(self):
+        write(self.path(1, "file"), "")
+        self.lab.agree(["file"], self.folder)
+        self.assertEqual([gets(fcntl.flock, self.open(host), LOCK_EX) for host in (1, 2, 2)], [True, True, False])
+
+    def test_takeover_keeps_locks(self):
+        self.check_takeover(2)
+
+
+if __name__ == "__main__":
+    e2e.main()

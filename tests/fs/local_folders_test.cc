@@ -1,0 +1,114 @@
+// The ids and the rules of local folders, and the volume to which each request goes.
+#include "fs/local/control.h"
+#include "fs/local/routing_client.h"
+#include "mount_fixture.h"
+#include "storage/model/local_volume.h"
+
+namespace kinfs::fs::test {
+namespace {
+
+using Kind = LocalFolders::Kind;
+
+TEST(LocalIds, EverythingBelowATopIsLocal) {
+  const auto shared = directory_id(root_directory(), "d", 1);
+  const auto top = as_local_top(shared);
+  EXPECT_FALSE(is_local(shared));
+  EXPECT_EQ(to_hex(bytes_view(top).substr(9)), "ff6c6f63616c54");
+  EXPECT_EQ(to_hex(bytes_view(directory_id(top, "d", 1)).substr(9)), "ff6c6f63616c49");
+  EXPECT_TRUE(is_local(file_id({}, top)));
+  EXPECT_EQ(file_id({}, shared), file_id({}));
+}
+
+TEST(LocalRules, OnlyOldWithdrawalsAreForgotten) {
+  DirectoryAttributes attributes;
+  for (std::uint64_t i = 1; i <= 100; ++i) attributes.local_rules.set({std::to_string(i)}, i == 1, Hlc{i});
+  auto rules = decode_attributes(encode(attributes))->local_rules;
+  rules.set({"2"}, true, Hlc{1});
+  rules.set({"100"}, true, Hlc{1});
+  EXPECT_EQ(rules.all(), (std::vector<LocalRule>{{"1"}, {"2"}}));
+}
+
+class Local : public Hosts {
+ protected:
+  Result<Unit> set(Mount& host, const std::string& path, const LocalRule& rule, bool holds = true,
+                   std::uint32_t user = 0) {
+    const auto acts_for = [user](std::uint32_t owner) { return user == 0 || user == owner; };
+    return cluster.wait(host.fs.local_folders().set_rule(host.node_of(path).value(), rule, holds, acts_for));
+  }
+  Kind made(Mount& host, const std::string& path) {
+    EXPECT_TRUE(host.mkdir(path));
+    return cluster.wait(host.fs.local_folders().describe(host.node_of(path).value())).value().kind;
+  }
+};
+
+TEST_F(Local, ARuleHoldsAtItsDepth) {
+  MUST(a.mkdir("p"));
+  MUST(set(a, "p", {"deep", true}));
+  MUST(set(a, "p", {"own", false}));
+  EXPECT_EQ(made(b, "deep"), Kind::kShared);
+  EXPECT_EQ(made(b, "p/q"), Kind::kShared);
+  EXPECT_EQ(made(b, "p/q/own"), Kind::kShared);
+  EXPECT_EQ(made(b, "p/q/deep"), Kind::kTop);
+  EXPECT_EQ(made(b, "p/own"), Kind::kTop);
+  EXPECT_EQ(made(b, "p/own/deep"), Kind::kInside);
+}
+
+TEST_F(Local, RulesMergeAcrossACut) {
+  MUST(set(a, "", {"old", true}));
+  cut(c);
+  MUST(set(a, "", {"old", true}, false));
+  MUST(set(a, "", {"one", true}));
+  later();
+  MUST(set(c, "", {"two", true}));
+  heal();
+  EXPECT_EQ(made(b, "old"), Kind::kShared);
+  EXPECT_EQ(made(b, "one"), Kind::kTop);
+  EXPECT_EQ(made(b, "two"), Kind::kTop);
+}
+
+TEST_F(Local, ARuleNeedsTheOwnerAGoodNameAndTheLevel) {
+  a.caller.uid = 77;
+  MUST(a.mkdir("mine"));
+  REFUSED(set(a, "", {"mine", true}, true, 77), Errc::kAccess);
+  REFUSED(set(a, "", {"mine", false}, true, 78), Errc::kAccess);
+  MUST(set(a, "", {"mine", false}, true, 77));
+  for (const auto* bad : {"", "..", "a/b"}) REFUSED(set(a, "", {bad, true}), Errc::kInvalid);
+  for (std::size_t i = 1; i < LocalFolders::kMostRules; ++i) MUST(set(a, "", {std::to_string(i)}));
+  REFUSED(set(a, "", {"more"}), Errc::kTooLarge);
+  cluster.level = FormatLevel{1};
+  REFUSED(set(a, "mine", {"x"}), Errc::kRefused);
+}
+
+TEST_F(Local, MalformedControlsAreRefused) {
+  for (const auto& bad : {Bytes(), Bytes(99, '+'), Bytes("+\0\0", 3), Bytes("x\0Rd\0\0", 6)}) {
+    REFUSED(cluster.wait(answer_local_control(a.fs.local_folders(), kRootNode, bad, false, [](auto) { return true; })),
+            Errc::kInvalid);
+  }
+}
+
+TEST_F(Local, ContentsGoToTheLocalVolumeAlone) {
+  MUST(set(a, "", {"top"}));
+  RoutingClient routes(a.client, [] { return false; });
+  Filesystem files(routes, a.env, kVolumeHome);
+  const auto top = cluster.wait(files.mkdir(kRootNode, "top", 0755, a.caller)).value().attr.node;
+  const auto handle = cluster.wait(files.create(top, "file", 0644, kAppend, a.caller)).value().opened.handle;
+  MUST(cluster.wait(files.write(handle, 0, Bytes(2 * kBlockBytes, 'x'), false)));
+  MUST(cluster.wait(files.flush(handle)));
+  files.release(handle);
+  MUST(cluster.wait(files.fsync_directory(top)));
+  REFUSED(cluster.wait(files.rmdir(kRootNode, "top")), Errc::kNotEmpty);
+  EXPECT_TRUE(files.local_folders().has_border_between(top, kRootNode));
+  REFUSED(cluster.wait(files.rename(top, "file", kRootNode, "file", {}, a.caller)), Errc::kInternal);
+  const auto node = cluster.wait(files.lookup(top, "file", a.caller)).value().attr.node;
+  MUST(cluster.wait(files.link(node, top, "second", a.caller)));
+  EXPECT_FALSE(files.local_folders().has_border_between(node, top));
+  EXPECT_TRUE(files.local_folders().has_border_between(node, kRootNode));
+  cluster.run();
+  ASSERT_FALSE(cluster.blocks.empty());
+  for (const auto& [key, bytes] : cluster.blocks) EXPECT_EQ(key.volume, kVolumeLocal);
+  for (const auto& [key, row] : cluster.rows(0))
+    EXPECT_EQ(key.volume == kVolumeLocal, !key.sort_key.empty() && name_of(key.sort_key) != "top");
+}
+
+}  // namespace
+}  // namespace kinfs::fs::test
