@@ -4,6 +4,7 @@
 
 #include "fs/format/format.pb.h"
 #include "fs/format/lineage.h"
+#include "fs/format/links.h"
 #include "fs/format/parse.h"
 
 namespace kinfs::fs {
@@ -60,6 +61,8 @@ void set_attribute_values(const AttributeValues& values, Entry* entry) {
   entry->mtime_ns = values[kModified];
   entry->atime_ns = values[kAccessed];
 }
+
+bool Facts::drops_link() const { return unlinked && unlinked->second != kBodyName; }
 
 bool Facts::has_seen(const Save& save) const {
   return std::any_of(seen.begin(), seen.end(), [&](const Save& last) {

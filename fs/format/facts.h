@@ -70,9 +70,13 @@ struct Facts {
   std::optional<Hlc> went;                // set by menders: the file went at that time, before the marker was made
   std::optional<Digest256> last_content;  // of a directory that went: its content_digest()
   std::vector<std::int64_t> rights;       // of a file that was set aside: its mode, owner and group
-  std::optional<NamePlace> unlinked;      // in the row of a linked file: the name that was removed
+
+  /// The other end of the hard link that this version ends: in a body the name, and under a name the body.
+  std::optional<NamePlace> unlinked;
 
   Hlc went_at() const { return went.value_or(self.hlc); }
+  /// Whether this is the marker that a removed link leaves in its body.
+  bool drops_link() const;
   /// Whether `save` is an ancestor.
   bool has_seen(const Save& save) const;
   /// Whether the version was made from `save`, or in its place.

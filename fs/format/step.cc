@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "fs/format/lineage.h"
+#include "fs/format/links.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
@@ -87,6 +88,12 @@ void note_changes(const Step& step, Facts* facts) {
   }
 }
 
+std::optional<NamePlace> body_left(const Step& step) {
+  const bool ends_parent = step.after == nullptr || step.kind == Step::Kind::kMoveOver;
+  if (!ends_parent || step.before == nullptr || !step.before->body) return std::nullopt;
+  return NamePlace{*step.before->body, kBodyName};
+}
+
 std::optional<Hlc> name_made_before(const Step& step) {
   if (step.kind == Step::Kind::kNoName) return Hlc{};
   if (step.kind != Step::Kind::kWrite || step.parent == nullptr || step.after == nullptr) return std::nullopt;
@@ -144,7 +151,7 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   for (const auto& event : step.makings) facts.recent.push_back({event, event.sequence, {}});
   facts.placed = step.placed.value_or(facts.placed);
   facts.place = step.place;
-  facts.unlinked = step.unlinked;
+  facts.unlinked = step.unlinked ? step.unlinked : body_left(step);
   facts.went = step.went;
   facts.is_removal = step.kind == Step::Kind::kRemoval;
   facts.outlasts_name = step.outlasts_name;

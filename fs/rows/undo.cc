@@ -11,6 +11,11 @@ bool descends_from(const Version& version, const Version& older) {
   return facts_of(version).descends_from(facts_of(older).self);
 }
 
+/// The removal of one name of a linked file has seen the content, but has not replaced it.
+bool takes_place_of(const Version& version, const Version& older) {
+  return descends_from(version, older) && !facts_of(version).drops_link();
+}
+
 bool is_put(const RowChange& change, const Version& version) {
   const auto& add = change.put.add;
   return std::any_of(add.begin(), add.end(), [&](const Version& added) { return added.event == version.event; });
@@ -24,31 +29,31 @@ bool is_made_from_put(const RowChange& change, const Version& version) {
 
 }  // namespace
 
-Undo undo_of(const RowChange& change, const Row& now) {
+Undo undo_of(const RowChange& change, const Row& now, bool was_refused) {
   Undo undo;
   for (const auto& version : now.versions) {
     if (is_put(change, version)) undo.gone.push_back(version.dot);
   }
   // A version that was made from one of the put has not replaced anything by itself. A mender that has taken the file
   // elsewhere may take its copy back at this moment, because of the put.
-  const auto is_replaced = [&](const Version& old) {
+  const auto is_replaced = [&](const Version& old, bool for_sure) {
     return std::any_of(now.versions.begin(), now.versions.end(), [&](const Version& version) {
-      return descends_from(version, old) && !is_put(change, version) && !is_made_from_put(change, version) &&
-             !facts_of(version).went;
+      return takes_place_of(version, old) && (!for_sure || was_refused || version.tombstone || old.tombstone) &&
+             !is_put(change, version) && !is_made_from_put(change, version) && !facts_of(version).went;
     });
   };
   const auto& base = change.put.base;
   const auto before = change.before ? change.before->row.versions : std::vector<Version>();
   for (const auto& version : before) {
     const bool is_replaced_here = base.context.covers(version.dot) && base.find(version.dot) == nullptr;
-    if (!is_replaced_here || is_replaced(version)) continue;
+    if (!is_replaced_here || is_replaced(version, /*for_sure=*/true)) continue;
     undo.gone.push_back(version.dot);
     // It comes back as a new file if versions that stay would hide it otherwise, or it would hide them. A marker that
     // it was moved does not: menders go by that, and bring the file to where it is now.
-    const bool is_apart = now.find(version.dot) == nullptr &&
+    const bool is_apart = now.find(version.dot) == nullptr && !is_replaced(version, /*for_sure=*/false) &&
                           std::any_of(now.versions.begin(), now.versions.end(), [&](const Version& other) {
                             if (is_put(change, other)) return false;
-                            const bool hides = descends_from(other, version) && !moved_to(other);
+                            const bool hides = takes_place_of(other, version) && !moved_to(other);
                             return hides || (!other.tombstone && facts_of(other).is_same_file(facts_of(version)));
                           });
     undo.again.push_back({version, is_apart});

@@ -16,8 +16,9 @@ struct Undo {
   };
   std::vector<Again> again;
 };
-/// `now`: the row as it is.
-Undo undo_of(const RowChange& change, const Row& now);
+/// `now`: the row as it is. A put that `was_refused` leaves what it had replaced to the winner. Any other put brings
+/// that back even behind the edits of others, because these may be taken back at the same time.
+Undo undo_of(const RowChange& change, const Row& now, bool was_refused);
 
 /// Whether `now` has what `change` puts.
 bool is_there(const RowChange& change, const Row& now);

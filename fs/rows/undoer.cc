@@ -12,12 +12,12 @@
 namespace kinfs::fs {
 
 Task<bool> Undoer::take_back(DirectoryId id, RowChange change) {
-  Owed owed{id, std::move(change), false, {}, {}};
+  Owed owed{id, std::move(change), false, false, {}, {}};
   co_return co_await take_back(std::move(owed));
 }
 
 Task<Unit> Undoer::take_back_always(DirectoryId id, RowChange change) {
-  Owed owed{id, std::move(change), true, {}, {}};
+  Owed owed{id, std::move(change), true, true, {}, {}};
   co_await take_back(std::move(owed));
   co_return Unit{};
 }
@@ -60,7 +60,7 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
     undone.reserve(owed->anew.size());
     for (const auto& [old, version] : owed->anew) undone.push_back(version);
     if (!owed->always && is_continued(change, (*now)->row, undone)) co_return Settled::kStays;
-    auto undo = undo_of(change, (*now)->row);
+    auto undo = undo_of(change, (*now)->row, owed->was_refused);
     const bool has_siblings = change.before && change.before->view.has_siblings();
     if (has_siblings) {  // the new marker for names takes the place of those that the put had seen
       std::erase_if(undo.again, [](const Undo::Again& again) { return only_keeps_names(again.version); });

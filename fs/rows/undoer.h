@@ -24,7 +24,7 @@ class Undoer {
   /// Discards what `change` has put, and puts anew what it had replaced, unless others have replaced that too. Returns
   /// false if others have made something from what was put: then it stays.
   Task<bool> take_back(DirectoryId id, RowChange change);
-  /// Does the same, whatever others have made from it.
+  /// Does the same for a put that was refused, whatever others have made from it.
   Task<Unit> take_back_always(DirectoryId id, RowChange change);
   /// Tries again now.
   Task<Unit> settle();
@@ -37,6 +37,7 @@ class Undoer {
     DirectoryId directory{};
     RowChange change;
     bool always = false;
+    bool was_refused = false;
     std::map<EventId, Version> anew;    // by the events of what it had replaced: a repeat has the same events
     std::optional<Version> marker;      // that keeps the names of siblings: a repeat has the same
   };

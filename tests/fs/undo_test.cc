@@ -48,7 +48,7 @@ TEST_F(Undone, ARemovalOfAFileThatIsMadeAnewStays) {
 TEST_F(Undone, AFileThatAnotherHostHasRemovedStaysAway) {
   const auto change = removal();
   MUST(a.rm("f"));
-  EXPECT_TRUE(undo_of(change, row()->row).again.empty());
+  EXPECT_TRUE(undo_of(change, row()->row, /*was_refused=*/true).again.empty());
 }
 
 TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
@@ -87,7 +87,7 @@ TEST_F(Undone, AFileThatAMenderHasTakenAwayComesBack) {
   auto trace = rows.version(now, file.dots, &file, encode(Marker()), true,
                             {.went = file.version.hlc, .place = NamePlace{root_directory(), "g"}});
   MUST(cluster.wait(rows.put_row(root_directory(), rows.row_put(now, "f", file.dots, std::move(trace)))));
-  const auto undo = undo_of(change, row()->row);
+  const auto undo = undo_of(change, row()->row, /*was_refused=*/true);
   ASSERT_EQ(undo.again.size(), 1u);
   EXPECT_EQ(undo.again.front().version.value, file.version.value);
   EXPECT_FALSE(undo.again.front().is_apart);
