@@ -13,6 +13,7 @@
 #include <numeric>
 #include <tuple>
 
+#include <utility>
 #include "fs/format/links.h"
 #include "fs/merge/parts.h"
 
@@ -293,12 +294,18 @@ void split_forked(std::vector<Group>& groups) {
     groups[i].branch = before[i].own;
     groups[i].branch.hlc = Hlc{std::max<std::uint64_t>(before[i].branch.hlc.value, 1) - 1};
   }
-  for (std::size_t i = 0; i < groups.size();
-       ++i) {  // two branches may give one first event; the event of a version is unique
-    for (std::size_t j = 0; j < i; ++j) {
-      if (groups[i].branch.event != groups[j].branch.event) continue;
-      auto& later = rank(*groups[i].latest().version) < rank(*groups[j].latest().version) ? groups[j] : groups[i];
-      later.branch.event = later.latest().version->event;
+  // Two branches may still have one first event. The event of a version is unique, so each changes at most once.
+  const auto claim = [](const Group& g) {
+    return std::tuple(g.branch.event != g.latest().version->event, rank(*g.latest().version));
+  };
+  for (bool again = true; std::exchange(again, false);) {
+    for (auto& g : groups) {
+      const auto keeps_it = [&](const Group& other) {
+        return other.branch.event == g.branch.event && claim(other) < claim(g);
+      };
+      if (std::none_of(groups.begin(), groups.end(), keeps_it)) continue;
+      g.branch.event = g.latest().version->event;
+      again = true;
     }
   }
 }
