@@ -40,7 +40,8 @@ class Schedule {
   }
   void ended(const Key& key, bool done, std::int64_t now_ms) {
     under_way_.erase(key);
-    if (!done) wait(key, {now_ms, now_ms + kAgainMs});
+    // Two tasks that have disturbed each other must not meet again.
+    if (!done) wait(key, {now_ms, now_ms + kAgainMs + failures_++ % 3 * kQuietMs});
   }
   bool idle() const { return waiting_.empty() && under_way_.empty(); }
 
@@ -63,6 +64,7 @@ class Schedule {
   std::map<Key, Time> waiting_;
   std::set<std::pair<std::int64_t, Key>> by_time_;  // the same, the next one first
   std::set<Key> under_way_;
+  std::int64_t failures_ = 0;
 };
 
 }  // namespace kinfs::fs
