@@ -1,22 +1,18 @@
 kinfs_layer_root(fs fs)
 
 # The semantics of the file system, without a kernel. It uses the ring only through the client interface.
-add_library(kinfs_fs STATIC
-            format/entry.cc format/file_time.cc format/keys.cc format/place.cc
-            format/lineage.cc merge/on_top.cc merge/parts.cc merge/siblings.cc
-            mend/late_files.cc mend/mender.cc
-            content/block_cache.cc content/file_content.cc content/holes.cc content/sending.cc
-            format/acl.cc format/links.cc format/xattrs.cc mend/late_links.cc rows/link_rows.cc rows/subdirectories.cc
-            files/exchange.cc files/links.cc files/xattr_calls.cc
-            rows/page_guess.cc rows/read_history.cc rows/row_cache.cc rows/row_client.cc rows/row_locks.cc
-            rows/name_index.cc rows/row_sync.cc rows/undo.cc rows/undoer.cc rows/unsynced_rows.cc
-            files/attributes.cc files/block_holder.cc files/file_loader.cc files/filesystem.cc files/inode_table.cc
-            files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc files/open_file.cc
-            files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
-            mount/directory_log.cc mount/mount_table.cc mount/system_env.cc
-            files/coherence.cc locks/kept_locks.cc locks/lock_table.cc files/locks.cc files/patches.cc
-            files/writers.cc format/access.cc
-            mount/mount_note.cc format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc)
+add_library(kinfs_fs STATIC format/entry.cc format/file_time.cc format/keys.cc format/place.cc format/lineage.cc
+            merge/on_top.cc merge/parts.cc merge/siblings.cc mend/late_files.cc mend/mender.cc content/block_cache.cc
+            content/file_content.cc content/holes.cc content/sending.cc format/acl.cc format/links.cc format/xattrs.cc
+            mend/late_links.cc mend/link_care.cc rows/link_rows.cc rows/subdirectories.cc files/exchange.cc
+            files/links.cc files/xattr_calls.cc rows/page_guess.cc rows/read_history.cc rows/row_cache.cc
+            rows/row_client.cc rows/row_locks.cc rows/name_index.cc rows/row_sync.cc rows/undo.cc rows/undoer.cc
+            rows/unsynced_rows.cc files/attributes.cc files/block_holder.cc files/file_loader.cc files/filesystem.cc
+            files/inode_table.cc files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc
+            files/open_file.cc files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
+            mount/directory_log.cc mount/mount_table.cc mount/system_env.cc files/coherence.cc locks/kept_locks.cc
+            locks/lock_table.cc files/locks.cc files/patches.cc files/writers.cc format/access.cc mount/mount_note.cc
+            format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc)
 target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/control.cc local/routing_client.cc
                mount/id_map.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})

@@ -59,8 +59,9 @@ void Listings::number_page(Handle& handle, const DirectoryPage& page, const Bodi
       if (shown.plain && own && own->created()) continue;
       const auto body = shown.entry.body && bodies.contains(*shown.entry.body) ? bodies.at(*shown.entry.body) : nullptr;
       names.push_back(Name{shown.name, name_hash(name), at, row, shown.name, 0, body});
-      for (std::size_t i = 1; body && shown.plain && i < body->view.names.size(); ++i) {
-        names.push_back(Name{linked_name(body->view.names[i], name), name_hash(name), at, row, shown.name, 0, body, i});
+      for (std::size_t i = 1; body && i < body->view.names.size(); ++i) {
+        names.push_back(
+            Name{linked_name(body->view.names[i], shown.name), name_hash(name), at, row, shown.name, 0, body, i});
       }
     }
   }

@@ -25,6 +25,13 @@ bool is_save(const Shown& file, const Shown& other, Client& client) {
                                                   client.next_hlc().physical_ms() - made.physical_ms() <= kSavingMs);
 }
 
+/// A program puts a pointer with its move to `body`. A mender puts none.
+bool is_linked_by_program(const RowState& row, const RowId& body) {
+  return std::ranges::any_of(row.view.trails, [&](const Trail& trail) {
+    return !trail.facts.went && trail.facts.place->first == body.directory;
+  });
+}
+
 }  // namespace
 
 Task<Result<Unit>> Renames::rename(RowId from, RowId to, RenameFlags flags, Caller caller) {
@@ -244,7 +251,10 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
   if (!removed) co_return pass(std::move(removed));
   if (*removed) co_return true;
   if (names_.has_gone_to(ends.from, ends.to.at)) {
-    if (ends.linking) give_back(ends.linking->old_pointer);  // another host has put its own
+    if (ends.linking && !is_linked_by_program(*shared_.rows.known(from), ends.to.at)) {
+      co_return co_await leave_to_menders(ends);
+    }
+    if (ends.linking) give_back(ends.linking->old_pointer);
     co_return true;
   }
   const auto row = shared_.rows.known(from);

@@ -44,8 +44,9 @@ bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker)
 }  // namespace
 
 bool LateFiles::may_concern(const Row& row) {
-  return row.versions.size() > 1 &&
-         std::any_of(row.versions.begin(), row.versions.end(), [](const Version& v) { return v.tombstone; });
+  return std::any_of(row.versions.begin(), row.versions.end(), [&](const Version& version) {
+    return (version.tombstone && row.versions.size() > 1) || LinkCare::may_end_pointer(version);
+  });
 }
 
 /// Returns where the file of `marker` is, or was last.
@@ -69,10 +70,6 @@ Task<bool> LateFiles::mend(RowId at) {
   auto got = co_await rows_.row(at, Freshness::kNow);
   if (!got) co_return false;
   const RowPtr row = *got;
-  if (is_body(at) && row->view.links.empty() && !row->view.names.empty()) {
-    const auto restored = co_await restore_name(at, row);
-    co_return restored.has_value();
-  }
   Moved all;
   for (const auto& dot : row->view.hidden) {
     if (const auto* version = row->row.find(dot); version != nullptr && !version->tombstone) all.gone.push_back(dot);
@@ -93,9 +90,11 @@ Task<bool> LateFiles::mend(RowId at) {
     all.unlinked.insert(all.unlinked.end(), moved->unlinked.begin(), moved->unlinked.end());
     std::move(moved->copies.begin(), moved->copies.end(), std::back_inserter(all.copies));
   }
-  if (all.gone.empty()) co_return true;
-  const auto done = co_await remove(at, row, std::move(all));
-  co_return done.has_value();
+  if (!all.gone.empty()) {
+    const auto done = co_await remove(at, row, std::move(all));
+    if (!done) co_return false;
+  }
+  co_return co_await links_.look(at, row);
 }
 
 /// Adds to `out` that `file` goes from `row`, and the marker that it leaves there. A program that moves the file at
@@ -125,7 +124,7 @@ Task<Result<Unit>> LateFiles::remove(RowId at, RowPtr row, Moved moved) {
   auto done = co_await rows_.put_over_known(at.directory, std::move(rows));
   if (!done) co_return pass(std::move(done));
   if (!done->empty()) {
-    for (const auto& gone : moved.unlinked) (void)co_await drop_link(rows_, gone);  // an error leaves a link too many
+    for (const auto& gone : moved.unlinked) (void)co_await drop_link(rows_, gone);  // after an error, LinkCare does it
     co_return Unit{};
   }
   auto now = co_await rows_.row(at, Freshness::kNow);

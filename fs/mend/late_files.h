@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "fs/format/facts.h"
+#include "fs/mend/link_care.h"
 #include "fs/rows/link_rows.h"
 #include "fs/rows/row_client.h"
 
@@ -48,8 +49,6 @@ class LateFiles {
   static std::optional<std::size_t> move_to_body(const RowState& row, const std::vector<End>& ends);
   Task<Result<Moved>> bring_to_body(RowId at, RowPtr row, std::vector<Trail> moves, End body, std::vector<End> ends);
   Task<Result<Unit>> link_moved(End end, End body);
-  Task<Result<Unit>> restore_name(RowId body, RowPtr row);
-  Task<Result<Unit>> give_name(RowId body, Shown file, RowId at);
   Task<Result<End>> follow(Facts marker);
   static std::vector<Dot> dead_ends(const RowState& row, const Shown& file, const std::vector<Trail>& moves,
                                     const std::vector<End>& ends);
@@ -58,6 +57,7 @@ class LateFiles {
   Task<Result<Unit>> remove(RowId at, RowPtr row, Moved moved);
 
   RowClient& rows_;
+  LinkCare links_{rows_};
 };
 
 }  // namespace kinfs::fs

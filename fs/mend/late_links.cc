@@ -1,9 +1,7 @@
 // The part of LateFiles for hard links (fs/format/links.h). A body never moves, so all else comes to it.
 #include <algorithm>
 
-#include "fs/format/keys.h"
 #include "fs/mend/late_files.h"
-#include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
 #include "fs/rows/link_rows.h"
 
@@ -21,40 +19,11 @@ bool is_first_pointer(const Shown& pointer) { return pointer.version.name_made.h
 
 }  // namespace
 
-/// Puts a pointer to `body` into row `at`, beside what is there, and then its link. In this order a second try finds
-/// that something is missing. The pointers of several tries are one name.
-Task<Result<Unit>> LateFiles::give_name(RowId body, Shown file, RowId at) {
-  auto row = co_await rows_.row(at, Freshness::kNow);
-  if (!row) co_return pass(std::move(row));
-  auto pointer =
-      entry_on_top(pointer_to(body.directory, file.entry.type, file_id(rows_.next_event())), &(*row)->view, nullptr);
-  // A file that a program has put there keeps the plain name.
-  if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), Hlc{}, file.version.host};
-  auto change = rows_.row_put(*row, at.name, {}, rows_.version(*row, {}, nullptr, pointer));
-  auto done = co_await rows_.put_row(at.directory, std::move(change));
-  if (!done) co_return done;
-  co_return co_await add_link(rows_, pointer, at);
-}
-
-/// An edit wins over the removal of the last name, and gets that name back.
-Task<Result<Unit>> LateFiles::restore_name(RowId body, RowPtr row) {
-  const auto& file = row->view.names.front();
-  std::optional<Facts> last;
-  const auto rank = [&](const Facts& one) { return std::pair(!has_seen_content(one, file.facts), one.self.hlc); };
-  for (const auto& dot : row->view.hidden) {
-    auto facts = facts_of(*row->row.find(dot));
-    if (facts.unlinked && (!last || rank(*last) < rank(facts))) last = std::move(facts);
-  }
-  if (!last) co_return Unit{};
-  const RowId at{last->unlinked->first, last->unlinked->second};
-  co_return co_await give_name(body, file, at);
-}
-
 /// Makes a name of `body` of the file that another host has moved to `end`.
 Task<Result<Unit>> LateFiles::link_moved(End end, End body) {
   auto copies = co_await copy(*end.file, body);
   if (!copies) co_return pass(std::move(copies));
-  auto named = co_await give_name(body.at, *end.file, end.at);
+  auto named = co_await links_.give_name(body.at, end.at);
   if (!named) co_return named;
   Moved moved;
   leave(end.row, *end.file, body, &moved);

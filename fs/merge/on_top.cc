@@ -29,6 +29,8 @@ std::vector<Dot> leading_away(const View& view, const Facts& file) {
 
 std::vector<Dot> spent_markers(const View& view, const Facts* file, bool takes_name) {
   auto dots = view.hidden;
+  // Another host may remove all other names. The edit then needs one of these.
+  for (const auto& dot : view.unlinks) std::erase(dots, dot);
   std::size_t kept = 0;
   for (const auto& trail : view.trails) {
     // A marker that lists siblings would never be forgotten.

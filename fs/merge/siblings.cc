@@ -459,6 +459,7 @@ View view_of(const Row& row, std::string_view plain_name) {
       view.generation = std::max(view.generation, marker->generation);
       marks.add(*marker);
       auto facts = facts_of(v);
+      if (facts.drops_link()) view.unlinks.push_back(v.dot);
       if (facts.place) view.trails.push_back({v.dot, facts, !marker->left.empty()});
       if (facts.is_removal) removals.push_back({std::move(facts), std::move(*marker)});
       continue;

@@ -48,6 +48,7 @@ struct View {
   std::uint64_t generation = 0;  // the greatest directory generation in any version or marker
   std::vector<std::pair<Dot, Link>> links;  // of a linked file (fs/format/links.h), by place; not among `hidden`
   std::uint32_t link_count = 0;             // their places: two hosts may have made one name
+  std::vector<Dot> unlinks;                 // among `hidden`: the markers of its names that were removed last
   std::int64_t linked_ns = 0;               // when a linked file last got or lost a name
   bool has_siblings() const { return names.size() > 1 || (names.size() == 1 && !names[0].plain); }
   const Shown* plain() const { return !names.empty() && names[0].plain ? &names[0] : nullptr; }

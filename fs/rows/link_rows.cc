@@ -5,16 +5,6 @@
 #include "fs/merge/on_top.h"
 
 namespace kinfs::fs {
-namespace {
-
-/// Returns the markers of the names that were removed before.
-std::vector<Dot> earlier_removals(const RowState& body) {
-  auto dots = body.view.hidden;
-  std::erase_if(dots, [&](const Dot& dot) { return !facts_of(*body.row.find(dot)).unlinked; });
-  return dots;
-}
-
-}  // namespace
 
 std::vector<Unlinked> pointers_among(const Row& row, const std::vector<Dot>& dots) {
   std::vector<Unlinked> out;
@@ -33,19 +23,23 @@ Version link_for(RowClient& rows, const Entry& pointer, const RowId& at) {
                       true);
 }
 
-Task<Result<Unit>> add_link(RowClient& rows, Entry pointer, RowId at) {
-  const auto body = body_of(pointer);
-  auto row = co_await rows.row(body, Freshness::kRecent);
-  if (!row) co_return pass(std::move(row));
-  const auto& view = (*row)->view;
-  if (view.names.empty()) co_return fail(Errc::kNotFound, "the file is no longer there");
+RowChange with_link(RowClient& rows, const RowPtr& body, const Entry& pointer, const RowId& at) {
+  const auto& view = body->view;
   const auto& file = view.names.front();
   const auto dots = superseded_by_write(view, &file);
   const auto entry = entry_on_top(file.entry, &view, &file);
   auto change =
-      rows.row_put(*row, body.name, dots, rows.version(*row, dots, &file, entry, {.is_logged = file.facts.is_logged}));
+      rows.row_put(body, kBodyName, dots, rows.version(body, dots, &file, entry, {.is_logged = file.facts.is_logged}));
   change.put.add.push_back(link_for(rows, pointer, at));
-  co_return co_await rows.put_row(body.directory, rows.keeping_names(std::move(change)));
+  return rows.keeping_names(std::move(change));
+}
+
+Task<Result<Unit>> add_link(RowClient& rows, Entry pointer, RowId at) {
+  const auto body = body_of(pointer);
+  auto row = co_await rows.row(body, Freshness::kRecent);
+  if (!row) co_return pass(std::move(row));
+  if ((*row)->view.names.empty()) co_return fail(Errc::kNotFound, "the file is no longer there");
+  co_return co_await rows.put_row(body.directory, with_link(rows, *row, pointer, at));
 }
 
 Task<Result<bool>> drop_link(RowClient& rows, Unlinked gone) {
@@ -53,7 +47,7 @@ Task<Result<bool>> drop_link(RowClient& rows, Unlinked gone) {
   if (row && !(*row)->view.has_link(gone.link)) row = co_await rows.row(gone.body, Freshness::kNow);
   if (!row) co_return pass(std::move(row));
   const auto& view = (*row)->view;
-  auto dots = earlier_removals(**row);
+  auto dots = view.unlinks;
   Step step{.kind = Step::Kind::kRemoval};
   bool is_last = true;
   for (const auto& [dot, link] : view.links) {

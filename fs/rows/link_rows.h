@@ -28,6 +28,8 @@ struct Unlinked {
 std::vector<Unlinked> pointers_among(const Row& row, const std::vector<Dot>& dots);
 /// Returns the marker that is the link of `pointer`, which is to be put into row `at`.
 Version link_for(RowClient& rows, const Entry& pointer, const RowId& at);
+/// Returns the put that adds that link to `body`, which must show a file.
+RowChange with_link(RowClient& rows, const RowPtr& body, const Entry& pointer, const RowId& at);
 /// Puts that link. Fails with kNotFound if the file is gone.
 Task<Result<Unit>> add_link(RowClient& rows, Entry pointer, RowId at);
 /// Removes a link, and with the last one the content that was seen. Returns whether the file has lost its last name.

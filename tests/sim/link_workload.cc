@@ -206,9 +206,7 @@ void LinkRun::judge(const Tree& tree) {
   for (const auto& [name, seen] : tree) {
     there.insert(seen.lines.begin(), seen.lines.end());
     there.insert(seen.attributes.begin(), seen.attributes.end());
-    // No siblings stand beside a name that is itself a sibling.
-    const bool is_exact = !file_of(name).is_in_doubt && !fs::parse_sibling_name(name);
-    if (seen.links < seen.names || (seen.links > seen.names && is_exact)) {
+    if (seen.links < seen.names || (seen.links > seen.names && !file_of(name).is_in_doubt)) {
       world_.complaints.insert(fmt::format("{} has {} links and {} names", name, seen.links, seen.names));
     }
   }

@@ -1,0 +1,172 @@
+#include "fs/mend/link_care.h"
+
+#include <algorithm>
+
+#include "fs/format/keys.h"
+#include "fs/merge/on_top.h"
+#include "fs/merge/parts.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr std::int64_t kSecondPutMs = 30'000;  // by then a living mount has made the second put of its call
+constexpr std::size_t kMostWholeLinks = 16;    // that one look reads; older links have had their looks
+
+/// Returns the name whose removal has not seen the file, or else was the last one.
+std::optional<NamePlace> last_name_of(const RowState& body) {
+  const auto& file = body.view.names.front();
+  const auto rank = [&](const Facts& one) { return std::pair(!has_seen_content(one, file.facts), one.self.hlc); };
+  std::optional<Facts> last;
+  for (const auto& dot : body.view.unlinks) {
+    auto facts = facts_of(*body.row.find(dot));
+    if (!last || rank(*last) < rank(facts)) last = std::move(facts);
+  }
+  return last ? last->unlinked : std::nullopt;
+}
+
+/// Whether the writer of `link` has put something into row `name` afterwards. Its first such put is the pointer.
+bool has_had_pointer(const Row& name, const EventId& link) {
+  return std::ranges::any_of(name.context.clients(), [&](const Interval<ClientBoot>& seen) {
+    const auto& [writer, after, last] = seen;
+    return writer == ClientBoot{link.client, link.boot} && last > link.sequence;
+  });
+}
+
+}  // namespace
+
+Task<bool> LinkCare::look(RowId at, RowPtr row) {
+  std::set<DirectoryId> bodies;
+  if (is_body(at)) bodies.insert(at.directory);
+  for (const auto& version : row->row.versions) {
+    if (!may_end_pointer(version)) continue;
+    const auto facts = facts_of(version);
+    if (facts.unlinked && !facts.drops_link()) bodies.insert(facts.unlinked->first);
+    if (facts.place && facts.place->second == kBodyName) bodies.insert(facts.place->first);
+  }
+  bool is_done = true;
+  for (const auto& directory : bodies) {
+    const RowId body{directory, kBodyName};
+    const auto done = co_await look_at_body(body);
+    if (done) noticed_.erase(body);
+    is_done &= done.has_value();
+  }
+  co_return is_done;
+}
+
+Task<Result<LinkCare::Survey>> LinkCare::survey(RowPtr body) {
+  std::map<Dot, const Version*> versions;
+  for (const auto& version : body->row.versions) versions[version.dot] = &version;
+  auto links = body->view.links;
+  std::ranges::sort(links, std::greater(), [&](const auto& one) { return versions[one.first]->hlc; });
+  Survey out;
+  for (const auto& one : links) {
+    if (out.whole == kMostWholeLinks) break;
+    const RowId at{one.second.place.first, one.second.place.second};
+    auto name = co_await rows_.row(at, Freshness::kNow);
+    if (!name) co_return pass(std::move(name));
+    const auto& row = (*name)->row;
+    if (std::ranges::count(pointers_among(row, (*name)->view.all_dots()), one.second.id, &Unlinked::link) > 0) {
+      ++out.whole;
+    } else {
+      out.loose.push_back({one.first, one.second, has_had_pointer(row, versions[one.first]->event)});
+    }
+  }
+  co_return out;
+}
+
+bool LinkCare::has_waited(const RowId& body, const Dot& link) {
+  const auto now = rows_.fresh().now();
+  auto& noticed = noticed_[body];
+  if (noticed.first != link) noticed = {link, now};
+  return now.ms - noticed.second.ms >= kSecondPutMs;
+}
+
+Task<Result<Unit>> LinkCare::look_at_body(RowId at) {
+  auto got = co_await rows_.row(at, Freshness::kNow);
+  if (!got) co_return pass(std::move(got));
+  const RowPtr row = *got;
+  if (row->view.names.empty()) co_return Unit{};
+  if (row->view.links.empty()) {  // an edit wins over the removal of the last name
+    const auto place = last_name_of(*row);
+    if (!place) co_return Unit{};
+    const Link link{file_id(rows_.next_event()), *place};
+    co_return co_await put_name(at, row, link);
+  }
+  auto found = co_await survey(row);
+  if (!found) co_return pass(std::move(found));
+  auto& loose = found->loose;
+  if (found->whole > 0) {
+    std::erase_if(loose, [&](const Loose& one) { return !one.is_gone && !unfinished_.contains(one.link.id); });
+  }
+  if (loose.empty()) co_return Unit{};
+  const auto newest = loose.front();
+  if (!has_waited(at, newest.dot)) co_return fail(Errc::kBusy, "a program may be changing the names");
+  auto is_current = co_await confirm(at, row);
+  if (!is_current) co_return is_current;
+  // Each of these puts changes the body, which brings the next look.
+  if (found->whole == 0 || !newest.is_gone) co_return co_await put_name(at, row, newest.link);
+  std::erase_if(loose, [](const Loose& one) { return !one.is_gone; });
+  co_return co_await drop(at, row, loose);
+}
+
+/// Fails with kBusy if other hosts know more of the row. A host that is catching up has its rows in any order.
+Task<Result<Unit>> LinkCare::confirm(RowId at, RowPtr row) {
+  std::vector<RowChange> same;
+  same.push_back(rows_.row_put(row, at.name, {}, std::nullopt));
+  auto done = co_await rows_.put_over_known(at.directory, std::move(same));
+  if (!done) co_return pass(std::move(done));
+  if (done->empty()) co_return fail(Errc::kBusy, "this host does not have the newest row");
+  co_return Unit{};
+}
+
+/// The marker is no removal, so it says nothing of the content.
+Task<Result<Unit>> LinkCare::drop(RowId body, RowPtr row, std::vector<Loose> gone) {
+  std::vector<Dot> dots;
+  dots.reserve(gone.size());
+  for (const auto& one : gone) dots.push_back(one.dot);
+  auto marker =
+      rows_.version(row, dots, &row->view.names.front(), Bytes(), true, {.unlinked = gone.front().link.place});
+  auto change = rows_.row_put(row, body.name, dots, std::move(marker));
+  co_return co_await rows_.put_row(body.directory, std::move(change));
+}
+
+Task<Result<Unit>> LinkCare::give_name(RowId body, RowId at) {
+  auto row = co_await rows_.row(body, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  if ((*row)->view.names.empty()) co_return fail(Errc::kNotFound, "the file is no longer there");
+  Link link{file_id(rows_.next_event()), {at.directory, at.name}};
+  for (const auto& [dot, earlier] : (*row)->view.links) {
+    if (earlier.place == link.place && unfinished_.contains(earlier.id)) link = earlier;
+  }
+  co_return co_await put_name(body, *row, link);
+}
+
+/// Puts `link` anew, so that it outlives a removal that is on its way, and then its pointer.
+Task<Result<Unit>> LinkCare::put_name(RowId body, RowPtr row, Link link) {
+  const auto& file = row->view.names.front();
+  const auto pointer = pointer_to(body.directory, file.entry.type, link.id);
+  const RowId at{link.place.first, link.place.second};
+  auto change = with_link(rows_, row, pointer, at);
+  for (const auto& [dot, earlier] : row->view.links) {
+    if (earlier == link) change.put.base = superseding(change.put.base, {dot});
+  }
+  unfinished_.insert(link.id);
+  auto done = co_await rows_.put_row(body.directory, std::move(change));
+  const bool is_nowhere = !done && is_refusal(done.error().code) && !row->view.has_link(link.id);
+  if (done) done = co_await put_pointer(pointer, at, file.version.host);
+  if (done || is_nowhere) unfinished_.erase(link.id);
+  co_return done;
+}
+
+/// The pointers of several menders are one name.
+Task<Result<Unit>> LinkCare::put_pointer(Entry pointer, RowId at, std::string host) {
+  auto row = co_await rows_.row(at, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  pointer = entry_on_top(std::move(pointer), &(*row)->view, nullptr);
+  // A file that a program has put there keeps the plain name.
+  if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), Hlc{}, std::move(host)};
+  auto change = rows_.row_put(*row, at.name, {}, rows_.version(*row, {}, nullptr, pointer));
+  co_return co_await rows_.put_row(at.directory, std::move(change));
+}
+
+}  // namespace kinfs::fs
