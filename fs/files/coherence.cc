@@ -3,12 +3,43 @@
 #include <array>
 #include <utility>
 
+#include <algorithm>
 #include "fs/files/name_lease.h"
 #include "fs/files/patches.h"
 #include "fs/format/keys.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
 namespace {
+
+constexpr std::int64_t kRaceMs = 10'000;  // between the puts of two hosts that make one name
+constexpr int kMostRaceReads = 100;
+
+bool is_just_made(const Facts& facts) { return facts.is_blank && facts.origin == Facts::Origin::kNew; }
+
+/// Whether a new empty file stands behind the plain name together with another file.
+bool shows_race(const RowState& row, Hlc now) {
+  const auto* plain = row.view.plain();
+  if (plain == nullptr || plain->dots.size() == 1) return false;
+  bool has_new = false, has_other = false;
+  for (const auto& dot : plain->dots) {
+    const auto facts = facts_of(*row.row.find(dot));
+    has_new |= is_just_made(facts) && now.physical_ms() - facts.self.hlc.physical_ms() < kRaceMs;
+    has_other |= !facts.is_same_file(plain->facts);
+  }
+  return has_new && has_other;
+}
+
+/// Whether `own` was made at the same time as `winner`, with the same rights, and no program has removed it.
+bool has_lost_to(const Shown& own, const Shown& winner, const Row& row) {
+  const auto follows = [&](const Version& version) {
+    return std::ranges::count(facts_of(version).recent, own.facts.self) > 0;
+  };
+  const auto rights = [](const Entry& e) { return std::tie(e.type, e.mode, e.uid, e.gid, e.acl, e.body); };
+  const auto made = name_made_of(winner.version).value_or(winner.version.hlc);
+  return std::abs(made.physical_ms() - own.version.hlc.physical_ms()) < kRaceMs &&
+         rights(own.entry) == rights(winner.entry) && std::ranges::none_of(row.versions, follows);
+}
 
 /// Whether the creator of `file` could surely have opened `other` instead.
 bool may_stand_for(const Entry& other, const OpenFile& file) {
@@ -58,16 +89,63 @@ Task<Result<Unit>> Coherence::claim_name(FilePtr file, bool for_lock) {
       continue;
     }
     if (!is_untouched() || !may_stand_for(other->entry, *file) || (!for_lock && other->entry.size != 0)) break;
-    file->draft = Draft();
-    adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *other);
-    shared_.inodes.move(file->node, Place{FileType::kRegular, other->entry.file_id, at, at.name, other->version.event});
+    become(*file, *row, *other);
   }
   co_return Unit{};
 }
 
+void Coherence::become(OpenFile& file, const RowPtr& row, const Shown& other) {
+  file.draft = Draft();
+  adopt(file, shared_.client, shared_.blocks, shared_.volume, row, other);
+  shared_.inodes.move(file.node,
+                      Place{FileType::kRegular, other.entry.file_id, file.at, other.name, other.version.event});
+}
+
+/// Reads the row until the loser of a race has taken its file back. Files that were made apart stay, as one.
+Task<Result<RowPtr>> Coherence::read_after_race(RowId at) {
+  for (int reads = 1;; ++reads) {
+    auto row = co_await shared_.rows.row(at, Freshness::kNow);
+    if (!row || reads == kMostRaceReads || !shows_race(**row, shared_.client.next_hlc())) co_return row;
+  }
+}
+
+Task<Result<Unit>> Coherence::before_locking(FilePtr file) {
+  auto done = co_await claim_name(file, /*for_lock=*/true);
+  if (!done || shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return done;
+  const RowId at = file->at;
+  const auto may_have_lost = [&] {
+    return file->attached() && file->at == at && file->shown && is_just_made(file->shown->facts) &&
+           !file->being_changed() && file->locked.empty() &&
+           file->shown->version.event.client != shared_.client.next_event().client;
+  };
+  if (!may_have_lost()) co_return done;
+  const auto lock = co_await shared_.rows.lock(at);
+  NameLease lease(shared_, at);
+  done = co_await lease.take();
+  while (done && may_have_lost()) {
+    auto row = co_await read_after_race(at);
+    if (!row) co_return pass(std::move(row));
+    const auto* now = (*row)->view.plain();
+    if (now == nullptr || !may_have_lost() || now->entry.unreadable) break;
+    if (now->entry.file_id != file->entry.file_id && !has_lost_to(*file->shown, *now, (*row)->row)) break;
+    become(*file, *row, *now);
+    if (!may_have_lost()) break;
+    // Once a quorum has a version that continues the file, no other maker can win.
+    const auto dots = superseded_by_write((*row)->view, now);
+    auto version = shared_.rows.version(*row, dots, now, entry_on_top(now->entry, &(*row)->view, now));
+    version.time_ns = now->version.time_ns;
+    std::vector<RowChange> rows;
+    rows.push_back(shared_.rows.keeping_names(shared_.rows.row_put(*row, at.name, dots, std::move(version))));
+    auto put = co_await shared_.rows.put_over_known(at.directory, std::move(rows));
+    if (!put) co_return pass(std::move(put));
+    if (!put->empty()) break;
+  }
+  co_return done;
+}
+
 Task<Result<bool>> Coherence::read_anew(FilePtr file) {
   const RowId at = file->at;
-  auto row = co_await shared_.rows.row(at, Freshness::kNow);
+  auto row = co_await read_after_race(at);
   if (!row) co_return pass(std::move(row));
   if (!file->attached() || !file->shown) co_return true;
   if (file->being_changed() || file->at != at) co_return false;

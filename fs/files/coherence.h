@@ -29,6 +29,9 @@ class Coherence {
   /// file, so that both hosts lock the same one. Unless `for_lock`, it does so only while that file is empty too.
   /// In all other cases, and if the creator may not open the other file, `file` stays unpublished.
   Task<Result<Unit>> claim_name(FilePtr file, bool for_lock);
+  /// Call this before the first lock. Does claim_name(). If another host has made the empty file, makes sure that it
+  /// has won the name: the loser of a race is visible for a moment. Else `file` becomes the winner's.
+  Task<Result<Unit>> before_locking(FilePtr file);
   /// Whether `file` is a database whose write-ahead log is open here. That log fits no other version (publisher.h).
   bool has_open_log(const OpenFile& file) const {
     return !files_.at({file.at.directory, file.at.name + "-wal"}).empty();
@@ -41,6 +44,8 @@ class Coherence {
  private:
   /// Returns false if a program has changed the file meanwhile, or it has moved.
   Task<Result<bool>> read_anew(FilePtr file);
+  Task<Result<RowPtr>> read_after_race(RowId at);
+  void become(OpenFile& file, const RowPtr& row, const Shown& other);
   Task<Unit> forget_row(RowId at);
 
   Shared& shared_;

@@ -190,7 +190,7 @@ Task<Result<LockOutcome>> Locks::lock(LockRequestPtr request) {
   const Lock wish = request->lock_;
   auto file = file_of_(wish.handle);
   if (!file) co_return pass(std::move(file));
-  auto claimed = co_await coherence_.claim_name(*file, /*for_lock=*/true);
+  auto claimed = co_await coherence_.before_locking(*file);
   if (!claimed && claimed.error().code != Errc::kNoSpace) co_return pass(std::move(claimed));
   const auto one = locked(*file);
   // As in Linux, flock gives up its shared lock first. Else two programs that upgrade would wait for each other.
@@ -219,7 +219,7 @@ Task<Result<LockOutcome>> Locks::lock(LockRequestPtr request) {
 Task<Result<std::optional<Lock>>> Locks::test(Lock wish) {
   auto file = file_of_(wish.handle);
   if (!file) co_return pass(std::move(file));
-  auto claimed = co_await coherence_.claim_name(*file, /*for_lock=*/true);
+  auto claimed = co_await coherence_.before_locking(*file);
   if (!claimed && claimed.error().code != Errc::kNoSpace) co_return pass(std::move(claimed));
   const auto one = locked(*file);
   const auto turn = co_await one->turn.lock();
