@@ -47,15 +47,7 @@ bool is_later(const RowState& state, const OpenFile& file) {
 /// Bases `file` on another version of the same bytes. It gets the attributes of that one, but for those that were
 /// changed here and are not published.
 void go_on_with(OpenFile& file, const RowPtr& state, const Shown& shown) {
-  const auto take = [&file, &shown](auto attribute) {
-    if (file.entry.*attribute == file.shown->entry.*attribute) file.entry.*attribute = shown.entry.*attribute;
-  };
-  for (const auto attribute : {&Entry::mode, &Entry::uid, &Entry::gid}) take(attribute);
-  for (const auto attribute : {&Entry::mtime_ns, &Entry::atime_ns}) take(attribute);
-  take(&Entry::acl);
-  auto xattrs = shown.entry.xattrs;
-  if (file.content->dirty() || !has_same_content(file.entry, shown.entry)) xattrs.erase(kCapability);
-  merge_xattrs(xattrs, &file.entry.xattrs);
+  file.take_attributes(file.shown->entry, shown.entry);
   if (!file.unpublished()) file.ctime_ns = shown.version.time_ns;
   file.base = state;
   file.shown = shown;

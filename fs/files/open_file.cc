@@ -28,6 +28,18 @@ void OpenFile::goes_to(const Entry& next) {
   if (shown && !writers.empty() && !has_same_content(shown->entry, next)) writers.leave(*shown);
 }
 
+void OpenFile::take_attributes(const Entry& before, const Entry& now) {
+  const auto take = [&](auto attribute) {
+    if (entry.*attribute == before.*attribute) entry.*attribute = now.*attribute;
+  };
+  for (const auto attribute : {&Entry::mode, &Entry::uid, &Entry::gid}) take(attribute);
+  for (const auto attribute : {&Entry::mtime_ns, &Entry::atime_ns}) take(attribute);
+  take(&Entry::acl);
+  auto xattrs = now.xattrs;
+  if ((content && content->dirty()) || !has_same_content(entry, now)) xattrs.erase(kCapability);
+  merge_xattrs(xattrs, &entry.xattrs);
+}
+
 bool OpenFile::stand_on(const RowState& state, const EventId& event, const Entry& own) {
   const auto* now = shown_with(state, event);
   if (now == nullptr) return false;
@@ -40,6 +52,8 @@ bool OpenFile::stand_on(const RowState& state, const EventId& event, const Entry
     next.facts = facts_of(next.version);
     next.entry = own;
     dots = next.dots;
+  } else if (now->dots.size() > 1) {
+    take_attributes(own, now->entry);  // the next put supersedes the versions that have changed them
   }
   shown = std::move(next);
   return true;

@@ -77,6 +77,8 @@ struct OpenFile {
   bool is_locked_whole() const;
   /// Notes that the content is about to become that of `next`, which other hosts may have written.
   void goes_to(const Entry& next);
+  /// Takes the attributes of `now`, but for those that were changed here since `before`.
+  void take_attributes(const Entry& before, const Entry& now);
   /// Bases the file on its own version of `event`, which `state` has. Returns false if it has not.
   bool stand_on(const RowState& state, const EventId& event, const Entry& own);
   /// Notes that an attribute or the content has changed.

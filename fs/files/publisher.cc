@@ -158,6 +158,8 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
 }
 
 Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) {
+  auto known = co_await loader_.know_base(file);  // first, because it may bring attributes
+  if (!known) co_return pass(std::move(known));
   Entry entry;
   std::uint64_t changes = 0;
   std::int64_t ctime_ns = 0;
@@ -176,8 +178,6 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   }
   auto kept = co_await holder_.keep(file, entry);
   if (!kept) co_return pass(std::move(kept));
-  auto known = co_await loader_.know_base(file);
-  if (!known) co_return pass(std::move(known));
   if (!file->attached()) co_return true;
   if (auto older = file->writers.take_older_base()) {
     file->shown = std::move(older);
