@@ -52,6 +52,18 @@ class HardLinks : public LateEdits {
     EXPECT_EQ(c.read(c.ls().at(1)), in_sibling);
     EXPECT_EQ(c.read("f"), in_f);
   }
+  /// Does the first half of unlink(2), as a mount that dies, and gives a mender its time.
+  void half_remove(const std::string& name) {
+    RowClient rows(b.client, b.env, kVolumeHome);
+    const RowId at{root_directory(), name};
+    const auto row = *cluster.wait(rows.row(at, Freshness::kNow));
+    MUST(cluster.wait(rows.put_row(at.directory, rows.removal(row, name, *row->view.plain(), std::nullopt))));
+    EXPECT_TRUE(LateFiles::may_concern((*cluster.wait(rows.row(at, Freshness::kNow)))->row));
+    LateFiles files(rows);
+    EXPECT_FALSE(cluster.wait(files.mend(at)));
+    cluster.advance_ms(31'000);
+    EXPECT_TRUE(cluster.wait(files.mend(at)));
+  }
   void link_as_git_does() {
     MUST(a.write("tmp_obj", "object"));
     MUST(cluster.wait(a.fs.setattr(*a.node_of("tmp_obj"), {.mode = 0444}, 0, a.caller)));
@@ -300,6 +312,34 @@ TEST_F(HardLinks, ATemporaryNameOutlastsTheNewOne) {
   link_as_git_does();
   MUST(a.rm("abcd"));
   all_have({{"tmp_obj", "object"}, {"f", "one,"}});
+}
+
+TEST_F(HardLinks, AMenderEndsARemovalThatWasCutInHalf) {
+  MUST(ln(a, "f", "g"));
+  half_remove("g");
+  are_one({"f"});
+  MUST(a.rm("f"));
+  all_have({});
+  EXPECT_EQ(bodies(), 0U);
+}
+
+TEST_F(HardLinks, HalfARemovalOfTheLastNameHidesNothing) {
+  MUST(ln(a, "f", "g"));
+  MUST(a.rm("f"));
+  half_remove("g");
+  all_have({{"g", "one,"}});
+  MUST(a.rm("g"));
+  EXPECT_EQ(bodies(), 0U);
+}
+
+TEST_F(HardLinks, EditsStayWhenEachSideRemovesTheOtherName) {
+  link_and_cut();
+  MUST(a.rm("f"));
+  append(a, "to/g", "a,");
+  MUST(c.rm("to/g"));
+  MUST(cluster.wait(c.fs.setattr(*c.node_of("f"), {.mode = 0600}, 0, c.caller)));
+  heal();
+  all_have({{"to/g", "one,a,"}});
 }
 
 TEST_F(HardLinks, AreRefusedUntilAllHostsAreUpgraded) {

@@ -51,6 +51,22 @@ TEST_F(Undone, AFileThatAnotherHostHasRemovedStaysAway) {
   EXPECT_TRUE(undo_of(change, row()->row, /*was_refused=*/true).again.empty());
 }
 
+TEST_F(Undone, TwoPutsThatAreBothTakenBackLeaveTheFile) {
+  const auto before = row();
+  const auto& file = before->view.names.front();
+  const auto edit = [&] {
+    return rows.row_put(before, "f", file.dots, rows.version(before, file.dots, &file, file.entry));
+  };
+  const auto one = edit(), other = edit();
+  MUST(cluster.wait(rows.put_row(root_directory(), one)));
+  MUST(cluster.wait(rows.put_row(root_directory(), other)));
+  for (const auto& change : {one, other}) {
+    const auto undo = undo_of(change, row()->row, /*was_refused=*/false);
+    ASSERT_EQ(undo.again.size(), 1U);
+    EXPECT_FALSE(undo.again.front().is_apart);
+  }
+}
+
 TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
   make_sibling();
   const auto names = a.ls();

@@ -114,6 +114,15 @@ add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..80
 add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
 add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
          --bug drop-other-links,leave-late-files,forget-xattrs)
+# Seeds that have found faults.
+function(keep_seeds kind)
+  foreach(seed IN LISTS ARGN)
+    add_test(NAME sim_${kind}_${seed} COMMAND kinfs-sim --${kind} --seeds ${seed}..${seed})
+  endforeach()
+endfunction()
+keep_seeds(files 8400136 8401714 8407901)
+keep_seeds(links 100380 101104 102086 102117 102586 102746 103402 106938 107612 107688 200765)
+keep_seeds(locks 104869 105533 106528 106948)
 set_tests_properties(sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario
