@@ -18,4 +18,6 @@ add_test(NAME daemon_slow_host COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_
 set_tests_properties(daemon_slow_host PROPERTIES TIMEOUT 120 RUN_SERIAL ON LABELS daemon ENVIRONMENT "${environment}")
 
 add_test(NAME daemon_lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lab_test.py)
-set_tests_properties(daemon_lab PROPERTIES TIMEOUT 600 COST 60 LABELS e2e ENVIRONMENT "${environment};KINFS_SLACK=4")
+# A mount namespace that another test makes would keep these mounts alive after their umount.
+set_tests_properties(daemon_lab PROPERTIES TIMEOUT 600 RUN_SERIAL ON LABELS e2e
+                     ENVIRONMENT "${environment};KINFS_SLACK=4")
