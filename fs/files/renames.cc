@@ -32,6 +32,13 @@ bool is_linked_by_program(const RowState& row, const RowId& body) {
   });
 }
 
+/// Notes the name of `file` in a body that is to be taken back. Another host may be editing that body already.
+Task<Result<Unit>> leave_name(RowClient& rows, const RowId& body, const Located& file) {
+  auto marker =
+      rows.version(nullptr, {}, file.shown, Bytes(), true, {.unlinked = NamePlace{file.at.directory, file.at.name}});
+  return rows.put_row(body.directory, rows.row_put(rows.known(body), body.name, {}, std::move(marker)));
+}
+
 }  // namespace
 
 Task<Result<Unit>> Renames::rename(RowId from, RowId to, RenameFlags flags, Caller caller) {
@@ -332,6 +339,7 @@ Task<Result<bool>> Renames::put_move(Ends ends, RowChange arrival, std::optional
     auto removed = co_await remove_old_name(ends);
     if (removed ? !*removed
                 : removed.error().code == Errc::kNotFound || (ends.linking && is_refusal(removed.error().code))) {
+      if (ends.linking) (void)co_await leave_name(shared_.rows, ends.to.at, ends.from);
       const bool is_back = co_await shared_.rows.undoer().take_back(ends.to_directory, std::move(*placed));
       // Another program has gone on with the file under its new name.
       if (!is_back) removed = co_await leave_to_menders(ends);
