@@ -59,7 +59,8 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_to_body(RowId at, RowPtr row, st
       if (!linked) co_return pass(std::move(linked));
     }
     if (moves[i].facts.place->second == kBodyName || moves[i].facts.went) continue;
-    is_taken |= is_moved || end.at == body.at || (!is_body(end.at) && knows_content(moves[i].facts));
+    const bool has_arrived = end.file || end.is_dead();
+    is_taken |= is_moved || end.at == body.at || (!is_body(end.at) && has_arrived && knows_content(moves[i].facts));
   }
   for (const auto& shown : row->view.names) {
     if (shown.left || shown.entry.body || shown.entry.unreadable || !shown.facts.is_same_file(moves.front().facts))
