@@ -92,6 +92,7 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
       co_return fail(Errc::kNotFound, name + " is no longer there");
     }
     if (ends.to.at != target->at) continue;
+    if (!meant) ends.was_free = !ends.to.exists();
     meant = *ends.from.shown;
     auto done = co_await rename_locked(ends, flags, caller);
     if (!done) co_return pass(std::move(done));
@@ -352,6 +353,10 @@ Task<Result<bool>> Renames::put_move(Ends ends, RowChange arrival, std::optional
 Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller caller) {
   const auto* from = ends.from.shown;
   const auto* to = ends.to.shown;
+  // Others may have gone on with what an earlier try had put there.
+  if (to != nullptr && ends.was_free && to->facts.is_same_file(from->facts) &&
+      !has_same_content(to->entry, from->entry))
+    to = nullptr;
   const auto& view = ends.to.row->view;
   auto dots = superseded_by_write(view, to);
   std::optional<ReadHistory::Seen> seen;

@@ -46,6 +46,7 @@ class Renames {
     std::string name, new_name;
     Located from, to;
     bool is_last_try = false;
+    bool was_free = false;        // the new name, at the first try
     bool keeps_identity = false;  // the file is still itself under the new name, and no save of another one
     bool is_exchange = false;
     std::optional<Linking> linking;
