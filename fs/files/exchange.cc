@@ -89,7 +89,7 @@ Task<Result<bool>> Renames::exchange(Ends ends) {
       give_back(half->entry);
       continue;
     }
-    shared_.note_unlinked(*half->ends.from.row, half->ends.from.shown->dots);
+    shared_.note_moved(*half->ends.from.row, *half->ends.from.shown, half->entry);
     moved(half->ends, shared_.rows.known(half->ends.to.at), half->version, half->entry);
   }
   for (const auto* half : halves) {

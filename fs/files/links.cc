@@ -95,7 +95,8 @@ Task<Result<Found>> Links::put_link(std::uint64_t node, RowId to, Caller caller)
   // After any other error the pointer may be there.
   if (!added || (!out && (out.error().code == Errc::kExists || is_refusal(out.error().code)) &&
                  shared_.rows.undoer().owed().empty())) {
-    shared_.unlinked.emplace_back(Unlinked{body_of(*pointer), pointer->file_id}, std::nullopt);
+    shared_.unlinked.emplace_back(Unlinked{body_of(*pointer), pointer->file_id, {}, /*is_removal=*/false},
+                                  std::nullopt);
   }
   co_await drop_unlinked();
   co_return out;

@@ -232,6 +232,8 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   if (to != nullptr && to->entry.type == FileType::kDirectory) {
     (void)co_await names_.bury(to->entry.directory_id, ends.to.at, std::move(over));
   }
+  shared_.note_moved(*row, *from, entry);
+  for (const auto& dot : from->dots) std::erase(dots, dot);
   shared_.note_unlinked(*row, dots);
   moved(ends, done->front(), version, entry);
   co_return true;
@@ -320,7 +322,7 @@ Task<Result<Entry>> Renames::entry_at_new_name(Ends ends) {
 /// Notes that `entry`, if it is a pointer, is in no row. While an undoing is owed, it may still be in one.
 void Renames::give_back(const Entry& entry) {
   if (!entry.body || !shared_.rows.undoer().owed().empty()) return;
-  shared_.unlinked.emplace_back(Unlinked{body_of(entry), entry.file_id}, std::nullopt);
+  shared_.unlinked.emplace_back(Unlinked{body_of(entry), entry.file_id, {}, /*is_removal=*/false}, std::nullopt);
 }
 
 /// Puts `arrival`, and removes the old name. `state` gets that of the new name's row, once that is put.
@@ -395,7 +397,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   if (done ? !*done : done.error().code == Errc::kNotFound || (!state && is_refusal(done.error().code)))
     give_back(entry);
   if (!done || !*done) co_return done;
-  shared_.note_unlinked(*ends.from.row, from->dots);
+  shared_.note_moved(*ends.from.row, *from, entry);
   shared_.note_unlinked(*ends.to.row, dots, caller);
   if (entry.type == FileType::kDirectory) {
     Move before{Hlc{}, ends.from.at.directory, ends.from.at.name};

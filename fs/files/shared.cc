@@ -20,6 +20,14 @@ void Shared::note_unlinked(const RowState& row, const std::vector<Dot>& dots, st
   for (auto& gone : pointers_among(row.row, dots)) unlinked.emplace_back(std::move(gone), saver);
 }
 
+void Shared::note_moved(const RowState& row, const Shown& from, const Entry& now) {
+  if (!from.entry.body) return;
+  for (auto& gone : pointers_among(row.row, from.dots)) {
+    gone.is_removal = !now.body;
+    unlinked.emplace_back(std::move(gone), std::nullopt);
+  }
+}
+
 Result<DirectoryId> Shared::directory_of(std::uint64_t node) {
   auto inode = inode_of(node);
   if (!inode) return pass(std::move(inode));

@@ -32,6 +32,8 @@ struct Shared {
   Result<void> check_level(Errc code, const std::string& feature) const;
   /// Notes that the versions `dots` are gone from `row`. `saver`: the program that has renamed a file over them.
   void note_unlinked(const RowState& row, const std::vector<Dot>& dots, std::optional<Caller> saver = {});
+  /// Notes that `from` is gone from `row`, and goes on as `now` under another name.
+  void note_moved(const RowState& row, const Shown& from, const Entry& now);
   StaleName name_of(const Inode& inode) const { return {inodes.node_of(inode.at.directory), inode.name}; }
 
   Client& client;

@@ -15,7 +15,9 @@ constexpr std::size_t kMostWholeLinks = 16;    // that one look reads; older lin
 /// Returns the name whose removal has not seen the file, or else was the last one.
 std::optional<NamePlace> last_name_of(const RowState& body) {
   const auto& file = body.view.names.front();
-  const auto rank = [&](const Facts& one) { return std::pair(!has_seen_content(one, file.facts), one.self.hlc); };
+  const auto rank = [&](const Facts& one) {
+    return std::tuple(one.is_removal, !has_seen_content(one, file.facts), one.self.hlc);
+  };
   std::optional<Facts> last;
   for (const auto& dot : body.view.unlinks) {
     auto facts = facts_of(*body.row.find(dot));

@@ -371,6 +371,11 @@ std::vector<Shown> show(const std::vector<Group>& groups) {
     Shown s;
     s.plain = &g == winner;
     auto merged = g.has_parts() ? merge_parts(g.all()) : g.latest();
+    if (merged.entry.body) {
+      for (const Part* same : g.members) {
+        if (same->version->event != merged.version->event) merged.facts.see(same->facts);
+      }
+    }
     s.entry = std::move(merged.entry);
     s.facts = std::move(merged.facts);
     s.version = *g.latest().version;

@@ -48,8 +48,10 @@ Task<Result<bool>> drop_link(RowClient& rows, Unlinked gone) {
   if (!row) co_return pass(std::move(row));
   const auto& view = (*row)->view;
   auto dots = view.unlinks;
-  Step step{.kind = Step::Kind::kRemoval};
-  bool is_last = true;
+  if (!gone.is_removal)
+    std::erase_if(dots, [&](const Dot& dot) { return facts_of(*(*row)->row.find(dot)).is_removal; });
+  Step step{.kind = gone.is_removal ? Step::Kind::kRemoval : Step::Kind::kWrite};
+  bool is_last = gone.is_removal;
   for (const auto& [dot, link] : view.links) {
     is_last &= link.id == gone.link;
     if (link.id != gone.link) continue;

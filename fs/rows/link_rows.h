@@ -22,6 +22,7 @@ struct Unlinked {
   RowId body;
   FileId link{};
   std::optional<Shown> seen;  // the version that the program knew, if the body may have a newer one
+  bool is_removal = true;     // false: the name was moved or never made, which must not end the file
 };
 
 /// Returns the pointers among the versions `dots` of `row`.
@@ -32,8 +33,8 @@ Version link_for(RowClient& rows, const Entry& pointer, const RowId& at);
 RowChange with_link(RowClient& rows, const RowPtr& body, const Entry& pointer, const RowId& at);
 /// Puts that link. Fails with kNotFound if the file is gone.
 Task<Result<Unit>> add_link(RowClient& rows, Entry pointer, RowId at);
-/// Removes a link, and with the last one the content that was seen. Returns whether the file has lost its last name.
-/// Fails with kNotFound if the row does not have it.
+/// Removes a link, and with the removal of the last one the content that was seen. Returns whether the file has lost
+/// its last name. Fails with kNotFound if the row does not have it.
 Task<Result<bool>> drop_link(RowClient& rows, Unlinked gone);
 
 }  // namespace kinfs::fs
