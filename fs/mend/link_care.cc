@@ -12,18 +12,18 @@ namespace {
 constexpr std::int64_t kSecondPutMs = 30'000;  // by then a living mount has made the second put of its call
 constexpr std::size_t kMostWholeLinks = 16;    // that one look reads; older links have had their looks
 
-/// Returns the name whose removal has not seen the file, or else was the last one.
+/// Returns the name whose removal has not seen the file. Among several, the writer has used one that it had not
+/// removed.
 std::optional<NamePlace> last_name_of(const RowState& body) {
   const auto& file = body.view.names.front();
-  const auto rank = [&](const Facts& one) {
-    return std::tuple(one.is_removal, !has_seen_content(one, file.facts), one.self.hlc);
+  const auto rank = [&](const Dot& dot) {
+    const auto& marker = *body.row.find(dot);
+    const auto facts = facts_of(marker);
+    return std::tuple(facts.is_removal, !has_seen_content(facts, file.facts), marker.host != file.version.host,
+                      marker.hlc);
   };
-  std::optional<Facts> last;
-  for (const auto& dot : body.view.unlinks) {
-    auto facts = facts_of(*body.row.find(dot));
-    if (!last || rank(*last) < rank(facts)) last = std::move(facts);
-  }
-  return last ? last->unlinked : std::nullopt;
+  const auto last = std::ranges::max_element(body.view.unlinks, {}, rank);
+  return last == body.view.unlinks.end() ? std::nullopt : facts_of(*body.row.find(*last)).unlinked;
 }
 
 /// Whether the writer of `link` has put something into row `name` afterwards. Its first such put is the pointer.
