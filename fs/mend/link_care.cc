@@ -91,7 +91,7 @@ Task<Result<Unit>> LinkCare::look_at_body(RowId at) {
   if (row->view.links.empty()) {  // an edit wins over the removal of the last name
     const auto place = last_name_of(*row);
     if (!place) co_return Unit{};
-    const Link link{file_id(rows_.next_event()), *place};
+    const Link link{FileId{}, *place};
     co_return co_await put_name(at, row, link);
   }
   auto found = co_await survey(row);
@@ -136,27 +136,27 @@ Task<Result<Unit>> LinkCare::give_name(RowId body, RowId at) {
   auto row = co_await rows_.row(body, Freshness::kNow);
   if (!row) co_return pass(std::move(row));
   if ((*row)->view.names.empty()) co_return fail(Errc::kNotFound, "the file is no longer there");
-  Link link{file_id(rows_.next_event()), {at.directory, at.name}};
+  Link link{FileId{}, {at.directory, at.name}};
   for (const auto& [dot, earlier] : (*row)->view.links) {
     if (earlier.place == link.place && unfinished_.contains(earlier.id)) link = earlier;
   }
   co_return co_await put_name(body, *row, link);
 }
 
-/// Puts `link` anew, so that it outlives a removal that is on its way, and then its pointer.
+/// Puts a new link in the place of `link`, and then its pointer. No removal that is on its way can know of these.
 Task<Result<Unit>> LinkCare::put_name(RowId body, RowPtr row, Link link) {
   const auto& file = row->view.names.front();
-  const auto pointer = pointer_to(body.directory, file.entry.type, link.id);
+  const auto pointer = pointer_to(body.directory, file.entry.type, file_id(rows_.next_event()));
   const RowId at{link.place.first, link.place.second};
   auto change = with_link(rows_, row, pointer, at);
   for (const auto& [dot, earlier] : row->view.links) {
     if (earlier == link) change.put.base = superseding(change.put.base, {dot});
   }
-  unfinished_.insert(link.id);
   auto done = co_await rows_.put_row(body.directory, std::move(change));
-  const bool is_nowhere = !done && is_refusal(done.error().code) && !row->view.has_link(link.id);
+  if (!done && is_refusal(done.error().code)) co_return done;
+  if (done) unfinished_.erase(link.id);
   if (done) done = co_await put_pointer(pointer, at, file.version.host);
-  if (done || is_nowhere) unfinished_.erase(link.id);
+  if (!done) unfinished_.insert(pointer.file_id);
   co_return done;
 }
 
