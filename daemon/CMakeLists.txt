@@ -19,6 +19,8 @@ target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon
   PUBLIC kinfs_care kinfs_cluster fmt::fmt Threads::Threads
   PRIVATE spdlog::spdlog nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::SYSTEMD)
+target_sources(kinfs_daemon PRIVATE serve/name_feed.cc)
+target_link_libraries(kinfs_daemon PRIVATE kinfs_watch)
 kinfs_precompile(core kinfs_care kinfs_daemon)
 
 # All programs are built into one folder, because `kinfs` looks for kinfsd and mount.kinfs beside itself.

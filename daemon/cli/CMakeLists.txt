@@ -7,6 +7,7 @@ add_library(kinfs_cli STATIC files/conflicts.cc kv/context_token.cc setup/host_c
             common/progress.cc common/thefts.cc common/waiting.cc common/volume_lookup.cc kv/writes.cc
             setup/mounting.cc files/local.cc files/open_path.cc files/tree_move.cc)
 target_link_libraries(kinfs_cli PUBLIC kinfs_daemon kinfs_fs nlohmann_json::nlohmann_json)
+target_sources(kinfs_cli PRIVATE files/tree_watch.cc files/watch.cc)
 
 add_executable(kinfs main.cc)
 set_target_properties(kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

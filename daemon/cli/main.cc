@@ -13,6 +13,7 @@
 #include "daemon/cli/files/local.h"
 #include "daemon/cli/files/not_here.h"
 #include "daemon/cli/files/pin.h"
+#include "daemon/cli/files/watch.h"
 #include "daemon/cli/kv/kv.h"
 #include "daemon/cli/kv/typed.h"
 #include "daemon/cli/kv/volumes.h"
@@ -53,6 +54,7 @@ struct Words {
   ScrubOptions scrub;
   VolumeOptions volume;
   TypedOptions typed;
+  WatchOptions watch;
   std::string lab;
   std::string lab_host;
   std::vector<std::string> lab_hosts;
@@ -272,6 +274,18 @@ void add_local(CLI::App& app, Words& w, Run& run) {
   l->callback([&] { run = [&] { return local(w.local); }; });
 }
 
+void add_watch(CLI::App& app, Words& w, Run& run) {
+  auto* c = app.add_subcommand("watch", "tell of changes as they come, from this host and from all others");
+  c->add_option_function<std::string>(
+      "PATH", [&w](const std::string& path) { w.watch.path = path; }, "a file or folder in a mount (the whole mount)");
+  c->add_flag("--conflicts", w.watch.conflicts, "only new conflicts");
+  c->add_option_function<std::string>(
+      "--exec", [&w](const std::string& command) { w.watch.command = command; },
+      "a shell command to run for each; it gets $KINFS_EVENT, and the path as $KINFS_PATH and $1");
+  c->add_flag("--json", w.watch.json, "one object a line: event, path, time, from or sibling");
+  c->callback([&] { run = [&] { return watch(w.watch); }; });
+}
+
 void add_mounts(CLI::App& app, Words& w, Run& run) {
   auto* m = app.add_subcommand("mount", "mount a volume of kind fs");
   m->add_option("VOLUME", w.mount.volume, "home")->required();
@@ -335,6 +349,7 @@ int main_of(int argc, char** argv) {
   add_pins(app, words, run);
   add_local(app, words, run);
   add_mounts(app, words, run);
+  add_watch(app, words, run);
   add_lab(app, words, run);
   const auto typed = with_code_in_one_piece({argv + 1, argv + argc});
   try {

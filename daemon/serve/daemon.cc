@@ -32,6 +32,7 @@
 #include "daemon/serve/host_log.h"
 #include "daemon/serve/levels.h"
 #include "daemon/serve/local_node.h"
+#include "daemon/serve/name_feed.h"
 #include "daemon/serve/notify.h"
 #include "daemon/serve/own_requests.h"
 #include "daemon/serve/rebuild.h"
@@ -154,6 +155,7 @@ struct Daemon::Impl {
   std::optional<HostLog> host_log;
   std::unique_ptr<Admin> admin;
   std::unique_ptr<cluster::UnixServer> server;
+  std::optional<NameFeed> name_feed;
   int signals = -1;
 
   enum class Way { kUnixSocket, kOtherHost, kGuest, kOwn };
@@ -338,6 +340,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   auto listening = cluster::UnixServer::open(loop, config.socket, by(Way::kUnixSocket), hlc, limits);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
+  name_feed.emplace(loop, *store, config.socket);
   transport->serve(cluster::Visitor::kClient, by(Way::kOtherHost), hlc, limits);
   transport->when_lines_change([this] { node->wake(Runner::now()); });
   const auto crowded = [this] { return node->crowded(); };
@@ -390,6 +393,10 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
                 if (tree_care) tree_care->saved(batch);
                 if (local_holders) local_holders->saved(batch);
                 if (pin_keeper) pin_keeper->saved(batch);
+                if (name_feed) name_feed->saved();
+              },
+              [this](const Batch& batch) {
+                if (name_feed) name_feed->saving(batch);
               }});
 }
 
@@ -511,7 +518,7 @@ std::int64_t Daemon::Impl::quiet_ms() const {
   if (stopping_since || !fresh_answers.idle() || !pin_keeper->idle()) return 0;
   if (local_holders->is_busy() || (local && local->is_busy())) return 0;
   const auto for_node_ms = node->next_tick_ms() - cluster::awake_ms();
-  return tree_care->idle() ? for_node_ms : std::min(for_node_ms, kCareMs);
+  return tree_care->idle() && name_feed->idle() ? for_node_ms : std::min(for_node_ms, kCareMs);
 }
 
 void Daemon::Impl::ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms) {

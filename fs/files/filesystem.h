@@ -152,6 +152,7 @@ class Filesystem {
   std::vector<StaleName> take_stale_names() { return std::exchange(shared_.stale_names, {}); }
 
  private:
+  friend class Stage;  // shows the replayer nodes that no name leads to any more
   Task<Result<Created>> open_found(Found there, OpenFlags flags, Caller caller);
   struct Handle {
     bool write = false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "fs/format/keys.h"
+#include "fs/merge/lock_files.h"
 
 namespace kinfs::fs {
 namespace {
@@ -73,6 +74,10 @@ void Listings::number_page(Handle& handle, const DirectoryPage& page, const Bodi
   }
   // A link comes before its siblings. So `rm -r` takes only the name, and leaves the conflict to the other names.
   std::sort(names.begin(), names.end(), [](const Name& a, const Name& b) {
+    // A lock file comes after its siblings, since one of them would take its name.
+    if (a.cookie == b.cookie && a.at.name == b.at.name && a.index == b.index && is_lock_name(a.at.name)) {
+      return std::pair(a.name == a.at.name, a.name) < std::pair(b.name == b.at.name, b.name);
+    }
     return std::tie(a.cookie, a.at.name, a.index, a.name) < std::tie(b.cookie, b.at.name, b.index, b.name);
   });
   std::uint64_t hash = 0;

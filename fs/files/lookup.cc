@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "fs/format/keys.h"
+#include "fs/merge/lock_files.h"
 
 namespace kinfs::fs {
 namespace {
@@ -124,10 +125,11 @@ Task<Result<Located>> Lookup::resolve(DirectoryId directory, std::string name, F
   co_return out;
 }
 
-Task<Result<Located>> Lookup::locate_told(DirectoryId directory, std::string name) {
+Task<Result<Located>> Lookup::locate_told(DirectoryId directory, std::string name, bool is_target) {
   auto out = co_await locate(directory, name, Freshness::kRecent);
   if (!out || out->shown == nullptr) co_return out;
-  const auto told = shared_.inodes.told(out->at, name);
+  const auto* own = is_target ? nullptr : own_lock(out->row->view, name, shared_.client.host());
+  const auto told = own != nullptr ? numbers_.node_for(out->at, *out->row, *own) : shared_.inodes.told(out->at, name);
   const auto* meant = told == 0 ? nullptr : numbers_.shown_of(*out->row, out->at, told);
   if (meant == nullptr || meant == out->shown) co_return out;
   out->shown = meant;

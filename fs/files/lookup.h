@@ -45,7 +45,8 @@ class Lookup {
   Task<Result<Located>> resolve(DirectoryId directory, std::string name, Freshness fresh, std::uint32_t thread = 0);
   /// Resolves a name that is to be removed or moved. `name` means the version that the kernel got last, which the
   /// program has seen, and not a version that has taken the name since.
-  Task<Result<Located>> locate_told(DirectoryId directory, std::string name);
+  /// A lock file means this host's version (fs/merge/lock_files.h), unless the name `is_target` of a rename.
+  Task<Result<Located>> locate_told(DirectoryId directory, std::string name, bool is_target = false);
   /// Returns the answer to the kernel, and counts a lookup.
   Task<Result<Found>> found(std::string name, Located located);
 

@@ -61,7 +61,7 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
     if (!source) co_return pass(std::move(source));
     const bool is_it = !meant || (source->shown != nullptr && is_same_thing(*source->shown, *meant));
     if (!source->exists() || !is_it) co_return fail(Errc::kNotFound, name + " is not there");
-    auto target = co_await lookup_.locate_told(ends.to_directory, new_name);
+    auto target = co_await lookup_.locate_told(ends.to_directory, new_name, /*is_target=*/true);
     if (!target) co_return pass(std::move(target));
     const RowId low = std::min(source->at, target->at);
     const RowId high = std::max(source->at, target->at);
@@ -85,7 +85,7 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
     auto again = co_await lookup_.locate_told(ends.from_directory, name);
     if (!again) co_return pass(std::move(again));
     ends.from = std::move(*again);
-    auto to_again = co_await lookup_.locate_told(ends.to_directory, new_name);
+    auto to_again = co_await lookup_.locate_told(ends.to_directory, new_name, /*is_target=*/true);
     if (!to_again) co_return pass(std::move(to_again));
     ends.to = std::move(*to_again);
     if (ends.from.shown == nullptr || ends.from.at != source->at) {

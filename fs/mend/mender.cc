@@ -92,6 +92,7 @@ void Mender::saved(const Batch& batch) {
     if (LateFiles::may_concern(row)) look_at_file(at, turn());
     auto named = taken_back(at, row);
     const auto names = directories_in(row);
+    tell_units(at, row, names);
     for (const auto& one : names) named.push_back(one.id);
     const auto now = named.empty() ? std::nullopt : turn();
     note_moved_in(at, now ? names : std::vector<Named>());
@@ -125,6 +126,13 @@ std::vector<DirectoryId> Mender::taken_back(const RowId& at, const Row& row) con
     if (std::none_of(row.versions.begin(), row.versions.end(), is_trace)) out.push_back(it->second.id);
   }
   return out;
+}
+
+void Mender::tell_units(const RowId& at, const Row& row, const std::vector<Named>& names) {
+  std::vector<DirectoryId> directories;
+  directories.reserve(names.size());
+  for (const auto& one : names) directories.push_back(one.id);
+  units_.saw(at, row, directories);
 }
 
 void Mender::note_moved_in(const RowId& at, const std::vector<Named>& names) {
@@ -168,8 +176,8 @@ void Mender::look_through_some() {
     if (++next_partition_ == kPartitions) return;
   }
   const auto turn = host_.turn(next_partition_);
-  const auto page =
-      turn ? host_.store().items(ItemKind::kRow, next_partition_, after_, kItemsAtOnce) : Result<ItemPage>(ItemPage{});
+  // The path to an own row may lead through the partitions of others.
+  const auto page = host_.store().items(ItemKind::kRow, next_partition_, after_, kItemsAtOnce);
   after_ = page ? page->last : Bytes();
   if (!page || page->complete) ++next_partition_, after_.clear();
   if (!page) return;
@@ -183,13 +191,16 @@ void Mender::look_through_some() {
     const auto row = host_.store().get(*key);
     if (!row) continue;
     if (LateFiles::may_concern(*row)) look_at_file({*id, name}, turn);
-    note_moved_in({*id, name}, directories_in(*row));
+    const auto names = directories_in(*row);
+    tell_units({*id, name}, *row, names);
+    if (turn) note_moved_in({*id, name}, names);
   }
 }
 
 void Mender::tick() {
   rows_.tick();
   if (next_partition_ < kPartitions) look_through_some();
+  units_.tick();
   for (const auto& id : directories_.take_due(env_.mono_ms(), kMostAtOnce)) {
     auto names = names_.extract(id);
     const auto known = names ? std::move(names.mapped()) : std::set<RowId>();

@@ -1,6 +1,6 @@
 // Corrects what hosts leave behind that changed a tree without knowing of each other: names that lead to a directory
 // which is elsewhere by now, directories that are in themselves, files in a directory that another host has removed,
-// and edits under the old name of a file (late_files.h).
+// edits under the old name of a file (late_files.h), and units whose plain names mix two hosts (unit_mender.h).
 //
 // The owners of a row look at it soon after it has changed, or the names that lead to its directory. The first owner
 // that answers does so at once. The others do some seconds later, and find nothing left to do. It does no harm if
@@ -21,6 +21,7 @@
 
 #include "fs/mend/late_files.h"
 #include "fs/mend/schedule.h"
+#include "fs/mend/unit_mender.h"
 #include "fs/rows/row_client.h"
 #include "storage/disk/store.h"
 
@@ -53,7 +54,7 @@ class Mender {
   /// Looks at the directories whose time has come. Call it several times a second.
   void tick();
   /// Whether nothing waits to be looked at.
-  bool idle() const { return directories_.idle() && files_.idle() && next_partition_ == kPartitions; }
+  bool idle() const { return directories_.idle() && files_.idle() && units_.idle() && next_partition_ == kPartitions; }
 
  private:
   using Names = std::map<RowId, RowPtr>;
@@ -69,6 +70,7 @@ class Mender {
   static std::vector<Named> directories_in(const Row& row);
   std::vector<DirectoryId> taken_back(const RowId& at, const Row& row) const;
   void note_moved_in(const RowId& at, const std::vector<Named>& names);
+  void tell_units(const RowId& at, const Row& row, const std::vector<Named>& names);
   void look_through_some();
   void look_at_file(const RowId& at, std::optional<std::size_t> turn);
   bool is_of_interest(const DirectoryId& id);
@@ -105,6 +107,7 @@ class Mender {
   const LeftOut left_out_;
   RowClient rows_;
   LateFiles late_files_{rows_};
+  UnitMender units_{rows_, env_, volume_, host_};
   Schedule<DirectoryId> directories_;
   std::map<DirectoryId, std::set<RowId>> names_;                // that led to a directory when they were saved
   std::map<DirectoryId, std::pair<Hlc, std::int64_t>> making_;  // directories that programs may be making, since when

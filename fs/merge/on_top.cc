@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/format/facts.h"
+#include "fs/merge/lock_files.h"
 
 namespace kinfs::fs {
 namespace {
@@ -67,6 +68,8 @@ Marker marker_for(const View& view, const Shown* removed) {
   marker.generation = view.generation;
   for (const auto& s : view.names) {
     if (removed != nullptr && s.name == removed->name) continue;
+    // Another program will remove its lock file by the plain name.
+    if (removed != nullptr && !s.left && s.entry.type != FileType::kDirectory && is_lock_name(removed->name)) continue;
     marker.left.push_back(s.branch.event);
     marker.left_dots.insert(marker.left_dots.end(), s.dots.begin(), s.dots.end());
   }

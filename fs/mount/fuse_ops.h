@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,6 +33,8 @@ struct FuseOptions {
   IdMap ids;
   bool allow_other = false;
   bool debug = false;
+  /// Sees each request first, and returns whether it has answered it on the descriptor; see ReplayGate. May be empty.
+  std::function<bool(std::span<char>, int)> gate;
 };
 
 class FuseServer {

@@ -130,6 +130,8 @@ bool FuseServer::serve_next() {
     repeat_init(impl_->session);
     return true;
   }
+  const auto& gate = impl_->options.gate;
+  if (gate && gate({static_cast<char*>(impl_->request.mem), request.size()}, requests())) return true;
   impl_->clears_set_id = clears_set_id(request);
   fuse_session_process_buf(impl_->session, &impl_->request);
   return fuse_session_exited(impl_->session) == 0;

@@ -46,7 +46,9 @@
 #include "fs/mount/mount_note.h"
 #include "fs/mount/mount_options.h"
 #include "fs/mount/mount_table.h"
+#include "fs/mount/replay_gate.h"
 #include "fs/mount/system_env.h"
+#include "fs/watch/relay.h"
 #include "storage/base/heap.h"
 #include "storage/base/lost_note.h"
 #include "storage/base/whole_file.h"
@@ -169,6 +171,9 @@ struct Mount {
   std::unique_ptr<DirectoryLog> directories;
   std::unique_ptr<Filesystem> filesystem;
   std::unique_ptr<FuseServer> server;
+  const Replayer* replayer = nullptr;
+  std::optional<Stage> stage;
+  std::optional<Relay> relay;
   std::atomic<bool> is_unmounted{false};
   std::atomic<int> ticks_to_rest{kTicksBeforeRest};
 };
@@ -227,6 +232,7 @@ void serve_kernel(Mount& mount, const sigset_t& signals) {
   } else {
     spdlog::error("{}", served.error().text);
   }
+  mount.relay.reset();
   mount.client->unwatch();
   mount.server->end();
 }
@@ -267,6 +273,7 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   fuse.allow_other = ::geteuid() == 0;
   fuse.ids = options.ids;
   fuse.debug = options.debug;
+  fuse.gate = ReplayGate{*mount.replayer, mount.stage.emplace(*mount.filesystem), mount.strand, options.ids};
   mount.directories = std::make_unique<DirectoryLog>(shift.directories);
   std::map<std::uint64_t, Bytes> locks;
   const bool continues = shift.connection >= 0;
@@ -313,6 +320,11 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   auto server = connect_kernel(options, mount, shift);
   if (!server) return Refusal{kRefused, server.error().text};
   mount.server = std::move(*server);
+  if (options.watching != Watching::kOff && !has("ro")) {
+    mount.relay.emplace(*mount.filesystem, *mount.stage, mount.strand, mount.env, *mount.replayer,
+                        RelayOptions{options.socket, options.directory, mount.server->device(), how.client,
+                                     options.watching == Watching::kAll, shift.connection >= 0});
+  }
   if (const auto noted = write_mount_note(mount.server->device(), {::getppid(), ::getpid(), options.socket}); !noted) {
     spdlog::info("kinfs status does not know of this mount: {}", noted.error().text);
   }
@@ -344,7 +356,7 @@ std::optional<Refusal> open_log(const Options& options) {
   return std::nullopt;
 }
 
-int serve(const Options& options, Launch launch, const Shift& shift) {
+int serve(const Options& options, Launch launch, const Shift& shift, const Replayer& replayer) {
   sigset_t signals;
   sigemptyset(&signals);
   for (const int signal : {SIGTERM, SIGINT, SIGUSR1, SIGUSR2}) sigaddset(&signals, signal);
@@ -353,6 +365,7 @@ int serve(const Options& options, Launch launch, const Shift& shift) {
   signal(SIGHUP, SIG_IGN);
   close_descriptors_on_crash();
   Mount mount;
+  mount.replayer = &replayer;
   auto refusal = open_log(options);
   const bool continues = shift.connection >= 0;
   if (continues && !is_connected(shift.connection)) {
@@ -398,13 +411,14 @@ int serve(const Options& options, Launch launch, const Shift& shift) {
 
 /// Serves in a child, and in another one if that dies. Returns its exit code.
 int serve_guarded(const Options& options, Launch launch) {
+  const Replayer replayer(options.directory);
   std::string device;
   const auto mounted = [&](const std::string& its_device) {
     device = its_device;
     launch.leave_to_child();
     if (!options.foreground) launch.let_go();
   };
-  const int code = guard([&](const Shift& shift) { return serve(options, launch, shift); },
+  const int code = guard([&](const Shift& shift) { return serve(options, launch, shift, replayer); },
                          {mounted, [&] { unmount_now(options.directory, device); }});
   remove_mount_note(device);
   return code;

@@ -25,12 +25,20 @@ constexpr const char* kUsageText =
     "  uidmap=STORED:HERE, gidmap=STORED:HERE\n"
     "                swap a stored user or group number with one of this host; may be repeated\n"
     "  uid=N, gid=N  show all files as those of this user or group\n"
+    "  watch=auto|all|off\n"
+    "                raise inotify events for changes of other hosts: where /proc shows a watcher, always, or never\n"
     "  fuse_debug    log every request of the kernel\n"
     "  and what mount(8) has for all file systems: ro, nosuid, nodev, noexec, noatime, _netdev, ...\n"
     "-f: stay in the foreground\n";
 
 bool one_of(const std::string& word, std::initializer_list<const char*> words) {
   return std::any_of(words.begin(), words.end(), [&](const char* w) { return word == w; });
+}
+
+std::optional<Refusal> take_watching(const std::string& value, Options& out) {
+  out.watching = value == "all" ? Watching::kAll : value == "off" ? Watching::kOff : Watching::kAuto;
+  if (one_of(value, {"auto", "all", "off"})) return std::nullopt;
+  return Refusal{kUsage, fmt::format("watch={}: auto, all or off is expected", value)};
 }
 
 std::optional<Refusal> take_option(const std::string& word, Options& out) {
@@ -62,6 +70,7 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
     if (const auto taken = out.ids.take_option(word); !taken) return Refusal{kUsage, taken.error().text};
     return std::nullopt;
   }
+  if (name == "watch") return take_watching(value, out);
   if (name == "wait") {
     const auto* end = value.data() + value.size();
     const auto parsed = std::from_chars(value.data(), end, out.wait_s.emplace());

@@ -13,6 +13,9 @@ namespace kinfs::fs {
 // The exit codes of kinfs(1).
 enum Exit : int { kDone = 0, kUsage = 2, kUnreachable = 3, kRefused = 4, kInternal = 5 };
 
+/// For which directories the changes of other hosts raise inotify events.
+enum class Watching : std::uint8_t { kAuto, kAll, kOff };
+
 struct Options {
   std::string volume;
   std::string directory;
@@ -23,6 +26,7 @@ struct Options {
   std::optional<std::uint64_t> client;
   std::vector<std::string> kernel;
   IdMap ids;
+  Watching watching = Watching::kAuto;
   std::optional<std::uint32_t> wait_s;
   std::string mount_namespace;  // empty: this one
   bool is_for_fstab = false;    // mount(8) runs this program, or an option is one of fstab

@@ -1,0 +1,158 @@
+#include "fs/mend/unit_mender.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "fs/format/keys.h"
+#include "fs/mend/mender.h"
+#include "fs/merge/lock_files.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr std::size_t kUnitRowsAtOnce = 16;
+constexpr std::size_t kMostMembersRead = 16;  // for the anchor of one row
+
+}  // namespace
+
+/// Reads the rows around one row by their paths, and notes which ones it has read.
+class UnitMender::Paths {
+ public:
+  Paths(UnitMender& mender, const RowId& at) : mender_(mender) {
+    for (auto& row : mender.directories_.way_to(at)) {
+      folders_[own_] = row.directory;
+      own_ += '/' + row.name;
+    }
+  }
+  const std::string& own() const { return own_; }
+  std::set<RowId> take_read() { return std::move(read_); }
+
+  std::optional<RowId> row_at(const std::string& path) {
+    const auto slash = path.rfind('/');
+    if (slash == std::string::npos) return RowId{folders_.at("."), "."};
+    const auto folder = path.substr(0, slash), name = path.substr(slash + 1);
+    if (const auto known = folders_.find(folder); known != folders_.end()) return RowId{known->second, name};
+    const auto above = view_at(folder);
+    if (above.plain() == nullptr || above.plain()->entry.type != FileType::kDirectory) return std::nullopt;
+    return RowId{above.plain()->entry.directory_id, name};
+  }
+
+  View view_at(const std::string& path) {
+    constexpr std::ptrdiff_t kMostSlashes = 128;  // a part of the path comes from a file
+    const auto at = std::ranges::count(path, '/') > kMostSlashes ? std::nullopt : row_at(path);
+    if (!at || at->name.empty() || at->name.size() > kMaxNameBytes) return {};
+    read_.insert(*at);
+    return mender_.stored(*at)->view;
+  }
+
+ private:
+  UnitMender& mender_;
+  std::string own_ = ".";
+  std::map<std::string, DirectoryId> folders_;
+  std::set<RowId> read_;
+};
+
+void UnitMender::saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories) {
+  directories_.note(at, directories);
+  const auto live = std::ranges::count(row.versions, false, &Version::tombstone);
+  const bool may_be_left = live == 1 && row.versions.size() > 1 && is_lock_name(at.name);
+  if (live - std::ssize(directories) > 1 || may_be_left) {
+    look_at(at);
+  } else {
+    forget(at);
+  }
+  const auto tell_readers = [this](const RowId& read) {
+    const auto readers = readers_.find(read);
+    if (readers == readers_.end()) return;
+    for (const auto& reader : readers->second) look_at(reader);
+  };
+  tell_readers(at);
+  // The name of a directory may arrive after the rows in it. unit_of() has looked for this name in each directory.
+  for (const auto& id : directories) tell_readers({id, "HEAD"});
+}
+
+/// Hosts take no turns: each must know all contested rows of a unit, and a program may be about to use them.
+void UnitMender::look_at(const RowId& at) { schedule_.changed(at, env_.mono_ms(), 0); }
+
+void UnitMender::forget(const RowId& at) {
+  const auto known = contested_.extract(at);
+  if (!known) return;
+  const auto remove_from = [&](auto& index, const RowId& key) {
+    index[key].erase(at);
+    if (index[key].empty()) index.erase(key);
+  };
+  for (const auto& read : known.mapped().read) remove_from(readers_, read);
+  remove_from(members_, known.mapped().unit);
+}
+
+void UnitMender::tick() {
+  for (const auto& at : schedule_.take_due(env_.mono_ms(), kUnitRowsAtOnce)) {
+    spawn(mend(at), [this, at](bool done) { schedule_.ended(at, done, env_.mono_ms()); });
+  }
+}
+
+/// A damaged row counts as absent; its repair is a save.
+RowPtr UnitMender::stored(const RowId& at) {
+  auto state = std::make_shared<RowState>();
+  state->row = host_.store().get({volume_, partition_key(at.directory), sort_key(at.name)}).value_or(Row{});
+  state->view = view_of(state->row, at.name);
+  return state;
+}
+
+std::optional<Anchor> UnitMender::anchor_for(const RowId& at) {
+  const bool was_member = contested_.contains(at) && !contested_.at(at).unit.name.empty();
+  forget(at);
+  auto& known = contested_[at];
+  Paths paths(*this, at);
+  const auto unit = unit_of(paths.own(), [&](const std::string& path) { return !paths.view_at(path).names.empty(); });
+  std::optional<Anchor> anchor;
+  if (unit) {
+    known.unit = paths.row_at(unit->path).value_or(at);
+    auto& members = members_[known.unit];
+    members[at] = paths.own().substr(unit->path.size());
+    std::vector<std::string> first;
+    for (auto it = members.begin(); it != members.end() && first.size() < kMostMembersRead; ++it) {
+      first.push_back(unit->path + it->second);
+    }
+    if (!was_member && std::ranges::count(first, paths.own()) != 0) {
+      for (const auto& [other, path] : members) look_at(other);
+    }
+    // HEAD says which row is the anchor. If it followed that row, the two could change places without end.
+    if (paths.own() != unit->path + "/HEAD") {
+      anchor = find_anchor(*unit, first, [&](const std::string& path) { return paths.view_at(path); });
+    }
+  }
+  known.read = paths.take_read();
+  for (const auto& read : known.read) readers_[read].insert(at);
+  return anchor;
+}
+
+std::optional<RowChange> UnitMender::change_for(const RowId& at, const RowPtr& row,
+                                                const std::optional<Anchor>& anchor) {
+  for (const auto& shown : row->view.names) {
+    if (!shown.plain && is_owner_note(at.name, shown.entry)) return rows_.removal(row, at.name, shown, std::nullopt);
+  }
+  const auto marker = anchor ? marker_for_choice(*row, *anchor) : std::nullopt;
+  if (!marker) return std::nullopt;
+  const Step step{.later_than = std::max(anchor->clock, row->row.latest())};
+  return rows_.row_put(row, at.name, {}, rows_.version(row, {}, nullptr, encode(*marker), true, step));
+}
+
+/// Returns false if the row is to be looked at again.
+Task<bool> UnitMender::mend(RowId at) {
+  const auto row = stored(at);
+  if (!row->view.has_siblings()) {
+    forget(at);
+    co_return true;
+  }
+  const auto anchor = anchor_for(at);
+  if (!host_.turn(partition_of(volume_, partition_key(at.directory)))) co_return true;
+  auto change = change_for(at, row, anchor);
+  if (!change) co_return true;
+  // The put need not be exclusive: it names the versions that it means, and two equal markers say what one says.
+  const auto done = co_await rows_.put_row(at.directory, std::move(*change));
+  co_return done.has_value();
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,60 @@
+// Gives all contested plain names of a unit to one host's versions (unit_choice.h), and discards the siblings of files
+// that only say who has a document open (fs/merge/lock_files.h).
+//
+// It looks at a row with siblings when that changes, and when a row changes that was read for it. It reads only the
+// host's own store, so a conflict outside of any unit costs no message.
+//
+// Threading: inside the strand.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "fs/mend/directory_names.h"
+#include "fs/mend/schedule.h"
+#include "fs/mend/unit_choice.h"
+#include "fs/rows/row_client.h"
+
+namespace kinfs::fs {
+
+class MenderHost;
+
+class UnitMender {
+ public:
+  UnitMender(RowClient& rows, Env& env, VolumeId volume, MenderHost& host)
+      : rows_(rows), env_(env), volume_(volume), host_(host) {}
+
+  /// The store has `row`, which leads to `directories`.
+  void saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories);
+  /// Looks at the rows whose time has come. Call it several times a second.
+  void tick();
+  bool idle() const { return schedule_.idle(); }
+
+ private:
+  struct Contested {
+    std::set<RowId> read;  // for the last look at the row
+    RowId unit;            // the row of its repository or database; no name: none
+  };
+  class Paths;
+  void look_at(const RowId& at);
+  void forget(const RowId& at);
+  std::optional<Anchor> anchor_for(const RowId& at);
+  std::optional<RowChange> change_for(const RowId& at, const RowPtr& row, const std::optional<Anchor>& anchor);
+  Task<bool> mend(RowId at);
+  RowPtr stored(const RowId& at);
+
+  RowClient& rows_;
+  Env& env_;
+  const VolumeId volume_;
+  MenderHost& host_;
+  DirectoryNames directories_;
+  Schedule<RowId> schedule_;
+  std::map<RowId, Contested> contested_;
+  std::map<RowId, std::set<RowId>> readers_;  // the reverse of Contested::read
+  std::map<RowId, std::map<RowId, std::string>>
+      members_;  // by unit: its contested rows, with their paths after its own
+};
+
+}  // namespace kinfs::fs

@@ -1,0 +1,55 @@
+// Units: files that only make sense together, such as a repository, or a database with its log. One host's versions
+// get all contested plain names of a unit (fs/mend/unit_mender.h), and people see it as one conflict. Pure functions.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace kinfs::fs {
+
+inline constexpr std::array<const char*, 3> kDatabaseEndings{"-journal", "-wal", "-shm"};
+
+/// Returns the database beside which SQLite keeps a file of this name or path; `name` itself if it is no such file.
+inline std::string_view database_of(std::string_view name) {
+  for (const std::string_view ending : kDatabaseEndings) {
+    if (!name.ends_with(ending)) continue;
+    const auto stem = name.substr(0, name.size() - ending.size());
+    if (!stem.empty() && !stem.ends_with('/')) return stem;
+  }
+  return name;
+}
+
+struct FileUnit {
+  enum class Kind { kGit, kMercurial, kOtherRepository, kDatabase };
+  Kind kind = Kind::kGit;
+  std::string path;  // of the repository's directory, or of the database; it begins the path that was asked for
+  bool operator==(const FileUnit&) const = default;
+};
+
+/// Returns the innermost unit to which the file `path` belongs; nullopt if it stands alone. `path` ends in a plain
+/// name, and may be relative. `exists` is asked for paths of the same form: a bare repository may have any name.
+inline std::optional<FileUnit> unit_of(const std::string& path, const std::function<bool(const std::string&)>& exists) {
+  using enum FileUnit::Kind;
+  for (auto end = path.rfind('/'); end != std::string::npos && end > 0; end = path.rfind('/', end - 1)) {
+    const auto folder = path.substr(0, end);
+    const auto name = folder.substr(folder.rfind('/') + 1);
+    const auto has = [&](const char* inside) { return exists(folder + inside); };
+    if (name == ".hg") return FileUnit{kMercurial, folder};
+    if (name == ".svn" || name == ".bzr" || name == ".jj") return FileUnit{kOtherRepository, folder};
+    if (name == ".git" || (has("/HEAD") && ((has("/objects") && has("/refs")) || has("/commondir")))) {
+      return FileUnit{kGit, folder};
+    }
+  }
+  const std::string database(database_of(path));
+  const auto is_beside = [&](const char* ending) { return exists(database + ending); };
+  if (database != path ? exists(database) : std::ranges::any_of(kDatabaseEndings, is_beside)) {
+    return FileUnit{kDatabase, database};
+  }
+  return std::nullopt;
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,173 @@
+"""Files that belong together: after a cut, one host's versions have all their plain names. Lock and swap files leave no
+sibling behind.
+"""
+import contextlib
+import glob
+import os
+import shutil
+import sqlite3
+import sys
+import unittest
+
+import lab as e2e
+from lab import LabTest, must, read, wait_until, write
+
+DESKTOP, LAPTOP = 1, 2
+
+
+class Units(LabTest):
+    hosts = 2
+
+    def tree(self, host):
+        return {os.path.relpath(os.path.join(folder, name), self.path(host)): read(os.path.join(folder, name))
+                for folder, _, names in os.walk(self.path(host)) for name in names}
+
+    def settle(self):
+        if not self.options:  # a near host shows rows that its own store still lacks
+            self.lab.kinfs(LAPTOP, "sync")
+        wait_until(lambda: self.tree(DESKTOP) == self.tree(LAPTOP), 20, "both hosts show the same")
+
+    @contextlib.contextmanager
+    def apart(self):
+        self.settle()
+        self.lab.cut(LAPTOP)
+        try:
+            yield
+        finally:
+            self.lab.heal()
+        self.settle()
+
+    def files(self, host, *names):
+        return {name: read(self.path(host, name)) for name in names}
+
+    def expect(self, files, siblings=1):
+        """Waits until both hosts show these bytes under the plain names, and the other versions beside them."""
+        for host in self.lab.each():
+            for name, data in files.items():
+                pattern = self.path(host, ".+*".join(os.path.splitext(name)))
+                wait_until(lambda: len(glob.glob(pattern)) >= siblings and read(self.path(host, name)) == data, 10,
+                           f"the chosen version of {name} on host {host}")
+
+    def git(self, host, *arguments):
+        return must("git", "-c", "user.name=n", "-c", "user.email=a@b.c", "-c", "gc.auto=0", *arguments,
+                    cwd=self.path(host)).decode().strip()
+
+    def commit(self, host, name):
+        write(self.path(host, name), name)
+        self.git(host, "add", name)
+        self.git(host, "commit", "-qm", name)
+        self.assertEqual(self.git(host, "show", "--name-status", "--format="), f"A\t{name}")
+
+    def refresh_index(self, host, time):
+        os.utime(self.path(host, "base"), (time, time))
+        self.git(host, "status")
+
+    def test_git_status_reverts_no_commit(self):
+        self.git(DESKTOP, "init", "-q", "--template=")
+        self.commit(DESKTOP, "base")
+        for trip, (works, looks) in enumerate([(LAPTOP, DESKTOP), (LAPTOP, DESKTOP), (DESKTOP, LAPTOP)], 1):
+            with self.apart():
+                self.commit(works, f"apart{trip}")
+                chosen = self.files(works, ".git/index")
+                self.refresh_index(looks, trip)
+            self.expect(chosen, trip)
+            self.commit(looks, f"next{trip}")
+
+    def test_a_checkout_of_an_older_branch(self):
+        self.git(DESKTOP, "init", "-q", "--template=")
+        self.commit(DESKTOP, "base")
+        self.git(DESKTOP, "branch", "old")
+        self.commit(DESKTOP, "more")
+        with self.apart():
+            self.git(LAPTOP, "checkout", "-q", "old")
+            chosen = self.files(LAPTOP, ".git/index")
+            self.refresh_index(DESKTOP, 1)
+        self.expect(chosen)
+        self.commit(DESKTOP, "next")
+
+    def test_a_bare_repository(self):
+        def move(host, branch):
+            commit = self.git(host, "commit-tree", "-m", f"{host} {branch}", self.git(host, "mktree"))
+            self.git(host, "update-ref", f"refs/heads/{branch}", commit)
+        self.git(DESKTOP, "init", "-q", "--bare", "--template=", "-b", "main")
+        with self.apart():
+            for host, branch in ((DESKTOP, "main"), (LAPTOP, "main"), (LAPTOP, "topic/a"), (DESKTOP, "topic/a")):
+                move(host, branch)
+            chosen = self.files(LAPTOP, "refs/heads/main", "refs/heads/topic/a")
+        self.expect(chosen)
+        self.git(DESKTOP, "fsck")
+
+    @unittest.skipUnless(shutil.which("hg"), "needs Mercurial")
+    def test_mercurial(self):
+        def hg(host, *arguments):
+            return must("hg", "--config", "ui.username=n", *arguments, cwd=self.path(host))
+        hg(DESKTOP, "init")
+        write(self.path(DESKTOP, "base"), "base")
+        hg(DESKTOP, "commit", "-Am", "base")
+        with self.apart():
+            write(self.path(LAPTOP, "new"), "new")
+            hg(LAPTOP, "commit", "-Am", "laptop")
+            chosen = self.files(LAPTOP, ".hg/dirstate")
+            os.utime(self.path(DESKTOP, "base"), (1, 1))
+            hg(DESKTOP, "status")
+        self.expect(chosen)
+        self.assertEqual(hg(DESKTOP, "status"), b"")
+        hg(DESKTOP, "verify")
+
+    def sql(self, host, script):
+        """The program ends without closing the database."""
+        must(sys.executable, "-c", "import os, sqlite3, sys\nc = sqlite3.connect(sys.argv[1])\n"
+             "c.executescript(sys.argv[2])\nos._exit(0)", self.path(host, "a.db"), script)
+
+    def rows(self):
+        with contextlib.closing(sqlite3.connect(self.path(DESKTOP, "a.db"))) as database:
+            self.assertEqual(database.execute("pragma integrity_check").fetchall(), [("ok",)])
+            return [row[0] for row in database.execute("select * from t")]
+
+    def test_a_journal_stays_with_its_database(self):
+        self.sql(DESKTOP, "create table t(x)")
+        with self.apart():
+            self.sql(LAPTOP, "insert into t values('laptop'); pragma cache_size=1; begin;" +
+                     "insert into t values(randomblob(9000));" * 9)
+            chosen = self.files(LAPTOP, "a.db")
+            self.sql(DESKTOP, "create table u(x); insert into t values('desktop')")
+        self.expect(chosen)
+        self.assertEqual(self.rows(), ["laptop"])
+
+    def test_a_log_stays_with_its_database(self):
+        self.sql(DESKTOP, "create table t(x)")
+        with self.apart():
+            for host in (DESKTOP, LAPTOP):
+                self.sql(host, f"insert into t values({host})")
+            for host in (LAPTOP, DESKTOP):
+                self.sql(host, f"pragma journal_mode=wal; insert into t values({host})")
+            chosen = self.files(LAPTOP, "a.db", "a.db-wal")
+        self.expect(chosen)
+        self.assertEqual(self.rows(), [LAPTOP, LAPTOP])
+
+    def test_lock_and_swap_files(self):
+        with self.apart():
+            for host in (DESKTOP, LAPTOP):
+                os.mkdir(self.path(host, "d"))
+                for name in (".a.swp", ".b.swp", "index.lock", ".~lock.c.odt#", "Cargo.lock", "d/lock"):
+                    write(self.path(host, name), f"of {host}")
+        self.expect({name: b"of 2" for name in (".a.swp", ".b.swp", "index.lock", "Cargo.lock", "d/lock")})
+        for name, first, second in ((".a.swp", DESKTOP, LAPTOP), (".b.swp", LAPTOP, DESKTOP)):
+            os.unlink(self.path(first, name))
+            self.expect({name: f"of {second}".encode()}, 0)
+            os.unlink(self.path(second, name))
+        for host in (LAPTOP, DESKTOP):
+            os.unlink(self.path(host, "index.lock"))
+        for name in (".~lock.c.odt#", "Cargo.lock"):
+            os.unlink(self.path(LAPTOP, name))
+        shutil.rmtree(self.path(LAPTOP, "d"))
+        (kept,) = glob.glob("Cargo.+host1-*.lock", root_dir=self.path(LAPTOP))
+        self.lab.hold({kept: "of 1"}, self.folder, 10)
+
+
+class RoamingUnits(Units):
+    options = ("--roaming",)
+
+
+if __name__ == "__main__":
+    e2e.main()
