@@ -17,10 +17,12 @@ add_library(kinfs_daemon STATIC serve/admin.cc serve/attention.cc serve/clocks.c
             serve/local_node.cc tree/local_holders.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon
-  PUBLIC kinfs_care kinfs_cluster fmt::fmt Threads::Threads
+  PUBLIC kinfs_care kinfs_cluster kinfs_past kinfs_settle kinfs_text fmt::fmt Threads::Threads
   PRIVATE spdlog::spdlog nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::SYSTEMD)
 target_sources(kinfs_daemon PRIVATE serve/name_feed.cc)
 target_link_libraries(kinfs_daemon PRIVATE kinfs_watch)
+target_sources(kinfs_daemon PRIVATE tree/auto_merger.cc tree/conflict_care.cc tree/conflict_index.cc)
+target_sources(kinfs_daemon PRIVATE past/departures.cc past/history.cc past/service.cc past/table.cc past/thinning.cc)
 kinfs_precompile(core kinfs_care kinfs_daemon)
 
 # All programs are built into one folder, because `kinfs` looks for kinfsd and mount.kinfs beside itself.

@@ -19,11 +19,17 @@ target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
 kinfs_proto(kinfs_fs fs/format format)
 
+# The history, as a mount shows it below .kinfs/.
+add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc past/times.cc past/tree.cc past/views.cc
+            past/records.cc)
+target_link_libraries(kinfs_past PUBLIC kinfs_fs)
+
 # The mount: connects the file system to the kernel.
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/fuse_server.cc mount/raw_requests.cc
             mount/xattr_ops.cc mount/lock_ops.cc mount/notice_thread.cc)
-target_link_libraries(kinfs_fuse PUBLIC kinfs_fs PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
+target_sources(kinfs_fuse PRIVATE mount/past_ops.cc)
+target_link_libraries(kinfs_fuse PUBLIC kinfs_past PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
 add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc
                mount/mount_options.cc)
@@ -35,4 +41,4 @@ target_sources(kinfs_fs PRIVATE merge/lock_files.cc mend/unit_choice.cc mend/uni
 target_sources(mount.kinfs PRIVATE mount/replay_gate.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_watch)
 
-kinfs_precompile(core kinfs_fs kinfs_fuse mount.kinfs)
+kinfs_precompile(core kinfs_fs kinfs_past kinfs_fuse mount.kinfs)

@@ -209,11 +209,14 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
     peers.loaded(to, now);
     ttl_ms = std::max(ttl_ms, patience_ms(to));
   }
-  effects_.push_back({origin, Send{Message{config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)}}});
-  auto& message = std::get<Send>(effects_.back().what).message;
+  effects_.push_back({origin, Send{stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)})}});
+}
+
+Message Core::stamped(Message message) {
   bans.stamp(message);
   message.level = dots.level();
   message.reads = reads;
+  return message;
 }
 
 void Core::answer(std::uint64_t origin, const Asker& asker, Answer answer) {

@@ -220,6 +220,8 @@ class Core {
     send(origin, to, id, ttl_ms, std::move(body), placement.head().id());
   }
   void send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout);
+  /// Adds the bans and the format levels, which each message tells.
+  Message stamped(Message message);
   /// Answers a client, or the node that forwarded its request. Drops the answer when its deadline has passed.
   void answer(std::uint64_t origin, const Asker& asker, Answer answer);
   /// Runs `then` once everything saved so far is on disk. Forgets it when the disk has not synced by `until_ms`.

@@ -308,6 +308,15 @@ std::string Node::name_of(NodeId host) const {
   return fmt::format("{:016x}", static_cast<std::uint64_t>(host));
 }
 
+void Node::past_released(bool is_urgent) {
+  parts_->tree_refs.sweep_again(is_urgent);
+  if (is_urgent) parts_->reclaimer.hurry();
+}
+
+Message Node::message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) const {
+  return parts_->core.stamped({self(), to, id, layout(), ttl_ms, hlc(), std::move(body)});
+}
+
 bool Node::lacks_blocks() const { return parts_->core.lacks_blocks(); }
 
 bool Node::idle() const {

@@ -376,6 +376,10 @@ class Node {
   SpaceView space() const;
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
   void pin(std::optional<std::set<Bytes>> files);
+  /// The history has marked references as unused (kPastHolder). `is_urgent`: the disk needs their space now.
+  void past_released(bool is_urgent);
+  /// Returns a message of this node, for a question or an answer that the daemon sends itself.
+  Message message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) const;
   /// Whether the block is here, without reading it.
   bool has_block(const BlockKey& key) const;
   /// The share of the data here that has gone to its new owners while the members change, 0 to 1.

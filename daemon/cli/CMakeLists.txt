@@ -8,6 +8,10 @@ add_library(kinfs_cli STATIC files/conflicts.cc kv/context_token.cc setup/host_c
             setup/mounting.cc files/local.cc files/open_path.cc files/tree_move.cc)
 target_link_libraries(kinfs_cli PUBLIC kinfs_daemon kinfs_fs nlohmann_json::nlohmann_json)
 target_sources(kinfs_cli PRIVATE files/tree_watch.cc files/watch.cc)
+target_sources(kinfs_cli PRIVATE common/conflict_search.cc files/choice.cc files/diff.cc files/merge.cc
+               files/merge_editor.cc files/resolve.cc files/siblings.cc)
+target_sources(kinfs_cli PRIVATE common/ancestor.cc common/past_path.cc files/file_copy.cc files/history.cc
+               files/restore.cc)
 
 add_executable(kinfs main.cc)
 set_target_properties(kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

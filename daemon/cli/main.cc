@@ -10,9 +10,14 @@
 #include "daemon/base/usage.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/conflicts.h"
+#include "daemon/cli/files/diff.h"
+#include "daemon/cli/files/history.h"
 #include "daemon/cli/files/local.h"
+#include "daemon/cli/files/merge.h"
 #include "daemon/cli/files/not_here.h"
 #include "daemon/cli/files/pin.h"
+#include "daemon/cli/files/resolve.h"
+#include "daemon/cli/files/restore.h"
 #include "daemon/cli/files/watch.h"
 #include "daemon/cli/kv/kv.h"
 #include "daemon/cli/kv/typed.h"
@@ -43,6 +48,11 @@ struct Words {
   LocalOptions local;
   RingOptions ring;
   WalkOptions walk;
+  DiffOptions diff;
+  HistoryOptions history;
+  RestoreOptions restore;
+  MergeOptions merge;
+  ResolveOptions resolve;
   MountOptions mount;
   UmountOptions umount;
   InitOptions init;
@@ -76,6 +86,8 @@ void take_id_options(const std::string& prefix, const std::vector<std::string>& 
     if (const auto taken = ids.take_option(option); !taken) throw CLI::ValidationError(printable(taken.error().text));
   }
 }
+
+std::string is_word(const std::string& word) { return word.empty() ? "it is empty" : ""; }
 
 void add_id_options(CLI::App* command, SetUpOptions& to) {
   const auto add = [&](const char* flag, const char* prefix, const char* words) {
@@ -238,13 +250,77 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   r->add_flag("--json", w.ring.json, "one object");
   r->callback([&] { run = [&] { return ring(w.ring); }; });
   auto* brings = app.add_subcommand("sync", "wait until the others have all of this host's changes, and it has theirs");
+  brings->add_option("PATH", w.sync.path, "a file or folder in a mount, if there are several");
   brings->callback([&] { run = [&] { return sync(w.sync); }; });
   auto* scrubs = app.add_subcommand("scrub", "read all rows and blocks here now; exit 1 when one was damaged");
   scrubs->callback([&] { run = [&] { return scrub(w.scrub); }; });
+}
+
+void add_conflicts(CLI::App& app, Words& w, Run& run) {
+  // An empty word, as from an unset variable, must not choose another version.
   auto* c = app.add_subcommand("conflicts", "names with more than one version; exit 1 when there are any");
   c->add_option("PATH", w.walk.path, "a file or folder in a mount; without it, all of volume home");
-  c->add_flag("--json", w.walk.json, "one object a line: path, plain, siblings[{name, host, time, type, size}]");
+  c->add_flag("--json", w.walk.json,
+              "one object a line: path, full_path, plain, kind, siblings[{name, host, time, type, size}]");
   c->callback([&] { run = [&] { return conflicts(w.walk); }; });
+  auto* d = app.add_subcommand("diff", "show how the versions of a conflict differ; exit 1 when there is one");
+  d->add_option("PATH", w.diff.path, "a file or folder in a mount")->required()->check(is_word);
+  d->add_flag("--base", w.diff.base, "show what each version has changed since the common ancestor");
+  d->callback([&] { run = [&] { return diff(w.diff); }; });
+  auto* m = app.add_subcommand("merge", "make one text of the versions of a conflict; exit 1 when it stays");
+  m->add_option("PATH", w.merge.paths, "files or folders in a mount")->required()->check(is_word);
+  m->add_option("--tool", w.merge.tool, "for overlaps, instead of $EDITOR: meld, kdiff3, vimdiff, code, or a command")
+      ->check(is_word);
+  m->add_flag("--no-edit", w.merge.no_edit, "leave files with overlaps as they are")->excludes("--tool");
+  m->add_flag("--auto", w.merge.automatic, "from now on, merge below this folder whenever nothing overlaps")
+      ->excludes("--tool", "--no-edit");
+  m->add_flag("--undo", w.merge.undo, "end that")->needs("--auto");
+  m->callback([&] { run = [&] { return merge_files(w.merge); }; });
+  auto* r = app.add_subcommand("resolve", "keep one version of a conflict; the others go to the history");
+  r->add_option("PATH", w.resolve.paths, "files or folders in a mount")->check(is_word);
+  r->add_flag("--newest")->description("keep the version that was saved last");
+  r->add_option("--host", w.resolve.host, "keep the version of this host")->check(is_word)->excludes("--newest");
+  r->add_option("--keep", w.resolve.keep, "keep the version with this name or path")
+      ->check(is_word)
+      ->excludes("--newest", "--host");
+  r->add_flag("-r,--recursive", w.resolve.recursive, "all conflicts below a folder");
+  r->add_flag("-n,--dry-run", w.resolve.dry_run, "print what would happen, and change nothing");
+  r->callback([&w, &run, r] {
+    if (r->count("--newest") + r->count("--host") + r->count("--keep") == 0) {
+      throw CLI::ValidationError("say which version stays: --newest, --host HOST or --keep NAME");
+    }
+    if (w.resolve.paths.empty() && w.resolve.keep.empty()) throw CLI::ValidationError("PATH is required");
+    run = [&] { return resolve(w.resolve); };
+  });
+}
+
+void add_history(CLI::App& app, Words& w, Run& run) {
+  auto* h = app.add_subcommand("history", "show the size of this host's history, or set its limits");
+  h->add_option("PATH", w.history.path, "any path in a mount; needed only if there are several");
+  h->add_option("--days", w.history.limits.days,
+                "keep versions for so many days; 0 turns the history off and empties it")
+      ->check(CLI::Range(std::int64_t{0}, kinfs::fs::kMostHistoryDays));
+  h->add_option("--room-mib", w.history.limits.room_mib, "use at most so many MiB of the disk")
+      ->check(CLI::Range(std::int64_t{0}, kinfs::fs::kMostHistoryMib));
+  h->add_flag("--json", w.history.json, "one object: days, room_bytes, limit_bytes, bytes, versions, oldest");
+  h->callback([&] { run = [&] { return history(w.history, w.socket); }; });
+  auto* l = app.add_subcommand("log", "list the versions of a file, the newest first");
+  l->add_option("PATH", w.history.path, "a file or folder in a mount; it may have been removed")
+      ->required()
+      ->check(is_word);
+  l->add_flag("--json", w.history.json, "one object a line: path, name, time, host, size, state, until, copy");
+  l->callback([&] { run = [&] { return log_versions(w.history); }; });
+  auto* r = app.add_subcommand("restore", "bring back a removed file or folder, or an earlier state");
+  r->add_option("PATH", w.restore.path, "a file or folder in a mount")->required()->check(is_word);
+  r->add_option("--at", w.restore.at, "the state at this time: '2 hours ago', 'yesterday 18:00', or ISO 8601")
+      ->check(is_word);
+  r->add_option("--to", w.restore.to, "put it at this path instead")->check(is_word);
+  r->callback([&] { run = [&] { return restore(w.restore); }; });
+  auto* f = app.add_subcommand("forget", "remove the earlier versions of a file from the history of all hosts");
+  f->add_option("PATH", w.history.path, "a file or folder in a mount; it may have been removed")
+      ->required()
+      ->check(is_word);
+  f->callback([&] { run = [&] { return forget(w.history); }; });
 }
 
 void add_pins(CLI::App& app, Words& w, Run& run) {
@@ -346,6 +422,8 @@ int main_of(int argc, char** argv) {
   add_volumes(app, words, run);
   add_typed(app, words, run);
   add_views(app, words, run);
+  add_conflicts(app, words, run);
+  add_history(app, words, run);
   add_pins(app, words, run);
   add_local(app, words, run);
   add_mounts(app, words, run);

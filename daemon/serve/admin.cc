@@ -16,6 +16,7 @@
 #include "daemon/serve/runner.h"
 #include "daemon/serve/space.h"
 #include "daemon/tree/held_blocks.h"
+#include "fs/settle/finder.h"
 #include "storage/disk/damage.h"
 
 namespace kinfs::daemon {
@@ -240,6 +241,15 @@ Json tasks_of(const cluster::Node& node, NameOf name_of) {
   return out;
 }
 
+/// Takes the names of files out of a status.
+std::string without_paths(const std::string& status) {
+  auto all = Json::parse(status);
+  auto& copy = all["own_copy"];
+  for (auto& pin : copy["pins"]) pin["path"] = "(hidden)";
+  if (copy["obstacle"].is_string()) copy["obstacle"] = "`kinfs status` tells root why";
+  return text_of(all);
+}
+
 }  // namespace
 
 Result<IdentityPool::Lent> IdentityPool::lend(ByteView row, std::int64_t mono_ms) {
@@ -297,6 +307,7 @@ cluster::Answer Admin::answer(const cluster::AdminRequest& request) {
   const auto run = [&]() -> Result<std::string> {
     const auto& c = request.command;
     if (c == "status") return status();
+    if (c == fs::kPublicStatusCommand) return status().map(without_paths);
     if (c == "ring") return ring(request.arguments);
     if (c == "counters") return counters();
     if (c == "scrub") return scrub();
@@ -359,7 +370,7 @@ Result<std::string> Admin::status() const {
       {"hints", hints},
       {"only_here", node_.only_here()},
       {"own_copy", own_copy_of(node_, pins_, pin_keeper_.progress())},
-      {"conflicts", nullptr},  // not counted by the store: `kinfs conflicts` walks
+      {"conflicts", nullptr},  // the command fills in how many its user may see
       {"tasks", tasks_of(node_, [this](NodeId id) { return name_of(id); })},
       {"disk", disk_of(config_, usage, full)},
       {"space", space_of(node_)},

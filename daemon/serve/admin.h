@@ -4,6 +4,7 @@
 // Commands and their arguments (AdminRequest); every answer is one JSON object:
 //   status                    {safe, hosts[{name,address,state,last_seen,full}], under_replicated, hints, conflicts,
 //                             tasks[], disk{...}, node{...}, quorum{n,r,w}, cut[], degraded_puts, overload{...}, ...}
+//   public-status             the same without names of files; mounts pass it on to any user
 //   ring                      {partitions, layout{number,hash}, hosts[{name,first,owned}]}
 //   ring VOLUME HEX           the same with key{volume,partition,owners[]}; VOLUME is a number, HEX the partition key
 //   counters                  {node{...}, transport{...}, clients_of_others{...}, daemon{...}}

@@ -27,6 +27,7 @@
 #include "cluster/net/zmq_transport.h"
 #include "daemon/join/key_file.h"
 #include "daemon/join/reception.h"
+#include "daemon/past/service.h"
 #include "daemon/serve/admin.h"
 #include "daemon/serve/fresh_answers.h"
 #include "daemon/serve/host_log.h"
@@ -38,6 +39,8 @@
 #include "daemon/serve/rebuild.h"
 #include "daemon/serve/run_file.h"
 #include "daemon/serve/runner.h"
+#include "daemon/tree/ancestors.h"
+#include "daemon/tree/conflict_care.h"
 #include "daemon/tree/local_holders.h"
 #include "daemon/tree/pin_keeper.h"
 #include "daemon/tree/pins.h"
@@ -139,6 +142,7 @@ struct Daemon::Impl {
   NodeId self{};
   EventLoop loop;
   std::unique_ptr<Store> store;
+  std::optional<History> history;
   std::optional<RunFile> run_file;
   std::unique_ptr<cluster::ZmqTransport> transport;
   std::unique_ptr<cluster::Node> node;
@@ -146,6 +150,8 @@ struct Daemon::Impl {
   fs::SystemEnv env;
   std::unique_ptr<OwnRequests> own_requests;
   std::unique_ptr<TreeCare> tree_care;
+  std::optional<PastService> past;
+  std::unique_ptr<ConflictCare> conflict_care;
   std::unique_ptr<LocalHolders> local_holders;
   std::unique_ptr<LocalNode> local;                             // null until it is needed
   std::optional<std::pair<Error, std::int64_t>> local_failure;  // why it could not be opened, and when
@@ -217,12 +223,13 @@ Result<void> Daemon::Impl::open_all() {
   announce(*members, *keys);
   self = cluster::node_id_of(keys->public_key);
   if (auto opened = open_store(); !opened) return opened;
+  history.emplace(*store);
   auto pinned = Pins::open(config.data_dir);
   if (!pinned) return pass(std::move(pinned));
   pins = std::move(*pinned);
   auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys}, *members, [this](cluster::Message m) {
     host_log->heard(m.from, EventLoop::mono_ms());
-    runner->receive(std::move(m));
+    if (!past->receive(m)) runner->receive(std::move(m));
   });
   if (!dialled) return pass(std::move(dialled));
   transport = std::move(*dialled);
@@ -391,12 +398,14 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
               },
               [this](const Batch& batch) {
                 if (tree_care) tree_care->saved(batch);
+                if (conflict_care) conflict_care->saved(batch);
                 if (local_holders) local_holders->saved(batch);
                 if (pin_keeper) pin_keeper->saved(batch);
                 if (name_feed) name_feed->saved();
               },
-              [this](const Batch& batch) {
+              [this](Batch& batch) {
                 if (name_feed) name_feed->saving(batch);
+                return history->apply(batch, env.wall_ns());
               }});
 }
 
@@ -416,6 +425,9 @@ void Daemon::Impl::start_care() {
   const ClientId client{read_be64(bytes_view(md5(w.out())))};
   tree_care = std::make_unique<TreeCare>(*own_requests, env, client, config.name);
   tree_care->started();
+  past.emplace(*history, *node, *tree_care, env, [this](const cluster::Message& m) { transport->send(m); });
+  conflict_care = std::make_unique<ConflictCare>(*own_requests, *tree_care, env,
+                                                 ancestors_from_history(*own_requests, *tree_care, env));
   pin_keeper = std::make_unique<PinKeeper>(*own_requests, *pins, [this](auto files) { node->pin(std::move(files)); });
   pin_keeper->pins_changed();
 }
@@ -505,6 +517,11 @@ void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t i
 void Daemon::Impl::on_fresh_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
                                     std::uint32_t ttl_ms) {
   const auto* command = std::get_if<cluster::AdminRequest>(&request);
+  if (command != nullptr && command->command == fs::kConflictsCommand && way == Way::kUnixSocket) {
+    return server->reply(connection, id, conflict_care->answer(*command));
+  }
+  if (PastService::is_question(request) && way == Way::kUnixSocket)
+    return ask({way, connection, id, 0}, std::move(request), ttl_ms);
   const bool waits = command != nullptr ? command->command != cluster::kIntroductionCommand
                                         : std::holds_alternative<cluster::ChangeMemberRequest>(request);
   if (!waits || way != Way::kUnixSocket) return on_request(way, connection, id, std::move(request), ttl_ms);
@@ -518,12 +535,16 @@ std::int64_t Daemon::Impl::quiet_ms() const {
   if (stopping_since || !fresh_answers.idle() || !pin_keeper->idle()) return 0;
   if (local_holders->is_busy() || (local && local->is_busy())) return 0;
   const auto for_node_ms = node->next_tick_ms() - cluster::awake_ms();
-  return tree_care->idle() && name_feed->idle() ? for_node_ms : std::min(for_node_ms, kCareMs);
+  const bool is_idle = tree_care->idle() && name_feed->idle() && conflict_care->idle() && past->idle();
+  return is_idle ? for_node_ms : std::min(for_node_ms, kCareMs);
 }
 
 void Daemon::Impl::ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms) {
   // The daemon stops, so hang up. The client then asks the next daemon, or another host's.
   if (stopping_since) return hang_up(asker);
+  if (PastService::is_question(request) && asker.way != Way::kGuest) {
+    return past->ask(request, [this, asker](cluster::Answer answer) { reply(asker, std::move(answer)); });
+  }
   const auto client = ++last_client;
   waiting[client] = asker;
   runner->request(client, std::move(request), ttl_ms);
@@ -677,6 +698,8 @@ Result<void> Daemon::run() {
   d.loop.every(kSweepMs, [&d] { d.sweep(); });
   d.loop.every(kCareMs, [&d] {
     if (!d.stopping_since) d.tree_care->tick();
+    if (!d.stopping_since) d.conflict_care->tick();
+    if (!d.stopping_since) d.past->tick();
     if (!d.stopping_since) d.local_holders->tick();
   });
   d.loop.every(kLookAtPeersMs, [&d] { d.look_at_peers(); });

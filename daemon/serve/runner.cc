@@ -77,8 +77,7 @@ std::vector<SaveFailure> carry_out(std::vector<cluster::Effect> effects, Store& 
             "the disk, or kinfs has a mistake",
             corrected.front().first.partition);
       }
-      if (outputs.saving) outputs.saving(save->batch);
-      saved = store.apply(save->batch);
+      saved = outputs.apply ? outputs.apply(save->batch) : store.apply(save->batch);
       if (saved && outputs.saved) outputs.saved(save->batch);
     } else if (auto* block = std::get_if<cluster::SaveBlock>(&effect.what)) {
       saved = store.put_block(block->key, block->bytes, block->put_at);

@@ -38,8 +38,8 @@ struct Outputs {
   std::function<void(const Error&)> fatal;
   /// The store has taken the batch. Must not call the node, which is in the middle of its effects.
   std::function<void(const Batch&)> saved = {};
-  /// The store is about to take the batch, and still has the rows before it.
-  std::function<void(const Batch&)> saving = {};
+  /// Applies a batch in place of the store, and may add to it. Must not call the node either.
+  std::function<Result<void>(Batch&)> apply = {};
 };
 
 /// Saves that failed since start. Those for want of room end by themselves when there is room again.

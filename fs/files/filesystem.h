@@ -134,6 +134,9 @@ class Filesystem {
   LocalFolders& local_folders() { return local_folders_; }
 
   // --- the whole ---
+  /// These two are for the requests of commands (fs/settle/service.h).
+  Shared& shared() { return shared_; }
+  const OpenFiles& open_files() const { return files_; }
   Task<Result<StoreUsage>> statfs();
   /// Publishes old changes and drops stale state. Call it several times a second.
   void tick();

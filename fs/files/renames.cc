@@ -57,7 +57,7 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
   std::optional<Shown> meant;
   for (int tries = 1;; ++tries) {
     ends.is_last_try = tries >= kMostTries;
-    auto source = co_await lookup_.locate_told(ends.from_directory, name);
+    auto source = co_await lookup_.locate_told(ends.from_directory, name, ends.linking.has_value());
     if (!source) co_return pass(std::move(source));
     const bool is_it = !meant || (source->shown != nullptr && is_same_thing(*source->shown, *meant));
     if (!source->exists() || !is_it) co_return fail(Errc::kNotFound, name + " is not there");
@@ -82,7 +82,7 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
       auto done = co_await publisher_.put_pending(target->file, false);
       if (!done) co_return pass(std::move(done));
     }
-    auto again = co_await lookup_.locate_told(ends.from_directory, name);
+    auto again = co_await lookup_.locate_told(ends.from_directory, name, ends.linking.has_value());
     if (!again) co_return pass(std::move(again));
     ends.from = std::move(*again);
     auto to_again = co_await lookup_.locate_told(ends.to_directory, new_name, /*is_target=*/true);
@@ -416,6 +416,9 @@ void Renames::moved(const Ends& ends, const RowPtr& state, const Version& versio
   const bool is_directory = entry.type == FileType::kDirectory;
   const auto node = numbers_.node_for(ends.from.at, *ends.from.row, *ends.from.shown);
   const auto replaced = ends.to.shown != nullptr ? numbers_.node_for(ends.to.at, *ends.to.row, *ends.to.shown) : node;
+  // The kernel has moved another host's lock file, and this mount its own (fs/merge/lock_files.h).
+  if (!ends.from.shown->plain && ends.name == ends.from.at.name)
+    shared_.stale_names.push_back({shared_.inodes.node_of(ends.to_directory), ends.new_name});
   // Both files may have been opened or closed since the lookup.
   const auto now_open = [this](const FilePtr& then, std::uint64_t number, const RowId& at) {
     return then && then->attached() ? then : files_.find_at(number, at);

@@ -89,6 +89,17 @@ std::optional<Hlc> chosen_at(const Row& row, const Shown& shown) {
   return out;
 }
 
+/// A program that keeps writing to a sibling must not get a marker for each save.
+bool is_branch_marked(const Row& row, const Shown& shown) {
+  return std::ranges::any_of(row.versions, [&](const Version& version) {
+    const auto is_its = [&](const auto& kept) {
+      return kept.first == shown.version.event || kept.second.event == shown.branch.event;
+    };
+    return only_keeps_names(version) &&
+           std::ranges::any_of(decode_marker(version.value).value_or(Marker{}).kept, is_its);
+  });
+}
+
 bool has_lost_for_good(const RowState& state, const Shown& sibling, const Anchor& anchor) {
   if (const auto chosen = chosen_at(state.row, sibling); chosen && *chosen < anchor.clock) return true;
   const auto& of_plain = state.view.plain()->entry.branch;
@@ -139,7 +150,7 @@ std::optional<Marker> marker_for_choice(const RowState& state, const Anchor& anc
     const auto view = view_of(after, plain->name);
     if (view.plain() != nullptr && view.plain()->version.event == wanted->version.event) return marker;
   }
-  const auto is_recorded = [&](const Shown& one) { return one.plain || chosen_at(state.row, one); };
+  const auto is_recorded = [&](const Shown& one) { return one.plain || is_branch_marked(state.row, one); };
   if (std::ranges::all_of(state.view.names, is_recorded)) return std::nullopt;
   return marker_of_names(state.view, {});
 }

@@ -136,7 +136,11 @@ std::optional<RowChange> UnitMender::change_for(const RowId& at, const RowPtr& r
   const auto marker = anchor ? marker_for_choice(*row, *anchor) : std::nullopt;
   if (!marker) return std::nullopt;
   const Step step{.later_than = std::max(anchor->clock, row->row.latest())};
-  return rows_.row_put(row, at.name, {}, rows_.version(row, {}, nullptr, encode(*marker), true, step));
+  auto version = rows_.version(row, {}, nullptr, encode(*marker), true, step);
+  // Two hosts that have different rows of a unit may disagree. They must not swap the name without end.
+  const auto is_own = [&](const Version& one) { return only_keeps_names(one) && one.host == version.host; };
+  if (std::ranges::count_if(row->row.versions, is_own) >= 2 * std::ssize(row->view.names)) return std::nullopt;
+  return rows_.row_put(row, at.name, {}, std::move(version));
 }
 
 /// Returns false if the row is to be looked at again.

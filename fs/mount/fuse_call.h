@@ -176,5 +176,8 @@ inline Caller caller_of(fuse_req_t req) {
 /// Returns the callbacks for all requests but INIT.
 fuse_lowlevel_ops operations();
 void add_xattr_operations(fuse_lowlevel_ops* ops);
+fuse_entry_param kernel_entry(const Found& found, const IdMap& ids);
+/// Replies to a readdir with as many of `names` as fit into `size` bytes.
+void reply_listing(Server& server, fuse_req_t req, const std::vector<Listed>& names, std::size_t size, bool plus);
 
 }  // namespace kinfs::fs

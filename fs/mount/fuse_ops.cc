@@ -15,6 +15,7 @@
 #include "fs/format/file_time.h"
 #include "fs/local/control.h"
 #include "fs/mount/fuse_call.h"
+#include "fs/mount/settle_ops.h"
 
 namespace kinfs::fs {
 
@@ -363,6 +364,7 @@ void op_readdirplus(fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, 
 }
 
 void op_releasedir(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
+  end_settle_call(req, fi->fh);
   auto& server = server_of(req);
   {
     const std::lock_guard lock(server.strand);
@@ -394,15 +396,17 @@ void op_statfs(fuse_req_t req, fuse_ino_t) {
                     });
 }
 
-void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info*, unsigned, const void* in,
-              std::size_t size, std::size_t) {
+void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info* fi, unsigned flags,
+              const void* in, std::size_t size, std::size_t) {
+  const ByteView bytes(static_cast<const char*>(in), size);
+  if ((flags & FUSE_IOCTL_DIR) != 0 && serve_settle_call(req, node, command, fi->fh, bytes)) return;
   if (!is_local_control(command, size)) return (void)fuse_reply_err(req, ENOTTY);
   const auto& options = server_of(req).options;
   const bool is_read_only = std::ranges::count(options.kernel_options, "ro") != 0;
   const auto acts_for = [&options, caller = fuse_req_ctx(req)->uid](std::uint32_t owner) {
     return caller == 0 || caller == options.ids.users().shown(owner);
   };
-  const Bytes request(static_cast<const char*>(in), size);
+  const Bytes request(bytes);
   run(
       req, kIoctl, About::kNodeChange,
       [&](Filesystem& fs) { return answer_local_control(fs.local_folders(), node, request, is_read_only, acts_for); },
@@ -450,6 +454,12 @@ fuse_lowlevel_ops operations() {
   add_xattr_operations(&ops);
   ops.ioctl = op_ioctl;
   return ops;
+}
+
+fuse_entry_param kernel_entry(const Found& found, const IdMap& ids) { return entry_of(found, ids); }
+
+void reply_listing(Server& server, fuse_req_t req, const std::vector<Listed>& names, std::size_t size, bool plus) {
+  reply_names(server, req, names, size, plus);
 }
 
 int errno_of(Errc code, About about) {

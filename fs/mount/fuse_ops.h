@@ -25,16 +25,21 @@
 
 namespace kinfs::fs {
 
+class SettleService;
+class PastTree;
+
 struct FuseOptions {
   std::string source = "kinfs";  // the volume, as /proc/mounts shows it
   std::string directory;
   std::string device;                       // of the mount to continue, as device() returned it
   std::vector<std::string> kernel_options;  // ro, nosuid, … as mount(8) has them
   IdMap ids;
+  PastTree* past = nullptr;  // shown as .kinfs
   bool allow_other = false;
   bool debug = false;
   /// Sees each request first, and returns whether it has answered it on the descriptor; see ReplayGate. May be empty.
   std::function<bool(std::span<char>, int)> gate;
+  SettleService* settle = nullptr;
 };
 
 class FuseServer {

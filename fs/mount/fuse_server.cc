@@ -10,6 +10,7 @@
 #include "fs/mount/connection.h"
 #include "fs/mount/fuse_call.h"
 #include "fs/mount/mount_table.h"
+#include "fs/mount/past_ops.h"
 #include "fs/mount/raw_requests.h"
 #include "fs/mount/system_env.h"
 
@@ -35,6 +36,7 @@ Result<fuse_session*> new_session(Server& server) {
   if (server.options.debug) fuse_opt_add_arg(&args, "-d");
   auto ops = operations();
   ops.init = op_init;
+  if (server.options.past != nullptr) add_past_operations(&ops);
   auto* session = fuse_session_new(&args, &ops, sizeof ops, &server);
   fuse_opt_free_args(&args);
   if (session == nullptr) return fail(Errc::kInvalid, "the mount options are not understood: " + list);

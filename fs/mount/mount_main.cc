@@ -48,6 +48,8 @@
 #include "fs/mount/mount_table.h"
 #include "fs/mount/replay_gate.h"
 #include "fs/mount/system_env.h"
+#include "fs/past/tree.h"
+#include "fs/settle/service.h"
 #include "fs/watch/relay.h"
 #include "storage/base/heap.h"
 #include "storage/base/lost_note.h"
@@ -170,6 +172,8 @@ struct Mount {
   SystemEnv env;
   std::unique_ptr<DirectoryLog> directories;
   std::unique_ptr<Filesystem> filesystem;
+  std::optional<SettleService> settle;
+  std::optional<PastTree> past;
   std::unique_ptr<FuseServer> server;
   const Replayer* replayer = nullptr;
   std::optional<Stage> stage;
@@ -208,6 +212,7 @@ void run_timer(Mount& mount, const sigset_t& signals) {
     {
       const std::lock_guard lock(mount.strand);
       mount.filesystem->tick();
+      mount.past->reader().tick();
       stale = mount.filesystem->take_stale();
       given_up = mount.filesystem->take_given_up();
     }
@@ -263,6 +268,12 @@ bool publish_everything(Mount& mount) {
   return false;
 }
 
+/// Does not wait for a daemon that is known to be away.
+Task<Result<std::string>> ask_own_daemon(Mount* mount, std::string command, std::vector<std::string> arguments) {
+  if (mount->client->is_elsewhere()) co_return fail(Errc::kUnavailable, "kinfsd does not answer; is it running?");
+  co_return co_await mount->client->admin(std::move(command), std::move(arguments));
+}
+
 /// Mounts the directory, or continues the mount of a process that has died.
 Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount& mount, const Shift& shift) {
   FuseOptions fuse;
@@ -272,8 +283,11 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   fuse.kernel_options = options.kernel;
   fuse.allow_other = ::geteuid() == 0;
   fuse.ids = options.ids;
+  fuse.past = &*mount.past;
   fuse.debug = options.debug;
   fuse.gate = ReplayGate{*mount.replayer, mount.stage.emplace(*mount.filesystem), mount.strand, options.ids};
+  fuse.settle = &mount.settle.emplace(mount.filesystem->shared(), mount.filesystem->open_files(),
+                                      std::bind_front(ask_own_daemon, &mount));
   mount.directories = std::make_unique<DirectoryLog>(shift.directories);
   std::map<std::uint64_t, Bytes> locks;
   const bool continues = shift.connection >= 0;
@@ -312,7 +326,12 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   mount.client = std::move(*client);
   mount.routes.emplace(*mount.client, [inner = mount.client.get()] { return inner->is_elsewhere(); });
   mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
-  mount.filesystem->own_top(options.ids.users().stored(::geteuid()), options.ids.groups().stored(::getegid()));
+  const auto uid = options.ids.users().stored(::geteuid()), gid = options.ids.groups().stored(::getegid());
+  mount.filesystem->own_top(uid, gid);
+  const auto ask_past = [daemon = mount.client.get()](Bytes question) {
+    return daemon->admin(kPastCommand, {std::move(question)});
+  };
+  mount.past.emplace(*mount.client, mount.env, ask_past, uid, gid, mount.env.mono_us());
   const auto has = [&](const char* option) {
     return std::find(options.kernel.begin(), options.kernel.end(), option) != options.kernel.end();
   };

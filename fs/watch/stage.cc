@@ -81,6 +81,10 @@ Task<Stage::Rows> Stage::fetch(Filesystem* filesystem, NameChange change) {
     (void)co_await shared.rows.directory(change.at.directory, Freshness::kNow);
     co_return out;
   }
+  if (change.leads_to && change.kind == NameChange::Kind::kRemoved) {
+    const auto inside = co_await shared.rows.look_inside(*change.leads_to);
+    out.is_empty = inside && !inside->has_names && filesystem->files_.created_in(*change.leads_to).empty();
+  }
   if (change.to) {
     const auto target = co_await shared.rows.row(*change.to, Freshness::kNow);
     out.to = target.value_or(nullptr);
@@ -164,7 +168,9 @@ std::vector<Scene> Stage::plan(const NameChange& change, const Rows& rows, const
   // The kernel makes no names in a directory that it has removed, so one that has only moved must be spared.
   const bool is_real = change.leads_to && !change.to && rows.at && rows.at->view.names.empty() &&
                        watched.has(inodes_.node_of(*change.leads_to));
-  return {here->scene(ReplayOrder::Call::kRemove, change.leads_to.has_value(), node_that_goes(*here, change, is_real))};
+  // So must one with late files, which a mender is about to bring back.
+  return {here->scene(ReplayOrder::Call::kRemove, change.leads_to.has_value(),
+                      node_that_goes(*here, change, is_real && rows.is_empty))};
 }
 
 void Stage::show(Scene scene) {

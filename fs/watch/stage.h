@@ -45,6 +45,7 @@ class Stage {
   /// The present rows of a change; null for one that cannot be had.
   struct Rows {
     RowPtr at, to;
+    bool is_empty = false;  // the directory that was removed
   };
   /// Fetches these, so that a watcher finds the new state when it looks.
   static Task<Rows> fetch(Filesystem* filesystem, NameChange change);

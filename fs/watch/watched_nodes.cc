@@ -14,6 +14,7 @@
 #include <fstream>
 #include <optional>
 
+#include <set>
 #include "fs/mount/mount_table.h"
 
 namespace kinfs::fs {
@@ -43,6 +44,17 @@ std::optional<std::uint64_t> hex_after(std::string_view line, std::string_view l
   std::uint64_t value = 0;
   std::from_chars(line.data() + at + label.size(), line.data() + line.size(), value, 16);
   return value;
+}
+
+/// Whether the process has a mount within kinfs whose path has the part `/name`. A container has other paths above it.
+bool has_mount_through(const std::string& pid, const std::string& part) {
+  const auto all = mount_table(pid);
+  return std::ranges::any_of(all, [&](const Mounted& outer) {
+    return outer.type == kMountType && std::ranges::any_of(all, [&](const Mounted& inner) {
+             return inner.directory.starts_with(outer.directory + '/') &&
+                    (inner.directory + '/').find(part + '/', outer.directory.size()) != std::string::npos;
+           });
+  });
 }
 
 }  // namespace
@@ -83,7 +95,12 @@ bool is_occupied(const std::string& path, bool is_directory) {
   const auto is_within = [&](const std::string& other) { return other == path || other.starts_with(path + '/'); };
   bool out = std::ranges::any_of(mount_table(), is_within, &Mounted::directory);
   if (out || !is_directory) return out;
-  for_each_number("/proc", [&](int proc, const std::string& pid) { out |= is_within(link_at(proc, pid + "/cwd")); });
+  std::set<std::string> namespaces{link_at(AT_FDCWD, "/proc/self/ns/mnt"), ""};
+  for_each_number("/proc", [&](int proc, const std::string& pid) {
+    out |= is_within(link_at(proc, pid + "/cwd"));
+    if (namespaces.insert(link_at(proc, pid + "/ns/mnt")).second)
+      out |= has_mount_through(pid, path.substr(path.rfind('/')));
+  });
   return out;
 }
 

@@ -15,7 +15,7 @@
 
 namespace kinfs {
 
-/// Column families. RocksDB insists on a default one, which is not used.
+/// Column families. The default one holds the past: earlier releases open it too, and leave it alone.
 enum Family : std::size_t { kRows, kStats, kHints, kBlocks, kMeta, kRefs, kSums, kFamilies };
 
 /// The name of a family in the database.

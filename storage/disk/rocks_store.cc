@@ -76,6 +76,7 @@ class Rocks : public Store {
   ItemSum sum(ItemKind kind, std::uint16_t partition) const override { return items_->sum(kind, partition); }
   LeafSums leaf_sums(ItemKind kind, std::uint16_t p) const override { return items_->leaf_sums(kind, p); }
   Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const override;
+  Result<PastEntries> past(ByteView prefix, ByteView from, ScanLimit limit) const override;
   StoreUsage usage() const override;
   void forget_cached() const override { empty_cache(*db_); }
   Result<void> apply(const Batch& batch) override;
@@ -105,7 +106,7 @@ class Rocks : public Store {
   DataDirectory directory_;
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kFamilies> families_{};
-  rocksdb::ColumnFamilyHandle* unused_ = nullptr;
+  rocksdb::ColumnFamilyHandle* past_ = nullptr;
   std::unique_ptr<BlockFiles> blocks_;
   std::unique_ptr<LogUpToLostBlock> log_filter_;
   std::unique_ptr<RocksItems> items_;
@@ -131,7 +132,7 @@ DataDirectory Rocks::close() {
   for (auto* family : families_) {
     if (family != nullptr) db_->DestroyColumnFamilyHandle(family);
   }
-  if (unused_ != nullptr) db_->DestroyColumnFamilyHandle(unused_);
+  if (past_ != nullptr) db_->DestroyColumnFamilyHandle(past_);
   db_.reset();
   return std::move(directory_);
 }
@@ -174,7 +175,7 @@ Result<void> Rocks::start() {
   }
   db_ = std::move(opened.db);
   std::copy_n(opened.families.begin(), static_cast<std::size_t>(kFamilies), families_.begin());
-  unused_ = opened.families.back();
+  past_ = opened.families.back();
   items_ =
       std::make_unique<RocksItems>(*db_, RocksItems::Families{families_[kRows], families_[kBlocks], families_[kSums]});
   if (const auto started = items_->start(); !started.ok()) write_failed(started);
@@ -307,6 +308,24 @@ Result<TreeRefPage> Rocks::tree_refs(ByteView prefix, ByteView after, std::size_
   return read_refs(*db_, {families_[kRefs], families_[kMeta]}, path(), prefix, after, limit);
 }
 
+Result<PastEntries> Rocks::past(ByteView prefix, ByteView from, ScanLimit limit) const {
+  Bytes end(prefix.substr(0, prefix.find_last_not_of('\xff') + 1));
+  if (!end.empty()) ++end.back();
+  const Slice upper = slice(end);
+  auto options = iteration();
+  if (!end.empty()) options.iterate_upper_bound = &upper;  // or a seek would pass over all erased keys that follow
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, past_));
+  PastEntries out;
+  std::size_t bytes = 0;
+  for (it->Seek(slice(std::max(prefix, from))); it->Valid(); it->Next()) {
+    out.emplace_back(view(it->key()), view(it->value()));
+    bytes += it->value().size();
+    if (out.size() >= limit.rows || bytes >= limit.bytes) break;
+  }
+  if (!it->status().ok()) return rocks_fail(it->status(), path());
+  return out;
+}
+
 StoreUsage Rocks::usage() const {
   StoreUsage usage;
   struct statvfs fs {};
@@ -422,6 +441,8 @@ Result<void> Rocks::apply(const Batch& batch) {
   RocksHints::Changes changes;
   if (auto ok = hints_->gather_hints(out, batch, changes); !ok) return ok;
   write_refs(batch, {families_[kRefs], families_[kMeta]}, out);
+  for (const auto& [key, value] : batch.put_past) out.Put(past_, key, value);
+  for (const auto& key : batch.drop_past) out.Delete(past_, key);
   if (batch.meta) {
     out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
     out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
@@ -542,7 +563,7 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
 
 Result<Salvaged> Rocks::salvage(const std::function<void()>& goes_on) const {
   std::vector<rocksdb::ColumnFamilyHandle*> all(families_.begin(), families_.end());
-  all.push_back(unused_);
+  all.push_back(past_);
   const std::string made = path() + "/db.new";
   std::error_code ignored;
   std::filesystem::remove_all(made, ignored);

@@ -76,6 +76,9 @@ class Store : public Reader {
   /// yet, and nothing was tried: call again later. After any other error do not call again: the kernel may have
   /// dropped the data that it could not write, and would report success.
   virtual Result<void> sync() = 0;
+  /// Returns the entries of the past whose keys begin with `prefix`, from the key `from` on, ascending. A store that
+  /// has no such table ignores Batch::put_past.
+  virtual Result<PastEntries> past(ByteView /*prefix*/, ByteView /*from*/, ScanLimit /*limit*/) const { return {}; }
   /// Returns a number that grows with each write; 0: not counted. If it is lower than before, the store is an older
   /// copy, or has lost its last writes.
   virtual std::uint64_t written() const { return 0; }

@@ -114,6 +114,12 @@ struct TreeRef {
 };
 
 inline constexpr ByteView kMemberHolder = "member";
+/// Begins the holder of a version in this host's history. Such a reference is in use until the history marks it.
+inline constexpr ByteView kPastHolder = "past";
+inline bool is_of_past(const TreeRef& ref) { return ref.holder.starts_with(kPastHolder); }
+
+/// Keys and values of the table of the past. It is this host's own, and the store does not look into it.
+using PastEntries = std::vector<std::pair<Bytes, Bytes>>;
 
 struct TreeRefPage {
   std::vector<TreeRef> refs;  // ascending by tree_ref_key (record_codec.h)
@@ -133,10 +139,12 @@ struct Batch {
   std::vector<TreeRef> drop_refs;
   std::vector<std::pair<LeafId, ItemSum>> sum_corrections;  // corrections for kept sums that do not match their items
   std::optional<NodeMeta> meta;
+  PastEntries put_past;
+  std::vector<Bytes> drop_past;
   bool empty() const {
     return rows.empty() && erase_rows.empty() && erase_blocks.empty() && add_hints.empty() && drop_hints.empty() &&
            add_block_hints.empty() && drop_block_hints.empty() && put_refs.empty() && drop_refs.empty() &&
-           sum_corrections.empty() && !meta;
+           sum_corrections.empty() && !meta && put_past.empty() && drop_past.empty();
   }
   /// Whether the batch frees space, or begins to: a removal is also a row, and has hints.
   bool makes_room() const {

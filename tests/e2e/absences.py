@@ -22,6 +22,7 @@ class Absences(WithLaptop):
             config = host.path("/etc/kinfs/kinfs.toml")
             setting = f"reclaim_after_s = {KEEP_SECONDS}"
             write(config, read(config).decode().replace("[cluster]\n", f"[cluster]\n{setting}\n"))
+            host.must("kinfs", "history", "--days", "0")
             host.kill(*PROGRAMS)
         for host in hosts or self.hosts.all:
             host.start()

@@ -43,6 +43,8 @@ class Room(Shortly):
         for host in (two, three):
             self.join(host, self.invite(one), "--mount", SHARED)
         self.keep_for_seconds()
+        for host in self.hosts.all:
+            host.must("kinfs", "history", "--days", "0")
         kept, is_open = os.urandom(3 * MIB), os.urandom(4 * MIB)
         write(self.on(one, "kept"), os.urandom(5 * MIB))
         write(self.on(one, "open"), is_open)

@@ -138,6 +138,7 @@ void Inventory::finish(NodeId node, Member& member) {
 
 /// For a reference that is not live: this node, or the members for which it keeps the reference.
 std::vector<NodeId> Inventory::needers_of(const TreeRef& ref) const {
+  if (is_of_past(ref)) return {};  // no host keeps blocks for the history of one that is away
   if (ref.named_by != ref.kept_for) return {};
   if (refs_.may_be_open(ref)) return {core_.config.self};
   return contacts_.keepers_of(ref);

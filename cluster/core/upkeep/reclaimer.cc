@@ -13,6 +13,7 @@ namespace {
 constexpr std::size_t kStepsPerRound = 16;  // each reads a block that is a node, or a page of keys
 constexpr std::size_t kBlocksPerStep = 32;  // that are erased
 constexpr std::size_t kRefsPerAnswer = 512;
+constexpr std::int64_t kHurriedPauseMs = 250;
 constexpr std::int64_t kPassesPerTime = 2;
 constexpr std::int64_t kMostPauseTimes = 4;  // between two looks at unsettled files
 constexpr std::int64_t kRestPerPass = 3;     // times as long as the pass
@@ -96,6 +97,12 @@ void Reclaimer::tick() {
   if (files_ && may_go_on()) core_.tick_soon();
 }
 
+void Reclaimer::hurry() {
+  constexpr std::int64_t kHurryMs = 30'000;
+  hurries_until_ms_ = core_.now.mono_ms + kHurryMs;
+  next_ms_ = unsettled_ms_ = core_.now.mono_ms;
+}
+
 void Reclaimer::go_on() {
   for (steps_ = kStepsPerRound; steps_ > 0 && !syncs_;) {
     if (!work_ && (!may_go_on() || !next_work())) return;
@@ -169,6 +176,7 @@ void Reclaimer::end_pass() {
   const std::int64_t after_ms = core_.config.reclaim_after_ms;
   const auto rest_ms = std::min((core_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
   next_ms_ = core_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
+  if (core_.now.mono_ms < hurries_until_ms_) next_ms_ = unsettled_ms_ = core_.now.mono_ms + kHurriedPauseMs;
 }
 
 void Reclaimer::take(const std::vector<Item>& items) {

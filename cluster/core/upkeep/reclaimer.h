@@ -57,6 +57,8 @@ class Reclaimer {
   void replied(std::uint64_t id, NodeId from, const ListTreesReply& reply);
   void refused(std::uint64_t id, NodeId from);
   SpaceView view() const;
+  /// Makes only short pauses between the passes of the next half minute.
+  void hurry();
 
   // Questions and orders of other nodes.
   void list_trees(const Message& message, const ListTrees& of);
@@ -125,6 +127,7 @@ class Reclaimer {
   std::deque<Work> queue_;       // old blocks that wait for their turn
   std::optional<Work> work_;
   std::int64_t next_ms_ = 0;
+  std::int64_t hurries_until_ms_ = 0;
   std::int64_t began_ms_ = 0;  // the present pass
   std::int64_t settled_ms_ = 0;  // until then mounts of members that were away may not have named their open files
   bool syncs_ = false;           // the last erasure is not on disk yet

@@ -29,6 +29,11 @@ std::uint64_t left_free(const StoreUsage& usage) {
   return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree);
 }
 
+/// Returns none if they cannot be read.
+std::vector<TreeRef> refs_of_file(const Reader& store, const BlockKey& block) {
+  return store.tree_refs(tree_ref_prefix(block.volume, block.file_id), {}, SIZE_MAX).value_or(TreeRefPage{}).refs;
+}
+
 bool is_same_span(const BlockKey& a, const BlockKey& b) {
   return a.volume == b.volume && a.span == b.span && a.file_id == b.file_id;
 }
@@ -125,7 +130,7 @@ void Room::survey() {
     survey_.emplace();
     read_since_survey_.clear();
   }
-  auto& [partition, after, spans, used] = *survey_;
+  auto& [partition, after, spans, used, with_past] = *survey_;
   for (std::size_t items = 0; partition < kPartitions && items < kPageItems;) {
     const bool is_empty = core_.store.sum(ItemKind::kBlock, partition).items == 0;
     const auto page =
@@ -134,6 +139,9 @@ void Room::survey() {
     for (const auto& item : page.items) {
       auto key = parse_block_key(item.key);
       if (!key) continue;
+      if (!used.contains(key->file_id) && std::ranges::any_of(refs_of_file(core_.store, *key), is_of_past)) {
+        with_past.insert(key->file_id);
+      }
       auto& last = used[key->file_id];
       last = std::max(last, item.put_at);
       if (spans.empty() || !is_same_span(spans.back().first, *key)) spans.push_back({std::move(*key), partition});
@@ -146,25 +154,53 @@ void Room::survey() {
   std::sort(spans_.begin(), spans_.end(), [this](const Span& a, const Span& b) {
     return std::tie(survey_->used.at(a.first.file_id), a.first) < std::tie(survey_->used.at(b.first.file_id), b.first);
   });
+  auto past = spans_;
+  std::erase_if(past, [this](const Span& span) { return !survey_->with_past.contains(span.first.file_id); });
+  for (auto& span : past) span.is_past = true;
+  spans_.insert(spans_.begin(), past.begin(), past.end());
   survey_.reset();
   waiting_bytes_ = 0;
   survey_ms_ = core_.now.mono_ms + kSurveyAgainMs + kSurveyRestPerSpanMs * std::ssize(spans_);
 }
 
+/// Returns the blocks of the span to which other references than those of the history lead; nullopt: that is unknown.
+std::optional<std::set<Digest256>> Room::needed_without_past(const BlockKey& span) const {
+  const auto refs = refs_of_file(core_.store, span);
+  if (refs.empty()) return std::nullopt;
+  std::vector<Subtree> left;
+  for (const auto& ref : refs) {
+    if (!is_of_past(ref) && ref.tree.root != kHole) left.push_back({ref.tree.level, 0, ref.tree.root});
+  }
+  std::set<Digest256> out;
+  while (!left.empty()) {
+    const auto top = left.back();
+    left.pop_back();
+    out.insert(top.hash);
+    if (top.level == 0 || top.index != span.span / spans_below(top.level)) continue;
+    const auto node = core_.store.get_block({span.volume, span.file_id, span_of(top.level, top.index), top.hash});
+    if (!node) return std::nullopt;
+    std::ranges::copy(children(top, **node), std::back_inserter(left));
+  }
+  return out;
+}
+
 /// Takes at most `most` blocks of the first span.
 BlockSet Room::take_blocks(std::size_t most) {
-  auto& [first, partition] = spans_.front();
+  auto& [first, partition, is_past] = spans_.front();
+  const auto needed = is_past ? needed_without_past(first) : std::nullopt;
   BlockSet out{first.volume, first.file_id, first.span, {}};
   auto before = block_key_bytes(first);
   before.pop_back();
-  const auto page = stays(first.file_id)
+  const auto page = (is_past ? !needed : stays(first.file_id))
                         ? ItemPage{}
                         : core_.store.items(ItemKind::kBlock, partition, before, most + 1).value_or(ItemPage{});
   for (const auto& item : page.items) {
     const auto key = parse_block_key(item.key);
     if (!key || !is_same_span(*key, first)) break;
     first.hash = key->hash;
-    if (out.hashes.size() == most) return out;
+    if (most-- == 0) return out;
+    const bool is_young = item.put_at + core_.config.reclaim_after_ms > core_.age_ms();  // its version may yet come
+    if (is_past && (is_young || needed->contains(key->hash))) continue;
     out.hashes.push_back(key->hash);
   }
   spans_.pop_front();
@@ -178,6 +214,7 @@ void Room::ask_owners() {
   while (left > 0 && !spans_.empty() && questions_.size() < kMostQuestions) {
     Question question;
     question.partition = spans_.front().partition;
+    question.is_past = spans_.front().is_past;
     question.pending = core_.placement.owners(question.partition);
     std::erase_if(question.pending, [this](NodeId owner) { return !core_.peers.healthy(owner); });
     if (!met_by(core_.placement.write_quorums(question.partition), question.pending)) {
@@ -213,7 +250,7 @@ void Room::evict() {
   Batch batch;
   for (const auto& [id, question] : questions) {
     const auto& blocks = question.blocks;
-    if (stays(blocks.file_id)) continue;
+    if (!question.is_past && stays(blocks.file_id)) continue;
     const bool is_on_its_way = on_their_way.contains(blocks.file_id);
     const bool is_safe = met_by(core_.placement.write_quorums(question.partition), question.have) ||
                          core_.bug(PlantedBug::kEvictUnconfirmed);

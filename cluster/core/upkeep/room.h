@@ -6,7 +6,7 @@
 // Beyond its room it evicts files, first the one that was read or written longest ago. It never evicts pinned files,
 // nor files with blocks in the journal. A block goes only after W owners have said that it is on their disks. A block
 // that they lack goes into the journal once more. No file that was used later goes in place of such a block, unless the
-// disk is nearly full.
+// disk is nearly full. Blocks that only the history needs go before all others, also those of pinned files.
 //
 // Threading: none.
 #pragma once
@@ -47,6 +47,7 @@ class Room {
   struct Span {
     BlockKey first;  // that has not had its turn
     std::uint16_t partition = 0;
+    bool is_past = false;  // stands for those of the blocks that only the history needs
   };
   /// Finds all spans, and when each file was used last.
   struct Survey {
@@ -54,12 +55,14 @@ class Room {
     Bytes after;
     std::deque<Span> spans;
     std::map<Bytes, std::uint64_t> used;  // by file id: the latest Item::put_at
+    std::set<Bytes> with_past;            // ids of files with versions in the history
   };
   struct Question {
     BlockSet blocks;
     std::uint16_t partition = 0;
     std::vector<NodeId> pending, have;
     bool is_lacked = false;
+    bool is_past = false;
   };
 
   void measure();
@@ -68,6 +71,7 @@ class Room {
   bool may_evict() const;
   bool stays(const Bytes& file_id) const { return pinned_->contains(file_id) || read_since_survey_.contains(file_id); }
   void survey();
+  std::optional<std::set<Digest256>> needed_without_past(const BlockKey& span) const;
   BlockSet take_blocks(std::size_t most);
   void ask_owners();
   void evict();

@@ -125,6 +125,10 @@ void TreeRefs::tick() {
 }
 
 void TreeRefs::sweep(TreeRef ref, Batch& batch) {
+  if (is_of_past(ref)) {
+    if (ref.unused_since != 0) batch.drop_refs.push_back(std::move(ref));
+    return;
+  }
   const auto since = in_use(ref) ? 0 : ref.unused_since == 0 ? core_.age_ms() : ref.unused_since;
   const bool has_changed = std::exchange(ref.unused_since, since) != since;
   const bool is_named = ref.kept_for != NodeId{};

@@ -57,6 +57,7 @@ Result<std::vector<std::string>> lost_files(Session& session, const Json& status
   std::vector<std::string> out;
   const auto parts = suspects(status);
   if (parts.empty()) return out;
+  if (!session.mount().empty()) return fail(Errc::kAccess, "only root and the group kinfs may look for them");
   bool all_whole = true;
   TreeWalk walk(session, [&](const kinfs::fs::View& view, const std::string& folder, std::string_view) {
     for (const auto& shown : view.names) {

@@ -50,10 +50,10 @@ std::string obstacle_of(const Json& task) {
   return fmt::format("{}", fmt::join(down, "; "));
 }
 
-Result<Json> follow_status(const std::string& socket, const std::function<std::string(const Json&, Session&)>& left) {
+Result<Json> follow_status(const OpenSession& open, const std::function<std::string(const Json&, Session&)>& left) {
   constexpr int kLookMs = 200;
   for (std::string said;;) {
-    auto session = Session::open(socket);
+    auto session = open();
     auto status = session ? session->admin("status") : Result<Json>(tl::unexpected(session.error()));
     if (!status) return status;
     auto words = left(*status, *session);
@@ -65,7 +65,8 @@ Result<Json> follow_status(const std::string& socket, const std::function<std::s
 }
 
 Result<void> follow_change(const std::string& socket, bool self_leaves) {
-  auto done = follow_status(socket, [&](const Json& status, Session&) { return left_to_do(status, self_leaves); });
+  auto done =
+      follow_status(by_socket(socket), [&](const Json& status, Session&) { return left_to_do(status, self_leaves); });
   if (!done) return pass(std::move(done));
   return {};
 }

@@ -19,7 +19,7 @@ std::string obstacle_of(const Json& task);
 
 /// Asks for the status repeatedly, and prints what `left` returns for it whenever that changes. Ends when `left`
 /// returns an empty text, and returns the last status.
-Result<Json> follow_status(const std::string& socket, const std::function<std::string(const Json&, Session&)>& left);
+Result<Json> follow_status(const OpenSession& open, const std::function<std::string(const Json&, Session&)>& left);
 
 /// Prints the progress of the current change of members. Returns when the change is complete and, with
 /// `self_leaves`, this host has left.

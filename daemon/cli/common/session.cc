@@ -1,21 +1,64 @@
 #include "daemon/cli/common/session.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <utility>
 
 #include "daemon/base/config.h"
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
+#include "fs/mount/mount_note.h"
+#include "fs/settle/channel.h"
 
 namespace kinfs::daemon {
+namespace {
+
+Result<std::string> admin_through(const std::string& mount, const std::string& command,
+                                  const std::vector<std::string>& arguments) {
+  settle::Request request;
+  if (command == "status") request.set_status(true);
+  if (command == "catch-up") request.set_catch_up_since(arguments.empty() ? "" : arguments.front());
+  return call_mount_at(mount, request).map([](const settle::Answer& answer) { return answer.text(); });
+}
+
+}  // namespace
+
 std::string socket_path_of(const std::string& option) {
   if (!option.empty()) return option;
   const char* from_environment = std::getenv("KINFS_SOCKET");
   if (from_environment != nullptr && *from_environment != '\0') return from_environment;
   return kDefaultSocket;
+}
+
+std::optional<std::string> usual_mount(const std::string& socket_option) {
+  const auto socket = socket_path_of(socket_option);
+  if (socket_option.empty() && socket == kDefaultSocket) {
+    if (const auto here = mount_above(absolute_path("."))) return here->directory;
+  }
+  for (const auto& mount : fs::mount_table()) {
+    const auto note = mount.type == fs::kMountType ? fs::read_mount_note(mount) : std::nullopt;
+    if (note && absolute_path(note->socket) == absolute_path(socket)) return mount.directory;
+  }
+  const auto others = mounted_through(socket);
+  return others.empty() ? std::nullopt : std::optional(others.front());
+}
+
+Result<settle::Answer> call_mount_at(const std::string& directory, const settle::Request& request) {
+  const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (const int error = errno; fd < 0) {
+    return fail(error == ENOENT                       ? Errc::kNotFound
+                : error == EACCES || error == ENOTDIR ? Errc::kRefused
+                                                      : Errc::kUnavailable,
+                fmt::format("cannot open {}: {}", printable(directory), std::strerror(error)));
+  }
+  auto answer = fs::call_mount(fd, request);
+  ::close(fd);
+  return answer;
 }
 
 void complain(const std::string& words) { fmt::print(stderr, "kinfs: {}\n", words); }
@@ -66,6 +109,22 @@ Result<Session> Session::open(const std::string& socket_path, std::uint32_t time
   }
   session.client_ = std::move(*client);
   return session;
+}
+
+Session Session::through_mount(std::string directory) {
+  Session session;
+  session.mount_ = std::move(directory);
+  return session;
+}
+
+Result<Session> Session::open_as_user(const std::string& socket_option) {
+  const auto socket = socket_path_of(socket_option);
+  auto session = open(socket);
+  const auto mount = session ? std::nullopt : usual_mount(socket_option);
+  // The mount cannot help if its own daemon is down.
+  const bool may_help = mount && (session.error().code == Errc::kAccess ||
+                                  (socket == kDefaultSocket && socket_of_mount(*mount, "") != socket));
+  return may_help ? through_mount(*mount) : std::move(session);
 }
 
 Result<Session::Identity> Session::identify(const RowKey& row) {
@@ -139,7 +198,8 @@ Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) 
 }
 
 Result<Json> Session::admin(const std::string& command, std::vector<std::string> arguments) {
-  auto text = call([&](cluster::SocketClient& c) { return c.admin(command, std::move(arguments)); });
+  auto text = !mount_.empty() ? admin_through(mount_, command, arguments)
+                              : call([&](cluster::SocketClient& c) { return c.admin(command, std::move(arguments)); });
   if (!text) return pass(std::move(text));
   auto json = Json::parse(*text, nullptr, /*allow_exceptions=*/false);
   if (json.is_discarded() || !json.is_object()) {

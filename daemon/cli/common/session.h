@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <nlohmann/json.hpp>
@@ -15,12 +16,22 @@
 #include "daemon/base/exit_code.h"
 #include "storage/base/result.h"
 
+namespace kinfs::settle {
+class Request;
+class Answer;
+}  // namespace kinfs::settle
+
 namespace kinfs::daemon {
 
 using Json = nlohmann::ordered_json;
 
 /// Returns `option` (--socket) if it is set, else KINFS_SOCKET, else /run/kinfs/kinfsd.sock.
 std::string socket_path_of(const std::string& option);
+/// Returns the mount that a command without a path means: the one above the working directory, unless a socket is
+/// named; else one that uses the socket.
+std::optional<std::string> usual_mount(const std::string& socket_option);
+/// Opens `directory`, and calls fs::call_mount().
+Result<settle::Answer> call_mount_at(const std::string& directory, const settle::Request& request);
 
 /// Prints "kinfs: …" on standard error.
 void complain(const std::string& words);
@@ -38,9 +49,15 @@ class Session {
   /// Connects to the daemon. Fails with kUnavailable when there is none; the text says how to start it.
   /// `timeout_ms` applies to each call.
   static Result<Session> open(const std::string& socket_path, std::uint32_t timeout_ms = 10'000);
+  /// Returns a session that needs no access to the socket. It has only admin(), for "status" and "catch-up".
+  static Session through_mount(std::string directory);
+  /// Connects to the daemon if this user can, and else goes through the usual mount.
+  static Result<Session> open_as_user(const std::string& socket_option);
   Session(Session&&) noexcept = default;
   ~Session();
 
+  /// The directory that the session goes through; empty if it has the socket.
+  const std::string& mount() const { return mount_; }
   /// Sends an AdminRequest (daemon/serve/admin.h) and returns the answer.
   Result<Json> admin(const std::string& command, std::vector<std::string> arguments = {});
   /// Asks again for two seconds while the daemon is busy: it may be saving a step of another change.
@@ -81,6 +98,13 @@ class Session {
   std::unique_ptr<std::mutex> strand_;  // outlives client_
   std::unique_ptr<cluster::SocketClient> client_;
   std::optional<EventId> lent_;
+  std::string mount_;
 };
+
+/// Gives a command that waits a new session for each look.
+using OpenSession = std::function<Result<Session>()>;
+inline OpenSession by_socket(const std::string& path) {
+  return [path] { return Session::open(path); };
+}
 
 }  // namespace kinfs::daemon

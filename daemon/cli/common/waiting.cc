@@ -52,13 +52,13 @@ Part pins_part() {
   };
 }
 
-int wait_for_all(const std::string& socket, const std::vector<Part>& parts) {
+int wait_for_all(const OpenSession& open, const std::vector<Part>& parts) {
   Left left;
   bool has_waited = false;
   auto moved = detail::mono_now_ms();
   std::uint64_t least = 0;  // of the counts since then
   try {
-    const auto last = follow_status(socket, [&](const Json& status, Session& session) {
+    const auto last = follow_status(open, [&](const Json& status, Session& session) {
       const bool was_in_vain = std::exchange(left, {}).in_vain;
       for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
         left = (*part)(status, session);

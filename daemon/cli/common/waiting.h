@@ -27,6 +27,6 @@ std::vector<Json> others_up(const Json& status);
 /// The condition that the contents of all pinned files are on the host.
 Part pins_part();
 /// Waits for the conditions in their order, and returns the exit code. Gives up when one is in vain for five seconds.
-int wait_for_all(const std::string& socket, const std::vector<Part>& parts);
+int wait_for_all(const OpenSession& open, const std::vector<Part>& parts);
 
 }  // namespace kinfs::daemon

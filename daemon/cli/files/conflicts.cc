@@ -1,81 +1,84 @@
 #include "daemon/cli/files/conflicts.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
-#include <cstdint>
 #include <utility>
 
-#include "daemon/cli/common/session.h"
-#include "fs/format/entry.h"
-#include "fs/merge/siblings.h"
+#include "daemon/cli/files/siblings.h"
 
 namespace kinfs::daemon {
 namespace {
 
-std::string time_words(std::int64_t time_ns) {
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(static_cast<std::time_t>(time_ns / 1'000'000'000)));
-}
-
-const char* type_name(fs::FileType type) {
-  switch (type) {
-    case fs::FileType::kRegular:
-      return "file";
-    case fs::FileType::kDirectory:
-      return "directory";
-    case fs::FileType::kSymlink:
-      return "symlink";
-    case fs::FileType::kFifo:
-      return "fifo";
-    case fs::FileType::kSocket:
-      return "socket";
-    case fs::FileType::kCharacterDevice:
-    case fs::FileType::kBlockDevice:
-      return "device";
-  }
-  return "file";
-}
-
-void print_conflict(const fs::View& view, const std::string& path, std::string_view plain, bool json) {
-  if (json) {
-    Json siblings = Json::array();
-    for (const auto& s : view.names) {
-      siblings.push_back({{"name", s.name},
-                          {"host", s.version.host},
-                          {"time", time_words(s.version.time_ns)},
-                          {"type", type_name(s.entry.type)},
-                          {"size", s.entry.size}});
+/// Scripts get "path" from the top of the volume, unless they name a path. `top_bytes` of the path lie above that.
+void print_conflict_json(const settle::Conflict& conflict, std::size_t top_bytes) {
+  const auto name_at = conflict.path().rfind('/') + 1;
+  Json siblings = Json::array();
+  for (const auto& file : conflict.files()) {
+    for (const auto& s : file.siblings()) {
+      siblings.push_back({{"name", path_of(file, s).substr(name_at)},
+                          {"host", s.host()},
+                          {"time", time_words(s)},
+                          {"type", type_name(s)},
+                          {"size", s.size()}});
     }
-    print_json({{"path", path}, {"plain", std::string(plain)}, {"siblings", std::move(siblings)}});
-    return;
   }
-  fmt::print("{}:", printable(path));
-  for (const auto& s : view.names) {
-    const bool is_file = s.entry.type == fs::FileType::kRegular;
-    fmt::print(" {} ({}, {}, {})", printable(s.name), printable(s.version.host), time_words(s.version.time_ns),
-               is_file ? fmt::format("{} bytes", s.entry.size) : type_name(s.entry.type));
+  print_json({{"path", conflict.path().substr(top_bytes)},
+              {"full_path", conflict.path()},
+              {"plain", conflict.path().substr(name_at)},
+              {"kind", kind_name(conflict)},
+              {"siblings", std::move(siblings)}});
+}
+
+void print_conflict(const settle::Conflict& conflict) {
+  fmt::print("{}:", pasteable(conflict.path()));
+  if (conflict.kind() == settle::Conflict::FILE) {
+    for (const auto& sibling : conflict.files(0).siblings()) fmt::print(" {}", sibling_words(sibling));
+  } else {
+    fmt::print(" {} with versions of {} in {} of its files", kind_name(conflict), hosts_words(conflict),
+               conflict.files_size());
   }
   fmt::print("\n");
+}
+
+/// For a host without a mount, or with one of an older release.
+Result<settle::Findings> conflicts_by_socket(const WalkOptions& options) {
+  auto start = start_of_walk(options);
+  if (!start) return pass(std::move(start));
+  auto session = Session::open(start->socket);
+  if (!session) return pass(std::move(session));
+  auto found = all_conflicts(*session, options.path ? start->top : "", /*needs_index=*/false);
+  if (!found || !options.path) return found;
+  auto& all = *found->mutable_conflicts();
+  const auto is_elsewhere = [&](const auto& conflict) {
+    return !(conflict.path() + "/").starts_with(start->path + "/");
+  };
+  all.erase(std::remove_if(all.begin(), all.end(), is_elsewhere), all.end());
+  return found;
 }
 
 }  // namespace
 
 int conflicts(const WalkOptions& options) {
-  const auto start = start_of_walk(options);
-  if (!start) return give_up(start.error());
-  auto session = Session::open(start->socket);
-  if (!session) return give_up(session.error());
-  std::uint64_t count = 0;
-  TreeWalk walk(*session, [&](const fs::View& view, const std::string& folder, std::string_view name) {
-    if (!view.has_siblings()) return;
-    ++count;
-    print_conflict(view, join_path(folder, name), name, options.json);
-  });
-  if (auto done = walk.from(*start); !done) return give_up(done.error());
-  if (walk.degraded()) {
-    complain("note: fewer hosts than the volume's r answered; the others may know of more");
+  auto where = options;
+  if (!where.path) where.path = usual_mount(options.socket);
+  auto found = where.path ? conflicts_at(*where.path) : conflicts_by_socket(where);
+  if (where.path && !found && (found.error().code == Errc::kUnsupported || !options.path))
+    found = conflicts_by_socket(where);
+  if (!found) return give_up(found.error());
+  for (const auto& conflict : found->conflicts()) {
+    if (options.json) {
+      print_conflict_json(conflict, options.path ? 0 : where.path.value_or("").size());
+    } else {
+      print_conflict(conflict);
+    }
   }
-  return count == 0 ? kExitDone : kExitAttention;
+  note_gaps(*found);
+  if (found->conflicts().empty()) return kExitDone;
+  if (!options.json && ::isatty(STDOUT_FILENO) != 0) {
+    complain("compare with `kinfs diff PATH`; settle with `kinfs merge PATH` or `kinfs resolve --host HOST PATH`");
+  }
+  return kExitAttention;
 }
 
 }  // namespace kinfs::daemon

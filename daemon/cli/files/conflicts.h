@@ -5,7 +5,7 @@
 
 namespace kinfs::daemon {
 
-/// Reads the rows from the ring, not through a mount. Returns 1 when there is a conflict.
+/// Asks the mount, or the daemon if there is none. Returns 1 when there is a conflict.
 int conflicts(const WalkOptions& options);
 
 }  // namespace kinfs::daemon

@@ -70,7 +70,7 @@ int pin(const PinOptions& options) {
     return give_up({Errc::kNotFound, fmt::format("there is no {}", printable(*options.path))});
   }
   if (const auto pinned = ask_daemon(*place, "pin", {place->path}); !pinned) return give_up(pinned.error());
-  return wait_for_all(place->socket, {pins_part()});
+  return wait_for_all(by_socket(place->socket), {pins_part()});
 }
 
 int unpin(const PinOptions& options) {

@@ -22,151 +22,6 @@
 namespace kinfs::daemon {
 namespace {
 
-using FileStatus = struct stat;
-
-/// The name of a copy that is not whole yet.
-const std::string& unfinished_name() {
-  static const std::string name = ".kinfs-copy." + own_host_name();
-  return name;
-}
-
-void remove_unfinished(const OpenPath& folder) {
-  const auto* name = unfinished_name().c_str();
-  if (::unlinkat(folder.fd(), name, 0) != 0 && errno == EISDIR) ::unlinkat(folder.fd(), name, AT_REMOVEDIR);
-}
-
-/// Gives the unfinished copy its name if `made` is no error, and removes it otherwise.
-Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name) {
-  if (made && ::renameat2(folder.fd(), unfinished_name().c_str(), folder.fd(), name.c_str(), RENAME_NOREPLACE) != 0) {
-    made = failure_at("make", folder.path_of(name));
-  }
-  if (!made) remove_unfinished(folder);
-  return made;
-}
-
-tl::unexpected<Error> stays(const std::string& path, const std::string& why) {
-  return fail(Errc::kRefused, fmt::format("{} {}", printable(path), why));
-}
-
-/// Lets the owner change a read-only folder for a while.
-class Writable {
- public:
-  explicit Writable(const OpenPath& folder) : fd_(folder.fd()) {
-    const auto st = folder.status();
-    if (st && (st->st_mode & S_IWUSR) == 0 && ::fchmod(fd_, st->st_mode | S_IWUSR) == 0) mode_ = st->st_mode;
-  }
-  Writable(const Writable&) = delete;
-  ~Writable() {
-    if (mode_) ::fchmod(fd_, *mode_);
-  }
-
- private:
-  int fd_;
-  std::optional<mode_t> mode_;
-};
-
-Result<void> copy_xattrs(const OpenPath& from, const OpenPath& to) {
-  std::string buffer(XATTR_SIZE_MAX, '\0');
-  const auto listed = ::flistxattr(from.fd(), buffer.data(), buffer.size());
-  if (listed < 0 && errno == EOPNOTSUPP) return {};
-  if (listed < 0) return failure_at("list the attributes of", from.path());
-  for (const auto* inherited : {"system.posix_acl_access", "system.posix_acl_default"}) {
-    if (::fgetxattr(to.fd(), inherited, nullptr, 0) > 0) ::fremovexattr(to.fd(), inherited);
-  }
-  std::istringstream list(buffer.substr(0, static_cast<std::size_t>(listed)));
-  std::vector<std::string> names;
-  for (std::string name; std::getline(list, name, '\0');) names.push_back(name);
-  std::ranges::stable_partition(names,
-                                [](const auto& name) { return name != fs::kAccessAcl; });  // it may forbid writing
-  for (const auto& name : names) {
-    const auto size = ::fgetxattr(from.fd(), name.c_str(), buffer.data(), buffer.size());
-    if (size < 0 || ::fsetxattr(to.fd(), name.c_str(), buffer.data(), static_cast<std::size_t>(size), 0) != 0) {
-      return failure_at("copy the attributes of", from.path());
-    }
-  }
-  return {};
-}
-
-/// Returns the next offset from `offset` on that lies in no hole; the size if there is none.
-off_t next_data(const OpenPath& file, off_t offset, off_t size) {
-  const auto found = ::lseek(file.fd(), offset, SEEK_DATA);
-  if (found >= 0) return found;
-  return errno == ENXIO ? size : offset;
-}
-
-Result<Bytes> read_piece(const OpenPath& file, off_t offset, off_t size) {
-  Bytes out(std::min(fs::kBlockBytes, static_cast<std::size_t>(size - offset)), '\0');
-  const auto got = ::pread(file.fd(), out.data(), out.size(), offset);
-  if (got < 0) return failure_at("read", file.path());
-  if (got != std::ssize(out)) return stays(file.path(), "was changed meanwhile");
-  return out;
-}
-
-Result<void> copy_regular(const OpenPath& from, const std::string& name, const OpenPath& to) {
-  auto original = from.open(name, O_RDONLY);
-  if (!original) return pass(std::move(original));
-  auto st = original->status();
-  if (!st) return pass(std::move(st));
-  auto copy = to.open(unfinished_name(), O_WRONLY | O_CREAT | O_EXCL);
-  if (!copy) return pass(std::move(copy));
-  const auto size = st->st_size;
-  for (off_t at = next_data(*original, 0, size); at < size; at = next_data(*original, at, size)) {
-    auto piece = read_piece(*original, at, size);
-    if (!piece) return pass(std::move(piece));
-    errno = ENOSPC;  // the reason for a short write
-    if (::pwrite(copy->fd(), piece->data(), piece->size(), at) != std::ssize(*piece))
-      return failure_at("write", to.path_of(name));
-    at += std::ssize(*piece);
-  }
-  if (::ftruncate(copy->fd(), size) != 0) return failure_at("write", to.path_of(name));
-  return copy_attributes(*original, *copy);
-}
-
-Result<std::string> link_target(const OpenPath& folder, const std::string& name) {
-  std::array<char, PATH_MAX> target{};
-  const auto size = ::readlinkat(folder.fd(), name.c_str(), target.data(), target.size());
-  if (size < 0) return failure_at("read", folder.path_of(name));
-  return std::string(target.data(), static_cast<std::size_t>(size));
-}
-
-/// Copies a symbolic link, a fifo, a socket or a device.
-Result<void> copy_special(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to) {
-  const auto* copy = unfinished_name().c_str();
-  if (S_ISLNK(st.st_mode)) {
-    auto target = link_target(from, name);
-    if (!target) return pass(std::move(target));
-    if (::symlinkat(target->c_str(), to.fd(), copy) != 0) return failure_at("make", to.path_of(name));
-  } else if (::mknodat(to.fd(), copy, st.st_mode & S_IFMT, st.st_rdev) != 0) {
-    return failure_at("make", to.path_of(name));
-  }
-  const std::array times{st.st_atim, st.st_mtim};
-  if (::fchownat(to.fd(), copy, st.st_uid, st.st_gid, AT_SYMLINK_NOFOLLOW) != 0 ||
-      (!S_ISLNK(st.st_mode) && ::fchmodat(to.fd(), copy, st.st_mode & ALLPERMS, AT_SYMLINK_NOFOLLOW) != 0) ||
-      ::utimensat(to.fd(), copy, times.data(), AT_SYMLINK_NOFOLLOW) != 0) {
-    return failure_at("copy the attributes of", from.path_of(name));
-  }
-  return {};
-}
-
-/// Whether both have the same bytes, and the blocks of the copy are on disk. Its folder's sync covers the rest.
-Result<bool> is_safe_copy(const OpenPath& original, const OpenPath& copy) {
-  auto one = original.status();
-  auto other = copy.status();
-  if (!one || !other) return pass(std::move(one ? other : one));
-  const auto size = one->st_size;
-  if (size != other->st_size) return false;
-  if (std::cmp_greater(size, fs::kInlineBytes) && ::fsync(copy.fd()) != 0) return failure_at("sync", copy.path());
-  const auto next = [&](off_t at) { return std::min(next_data(original, at, size), next_data(copy, at, size)); };
-  for (off_t at = next(0); at < size; at = next(at)) {
-    auto a = read_piece(original, at, size);
-    auto b = read_piece(copy, at, size);
-    if (!a || !b) return pass(std::move(a ? b : a));
-    if (*a != *b) return false;
-    at += std::ssize(*a);
-  }
-  return true;
-}
-
 /// The kernel grants no read lease on a file that is open for writing.
 bool has_writer(const OpenPath& file) {
   ::fcntl(file.fd(), F_SETSIG, SIGURG);  // a broken lease must not end this process, as SIGIO would
@@ -218,14 +73,6 @@ bool is_as_closed(const OpenPath& from, const OpenPath& to) {
   const auto b = to.status();
   return a && b && a->st_uid == b->st_uid && a->st_gid == b->st_gid && (b->st_mode & ~a->st_mode & 077) == 0 &&
          acl(from) == acl(to);
-}
-
-/// Links `name` in `to` to the file at `path` below `folder`, and returns whether that succeeded.
-bool link_below(const OpenPath& folder, const std::string& path, const OpenPath& to, const std::string& name) {
-  const auto slash = path.find('/');
-  if (slash == std::string::npos) return ::linkat(folder.fd(), path.c_str(), to.fd(), name.c_str(), 0) == 0;
-  const auto next = folder.open_folder(path.substr(0, slash));
-  return next && link_below(*next, path.substr(slash + 1), to, name);
 }
 
 /// Copies everything first and removes afterwards, so that the new folder is complete as early as possible.
@@ -296,8 +143,7 @@ Result<void> TreeMove::copy(const OpenPath& from, const std::string& name, const
   }
   const auto first = copies_.find(st.st_ino);
   if (first != copies_.end() && link_below(top_, first->second, to, name)) return {};
-  auto done =
-      finish_copy(S_ISREG(st.st_mode) ? copy_regular(from, name, to) : copy_special(from, name, st, to), to, name);
+  auto done = finish_copy(copy_unfinished(from, name, st, to), to, name);
   if (done && st.st_nlink > 1) note_copy(st, to, name);
   return done;
 }
@@ -331,25 +177,6 @@ Result<void> TreeMove::remove(const OpenPath& from, const std::string& name, con
 }
 
 }  // namespace
-
-Result<void> copy_attributes(const OpenPath& from, const OpenPath& to) {
-  auto st = from.status();
-  if (!st) return pass(std::move(st));
-  // The owner comes first, because chown(2) clears capabilities and set-user bits.
-  if (::fchown(to.fd(), st->st_uid, st->st_gid) != 0) return failure_at("keep the owner and group of", from.path());
-  if (auto copied = copy_xattrs(from, to); !copied) return copied;
-  const std::array times{st->st_atim, st->st_mtim};
-  if (::fchmod(to.fd(), st->st_mode & ALLPERMS) != 0 || ::futimens(to.fd(), times.data()) != 0)
-    return failure_at("copy the attributes of", from.path());
-  return {};
-}
-
-Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name) {
-  remove_unfinished(parent);
-  if (::mkdirat(parent.fd(), unfinished_name().c_str(), S_IRWXU) != 0) return failure_at("make", parent.path_of(name));
-  const auto dress = [&](const OpenPath& made) { return copy_attributes(like, made); };
-  return finish_copy(parent.open_folder(unfinished_name()).and_then(dress), parent, name);
-}
 
 std::vector<Error> move_contents(const OpenPath& from, const OpenPath& to) {
   TreeMove move(to);

@@ -8,19 +8,12 @@
 
 #include <vector>
 
-#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/files/file_copy.h"
 
 namespace kinfs::daemon {
 
 /// Keeps owners, modes, times, holes, hard links and the extended attributes of files and folders. Returns the reasons
 /// for what stays in `from`; none if it is empty now.
 std::vector<Error> move_contents(const OpenPath& from, const OpenPath& to);
-
-/// Gives `to` the owner, the extended attributes, the mode and the times of `from`.
-Result<void> copy_attributes(const OpenPath& from, const OpenPath& to);
-
-/// Makes the folder `name` in `parent`, with the attributes of `like`. It is made under another name first, so no rule
-/// for local folders applies to it.
-Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name);
 
 }  // namespace kinfs::daemon

@@ -19,7 +19,7 @@ Result<Json> follow(const std::string& socket, const Json& before) {
   const auto is_of_another_start = [&](const Json& now) {
     return count_of(now, "passes") < count_of(before, "passes") || count_of(now, "blocks") < count_of(before, "blocks");
   };
-  auto status = follow_status(socket, [&](const Json& all, Session& session) {
+  auto status = follow_status(by_socket(socket), [&](const Json& all, Session& session) {
     const auto& now = all.at("scrub");
     if (is_of_another_start(now) || count_of(now, "passes") >= enough) return std::string();
     (void)session.admin("scrub");  // start the next pass at once, also after a restart of the daemon

@@ -8,8 +8,10 @@
 #include <string_view>
 #include <vector>
 
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/lost_files.h"
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
@@ -219,6 +221,9 @@ void print_own_copy(const Json& s, const std::string& self) {
 }
 
 void print_verdict(const Json& s) {
+  if (const auto& count = s.at("conflicts"); s.at("safe").get<bool>() && count.is_number() && count != 0) {
+    return fmt::print("\nAll files are safe, but {}.\n", conflicts_words(count.get<int>()));
+  }
   fmt::print("\n{}\n", s.at("safe").get<bool>() ? "Everything is as it should be." : "This needs attention.");
   // An older daemon gives no reasons.
   for (const auto& reason : s.value("attention", std::vector<std::string>())) fmt::print("- {}\n", printable(reason));
@@ -245,7 +250,8 @@ void print_status(const Json& s) {
   fmt::print("degraded          {} writes and {} reads since {} started, {} s ago\n",
              s.at("degraded_puts").get<std::uint64_t>(), s.at("degraded_reads").get<std::uint64_t>(), self,
              s.at("uptime_s").get<std::uint64_t>());
-  fmt::print("conflicts         not counted here; kinfs conflicts lists them\n");
+  fmt::print("conflicts         {}\n",
+             s.at("conflicts").is_null() ? "not counted here; kinfs conflicts lists them" : s.at("conflicts").dump());
   if (const auto n = s.value("puts_beside_many", std::uint64_t{0}); n != 0) {
     fmt::print(
         "                  {} writes here found {} or more versions of one file or key, or made them; no write "
@@ -285,10 +291,11 @@ void print_status(const Json& s) {
 }  // namespace
 
 int status(const StatusOptions& options) {
-  auto session = Session::open(socket_path_of(options.socket));
+  auto session = Session::open_as_user(options.socket);
   if (!session) return give_up(session.error());
   auto s = session->admin("status");
   if (!s) return give_up(s.error());
+  if (const auto found = all_conflicts(*session, "", /*needs_index=*/true)) (*s)["conflicts"] = found->conflicts_size();
   auto lost = lost_files(*session, *s);
   if (!lost) complain("files with lost parts cannot be named now: " + lost.error().text);
   try {
@@ -297,7 +304,8 @@ int status(const StatusOptions& options) {
       (*s)["attention"].push_back(lost ? "files have lost parts" : "files may have lost parts");
     }
     (*s)["lost_files"] = lost.value_or(std::vector<std::string>());
-    add_mount_status(*s, socket_path_of(options.socket));
+    add_mount_status(*s, session->mount().empty() ? socket_path_of(options.socket)
+                                                  : socket_of_mount(session->mount(), options.socket));
     add_pin_status(*s);
     const bool safe = s->at("safe").get<bool>();
     if (options.json) {

@@ -9,7 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
@@ -124,12 +126,29 @@ class CatchingUp {
   bool is_done_ = false;
 };
 
+Result<Session> session_for(const SyncOptions& options) {
+  if (!options.path) return Session::open_as_user(options.socket);
+  const auto mount = mount_above(absolute_path(*options.path));
+  if (!mount) return fail(Errc::kRefused, pasteable(*options.path) + " lies in no mount of kinfs");
+  return Session::through_mount(mount->directory);
+}
+
+void print_conflict_count(const SyncOptions& options) {
+  auto session = session_for(options);
+  const auto found = session.and_then([](Session& open) { return all_conflicts(open, "", /*needs_index=*/true); });
+  if (!found) return complain("conflicts are not counted here; `kinfs conflicts` lists them");
+  if (!found->conflicts().empty()) complain(conflicts_words(found->conflicts_size()));
+}
+
 }  // namespace
 
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
   const auto to_get = [&answers](const Json& status, Session&) { return left_to_get(status, answers); };
-  return wait_for_all(socket_path_of(options.socket), {left_to_give, to_get, CatchingUp(), pins_part(), print_limits});
+  const int code = wait_for_all([&] { return session_for(options); },
+                                {left_to_give, to_get, CatchingUp(), pins_part(), print_limits});
+  if (code == kExitDone) print_conflict_count(options);
+  return code;
 }
 
 }  // namespace kinfs::daemon

@@ -1,0 +1,24 @@
+// Finds the conflicts that a command is about, and names them for people.
+#pragma once
+
+#include <string>
+
+#include "daemon/cli/common/session.h"
+#include "fs/settle/settle.pb.h"
+
+namespace kinfs::daemon {
+
+/// Returns the conflicts at and below `path` that this user may see, with absolute paths. A sibling stands for its
+/// conflict, and a part of a unit for the whole. Fails with kRefused outside of mounts, with kNotFound if there is no
+/// such path, and with kUnsupported in a mount of an older release.
+Result<settle::Findings> conflicts_at(const std::string& path);
+/// Returns the conflicts of the whole volume, with paths that begin with `top`. See Search.needs_index.
+Result<settle::Findings> all_conflicts(Session& session, const std::string& top, bool needs_index);
+/// Says on standard error why there may be more conflicts.
+void note_gaps(const settle::Findings& found);
+/// Returns a clause such as "2 conflicts wait for a decision", with the way out.
+std::string conflicts_words(int count);
+/// Returns `text` as one word for a shell, safe to print on a terminal.
+std::string pasteable(std::string_view text);
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,56 @@
+#include "daemon/cli/common/past_path.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+#include <cstring>
+
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/session.h"
+#include "fs/past/fields.h"
+
+namespace kinfs::daemon {
+
+Result<PastPath> past_path(const std::string& path) {
+  std::error_code error;
+  auto whole = std::filesystem::absolute(path, error);
+  const auto name = whole.filename();
+  const bool names_folder = name.empty() || name == "." || name == "..";
+  if (!error) whole = std::filesystem::weakly_canonical(names_folder ? whole : whole.parent_path(), error);
+  if (error)
+    return fail(Errc::kRefused,
+                fmt::format("cannot find {}: {}; give its whole path", printable(path), error.message()));
+  if (!names_folder) whole /= name;
+  if (!whole.has_filename()) whole = whole.parent_path();
+  const auto mount = mount_above(whole);
+  if (!mount) return fail(Errc::kRefused, printable(path) + " is not in a mount of kinfs");
+  PastPath out{mount->directory, {}};
+  if (::access(out.in("at").c_str(), F_OK) != 0) {
+    return fail(
+        errno == ENOENT ? Errc::kUnsupported : Errc::kUnavailable,
+        fmt::format(
+            "{} shows no history ({}); mount the whole volume anew, and move any file named .kinfs away from its top",
+            printable(mount->directory), std::strerror(errno)));
+  }
+  if (whole != out.mount) out.below = whole.lexically_relative(out.mount);
+  return out;
+}
+
+Result<fs::PastAnswer> ask_past(const std::string& folder, const fs::PastRequest& request) {
+  auto buffer = fs::pack(request);
+  buffer.resize(fs::kPastControlBytes);
+  const int fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int error = fd < 0 || ::ioctl(fd, fs::kPastControl, buffer.data()) != 0 ? errno : 0;
+  if (fd >= 0) ::close(fd);
+  if (error != 0) {
+    return fail(error == ENOENT ? Errc::kNotFound : Errc::kRefused,
+                fmt::format("cannot read {}: {}", printable(folder), std::strerror(error)));
+  }
+  auto answer = fs::unpack<fs::PastAnswer>(buffer);
+  if (answer && !answer->refusal.empty())
+    return fail(answer->may_pass ? Errc::kUnavailable : Errc::kRefused, answer->refusal);
+  return answer;
+}
+
+}  // namespace kinfs::daemon

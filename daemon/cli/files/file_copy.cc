@@ -1,0 +1,190 @@
+#include "daemon/cli/files/file_copy.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <linux/limits.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+#include <array>
+#include <cerrno>
+#include <sstream>
+
+#include "daemon/base/config.h"
+#include "daemon/cli/common/session.h"
+#include "fs/format/entry.h"
+
+namespace kinfs::daemon {
+namespace {
+
+/// Gives the file the owner and group of `like`, as far as `owner` asks. Returns its mode; nullopt: see errno.
+std::optional<mode_t> give_owner(int fd, const char* name, const FileStatus& like, Owner owner) {
+  const auto change = [&](uid_t uid) {
+    return ::fchownat(fd, name, uid, like.st_gid, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) == 0;
+  };
+  if (change(like.st_uid)) return like.st_mode & ALLPERMS;
+  if (errno != EPERM || owner == Owner::kMustStay) return std::nullopt;
+  const mode_t mode = like.st_mode & ALLPERMS & ~(S_ISDIR(like.st_mode) ? 0 : S_ISUID | S_ISGID);
+  // Another group gets no more than all users had.
+  return change(static_cast<uid_t>(-1)) ? mode : mode & (~S_IRWXG | (mode & S_IRWXO) << 3);
+}
+
+Result<void> copy_xattrs(const OpenPath& from, const OpenPath& to) {
+  std::string buffer(XATTR_SIZE_MAX, '\0');
+  const auto listed = ::flistxattr(from.fd(), buffer.data(), buffer.size());
+  if (listed < 0 && errno == EOPNOTSUPP) return {};
+  if (listed < 0) return failure_at("list the attributes of", from.path());
+  for (const auto* inherited : {"system.posix_acl_access", "system.posix_acl_default"}) {
+    if (::fgetxattr(to.fd(), inherited, nullptr, 0) > 0) ::fremovexattr(to.fd(), inherited);
+  }
+  std::istringstream list(buffer.substr(0, static_cast<std::size_t>(listed)));
+  std::vector<std::string> names;
+  for (std::string name; std::getline(list, name, '\0');) names.push_back(name);
+  std::ranges::stable_partition(names,
+                                [](const auto& name) { return name != fs::kAccessAcl; });  // it may forbid writing
+  for (const auto& name : names) {
+    const auto size = ::fgetxattr(from.fd(), name.c_str(), buffer.data(), buffer.size());
+    if (size < 0 || ::fsetxattr(to.fd(), name.c_str(), buffer.data(), static_cast<std::size_t>(size), 0) != 0) {
+      return failure_at("copy the attributes of", from.path());
+    }
+  }
+  return {};
+}
+
+/// Returns the next offset from `offset` on that lies in no hole; the size if there is none.
+off_t next_data(const OpenPath& file, off_t offset, off_t size) {
+  const auto found = ::lseek(file.fd(), offset, SEEK_DATA);
+  if (found >= 0) return found;
+  return errno == ENXIO ? size : offset;
+}
+
+Result<Bytes> read_piece(const OpenPath& file, off_t offset, off_t size) {
+  Bytes out(std::min(fs::kBlockBytes, static_cast<std::size_t>(size - offset)), '\0');
+  const auto got = ::pread(file.fd(), out.data(), out.size(), offset);
+  if (got < 0) return failure_at("read", file.path());
+  if (got != std::ssize(out)) return stays(file.path(), "was changed meanwhile");
+  return out;
+}
+
+Result<void> copy_regular(const OpenPath& from, const std::string& name, const OpenPath& to, Owner owner) {
+  auto original = from.open(name, O_RDONLY);
+  if (!original) return pass(std::move(original));
+  auto st = original->status();
+  if (!st) return pass(std::move(st));
+  auto copy = to.open(unfinished_name(), O_WRONLY | O_CREAT | O_EXCL);
+  if (!copy) return pass(std::move(copy));
+  const auto size = st->st_size;
+  for (off_t at = next_data(*original, 0, size); at < size; at = next_data(*original, at, size)) {
+    auto piece = read_piece(*original, at, size);
+    if (!piece) return pass(std::move(piece));
+    errno = ENOSPC;  // the reason for a short write
+    if (::pwrite(copy->fd(), piece->data(), piece->size(), at) != std::ssize(*piece))
+      return failure_at("write", to.path_of(name));
+    at += std::ssize(*piece);
+  }
+  if (::ftruncate(copy->fd(), size) != 0) return failure_at("write", to.path_of(name));
+  return copy_attributes(*original, *copy, owner);
+}
+
+/// Copies a symbolic link, a fifo, a socket or a device.
+Result<void> copy_special(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
+                          Owner owner) {
+  const auto* copy = unfinished_name().c_str();
+  if (S_ISLNK(st.st_mode)) {
+    auto target = link_target(from, name);
+    if (!target) return pass(std::move(target));
+    if (::symlinkat(target->c_str(), to.fd(), copy) != 0) return failure_at("make", to.path_of(name));
+  } else if (::mknodat(to.fd(), copy, st.st_mode & S_IFMT, st.st_rdev) != 0) {
+    return failure_at("make", to.path_of(name));
+  }
+  const std::array times{st.st_atim, st.st_mtim};
+  const auto mode = give_owner(to.fd(), copy, st, owner);
+  if (!mode || (!S_ISLNK(st.st_mode) && ::fchmodat(to.fd(), copy, *mode, AT_SYMLINK_NOFOLLOW) != 0) ||
+      ::utimensat(to.fd(), copy, times.data(), AT_SYMLINK_NOFOLLOW) != 0) {
+    return failure_at("copy the attributes of", from.path_of(name));
+  }
+  return {};
+}
+
+}  // namespace
+
+const std::string& unfinished_name() {
+  static const std::string name = ".kinfs-copy." + own_host_name();
+  return name;
+}
+
+void remove_unfinished(const OpenPath& folder) {
+  const auto* name = unfinished_name().c_str();
+  if (::unlinkat(folder.fd(), name, 0) != 0 && errno == EISDIR) ::unlinkat(folder.fd(), name, AT_REMOVEDIR);
+}
+
+Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name, bool replaces) {
+  if (made && ::renameat2(folder.fd(), unfinished_name().c_str(), folder.fd(), name.c_str(),
+                          replaces ? 0 : RENAME_NOREPLACE) != 0) {
+    made = failure_at("make", folder.path_of(name));
+  }
+  if (!made) remove_unfinished(folder);
+  return made;
+}
+
+tl::unexpected<Error> stays(const std::string& path, const std::string& why) {
+  return fail(Errc::kRefused, fmt::format("{} {}", printable(path), why));
+}
+
+Result<std::string> link_target(const OpenPath& folder, const std::string& name) {
+  std::array<char, PATH_MAX> target{};
+  const auto size = ::readlinkat(folder.fd(), name.c_str(), target.data(), target.size());
+  if (size < 0) return failure_at("read", folder.path_of(name));
+  return std::string(target.data(), static_cast<std::size_t>(size));
+}
+
+Result<bool> is_safe_copy(const OpenPath& original, const OpenPath& copy) {
+  auto one = original.status();
+  auto other = copy.status();
+  if (!one || !other) return pass(std::move(one ? other : one));
+  const auto size = one->st_size;
+  if (size != other->st_size) return false;
+  if (std::cmp_greater(size, fs::kInlineBytes) && ::fsync(copy.fd()) != 0) return failure_at("sync", copy.path());
+  const auto next = [&](off_t at) { return std::min(next_data(original, at, size), next_data(copy, at, size)); };
+  for (off_t at = next(0); at < size; at = next(at)) {
+    auto a = read_piece(original, at, size);
+    auto b = read_piece(copy, at, size);
+    if (!a || !b) return pass(std::move(a ? b : a));
+    if (*a != *b) return false;
+    at += std::ssize(*a);
+  }
+  return true;
+}
+
+bool link_below(const OpenPath& folder, const std::string& path, const OpenPath& to, const std::string& name) {
+  const auto slash = path.find('/');
+  if (slash == std::string::npos) return ::linkat(folder.fd(), path.c_str(), to.fd(), name.c_str(), 0) == 0;
+  const auto next = folder.open_folder(path.substr(0, slash));
+  return next && link_below(*next, path.substr(slash + 1), to, name);
+}
+
+Result<void> copy_attributes(const OpenPath& from, const OpenPath& to, Owner owner) {
+  auto st = from.status();
+  if (!st) return pass(std::move(st));
+  // The owner comes first, because chown(2) clears capabilities and set-user bits.
+  const auto mode = give_owner(to.fd(), "", *st, owner);
+  if (!mode) return failure_at("keep the owner and group of", from.path());
+  if (auto copied = copy_xattrs(from, to); !copied) return copied;
+  const std::array times{st->st_atim, st->st_mtim};
+  if (::fchmod(to.fd(), *mode) != 0 || ::futimens(to.fd(), times.data()) != 0)
+    return failure_at("copy the attributes of", from.path());
+  return {};
+}
+
+Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name, Owner owner) {
+  remove_unfinished(parent);
+  if (::mkdirat(parent.fd(), unfinished_name().c_str(), S_IRWXU) != 0) return failure_at("make", parent.path_of(name));
+  const auto dress = [&](const OpenPath& made) { return copy_attributes(like, made, owner); };
+  return finish_copy(parent.open_folder(unfinished_name()).and_then(dress), parent, name);
+}
+
+Result<void> copy_unfinished(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
+                             Owner owner) {
+  return S_ISREG(st.st_mode) ? copy_regular(from, name, to, owner) : copy_special(from, name, st, to, owner);
+}
+
+}  // namespace kinfs::daemon

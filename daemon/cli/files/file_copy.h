@@ -1,0 +1,57 @@
+// Copies one file with its attributes and holes. A copy gets its name when it is whole.
+#pragma once
+
+#include <sys/stat.h>
+#include <optional>
+
+#include "daemon/cli/files/open_path.h"
+
+namespace kinfs::daemon {
+
+using FileStatus = struct stat;
+
+/// With kMayChange, a user who may not give the copy away keeps it, without set-ID bits.
+enum class Owner : std::uint8_t { kMustStay, kMayChange };
+
+/// Lets the owner change a read-only folder for a while.
+class Writable {
+ public:
+  explicit Writable(const OpenPath& folder) : fd_(folder.fd()) {
+    const auto st = folder.status();
+    if (st && (st->st_mode & S_IWUSR) == 0 && ::fchmod(fd_, st->st_mode | S_IWUSR) == 0) mode_ = st->st_mode;
+  }
+  Writable(const Writable&) = delete;
+  ~Writable() {
+    if (mode_) ::fchmod(fd_, *mode_);
+  }
+
+ private:
+  int fd_;
+  std::optional<mode_t> mode_;
+};
+
+/// The name of a copy that is not whole yet.
+const std::string& unfinished_name();
+void remove_unfinished(const OpenPath& folder);
+/// Copies `name`, which has the status `st` and is no folder, to that name in `to`.
+Result<void> copy_unfinished(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
+                             Owner owner = Owner::kMustStay);
+/// Gives the unfinished copy its name if `made` is no error, and removes it otherwise.
+Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name, bool replaces = false);
+/// Gives `to` the owner, the extended attributes, the mode and the times of `from`.
+Result<void> copy_attributes(const OpenPath& from, const OpenPath& to, Owner owner = Owner::kMustStay);
+
+/// Makes the folder `name` in `parent`, with the attributes of `like`. It is made under another name first, so no rule
+/// for local folders applies to it.
+Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name,
+                              Owner owner = Owner::kMustStay);
+
+/// Links `name` in `to` to the file at `path` below `folder`, and returns whether that succeeded.
+bool link_below(const OpenPath& folder, const std::string& path, const OpenPath& to, const std::string& name);
+Result<std::string> link_target(const OpenPath& folder, const std::string& name);
+/// Whether both have the same bytes, and the blocks of the copy are on disk. Its folder's sync covers the rest.
+Result<bool> is_safe_copy(const OpenPath& original, const OpenPath& copy);
+/// Returns the refusal "PATH WHY".
+tl::unexpected<Error> stays(const std::string& path, const std::string& why);
+
+}  // namespace kinfs::daemon

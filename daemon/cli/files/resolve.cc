@@ -1,0 +1,147 @@
+#include "daemon/cli/files/resolve.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "daemon/cli/common/past_path.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/files/choice.h"
+#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/files/siblings.h"
+
+namespace kinfs::daemon {
+namespace {
+
+bool is_folder(const settle::Sibling& sibling) { return type_of(sibling) == fs::FileType::kDirectory; }
+
+Result<void> check_discard(const OpenPath& folder, const settle::Sibling& sibling) {
+  if (!is_folder(sibling)) {
+    auto now = folder.status(sibling.name());
+    if (!now) return pass(std::move(now));
+    if (static_cast<std::uint64_t>(now->st_size) == sibling.size()) return {};
+    return fail(Errc::kNotFound, "it has changed meanwhile; run the command again");
+  }
+  // The files of a folder are no versions of anything that stays.
+  auto names = folder.open_folder(sibling.name()).and_then([](const OpenPath& inner) { return inner.names(); });
+  if (!names) return pass(std::move(names));
+  if (names->empty()) return {};
+  return fail(Errc::kNotEmpty,
+              fmt::format("the folder {} is not empty; move its files out, or give it another name with mv",
+                          pasteable(folder.path_of(sibling.name()))));
+}
+
+/// For siblings that are things of their own: folders and hard links.
+Result<void> settle_by_names(const Choice& choice, bool only_checks) {
+  const auto& [file, kept] = choice;
+  auto folder = OpenPath::folder(file->folder());
+  if (!folder) return pass(std::move(folder));
+  const int fd = folder->fd();
+  if (::faccessat(fd, ".", W_OK, 0) != 0) return failure_at("change", folder->path());
+  // The plain name goes last, because the siblings of a linked file depend on it.
+  for (auto it = file->siblings().rbegin(); it != file->siblings().rend(); ++it) {
+    if (&*it == kept) continue;
+    if (auto good = check_discard(*folder, *it); !good) return good;
+    const bool is_replaced = kept != nullptr && it->name() == file->plain() && is_folder(*it) == is_folder(*kept);
+    if (!only_checks && !is_replaced && ::unlinkat(fd, it->name().c_str(), is_folder(*it) ? AT_REMOVEDIR : 0) != 0) {
+      return failure_at("remove", path_of(*file, *it));
+    }
+  }
+  if (only_checks || kept == nullptr || ::renameat(fd, kept->name().c_str(), fd, file->plain().c_str()) == 0) return {};
+  return failure_at("rename", path_of(*file, *kept));
+}
+
+Result<void> take_steps(const std::vector<Choice>& steps, bool only_checks) {
+  for (const auto& step : steps) {
+    auto done = step.kept == nullptr || step.file->is_mixed() ? settle_by_names(step, only_checks)
+                                                              : decide(*step.file, *step.kept, nullptr, only_checks);
+    if (!done) return done;
+  }
+  return {};
+}
+
+void print_choice(const Choice& choice, bool dry_run) {
+  fmt::print("{}", pasteable(path_of(*choice.file)));
+  if (choice.kept != nullptr) fmt::print("  {} {}", dry_run ? "would keep" : "kept", sibling_words(*choice.kept));
+  for (const auto& sibling : choice.file->siblings()) {
+    if (&sibling != choice.kept) fmt::print("  {} {}", dry_run ? "would discard" : "discarded", sibling_words(sibling));
+  }
+  fmt::print("\n");
+}
+
+/// If the history is off, the user has chosen that nothing is kept.
+Result<void> check_history(const Choice& choice) {
+  for (const auto& sibling : choice.file->siblings()) {
+    if (&sibling == choice.kept || sibling.size() <= fs::kInlineBytes) continue;
+    const auto past = past_path(choice.file->folder()).and_then([](const PastPath& path) {
+      return ask_past(path.mount / fs::kPastFolder, {});
+    });
+    if (!past || past->state.limits.days == 0 || sibling.size() <= past->state.block_limit_bytes) continue;
+    return fail(Errc::kRefused, fmt::format("the history has no room for {}; move it away, or remove it with rm",
+                                            pasteable(sibling.name())));
+  }
+  return {};
+}
+
+Result<void> resolve_conflict(const settle::Conflict& conflict, const Preference& preference, bool dry_run) {
+  auto steps = choose(conflict, preference);
+  if (!steps) return pass(std::move(steps));
+  // No file of a unit changes unless all can.
+  auto done = take_steps(*steps, /*only_checks=*/true);
+  for (const auto& step : *steps) done = done.and_then([&] { return check_history(step); });
+  if (done && !dry_run) done = take_steps(*steps, /*only_checks=*/false);
+  if (!done) return done;
+  for (const auto& step : *steps) print_choice(step, dry_run);
+  const auto takes_sibling = [](const Choice& step) {
+    return step.kept != nullptr && step.kept->name() != step.file->plain();
+  };
+  if (!dry_run && conflict.kind() == settle::Conflict::REPOSITORY && std::ranges::any_of(*steps, takes_sibling)) {
+    complain("note: the working files are as they were; look at the repository's status before the next commit");
+  }
+  return {};
+}
+
+int resolve_at(const std::string& path, const ResolveOptions& options) {
+  const auto found = conflicts_at(path);
+  if (!found) return give_up(found.error());
+  if (found->conflicts().empty()) complain(pasteable(path) + " has no conflict");
+  Preference preference{options.host, options.keep};
+  if (const std::filesystem::path keep = options.keep;
+      !keep.empty() && (keep.has_parent_path() || options.paths.empty())) {
+    const auto whole = absolute_path(keep.parent_path() / ".") + "/" + keep.filename().string();
+    if (::faccessat(AT_FDCWD, whole.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) == 0) preference.name = whole;
+  }
+  const auto inside = absolute_path(path) + "/";
+  int code = kExitDone, passed = 0;
+  // From the bottom up: a decision about a folder may change the paths below it.
+  std::vector<const settle::Conflict*> order;
+  for (const auto& conflict : found->conflicts()) order.push_back(&conflict);
+  std::ranges::stable_sort(order, std::greater(),
+                           [](const auto* one) { return std::ranges::count(one->files(0).folder(), '/'); });
+  for (const auto* conflict : order) {
+    if (!options.recursive && conflict->path().starts_with(inside)) {
+      ++passed;
+    } else if (const auto done = resolve_conflict(*conflict, preference, options.dry_run); !done) {
+      code = std::max(code, give_up({done.error().code, fmt::format("{} is not resolved: {}",
+                                                                    pasteable(conflict->path()), done.error().text)}));
+    }
+  }
+  if (passed == 0) return code;
+  complain(fmt::format("conflicts below the folder {} stay ({}); add -r to resolve them", pasteable(path), passed));
+  return std::max<int>(code, kExitAttention);
+}
+
+}  // namespace
+
+int resolve(const ResolveOptions& options) {
+  auto own = options;
+  while (own.keep.size() > 1 && own.keep.ends_with('/')) own.keep.pop_back();
+  int code = own.paths.empty() ? resolve_at(own.keep, own) : kExitDone;
+  for (const auto& path : own.paths) code = std::max(code, resolve_at(path, own));
+  return code;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,26 @@
+// Finds the versions that leave a row, and says why and when they went. Changes nothing.
+#pragma once
+
+#include "fs/past/records.h"
+#include "storage/disk/store.h"
+
+namespace kinfs::daemon {
+
+struct Departure {
+  fs::PastVersion record;
+  std::uint64_t tree_bytes = 0;        // of all its blocks
+  std::optional<BlockTree> next_tree;  // of the version that goes on with the file
+  std::optional<fs::NamePlace> moved_to;
+  /// Its own writer has replaced it. Of two hosts that continue a version apart, at most one has written it, so the
+  /// other one keeps their common ancestor.
+  bool may_be_thinned = false;
+};
+
+/// Leaves out temporary files, and the steps by which programs make one file. `now_ns` counts if the row has no time.
+std::vector<Departure> departures(const std::string& name, const Row& before, const Row& after, std::int64_t now_ns);
+
+/// Returns at least the bytes of the blocks that `tree` has and `other` has not, but no more than `most`.
+std::uint64_t bytes_only_in(const Reader& store, const BlockTree& tree, const std::optional<BlockTree>& other,
+                            std::uint64_t most);
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,77 @@
+// This host's history: takes in the versions that leave its rows, in the same batch, and keeps to its limits. See
+// kinfs-history(7). A write never fails or waits for the history's sake.
+//
+// Threading: the thread of the node.
+#pragma once
+
+#include <map>
+#include <set>
+#include <unordered_map>
+
+#include "daemon/past/departures.h"
+#include "daemon/past/table.h"
+
+namespace kinfs::daemon {
+
+class History {
+ public:
+  explicit History(Store& store);
+
+  /// Applies `batch` to the store, and adds the versions that it drops.
+  Result<void> apply(Batch& batch, std::int64_t now_ns);
+  /// Drops some of what is forgotten, too old or beyond the room. Returns whether more is to be done at once.
+  bool trim(std::int64_t now_ns);
+  /// Returns whether blocks were released since the last call.
+  bool take_released() { return std::exchange(has_released_, false); }
+
+  /// Notes the sort key of a row of fs::kForgottenPartition.
+  void learn_order(ByteView key);
+  /// Drops all that the known orders cover.
+  Result<void> obey_orders();
+  /// Fails with kInvalid for limits that are out of range.
+  Result<void> set_limits(fs::HistoryLimits limits);
+  /// Other hosts have the blocks of this history too, and give them only so much room.
+  void set_others_room(std::uint64_t bytes) { others_room_ = bytes; }
+  /// Returns the room for the history now, which is less than the limit if the disk is nearly full.
+  std::uint64_t room() const { return room_; }
+  bool is_disk_short() const { return room_ < full_room_; }
+  /// For `since` see HistoryState::recent_bytes.
+  fs::HistoryState state(std::uint64_t since = 0) const;
+  const PastTable& table() const { return table_; }
+
+ private:
+  /// The recent versions of a row, or the recent removals in a directory.
+  struct Pace {
+    std::int64_t busy_until_ns = 0;
+    std::optional<BlockTree> skipped;  // of the first version that was left out since the last one was kept
+  };
+
+  void take_in(const fs::DirectoryId& directory, Departure one, std::int64_t now_ns, Batch* batch);
+  Pace& pace_of(const fs::NamePlace& place);
+  bool is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record) const;
+  std::uint64_t block_room() const { return std::min(room_, others_room_); }
+
+  // thinning.cc. Each step returns false if there is nothing to do, or it cannot be done now.
+  void measure_room(std::int64_t now_ns);
+  bool is_ancestor(const PastAge& age, const fs::PastVersion& record) const;
+  bool drop_oldest(std::int64_t now_ns);
+  bool drop_oldest_blocks(std::int64_t now_ns);
+  bool evict(const PastAge& age, std::int64_t now_ns);
+  bool thin(std::int64_t step_ns, std::uint64_t* until, std::int64_t now_ns);
+  Result<void> drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch);
+
+  Store& store_;
+  PastTable table_;
+  std::unordered_map<std::size_t, Pace> paces_;
+  std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;
+  std::set<fs::DirectoryId> to_obey_;
+  std::uint64_t full_room_ = 0, room_ = 0, others_room_ = UINT64_MAX;
+  std::uint64_t oldest_ = 0, oldest_blocks_ = 0;  // no lower stamp is there, or has blocks
+  std::uint64_t fitted_until_ = 0;                // the last stamp before the present run of trim() calls
+  bool is_trimming_ = false;
+  std::uint64_t freed_bytes_ = 0;  // since freed_ns_: the disk may not show them yet
+  std::int64_t freed_ns_ = 0;
+  bool has_released_ = false;
+};
+
+}  // namespace kinfs::daemon

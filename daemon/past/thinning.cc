@@ -1,0 +1,115 @@
+// The part of History that drops versions.
+#include <algorithm>
+
+#include "daemon/past/history.h"
+#include "fs/format/keys.h"
+#include "fs/merge/siblings.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr int kTrimSteps = 500;  // some milliseconds
+constexpr std::int64_t kFreedAfterNs = 5 * fs::kSecondNs;
+
+/// Returns the space that the history leaves free: the store's reserve, and some seconds of fast writing.
+std::uint64_t free_margin(std::uint64_t disk_bytes) {
+  constexpr std::uint64_t kLeast = 384 << 20, kMost = 4ULL << 30;
+  return std::min(std::clamp(disk_bytes / 20, kLeast, kMost), disk_bytes / 4 * 3);
+}
+
+bool is_older(const PastAge& age, std::int64_t time_ns) { return static_cast<std::int64_t>(age.stamp) < time_ns; }
+
+}  // namespace
+
+void History::measure_room(std::int64_t now_ns) {
+  const auto disk = store_.usage();
+  const auto mib = table_.sums().limits.room_mib;
+  room_ = full_room_ =
+      mib == fs::HistoryLimits::kTenthOfDisk ? disk.total_bytes / 10 : static_cast<std::uint64_t>(mib) << 20;
+  if (std::abs(now_ns - freed_ns_) > kFreedAfterNs) freed_ns_ = now_ns, freed_bytes_ = 0;
+  const auto without_history = disk.free_bytes + table_.sums().bytes() + freed_bytes_;
+  room_ = std::min(room_, without_history - std::min(without_history, free_margin(disk.total_bytes)));
+}
+
+bool History::trim(std::int64_t now_ns) {
+  measure_room(now_ns);
+  (void)obey_orders();  // after an error, the next call tries again
+  auto& sums = table_.sums();
+  if (!is_trimming_) fitted_until_ = sums.last_stamp;
+  int steps = 0;
+  while (steps < kTrimSteps && thin(fs::kHourNs, &sums.hourly_until, now_ns)) ++steps;
+  while (steps < kTrimSteps && thin(fs::kDayNs, &sums.daily_until, now_ns)) ++steps;
+  while (steps < 2 * kTrimSteps && (drop_oldest(now_ns) || drop_oldest_blocks(now_ns))) ++steps;
+  return is_trimming_ = steps >= kTrimSteps;
+}
+
+Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch) {
+  table_.drop(age, tree, &batch);
+  has_released_ |= tree.has_value();
+  return table_.commit(batch);
+}
+
+bool History::is_ancestor(const PastAge& age, const fs::PastVersion& record) const {
+  if (record.name.empty()) return false;
+  const auto row = store_.get({kVolumeHome, fs::partition_key(age.place.first), fs::sort_key(record.name)});
+  if (!row || row->versions.size() < 2) return false;
+  const auto names = fs::view_of(*row, record.name).names;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    for (std::size_t j = 0; j < i; ++j) {
+      const auto save = fs::common_save(names[i].facts, names[j].facts);
+      if (save && save->event == record.version.event) return true;
+    }
+  }
+  return false;
+}
+
+/// The ancestor of a conflict becomes the newest version instead, and goes only if dropping all others was not enough.
+bool History::evict(const PastAge& age, std::int64_t now_ns) {
+  auto record = table_.version(age.place, age.stamp);
+  Batch batch;
+  if (record && age.stamp <= fitted_until_ && is_ancestor(age, *record)) {
+    table_.add(age, *record, now_ns, &batch);
+  } else {
+    freed_bytes_ += age.record_bytes + age.block_bytes;
+  }
+  return drop(age, record ? record->version.tree : std::nullopt, std::move(batch)).has_value();
+}
+
+bool History::drop_oldest(std::int64_t now_ns) {
+  const auto& sums = table_.sums();
+  const auto age = table_.age_from(oldest_);
+  oldest_ = age ? age->stamp : sums.versions == 0 ? sums.last_stamp : oldest_;
+  const auto days = sums.limits.days;
+  return age && (days == 0 || sums.bytes() > room_ || is_older(*age, now_ns - days * fs::kDayNs)) &&
+         evict(*age, now_ns);
+}
+
+bool History::drop_oldest_blocks(std::int64_t now_ns) {
+  if (table_.sums().block_bytes <= block_room()) return false;
+  const auto age = table_.age_from(std::max(oldest_, oldest_blocks_));
+  if (!age) return false;
+  // A version that was only moved counts no bytes, but keeps the blocks of the next one.
+  const auto record = table_.version(age->place, age->stamp);
+  if ((!record || record->version.tree) && !evict(*age, now_ns)) return false;
+  oldest_blocks_ = age->stamp + 1;
+  return true;
+}
+
+/// Of the versions older than `step_ns`, keeps those that a file had at a full step.
+bool History::thin(std::int64_t step_ns, std::uint64_t* until, std::int64_t now_ns) {
+  const auto age = table_.age_from(std::max(oldest_, *until));
+  if (!age || !is_older(*age, now_ns - step_ns)) return false;
+  *until = age->stamp + 1;
+  if (!age->may_be_thinned || age->came_ns / step_ns != age->went_ns / step_ns) return true;
+  const auto two = table_.versions(age->place, age->stamp, 2).value_or(std::vector<fs::PastVersion>());
+  // The last version before the live one stays.
+  if (two.size() < 2 || two[0].stamp != age->stamp || two[1].name != two[0].name || is_ancestor(*age, two[0]))
+    return true;
+  Batch batch;
+  // Earlier versions may share the blocks that were counted for this one.
+  const auto next = age->block_bytes > 0 && two[1].version.tree ? table_.age_from(two[1].stamp) : std::nullopt;
+  if (next) table_.set_block_bytes(*next, std::min(next->block_bytes + age->block_bytes, two[1].size), &batch);
+  return drop(*age, two[0].version.tree, std::move(batch)).has_value();
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,233 @@
+#include "fs/past/reader.h"
+
+#include <algorithm>
+#include <deque>
+#include <set>
+
+#include "fs/format/keys.h"
+#include "fs/format/links.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr std::int64_t kFolderKeptMs = 1000;
+constexpr std::int64_t kKeptPerReadTime = 10;  // a large folder must not spend its time on being read again
+constexpr std::size_t kOrdersPerPut = 128;     // these fit into one question
+
+/// A row to which a file's history leads.
+struct LineRow {
+  NamePlace place;
+  std::int64_t until_ns = kNeverNs;  // versions that came later are none of its history
+  std::int64_t named_ns = 0;         // since then the first directory led to the row; kNeverNs: it did not
+  std::optional<Facts> file;         // only versions of this file count
+};
+
+/// Takes the versions of `row` into `out`, and the rows to which they lead into `rows`.
+void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId& first, std::deque<LineRow>& rows,
+                std::set<std::pair<NamePlace, EventId>>& seen, std::vector<LineVersion>& out) {
+  for (const auto& [event, record] : folder.versions(row.place.second)) {
+    const auto came = came_ns(record.version);
+    if (came > row.until_ns || (row.file && !row.file->is_same_file(facts_of(record.version)))) continue;
+    if (!seen.emplace(row.place, event).second) continue;
+    if (record.fate == Fate::kTrace) {
+      rows.push_back(
+          {record.from, record.went_ns, record.from.first == first ? 0 : kNeverNs, facts_of(record.version)});
+      continue;
+    }
+    const auto entry = decode_entry(record.version.value);
+    if (!entry || entry->type == FileType::kDirectory) continue;
+    if (entry->body) {
+      rows.push_back({{*entry->body, kBodyName}, std::min(record.went_ns, row.until_ns), std::max(came, row.named_ns)});
+    } else {
+      out.push_back(
+          {row.place.first, record, record.went_ns > row.named_ns ? std::min(record.went_ns, row.until_ns) : 0});
+    }
+  }
+}
+
+bool has_all_shared(const Facts& base, const Facts& one, const Facts& other) {
+  const auto is_missed = [&](const Save& save) {
+    return one.has_seen(save) && other.has_seen(save) && save.event != base.self.event && !base.has_seen(save);
+  };
+  return std::ranges::none_of(one.seen, is_missed) && std::ranges::none_of(other.seen, is_missed);
+}
+
+}  // namespace
+
+void PastReader::refresh() {
+  folders_.clear();
+  ++refreshes_;
+}
+
+void PastReader::tick() {
+  std::erase_if(folders_, [now_ms = env_.mono_ms()](const auto& entry) { return entry.second.until_ms < now_ms; });
+}
+
+Task<Result<std::vector<std::string>>> PastReader::hosts() {
+  auto asking = ask_(pack(PastQuestion{}));
+  const auto answer = co_await asking;
+  auto out = answer.and_then(unpack<std::vector<std::string>>);
+  if (out) out->insert(out->begin(), "");
+  co_return out;
+}
+
+Task<Result<Unit>> PastReader::read_live(DirectoryId id, PastFolder* folder) {
+  for (Bytes from;;) {
+    auto scanning = client_.scan(kVolumeHome, partition_key(id), from, {});
+    auto page = co_await scanning;
+    if (!page) co_return pass(std::move(page));
+    folder->add_stat(page->stat);
+    for (auto& [key, row] : page->rows) {
+      if (key.empty() || !name_of(key).empty()) folder->add_live(std::string(name_of(key)), std::move(row));
+    }
+    if (page->complete || page->rows.empty()) co_return Unit{};
+    from = page->rows.back().first + '\0';
+  }
+}
+
+Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastFolder* folder) {
+  PastQuestion question{PastQuestion::Verb::kList, host, {id, ""}};
+  for (;;) {
+    const auto answer = co_await ask_(pack(question));
+    auto page = answer.and_then(unpack<std::vector<PastVersion>>);
+    if (!page && (host.empty() || page.error().code != Errc::kUnavailable)) co_return pass(std::move(page));
+    if (!page || page->empty()) co_return Unit{};
+    question.place.second = page->back().name;
+    question.stamp = page->back().stamp;
+    for (auto& record : *page) {
+      record.keeper = host;
+      folder->add_past(std::move(record));
+    }
+  }
+}
+
+Task<Result<FolderPtr>> PastReader::folder(DirectoryId id, std::int64_t least_ns) {
+  while (waiting_.contains(id)) {
+    const auto read = waiting_[id].emplace_back();
+    co_await read;
+  }
+  const auto known = folders_.find(id);
+  if (known != folders_.end() && known->second.read_ns >= least_ns && known->second.until_ms >= env_.mono_ms()) {
+    co_return known->second.folder;
+  }
+  waiting_.try_emplace(id);
+  auto out = co_await read_folder(id);
+  const auto others = waiting_.extract(id);
+  for (const auto& other : others.mapped()) other.set({});
+  co_return out;
+}
+
+Task<Result<FolderPtr>> PastReader::read_folder(DirectoryId id) {
+  const auto began_ms = env_.mono_ms();
+  const auto read_ns = env_.wall_ns();
+  const auto refreshes = refreshes_;
+  auto out = std::make_shared<PastFolder>();
+  // The live rows come first: a version that goes meanwhile is then seen twice, and not missed.
+  auto live = co_await read_live(id, out.get());
+  if (!live) co_return pass(std::move(live));
+  auto all = co_await hosts();
+  if (!all) co_return pass(std::move(all));
+  std::vector<Task<Result<Unit>>> reads;
+  for (const auto& host : *all) reads.push_back(read_past(id, host, out.get()));
+  auto results = co_await when_all(std::move(reads));
+  for (auto& result : results) {
+    if (!result) co_return pass(std::move(result));
+  }
+  const auto now_ms = env_.mono_ms();
+  if (refreshes == refreshes_)
+    folders_[id] = {out, read_ns, now_ms + kFolderKeptMs + kKeptPerReadTime * (now_ms - began_ms)};
+  co_return FolderPtr(out);
+}
+
+Task<Result<std::vector<LineVersion>>> PastReader::line(NamePlace place, std::int64_t until_ns, std::int64_t least_ns) {
+  std::vector<LineVersion> out;
+  std::set<std::pair<NamePlace, EventId>> seen;
+  std::deque<LineRow> rows;
+  for (rows.push_back({place, until_ns}); !rows.empty(); rows.pop_front()) {
+    auto read = co_await folder(rows.front().place.first, least_ns);
+    if (!read) co_return pass(std::move(read));
+    follow_row(rows.front(), **read, place.first, rows, seen, out);
+  }
+  std::ranges::sort(out, {},
+                    [](const LineVersion& one) { return std::pair(one.record.version.hlc, one.record.version.event); });
+  co_return out;
+}
+
+/// An earlier ancestor would not do: a merge with it would miss that one side has taken a change back.
+Task<Result<LineVersion>> PastReader::ancestor(NamePlace place, Facts one, Facts other) {
+  const auto save = common_save(one, other);
+  if (!save) co_return fail(Errc::kNotFound, "the versions were made apart, and have no common ancestor");
+  for (const bool is_fresh : {false, true}) {
+    auto all = co_await line(place, kNeverNs, is_fresh ? env_.wall_ns() : 0);
+    if (!all) co_return pass(std::move(all));
+    for (auto& version : *all) {
+      if (version.record.version.event != save->event) continue;
+      if (has_all_shared(facts_of(version.record.version), one, other)) co_return std::move(version);
+      co_return fail(Errc::kNotFound,
+                     "two hosts have merged the file apart, so no single version is the common ancestor");
+    }
+  }
+  co_return fail(Errc::kNotFound, "no host in reach has the common ancestor in its history");
+}
+
+Task<Result<Entry>> PastReader::ancestor_entry(NamePlace place, Facts one, Facts other) {
+  auto found = co_await ancestor(std::move(place), std::move(one), std::move(other));
+  if (!found) co_return pass(std::move(found));
+  co_return co_await whole(found->directory, found->record);
+}
+
+Task<Result<Entry>> PastReader::whole(DirectoryId directory, PastVersion record) {
+  if (!record.is_abridged) co_return decode_entry(record.version.value);
+  if (record.fate == Fate::kLive) {
+    auto got = co_await client_.get(kVolumeHome, partition_key(directory), sort_key(record.name));
+    if (!got) co_return pass(std::move(got));
+    for (const auto& version : got->row.versions) {
+      if (version.event == record.version.event) co_return decode_entry(version.value);
+    }
+  } else {
+    const PastQuestion question{PastQuestion::Verb::kRead, record.keeper, {directory, record.name}, record.stamp};
+    const auto answer = co_await ask_(pack(question));
+    auto read = answer.and_then(unpack<PastVersion>);
+    if (read) co_return decode_entry(read->version.value);
+    if (read.error().code != Errc::kNotFound && read.error().code != Errc::kUnavailable)
+      co_return pass(std::move(read));
+  }
+  folders_.erase(directory);  // the kernel looks the name up again, and another host may have the version
+  co_return fail(Errc::kNotFound, record.name + " has left the history");
+}
+
+Task<Result<HistoryState>> PastReader::state(HistoryLimits limits, std::int64_t since_ns) {
+  const PastQuestion question{
+      .verb = PastQuestion::Verb::kState, .stamp = static_cast<std::uint64_t>(since_ns), .limits = limits};
+  const auto answer = co_await ask_(pack(question));
+  co_return answer.and_then(unpack<HistoryState>);
+}
+
+Task<Result<Unit>> PastReader::forget(std::vector<Forgetting> orders) {
+  auto all = co_await hosts();
+  if (!all) co_return pass(std::move(all));
+  std::map<Bytes, Forgetting> left;
+  for (const auto& order : orders) left.emplace(pack(order), order);
+  while (!left.empty()) {
+    std::vector<RowPut> rows;
+    PastQuestion question{PastQuestion::Verb::kForget};
+    for (; !left.empty() && rows.size() < kOrdersPerPut; left.erase(left.begin())) {
+      question.orders.push_back(left.begin()->second);
+      rows.push_back({left.begin()->first});
+      rows.back().add.push_back({{}, client_.next_event(), client_.next_hlc(), env_.wall_ns(), client_.host()});
+    }
+    auto putting = client_.put(kVolumeHome, kForgottenPartition, std::move(rows), {.sync = true});
+    auto done = co_await putting;
+    if (!done) co_return pass(std::move(done));
+    // The rows may take a while, and in a large cluster they go to their owners alone.
+    for (const auto& host : *all) {
+      question.host = host;
+      auto told = co_await ask_(pack(question));
+      if (!told && told.error().code != Errc::kUnavailable) co_return pass(std::move(told));
+    }
+  }
+  refresh();
+  co_return Unit{};
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,67 @@
+// Reads the history for a mount: asks the own daemon and all hosts in its reach, and joins the answers by event. It
+// checks no permissions.
+//
+// Calls fail as those of Client do. A host that is away is left out; one that is in reach and fails, fails the call.
+// Threading: inside the strand.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <vector>
+
+#include "client/client.h"
+#include "fs/past/folder.h"
+#include "fs/rows/env.h"
+
+namespace kinfs::fs {
+
+/// One version of a file, under any name that the file has had.
+struct LineVersion {
+  DirectoryId directory{};
+  PastVersion record;
+  std::int64_t left_ns = 0;  // when it could last be opened through the directory that was asked for; 0: never
+};
+
+class PastReader {
+ public:
+  /// Sends a packed PastQuestion to the own daemon.
+  using Ask = std::function<Task<Result<Bytes>>(Bytes question)>;
+  PastReader(Client& client, Env& env, Ask ask) : client_(client), env_(env), ask_(std::move(ask)) {}
+
+  /// Returns the directory as it was read at `least_ns` or later, and at most some seconds ago.
+  Task<Result<FolderPtr>> folder(DirectoryId id, std::int64_t least_ns);
+  /// Returns the versions that came to a row up to `until_ns`, oldest first. Follows hard links, and renames to the
+  /// row.
+  Task<Result<std::vector<LineVersion>>> line(NamePlace place, std::int64_t until_ns, std::int64_t least_ns);
+  /// Returns the latest version from which two siblings stem. Fails with kNotFound if no host in reach has it.
+  Task<Result<LineVersion>> ancestor(NamePlace place, Facts one, Facts other);
+  Task<Result<Entry>> ancestor_entry(NamePlace place, Facts one, Facts other);
+  /// Returns the entry with its content. Fails with kNotFound if the version has left the history.
+  Task<Result<Entry>> whole(DirectoryId directory, PastVersion record);
+  Task<Result<HistoryState>> state(HistoryLimits limits, std::int64_t since_ns);
+  /// Puts the orders on disk, for all hosts.
+  Task<Result<Unit>> forget(std::vector<Forgetting> orders);
+  /// Makes the next calls ask the hosts.
+  void refresh();
+  /// Frees the folders that are too old for any call.
+  void tick();
+
+ private:
+  struct Cached {
+    FolderPtr folder;
+    std::int64_t read_ns = 0, until_ms = 0;
+  };
+  Task<Result<std::vector<std::string>>> hosts();
+  Task<Result<FolderPtr>> read_folder(DirectoryId id);
+  Task<Result<Unit>> read_live(DirectoryId id, PastFolder* folder);
+  Task<Result<Unit>> read_past(DirectoryId id, std::string host, PastFolder* folder);
+
+  Client& client_;
+  Env& env_;
+  const Ask ask_;
+  std::map<DirectoryId, Cached> folders_;
+  std::uint64_t refreshes_ = 0;
+  std::map<DirectoryId, std::vector<Promise<Unit>>> waiting_;  // for the reads that are under way
+};
+
+}  // namespace kinfs::fs

@@ -1,0 +1,133 @@
+// The records of the history, as daemons keep them and as mounts ask for them. See kinfs-history(7).
+//
+// All times are nanoseconds since 1970. Pure functions.
+#pragma once
+
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "fs/format/facts.h"
+#include "fs/past/fields.h"
+
+namespace kinfs::fs {
+
+inline constexpr std::int64_t kMillisecondNs = 1'000'000;
+inline constexpr std::int64_t kSecondNs = 1000 * kMillisecondNs;
+inline constexpr std::int64_t kHourNs = 3600 * kSecondNs;
+inline constexpr std::int64_t kDayNs = 24 * kHourNs;
+inline constexpr std::int64_t kNeverNs = std::numeric_limits<std::int64_t>::max();
+/// Removals with shorter pauses between them count as one, such as those of `rm -r`.
+inline constexpr std::int64_t kRemovalPauseNs = 10 * kSecondNs;
+
+/// Returns when the last such removal began. `times_ns` are those of its names and of earlier ones, at least one.
+std::int64_t last_removal_began(std::vector<std::int64_t> times_ns);
+
+/// Why a version left its row. The numbers are stored.
+enum class Fate : std::uint8_t {
+  kLive = 0,  // it has not
+  kReplaced = 1,
+  kRemoved = 2,
+  kDiscarded = 3,  // in favour of a sibling
+  kMoved = 4,
+  kTrace = 5,  // no version of this row: it was moved here from PastVersion::from, and its value is left out
+};
+
+/// Returns when the version was put.
+std::int64_t came_ns(const Version& version);
+
+struct PastVersion {
+  std::string name;  // of its row
+  Version version;
+  Fate fate = Fate::kLive;
+  std::int64_t went_ns = kNeverNs;
+  std::uint64_t size = 0;
+  std::uint32_t uid = 0;
+  PartitionStat stat;       // of the directory just before, if the end of this version changed a name
+  NamePlace from;           // of a trace
+  std::uint64_t stamp = 0;  // tells the records of one host apart
+  bool is_abridged = false;
+  std::string keeper;  // the host that has the record; not stored
+
+  /// Replaces content that lies in the value by its digest, so that listings stay small.
+  void abridge();
+  static auto fields(auto& v) {
+    return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
+                    v.from.first, v.from.second, v.stamp, v.is_abridged);
+  }
+};
+
+/// An order to all hosts to keep certain versions out of their history.
+struct Forgetting {
+  NamePlace place;  // without a name: all rows of the directory, but its own
+  /// The versions that came in this span; for a whole directory, those that went in it.
+  std::int64_t from_ns = 0, until_ns = 0;
+  bool of_any_owner = false;
+  std::uint32_t uid = 0;
+
+  /// `version` lies in the directory of `place`.
+  bool covers(const PastVersion& version) const;
+  bool operator==(const Forgetting&) const = default;
+  static auto fields(auto& v) {
+    return std::tie(v.place.first, v.place.second, v.from_ns, v.until_ns, v.of_any_owner, v.uid);
+  }
+};
+/// Each sort key below this partition key of volume home is a packed Forgetting.
+inline constexpr const char* kForgottenPartition = "forgotten";
+
+/// Returns the latest version that both have seen.
+std::optional<Save> common_save(const Facts& one, const Facts& other);
+
+// --- Questions to a daemon: the AdminRequest kPastCommand, with a packed PastQuestion as its argument ---
+
+inline constexpr const char* kPastCommand = "past";
+inline constexpr std::int64_t kMostHistoryDays = 36'500;
+inline constexpr std::int64_t kMostHistoryMib = std::int64_t{1} << 40;
+
+struct HistoryLimits {
+  static constexpr std::int64_t kTenthOfDisk = -1;
+  static constexpr std::int64_t kUnchanged = -2;
+  std::int64_t days = kUnchanged;
+  std::int64_t room_mib = kUnchanged;
+  bool changes() const { return days != kUnchanged || room_mib != kUnchanged; }
+  static auto fields(auto& v) { return std::tie(v.days, v.room_mib); }
+};
+
+struct PastQuestion {
+  enum class Verb : std::uint8_t {
+    kHosts = 1,   // answered with the names of the other hosts to ask
+    kList = 2,    // with the abridged PastVersions of the directory that follow (name, stamp); none at the end
+    kRead = 3,    // with the whole PastVersion at (name, stamp)
+    kState = 4,   // with the HistoryState, after `limits` are set
+    kRoom = 5,    // between daemons: tells `room_bytes`, and is answered with the same of the receiver
+    kForget = 6,  // with nothing, once `orders` hold
+  };
+  Verb verb = Verb::kHosts;
+  std::string host;  // that is to answer; empty: the receiver
+  NamePlace place;
+  std::uint64_t stamp = 0;
+  HistoryLimits limits;
+  std::uint64_t room_bytes = 0;
+  std::vector<Forgetting> orders;
+  static auto fields(auto& v) {
+    return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room_bytes, v.orders);
+  }
+};
+
+struct HistoryState {
+  HistoryLimits limits;
+  std::uint64_t room_bytes = 0;         // by the limits
+  std::uint64_t limit_bytes = 0;        // now: less if the disk is nearly full
+  std::uint64_t block_limit_bytes = 0;  // for large files: less if another host has less
+  std::uint64_t bytes = 0, versions = 0;
+  std::int64_t oldest_ns = 0;      // when the oldest version went; 0: there is none
+  std::uint64_t recent_bytes = 0;  // at least those taken in since the time in PastQuestion::stamp
+  static auto fields(auto& v) {
+    return std::tie(v.limits, v.room_bytes, v.limit_bytes, v.block_limit_bytes, v.bytes, v.versions, v.oldest_ns,
+                    v.recent_bytes);
+  }
+};
+
+}  // namespace kinfs::fs

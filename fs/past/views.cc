@@ -1,0 +1,288 @@
+#include "fs/past/views.h"
+
+#include <algorithm>
+
+#include "fs/format/keys.h"
+#include "fs/format/links.h"
+#include "fs/past/times.h"
+
+namespace kinfs::fs {
+
+/// Something that has had a name in one layer of a folder.
+struct PastViews::Named : PastName {
+  PastNode::Layer layer;
+  FolderPtr folder;
+};
+
+namespace {
+
+using PastKind = PastNode::Kind;
+
+bool is_guarded_since(std::int64_t went_ns, std::int64_t since_ns) {
+  return went_ns != kNeverNs && went_ns <= since_ns;
+}
+
+void show_rights(const DirectoryAttributes& attributes, Entry* entry) {
+  entry->mode = attributes.mode;
+  entry->uid = attributes.uid;
+  entry->gid = attributes.gid;
+  entry->acl = attributes.acl;
+  entry->xattrs = attributes.xattrs;
+  entry->atime_ns = attributes.atime_ns;
+}
+
+PastNode file_node(std::string name, Entry entry, const PastVersion& record, const DirectoryId& directory) {
+  entry.size = record.size;
+  return {PastKind::kFile,       std::move(name), std::move(entry), kNeverNs, {{directory}}, record, {},
+          record.version.time_ns};
+}
+
+PastNode version_node(std::string name, const LineVersion& version, const PastNode::Layer& layer) {
+  auto out = file_node(std::move(name), *decode_entry(version.record.version.value), version.record, version.directory);
+  out.is_guarded = is_guarded_since(version.left_ns, layer.since_ns);
+  return out;
+}
+
+/// Returns the rows that may show `name`; all, if it is empty.
+std::vector<std::string> rows_for(const PastFolder& folder, const std::string& name) {
+  const auto sibling = parse_sibling_name(name);
+  if (!name.empty() && !sibling) return {name};
+  if (sibling && !sibling->may_be_cut) return {name, sibling->plain_name};
+  std::vector<std::string> out;
+  for (const auto& [row, versions] : folder.rows()) {
+    if (!row.empty() && !row.starts_with('/')) out.push_back(row);
+  }
+  return out;
+}
+
+/// Returns what a view has of one row, the live names first.
+std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& folder, const std::string& row) {
+  auto out = folder.names_at(row, view.time_ns);
+  if (view.kind == PastKind::kAt) return out;
+  for (auto& name : folder.removed(row)) out.push_back(std::move(name));
+  std::vector<const PastVersion*> earlier;
+  for (const auto& [event, record] : folder.versions(row)) {
+    if (record.fate != Fate::kLive && record.fate != Fate::kTrace) earlier.push_back(&record);
+  }
+  std::ranges::sort(earlier, std::greater(), &PastVersion::went_ns);
+  for (const auto* record : earlier) {
+    const bool lacks_name = view.kind == PastKind::kVersions && (out.empty() || out.back().shown.name != row);
+    if (!(may_be_directory(record->version.value) ? record->fate == Fate::kRemoved : lacks_name)) continue;
+    if (auto entry = decode_entry(record->version.value)) {
+      out.push_back({{row, true, std::move(*entry), record->version, facts_of(record->version)}, record});
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+Task<Result<PastNodes>> PastViews::children(PastNode parent, std::string name, std::int64_t least_ns) {
+  if (parent.kind == PastKind::kFile) co_return fail(Errc::kNotDirectory, parent.name + " is no directory");
+  if (parent.kind == PastKind::kAt) least_ns = parent.time_ns;  // later changes make no difference
+  // A program may hold the folder open. It must not see what is written after the directory got other rights.
+  for (auto& layer : parent.layers) {
+    if (parent.kind == PastKind::kAt || layer.until_ns != kNeverNs) continue;
+    auto now = co_await reader_.folder(layer.id, least_ns);
+    if (!now) co_return pass(std::move(now));
+    if (!(*now)->versions("").empty() && (*now)->rights_at(kNeverNs).since_ns > layer.since_ns)
+      layer.until_ns = parent.found_ns;
+  }
+  auto listing = parent.layers.empty()             ? of_top(parent, name)
+                 : parent.kind == PastKind::kLine  ? of_line(parent, name, least_ns)
+                 : parent.kind == PastKind::kBases ? of_bases(parent, name, least_ns)
+                                                   : of_folder(parent, name, least_ns);
+  auto out = co_await listing;
+  if (out && !name.empty()) std::erase_if(*out, [&](const PastNode& node) { return node.name != name; });
+  co_return out;
+}
+
+Task<Result<PastNode>> PastViews::top(PastNode::Kind kind, std::string name, std::int64_t time_ns) {
+  auto folder = co_await reader_.folder(root_directory(), kind == PastKind::kAt ? time_ns : 0);
+  if (!folder) co_return pass(std::move(folder));
+  auto rights = (*folder)->versions("").empty() ? PastRights{} : (*folder)->rights_at(time_ns);
+  if (rights.attributes.owner_set == Hlc{}) rights.attributes.uid = uid_, rights.attributes.gid = gid_;
+  PastNode out{.kind = kind, .name = std::move(name), .time_ns = time_ns};
+  out.layers.push_back({root_directory(), rights.since_ns});
+  show_rights(rights.attributes, &out.entry);
+  out.entry.mtime_ns = (*folder)->mtime_at(time_ns, rights.attributes);
+  co_return out;
+}
+
+/// "1 hour ago" stays one time while a program keeps using the name.
+std::optional<std::int64_t> PastViews::time_of(const std::string& name) {
+  constexpr std::int64_t kSameTimeMs = 1000;
+  const auto now_ms = env_.mono_ms();
+  std::erase_if(times_, [&](const auto& entry) { return now_ms - entry.second.second > kSameTimeMs; });
+  const auto time_ns = times_.contains(name) ? times_[name].first : parse_time(name, env_.wall_ns());
+  if (!time_ns || *time_ns > env_.wall_ns()) return std::nullopt;
+  times_[name] = {*time_ns, now_ms};
+  return time_ns;
+}
+
+Task<Result<PastNodes>> PastViews::of_top(const PastNode& parent, const std::string& name) {
+  PastNodes out;
+  std::vector<Task<Result<PastNode>>> tops;
+  if (parent.kind == PastKind::kTop) {
+    out.push_back({PastKind::kTimes, "at"});
+    tops.push_back(top(PastKind::kRemoved, "removed", kNeverNs));
+    tops.push_back(top(PastKind::kVersions, "versions", kNeverNs));
+  } else if (const auto time_ns = time_of(name)) {
+    tops.push_back(top(PastKind::kAt, name, *time_ns));
+  }
+  for (auto& task : tops) {
+    auto node = co_await task;
+    if (!node) co_return pass(std::move(node));
+    out.push_back(std::move(*node));
+  }
+  co_return out;
+}
+
+Task<Result<PastNodes>> PastViews::of_folder(const PastNode& parent, const std::string& name, std::int64_t least_ns) {
+  std::map<std::string, std::vector<Named>> names;
+  for (const auto& layer : parent.layers) {
+    auto folder = co_await reader_.folder(layer.id, least_ns);
+    if (!folder) co_return pass(std::move(folder));
+    for (const auto& row : rows_for(**folder, name)) {
+      for (auto& one : names_in_view(parent, **folder, row)) {
+        if (came_ns(one.record->version) > layer.until_ns) continue;
+        auto& all = names[one.shown.name];
+        all.push_back({std::move(one), layer, *folder});
+      }
+    }
+  }
+  PastNodes out;
+  // Each runs to its end by itself: a long chain of tasks that never wait could fill the stack.
+  for (auto next = names.begin(); next != names.end();) {
+    constexpr std::size_t kAtOnce = 64;
+    std::vector<Task<Result<PastNodes>>> tasks;
+    for (; next != names.end() && tasks.size() < kAtOnce; ++next)
+      tasks.push_back(of_name(parent, next->second, least_ns));
+    auto results = co_await when_all(std::move(tasks));
+    for (auto& nodes : results) {
+      if (!nodes) co_return pass(std::move(nodes));
+      std::ranges::move(*nodes, std::back_inserter(out));
+    }
+  }
+  co_return out;
+}
+
+/// Returns the versions of a linked file, named as they are beside the pointer. `body` keeps their records.
+Task<Result<std::vector<PastName>>> PastViews::linked(const Shown& pointer, std::int64_t time_ns, std::int64_t least_ns,
+                                                      FolderPtr* body) {
+  auto folder = co_await reader_.folder(*pointer.entry.body, least_ns);
+  if (!folder) co_return pass(std::move(folder));
+  *body = *folder;
+  auto out = (*body)->names_at(kBodyName, time_ns);
+  for (auto& one : out) one.shown.name = linked_name(one.shown, pointer.name);
+  co_return out;
+}
+
+Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::vector<Named>& all,
+                                           std::int64_t least_ns) {
+  const auto& first = all.front();
+  const auto& entry = first.shown.entry;
+  if (entry.type == FileType::kDirectory) co_return co_await subfolder(parent, all, least_ns);
+  PastNodes out;
+  const auto went_ns = first.record->went_ns;
+  if (parent.kind == PastKind::kRemoved && went_ns == kNeverNs) co_return out;
+  FolderPtr body;
+  Result<std::vector<PastName>> files = std::vector<PastName>(1, first);
+  const auto time_ns = std::min({parent.time_ns, went_ns - 1, first.layer.until_ns});
+  if (entry.body) files = co_await linked(first.shown, time_ns, least_ns, &body);
+  if (!files) co_return pass(std::move(files));
+  for (const auto& file : *files) {
+    auto node = file_node(file.shown.name, file.shown.entry, *file.record, entry.body.value_or(first.layer.id));
+    if (parent.kind == PastKind::kVersions) {
+      node = {
+          .kind = PastKind::kLine, .name = file.shown.name, .layers = parent.layers, .record = {first.record->name}};
+      node.entry.uid = file.shown.entry.uid;
+      node.entry.gid = file.shown.entry.gid;
+    }
+    if (parent.kind == PastKind::kRemoved) node.ctime_ns = went_ns;
+    node.time_ns = parent.time_ns;
+    const auto since_ns = std::max(first.layer.since_ns, entry.body ? came_ns(first.record->version) : 0);
+    node.is_guarded = is_guarded_since(std::min(went_ns, file.record->went_ns), std::min(since_ns, parent.time_ns));
+    out.push_back(std::move(node));
+  }
+  co_return out;
+}
+
+/// A folder that was removed and made again may be another directory. It shows what was removed from both.
+Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::vector<Named>& all,
+                                             std::int64_t least_ns) {
+  const auto& first = all.front();
+  if (is_local(first.shown.entry.directory_id)) co_return PastNodes();
+  PastNode out{.kind = parent.kind, .name = first.shown.name, .time_ns = parent.time_ns};
+  out.is_guarded = is_guarded_since(first.record->went_ns, std::min(first.layer.since_ns, parent.time_ns));
+  DirectoryAttributes shown;
+  for (const auto& one : all) {
+    const auto id = one.shown.entry.directory_id;
+    if (one.shown.entry.type != FileType::kDirectory || is_local(id)) continue;
+    if (std::ranges::count(out.layers, id, &PastNode::Layer::id) != 0) continue;
+    auto folder = co_await reader_.folder(id, least_ns);
+    if (!folder) co_return pass(std::move(folder));
+    const bool is_removed = parent.kind != PastKind::kAt && one.record->fate != Fate::kLive;
+    const auto rights = (*folder)->rights_at(is_removed ? one.record->went_ns - 1 : parent.time_ns);
+    if (out.layers.empty()) {
+      shown = rights.attributes;
+      show_rights(shown, &out.entry);
+      out.ctime_ns = is_removed ? one.record->went_ns : 0;
+      out.entry.mtime_ns =
+          (*folder)->mtime_at(is_removed ? (*folder)->removal_began(out.ctime_ns) - 1 : parent.time_ns, shown);
+    }
+    const auto placed_ns = came_ns({.hlc = one.shown.facts.placed}) + kMillisecondNs;
+    const auto since_ns = std::max({one.layer.since_ns, rights.since_ns, placed_ns});
+    const auto until_ns = std::min(one.layer.until_ns, is_removed ? one.record->went_ns : kNeverNs);
+    out.layers.push_back({id, has_same_rights(shown, rights.attributes) ? since_ns : kNeverNs, until_ns});
+  }
+  co_return PastNodes(1, out);
+}
+
+Task<Result<PastNodes>> PastViews::of_line(const PastNode& parent, const std::string& name, std::int64_t least_ns) {
+  PastNodes out;
+  if (name == "base") {
+    out.push_back({.kind = PastKind::kBases,
+                   .name = name,
+                   .layers = parent.layers,
+                   .record = parent.record,
+                   .sibling = parent.name});
+    co_return out;
+  }
+  std::map<std::string, int> uses;
+  for (const auto& layer : parent.layers) {
+    const NamePlace place{layer.id, parent.record.name};
+    auto all = co_await reader_.line(place, layer.until_ns, least_ns);
+    if (!all) co_return pass(std::move(all));
+    for (const auto& one : *all) {
+      auto label = exact_time(came_ns(one.record.version)) + "-" + host_label(one.record.version.host);
+      if (const auto count = ++uses[label]; count > 1) label += "-" + std::to_string(count);
+      if (name.empty() || name == label) out.push_back(version_node(label, one, layer));
+    }
+  }
+  co_return out;
+}
+
+Task<Result<PastNodes>> PastViews::of_bases(const PastNode& parent, const std::string& name, std::int64_t least_ns) {
+  const auto& layer = parent.layers.front();
+  if (name.empty() || layer.until_ns != kNeverNs) co_return PastNodes();
+  const NamePlace place{layer.id, parent.record.name};
+  auto folder = co_await reader_.folder(layer.id, least_ns);
+  if (!folder) co_return pass(std::move(folder));
+  std::map<std::string, Facts> live;
+  const auto names = (*folder)->names_at(place.second, kNeverNs);
+  for (const auto& one : names) {
+    FolderPtr body;
+    Result<std::vector<PastName>> files = std::vector<PastName>(1, one);
+    if (one.shown.entry.body) files = co_await linked(one.shown, kNeverNs, least_ns, &body);
+    if (!files) co_return pass(std::move(files));
+    for (const auto& file : *files) live[file.shown.name] = file.shown.facts;
+  }
+  if (name == parent.sibling || !live.contains(name) || !live.contains(parent.sibling)) co_return PastNodes();
+  auto found = co_await reader_.ancestor(place, live[parent.sibling], live[name]);
+  if (found) co_return PastNodes(1, version_node(name, *found, layer));
+  if (found.error().code == Errc::kNotFound) co_return PastNodes();
+  co_return pass(std::move(found));
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,73 @@
+// Decides what the folders below .kinfs/ show.
+//
+//   at/TIME/PATH              PATH as it was
+//   removed/PATH              the last version of a removed name; all folders lead to these
+//   versions/PATH/            a folder with each version of the file PATH
+//   versions/PATH/base/NAME   the common ancestor of PATH and its sibling NAME
+//
+// The kernel checks permissions, by the rights that the nodes show. That proves nothing for a version which had gone
+// before the folders above it got these rights, or their places. Such a node is *guarded*: only its owner may see it.
+//
+// Threading: inside the strand.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "fs/past/reader.h"
+
+namespace kinfs::fs {
+
+struct PastNode {
+  enum class Kind : std::uint8_t { kTop, kTimes, kAt, kRemoved, kVersions, kLine, kBases, kFile };
+  /// A directory of the volume.
+  struct Layer {
+    DirectoryId id{};
+    std::int64_t since_ns = 0;         // versions that had gone until then are guarded
+    std::int64_t until_ns = kNeverNs;  // it was removed then, and may have come back elsewhere: later ones are left out
+  };
+  Kind kind = Kind::kTop;
+  std::string name;
+  Entry entry = {.type = FileType::kDirectory, .mode = 0555};  // with the real size, but perhaps without the content
+  std::int64_t time_ns = kNeverNs;                             // that it shows
+  /// The directories that have had a folder's path, the latest first. Other nodes have those with their row.
+  std::vector<Layer> layers;
+  PastVersion record;         // of a file; kLine and kBases have only the name of the row
+  std::string sibling;        // of kBases: the name of the folder above
+  std::int64_t ctime_ns = 0;  // below removed/: when the name was removed; 0 if it is live
+  bool is_guarded = false;
+  std::int64_t found_ns = 0;  // when it was looked up
+};
+using PastNodes = std::vector<PastNode>;
+
+class PastViews {
+ public:
+  /// The top directory belongs to `uid` and `gid` until someone sets an owner.
+  PastViews(PastReader& reader, Env& env, std::uint32_t uid, std::uint32_t gid)
+      : reader_(reader), env_(env), uid_(uid), gid_(gid) {}
+
+  /// Returns the nodes in a folder; with a `name`, that one or none. For `least_ns` see PastReader::folder.
+  Task<Result<PastNodes>> children(PastNode parent, std::string name, std::int64_t least_ns);
+  /// Returns the top directory as a view of that kind shows it.
+  Task<Result<PastNode>> top(PastNode::Kind kind, std::string name, std::int64_t time_ns);
+
+ private:
+  struct Named;
+  std::optional<std::int64_t> time_of(const std::string& name);
+  // The caller keeps the arguments until these end.
+  Task<Result<PastNodes>> of_top(const PastNode& parent, const std::string& name);
+  Task<Result<PastNodes>> of_folder(const PastNode& parent, const std::string& name, std::int64_t least_ns);
+  Task<Result<PastNodes>> of_name(const PastNode& parent, const std::vector<Named>& all, std::int64_t least_ns);
+  Task<Result<PastNodes>> subfolder(const PastNode& parent, const std::vector<Named>& all, std::int64_t least_ns);
+  Task<Result<PastNodes>> of_line(const PastNode& parent, const std::string& name, std::int64_t least_ns);
+  Task<Result<PastNodes>> of_bases(const PastNode& parent, const std::string& name, std::int64_t least_ns);
+  Task<Result<std::vector<PastName>>> linked(const Shown& pointer, std::int64_t time_ns, std::int64_t least_ns,
+                                             FolderPtr* body);
+
+  PastReader& reader_;
+  Env& env_;
+  const std::uint32_t uid_, gid_;
+  std::map<std::string, std::pair<std::int64_t, std::int64_t>> times_;  // by name: its time, and its last use (mono_ms)
+};
+
+}  // namespace kinfs::fs

@@ -1,0 +1,120 @@
+#include "fs/settle/decision.h"
+
+#include <algorithm>
+
+#include "fs/content/file_content.h"
+#include "fs/merge/on_top.h"
+#include "fs/merge/parts.h"
+#include "fs/rows/link_rows.h"
+#include "fs/settle/finder.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr const char* kChangedMeanwhile = "it has changed meanwhile; run the command again";
+
+/// Returns `kept` with the latest change of each attribute. The text of a private sibling stays private.
+Part with_merged_attributes(const View& view, const Shown& kept) {
+  const auto part_of = [](const Shown& s) { return Part{&s.version, s.entry, content_digest(s.entry), s.facts}; };
+  auto out = part_of(kept);
+  for (const auto& shown : view.names) {
+    const auto other = part_of(shown);
+    if (&shown != &kept) out = merge_parts({&out, &other});
+  }
+  for (const auto& shown : view.names) {
+    const auto& other = shown.entry;
+    const bool has_same_group = other.gid == out.entry.gid && other.acl == out.entry.acl;
+    if ((other.mode & 04) == 0) out.entry.mode &= has_same_group && (other.mode & 040) != 0 ? ~07U : ~077U;
+  }
+  // New bytes lose their privileges, as by write(2).
+  out.entry.mode &= ~06000U;
+  out.entry.xattrs.erase(kCapability);
+  return out;
+}
+
+}  // namespace
+
+bool have_same_readers(const View& view) {
+  return std::ranges::all_of(view.names, [&first = view.names.front().entry](const Shown& shown) {
+    const auto& other = shown.entry;
+    return other.uid == first.uid && other.gid == first.gid && other.acl == first.acl &&
+           ((other.mode ^ first.mode) & 0444) == 0;
+  });
+}
+
+Task<Result<Contest>> Decider::look(DirectoryId directory, settle::File file) {
+  RowId at{directory, file.plain()};
+  auto row = co_await rows_.row(at, Freshness::kNow);
+  const auto* single = row && !(*row)->view.has_siblings() ? (*row)->view.plain() : nullptr;
+  if (single != nullptr && single->entry.body) {
+    at = body_of(single->entry);
+    row = co_await rows_.row(at, Freshness::kNow);
+  }
+  if (!row) co_return pass(std::move(row));
+  const auto& names = (*row)->view.names;
+  const auto is_same = [](const Shown& now, const settle::Sibling& then) { return event_bytes(now) == then.event(); };
+  if (!(*row)->view.has_siblings() ||
+      !std::equal(names.begin(), names.end(), file.siblings().begin(), file.siblings().end(), is_same)) {
+    co_return fail(Errc::kNotFound, kChangedMeanwhile);
+  }
+  for (const auto& shown : names) {
+    if (shown.entry.unreadable) co_return fail(Errc::kRefused, "a version cannot be read; upgrade kinfs on this host");
+    if (shown.entry.body || shown.entry.type == FileType::kDirectory) {
+      co_return fail(Errc::kRefused, "its siblings are no versions of one file");
+    }
+  }
+  co_return Contest{at, *row};
+}
+
+Task<Result<Entry>> Decider::with_text(Entry entry, Bytes text) {
+  entry.content.clear();
+  entry.root.reset();
+  entry.size = entry.holes = 0;
+  entry.blocks_synced = false;
+  entry.mtime_ns = env_.wall_ns();
+  FileContent content(client_, blocks_, kVolumeHome, entry);
+  auto done = co_await content.write(0, std::move(text));
+  if (done) done = co_await content.seal(entry, SyncedBlocks::kWritten);
+  if (!done) co_return pass(std::move(done));
+  co_return entry;
+}
+
+Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optional<Bytes> text) {
+  const auto& view = contest.row->view;
+  const auto& parent = view.names.at(kept);
+  Result<Entry> entry = parent.entry;
+  auto facts = parent.facts;
+  if (text) {
+    auto merged = with_merged_attributes(view, parent);
+    facts = std::move(merged.facts);
+    entry = co_await with_text(std::move(merged.entry), std::move(*text));
+    if (!entry) co_return pass(std::move(entry));
+  }
+  entry->branch.reset();
+  entry->generation = std::max(entry->generation, view.generation);
+  auto dots = spent_markers(view, &parent.facts, /*takes_name=*/true);
+  for (const auto& shown : view.names) {
+    dots.insert(dots.end(), shown.dots.begin(), shown.dots.end());
+    facts.see(shown.facts);
+  }
+  const Step step{.kind = Step::Kind::kMoveOver,
+                  .merged = &facts,
+                  .begins_file = view.plain() == nullptr,
+                  .is_logged = parent.facts.is_logged};
+  const auto lock = co_await rows_.lock(contest.at);
+  // A program of this mount may have saved the file while the blocks were sent.
+  if (const auto now = rows_.known(contest.at); now && now->view.all_dots() != view.all_dots()) {
+    co_return fail(Errc::kNotFound, kChangedMeanwhile);
+  }
+  auto version = rows_.version(contest.row, dots, &parent, *entry, step);
+  // The files of a unit belong together by their host, also while only some of them are decided.
+  if (!text) version.host = parent.version.host;
+  std::vector<RowChange> change;
+  change.push_back(rows_.row_put(contest.row, contest.at.name, dots, std::move(version)));
+  auto done = co_await rows_.put_over_known(contest.at.directory, std::move(change));
+  if (!done) co_return pass(std::move(done));
+  if (done->empty()) co_return fail(Errc::kNotFound, kChangedMeanwhile);
+  co_return Unit{};
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,43 @@
+// Settles the conflict of one file by one exclusive put. The new version descends from all siblings, and replaces
+// exactly those that were looked at. An edit that arrives later becomes its sibling.
+//
+// Threading: inside the strand.
+#pragma once
+
+#include "fs/content/block_cache.h"
+#include "fs/rows/row_client.h"
+#include "fs/settle/settle.pb.h"
+
+namespace kinfs::fs {
+
+/// The row that has the versions of a file: that of its name, or its body.
+struct Contest {
+  RowId at;
+  RowPtr row;
+};
+
+class Decider {
+ public:
+  Decider(Client& client, Env& env, RowClient& rows, BlockCache& blocks)
+      : client_(client), env_(env), rows_(rows), blocks_(blocks) {}
+
+  /// Returns the present row of `file`. Its names are in the order of the file's siblings. Fails with kNotFound if the
+  /// file has other versions by now, and with kRefused if it is mixed or of a later release.
+  Task<Result<Contest>> look(DirectoryId directory, settle::File file);
+  /// Keeps the name with the number `kept`, with `text` as its content if that is set. Fails with kNotFound, and
+  /// changes nothing, if the row has changed.
+  Task<Result<Unit>> decide(Contest contest, std::size_t kept, std::optional<Bytes> text);
+
+ private:
+  Task<Result<Entry>> with_text(Entry entry, Bytes text);
+
+  Client& client_;
+  Env& env_;
+  RowClient& rows_;
+  BlockCache& blocks_;
+};
+
+/// Whether the siblings are open to the same users.
+bool have_same_readers(const View& view);
+
+}  // namespace kinfs::fs

@@ -1,0 +1,197 @@
+#include "fs/settle/finder.h"
+
+#include <algorithm>
+#include <deque>
+#include <map>
+
+#include "fs/format/keys.h"
+#include "fs/format/links.h"
+#include "fs/merge/units.h"
+#include "fs/settle/permission.h"
+
+namespace kinfs::fs {
+namespace {
+
+class Finder {
+ public:
+  Finder(SearchedRows& rows, const settle::Search& search) : rows_(rows), search_(search) {}
+  settle::Findings run(const DirectoryId& top);
+
+ private:
+  struct Folder {
+    DirectoryId id{};
+    std::string path;
+    std::string only;
+    bool merges_itself = false;
+  };
+  struct Names {
+    View view;  // a hard link stands for its file, and brings the file's siblings
+    bool is_mixed = false;
+    std::optional<DirectoryId> body;  // has all of the versions
+  };
+
+  void visit(Folder folder);
+  Names names_at(const RowId& at);
+  bool exists(const std::string& path);
+  void add(const Folder& folder, const std::string& name, const Names& names);
+  static void describe(const Folder& folder, const std::string& name, const Names& names, settle::File* out);
+
+  SearchedRows& rows_;
+  const settle::Search& search_;
+  std::deque<Folder> left_;
+  std::set<DirectoryId> seen_;  // a directory has two names while it is being moved
+  std::map<std::string, DirectoryId> folders_;
+  std::map<std::string, bool> exists_;
+  std::map<std::string, settle::Conflict> found_;
+};
+
+settle::Findings Finder::run(const DirectoryId& top) {
+  for (left_.push_back({top, search_.folder(), search_.only()}); !left_.empty(); left_.pop_front())
+    visit(left_.front());
+  settle::Findings out;
+  for (auto& [key, conflict] : found_) *out.add_conflicts() = std::move(conflict);
+  return out;
+}
+
+void Finder::visit(Folder folder) {
+  if (is_local(folder.id) || !seen_.insert(folder.id).second) return;
+  const auto leads = rows_.leads(folder.id);
+  if (leads.empty()) return;
+  const auto attributes = merge_attributes(rows_.row({folder.id, ""}));
+  if (!Permission(search_.user(), folder.id, attributes).allows(R_OK | X_OK)) return;
+  folder.merges_itself |= find_xattr(attributes.xattrs, kAutoMerge) != nullptr;
+  folders_[folder.path] = folder.id;
+  const auto& only = folder.only;
+  const auto plain = parse_sibling_name(only).value_or(ParsedSibling{only});
+  for (const auto& name : leads) {
+    const bool is_meant = only.empty() || name == only || name == plain.plain_name ||
+                          (database_of(name) == database_of(plain.plain_name) &&
+                           exists(folder.path + "/" + std::string(database_of(name))));
+    if (!is_meant && !plain.may_be_cut) continue;
+    const auto names = names_at({folder.id, name});
+    if (!is_meant && names.view.find(only) == nullptr) continue;
+    for (const auto& shown : names.view.names) {
+      if (shown.entry.type != FileType::kDirectory || (!only.empty() && shown.name != only)) continue;
+      left_.push_back({shown.entry.directory_id, folder.path + "/" + shown.name, "", folder.merges_itself});
+    }
+    if (names.view.has_siblings() && (!names.body || seen_.insert(*names.body).second)) add(folder, name, names);
+  }
+}
+
+Finder::Names Finder::names_at(const RowId& at) {
+  Names out{view_of(rows_.row(at), at.name)};
+  auto& names = out.view.names;
+  const bool has_own_siblings = out.view.has_siblings();
+  for (std::size_t i = 0, own = names.size(); i < own; ++i) {
+    out.is_mixed |= names[i].entry.type == FileType::kDirectory || (has_own_siblings && names[i].entry.body);
+    if (!names[i].entry.body) continue;
+    const auto pointer = names[i];
+    if (!has_own_siblings) out.body = pointer.entry.body;
+    for (auto& shown : view_of(rows_.row({*pointer.entry.body, kBodyName}), kBodyName).names) {
+      if (!shown.plain && !pointer.plain) continue;
+      auto& to = shown.plain ? names[i] : names.emplace_back();
+      shown.name = linked_name(shown, pointer.name);
+      shown.plain &= pointer.plain;
+      to = std::move(shown);
+    }
+  }
+  return out;
+}
+
+bool Finder::exists(const std::string& path) {
+  const auto [known, is_new] = exists_.try_emplace(path, false);
+  if (!is_new) return known->second;
+  const auto slash = path.rfind('/');
+  const auto folder = folders_.find(path.substr(0, slash));
+  const auto name = path.substr(slash + 1);
+  known->second = folder != folders_.end() && !view_of(rows_.row({folder->second, name}), name).names.empty();
+  return known->second;
+}
+
+void Finder::add(const Folder& folder, const std::string& name, const Names& names) {
+  const auto path = folder.path + "/" + name;
+  const auto unit = unit_of(path, [this](const std::string& other) { return exists(other); });
+  // The directory of a repository may have siblings itself. That is another conflict than the one inside.
+  auto& conflict = found_[unit ? unit->path + "/" : path];
+  conflict.set_path(unit ? unit->path : path);
+  conflict.set_merges_itself(folder.merges_itself && !unit);
+  describe(folder, name, names, conflict.add_files());
+  if (!unit || conflict.files_size() > 1) return;
+  const bool is_database = unit->kind == FileUnit::Kind::kDatabase;
+  conflict.set_kind(is_database ? settle::Conflict::DATABASE : settle::Conflict::REPOSITORY);
+  if (!is_database) return;
+  for (const auto* ending : kDatabaseEndings) {
+    const auto log = std::string(database_of(name)) + ending;
+    const auto beside = names_at({folder.id, log});
+    if (!beside.view.names.empty() && !beside.view.has_siblings()) describe(folder, log, beside, conflict.add_logs());
+  }
+}
+
+void Finder::describe(const Folder& folder, const std::string& name, const Names& names, settle::File* out) {
+  out->set_folder(folder.path);
+  out->set_directory(partition_key(folder.id));
+  out->set_plain(name);
+  out->set_is_mixed(names.is_mixed);
+  for (std::size_t i = 0; i < names.view.names.size(); ++i) {
+    const auto& shown = names.view.names[i];
+    auto* sibling = out->add_siblings();
+    sibling->set_name(shown.name);
+    sibling->set_host(shown.version.host);
+    sibling->set_time_ns(shown.version.time_ns);
+    sibling->set_type(static_cast<std::uint32_t>(shown.entry.type));
+    sibling->set_size(shown.entry.size);
+    sibling->set_event(event_bytes(shown));
+    sibling->set_nearest(nearest_before(names.view, i));
+  }
+}
+
+/// Returns the clock of the latest save in the version vector of `a` that `b` has seen too.
+Hlc last_shared(const Facts& a, const Facts& b) {
+  Hlc out;
+  for (const auto& save : a.seen) {
+    if (b.has_seen(save)) out = std::max(out, save.hlc);
+  }
+  return out;
+}
+
+}  // namespace
+
+settle::Findings find_conflicts(SearchedRows& rows, const settle::Search& search) {
+  const auto top = directory_of(search.directory());
+  return top ? Finder(rows, search).run(*top) : settle::Findings();
+}
+
+bool is_contested(const Row& row, std::string_view name) {
+  // A single version is a sibling only beside the marker that has left it.
+  const auto counts = [](const Version& version) { return !version.tombstone || !version.value.empty(); };
+  return std::ranges::count_if(row.versions, counts) > 1 && view_of(row, name).has_siblings();
+}
+
+std::vector<DirectoryId> subdirectories_in(const Row& row) {
+  std::vector<DirectoryId> out;
+  for (const auto& version : row.versions) {
+    if (version.tombstone || !may_be_directory(version.value)) continue;
+    const auto entry = decode_entry(version.value);
+    if (entry && entry->type == FileType::kDirectory) out.push_back(entry->directory_id);
+  }
+  return out;
+}
+
+Bytes event_bytes(const Shown& shown) {
+  const auto& event = shown.version.event;
+  return CanonicalWriter().u64(static_cast<std::uint64_t>(event.client)).u64(event.boot).u64(event.sequence).out();
+}
+
+std::size_t nearest_before(const View& view, std::size_t i) {
+  const auto shared_with = [&](std::size_t other) {
+    const auto &a = view.names[i].facts, &b = view.names[other].facts;
+    return std::max(last_shared(a, b), last_shared(b, a));
+  };
+  std::size_t nearest = 0;
+  for (std::size_t other = 1; other < i; ++other) {
+    if (shared_with(nearest) < shared_with(other)) nearest = other;
+  }
+  return nearest;
+}
+
+}  // namespace kinfs::fs

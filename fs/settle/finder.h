@@ -1,0 +1,41 @@
+// Lists the conflicts below a directory, with their paths. The search goes from the top down, as a program would. So it
+// finds only what a mount shows, and only in directories that the user may list. Pure functions.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "fs/rows/row_state.h"
+#include "fs/settle/settle.pb.h"
+
+namespace kinfs::fs {
+
+/// Clean merges happen by themselves below a directory that has this extended attribute.
+inline constexpr const char* kAutoMerge = "user.kinfs.auto-merge";
+/// The AdminRequest that takes the bytes of a settle::Search, and answers with those of settle::Findings.
+inline constexpr const char* kConflictsCommand = "conflicts";
+/// The AdminRequest for the part of the status that all users may see.
+inline constexpr const char* kPublicStatusCommand = "public-status";
+
+/// The rows that a search reads.
+class SearchedRows {
+ public:
+  virtual ~SearchedRows() = default;
+  /// Returns at least the rows of `directory` that have a conflict or lead to one.
+  virtual std::set<std::string> leads(const DirectoryId& directory) = 0;
+  virtual Row row(const RowId& id) = 0;
+};
+
+/// The files of a unit (fs/merge/units.h) are one conflict. A file with several names is listed under one of them.
+settle::Findings find_conflicts(SearchedRows& rows, const settle::Search& search);
+
+/// Whether the row shows siblings. Decodes nothing for most rows.
+bool is_contested(const Row& row, std::string_view name);
+/// Returns the directories to which the versions of a row point.
+std::vector<DirectoryId> subdirectories_in(const Row& row);
+/// Returns Sibling.event for the version behind a name.
+Bytes event_bytes(const Shown& shown);
+/// Returns the name before number `i` that shares the latest ancestor with that one; 0 if none shares any.
+std::size_t nearest_before(const View& view, std::size_t i);
+
+}  // namespace kinfs::fs

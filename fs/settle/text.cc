@@ -1,0 +1,84 @@
+#include "fs/settle/text.h"
+
+#include <git2.h>
+
+namespace kinfs::fs {
+namespace {
+
+bool start_libgit2() {
+  static const bool is_started = git_libgit2_init() > 0;
+  return is_started;
+}
+
+tl::unexpected<Error> libgit2_failure() {
+  const auto* error = git_error_last();
+  return fail(Errc::kInternal, std::string("libgit2 has failed: ") + (error != nullptr ? error->message : "no reason"));
+}
+
+git_merge_file_input input_of(ByteView bytes) {
+  git_merge_file_input input = GIT_MERGE_FILE_INPUT_INIT;
+  input.ptr = bytes.data();
+  input.size = bytes.size();
+  return input;
+}
+
+std::size_t count_markers(ByteView text) {
+  std::size_t count = 0;
+  for (const ByteView marker : {"<<<<<<< ", ">>>>>>> "}) {
+    for (auto at = text.find(marker); at != ByteView::npos; at = text.find(marker, at + 1)) {
+      if (at == 0 || text[at - 1] == '\n') ++count;
+    }
+  }
+  return count;
+}
+
+Bytes whole_lines(const Bytes& text) { return text.empty() || text.ends_with('\n') ? text : text + '\n'; }
+
+}  // namespace
+
+Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs) {
+  // libgit2 would take an empty side for unchanged.
+  if (!ancestor && ours.bytes.empty() != theirs.bytes.empty()) {
+    return MergedText{"<<<<<<< " + ours.label + "\n" + whole_lines(ours.bytes) + "=======\n" +
+                      whole_lines(theirs.bytes) + ">>>>>>> " + theirs.label + "\n"};
+  }
+  const auto base = input_of(ancestor ? ByteView(*ancestor) : ""), one = input_of(ours.bytes),
+             other = input_of(theirs.bytes);
+  git_merge_file_options options = GIT_MERGE_FILE_OPTIONS_INIT;
+  options.our_label = ours.label.c_str();
+  options.their_label = theirs.label.c_str();
+  git_merge_file_result result{};
+  if (!start_libgit2() || git_merge_file(&result, &base, &one, &other, &options) != 0) return libgit2_failure();
+  MergedText out{Bytes(ByteView(result.ptr, result.len)), result.automergeable != 0};
+  git_merge_file_result_free(&result);
+  return out;
+}
+
+bool has_markers(ByteView merged, const Text& ours, const Text& theirs) {
+  return count_markers(merged) > count_markers(ours.bytes) + count_markers(theirs.bytes) ||
+         merged.find("<<<<<<< " + ours.label) != ByteView::npos ||
+         merged.find(">>>>>>> " + theirs.label) != ByteView::npos;
+}
+
+Result<std::string> diff_texts(const Text& from, const Text& to) {
+  const auto on_hunk = [](const git_diff_delta*, const git_diff_hunk* hunk, void* out) {
+    static_cast<std::string*>(out)->append(hunk->header, hunk->header_len);
+    return 0;
+  };
+  const auto on_line = [](const git_diff_delta*, const git_diff_hunk*, const git_diff_line* line, void* out) {
+    if (ByteView(" +-").find(line->origin) != ByteView::npos) static_cast<std::string*>(out)->push_back(line->origin);
+    static_cast<std::string*>(out)->append(line->content, line->content_len);
+    return 0;
+  };
+  git_diff_options options = GIT_DIFF_OPTIONS_INIT;
+  options.flags = GIT_DIFF_FORCE_TEXT;
+  std::string hunks;
+  if (!start_libgit2() ||
+      git_diff_buffers(from.bytes.data(), from.bytes.size(), nullptr, to.bytes.data(), to.bytes.size(), nullptr,
+                       &options, nullptr, nullptr, on_hunk, on_line, &hunks) != 0) {
+    return libgit2_failure();
+  }
+  return hunks.empty() ? hunks : "--- " + from.label + "\n+++ " + to.label + "\n" + hunks;
+}
+
+}  // namespace kinfs::fs

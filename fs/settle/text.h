@@ -1,0 +1,30 @@
+// Compares and merges texts line by line. Only text.cc knows libgit2. Pure functions; they fail with kInternal.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "storage/base/bytes.h"
+#include "storage/base/result.h"
+
+namespace kinfs::fs {
+
+struct Text {
+  std::string label;  // one line
+  Bytes bytes;
+};
+
+inline bool is_text(ByteView bytes) { return bytes.find('\0') == ByteView::npos; }
+
+struct MergedText {
+  Bytes bytes;
+  bool is_clean = false;  // else `bytes` has both sides of each overlap, between markers with their labels
+};
+/// Applies the changes of both sides to their ancestor. Without an ancestor, each difference is an overlap.
+Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs);
+/// Whether a marker of merge_texts() is left in `merged`. The sides may have other markers as a part of their text.
+bool has_markers(ByteView merged, const Text& ours, const Text& theirs);
+/// Returns the differences in the unified format; nothing if there are none.
+Result<std::string> diff_texts(const Text& from, const Text& to);
+
+}  // namespace kinfs::fs

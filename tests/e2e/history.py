@@ -1,0 +1,238 @@
+"""Tests the history as people use it: kinfs history, log, restore and forget, and the folder .kinfs.
+
+KINFS_HISTORY_FILES is the size of the trees that are restored (60)."""
+import errno
+import json
+import os
+import shutil
+import stat
+import time
+
+import lab as e2e
+from hosts import SHARED, Hosts
+from lab import LabTest, must, read, run, wait_until, write
+from room import MIB, Shortly
+
+FILES = int(os.environ.get("KINFS_HISTORY_FILES", "60"))
+ANNA, BERT = 5001, 5002
+
+
+def now():
+    return "@{}.{:09}".format(*divmod(time.time_ns(), 10**9))
+
+
+def kinfs(*words):
+    return must(e2e.program("kinfs"), *words, timeout=60 + FILES // 10).decode()
+
+
+def make_tree(top):
+    for number in range(FILES):
+        path = f"{top}/{number % 3}/{number // 300}/file {number}"
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        write(path, os.urandom(2 * MIB if number % 500 == 7 else number * 997 % 20_000))
+        os.chmod(path, (0o644, 0o600, 0o755)[number % 3])
+    write(f"{top}/linked", "two names")
+    os.link(f"{top}/linked", f"{top}/0/linked too")
+    os.setxattr(f"{top}/linked", "user.colour", b"green")
+    must("setfacl", "-m", f"u:{BERT}:r", f"{top}/linked", f"{top}/1")
+    os.symlink("linked", f"{top}/symbolic")
+    os.mkfifo(f"{top}/fifo")
+    write(f"{top}/sparse", "begin")
+    os.truncate(f"{top}/sparse", 3 * MIB)
+    os.mkdir(f"{top}/empty", 0o500)
+    os.chown(f"{top}/2", ANNA, ANNA)
+
+
+def state_of(top):
+    out = {}
+    for folder, _, files in os.walk(top):
+        for path in [folder] + [os.path.join(folder, name) for name in files]:
+            st = os.lstat(path)
+            content = (hash(read(path)), st.st_nlink) if stat.S_ISREG(st.st_mode) else None
+            more = os.readlink(path) if stat.S_ISLNK(st.st_mode) else {
+                name: os.getxattr(path, name) for name in os.listxattr(path)}
+            out[os.path.relpath(path, top)] = (st.st_mode, st.st_uid, st.st_gid, st.st_mtime_ns, content, more)
+    return out
+
+
+class Past(LabTest):
+    def tearDown(self):
+        self.lab.heal()
+
+    def past(self, host, view, *names):
+        return self.lab.at(host, ".kinfs", view, self.folder, *names)
+
+    def log(self, host, name):
+        return [json.loads(line) for line in e2e.kinfs("log", "--json", self.path(host, name)).stdout.splitlines()]
+
+    def same(self, top, wanted):
+        found = state_of(top)
+        self.assertEqual({name: (found.get(name), wanted.get(name)) for name in {*found, *wanted}
+                          if found.get(name) != wanted.get(name)}, {})
+
+
+class Near(Past):
+    def test_a_removed_tree_comes_back_on_a_new_disk(self):
+        make_tree(self.path(1, "tree"))
+        before = state_of(self.path(1, "tree"))
+        must("rm", "-r", self.path(1, "tree"), timeout=600)
+        self.assertEqual(os.listdir(self.past(2, "removed")), ["tree"])
+        kinfs("restore", self.path(2, "tree"), "--to", self.lab.directory + "/copy")
+        self.same(self.lab.directory + "/copy", before)
+        self.lab.lab("kill", 3)
+        shutil.rmtree(self.lab.state("host3", "data"))
+        self.lab.lab("start", 3)
+        wait_until(lambda: self.lab.status(3)["safe"], 300, "host 3 has all files")
+        kinfs("restore", self.path(3, "tree"))
+        self.same(self.path(3, "tree"), before)
+
+    def test_an_overwritten_tree_comes_back_and_that_is_undone(self):
+        make_tree(self.path(1, "tree"))
+        before, then = state_of(self.path(1, "tree")), now()
+        wait_until(lambda: time.time() > float(then[1:]) + 0.1, 1, "the empty file is no mere step of a save")
+        for name in before:
+            if stat.S_ISREG(before[name][0]):
+                write(self.path(1, "tree", name), "encrypted")
+        after = state_of(self.path(1, "tree"))
+        self.same(self.past(2, f"at/{then}", "tree"), before)
+        said = kinfs("restore", self.path(2, "tree"), "--at", then)
+        self.same(self.path(2, "tree"), before)
+        kinfs("restore", self.path(2, "tree"), "--at", said.split()[-2])
+        self.same(self.path(2, "tree"), after)
+
+    def test_one_file_comes_back_and_then_the_others(self):
+        must("sh", "-ec", "mkdir -p a/b; echo 1 > a/b/one; echo 2 > a/b/two; chmod 700 a; rm -r a", cwd=self.path(1))
+        kinfs("restore", self.path(1, "a/b/one"))
+        self.assertEqual(os.listdir(self.path(1, "a/b")), ["one"])
+        kinfs("restore", self.path(1, "a"))
+        self.assertEqual(read(self.path(1, "a/b/two")), b"2\n")
+
+    def test_the_log_follows_renames(self):
+        write(self.path(1, "a"), "1\n")
+        write(self.path(1, "a"), "22\n")
+        must("sh", "-ec", "mkdir d; mv a d/b", cwd=self.path(1))
+        write(self.path(1, "d/b"), "333\n")
+        self.assertEqual([(v["name"], v["state"], v["host"], read(v["copy"])) for v in self.log(2, "d/b")],
+                         [("b", "current", "host1", b"333\n"), ("b", "replaced", "host1", b"22\n"),
+                          ("a", "moved", "host1", b"22\n"), ("a", "replaced", "host1", b"1\n")])
+
+    def test_other_users_get_no_more_than_they_had(self):
+        os.chmod(self.lab.directory, 0o755)
+        os.chmod(self.path(1), 0o1777)
+        program = shutil.copy(shutil.which(e2e.program("kinfs")), self.lab.directory)
+
+        def by(user, line):
+            return run("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "sh", "-ec", line,
+                       cwd=self.path(1))
+        by(ANNA, "mkdir -m 700 d p; mkdir p/in; (umask 77; echo secret > own); "
+                 "for f in d/gone d/edited d/moved p/in/gone; do echo secret > $f; done; echo public > open")
+        then = now()
+        self.assertEqual(by(ANNA, "rm own open d/gone p/in/gone; echo clean | tee d/edited d/moved; "
+                                  "mv d/moved p/in .; chmod 755 d").returncode, 0)
+        for view in ("removed", "versions", f"at/{then}"):
+            search = f"grep -rh . {self.past(1, view)}"
+            self.assertGreaterEqual(by(ANNA, search).stdout.count(b"secret"), 3, view)
+            self.assertEqual(set(by(BERT, search).stdout.split()) - {b"clean"}, {b"public"}, view)
+        for words in ("restore d/gone --to got", "restore own", "log d/gone", "forget open", "history --days 0"):
+            self.assertIn(by(BERT, f"{program} {words}").returncode, (1, 4), words)
+        self.assertEqual(by(ANNA, f"{program} restore d/gone; {program} restore open; {program} history; "
+                                  f"{program} forget own").stderr, b"")
+        self.assertEqual(read(self.path(1, "d/gone")), b"secret\n")
+
+    def test_an_open_folder_shows_nothing_after_it_was_closed(self):
+        write(self.path(1, "file"), "public")
+        held = os.open(self.past(1, "versions", "file"), os.O_RDONLY)
+        self.addCleanup(os.close, held)
+        os.chmod(self.path(1), 0o700)
+        write(self.path(1, "file"), "secret")
+        self.assertEqual((len(self.log(1, "file")), len(os.listdir(held))), (2, 1))
+
+    def test_the_folder_is_hidden_and_read_only(self):
+        write(self.path(1, "file"), "kept")
+        self.assertNotIn(b".kinfs", must("du", "-a", self.lab.at(1)))
+        for change in (os.unlink, lambda path: write(path, "new"), lambda path: os.chmod(path, 0)):
+            with self.assertRaises(OSError) as refused:
+                change(self.past(1, "at/now", "file"))
+            self.assertEqual(refused.exception.errno, errno.EROFS)
+        for words, code in ((("file", "--at", "soon"), 2), (("file", "--at", "2199-01-01"), 2), (("file",), 1),
+                            (("file", "--at", "yesterday 18:00"), 1), (("never",), 1), (("/",), 4), (("",), 2)):
+            self.assertEqual(e2e.kinfs("restore", *words, cwd=self.path(1)).returncode, code, words)
+
+    def test_local_folders_have_no_history(self):
+        kinfs("local", self.path(1), "--name", "cache")
+        must("sh", "-ec", "mkdir cache; echo 1 | tee shared cache/own; rm -r shared cache", cwd=self.path(1))
+        self.assertEqual([v["name"] for v in self.log(1, "")], ["shared"])
+
+
+class Roaming(Past):
+    hosts = 2
+    options = ("--roaming",)
+
+    def test_a_laptop_restores_offline(self):
+        self.lab.cut(2)
+        make_tree(self.path(2, "tree"))
+        before = state_of(self.path(2, "tree"))
+        must("rm", "-r", self.path(2, "tree"), timeout=600)
+        kinfs("restore", self.path(2, "tree"))
+        self.same(self.path(2, "tree"), before)
+
+    def test_a_conflict_has_its_ancestor_and_its_loser(self):
+        write(self.path(1, "text"), "base")
+        self.lab.hold({"text": "base"}, self.folder)
+        self.lab.cut(2)
+        for number in range(40):
+            write(self.path(1, "text"), f"one {number}")
+            write(self.path(2, "new"), f"two {number}")
+            os.rename(self.path(2, "new"), self.path(2, "text"))
+        self.lab.heal()
+        sibling = self.lab.siblings("text", self.folder, 20)
+        self.assertEqual(read(self.past(1, "versions", "text", "base", sibling)), b"base")
+        self.assertEqual(read(self.past(2, "versions", sibling, "base", "text")), b"base")
+        loser = read(self.path(1, sibling))
+        os.unlink(self.path(1, sibling))
+        self.assertEqual([read(v["copy"]) for v in self.log(1, "text") if v["state"] == "discarded"], [loser])
+
+    def test_a_forgotten_secret_leaves_an_absent_host(self):
+        for text in ("secret 1", "secret 2"):
+            write(self.path(1, "key"), text)
+            self.lab.hold({"key": text}, self.folder)
+        self.lab.cut(2)
+        write(self.path(1, "key"), "clean")
+        kinfs("forget", self.path(1, "key"))
+        self.assertEqual((len(self.log(1, "key")), len(self.log(2, "key"))), (1, 2))
+        self.lab.heal()
+        wait_until(lambda: [read(v["copy"]) for v in self.log(2, "key")] == [b"clean"], 20, "it is forgotten")
+        os.unlink(self.path(2, "key"))
+        kinfs("restore", self.path(2, "key"))
+        self.assertEqual(read(self.path(2, "key")), b"clean")
+
+
+class Limits(Shortly):
+    def setUp(self):
+        self.hosts = Hosts(2, disk_mib=800)
+        self.addCleanup(self.hosts.end)
+
+    def comes_to(self, least, most):
+        def used():
+            return [host.status()["disk"]["block_bytes"] / MIB for host in self.hosts.all]
+        wait_until(lambda: all(least <= mib <= most for mib in used()), 90, lambda: f"{least} to {most}: {used()}")
+
+    def test_blocks_stay_within_the_room_of_each_host(self):
+        one, two = self.hosts.all
+        self.init(one, "--mount", SHARED)
+        self.join(two, self.invite(one), "--mount", SHARED)
+        two.must("kinfs", "history", "--room-mib", "8")
+        self.keep_for_seconds()
+        for _ in range(20):
+            last = os.urandom(MIB)
+            write(self.on(one, "built"), last)
+        os.unlink(self.on(one, "built"))
+        self.comes_to(6, 8.1)
+        self.assertEqual(read(self.on(two, ".kinfs/removed/built")), last)
+        free_mib = shutil.disk_usage(two.path("/var/lib/kinfs")).free // MIB
+        two.must("fallocate", "-l", f"{free_mib - 180}M", "/var/lib/kinfs/full")
+        self.comes_to(0, 0.1)
+
+
+if __name__ == "__main__":
+    e2e.main()
