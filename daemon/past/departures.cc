@@ -16,8 +16,9 @@ constexpr int kMostNodesCompared = 32;
 
 /// A short life alone says nothing: people also remove by mistake what they have just made.
 bool looks_temporary(std::string_view name) {
-  constexpr std::array kEnds{".lock", ".tmp", ".part", "~", ".swp", ".swx", "-journal", "-shm", ".dpkg-new"};
-  constexpr std::array kBeginnings{"tmp_", ".tmp", ".#", ".~lock.", ".goutputstream-", ".kinfs-copy."};
+  constexpr std::array kEnds{".lock", ".tmp",      ".part",        "~",           ".swp", ".swx", "-journal",
+                             "-shm",  ".dpkg-new", "___jb_old___", "___jb_tmp___"};
+  constexpr std::array kBeginnings{"tmp_", ".tmp", ".#", ".~lock.", ".goutputstream-"};
   return name.find(".tmp.") != std::string_view::npos ||
          std::ranges::any_of(kEnds, [&](const char* end) { return name.ends_with(end); }) ||
          std::ranges::any_of(kBeginnings, [&](const char* beginning) { return name.starts_with(beginning); });
@@ -59,10 +60,17 @@ bool is_step(const fs::Entry& entry, const fs::Facts& facts, const Version& next
   return then && fs::has_same_content(entry, *then);
 }
 
+/// A restore, or the copy of an old file, must remain undoable.
+bool brings_older_back(const fs::Entry& entry, const Version& next) {
+  return !next.tombstone && fs::decode_entry(next.value)
+                                .map([&](const fs::Entry& then) { return then.mtime_ns < entry.mtime_ns; })
+                                .value_or(false);
+}
+
 std::optional<Departure> departure_of_file(const std::string& name, const Version& old, const Row& after,
                                            std::int64_t now_ns) {
   const auto entry = fs::decode_entry(old.value);
-  if (!entry) return std::nullopt;
+  if (!entry || name.starts_with(".kinfs-copy.")) return std::nullopt;
   const auto facts = fs::facts_of(old);
   const auto heir = heir_of(facts, after);
   const auto came_ns = fs::came_ns(old);
@@ -77,7 +85,7 @@ std::optional<Departure> departure_of_file(const std::string& name, const Versio
   if ((is_own && is_temporary) || (may_be_thinned && is_step(*entry, facts, *heir.version, went_ns - came_ns)))
     return std::nullopt;
   Departure out{{name, old, heir.fate, went_ns, entry->size, entry->uid}};
-  out.may_be_thinned = may_be_thinned;
+  out.may_be_thinned = may_be_thinned && !brings_older_back(*entry, *heir.version);
   if (old.tree) out.tree_bytes = fs::used_bytes(entry->size, entry->holes);
   if (heir.version != nullptr) out.next_tree = heir.fate == fs::Fate::kMoved ? old.tree : heir.version->tree;
   if (heir.fate == fs::Fate::kMoved && entry->type != fs::FileType::kDirectory) out.moved_to = heir.facts.place;

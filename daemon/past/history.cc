@@ -61,6 +61,7 @@ History::Pace& History::pace_of(const fs::NamePlace& place) {
 void History::take_in(const fs::DirectoryId& directory, Departure one, std::int64_t now_ns, Batch* batch) {
   auto& record = one.record;
   if (is_forgotten(directory, record)) return;
+  if (one.tree_bytes > block_room()) return;  // once its file is removed, it would push out all others
   PastAge age{.place = {directory, record.name}, .may_be_thinned = one.may_be_thinned};
   const auto& tree = record.version.tree;
   if (one.may_be_thinned) {
@@ -80,7 +81,6 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
     record.stat = store_.stat(kVolumeHome, fs::partition_key(directory)).value_or(PartitionStat{});
   }
   if (tree) age.block_bytes += bytes_only_in(store_, *tree, one.next_tree, one.tree_bytes - age.block_bytes);
-  if (age.block_bytes > block_room()) return;  // it would push out all others, and then itself
   if (one.moved_to) {
     fs::PastVersion trace{
         one.moved_to->second, record.version, fs::Fate::kTrace, record.went_ns, 0, record.uid, {}, age.place};

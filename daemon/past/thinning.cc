@@ -105,10 +105,14 @@ bool History::thin(std::int64_t step_ns, std::uint64_t* until, std::int64_t now_
   // The last version before the live one stays.
   if (two.size() < 2 || two[0].stamp != age->stamp || two[1].name != two[0].name || is_ancestor(*age, two[0]))
     return true;
+  // A trace follows if the file is saved under other names. Their versions keep the blocks that are counted here.
+  if (age->block_bytes > 0 && !two[1].version.tree) return true;
   Batch batch;
   // Earlier versions may share the blocks that were counted for this one.
-  const auto next = age->block_bytes > 0 && two[1].version.tree ? table_.age_from(two[1].stamp) : std::nullopt;
-  if (next) table_.set_block_bytes(*next, std::min(next->block_bytes + age->block_bytes, two[1].size), &batch);
+  const auto next = age->block_bytes > 0 ? table_.age_from(two[1].stamp) : std::nullopt;
+  if (next)
+    table_.set_block_bytes(*next, std::min(next->block_bytes + age->block_bytes, std::max(two[0].size, two[1].size)),
+                           &batch);
   return drop(*age, two[0].version.tree, std::move(batch)).has_value();
 }
 

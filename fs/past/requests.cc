@@ -4,9 +4,16 @@
 #include <set>
 
 #include "fs/format/keys.h"
+#include "fs/format/step.h"
 
 namespace kinfs::fs {
 namespace {
+
+/// Whether an editor has used the row `name` for its backups or swap files of `file`.
+bool has_copies_of(const std::string& file, const std::string& name, const PastFolder::Versions& versions) {
+  const auto is_backup = [](const auto& one) { return facts_of(one.second.version).is_backup; };
+  return name == "." + file + ".swp" || (is_backup_name(file, name) && std::ranges::any_of(versions, is_backup));
+}
 
 /// Collects the orders for one `kinfs forget`.
 class Forgetter {
@@ -35,7 +42,9 @@ class Forgetter {
     if (place.second.empty()) order(place, 0, now_ns_);
     std::vector<Task<Result<Unit>>> rows;
     for (const auto& [name, versions] : (*folder)->rows()) {
-      if (name.empty() || (!place.second.empty() && name != place.second)) continue;
+      if (name.empty() ||
+          (!place.second.empty() && name != place.second && !has_copies_of(place.second, name, versions)))
+        continue;
       rows.push_back(take_row({place.first, name}, *folder, !place.second.empty()));
     }
     auto results = co_await when_all(std::move(rows));

@@ -107,6 +107,25 @@ class Near(Past):
         kinfs("restore", self.path(1, "a"))
         self.assertEqual(read(self.path(1, "a/b/two")), b"2\n")
 
+    def test_attributes_come_back_and_later_files_stay(self):
+        for name in ("a", "tagged"):
+            write(self.path(1, name), "old")
+        os.setxattr(self.path(1, "tagged"), "user.tag", b"1")
+        os.rename(self.path(1, "a"), self.path(1, "b"))
+        self.lab.hold({"b": "old", "tagged": "old"}, self.folder)
+        then = now()
+        wait_until(lambda: time.time() > float(then[1:]) + 0.1, 1, "the next change is no step of the last command")
+        write(self.path(1, "a"), "new")
+        os.removexattr(self.path(1, "tagged"), "user.tag")
+        self.assertEqual(e2e.kinfs("restore", self.path(1, "a"), "--at", then).returncode, 1)
+        kinfs("restore", self.path(1), "--at", then)
+        self.assertEqual((read(self.path(1, "a")), os.getxattr(self.path(1, "tagged"), "user.tag")), (b"new", b"1"))
+
+    def test_the_backups_of_an_editor_are_forgotten_too(self):
+        must("sh", "-ec", "echo secret > key; mv key key.bak; echo clean > key; rm key.bak", cwd=self.path(1))
+        kinfs("forget", self.path(1, "key"))
+        self.assertEqual([read(v["copy"]) for v in self.log(2, "")], [b"clean\n"])
+
     def test_the_log_follows_renames(self):
         write(self.path(1, "a"), "1\n")
         write(self.path(1, "a"), "22\n")

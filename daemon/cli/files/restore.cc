@@ -9,7 +9,9 @@
 #include <chrono>
 #include <map>
 
+#include <linux/limits.h>
 #include <set>
+#include <sstream>
 #include "daemon/base/exit_code.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/past_path.h"
@@ -54,6 +56,18 @@ std::set<std::string> last_removal(const OpenPath& parent, const std::string& na
   return out;
 }
 
+std::map<std::string, Bytes> xattrs_in(const OpenPath& file) {
+  Bytes buffer(XATTR_SIZE_MAX, '\0');
+  const auto first = [&](ssize_t size) {
+    return buffer.substr(0, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  };
+  std::istringstream list(first(::flistxattr(file.fd(), buffer.data(), buffer.size())));
+  std::map<std::string, Bytes> out;
+  for (std::string name; std::getline(list, name, '\0');)
+    out[name] = first(::fgetxattr(file.fd(), name.c_str(), buffer.data(), buffer.size()));
+  return out;
+}
+
 /// One name in an open folder.
 struct Spot {
   const OpenPath& folder;
@@ -67,7 +81,7 @@ bool is_unchanged(const Spot& from, const FileStatus& old, const Spot& to, const
   if (S_ISLNK(old.st_mode)) return link_target(from.folder, from.name) == link_target(to.folder, to.name);
   if (!S_ISREG(old.st_mode)) return old.st_rdev == now.st_rdev;
   const auto one = from.folder.open(from.name, O_RDONLY), other = to.folder.open(to.name, O_RDONLY);
-  return one && other && is_safe_copy(*one, *other).value_or(false);
+  return one && other && xattrs_in(*one) == xattrs_in(*other) && is_safe_copy(*one, *other).value_or(false);
 }
 
 struct Restorer {
@@ -124,9 +138,10 @@ Result<void> Restorer::bring_folder(const Spot& from, const FileStatus& st, cons
   }
   auto now = to.folder.open_folder(to.name);
   if (!now) return pass(std::move(now));
-  if (before && room && rights_in(*before) != rights_in(st)) {
-    if (auto done = copy_attributes(*old, *now); !done) return done;
-    ++restored;
+  if (before && room && (rights_in(*before) != rights_in(st) || xattrs_in(*old) != xattrs_in(*now))) {
+    const auto done = copy_attributes(*old, *now);
+    if (!done) complain(done.error().text);
+    ++(done ? restored : failed);
   }
   const Writable writable(*now);
   begin_in(*now);
@@ -158,8 +173,10 @@ Path under_earlier_name(const PastPath& path, std::int64_t time_ns) {
     Bytes value(1024, '\0');
     if (::lgetxattr(copy.c_str(), fs::kVersionXattr, value.data(), value.size()) <= 0) continue;
     const auto note = fs::unpack<fs::VersionNote>(value);
-    if (note && note->came_ns <= time_ns)
-      out = time_ns < note->went_ns || note->fate != fs::Fate::kRemoved ? copy : Path();
+    if (!note || note->came_ns > time_ns) continue;
+    const bool goes_on =
+        note->fate == fs::Fate::kReplaced || (note->fate == fs::Fate::kMoved && note->name != path.below.filename());
+    out = time_ns < note->went_ns || goes_on ? copy : Path();
   }
   return out;
 }
