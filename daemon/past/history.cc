@@ -31,18 +31,20 @@ History::History(Store& store) : store_(store), table_(store) {
   }
 }
 
-Result<void> History::apply(Batch& batch, std::int64_t now_ns) {
+Result<void> History::apply(Batch& batch, std::int64_t now_ns, const Changes& changes) {
   const auto refs = batch.put_refs.size();
   std::map<RowKey, const Row*> states;  // a batch may have several of one row
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != kVolumeHome) continue;
     if (key.partition_key == fs::kForgottenPartition) learn_order(key.sort_key);
     const auto directory = fs::directory_of(key.partition_key);
-    if (!directory || table_.sums().limits.days == 0 || room_ == 0 || !has_history(key)) continue;
+    if (!directory || !has_history(key)) continue;
     const auto* earlier = batch.rows.size() > 1 ? std::exchange(states[key], &row) : nullptr;
     const auto stored = earlier != nullptr ? Row{} : store_.get(key).value_or(Row{});
-    for (auto& one :
-         departures(std::string(fs::name_of(key.sort_key)), earlier != nullptr ? *earlier : stored, row, now_ns)) {
+    const auto& before = earlier != nullptr ? *earlier : stored;
+    if (changes) changes(key, before, row);
+    if (table_.sums().limits.days == 0 || room_ == 0) continue;
+    for (auto& one : departures(std::string(fs::name_of(key.sort_key)), before, row, now_ns)) {
       take_in(*directory, std::move(one), now_ns, &batch);
     }
   }

@@ -8,6 +8,7 @@
 #include <set>
 #include <unordered_map>
 
+#include <functional>
 #include "daemon/past/departures.h"
 #include "daemon/past/table.h"
 
@@ -17,8 +18,10 @@ class History {
  public:
   explicit History(Store& store);
 
-  /// Applies `batch` to the store, and adds the versions that it drops.
-  Result<void> apply(Batch& batch, std::int64_t now_ns);
+  using Changes = std::function<void(const RowKey& key, const Row& before, const Row& after)>;
+  /// Applies `batch` to the store, and adds the versions that it drops. Tells `changes` of each row of a directory
+  /// first, so that nobody else need read these.
+  Result<void> apply(Batch& batch, std::int64_t now_ns, const Changes& changes = {});
   /// Drops some of what is forgotten, too old or beyond the room. Returns whether more is to be done at once.
   bool trim(std::int64_t now_ns);
   /// Returns whether blocks were released since the last call.

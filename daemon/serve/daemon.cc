@@ -404,8 +404,10 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
                 if (name_feed) name_feed->saved();
               },
               [this](Batch& batch) {
-                if (name_feed) name_feed->saving(batch);
-                return history->apply(batch, env.wall_ns());
+                if (!name_feed) return history->apply(batch, env.wall_ns());
+                name_feed->saving(batch);
+                return history->apply(batch, env.wall_ns(),
+                                      [this](const auto&... change) { name_feed->note(change...); });
               }});
 }
 

@@ -59,22 +59,18 @@ NameFeed::~NameFeed() {
 
 void NameFeed::saving(const Batch& batch) {
   saving_.clear();
-  const auto now_ms = cluster::EventLoop::mono_ms();
-  if (!listener_ || (mounts_.empty() && now_ms - left_ms_ > kFeedKeepsMs)) return;
-  std::map<RowKey, const Row*> earlier;  // a batch may have several states of one row
-  for (const auto& [key, row] : batch.rows) note(key, std::exchange(earlier[key], &row), row, now_ms);
-  for (const auto& key : batch.erase_rows) note(key, earlier[key], {}, now_ms);
+  for (const auto& key : batch.erase_rows) note(key, store_.get(key).value_or(Row{}), {});
 }
 
-void NameFeed::note(const RowKey& key, const Row* earlier, const Row& row, std::int64_t now_ms) {
+void NameFeed::note(const RowKey& key, const Row& before, const Row& row) {
+  const auto now_ms = cluster::EventLoop::mono_ms();
+  if (!listener_ || (mounts_.empty() && now_ms - left_ms_ > kFeedKeepsMs)) return;
   const auto directory = key.volume == kVolumeHome ? fs::directory_of(key.partition_key) : std::nullopt;
   const auto name = fs::name_of(key.sort_key);
   if (!directory || (name.empty() && !key.sort_key.empty()) || name.size() > fs::kMaxNameBytes) return;
-  const auto before = earlier != nullptr ? Result<Row>(*earlier) : store_.get(key);
-  if (!before) return;
-  const auto author = fs::author_of(*before, row);
+  const auto author = fs::author_of(before, row);
   if (author && mounts_.size() == 1 && mounts_.begin()->second.client == author) return;
-  for (auto& change : fs::changes_of({*directory, std::string(name)}, *before, row)) {
+  for (auto& change : fs::changes_of({*directory, std::string(name)}, before, row)) {
     saving_.push_back({std::move(change), author, now_ms});
   }
 }

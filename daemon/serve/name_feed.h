@@ -31,6 +31,8 @@ class NameFeed {
 
   /// The store is about to take `batch`.
   void saving(const Batch& batch);
+  /// Call it next, for each row that the batch puts.
+  void note(const RowKey& key, const Row& before, const Row& row);
   /// The store has taken it.
   void saved();
   /// Whether the feed needs no timer.
@@ -47,8 +49,6 @@ class NameFeed {
     std::optional<ClientId> client = {};  // nullopt: it has not said hello yet
     std::uint64_t next = 0;               // the number of the next change to send
   };
-  /// `earlier`: the state before `row` if the same batch has it, else null.
-  void note(const RowKey& key, const Row* earlier, const Row& row, std::int64_t now_ms);
   void accept();
   void hear(int fd);
   void tick();

@@ -106,6 +106,8 @@ rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& 
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
   for (std::size_t i = 0; i < kFamilies; ++i) wanted.emplace_back(kFamilyNames[i], family_options(i, cache));
   wanted.emplace_back(rocksdb::kDefaultColumnFamilyName, family_options(kMeta, cache));
+  // Most entries of the past follow the last one of their kind, which saves the search for their place.
+  wanted.back().options.memtable_insert_with_hint_prefix_extractor.reset(rocksdb::NewFixedPrefixTransform(1));
   for (auto& family : wanted) family.options.disable_auto_compactions = !rewrites;
   rocksdb::DB* db = nullptr;
   out.families.clear();
