@@ -100,7 +100,7 @@ bool History::thin(std::int64_t step_ns, std::uint64_t* until, std::int64_t now_
   const auto age = table_.age_from(std::max(oldest_, *until));
   if (!age || !is_older(*age, now_ns - step_ns)) return false;
   *until = age->stamp + 1;
-  if (!age->may_be_thinned || age->came_ns / step_ns != age->went_ns / step_ns) return true;
+  if (!age->may_be_thinned || (age->came_ns - 1) / step_ns != (age->went_ns - 1) / step_ns) return true;
   const auto two = table_.versions(age->place, age->stamp, 2).value_or(std::vector<fs::PastVersion>());
   // The last version before the live one stays.
   if (two.size() < 2 || two[0].stamp != age->stamp || two[1].name != two[0].name || is_ancestor(*age, two[0]))

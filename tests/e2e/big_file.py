@@ -43,7 +43,7 @@ class BigFile(LabTest):
             self.assertEqual(file.read(), chunk(MIB - 1))
         peaks = memory.stop()
         print("peak of anonymous memory, MiB:", peaks, file=sys.stderr)
-        self.assertEqual(len(peaks), 9)  # each mount has a guardian
+        self.assertEqual(len(peaks), 12)  # each mount has a guardian and a replayer
         if not e2e.SANITIZED:
             self.assertLess(max(peaks.values()), e2e.MAX_RESIDENT_MIB, peaks)
 
