@@ -113,7 +113,7 @@ add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..80
          --bug forget-leases,forget-lock-owners,lock-by-one-vote,jump-lock-queue,skip-renewals,take-unseen)
 add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
 add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
-         --bug drop-other-links,leave-late-files,forget-xattrs)
+         --bug drop-other-links,leave-late-edits,forget-xattrs)
 # Seeds that have found faults.
 function(keep_seeds kind)
   foreach(seed IN LISTS ARGN)
