@@ -295,7 +295,7 @@ class Upgrade(LabTest):
         self.end.wait(45)  # an idle mount holds the level back too
         self.assertEqual(levels(self.lab), {0})
         restart(self.lab, 3, e2e.BIN)
-        wait_until(lambda: levels(self.lab) == {1}, 90, "the level has risen")
+        wait_until(lambda: levels(self.lab) == {2}, 90, "the level has risen")
         self.end.wait(3)
 
     def test_host_by_host_with_a_laptop_that_returns_last(self):
