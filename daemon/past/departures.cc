@@ -53,8 +53,9 @@ std::int64_t time_of_end(const Version& old, const Heir& heir) {
                                                       : fs::came_ns({.hlc = std::prev(own)->hlc});
 }
 
-bool is_step(const fs::Entry& entry, const fs::Facts& facts, const Version& next, std::int64_t life_ns) {
-  if (facts.is_blank && life_ns < fs::kSecondNs / 10) return true;
+bool is_step(const fs::Entry& entry, const Version& next, std::int64_t life_ns) {
+  // A shell empties the file and closes it once before its command writes.
+  if (entry.size == 0 && life_ns < fs::kSecondNs / 10) return true;
   if (life_ns >= kOneCommandNs || next.tombstone) return false;
   const auto then = fs::decode_entry(next.value);
   return then && fs::has_same_content(entry, *then);
@@ -82,7 +83,7 @@ std::optional<Departure> departure_of_file(const std::string& name, const Versio
   const bool is_temporary =
       looks_temporary(name) && went_ns - named_ns < kTemporaryNs && (facts.placed == Hlc{} || facts.is_backup);
   const bool may_be_thinned = is_own && heir.fate == fs::Fate::kReplaced;
-  if ((is_own && is_temporary) || (may_be_thinned && is_step(*entry, facts, *heir.version, went_ns - came_ns)))
+  if ((is_own && is_temporary) || (may_be_thinned && is_step(*entry, *heir.version, went_ns - came_ns)))
     return std::nullopt;
   Departure out{{name, old, heir.fate, went_ns, entry->size, entry->uid}};
   out.may_be_thinned = may_be_thinned && !brings_older_back(*entry, *heir.version);
