@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <climits>
 
+#include "fs/mount/process_groups.h"
 #include "fs/settle/service.h"
 
 namespace kinfs::fs {
@@ -13,8 +14,7 @@ namespace {
 settle::User user_of(fuse_req_t req) {
   const auto& caller = *fuse_req_ctx(req);
   const auto &users = ids_of(req).users(), &groups = ids_of(req).groups();
-  std::vector<gid_t> gids(NGROUPS_MAX);
-  gids.resize(static_cast<std::size_t>(std::clamp(fuse_req_getgroups(req, NGROUPS_MAX, gids.data()), 0, NGROUPS_MAX)));
+  auto gids = groups_of_process(fuse_req_ctx(req)->pid);
   gids.push_back(caller.gid);
   settle::User user;
   user.set_is_root(caller.uid == 0);

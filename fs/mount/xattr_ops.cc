@@ -4,10 +4,8 @@
 #include <algorithm>
 #include <climits>
 
-#include <fstream>
-#include <iterator>
-#include <sstream>
 #include "fs/mount/fuse_call.h"
+#include "fs/mount/process_groups.h"
 
 namespace kinfs::fs {
 namespace {
@@ -43,15 +41,7 @@ void op_listxattr(fuse_req_t req, fuse_ino_t node, std::size_t size) {
 
 bool is_root_or_in_group(fuse_req_t req, gid_t group) {
   if (fuse_req_ctx(req)->uid == 0 || fuse_req_ctx(req)->gid == group) return true;
-  // fuse_req_getgroups() of libfuse 3.14 reads beyond its buffer.
-  std::ifstream status("/proc/" + std::to_string(fuse_req_ctx(req)->pid) + "/status");
-  constexpr std::string_view kLabel = "Groups:";
-  for (std::string line; std::getline(status, line);) {
-    if (!line.starts_with(kLabel)) continue;
-    std::istringstream groups(line.substr(kLabel.size()));
-    return std::count(std::istream_iterator<gid_t>(groups), {}, group) > 0;
-  }
-  return false;
+  return std::ranges::count(groups_of_process(fuse_req_ctx(req)->pid), group) > 0;
 }
 
 void change_xattr(fuse_req_t req, fuse_ino_t node, XattrChange change) {
