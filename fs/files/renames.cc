@@ -25,6 +25,10 @@ bool is_save(const Shown& file, const Shown& other, Client& client) {
                                                   client.next_hlc().physical_ms() - made.physical_ms() <= kSavingMs);
 }
 
+bool is_same_state(const Entry& a, const Entry& b) {
+  return has_same_content(a, b) && attributes_of(a) == attributes_of(b) && a.acl == b.acl && a.xattrs == b.xattrs;
+}
+
 /// A program puts a pointer with its move to `body`. A mender puts none.
 bool is_linked_by_program(const RowState& row, const RowId& body) {
   return std::ranges::any_of(row.view.trails, [&](const Trail& trail) {
@@ -356,8 +360,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   const auto* from = ends.from.shown;
   const auto* to = ends.to.shown;
   // Others may have gone on with what an earlier try had put there.
-  if (to != nullptr && ends.was_free && to->facts.is_same_file(from->facts) &&
-      !has_same_content(to->entry, from->entry))
+  if (to != nullptr && ends.was_free && to->facts.is_same_file(from->facts) && !is_same_state(to->entry, from->entry))
     to = nullptr;
   const auto& view = ends.to.row->view;
   auto dots = superseded_by_write(view, to);
