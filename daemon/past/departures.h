@@ -11,7 +11,7 @@ struct Departure {
   std::uint64_t tree_bytes = 0;        // of all its blocks
   std::optional<BlockTree> next_tree;  // of the version that goes on with the file
   std::optional<fs::NamePlace> moved_to;
-  /// Its own writer has replaced it. Of two hosts that continue a version apart, at most one has written it, so the
+  /// Its own writer has replaced it. If two hosts continue a version apart, at most one has written it, so the
   /// other one keeps their common ancestor.
   bool may_be_thinned = false;
 };

@@ -95,7 +95,7 @@ bool History::drop_oldest_blocks(std::int64_t now_ns) {
   return true;
 }
 
-/// Of the versions older than `step_ns`, keeps those that a file had at a full step.
+/// Keeps a version that is older than `step_ns` only if its file had it at a full step.
 bool History::thin(std::int64_t step_ns, std::uint64_t* until, std::int64_t now_ns) {
   const auto age = table_.age_from(std::max(oldest_, *until));
   if (!age || !is_older(*age, now_ns - step_ns)) return false;
