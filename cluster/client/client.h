@@ -78,6 +78,7 @@ struct PutOptions {
   /// Refuses the put if its writer has not seen all that the rows have. So one of two exclusive puts succeeds if their
   /// writers know nothing of each other. A put that reaches too few owners is done all the same, and is degraded.
   bool exclusive = false;
+  std::uint32_t w = 0;  // owners that must confirm rows, or the put is degraded; 0: the cluster's W
 };
 
 struct BlockPart {

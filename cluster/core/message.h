@@ -22,6 +22,8 @@ struct GetRequest {
   VolumeId volume{};
   Bytes partition_key;
   Bytes sort_key;
+  std::uint32_t r = 0;       // owners that must answer, or the result is degraded; 0: the cluster's R
+  bool wants_lease = false;  // more reads follow, so the node takes read leases
 };
 struct ScanRequest {
   VolumeId volume{};

@@ -291,6 +291,13 @@ std::vector<NodeId> Node::owners(std::uint16_t partition) const {
   return {list.begin(), list.end()};
 }
 
+bool Node::has_rows(std::uint16_t partition) const {
+  const auto& core = parts_->core;
+  return knows_members() && core.placement.reading().keeps(self(), ItemKind::kRow, partition) && !core.lacks(partition);
+}
+
+Volumes Node::volumes() const { return with_first_volumes(parts_->volumes.on_disk()); }
+
 Quorum Node::quorum() const {
   const auto& placement = parts_->core.placement;
   return {placement.head().replicas(), placement.read_quorum(), placement.write_quorum()};

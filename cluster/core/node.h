@@ -140,6 +140,7 @@ enum class PlantedBug : std::uint32_t {
   kLeaseWhileAsleep,      // a lease does not run while its holder stands still
   kSmallCircle,           // a host is current although the hosts that are away make a quorum
   kRenewForEver,          // a holder that takes no writes keeps getting leases
+  kUsualQuorums,          // a request's own R or W is ignored
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file
@@ -366,6 +367,10 @@ class Node {
   const Counters& counters() const;
   /// The owners of a partition, best first.
   std::vector<NodeId> owners(std::uint16_t partition) const;
+  /// Whether the store has all rows of a partition that this node has written or was given.
+  bool has_rows(std::uint16_t partition) const;
+  /// The volumes of kind kv.
+  Volumes volumes() const;
   Hlc hlc() const;
   LayoutId layout() const;  // the latest one
   const LayoutHistory& layouts() const;

@@ -145,7 +145,10 @@ void route(NodeParts& node, const Asker& asker, Request request) {
   auto& core = node.core;
   std::visit(
       Overloaded{
-          [&](GetRequest& r) { node.reads.get(asker, std::move(r)); },
+          [&](GetRequest& r) {
+            if (r.wants_lease) node.leases.want();
+            node.reads.get(asker, std::move(r));
+          },
           [&](ScanRequest& r) { node.reads.scan(asker, std::move(r)); },
           [&](PutRequest& r) {
             if (coordinates(core, r)) return node.puts.put(asker, std::move(r));

@@ -13,7 +13,8 @@ class ClientDecoder : public FieldDecoder {
     switch (in.kind_case()) {
       case wire::Request::kGet: {
         auto& get = *in.mutable_get();
-        return GetRequest{VolumeId{get.volume()}, key(get.mutable_partition_key()), key(get.mutable_sort_key())};
+        return GetRequest{VolumeId{get.volume()}, key(get.mutable_partition_key()), key(get.mutable_sort_key()),
+                          get.r(), get.wants_lease()};
       }
       case wire::Request::kScan: {
         auto& scan = *in.mutable_scan();
@@ -120,7 +121,7 @@ class ClientDecoder : public FieldDecoder {
   }
 
   PutRequest put(wire::Put& in) {
-    PutRequest out{VolumeId{in.volume()}, key(in.mutable_partition_key()), {}, {in.sync(), in.exclusive()}};
+    PutRequest out{VolumeId{in.volume()}, key(in.mutable_partition_key()), {}, {in.sync(), in.exclusive(), in.w()}};
     length(in.rows_size(), kMaxRows, "rows");
     require(in.rows_size() > 0, "a put without rows");
     for (auto& r : *in.mutable_rows()) {

@@ -156,6 +156,8 @@ struct BodyWriter {
   void operator()(wire::Request* out, const GetRequest& in) {
     put_partition(out->mutable_get(), in);
     out->mutable_get()->set_sort_key(in.sort_key);
+    out->mutable_get()->set_r(in.r);
+    out->mutable_get()->set_wants_lease(in.wants_lease);
   }
   void operator()(wire::Request* out, const ScanRequest& in) {
     auto* scan = out->mutable_scan();
@@ -168,6 +170,7 @@ struct BodyWriter {
     put_partition(to, in);
     to->set_sync(in.options.sync);
     to->set_exclusive(in.options.exclusive);
+    to->set_w(in.options.w);
     for (const auto& row : in.rows) {
       auto* r = to->add_rows();
       r->set_sort_key(row.sort_key);

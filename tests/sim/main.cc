@@ -125,6 +125,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"lease-while-asleep", PlantedBug::kLeaseWhileAsleep},
     {"small-circle", PlantedBug::kSmallCircle},
     {"renew-for-ever", PlantedBug::kRenewForEver},
+    {"usual-quorums", PlantedBug::kUsualQuorums},
     {"skip-renewals", PlantedBug::kSkipRenewals},
     {"drop-siblings", PlantedBug::kDropSiblings},
     {"lose-moved", PlantedBug::kLoseMoved},

@@ -47,6 +47,7 @@ class Scenario {
     std::set<std::string> over;
     bool synced = false;
     bool exclusive = false;
+    std::uint32_t w = 0;
   };
 
   static tl::unexpected<Error> bad(const std::string& text) { return fail(Errc::kInvalid, text); }
@@ -490,6 +491,8 @@ Result<Scenario::PutWords> Scenario::parse_put(const Words& w) const {
       out.synced = true;
     } else if (option == "exclusive") {
       out.exclusive = true;
+    } else if (option.starts_with("w=")) {
+      out.w = std::stoul(option.substr(2));
     } else if (option == "over") {
       while (i < w.size() && !kOptions.contains(w[i])) out.over.insert(w[i++]);
     } else if (kOptions.contains(option) && i < w.size()) {
@@ -508,6 +511,7 @@ Result<void> Scenario::put(const Words& w) {
     Put put;
     put.request.options.sync = words->synced;
     put.request.options.exclusive = words->exclusive;
+    put.request.options.w = words->w;
     std::size_t replaced = 0;
     for (const auto& [value, key] : words->values) {
       Version version;
@@ -597,7 +601,8 @@ Result<void> Scenario::get(const Words& w) {
   return with_host(w[3], [&](std::size_t host) -> Result<void> {
     const auto key = key_of(w[1]);
     const auto expectation = history_->expect(key, host);
-    const auto answer = ask(host, cluster::GetRequest{key.volume, key.partition_key, key.sort_key});
+    const std::uint32_t r = w.back().starts_with("r=") ? std::stoul(w.back().substr(2)) : 0;
+    const auto answer = ask(host, cluster::GetRequest{key.volume, key.partition_key, key.sort_key, r});
     const auto* got = answer ? std::get_if<GetResult>(&*answer) : nullptr;
     if (got != nullptr) {
       if (got->degraded && got->row.empty()) history_->concluded_absence(host, key);
@@ -605,7 +610,7 @@ Result<void> Scenario::get(const Words& w) {
     }
     if (w[4] == "is") return got == nullptr ? Result<void>() : Result<void>(bad("the get was answered"));
     if (got == nullptr) return bad("the get was refused");
-    std::multiset<std::string> expected(w.begin() + 5, w.end());
+    std::multiset<std::string> expected(w.begin() + 5, w.end() - (r == 0 ? 0 : 1));
     const bool degraded = expected.erase("degraded") > 0;
     if (got->degraded != degraded) return bad(got->degraded ? "the get was degraded" : "the get was not degraded");
     shown_[w[1]] = got->row;

@@ -11,14 +11,14 @@
 //       latest                          all hosts read the latest format level
 //       cramped                         a roaming host has room for one block with a name of four letters
 //   key KEY                             names the owners of KEY owner1, owner2, ... and the first other host other
-//   put VALUE to KEY [and VALUE to KEY ...] via HOST [over V ...] [with BLOCK] [as CLIENT] [synced] [is OUTCOME]
+//   put VALUE to KEY [and VALUE to KEY ...] via HOST [over V ...] [with BLOCK] [as CLIENT] [synced] [w=W] [is OUTCOME]
 //                                       over: replaces V of what the last get of KEY showed. with: the version needs
 //                                       that block. OUTCOME: ok, degraded, refused, unknown when no host can say,
 //                                       or pending when the next steps come before the answer
 //   remove NAME to KEY via HOST ...     a tombstone, called NAME where versions are named; else as put
 //   many N in DIRECTORY via HOST        puts N rows of 10 kB
 //   again VALUE via HOST [is OUTCOME]   the client sends the put of VALUE once more
-//   get KEY via HOST shows V ... [degraded]    "nothing" for absent
+//   get KEY via HOST shows V ... [degraded] [r=R]    "nothing" for absent
 //   get KEY via HOST is refused
 //   replica HOST has V ... of KEY       what lies on its disk; "nothing" for none
 //   hidden KEY on HOST for MS           waits; at no moment does its disk have more of KEY than tombstones

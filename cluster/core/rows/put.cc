@@ -99,6 +99,9 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   const auto id = core_.new_id();
   const auto partition = partition_of(request.volume, request.partition_key);
   auto plan = replication_.plan(id, ItemKind::kRow, partition, request.options.sync);
+  if (request.options.w != 0 && !core_.bug(PlantedBug::kUsualQuorums)) {
+    for (auto& owners : plan.quorums) owners.quorum = request.options.w;
+  }
   const bool is_exclusive = request.options.exclusive && plan.self_keeps;
   if (is_exclusive) {
     auto found = look(request);

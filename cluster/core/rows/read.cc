@@ -90,10 +90,12 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   op.owners.assign(owners.begin(), owners.end());
   const auto keepers = layout.keepers(ItemKind::kRow, partition);
   op.keepers.assign(keepers.begin(), keepers.end());
-  op.quorum = core_.placement.read_quorum();
+  const auto* get = std::get_if<GetRequest>(&op.request);
+  const bool names_r = get != nullptr && get->r != 0 && !core_.bug(PlantedBug::kUsualQuorums);
+  op.quorum = names_r ? get->r : core_.placement.read_quorum();
   // Where rows may be missing, those that are here are shown, and count for nothing.
   const bool has_all = !core_.lacks(partition);
-  const bool is_current = leases_.current_for_ms() > 0;
+  const bool is_current = op.quorum <= core_.placement.read_quorum() && leases_.current_for_ms() > 0;
   const bool alone = is_current || core_.works_alone(partition);
   const bool owner = (alone || layout.owns(core_.config.self, partition)) && has_all;
   op.keeps = !owner && has_all && core_.placement.head().keeps(core_.config.self, ItemKind::kRow, partition);
