@@ -33,6 +33,18 @@ bool is_unlinked(const RowState& row, const OpenFile& file) {
          std::any_of(row.view.names.begin(), row.view.names.end(), replaces);
 }
 
+/// Whether the version of `file` had a successor before a program opened it for writing: this host was cut off or
+/// behind. That program means the name, and cannot expect to write to a removed file.
+bool was_outdated_at_open(const RowState& row, const OpenFile& file) {
+  const auto& own = file.shown->facts.self;
+  const auto is_between = [&](const Save& s) { return s.hlc > own.hlc && s.hlc.physical_ms() < file.opened_wall_ms; };
+  return std::ranges::any_of(row.row.versions, [&](const Version& version) {
+    const auto facts = facts_of(version);
+    const bool is_earlier = version.time_ns / 1'000'000 < file.opened_wall_ms;
+    return version.hlc > own.hlc && (is_earlier || std::ranges::any_of(facts.recent, is_between));
+  });
+}
+
 /// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes.
 bool has_same_bytes(const OpenFile& file, const Shown& shown) {
   return !shown.entry.unreadable && shown.entry.file_id == file.entry.file_id &&
@@ -272,7 +284,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   if (shown_with(**row, file->shown->version.event) != nullptr) co_return Unit{};
   const StaleName old{shared_.inodes.node_of(at.directory), file->name};
   if (is_unlinked(**row, *file)) {
-    if (file->being_changed()) co_return Unit{};  // the edit wins
+    if (file->being_changed() || was_outdated_at_open(**row, *file)) co_return Unit{};  // the edit wins
     files_.detach(file);
     shared_.stale_names.push_back(old);
     co_return Unit{};

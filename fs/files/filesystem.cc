@@ -139,6 +139,7 @@ Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags) {
   if (flags.truncate) changed(out.handle);
   ++file->handles;
   if (flags.write && !forgets_writers_) file->writers.add(out.handle, flags.append);
+  if (flags.write) file->opened_wall_ms = shared_.env.wall_ns() / 1'000'000;
   file->used_ms = shared_.env.mono_ms();
   if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms + kBlindMs;
   if (auto* inode = shared_.inodes.find(file->node); inode != nullptr && file->shown) {

@@ -56,6 +56,7 @@ struct OpenFile {
   bool publishing = false;        // the timer or a release is publishing the file
   int writes = 0;                 // calls that are changing `content`
   std::int64_t used_ms = 0;       // the time of the last open or read
+  std::int64_t opened_wall_ms = 0;  // the time of the last open for writing
   Writers writers;
   std::vector<LockRange> locked;  // by programs of this mount, against other hosts
   /// Set while this mount has commits in the log of the file, which is a database: when it last said so at once.

@@ -63,6 +63,36 @@ TEST_F(Elsewhere, WhatAnotherHostRemovedStaysRemoved) {
   agree({});
 }
 
+TEST_F(Elsewhere, AWriteToAFileThatWasRemovedBeforeItsOpenIsKept) {
+  MUST(a.write("f", "old"));
+  cut(a);
+  MUST(b.rm("f"));
+  later();
+  const auto file = a.open("f", kWrite);
+  heal();
+  MUST(a.write_at(*file, 0, "new"));
+  MUST(a.close(*file));
+  everywhere("f", "new");
+}
+
+TEST_F(Elsewhere, AWriteToAFileThatWasReplacedBeforeItsOpenIsKept) {
+  MUST(a.write("f", "old"));
+  cut(a);
+  MUST(b.write("temporary", "other"));
+  MUST(b.mv("temporary", "f"));
+  later();
+  const auto file = a.open("f", kWrite);
+  later();
+  MUST(b.write("f", "again"));
+  heal();
+  MUST(a.write_at(*file, 0, "new"));
+  MUST(a.close(*file));
+  later();
+  std::set<std::string> texts;
+  for (const auto& name : c.ls()) texts.insert(c.read(name));
+  EXPECT_EQ(texts, (std::set<std::string>{"again", "new"}));
+}
+
 // In these two, host b still knows the file as it was before the save of host a.
 TEST_F(Elsewhere, ARemovalTakesAlongWhatWasSavedAMomentBefore) {
   MUST(a.write("f", "before"));
