@@ -107,6 +107,18 @@ TEST_F(ContactsTest, AMemberThatLeftWhileThisHostWasOffCounts) {
   EXPECT_TRUE(has("when it left"));
 }
 
+TEST_F(ContactsTest, AMemberMayHaveTheVersionThatAPowerCutHasTaken) {
+  put_block("without its version", kDesktop);
+  present.erase(kLaptop);
+  config.last_run.clear();
+  start();
+  play();
+  EXPECT_TRUE(has("without its version"));
+  present.insert(kLaptop);
+  play();
+  EXPECT_FALSE(has("without its version"));
+}
+
 TEST_F(ContactsTest, ARowThatIsSavedAgainKeepsTheBirthOfItsTree) {
   save("when it left");
   leave(kLaptop);

@@ -23,6 +23,11 @@ void Contacts::start(NodeMeta& meta, bool is_new) {
     if (contact.left != Contact::kPresent) continue;
     contact.left = next_departure();
     contact.left_clock = std::max(contact.left_clock, core_.clock.last());  // above all that the last run has seen
+    if (core_.dots.nothing_lost()) continue;
+    // The member may have the only copy of a version that this disk has lost, and none of its blocks.
+    const auto from = earlier_by(core_.age_ms(), core_.config.reclaim_after_ms);
+    contact.sent_from = contact.sent_until == 0 ? from : std::min(contact.sent_from, from);
+    contact.sent_until = std::max(contact.sent_until, core_.age_ms() + kForgottenAgeMs);
   }
   if (!book_.is_kept && may_be_kept()) begin(core_.clock.last(), !is_new);
   meta = core_.dots.with_contacts(book_);

@@ -4,7 +4,8 @@
 // while it is in contact with other members. So for each member this node keeps:
 //  - the trees that the member named in its last inventory (inventory.h), and that were not live here;
 //  - the trees that were live here at any time between that inventory and the member's departure;
-//  - the blocks that the member sent shortly before, since their version may be still to come.
+//  - the blocks that the member sent shortly before, since their version may be still to come;
+//  - after a power cut during the contact, the last blocks of any sender, for the same reason.
 // A laptop that is away for a month therefore holds only what was live when it left, and no two laptops need to meet.
 // No clocks of two hosts are compared.
 //
