@@ -134,6 +134,12 @@ keep_seeds(links 100380 101104 102086 102117 102586 102746 103402 106938 107612 
 add_test(NAME sim_two_creates_in_one_mount COMMAND kinfs-sim --locks --seeds 702236..702236)
 add_test(NAME sim_lock_during_a_claim COMMAND kinfs-sim --locks --seeds 703452..703452)
 add_test(NAME sim_lease_while_a_fourth_host_joins COMMAND kinfs-sim --leases --seeds 24379..24379)
+foreach(seed 9200183 9201943 9202069 9202238 9202697)
+  add_test(NAME sim_power_${seed} COMMAND kinfs-sim --files --power --seeds ${seed}..${seed})
+endforeach()
+foreach(seed 30859 36158 38664)
+  add_test(NAME sim_coordinator_dies_${seed} COMMAND kinfs-sim --leases --seeds ${seed}..${seed})
+endforeach()
 keep_seeds(locks 104869 105533 106528 106948 500692)
 set_tests_properties(sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 

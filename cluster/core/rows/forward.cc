@@ -40,8 +40,9 @@ void Forwarder::ask_next(std::uint64_t id) {
   }
   op.asked = op.left.back();
   op.left.pop_back();
-  // Twice: the coordinator itself may have to wait for a replica before it can answer.
-  const auto patience_ms = 2 * core_.timeout_ms(op.asked);
+  // The coordinator itself may wait for a silent replica, or for the end of its lease. To wait longer would not help:
+  // one that has restarted meanwhile answers all probes, and never this request.
+  const auto patience_ms = core_.timeout_ms(op.asked) * 9 / 8;
   op.deadline_ms = core_.now.mono_ms + patience_ms;
   core_.send(id, op.asked, id, patience_ms, Forward{op.request});
 }
