@@ -28,7 +28,23 @@ target_sources(kinfs_daemon PRIVATE past/departures.cc past/history.cc past/serv
 target_sources(kinfs_daemon PRIVATE serve/admins.cc serve/first_members.cc serve/line.cc serve/rate_limit.cc
                serve/metrics.cc)
 target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS)
-kinfs_precompile(core kinfs_care kinfs_daemon)
+
+# Keys and tokens, as the daemon and the command line both see them.
+add_library(kinfs_values STATIC base/access_token.cc base/context_token.cc base/values.cc)
+target_include_directories(kinfs_values PUBLIC ${daemon_ROOT})
+target_link_libraries(kinfs_values PUBLIC kinfs_storage PRIVATE nlohmann_json::nlohmann_json)
+
+pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS serve/http/openapi.yaml)
+file(READ serve/http/openapi.yaml openapi)
+file(CONFIGURE OUTPUT openapi.inc CONTENT "R\"openapi(@openapi@)openapi\"\n" @ONLY)
+add_library(kinfs_keys STATIC serve/kv/key_change.cc serve/kv/key_writer.cc serve/kv/peer_calls.cc
+            serve/kv/row_events.cc serve/kv/token_check.cc serve/http/sockets.cc serve/kv/key_list.cc
+            serve/http/api.cc serve/http/key_call.cc serve/http/message.cc serve/http/server.cc serve/key_service.cc)
+target_include_directories(kinfs_keys PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+target_link_libraries(kinfs_keys PRIVATE kinfs_daemon spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::MICROHTTPD)
+target_link_libraries(kinfs_daemon PUBLIC kinfs_values kinfs_keys)
+kinfs_precompile(core kinfs_care kinfs_daemon kinfs_values kinfs_keys)
 
 # All programs are built into one folder, because `kinfs` looks for kinfsd and mount.kinfs beside itself.
 add_executable(kinfsd kinfsd.cc)

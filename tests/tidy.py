@@ -54,6 +54,8 @@ ADAPTERS = {  # start of an include -> the files that may
     "cryptopp/": {"storage/base/bytes.cc"},
     "prometheus/": {"daemon/serve/metrics.cc"},
     "httplib.h": {"daemon/web/http_server.cc"},
+    "microhttpd.h": {"daemon/serve/http/server.cc"},
+    "curl/": {"cluster/client/library/transport.cc"},
     "git2": {"fs/settle/text.cc"},
     "systemd/": {"daemon/serve/notify.cc"},
     "crypto++/": {"storage/base/bytes.cc"},

@@ -1,5 +1,6 @@
 #include "daemon/base/config.h"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <toml++/toml.h>
 #include <unistd.h>
@@ -22,7 +23,7 @@ constexpr std::size_t kMaxConfigBytes = 4 << 20;
 constexpr std::int64_t kLeastSeconds = 10;
 constexpr std::int64_t kMostSeconds = 30 * 86'400;
 
-const std::vector<std::string> kSections = {"node", "cluster", "quorum", "log", "metrics"};
+const std::vector<std::string> kSections = {"node", "cluster", "quorum", "log", "metrics", "http"};
 const std::vector<std::string> kNodeKeys = {"name", "listen", "data_dir", "socket", "key_file", "room_mib"};
 const std::vector<std::string> kClusterKeys = {"id",  "by_invitation",   "address", "seeds",
                                                "cut", "reclaim_after_s", "admins",  "member"};
@@ -87,6 +88,16 @@ std::string type_words(toml::node_type type) {
   return "something else";
 }
 
+/// Whether `host` is an address of loopback; nullopt if it is no IP address.
+std::optional<bool> is_loopback_address(const std::string& host) {
+  if (in_addr v4{}; ::inet_pton(AF_INET, host.c_str(), &v4) == 1) return host.starts_with("127.");
+  in6_addr v6{};
+  if (!host.starts_with('[') || !host.ends_with(']') ||
+      ::inet_pton(AF_INET6, host.substr(1, host.size() - 2).c_str(), &v6) != 1)
+    return std::nullopt;
+  return std::memcmp(&v6, &in6addr_loopback, sizeof v6) == 0;
+}
+
 /// Reads the tables of one file and collects all errors.
 class Parser {
  public:
@@ -98,6 +109,7 @@ class Parser {
     if (const auto* t = section(root, "cluster")) cluster(*t);
     if (const auto* t = section(root, "log")) log(*t);
     if (const auto* t = section(root, "metrics")) metrics(*t);
+    if (const auto* t = section(root, "http")) http(*t);
     check_members(root);
     quorum(section(root, "quorum"));
     if (!errors_.empty()) return fail(Errc::kInvalid, fmt::format("{}", fmt::join(errors_, "\n")));
@@ -424,18 +436,53 @@ class Parser {
     path(t, "log", "file", config_.log_file);
   }
 
-  /// Takes the address as Prometheus writes it, or as node.listen has it.
+  /// Takes SECTION.listen as HOST:PORT, or as node.listen has it.
+  std::optional<std::pair<std::string, std::uint16_t>> listen_in(const toml::table& t, const char* name,
+                                                                 int usual_port) {
+    std::string typed;
+    if (!text(t, name, "listen", typed)) return std::nullopt;
+    auto parsed = parse_address(decimal_address(typed.starts_with("tcp://") ? typed : "tcp://" + typed));
+    if (parsed) return std::move(*parsed);
+    error(t.get("listen")->source(),
+          fmt::format("{}.listen is {:?}; it needs an address and a port, such as \"127.0.0.1:{}\"", name, typed,
+                      usual_port));
+    return std::nullopt;
+  }
+
   void metrics(const toml::table& t) {
     known_keys(t, "metrics", {"listen"});
-    std::string typed;
-    if (!text(t, "metrics", "listen", typed)) return;
-    const auto parsed = parse_address(decimal_address(typed.starts_with("tcp://") ? typed : "tcp://" + typed));
-    if (!parsed) {
-      return error(
-          t.get("listen")->source(),
-          fmt::format("metrics.listen is {:?}; it needs an address and a port, such as \"127.0.0.1:9946\"", typed));
-    }
+    const auto parsed = listen_in(t, "metrics", 9946);
+    if (!parsed) return;
     config_.metrics_listen = fmt::format("{}:{}", parsed->first == "*" ? "0.0.0.0" : parsed->first, parsed->second);
+  }
+
+  void http(const toml::table& t) {
+    known_keys(t, "http", {"listen", "certificate", "private_key", "insecure", "url"});
+    auto& out = config_.http;
+    bool is_insecure = false;
+    flag(t, "http", "insecure", is_insecure);
+    path(t, "http", "certificate", out.certificate);
+    path(t, "http", "private_key", out.private_key);
+    if (t.contains("certificate") != t.contains("private_key"))
+      error(t.source(), "TLS needs both http.certificate and http.private_key");
+    if (text(t, "http", "url", out.url)) {
+      out.url.erase(out.url.find_last_not_of('/') + 1);
+      if (!out.url.starts_with("http://") && !out.url.starts_with("https://"))
+        error(t.get("url")->source(), "http.url must be like \"https://alma.example:7980\"");
+    }
+    const auto parsed = listen_in(t, "http", 7980);
+    if (!parsed) return;
+    out.host = parsed->first == "localhost" ? "127.0.0.1" : parsed->first == "*" ? "0.0.0.0" : parsed->first;
+    out.port = parsed->second;
+    const auto is_loopback = is_loopback_address(out.host);
+    if (!is_loopback) {
+      error(t.get("listen")->source(),
+            fmt::format("http.listen needs an IP address, such as 127.0.0.1, 0.0.0.0 or [::], and has {}", out.host));
+    } else if (!*is_loopback && !t.contains("certificate") && !is_insecure) {
+      error(t.get("listen")->source(),
+            "http.listen is not on loopback, so tokens and values would cross the network unencrypted. Set "
+            "http.certificate and http.private_key, or, in a network that you trust, http.insecure = true");
+    }
   }
 
   std::string file_;

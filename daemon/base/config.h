@@ -42,6 +42,11 @@
 //   log.level                    string     info                        trace, debug, info, warn, error
 //   log.file                     string     (standard error)            appended to
 //   metrics.listen               string     none                        HOST:PORT at which Prometheus gets metrics
+//   http.listen                  string     none                        HOST:PORT at which programs get and put keys
+//   http.certificate             string     none                        PEM file with the chain; turns TLS on
+//   http.private_key             string     none                        PEM file with the certificate's key
+//   http.insecure                boolean    false                       allows any address without TLS
+//   http.url                     string     from listen                 at which libkinfs reaches this host
 #pragma once
 
 #include <cstdint>
@@ -66,6 +71,14 @@ struct MemberConfig {
   bool operator==(const MemberConfig&) const = default;
 };
 
+struct HttpConfig {
+  std::string host;  // empty: off
+  std::uint16_t port = 0;
+  std::string certificate;  // empty: no TLS
+  std::string private_key;
+  std::string url;  // without a final slash; empty: made from the host's address
+};
+
 struct Config {
   std::string name;
   std::string listen = "tcp://0.0.0.0:7946";
@@ -85,6 +98,7 @@ struct Config {
   std::string log_level = "info";
   std::string log_file;  // empty: standard error
   std::string metrics_listen;  // HOST:PORT; empty: off
+  HttpConfig http;
 };
 
 /// Parses `text`. `file` appears in error messages only; `host_name` is the default of node.name. Fails with

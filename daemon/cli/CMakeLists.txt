@@ -1,5 +1,5 @@
 # The command line is above fs/, because `kinfs conflicts` interprets rows as the file system does.
-add_library(kinfs_cli STATIC files/conflicts.cc kv/context_token.cc setup/host_config.cc kv/kv.cc lab/lab.cc
+add_library(kinfs_cli STATIC files/conflicts.cc kv/tokens.cc setup/host_config.cc kv/kv.cc lab/lab.cc
             lab/lab_hosts.cc lab/lab_state.cc setup/leave.cc common/lost_files.cc setup/umount.cc common/mounts.cc
             setup/new_host.cc setup/nodes.cc common/process.cc state/scrub.cc common/session.cc setup/setup.cc
             files/not_here.cc files/pin.cc state/status.cc state/sync.cc common/tree_walk.cc kv/typed.cc kv/volumes.cc
@@ -16,7 +16,7 @@ target_sources(kinfs_cli PRIVATE files/export.cc files/import.cc files/tree_expo
                setup/folders.cc setup/launcher.cc setup/replace_disk.cc setup/reset.cc setup/unit_files.cc)
 target_sources(kinfs_cli PRIVATE common/meter.cc common/progress_line.cc common/terminal.cc files/restore_progress.cc
                state/status_text.cc state/status_watch.cc help/completion.cc help/help.cc help/outline.cc
-               common/conflict_stamp.cc)
+               common/conflict_stamp.cc kv/keys.cc)
 
 add_executable(kinfs main.cc)
 set_target_properties(kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

@@ -22,7 +22,9 @@
 #include "daemon/cli/files/restore.h"
 #include "daemon/cli/files/watch.h"
 #include "daemon/cli/help/definitions.h"
+#include "daemon/cli/kv/keys.h"
 #include "daemon/cli/kv/kv.h"
+#include "daemon/cli/kv/tokens.h"
 #include "daemon/cli/kv/typed.h"
 #include "daemon/cli/kv/volumes.h"
 #include "daemon/cli/lab/lab.h"
@@ -75,6 +77,7 @@ struct Words {
   VolumeOptions volume;
   TrafficOptions traffic;
   TypedOptions typed;
+  TokenOptions token;
   WatchOptions watch;
   WebOptions web;
   std::string lab;
@@ -82,6 +85,7 @@ struct Words {
   std::vector<std::string> lab_hosts;
   int nodes = 3;
   int metrics_port = 0;
+  int http_port = 0;
   bool json = false;
   bool daemon_only = false;
   bool roaming = false;
@@ -216,8 +220,11 @@ void add_kv(CLI::App& app, Words& w, Run& run) {
   get->add_flag("--all", w.kv.all, "print every concurrent version");
   get->add_flag("--json", w.kv.json, "one object a line: key, key_base64, value (base64), host, time, event, context");
   get->callback([&] { run = [&] { return kv_get(w.kv); }; });
-  auto* put = app.add_subcommand("put", "store standard input under a key");
+  auto* put = app.add_subcommand("put", "store a value under a key");
   common(put);
+  // CLI11 would take an empty word for no value.
+  put->add_option_function<std::string>(
+      "VALUE", [&w](const std::string& value) { w.kv.value = value; }, "the value; without it, standard input");
   writes(put);
   put->add_flag("--if-unchanged", w.kv.if_unchanged,
                 "exit 1 if others have changed the key since that `get --json`; without --context: if it exists");
@@ -226,6 +233,31 @@ void add_kv(CLI::App& app, Words& w, Run& run) {
   common(del);
   writes(del);
   del->callback([&] { run = [&] { return kv_del(w.kv); }; });
+  auto* keys = app.add_subcommand("keys", "list the keys of a volume");
+  keys->add_option("PREFIX", w.kv.key, "only the keys that begin with this");
+  keys->add_option("--volume", w.kv.volume, "a volume for keys (default: kv)");
+  keys->add_flag("--json", w.kv.json, "one object a line: key, key_base64");
+  keys->callback([&] { run = [&] { return kv_keys(w.kv); }; });
+}
+
+void add_tokens(CLI::App& app, Words& w, Run& run) {
+  auto* token = app.add_subcommand("token", "create, list and revoke the tokens with which programs use keys");
+  token->require_subcommand(1);
+  auto* create = token->add_subcommand("create", "print a new token, which is valid on all hosts");
+  create->add_option("NAME", w.token.name, "a name for it in the list");
+  create->add_option("--volume", w.token.volumes, "a volume for keys that it opens; may be repeated")
+      ->required()
+      ->allow_extra_args(false)
+      ->delimiter(',');
+  create->add_flag("--read-only", w.token.read_only, "it changes nothing");
+  create->add_flag("--json", w.token.json, "print one JSON object: id, name, volumes, read_only, token");
+  create->callback([&] { run = [&] { return token_create(w.socket, w.token); }; });
+  auto* list = token->add_subcommand("list", "all valid tokens, without their secrets");
+  list->add_flag("--json", w.token.json, "one object a line: id, name, volumes, read_only, created, host");
+  list->callback([&] { run = [&] { return token_list(w.socket, w.token); }; });
+  auto* revoke = token->add_subcommand("revoke", "end a token; exit 1 when there is no such token");
+  revoke->add_option("TOKEN", w.token.name, "its id or name, or the token itself")->required()->check(is_word);
+  revoke->callback([&] { run = [&] { return token_revoke(w.socket, w.token); }; });
 }
 
 void add_volumes(CLI::App& app, Words& w, Run& run) {
@@ -464,7 +496,9 @@ void add_lab(CLI::App& app, Words& w, Run& run) {
   up->add_flag("--roaming", w.roaming, "all hosts but the first roam");
   up->add_option("--metrics", w.metrics_port, "host1 serves metrics on this port of 127.0.0.1, host2 on the next, …")
       ->transform(whole_number(1, 65536 - kMaxLabHosts));
-  up->callback([&] { run = [&] { return lab_up(w.lab, w.nodes, w.roaming, w.metrics_port); }; });
+  up->add_option("--http", w.http_port, "host1 serves keys on this port of 127.0.0.1, host2 on the next, …")
+      ->transform(whole_number(1, 65536 - kMaxLabHosts));
+  up->callback([&] { run = [&] { return lab_up(w.lab, w.nodes, w.roaming, w.metrics_port, w.http_port); }; });
   auto* s = verb("status", "show the hosts of a lab, or all labs; exit 1 when one is dead or cut off", false);
   s->add_flag("--json", w.json, "one object a line");
   s->callback([&] { run = [&] { return lab_status(w.lab, w.json); }; });
@@ -500,6 +534,7 @@ int main_of(int argc, char** argv) {
   add_recovery(app, words, run);
   add_nodes(app, words, run);
   add_kv(app, words, run);
+  add_tokens(app, words, run);
   add_volumes(app, words, run);
   add_typed(app, words, run);
   add_views(app, words, run);

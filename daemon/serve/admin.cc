@@ -310,7 +310,7 @@ void IdentityPool::give_back(const EventId& event, Use use) {
 
 Admin::Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
              CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
-             Reception::Invite invite, Reception* reception)
+             Reception::Invite invite, Reception* reception, const KeyService* key_service)
     : config_(config),
       node_(node),
       store_(store),
@@ -322,6 +322,7 @@ Admin::Admin(const Config& config, cluster::Node& node, const Store& store, Pins
       failed_saves_(std::move(failed_saves)),
       invite_(std::move(invite)),
       reception_(reception),
+      key_service_(key_service),
       identities_(std::move(run)),
       started_ms_(Runner::now().mono_ms) {}
 
@@ -379,6 +380,8 @@ Result<std::string> Admin::status() const {
                                     .is_clock_wrong = !clocks.at("wrong").empty()});
   const auto line = line_of(transport_);
   if (line.value("paused", false)) attention.emplace_back("this host is paused; `kinfs resume` ends that");
+  const bool has_http = key_service_ != nullptr && !key_service_->url().empty();
+  if (has_http && !key_service_->trouble().empty()) attention.push_back(key_service_->trouble());
   const Json out = {
       {"safe", attention.empty()},
       {"attention", attention},
@@ -401,6 +404,7 @@ Result<std::string> Admin::status() const {
       {"quorum", {{"n", quorum.n}, {"r", quorum.r}, {"w", quorum.w}, {"wanted", node_.layouts().base().replicas}}},
       {"cut", std::move(cut)},
       {"line", line},
+      {"http", has_http ? Json(key_service_->url()) : Json()},
       {"degraded_puts", c.degraded_puts},
       {"degraded_reads", c.degraded_reads},
       {"failed_saves", saves.all},

@@ -44,6 +44,7 @@
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
 #include "daemon/join/reception.h"
+#include "daemon/serve/key_service.h"
 #include "daemon/serve/line.h"
 #include "daemon/serve/runner.h"
 #include "daemon/tree/pin_keeper.h"
@@ -112,7 +113,7 @@ class Admin {
   /// `reception` is null where the configuration lists the hosts.
   Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
         CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
-        Reception::Invite invite, Reception* reception = nullptr);
+        Reception::Invite invite, Reception* reception = nullptr, const KeyService* key_service = nullptr);
 
   /// Returns an AdminAnswer, or an Error with a text for the user.
   cluster::Answer answer(const cluster::AdminRequest& request);
@@ -151,6 +152,7 @@ class Admin {
   std::function<FailedSaves()> failed_saves_;
   Reception::Invite invite_;
   Reception* reception_;
+  const KeyService* key_service_;
   IdentityPool identities_;
   std::int64_t started_ms_;
 };

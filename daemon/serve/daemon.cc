@@ -33,6 +33,7 @@
 #include "daemon/serve/first_members.h"
 #include "daemon/serve/fresh_answers.h"
 #include "daemon/serve/host_log.h"
+#include "daemon/serve/key_service.h"
 #include "daemon/serve/levels.h"
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/metrics.h"
@@ -116,6 +117,7 @@ struct Daemon::Impl {
   std::unique_ptr<OwnRequests> own_requests;
   std::unique_ptr<TreeCare> tree_care;
   std::optional<PastService> past;
+  std::optional<KeyService> key_service;
   std::unique_ptr<ConflictCare> conflict_care;
   std::unique_ptr<LocalHolders> local_holders;
   std::unique_ptr<LocalNode> local;                             // null until it is needed
@@ -197,7 +199,7 @@ Result<void> Daemon::Impl::open_all() {
   pins = std::move(*pinned);
   const auto receive = [this](cluster::Message m) {
     host_log->heard(m.from, EventLoop::mono_ms());
-    if (!past->receive(m)) runner->receive(std::move(m));
+    if (!past->receive(m) && !key_service->receive(m)) runner->receive(std::move(m));
   };
   line.emplace(config.data_dir, Line::Ends{[this](const cluster::Message& m) { transport->send(m); }, receive,
                                            [this](NodeId peer) { return node->roams(self) || node->roams(peer); },
@@ -313,7 +315,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
                 "join, copy the files to another place, stop kinfsd, move {} away, and run `kinfs init`",
                 config.data_dir));
       },
-      reception.get());
+      reception.get(), &*key_service);
   const auto by = [this](Way way) {
     return [this, way](auto connection, auto id, auto request, auto ttl_ms) {
       on_fresh_request(way, connection, id, std::move(request), ttl_ms);
@@ -377,6 +379,7 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
                 if (conflict_care) conflict_care->saved(batch);
                 if (local_holders) local_holders->saved(batch);
                 if (pin_keeper) pin_keeper->saved(batch);
+                if (key_service) key_service->saved(batch);
                 if (name_feed) name_feed->saved();
               },
               [this](Batch& batch) {
@@ -403,7 +406,9 @@ void Daemon::Impl::start_care() {
   const ClientId client{read_be64(bytes_view(md5(w.out())))};
   tree_care = std::make_unique<TreeCare>(*own_requests, env, client, config.name);
   tree_care->started();
-  past.emplace(*history, *node, *tree_care, env, [this](const cluster::Message& m) { line->send(m); });
+  const auto send = [this](const cluster::Message& m) { line->send(m); };
+  past.emplace(*history, *node, *tree_care, env, send);
+  key_service.emplace(loop, *own_requests, config, run_file->name(), send);
   conflict_care = std::make_unique<ConflictCare>(*own_requests, *tree_care, env,
                                                  ancestors_from_history(*own_requests, *tree_care, env));
   pin_keeper = std::make_unique<PinKeeper>(*own_requests, *pins, [this](auto files) { node->pin(std::move(files)); });
@@ -496,6 +501,8 @@ void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t i
   }
   const auto* command = std::get_if<cluster::AdminRequest>(&request);
   if (command == nullptr || stopping_since) return ask(asker, std::move(request), ttl_ms);
+  const auto answered = [this, asker](cluster::Answer answer) { reply(asker, std::move(answer)); };
+  if (way == Way::kUnixSocket && key_service->ask(*command, answered)) return;
   if (way == Way::kUnixSocket || command->command == cluster::kReadyCommand) {
     return reply(asker, admin->answer(*command));
   }
@@ -529,7 +536,8 @@ std::int64_t Daemon::Impl::quiet_ms() const {
   if (stopping_since || !fresh_answers.idle() || !pin_keeper->idle() || !line->idle()) return 0;
   if (local_holders->is_busy() || (local && local->is_busy())) return 0;
   const auto for_node_ms = node->next_tick_ms() - cluster::awake_ms();
-  const bool is_idle = tree_care->idle() && name_feed->idle() && conflict_care->idle() && past->idle();
+  const bool is_idle =
+      tree_care->idle() && name_feed->idle() && conflict_care->idle() && past->idle() && key_service->idle();
   return is_idle ? for_node_ms : std::min(for_node_ms, kCareMs);
 }
 
@@ -715,6 +723,7 @@ Result<void> Daemon::run() {
   notify_ready(d.state_in_words());
   d.loop.run();
   d.own_requests->close();
+  d.key_service->close();
   if (const auto closed = d.local ? d.local->close() : Result<void>(); !closed && !d.fatal) d.fatal = closed.error();
   if (d.fatal && !d.is_to_be_rebuilt) {
     return fail(Errc::kIo, fmt::format("{} cannot be synced any more: {}. Nothing that was confirmed is lost; look at "

@@ -88,7 +88,9 @@ Result<void> check_batch(const Batch& batch);
 
 /// be16 partition | be32 volume | escaped partition key: 0 becomes 0 255, and 0 1 ends it.
 Bytes row_key_prefix(VolumeId volume, ByteView partition_key);
-/// The prefix and the unchanged sort key.
+/// The bytes with which the keys of all rows in `partition` begin whose partition key begins with `start`.
+Bytes row_keys_from(std::uint16_t partition, VolumeId volume, ByteView start);
+/// row_key_prefix() and the unchanged sort key.
 Bytes row_key_bytes(const RowKey& key);
 Result<RowKey> parse_row_key(ByteView bytes);
 

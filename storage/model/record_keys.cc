@@ -52,6 +52,14 @@ Bytes row_key_prefix(VolumeId volume, ByteView partition_key) {
   return out;
 }
 
+Bytes row_keys_from(std::uint16_t partition, VolumeId volume, ByteView start) {
+  Bytes out = partition_prefix(partition);
+  append_be32(out, static_cast<std::uint32_t>(volume));
+  append_escaped(out, start);
+  out.resize(out.size() - 2);  // the mark of its end
+  return out;
+}
+
 Bytes row_key_bytes(const RowKey& key) { return row_key_prefix(key.volume, key.partition_key) + key.sort_key; }
 
 Result<RowKey> parse_row_key(ByteView bytes) {

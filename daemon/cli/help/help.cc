@@ -24,7 +24,7 @@ constexpr std::pair<const char*, const char*> kSubjects[] = {
     {"Laptops and slow lines", "sync pin unpin not-here pause resume limit"},
     {"Conflicts", "conflicts diff merge resolve"},
     {"Get files back", "log restore history forget export"},
-    {"Keys and values", "get put del counter set"}};
+    {"Keys and values", "get put del keys counter set token"}};
 
 using HelpRows = std::vector<std::pair<std::string, std::string>>;
 

@@ -1,6 +1,5 @@
 #include "daemon/cli/kv/kv.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -17,11 +16,6 @@
 
 namespace kinfs::daemon {
 namespace {
-
-std::string iso_time(std::int64_t time_ns) {
-  const auto seconds = static_cast<std::time_t>(time_ns / 1'000'000'000);
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:09}Z", fmt::gmtime(seconds), time_ns % 1'000'000'000);
-}
 
 /// N, R and W belong to the volume. Refuse other values rather than ignore them.
 Result<void> check_quorum(Session& session, const KvOptions& options) {
@@ -104,11 +98,7 @@ Json version_json(const Version& v, bool winner, bool degraded, const std::strin
 /// Returns what `get` shows, the value that it prints first. If the last writer wins, that is only the latest
 /// version, or nothing when that version removed the key.
 std::vector<std::vector<const Version*>> shown_in(const Place& place, const Row& row, bool all) {
-  if (!place.lww()) return shown_versions(row);
-  const auto* latest = crdt::winner(row);
-  auto groups = all ? shown_versions(row) : std::vector<std::vector<const Version*>>();
-  if (!all && latest != nullptr && !latest->tombstone) groups.push_back({latest});
-  return groups;
+  return all ? shown_versions(row) : values_in(place.volume.type, row);
 }
 
 Result<void> print_versions(const KvOptions& options, const Place& place, const GetResult& got) {
@@ -171,7 +161,7 @@ int write(const KvOptions& options, bool remove) {
   }
   Bytes value;
   if (!remove) {
-    auto read = read_stdin();
+    auto read = options.value ? Result<Bytes>(*options.value) : read_stdin();
     if (!read) return give_up(read.error());
     value = std::move(*read);
   }
@@ -223,8 +213,9 @@ Row base_under(const Row& row, const ContextToken& token) {
 bool is_unchanged(const Row& row, const ContextToken& token) {
   return std::all_of(token.shown.begin(), token.shown.end(),
                      [&](const Dot& dot) { return row.find(dot) != nullptr; }) &&
-         std::all_of(row.versions.begin(), row.versions.end(),
-                     [&](const Version& version) { return token.context.covers(version.dot); });
+         std::all_of(row.versions.begin(), row.versions.end(), [&](const Version& version) {
+           return token.context.covers(version.dot) || std::ranges::count(token.shown, version.dot) != 0;
+         });
 }
 
 int kv_get(const KvOptions& options) {

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "daemon/base/context_token.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/kv/context_token.h"
 #include "storage/base/result.h"
 #include "storage/model/version.h"
 
@@ -20,6 +20,7 @@ namespace kinfs::daemon {
 struct KvOptions {
   std::string socket;
   std::string key;
+  std::optional<std::string> value;  // put only; none: standard input
   std::string volume = "kv";
   std::optional<std::uint32_t> r;
   std::optional<std::uint32_t> w;

@@ -27,39 +27,6 @@ std::optional<EventId> event_of(const std::string& words) {
   return EventId{ClientId{parts[0]}, parts[1], parts[2]};
 }
 
-std::vector<std::vector<const Version*>> shown_versions(const Row& row) {
-  std::vector<const Version*> live;
-  for (const auto& v : row.versions) {
-    if (!v.tombstone) live.push_back(&v);
-  }
-  std::sort(live.begin(), live.end(), [](const Version* a, const Version* b) {
-    return std::tie(a->hlc, a->host, a->dot) > std::tie(b->hlc, b->host, b->dot);
-  });
-  std::vector<std::vector<const Version*>> groups;
-  for (const auto* v : live) {
-    const auto same =
-        std::find_if(groups.begin(), groups.end(), [&](const auto& g) { return g[0]->value == v->value; });
-    if (same != groups.end()) {
-      same->push_back(v);
-    } else {
-      groups.push_back({v});
-    }
-  }
-  return groups;
-}
-
-std::vector<Dot> dots_to_supersede(const Row& row, bool all) {
-  std::vector<Dot> dots;
-  const auto groups = shown_versions(row);
-  for (std::size_t i = 0; i < groups.size() && (all || i == 0); ++i) {
-    for (const auto* v : groups[i]) dots.push_back(v->dot);
-  }
-  for (const auto& v : row.versions) {
-    if (v.tombstone) dots.push_back(v.dot);
-  }
-  return dots;
-}
-
 Version new_version(const Session::Identity& by, const Row& shown) {
   // Use the daemon's time, not the clock of this process: see Node::time_ms.
   cluster::HlcClock clock;

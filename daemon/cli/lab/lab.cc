@@ -229,7 +229,7 @@ void give_to_who_asked(const LabState& lab) {
 
 }  // namespace
 
-int lab_up(const std::string& word, int nodes, bool roaming, int metrics_port) {
+int lab_up(const std::string& word, int nodes, bool roaming, int metrics_port, int http_port) {
   if (word.empty()) return give_up({Errc::kInvalid, "name a folder for the lab: kinfs lab up DIR"});
   const auto directory = absolute_path(word);
   if (!is_utf8(directory)) return give_up({Errc::kRefused, "a lab's folder must have a name in UTF-8"});
@@ -243,6 +243,7 @@ int lab_up(const std::string& word, int nodes, bool roaming, int metrics_port) {
   }
   lab->made_directory = *made;
   lab->metrics_port = metrics_port;
+  lab->http_port = http_port;
   auto up = make_hosts(*lab, nodes, roaming);
   if (up) up = bring_up(*lab);
   if (!up) {

@@ -9,8 +9,8 @@ namespace kinfs::daemon {
 inline constexpr int kMaxLabHosts = 32;
 
 /// `nodes`: 1 to kMaxLabHosts.
-/// `metrics_port`: that of the first host; 0: no metrics.
-int lab_up(const std::string& directory, int nodes, bool roaming, int metrics_port);
+/// The ports are those of the first host; 0: none.
+int lab_up(const std::string& directory, int nodes, bool roaming, int metrics_port, int http_port);
 /// Without a directory, shows all labs.
 int lab_status(const std::string& directory, bool json);
 /// Cuts these hosts off from all others. Hosts that are cut off already stay so.

@@ -95,6 +95,7 @@ LabState::LabState(LabState&& o) noexcept
     : directory(std::move(o.directory)),
       made_directory(o.made_directory),
       metrics_port(o.metrics_port),
+      http_port(o.http_port),
       cluster_id(std::move(o.cluster_id)),
       lists_hosts(o.lists_hosts),
       hosts(std::move(o.hosts)),
@@ -170,6 +171,7 @@ Result<void> LabState::load() {
     directory = json->at("directory").get<std::string>();
     made_directory = json->at("made_directory").get<bool>();
     metrics_port = json->value("metrics_port", 0);
+    http_port = json->value("http_port", 0);
     cluster_id = json->at("cluster_id").get<std::string>();
     lists_hosts = json->value("lists_hosts", true);
     for (const auto& name : json->at("cut")) cut.insert(name.get<std::string>());
@@ -192,9 +194,10 @@ Result<void> LabState::load() {
 }
 
 Result<void> LabState::save() const {
-  Json json = {{"directory", directory},   {"made_directory", made_directory}, {"metrics_port", metrics_port},
-               {"cluster_id", cluster_id}, {"lists_hosts", lists_hosts},       {"cut", Json::array()},
-               {"hosts", Json::array()}};
+  Json json = {{"directory", directory},       {"made_directory", made_directory},
+               {"metrics_port", metrics_port}, {"http_port", http_port},
+               {"cluster_id", cluster_id},     {"lists_hosts", lists_hosts},
+               {"cut", Json::array()},         {"hosts", Json::array()}};
   for (const auto& name : cut) json["cut"].push_back(name);
   for (const auto& h : hosts) {
     json["hosts"].push_back({{"name", h.name},
@@ -246,10 +249,9 @@ Result<void> LabState::write_config(const LabHost& host) const {
                         toml_string(h.name), h.port, toml_string(h.public_key));
     if (h.roams) text += "roaming = true\n";
   }
-  if (metrics_port != 0) {
-    const auto before = std::ranges::find(hosts, host.name, &LabHost::name) - hosts.begin();
-    text += fmt::format("\n[metrics]\nlisten = \"127.0.0.1:{}\"\n", metrics_port + before);
-  }
+  const auto before = std::ranges::find(hosts, host.name, &LabHost::name) - hosts.begin();
+  if (metrics_port != 0) text += fmt::format("\n[metrics]\nlisten = \"127.0.0.1:{}\"\n", metrics_port + before);
+  if (http_port != 0) text += fmt::format("\n[http]\nlisten = \"127.0.0.1:{}\"\n", http_port + before);
   return write_whole_file(file(host, "kinfsd.toml"), text, 0600);
 }
 

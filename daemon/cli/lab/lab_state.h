@@ -57,6 +57,7 @@ class LabState {
   std::string directory;        // DIR
   bool made_directory = false;  // `up` made it, so `down` removes it
   int metrics_port = 0;         // of the first host; the others follow. 0: none
+  int http_port = 0;            // the same
   std::string cluster_id;
   /// The configuration lists the hosts. With more hosts than copies, or roaming ones, it does not: each host is to keep
   /// all rows, which is for clusters by invitation alone. Labs of earlier releases always list them.

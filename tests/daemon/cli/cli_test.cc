@@ -3,9 +3,9 @@
 
 #include <random>
 
+#include "daemon/base/context_token.h"
 #include "daemon/base/exit_code.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/kv/context_token.h"
 #include "daemon/cli/kv/kv.h"
 #include "daemon/cli/kv/writes.h"
 #include "daemon/cli/setup/host_config.h"

@@ -1,4 +1,4 @@
-#include "daemon/cli/kv/context_token.h"
+#include "daemon/base/context_token.h"
 
 #include <cstdint>
 

@@ -1,0 +1,69 @@
+#include "daemon/cli/kv/keys.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/common/volume_lookup.h"
+
+namespace kinfs::daemon {
+namespace {
+
+/// The list comes from one copy, which may lack the last writes through other hosts.
+bool has_caught_up(Session& session) {
+  constexpr std::int64_t kCatchUpMs = 5000;
+  const auto status = session.admin("status");
+  if (!status) return false;
+  if (status->at("node").value("roaming", false)) return true;  // as each read of such a host
+  std::vector<std::string> since;
+  const bool has_compared = wait_until(kCatchUpMs, [&] {
+    const auto state = session.admin("catch-up", since);
+    if (state) since = {state->at("since").get<std::string>()};
+    return state && state->at("left").empty();
+  });
+  const auto is_missed = [](const Json& host) { return host.at("state") != "up" && !host.value("roaming", false); };
+  return has_compared && std::ranges::count_if(status->at("hosts"), is_missed) < status->at("quorum").value("w", 1);
+}
+
+Result<std::vector<Bytes>> all_keys(Session& session, const Volume& volume, const std::string& prefix) {
+  const auto decoded = [](const Json& text) { return from_base64(text.get<std::string>()).value_or(""); };
+  std::vector<Bytes> keys;
+  for (Json page{{"partition", 0}}; page.contains("partition");) {
+    std::vector<std::string> arguments{volume.name, std::string(crdt::name_of(volume.type)), prefix,
+                                       page.at("partition").dump()};
+    if (page.contains("after")) arguments.push_back(decoded(page.at("after")));
+    auto next = session.admin("keys", std::move(arguments));
+    if (!next) return pass(std::move(next));
+    page = std::move(*next);
+    for (const auto& key : page.at("keys")) keys.push_back(decoded(key));
+  }
+  std::ranges::sort(keys);
+  return keys;
+}
+
+}  // namespace
+
+int kv_keys(const KvOptions& options) {
+  auto session = Session::open(socket_path_of(options.socket));
+  if (!session) return give_up(session.error());
+  const auto volume = find_volume(*session, options.volume, Holds::kAnything);
+  if (!volume) return give_up(volume.error());
+  if (const auto row = row_in(*volume, options.key); !row) return give_up(row.error());
+  try {
+    if (!has_caught_up(*session))
+      complain("note: this host is not in sync with the others, so their latest changes may be missing");
+    const auto keys = all_keys(*session, *volume, options.key);
+    if (!keys) return give_up(keys.error());
+    for (const auto& key : *keys) {
+      const auto line = options.json ? Json{{"key", key}, {"key_base64", to_base64(key)}}.dump(
+                                           -1, ' ', false, Json::error_handler_t::replace)
+                                     : printable(key);
+      if (std::puts(line.c_str()) < 0) break;
+    }
+  } catch (const Json::exception& e) {
+    return give_up_unreadable(e);
+  }
+  return kExitDone;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,142 @@
+#include "daemon/cli/kv/tokens.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <set>
+
+#include "daemon/base/access_token.h"
+#include "daemon/base/config.h"
+#include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/kv/writes.h"
+
+namespace kinfs::daemon {
+namespace {
+
+struct ListedToken {
+  std::string id;
+  AccessToken token;
+  Version made;
+};
+
+struct TokenTable {
+  Session session;
+  Json status;
+  std::vector<ListedToken> valid;  // the oldest first
+};
+
+Result<TokenTable> read_tokens(const std::string& socket) {
+  auto session = Session::open(socket_path_of(socket));
+  if (!session) return pass(std::move(session));
+  auto status = session->admin("status");
+  if (!status) return pass(std::move(status));
+  std::set<std::string> stolen;
+  for (const auto& host : status->value("stolen", Json::array())) stolen.insert(host.value("id", ""));
+  std::vector<ListedToken> valid;
+  for (auto from = token_row("");;) {
+    auto page = session->call([&](auto& c) { return c.scan(from.volume, from.partition_key, from.sort_key, {}); });
+    if (!page) return pass(std::move(page));
+    for (const auto& [id, row] : page->rows) {
+      if (auto token = access_in(row); token && !stolen.contains(token->issuer))
+        valid.push_back({id, std::move(*token), row.versions.front()});
+      from.sort_key = id + '\0';
+    }
+    if (page->complete) break;
+  }
+  std::ranges::sort(valid, {}, [](const ListedToken& one) { return one.made.hlc; });
+  return TokenTable{std::move(*session), std::move(*status), std::move(valid)};
+}
+
+/// An empty value revokes the token.
+Result<std::size_t> write_token(Session& session, const std::string& id, Bytes value) {
+  auto begun = session.begin(token_row(id));
+  if (!begun) return pass(std::move(begun));
+  const auto& row = begun->got.row;
+  auto version = new_version(begun->by, row);
+  version.tombstone = value.empty();
+  version.value = std::move(value);
+  return put_row(session, token_row(id), superseding(row, dots_to_supersede(row, /*all=*/true)), std::move(version),
+                 {.sync = true});
+}
+
+Json token_json(const std::string& id, const AccessToken& token) {
+  return {{"id", id}, {"name", token.name}, {"volumes", token.volumes}, {"read_only", token.is_read_only}};
+}
+
+void note_hosts_away(const Json& status) {
+  for (const auto& host : status.at("hosts")) {
+    if (host.at("state") != "up")
+      complain(fmt::format("note: {} is away, and may accept the token until it is back", host.value("name", "")));
+  }
+}
+
+}  // namespace
+
+int token_create(const std::string& socket, const TokenOptions& options) {
+  if (const auto good = check_name(options.name, "a token's name"); !good && !options.name.empty()) {
+    complain(good.error().text);
+    return kExitUsage;
+  }
+  auto table = read_tokens(socket);
+  if (!table) return give_up(table.error());
+  for (const auto& name : options.volumes) {
+    if (const auto volume = find_volume(table->session, name, Holds::kAnything); !volume)
+      return give_up(volume.error());
+  }
+  const auto text = new_token_text();
+  if (!text) return give_up(text.error());
+  const auto id = *token_id_in(*text);
+  const AccessToken token{options.name, options.volumes, options.read_only, table->status.at("node").at("id"),
+                          token_hash(*text)};
+  if (const auto done = write_token(table->session, id, encode_access(token)); !done) return give_up(done.error());
+  if (options.json) {
+    auto json = token_json(id, token);
+    json["token"] = *text;
+    print_json(json);
+    return kExitDone;
+  }
+  complain(fmt::format("keep this token secret; it is not shown again. To end it: kinfs token revoke {}", id));
+  if (table->status.value("http", Json()).is_null())
+    complain("note: this host serves no HTTP; http.listen in its configuration turns that on");
+  fmt::print("{}\n", *text);
+  return kExitDone;
+}
+
+int token_list(const std::string& socket, const TokenOptions& options) {
+  const auto table = read_tokens(socket);
+  if (!table) return give_up(table.error());
+  constexpr auto kLine = "{:<12}  {:<20}  {:<10}  {:<10}  {:<12}  {}\n";
+  if (!options.json) fmt::print(kLine, "ID", "NAME", "ACCESS", "CREATED", "ON", "VOLUMES");
+  for (const auto& [id, token, made] : table->valid) {
+    if (options.json) {
+      auto json = token_json(id, token);
+      json.update({{"created", iso_time(made.time_ns)}, {"host", made.host}});
+      print_json(json);
+    } else {
+      fmt::print(kLine, printable(id), token.name.empty() ? "-" : printable(token.name),
+                 token.is_read_only ? "read-only" : "read-write", iso_time(made.time_ns).substr(0, 10),
+                 printable(made.host), printable(fmt::to_string(fmt::join(token.volumes, ","))));
+    }
+  }
+  return kExitDone;
+}
+
+int token_revoke(const std::string& socket, const TokenOptions& options) {
+  auto table = read_tokens(socket);
+  if (!table) return give_up(table.error());
+  const auto word = token_id_in(options.name).value_or(options.name);
+  auto& named = table->valid;
+  const bool is_id = std::ranges::count(named, word, &ListedToken::id) != 0;
+  std::erase_if(named, [&](const ListedToken& one) { return (is_id ? one.id : one.token.name) != word; });
+  if (named.empty())
+    return give_up(
+        {Errc::kNotFound, fmt::format("there is no valid token {}; see `kinfs token list`", printable(word))});
+  if (named.size() > 1)
+    return give_up({Errc::kRefused, fmt::format("{} tokens are called {}; give an id from `kinfs token list`",
+                                                named.size(), printable(word))});
+  if (const auto done = write_token(table->session, named.front().id, ""); !done) return give_up(done.error());
+  fmt::print("Token {} is revoked.\n", printable(named.front().id));
+  note_hosts_away(table->status);
+  return kExitDone;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,42 @@
+// Requests and responses of HTTP, as plain values.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "storage/base/bytes.h"
+#include "storage/base/result.h"
+
+namespace kinfs::daemon {
+
+struct HttpRequest {
+  std::string method;
+  std::string target;                                       // path and query, as sent
+  std::map<std::string, std::string, std::less<>> headers;  // names in lower case; repeated ones are joined by commas
+  Bytes body;
+
+  /// Returns null if the request has no such header.
+  const std::string* header(std::string_view name) const;
+  std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
+  std::string_view query() const { return std::string_view(target).substr(std::min(target.size(), path().size() + 1)); }
+};
+
+inline constexpr const char* kJsonType = "application/json";
+
+struct HttpResponse {
+  unsigned status = 200;
+  Bytes body;
+  const char* type = kJsonType;
+  std::vector<std::pair<const char*, std::string>> headers;
+};
+
+/// A value, or the response that refuses the request.
+template <class T>
+using OrRefusal = tl::expected<T, HttpResponse>;
+
+/// Returns a response with the body {error, message}. `error` is a word for programs.
+HttpResponse refusal(unsigned status, const char* error, const std::string& message);
+HttpResponse refusal(const Error& error);
+
+}  // namespace kinfs::daemon

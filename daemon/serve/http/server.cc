@@ -1,0 +1,333 @@
+#include "daemon/serve/http/server.h"
+
+#include <fmt/format.h>
+#include <microhttpd.h>
+#include <sys/epoll.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <algorithm>
+#include <cctype>
+#include <unordered_map>
+
+#include "cluster/net/awake_clock.h"
+#include "daemon/base/numbers.h"
+#include "daemon/serve/http/sockets.h"
+#include "storage/base/whole_file.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kMostConnections = 1024;
+constexpr unsigned kSpareConnections = 32;    // that are accepted while those which make room are closing
+constexpr std::size_t kHeadBytes = 96 << 10;  // for the request line and the headers
+constexpr std::int64_t kUnscreenedBytes = 16 << 10;
+constexpr std::size_t kMostHeldBytes = 64 << 20;  // of all bodies
+constexpr std::size_t kMostPemBytes = 1 << 20;
+constexpr std::int64_t kFirstRequestMs = 5000, kTransferMs = 30'000, kIdleMs = 120'000;
+
+struct Connection {
+  enum class State : std::uint8_t { kNew, kIdle, kScreening, kReceiving, kAnswering, kDismissed };
+  MHD_Connection* handle = nullptr;
+  int socket = -1;
+  State state = State::kNew;
+  std::int64_t since_ms = cluster::awake_ms();
+  bool awaits_handler = false;
+  bool is_suspended = false;
+  std::size_t held_bytes = 0;
+  HttpRequest request;
+  std::optional<HttpResponse> response;
+
+  void enter(State next) {
+    if (state != State::kDismissed) state = next;
+    since_ms = cluster::awake_ms();
+  }
+  bool is_between_requests() const { return state == State::kNew || state == State::kIdle; }
+  bool may_be_dismissed() const { return !awaits_handler && state != State::kDismissed; }
+  std::int64_t deadline_ms() const {
+    return since_ms + (state == State::kNew ? kFirstRequestMs : state == State::kIdle ? kIdleMs : kTransferMs);
+  }
+};
+
+/// The store and the mounts need descriptors too.
+std::size_t room_for_connections() {
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  if (const rlimit raised{std::min<rlim_t>(files.rlim_max, 65536), files.rlim_max};
+      raised.rlim_cur > files.rlim_cur && ::setrlimit(RLIMIT_NOFILE, &raised) == 0)
+    files = raised;
+  return std::min<std::size_t>(kMostConnections, files.rlim_cur / 4);
+}
+
+MHD_Result take_header(void* request, MHD_ValueKind /*kind*/, const char* name, const char* value) {
+  std::string lower(name);
+  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  auto& joined = static_cast<HttpRequest*>(request)->headers[lower];
+  joined.append(joined.empty() ? "" : ", ").append(value != nullptr ? value : "");
+  joined.erase(joined.find_last_not_of(" \t") + 1);
+  return MHD_YES;
+}
+
+HttpResponse body_too_large() {
+  return refusal(
+      {Errc::kTooLarge, fmt::format("a value has at most {} bytes; store larger data as a file", kMaxValueBytes)});
+}
+
+}  // namespace
+
+class HttpServer::Impl {
+ public:
+  Impl(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler)
+      : loop_(loop), config_(std::move(config)), handler_(handler), lingering_(loop) {
+    loop.before_wait([this] { return is_due_ && run(); });
+    loop.every(1000, [this] { sweep(); });
+  }
+  ~Impl() {
+    if (daemon_ == nullptr) return;
+    is_closing_ = true;
+    run();  // the last answers leave
+    MHD_stop_daemon(daemon_);
+  }
+  Result<void> listen();
+
+ private:
+  using State = Connection::State;
+  static Impl& self(void* impl) { return *static_cast<Impl*>(impl); }
+  static void on_connection(void* impl, MHD_Connection* handle, void** /*unused*/,
+                            MHD_ConnectionNotificationCode code) {
+    code == MHD_CONNECTION_NOTIFY_STARTED ? self(impl).opened(handle) : self(impl).closed(handle);
+  }
+  static void* on_target(void* impl, const char* target, MHD_Connection* handle) {
+    self(impl).connections_[handle].request.target = target != nullptr ? target : "";
+    return nullptr;
+  }
+  static MHD_Result on_request(void* impl, MHD_Connection* handle, const char* /*path*/, const char* method,
+                               const char* /*version*/, const char* data, std::size_t* size, void** /*unused*/) {
+    return self(impl).step(self(impl).connections_[handle], method, {data, std::exchange(*size, 0)});
+  }
+  static void on_end(void* impl, MHD_Connection* handle, void** /*unused*/, MHD_RequestTerminationCode /*code*/) {
+    self(impl).end_request(self(impl).connections_[handle]);
+  }
+
+  Result<void> start();
+  bool run();
+  void opened(MHD_Connection* handle);
+  void closed(MHD_Connection* handle);
+  void dismiss(Connection& connection, const HttpResponse& why) const;
+  void sweep();
+  MHD_Result step(Connection& connection, const char* method, ByteView data);
+  void begin_request(Connection& connection, const char* method);
+  void take_body(Connection& connection, ByteView data);
+  template <class T>
+  void await(Connection& connection, Task<T> task);
+  MHD_Result respond(Connection& connection);
+  void end_request(Connection& connection);
+  void hold(Connection& connection, std::size_t bytes) {
+    held_bytes_ += bytes - std::exchange(connection.held_bytes, bytes);
+  }
+  static HttpResponse too_busy() {
+    return refusal({Errc::kBusy, "this host is too busy to take more requests; try again in a moment"});
+  }
+
+  cluster::EventLoop& loop_;
+  const HttpConfig config_;
+  HttpHandler& handler_;
+  const std::size_t most_connections_ = room_for_connections();
+  LingeringSockets lingering_;
+  std::string certificate_, private_key_;
+  MHD_Daemon* daemon_ = nullptr;
+  std::unordered_map<MHD_Connection*, Connection> connections_;
+  std::size_t held_bytes_ = 0;
+  bool is_due_ = false;  // the library has work that no socket will announce
+  bool is_closing_ = false;
+};
+
+Result<void> HttpServer::Impl::start() {
+  unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME;
+  std::vector<MHD_OptionItem> tls;
+  if (!config_.certificate.empty()) {
+    auto certificate = read_whole_file(config_.certificate, kMostPemBytes),
+         key = read_whole_file(config_.private_key, kMostPemBytes);
+    if (!certificate || !key) return pass(std::move(certificate ? key : certificate));
+    certificate_ = std::move(*certificate);
+    private_key_ = std::move(*key);
+    static char versions[] = "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1";
+    flags |= MHD_USE_TLS;
+    tls = {{MHD_OPTION_HTTPS_MEM_CERT, 0, certificate_.data()},
+           {MHD_OPTION_HTTPS_MEM_KEY, 0, private_key_.data()},
+           {MHD_OPTION_HTTPS_PRIORITIES, 0, versions}};
+  }
+  tls.push_back({MHD_OPTION_END, 0, nullptr});
+  auto socket = listen_at(config_.host, config_.port);
+  if (!socket) return pass(std::move(socket));
+  // The library owns the socket from here on, also if it fails.
+  daemon_ =
+      MHD_start_daemon(flags, 0, nullptr, nullptr, on_request, this,                                               //
+                       MHD_OPTION_LISTEN_SOCKET, *socket,                                                          //
+                       MHD_OPTION_CONNECTION_LIMIT, static_cast<unsigned>(most_connections_) + kSpareConnections,  //
+                       MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeadBytes,                                             //
+                       MHD_OPTION_NOTIFY_CONNECTION, on_connection, this,                                          //
+                       MHD_OPTION_URI_LOG_CALLBACK, on_target, this,                                               //
+                       MHD_OPTION_NOTIFY_COMPLETED, on_end, this,                                                  //
+                       MHD_OPTION_ARRAY, tls.data(), MHD_OPTION_END);
+  if (daemon_ != nullptr) return {};
+  if (config_.certificate.empty())
+    return fail(Errc::kIo, "libmicrohttpd does not start; kinfsd may lack memory or descriptors");
+  return fail(Errc::kInvalid, fmt::format("{} and {} are not a certificate and its key, in PEM and without a password",
+                                          config_.certificate, config_.private_key));
+}
+
+Result<void> HttpServer::Impl::listen() {
+  if (daemon_ != nullptr) return {};
+  if (auto started = start(); !started) return started;
+  auto added = loop_.add(MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN,
+                         [this](std::uint32_t) { run(); });
+  if (!added) MHD_stop_daemon(std::exchange(daemon_, nullptr));
+  return added;
+}
+
+/// Returns true, so that the loop sends what new requests have brought about.
+bool HttpServer::Impl::run() {
+  is_due_ = false;
+  MHD_run(daemon_);
+  MHD_UNSIGNED_LONG_LONG wait_ms = 0;
+  is_due_ |= MHD_get_timeout(daemon_, &wait_ms) == MHD_YES && wait_ms == 0;
+  return true;
+}
+
+// --- Connections ---
+
+void HttpServer::Impl::opened(MHD_Connection* handle) {
+  auto& added =
+      connections_[handle] = {handle, MHD_get_connection_info(handle, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd};
+  if (connections_.size() <= most_connections_) return;
+  auto* oldest = &added;
+  for (auto& [unused, other] : connections_) {
+    if (other.may_be_dismissed() && other.since_ms < oldest->since_ms) oldest = &other;
+  }
+  dismiss(*oldest,
+          refusal({Errc::kBusy, fmt::format("this host takes {} connections at most; close those that are idle",
+                                            most_connections_)}));
+}
+
+void HttpServer::Impl::closed(MHD_Connection* handle) {
+  auto gone = connections_.extract(handle);
+  if (!gone) return;
+  hold(gone.mapped(), 0);
+  if (gone.mapped().state != State::kDismissed) lingering_.add(gone.mapped().socket);
+}
+
+/// The library closes the connection when it notices the end. A client that has had an answer is told nothing: it would
+/// take that for the answer to its next request.
+void HttpServer::Impl::dismiss(Connection& connection, const HttpResponse& why) const {
+  if (connection.state == State::kNew && config_.certificate.empty()) {
+    const auto text =
+        fmt::format("HTTP/1.1 {} {}\r\nConnection: close\r\nContent-Type: {}\r\nContent-Length: {}\r\n\r\n{}",
+                    why.status, MHD_get_reason_phrase_for(why.status), why.type, why.body.size(), why.body);
+    ::send(connection.socket, text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  }
+  connection.enter(State::kDismissed);
+  ::shutdown(connection.socket, SHUT_RDWR);
+}
+
+void HttpServer::Impl::sweep() {
+  lingering_.tick();
+  const auto now_ms = cluster::awake_ms();
+  for (auto& [unused, connection] : connections_) {
+    if (!connection.may_be_dismissed() || now_ms < connection.deadline_ms()) continue;
+    dismiss(
+        connection,
+        refusal(408, "idle", fmt::format("no request came within {} seconds; connect again", kFirstRequestMs / 1000)));
+  }
+  is_due_ = daemon_ != nullptr;  // a library that was at its limit accepts again
+}
+
+// --- Requests ---
+
+/// The library calls this after the headers, for each piece of the body, and after the body. It repeats a call that has
+/// suspended the connection.
+MHD_Result HttpServer::Impl::step(Connection& connection, const char* method, ByteView data) {
+  if (connection.state == State::kDismissed || (is_closing_ && !connection.response)) return MHD_NO;
+  if (connection.is_between_requests()) {
+    begin_request(connection, method);
+  } else if (!data.empty()) {
+    take_body(connection, data);
+    return MHD_YES;
+  } else if (connection.state == State::kReceiving) {
+    connection.enter(State::kAnswering);
+    if (!connection.response) await(connection, handler_.answer(connection.request));
+  }
+  if (connection.response) return respond(connection);
+  if (!connection.awaits_handler) connection.enter(State::kReceiving);
+  return MHD_YES;
+}
+
+void HttpServer::Impl::begin_request(Connection& connection, const char* method) {
+  auto& request = connection.request;
+  connection.enter(State::kScreening);
+  request.method = method;
+  MHD_get_connection_values(connection.handle, MHD_HEADER_KIND, take_header, &request);
+  const auto* length = request.header("content-length");
+  const auto bytes = length != nullptr ? parse_decimal(*length).value_or(-1) : 0;
+  const bool is_chunked = request.header("transfer-encoding") != nullptr;
+  if (bytes < 0 || (is_chunked && length != nullptr)) {
+    connection.response = refusal({Errc::kInvalid, "the length of the body is unclear; send one Content-Length"});
+  } else if (std::cmp_greater(bytes, kMaxValueBytes)) {
+    connection.response = body_too_large();
+  } else if (held_bytes_ > kMostHeldBytes) {
+    connection.response = too_busy();
+  } else if (is_chunked || bytes > kUnscreenedBytes) {
+    await(connection, handler_.screen(request));
+  }
+}
+
+void HttpServer::Impl::take_body(Connection& connection, ByteView data) {
+  auto& body = connection.request.body;
+  if (connection.response) return;  // the library sends it only after the body
+  if (body.size() + data.size() > kMaxValueBytes) connection.response = body_too_large();
+  if (held_bytes_ > kMostHeldBytes) connection.response = too_busy();
+  body.append(data);
+  if (connection.response) Bytes().swap(body);
+  hold(connection, body.size());
+}
+
+/// The library never closes a suspended connection, so the task may refer to it.
+template <class T>
+void HttpServer::Impl::await(Connection& connection, Task<T> task) {
+  connection.awaits_handler = true;
+  spawn(std::move(task), [this, &connection](T response) {
+    connection.response = std::move(response);
+    connection.awaits_handler = false;
+    connection.enter(connection.state);
+    if (!std::exchange(connection.is_suspended, false)) return;
+    MHD_resume_connection(connection.handle);
+    is_due_ = true;
+  });
+  connection.is_suspended = connection.awaits_handler;
+  if (connection.is_suspended) MHD_suspend_connection(connection.handle);
+}
+
+MHD_Result HttpServer::Impl::respond(Connection& connection) {
+  auto& [status, body, type, headers] = *connection.response;
+  hold(connection, body.size());
+  auto* response = MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_PERSISTENT);
+  if (response == nullptr) return MHD_NO;
+  if (status != 204 && status != 304) MHD_add_response_header(response, "Content-Type", type);
+  for (const auto& [name, value] : headers) MHD_add_response_header(response, name, value.c_str());
+  const auto queued = MHD_queue_response(connection.handle, status, response);
+  MHD_destroy_response(response);
+  return queued;
+}
+
+void HttpServer::Impl::end_request(Connection& connection) {
+  hold(connection, 0);
+  (void)std::exchange(connection.request, {});  // an assignment would keep the memory of the body
+  connection.response.reset();
+  connection.enter(State::kIdle);
+}
+
+HttpServer::HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler)
+    : impl_(std::make_unique<Impl>(loop, std::move(config), handler)) {}
+HttpServer::~HttpServer() = default;
+Result<void> HttpServer::listen() { return impl_->listen(); }
+
+}  // namespace kinfs::daemon

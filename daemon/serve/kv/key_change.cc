@@ -1,0 +1,115 @@
+#include "daemon/serve/kv/key_change.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "cluster/core/hlc_clock.h"
+#include "daemon/base/values.h"
+
+namespace kinfs::daemon {
+namespace {
+
+using Verb = KeyChange::Verb;
+
+bool names(const std::vector<Dot>& dots, const Dot& dot) { return std::ranges::find(dots, dot) != dots.end(); }
+
+RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange> changes, EventId event) {
+  RowPut put;
+  std::vector<Dot> superseded;
+  for (const auto& change : changes) {
+    const bool removes = change.verb == Verb::kRemove;
+    // An equal value goes too, so that a repeated request leaves no further sibling.
+    const auto goes = [&](const Version& v) {
+      return v.tombstone || type == crdt::Type::kLww || !change.shown ||
+             (v.dot.counter != 0 && names(*change.shown, v.dot)) || (!removes && v.value == change.bytes);
+    };
+    for (const auto& version : row.versions) {
+      if (!names(superseded, version.dot) && goes(version)) superseded.push_back(version.dot);
+    }
+    std::erase_if(put.add, goes);
+    put.add.push_back({.event = event, .tombstone = removes, .value = change.bytes});
+    ++event.sequence;
+  }
+  put.base = superseding(row, superseded);
+  return put;
+}
+
+Result<void> apply_to(crdt::State& state, const crdt::Writer& by, const KeyChange& change) {
+  if (change.verb == Verb::kAdd) return crdt::add(state, by, {}, change.amount);
+  if (change.verb == Verb::kInsert) return crdt::insert(state, by, {}, change.bytes);
+  if (change.verb == Verb::kErase) return crdt::erase(state, by, {}, change.bytes);
+  state = crdt::cleared(state);
+  state.context.add({{by.event.client, by.event.boot}, *by.previous, by.event.sequence});
+  return {};
+}
+
+Result<RowPut> put_of_state(const crdt::State& state, Row base, const EventId& event, bool removes) {
+  auto value = crdt::encode(state);
+  if (!value) return pass(std::move(value));
+  RowPut put{.base = std::move(base)};
+  put.add.push_back({.event = event, .tombstone = removes, .value = std::move(*value)});
+  return put;
+}
+
+Result<RowPut> put_of_merged(crdt::Type type, const Row& row, std::span<const KeyChange> changes, crdt::Writer by) {
+  if (changes.size() == 1 && changes.front().verb == Verb::kErase) {  // works on a set that has grown too large
+    auto removal = crdt::erase(row, by, changes.front().bytes);
+    if (!removal) return pass(std::move(removal));
+    return put_of_state(removal->state, superseding(row, removal->superseded), by.event, false);
+  }
+  auto state = crdt::merged(type, row);
+  if (!state) return pass(std::move(state));
+  for (const auto& change : changes) {
+    if (&change != &changes.front()) by.previous = by.event.sequence++;
+    if (auto done = apply_to(*state, by, change); !done) return pass(std::move(done));
+  }
+  return put_of_state(*state, superseding(row, dots_to_supersede(row, /*all=*/true)), by.event,
+                      changes.back().verb == Verb::kRemove);
+}
+
+}  // namespace
+
+bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change) {
+  using enum KeyChange::Condition;
+  if (change.condition == kNone) return true;
+  const auto now = dots_of_values(type, row);
+  if (change.condition != kUnchanged) return now.empty() == (change.condition == kAbsent);
+  const auto was_shown = [&](const Dot& dot) { return names(*change.shown, dot); };
+  const auto is_there = [&](const Dot& dot) { return row.find(dot) != nullptr; };
+  return now.empty() == change.shown->empty() && std::ranges::all_of(now, was_shown) &&
+         std::ranges::all_of(*change.shown, is_there);
+}
+
+bool suffices_for(crdt::Type type, const Row& row, const KeyChange& change) {
+  if (change.condition != KeyChange::Condition::kNone || change.quorums.r > 1) return false;
+  if (change.verb == Verb::kAdd || change.verb == Verb::kInsert) return true;
+  return type == crdt::Type::kSiblings && change.shown &&
+         std::ranges::all_of(*change.shown, [&](const Dot& dot) { return row.context.covers(dot); });
+}
+
+Result<RowPut> put_for(crdt::Type type, const Row& row, std::span<const KeyChange> changes, const Author& author) {
+  const auto takes_away = [](const KeyChange& c) { return c.verb == Verb::kRemove || c.verb == Verb::kErase; };
+  if (!row.is_live() && std::ranges::all_of(changes, takes_away)) return RowPut{};
+  const bool merges = type == crdt::Type::kCounter || type == crdt::Type::kSet;
+  auto put =
+      merges ? put_of_merged(type, row, changes, author.first) : put_of_values(type, row, changes, author.first.event);
+  if (!put) return put;
+  if (put->base.versions.size() + put->add.size() > std::max(kMostSiblings, row.versions.size())) {
+    return fail(Errc::kTooLarge,
+                fmt::format("the key has {} siblings; read it, and write with its context to replace them",
+                            row.versions.size()));
+  }
+  cluster::HlcClock clock;
+  clock.observe(row.latest(), author.time_ms);
+  auto previous = *author.first.previous;
+  for (auto& version : put->add) {
+    version.hlc = clock.next(author.time_ms);
+    version.time_ns = author.time_ms * 1'000'000;
+    version.host = author.host;
+    put->previous.push_back(std::exchange(previous, version.event.sequence));
+  }
+  return put;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,152 @@
+#include "daemon/serve/kv/key_writer.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kGroupChanges = 64, kGroupBytes = 256 << 10;
+constexpr int kConditionTries = 4;
+
+bool has_condition(const KeyChange& change) { return change.condition != KeyChange::Condition::kNone; }
+
+/// A condition is certain only with a majority of the owners. W = 1 says that one host may decide.
+bool needs_majority(const KeyChange& change) { return has_condition(change) && change.quorums.w != 1; }
+
+bool is_left_open(const Error& error) { return error.code == Errc::kTimeout || error.code == Errc::kUnavailable; }
+
+/// Fails if the put has failed, or has not reached the hosts that `change` asks for.
+Result<void> check_put(const KeyChange& change, const Result<PutResult>& done) {
+  if (!done) return fail(is_left_open(done.error()) ? Errc::kTimeout : done.error().code, done.error().text);
+  if (done->perhaps_put) {
+    return fail(Errc::kTimeout,
+                "another write came at the same time, and this one may stand beside it; read the key again");
+  }
+  if (done->degraded && (change.quorums.w > 1 || needs_majority(change))) {
+    return fail(Errc::kTimeout,
+                "the write is stored, but on fewer hosts than it asks for; the others get it when they are back");
+  }
+  return {};
+}
+
+}  // namespace
+
+Task<Result<KeyWritten>> KeyWriter::write(crdt::Type type, RowKey key, KeyChange change) {
+  const Promise<Result<KeyWritten>> done;
+  const auto [queue, is_new] = queues_.try_emplace(key);
+  queue->second.push_back({type, std::move(change), done});
+  if (is_new) spawn(drain(std::move(key)));
+  co_return co_await done;
+}
+
+Task<Unit> KeyWriter::drain(RowKey key) {
+  for (auto& queue = queues_.at(key); !queue.empty();) {
+    std::vector<KeyChange> changes;
+    std::vector<Promise<Result<KeyWritten>>> writers;
+    Group group{queue.front().type, key, {}};
+    for (std::size_t bytes = 0; !queue.empty() && changes.size() < kGroupChanges && bytes < kGroupBytes;
+         queue.pop_front()) {
+      auto& next = queue.front().change;
+      if (!changes.empty() && (has_condition(next) || has_condition(changes[0]) || next.quorums != changes[0].quorums))
+        break;
+      bytes += next.bytes.size();
+      changes.push_back(std::move(next));
+      writers.push_back(queue.front().done);
+    }
+    group.changes = changes;
+    auto outcome = co_await write_group(group);
+    // A change that does not fit must not fail the others.
+    const bool goes_singly = changes.size() > 1 && !outcome &&
+                             (outcome.error().code == Errc::kTooLarge || outcome.error().code == Errc::kInvalid);
+    for (std::size_t i = 0; i < changes.size(); ++i) {
+      group.changes = {&changes[i], 1};
+      if (goes_singly) outcome = co_await write_group(group);
+      writers[i].set(outcome.map([&](const auto& all) { return all[goes_singly ? 0 : i]; }));
+    }
+  }
+  queues_.erase(key);
+  co_return Unit{};
+}
+
+Task<Result<KeyWriter::Base>> KeyWriter::read(const Group& group) {
+  const auto& node = *access_.node();
+  const std::tuple era(node.layout(), node.layouts().changing(), node.counters().rows_damaged);
+  if (std::exchange(era_, era) != era) events_.doubt_all();
+  const auto& first = group.changes.front();
+  const bool keeps = node.has_rows(partition_of(group.key.volume, group.key.partition_key));
+  auto own = access_.store().get(group.key);
+  Base base;
+  base.is_own_copy = base.is_whole = keeps && own.has_value();
+  const auto is_enough = [&](const KeyChange& change) { return suffices_for(group.type, *own, change); };
+  if (base.is_own_copy && std::ranges::all_of(group.changes, is_enough)) {
+    base.row = std::move(*own);
+    co_return base;
+  }
+  auto got = co_await get_row(access_, group.key, first.quorums.r);
+  // A change that replaces nothing needs no owner.
+  own = Row{};
+  if (!got && std::ranges::all_of(group.changes, is_enough)) co_return Base{};
+  if (!got) co_return pass(std::move(got));
+  if (needs_majority(first) && (got->degraded || node.roams(node.self()))) {
+    co_return fail(Errc::kUnavailable,
+                   "this host roams or reaches too few others, so it cannot check the condition. Ask another host, or "
+                   "add w=1 to let this one decide");
+  }
+  if (got->degraded && first.quorums.r > 1) {
+    co_return fail(Errc::kUnavailable, fmt::format("fewer than r={} hosts have answered", first.quorums.r));
+  }
+  base.row = std::move(got->row);
+  if (!keeps) base.is_whole = !got->degraded && (first.quorums.r == 0 || first.quorums.r >= node.quorum().r);
+  co_return base;
+}
+
+void KeyWriter::note_outcome(const Group& group, const Base& base, const EventId& last, const Result<PutResult>& done) {
+  const bool is_refused = done ? !done->unseen.empty() && !done->perhaps_put : done.error().code == Errc::kTooLarge;
+  if (is_refused) return;
+  const auto& first = group.changes.front();
+  bool is_sure = done && !done->perhaps_put;
+  if (!base.is_own_copy) {
+    is_sure = is_sure && !done->degraded && (first.quorums.w == 0 || first.quorums.w >= access_.node()->quorum().w);
+  } else if (has_condition(first)) {  // another host may have coordinated it
+    is_sure = is_sure && access_.store().get(group.key).value_or(Row{}).context.covers(last);
+  }
+  events_.wrote(group.key, last, is_sure);
+}
+
+Task<KeyWriter::Outcome> KeyWriter::write_group(const Group& group) {
+  const auto& first = group.changes.front();
+  auto base = co_await read(group);
+  if (!base) co_return pass(std::move(base));
+  std::vector<KeyWritten> written(group.changes.size());
+  for (int tries = 0; tries < kConditionTries && meets_condition(group.type, base->row, first); ++tries) {
+    const Author author{events_.next(group.key, base->row, base->is_whole, written.size()), host_,
+                        access_.node()->time_ms()};
+    auto put = put_for(group.type, base->row, group.changes, author);
+    if (!put) co_return pass(std::move(put));
+    if (put->add.empty()) co_return written;
+    std::vector<EventId> events;
+    for (const auto& version : put->add) events.push_back(version.event);
+    cluster::PutRequest request{
+        group.key.volume, group.key.partition_key, {}, {first.quorums.sync, has_condition(first), first.quorums.w}};
+    request.rows.push_back(std::move(*put));
+    auto putting = ask_node<PutResult>(access_, std::move(request));
+    const auto done = co_await putting;
+    note_outcome(group, *base, events.back(), done);
+    if (auto good = check_put(first, done); !good) co_return pass(std::move(good));
+    for (const auto& unseen : done->unseen) base->row = merge(base->row, unseen.second);
+    if (done->rows.empty()) continue;
+    for (auto& one : written) one.is_degraded = done->degraded;
+    const auto& dots = done->rows.front().added;
+    for (std::size_t i = 0; i < std::min(events.size(), dots.size()); ++i) {
+      const auto at = events[i].sequence - author.first.event.sequence;
+      if (dots[i].counter != 0 && group.changes[at].verb == KeyChange::Verb::kPut) written[at].dots = {dots[i]};
+    }
+    co_return written;
+  }
+  co_return fail(Errc::kExists, first.condition == KeyChange::Condition::kAbsent
+                                    ? "the key exists already"
+                                    : "the key was changed or removed meanwhile; read it again");
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,28 @@
+#include "daemon/serve/kv/row_events.h"
+
+namespace kinfs::daemon {
+
+crdt::Writer RowEvents::next(const RowKey& key, const Row& row, bool is_whole, std::size_t count) {
+  EventId last;
+  for (const auto& seen : row.context.clients()) {
+    if (seen.key.client == client_) last = {client_, seen.key.boot, seen.last};
+  }
+  const auto doubt = doubts_.find(key);
+  const bool goes_on = last.boot > doubted_boot_ && (doubt == doubts_.end() ? is_whole : doubt->second == last);
+  const EventId first{client_, goes_on ? last.boot : ++last_boot_, sequence_ + 1};
+  sequence_ += count;
+  return {first, goes_on ? last.sequence : 0};
+}
+
+void RowEvents::wrote(const RowKey& key, const EventId& last, bool is_sure) {
+  doubts_.erase(key);
+  if (!is_sure) doubts_.emplace(key, last);
+  if (doubts_.size() > most_doubts_) doubt_all();
+}
+
+void RowEvents::doubt_all() {
+  doubts_.clear();
+  doubted_boot_ = last_boot_;
+}
+
+}  // namespace kinfs::daemon
