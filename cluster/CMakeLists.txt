@@ -42,3 +42,5 @@ target_link_libraries(kinfs_cluster PUBLIC kinfs_codec PRIVATE zmq crypto spdlog
                       nlohmann_json::nlohmann_json)
 
 kinfs_precompile(core kinfs_core kinfs_codec kinfs_cluster)
+
+add_subdirectory(client/library)

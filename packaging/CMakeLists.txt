@@ -1,6 +1,8 @@
-# Says where `cmake --install` puts each file, and how `cpack` makes the Debian package (packaging/build-deb).
+# Says where `cmake --install` puts each file, and how `cpack` makes the Debian packages (packaging/build-deb).
 include(GNUInstallDirs)
+include(CMakePackageConfigHelpers)
 
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME kinfs)
 install(TARGETS kinfs RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 # mount(8) looks for /sbin/mount.kinfs. With the prefix /usr, this is that file.
 install(TARGETS kinfsd mount.kinfs RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
@@ -11,20 +13,45 @@ foreach(section 1 5 7 8)
 endforeach()
 install(FILES ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/LICENSE debian/copyright
         DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs)
-install(FILES prometheus/alerts.yml DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kinfs)
+install(FILES prometheus/alerts.yml ${CMAKE_SOURCE_DIR}/daemon/serve/http/openapi.yaml
+        DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kinfs)
 # Installed as an example, since kinfs init and kinfs join write /etc/kinfs/kinfs.toml.
-install(FILES kinfs.toml DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/examples)
+install(FILES kinfs.toml ${CMAKE_SOURCE_DIR}/examples/cart/cart.py
+        DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/examples)
 install(CODE "set(packaging [[${CMAKE_CURRENT_SOURCE_DIR}]])\nset(sbin [[${CMAKE_INSTALL_SBINDIR}]])")
 install(SCRIPT install.cmake)
 install(CODE "set(kinfs [[$<TARGET_FILE:kinfs>]])\nset(share [[${CMAKE_INSTALL_DATAROOTDIR}]])")
 install(SCRIPT completions.cmake)
 
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME dev)
+install(TARGETS libkinfs EXPORT kinfs-config INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(FILES ${CMAKE_SOURCE_DIR}/cluster/client/library/kinfs/kv.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/kinfs)
+install(EXPORT kinfs-config NAMESPACE kinfs:: FILE kinfsConfig.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/kinfs)
+write_basic_package_version_file(kinfsConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/kinfsConfigVersion.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/kinfs)
+file(RELATIVE_PATH headers_from_lib ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_INCLUDEDIR})
+configure_file(kinfs.pc.in kinfs.pc @ONLY)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/kinfs.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+install(FILES ${CMAKE_SOURCE_DIR}/man/libkinfs.3 DESTINATION ${CMAKE_INSTALL_MANDIR}/man3)
+install(FILES debian/copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/libkinfs-dev)
+install(FILES ${CMAKE_SOURCE_DIR}/examples/cart/cart.cc ${CMAKE_SOURCE_DIR}/examples/cart/CMakeLists.txt
+        DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/libkinfs-dev/examples/cart)
+
 set(CPACK_GENERATOR DEB)
+set(CPACK_DEB_COMPONENT_INSTALL ON)
+set(CPACK_COMPONENTS_ALL kinfs dev)
+set(CPACK_DEBIAN_KINFS_PACKAGE_NAME kinfs)
+set(CPACK_DEBIAN_DEV_PACKAGE_NAME libkinfs-dev)
+set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
+set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libcurl4-openssl-dev | libcurl-dev, libcrypto++-dev, libexpected-dev")
+set(CPACK_DEBIAN_DEV_DESCRIPTION
+"This package has libkinfs, a C++ library with which programs keep keys and
+values, counters and sets in a kinfs cluster.")
 set(CPACK_PACKAGE_NAME kinfs)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
 set(CPACK_PACKAGE_CONTACT "kinfs maintainers <maintainers@kinfs.invalid>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "shared directory on many hosts that never says no")
-set(CPACK_DEBIAN_PACKAGE_DESCRIPTION
+set(CPACK_DEBIAN_KINFS_DESCRIPTION
 "kinfs is one directory, mounted on many machines. Every host reads and writes
 at any time; each file is kept by three hosts, and one that is cut off goes on
 with what it keeps itself. When two hosts changed one file without knowing of
@@ -36,9 +63,9 @@ command line kinfs.")
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, fuse3")
+set(CPACK_DEBIAN_KINFS_PACKAGE_DEPENDS "adduser, fuse3")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
+set(CPACK_DEBIAN_KINFS_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
 set(CPACK_STRIP_FILES ON)

@@ -19,7 +19,7 @@ find_package(GTest REQUIRED)
 include(GoogleTest)
 
 set(TEST_FOLDERS storage net cluster sim fs daemon e2e bench packaging)
-set(THREADED_TESTS net_test failover_test store-test daemon_test)
+set(THREADED_TESTS net_test failover_test store-test daemon_test library_calls)
 
 # Builds exactly the programs and unit tests that tests/run --sanitize and --tsan run.
 add_custom_target(kinfs-sanitized)

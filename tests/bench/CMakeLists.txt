@@ -6,6 +6,10 @@ kinfs_precompile(core kinfs-block-bench)
 add_executable(kinfs-compare-bench EXCLUDE_FROM_ALL compare_bench.cc)
 target_link_libraries(kinfs-compare-bench PRIVATE kinfs_codec fmt::fmt)
 kinfs_precompile(core kinfs-compare-bench)
+# Tests use this one too.
+add_executable(kinfs-keys-bench keys_bench.cc)
+target_link_libraries(kinfs-keys-bench PRIVATE kinfs::kinfs fmt::fmt)
+set_target_properties(kinfs-keys-bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 # Checks only that the comparison with other file systems can run. The comparison itself is run by hand
 # (tests/bench/run).

@@ -2,14 +2,14 @@ add_executable(daemon_test serve/admin_test.cc serve/attention_test.cc cli/cli_t
                base/config_test.cc tree/held_blocks_test.cc serve/identity_test.cc join/invitations_test.cc
                tree/pin_keeper_test.cc cli/process_test.cc serve/run_file_test.cc serve/runner_test.cc
                cli/session_test.cc serve/host_log_test.cc cli/typed_input_test.cc past/history_test.cc
-               past/peers_test.cc cli/meter_test.cc)
+               past/peers_test.cc cli/meter_test.cc serve/key_change_test.cc)
 target_link_libraries(daemon_test PRIVATE kinfs_cli GTest::gtest_main)
 gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
 
 # Runs the built programs as a user does, without mounts. All of them are built into one folder.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(environment "KINFS_BIN=$<TARGET_FILE_DIR:kinfs>;KINFS_SANITIZED=${KINFS_SANITIZE}")
-foreach(name three_hosts volumes command_line kinfsd shells)
+foreach(name three_hosts volumes command_line kinfsd shells https)
   add_test(NAME daemon_${name} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py)
   set_tests_properties(daemon_${name} PROPERTIES TIMEOUT 600 COST 60 LABELS daemon
                        ENVIRONMENT "${environment};KINFS_SLACK=4")

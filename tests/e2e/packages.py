@@ -25,7 +25,7 @@ class Packages(unittest.TestCase):
         self.addCleanup(shutil.rmtree, folder)
         config = os.path.join(BUILD, "CPackConfig.cmake")
         done = subprocess.run(["cpack", "-G", "DEB", "--config", config, "-B", folder], capture_output=True)
-        packages = glob.glob(folder + "/*.deb")
+        packages = glob.glob(folder + "/kinfs_*.deb")
         self.assertEqual(len(packages), 1, done.stdout.decode() + done.stderr.decode())
         self.package = os.path.basename(packages[0])
         self.hosts = Hosts(3, kind=Machine)

@@ -19,7 +19,7 @@ import unittest
 BUILD, VERSION = sys.argv[1:3]
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PROGRAMS = ["usr/bin/kinfs", "usr/sbin/kinfsd", "usr/sbin/mount.kinfs", "usr/sbin/umount.fuse.kinfs"]
-PAGES = [f"man{page[-1]}/{page}" for page in os.listdir(os.path.join(SOURCE, "man"))]
+PAGES = [f"man{page[-1]}/{page}" for page in os.listdir(os.path.join(SOURCE, "man")) if page != "libkinfs.3"]
 EXAMPLE = "usr/share/doc/kinfs/examples/kinfs.toml"
 UNIT = "usr/lib/systemd/system/kinfsd.service"
 
@@ -36,7 +36,7 @@ class DebTest(unittest.TestCase):
         cls.folder = tempfile.mkdtemp(prefix="kinfs-deb-", dir="/var/tmp")
         cls.addClassCleanup(shutil.rmtree, cls.folder)
         done = run("cpack", "-G", "DEB", "--config", os.path.join(BUILD, "CPackConfig.cmake"), "-B", cls.folder)
-        packages = glob.glob(os.path.join(cls.folder, "*.deb"))
+        packages = glob.glob(os.path.join(cls.folder, "kinfs_*.deb"))
         if done.returncode != 0 or len(packages) != 1:
             raise AssertionError(f"cpack made {packages}:\n{done.stdout}")
         cls.package = packages[0]
@@ -70,7 +70,8 @@ class DebTest(unittest.TestCase):
     def test_contents(self):
         expected = set(PROGRAMS) | {UNIT, EXAMPLE} | {f"usr/share/man/{p}.gz" for p in PAGES} | {
             f"usr/share/doc/kinfs/{name}" for name in ("README.md", "copyright", "changelog.gz")}
-        expected.add("usr/share/kinfs/alerts.yml")
+        expected |= {"usr/share/kinfs/alerts.yml", "usr/share/kinfs/openapi.yaml"}
+        expected.add("usr/share/doc/kinfs/examples/cart.py")
         for shell, script in (("bash", "bash-completion/completions/kinfs"), ("zsh", "zsh/vendor-completions/_kinfs"),
                               ("fish", "fish/vendor_completions.d/kinfs.fish")):
             expected.add(f"usr/share/{script}")
@@ -207,7 +208,8 @@ class DebTest(unittest.TestCase):
     def test_lintian(self):
         if not shutil.which("lintian"):
             self.skipTest("lintian is not installed")
-        self.must("lintian", "--allow-root", "--fail-on", "error", "--display-level", ">=warning", self.package)
+        self.must("lintian", "--allow-root", "--fail-on", "error", "--display-level", ">=warning",
+                  *glob.glob(os.path.join(self.folder, "*.deb")))
 
 
 if __name__ == "__main__":
