@@ -2,7 +2,7 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME kinfs)
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME programs)
 install(TARGETS kinfs RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 # mount(8) looks for /sbin/mount.kinfs. With the prefix /usr, this is that file.
 install(TARGETS kinfsd mount.kinfs RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
@@ -39,8 +39,8 @@ install(FILES ${CMAKE_SOURCE_DIR}/examples/cart/cart.cc ${CMAKE_SOURCE_DIR}/exam
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
-set(CPACK_COMPONENTS_ALL kinfs dev)
-set(CPACK_DEBIAN_KINFS_PACKAGE_NAME kinfs)
+set(CPACK_COMPONENTS_ALL programs dev)
+set(CPACK_DEBIAN_PROGRAMS_PACKAGE_NAME kinfs)
 set(CPACK_DEBIAN_DEV_PACKAGE_NAME libkinfs-dev)
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libcurl4-openssl-dev | libcurl-dev, libcrypto++-dev, libexpected-dev")
@@ -51,7 +51,7 @@ set(CPACK_PACKAGE_NAME kinfs)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
 set(CPACK_PACKAGE_CONTACT "kinfs maintainers <maintainers@kinfs.invalid>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "shared directory on many hosts that never says no")
-set(CPACK_DEBIAN_KINFS_DESCRIPTION
+set(CPACK_DEBIAN_PROGRAMS_DESCRIPTION
 "kinfs is one directory, mounted on many machines. Every host reads and writes
 at any time; each file is kept by three hosts, and one that is cut off goes on
 with what it keeps itself. When two hosts changed one file without knowing of
@@ -63,9 +63,9 @@ command line kinfs.")
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_KINFS_PACKAGE_DEPENDS "adduser, fuse3")
+set(CPACK_DEBIAN_PROGRAMS_PACKAGE_DEPENDS "adduser, fuse3")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-set(CPACK_DEBIAN_KINFS_PACKAGE_CONTROL_EXTRA
+set(CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
 set(CPACK_STRIP_FILES ON)

@@ -6,10 +6,10 @@ function(finish component package)
   file(GLOB_RECURSE pages "${root}/man/*" "${root}/doc/${package}/changelog")
   execute_process(COMMAND gzip -9 -n ${pages} COMMAND_ERROR_IS_FATAL ANY)
 endfunction()
-finish(kinfs kinfs)
+finish(programs kinfs)
 finish(dev libkinfs-dev)
 
-set(root "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/kinfs/usr/share")
+set(root "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/programs/usr/share")
 file(REMOVE "${root}/doc/kinfs/LICENSE") # the copyright file names the copy that every Debian has
 foreach(name mount.fuse.kinfs umount.fuse.kinfs)
   file(CREATE_LINK mount.kinfs.8.gz "${root}/man/man8/${name}.8.gz" SYMBOLIC)
