@@ -24,15 +24,15 @@ void Lane::seal(ByteView header, ByteView payload) {
   Bytes lengths;
   append_be32(lengths, static_cast<std::uint32_t>(header.size()));
   append_be32(lengths, static_cast<std::uint32_t>(payload.size()));
-  out_ = lengths;
-  written_ = 0;
+  out_.erase(0, std::exchange(written_, 0));
+  out_ += lengths;
   is_broken_ |= !sealer_.seal(lengths, header, payload, out_);
 }
 
 bool Lane::send(ByteView header, ByteView payload) {
-  if (!stands() || !is_flushed()) return false;
+  if (!stands() || is_full_) return false;
   seal(header, payload);
-  flush();
+  if (out_.size() >= kBatchBytes) flush();
   return !is_broken_;
 }
 
@@ -40,26 +40,35 @@ void Lane::flush() {
   if (is_broken_ || is_flushed()) return;
   const auto n = ::send(fd_, &out_[written_], out_.size() - written_, MSG_NOSIGNAL);
   if (n >= 0) written_ += static_cast<std::size_t>(n);
+  is_full_ = !is_flushed();
   is_broken_ = n < 0 && errno != EAGAIN && errno != EINTR;
 }
 
-/// Reads straight into the parts of the frame. Returns whether these are full.
-bool Lane::fill() {
-  std::array<iovec, 4> parts{};
+/// Takes what was read ahead, and reads the rest straight into the parts of the frame. Returns whether these are full.
+bool Lane::fill(bool may_read) {
+  std::array<iovec, 5> parts{};
   std::size_t count = 0, size = 0;
   for (auto* part : {&lengths_, &header_, &payload_, &tag_}) {
-    const auto has = std::clamp(filled_, size, size + part->size()) - size;
-    parts[count++] = {part->data() + has, part->size() - has};
+    const auto had = std::clamp(filled_, size, size + part->size()) - size;
+    const auto taken = ahead_.copy(part->data() + had, part->size() - had);
+    ahead_.remove_prefix(taken);
+    filled_ += taken;
+    parts[count++] = {part->data() + had + taken, part->size() - had - taken};
     size += part->size();
   }
+  if (filled_ == size || !may_read) return filled_ == size;
+  parts.back() = {buffer_.data(), buffer_.size()};
   const auto n = ::readv(fd_, parts.data(), parts.size());
-  if (n > 0) filled_ += static_cast<std::size_t>(n);
   is_broken_ = n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
+  const auto all = filled_ + static_cast<std::size_t>(std::max<ssize_t>(n, 0));
+  filled_ = std::min(all, size);
+  ahead_ = {buffer_.data(), all - filled_};
+  is_drained_ = ahead_.size() < buffer_.size();
   return filled_ == size;
 }
 
-std::optional<Frame> Lane::receive() {
-  while (!is_broken_ && fill()) {
+std::optional<Frame> Lane::receive(bool may_read) {
+  while (!is_broken_ && fill(may_read)) {
     if (tag_.empty()) {
       const auto both = read_be64(lengths_), header_bytes = both >> 32, payload_bytes = both & 0xffff'ffff;
       is_broken_ = is_proven_ ? header_bytes > kMostHeaderBytes || payload_bytes > kMaxBlockBytes : both != 0;

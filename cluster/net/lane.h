@@ -32,24 +32,34 @@ class Lane {
   /// Whether the socket has taken all that was sent.
   bool is_flushed() const { return written_ == out_.size(); }
 
-  /// Returns false, and takes nothing, unless the lane stands and is flushed.
+  /// Whether the last flush() has left something that the socket did not take.
+  bool is_full() const { return is_full_; }
+  /// Whether the last read has taken all that the socket had.
+  bool is_drained() const { return is_drained_; }
+
+  /// Returns false, and takes nothing, if the lane does not stand or is full. Small frames gather until flush().
   bool send(ByteView header, ByteView payload);
   void flush();
-  /// Returns the next frame if all of it has come.
-  std::optional<Frame> receive();
+  /// Returns the next frame if all of it has come. One read may bring several frames, which the descriptor does not
+  /// announce again: call this until it returns none.
+  std::optional<Frame> receive(bool may_read = true);
 
  private:
+  static constexpr std::size_t kBatchBytes = 16 << 10;
+
   void seal(ByteView header, ByteView payload);
-  bool fill();
+  bool fill(bool may_read);
 
   const int fd_;
   LaneCipher sealer_, opener_;
-  bool is_proven_ = false, is_broken_ = false;
+  bool is_proven_ = false, is_broken_ = false, is_full_ = false, is_drained_ = false;
   Bytes out_;
   std::size_t written_ = 0;
   // The frame that is coming. The last three are empty until the lengths are known.
   Bytes lengths_ = Bytes(8, '\0'), header_, payload_, tag_;
   std::size_t filled_ = 0;
+  Bytes buffer_ = Bytes(kBatchBytes, '\0');
+  ByteView ahead_;  // in `buffer_`: came after the parts that were known
 };
 
 }  // namespace kinfs::cluster

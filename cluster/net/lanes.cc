@@ -59,7 +59,7 @@ int listen_beside(const std::string& address) {
 
 bool has_backlog(const Lane& lane) {
   int unsent = 0;
-  return !lane.is_flushed() || (::ioctl(lane.descriptor(), SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
+  return lane.is_full() || (::ioctl(lane.descriptor(), SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
 }
 
 }  // namespace
@@ -168,15 +168,27 @@ void Lanes::serve_outgoing() {
 Lanes::Sent Lanes::send(ByteView header, const HopBytes& hop, const SharedBytes& payload) {
   if (!outgoing_ || !outgoing_->stands() || header.size() + hop.size() > Lane::kMostHeaderBytes) return Sent::kNoLane;
   if (is_over() || (payload && payload->empty())) return Sent::kNoLane;  // a frame cannot tell empty from none
-  if (!outgoing_->is_flushed()) return Sent::kFull;
+  if (outgoing_->is_full()) return Sent::kFull;
   const auto bytes = payload ? ByteView(*payload) : ByteView();
   if (!outgoing_->send(Bytes(header).append(hop.data(), hop.size()), bytes)) {
     end_outgoing();
     return Sent::kNoLane;
   }
   carried_bytes_ += header.size() + bytes.size();
-  if (!outgoing_->is_flushed()) loop_.modify(outgoing_->descriptor(), EPOLLIN | EPOLLOUT);
+  if (!outgoing_->is_flushed() && !std::exchange(*flush_is_posted_, true)) {
+    loop_.post([this, alive = std::weak_ptr(flush_is_posted_)] {
+      if (!alive.expired()) end_round();
+    });
+  }
   return Sent::kDone;
+}
+
+/// The small frames of one round of the loop leave with one system call.
+void Lanes::end_round() {
+  *flush_is_posted_ = false;
+  if (!outgoing_) return;
+  if (!outgoing_->is_full()) outgoing_->flush();
+  if (outgoing_->is_full()) loop_.modify(outgoing_->descriptor(), EPOLLIN | EPOLLOUT);
 }
 
 // --- Receiving ---
@@ -219,8 +231,9 @@ void Lanes::accept() {
 }
 
 void Lanes::read() {
-  for (const auto until_us = mono_us() + kLaneTurnUs; incoming_ && mono_us() < until_us;) {
-    auto frame = incoming_->receive();
+  const auto until_us = mono_us() + kLaneTurnUs;
+  for (bool is_first = true; incoming_; is_first = false) {
+    auto frame = incoming_->receive(is_first || (!incoming_->is_drained() && mono_us() < until_us));
     if (incoming_->stands()) {
       incoming_->flush();  // its own proof: a stranger hears nothing
       incoming_until_ms_ = EventLoop::mono_ms() + kLaneSilentMs;

@@ -34,7 +34,10 @@ class Lanes {
   enum class Sent { kDone, kFull, kNoLane };
 
   Lanes(EventLoop& loop, Calls calls) : loop_(loop), calls_(std::move(calls)) {}
-  ~Lanes() { close(); }
+  ~Lanes() {
+    end_round();
+    close();
+  }
   Lanes(const Lanes&) = delete;
   Lanes& operator=(const Lanes&) = delete;
 
@@ -60,6 +63,7 @@ class Lanes {
   void accept();
   void read();
   void serve_outgoing();
+  void end_round();
   bool is_over() const;
   void end_outgoing();
   void stop_listening();
@@ -70,6 +74,7 @@ class Lanes {
   Bytes word_;
 
   std::unique_ptr<Lane> outgoing_;
+  const std::shared_ptr<bool> flush_is_posted_ = std::make_shared<bool>();
   bool has_wished_ = false, has_stalled_ = false, last_has_failed_ = false;
   std::int64_t next_wish_ms_ = 0;
   std::int64_t outgoing_until_ms_ = 0, doubt_until_ms_ = 0;

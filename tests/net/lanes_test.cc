@@ -37,6 +37,7 @@ TEST(Lane, OnlyTheNextFrameOpens) {
   EXPECT_FALSE(a.lane->send("before", "the proof"));
   a.give(b.proof);
   ASSERT_TRUE(a.lane->send("header", "payload"));
+  a.lane->flush();
   const auto frame = a.take();
   EXPECT_EQ(frame.find("header"), Bytes::npos);
   EXPECT_EQ(frame.find("payload"), Bytes::npos);
@@ -50,6 +51,21 @@ TEST(Lane, OnlyTheNextFrameOpens) {
     auto changed = frame;
     changed[i] ^= 1;
     EXPECT_FALSE(CarriedLane('k', false).give(a.proof + changed)) << i;
+  }
+}
+
+TEST(Lane, FramesThatLeaveTogetherComeOneByOne) {
+  for (std::size_t piece = 1; piece < 500; piece += 7) {
+    CarriedLane a('k', true), b('k', false);
+    a.give(b.proof);
+    for (const char c : Bytes("abcdefgh")) ASSERT_TRUE(a.lane->send(Bytes(1, c), Bytes(c - 'a', c)));
+    a.lane->flush();
+    Bytes headers;
+    for (auto bytes = a.proof + a.take(); !bytes.empty(); bytes.erase(0, piece)) {
+      for (auto got = b.give(bytes.substr(0, piece)); got; got = b.lane->receive(/*may_read=*/false))
+        headers += got->header;
+    }
+    EXPECT_EQ(headers, "abcdefgh");
   }
 }
 
