@@ -8,7 +8,7 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::int64_t kListenAgainMs = 10'000, kPeerTickMs = 50;
+constexpr std::int64_t kListenAgainMs = 10'000, kKeysTickMs = 10;
 
 cluster::Answer answer_with(Result<std::string> text) {
   if (!text) return std::move(text).error();
@@ -22,11 +22,12 @@ KeyService::KeyService(cluster::EventLoop& loop, NodeAccess& access, const Confi
     : access_(access),
       url_(http_url_of(config)),
       peers_(*access.node(), std::move(send), [this](const auto& command) { return serve_peer(command); }) {
-  loop.every(kPeerTickMs, [this] { peers_.tick(); });
+  loop.every(kKeysTickMs, [this] { peers_.tick(); });
   if (url_.empty()) return;
+  loop.every(kKeysTickMs, [this] { pace_.tick(); });
   CanonicalWriter name;
   name.bytes("kinfs http").bytes(run);
-  api_ = std::make_unique<HttpApi>(access, peers_, config, ClientId{read_be64(bytes_view(md5(name.out())))});
+  api_ = std::make_unique<HttpApi>(access, peers_, pace_, config, ClientId{read_be64(bytes_view(md5(name.out())))});
   server_ = std::make_unique<HttpServer>(loop, config.http, *api_);
   listen();
   loop.every(kListenAgainMs, [this] {

@@ -8,6 +8,7 @@
 
 #include "cluster/net/event_loop.h"
 #include "daemon/base/config.h"
+#include "daemon/serve/kv/pace.h"
 #include "daemon/serve/kv/peer_calls.h"
 #include "daemon/tree/tree_care.h"
 
@@ -29,9 +30,12 @@ class KeyService {
   bool receive(const cluster::Message& message) { return peers_.receive(message); }
   /// The store has taken `batch`.
   void saved(const Batch& batch);
-  /// Ends the calls that wait for other hosts.
-  void close() { peers_.close(); }
-  bool idle() const { return peers_.idle(); }
+  /// Ends the calls that wait. Call it after `access` has ended its requests.
+  void close() {
+    peers_.close();
+    pace_.close();
+  }
+  bool idle() const { return peers_.idle() && pace_.idle(); }
   /// Empty if HTTP is turned off.
   const std::string& url() const { return url_; }
   /// The reason why HTTP is not served although it is turned on; else empty.
@@ -44,6 +48,7 @@ class KeyService {
   NodeAccess& access_;
   const std::string url_;
   PeerCalls peers_;
+  Pace pace_{*access_.node()};
   std::unique_ptr<HttpApi> api_;
   std::unique_ptr<HttpServer> server_;
   std::string trouble_;

@@ -140,8 +140,10 @@ Result<void> apply(State& state, const Writer& by, const Result<FieldKey>& key, 
   if (seen(state.context, by.event)) return {};
   auto context = state.context;
   cover(context, by);
-  const Field* const old = find(state, *key);
-  Field field = old ? *old : Field{};
+  const auto old = state.fields.find(*key);
+  Field field;
+  // A set may be large, and no change of it fails.
+  if (old != state.fields.end()) field = key->first == Type::kSet ? std::move(old->second) : old->second;
   Result<void> done = change(field, context);
   if (!done) return done;
   state.context = std::move(context);

@@ -95,6 +95,12 @@ class Api(http_lab.HttpTest):
         self.ask(1, "PUT", "kv/few?w=3", b"x", status=504)
         self.ask(3, "PUT", "kv/cut", b"x", status=503, If_Match=context)
         self.ask(3, "PUT", "kv/alone?w=1", b"x", status=204, If_None_Match="*")
+        unseen = self.ask(1, "PUT", "kv/unseen", b"x", status=204).context
+        self.ask(3, "DELETE", "kv/unseen", status=503, Kinfs_Context=unseen)
+        self.ask(3, "DELETE", "kv/unseen?w=2", status=503)
+        self.assertIn("Kinfs-Degraded", self.ask(3, "DELETE", "kv/unseen", status=204).headers)
+        for host in (1, 2):
+            self.ask(host, "DELETE", "kv/unseen?w=3", status=504)
         for host in (1, 3):
             done = self.ask(host, "PUT", "kv/cut", str(host), status=204, Kinfs_Context=context)
             self.assertEqual("Kinfs-Degraded" in done.headers, host == 3)
@@ -172,6 +178,15 @@ class Api(http_lab.HttpTest):
         for connection in idle:
             with connection:
                 self.assertRegex(connection.recv(1000), rb"(?s)^HTTP/1.1 (408.*5 seconds|503.*connections at most)")
+
+    def test_large_values_leave_room_for_files(self):
+        value, refused = bytes(1 << 20), self.lab.status(1)["overload"]["refused"]
+        with ThreadPoolExecutor(100) as pool:
+            puts = [pool.submit(call, 1, "PUT", f"/v1/kv/large{i}", value, self.token) for i in range(100)]
+            while not all(put.done() for put in puts):
+                write(self.path(1, "file"), "works")
+        self.assertEqual({put.result().status for put in puts} - {503}, {204})
+        self.assertEqual(self.lab.status(1)["overload"]["refused"], refused)
 
     def test_the_command_lists_keys(self):
         keys = [b"list/%d" % i for i in range(1500)] + [b"list/", b"list/\0\n\xff"]

@@ -22,10 +22,10 @@ Call write_call(const char* method, const std::string& key, std::string body, co
 Call with_context(Call call, const Context& context, const Options& options) {
   if (options.if_unchanged) {
     call.header = context.text.empty() ? "If-None-Match: *" : "If-Match: " + context.text;
-    call.repeat = Call::Repeat::kNever;  // the second attempt would take the first for a change
+    call.goes_once = true;  // the second attempt would take the first for a change
   } else {
     call.header = "Kinfs-Context: " + (context.text.empty() ? "none" : context.text);
-    if (context.text == "*") call.repeat = Call::Repeat::kUnlessSilent;
+    call.goes_once = context.text == "*";
   }
   return call;
 }
@@ -77,7 +77,7 @@ Call remove_call(const std::string& key, const Context& context, const Options& 
 Call change_call(const std::string& key, const std::string& op, std::string body, const Options& options) {
   auto call = write_call("POST", key, std::move(body), options);
   call.query += "&op=" + op;
-  call.repeat = op == "add" ? Call::Repeat::kNever : Call::Repeat::kUnlessSilent;
+  call.goes_once = true;
   return options.if_unchanged ? with_context(std::move(call), {}, options) : call;  // the host refuses that
 }
 

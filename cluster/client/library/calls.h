@@ -6,18 +6,13 @@
 namespace kinfs::kv {
 
 struct Call {
-  /// Says whether the call may be sent again, after a host has got it and has not answered.
-  enum class Repeat : std::uint8_t {
-    kAlways,
-    kUnlessSilent,  // a silent host may still do it, and so undo later writes
-    kNever,
-  };
   const char* method = "GET";
   std::string key;
   std::string query;
   std::string header;  // one line, or empty
   std::string body;
-  Repeat repeat = Repeat::kAlways;
+  /// The call must not be sent again if a host may have done it: it would count twice, or undo a later write.
+  bool goes_once = false;
 
   bool reads() const { return method == std::string_view("GET"); }
   /// Returns the key and the query, as they end a URL.
@@ -30,8 +25,8 @@ struct Reply {
   std::string context, layout;
   bool is_json = false;
   bool is_degraded = false;
-  bool was_sent = false;
-  bool was_silent = false;  // the time ran out
+  bool is_refused = false;  // kinfsd itself, and no proxy, says that it has changed nothing
+  int times_sent = 0;
 };
 
 Call read_call(const std::string& key, const Options& options);

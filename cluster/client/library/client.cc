@@ -17,10 +17,10 @@ std::int64_t steady_ms() {
       .count();
 }
 
-/// Whether the host may have done the request, although it has reported no success. Only kinfsd itself, and no proxy,
-/// can say that it has not.
+/// Whether a host may have done the request, although the reply is no success.
 bool may_have_run(const Reply& reply) {
-  return reply.status == 0 ? reply.was_sent : reply.status == 504 || (reply.status >= 500 && !reply.is_json);
+  return reply.times_sent > 1 ||
+         (reply.times_sent == 1 && !reply.is_refused && (reply.status == 0 || reply.status >= 500));
 }
 
 }  // namespace
@@ -33,7 +33,7 @@ class Client::Impl {
   void wait();
 
   template <class T>
-  Result<T> call(const Call& what) {
+  Result<T> call(Call what) {
     std::optional<Result<Reply>> reply;
     spawn(ask_hosts(what, /*blocks=*/true), [&](Result<Reply> last) { reply = std::move(last); });
     return result_of<T>(what, std::move(*reply));
@@ -41,7 +41,7 @@ class Client::Impl {
 
   template <class T>
   void start(Call call, Done<T> done) {
-    enqueue([this, what = std::make_shared<const Call>(std::move(call)), done = std::move(done)] {
+    enqueue([this, what = std::make_shared<Call>(std::move(call)), done = std::move(done)] {
       spawn(ask_hosts(*what, /*blocks=*/false), [this, what, done](Result<Reply> reply) {
         if (done) done(result_of<T>(*what, std::move(reply)));
         dequeue();
@@ -60,8 +60,7 @@ class Client::Impl {
     return result;
   }
   /// `call` must outlive the task. If it `blocks`, the task never suspends.
-  Task<Result<Reply>> ask_hosts(const Call& call, bool blocks);
-  bool may_repeat(const Call& call, const Reply& reply) const;
+  Task<Result<Reply>> ask_hosts(Call& call, bool blocks);
   void do_chores();
   void enqueue(std::function<void()> begin);
   void dequeue();
@@ -102,16 +101,11 @@ void Client::Impl::do_chores() {
   });
 }
 
-bool Client::Impl::may_repeat(const Call& call, const Reply& reply) const {
-  if (call.repeat == Call::Repeat::kNever) return false;
-  return (call.repeat == Call::Repeat::kAlways && !routes_.last_writer_wins()) ||
-         !(reply.was_silent || reply.status == 504);
-}
-
-Task<Result<Reply>> Client::Impl::ask_hosts(const Call& call, bool blocks) {
+Task<Result<Reply>> Client::Impl::ask_hosts(Call& call, bool blocks) {
   if (!is_header_text(call.header))
     co_return tl::unexpected(Error{Errc::kInvalid, "the context is none that a get or a put has returned"});
   do_chores();
+  call.goes_once |= !call.reads() && routes_.last_writer_wins();
   const auto path = "/v1/" + settings_.volume + "/" + call.target();
   const auto urls = routes_.hosts_for(call.key);
   Error all{Errc::kUnavailable, ""};
@@ -124,12 +118,11 @@ Task<Result<Reply>> Client::Impl::ask_hosts(const Call& call, bool blocks) {
     }
     auto reply = co_await replied;
     routes_.note(url, reply);
+    if (!call.reads() && may_have_run(reply)) all.code = Errc::kUnconfirmed;
     const bool is_served = reply.status != 0 && reply.status != 408 && reply.status < 500;
     if (is_served && (reply.status < 400 || all.code != Errc::kUnconfirmed)) co_return reply;
     all.message += (all.message.empty() ? "" : "; ") + url + ": " + error_in(reply).message;
-    const bool is_open = !call.reads() && may_have_run(reply);
-    if (is_open) all.code = Errc::kUnconfirmed;
-    if (is_served || (is_open && !may_repeat(call, reply))) break;
+    if (is_served || (all.code == Errc::kUnconfirmed && call.goes_once)) break;
   }
   co_return tl::unexpected(std::move(all));
 }

@@ -32,7 +32,7 @@ class Transfer {
   /// libcurl repeats a request by itself when a connection that it has kept ends without an answer.
   static int before_sending(void* self, char* /*peer*/, char* /*own*/, int /*peer_port*/, int /*own_port*/) {
     auto& transfer = *static_cast<Transfer*>(self);
-    const bool is_again = std::exchange(transfer.reply_.was_sent, true);
+    const bool is_again = ++transfer.reply_.times_sent > 1;
     return is_again && transfer.goes_once_ ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
   }
 
@@ -79,12 +79,13 @@ std::size_t Transfer::on_header(char* data, std::size_t /*one*/, std::size_t siz
   if (is("kinfs-context:")) reply.context = value;
   if (is("kinfs-layout:")) reply.layout = value;
   reply.is_degraded |= is("kinfs-degraded:");
+  reply.is_refused |= is("kinfs-refused:");
   reply.is_json |= is("content-type: application/json");
   return size;
 }
 
 void Transfer::begin(const std::string& url, const Call& call) {
-  goes_once_ = call.repeat == Call::Repeat::kNever;
+  goes_once_ = call.goes_once;
   words_.front() = '\0';
   lines_.back() = call.header;
   for (std::size_t i = 0; i < lines_.size(); ++i) {
@@ -105,7 +106,6 @@ Reply Transfer::end(CURLcode code) {
   } else {
     reply_.body = words_.front() != '\0' ? words_.data() : curl_easy_strerror(code);
   }
-  reply_.was_silent = code == CURLE_OPERATION_TIMEDOUT;
   return std::exchange(reply_, {});
 }
 

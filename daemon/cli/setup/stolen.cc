@@ -38,7 +38,8 @@ int report_theft(const Json& status, const Json& stolen) {
              gaps.empty() ? "on all hosts" : "on the hosts that have heard of the theft");
   fmt::print("The files that are on its disk stay readable to the thief: change the passwords and keys among them.\n");
   fmt::print(
-      "Tokens that were created on it have ended. If it has seen others, revoke them: see `kinfs token list`.\n");
+      "Tokens that were created on it have ended. See `kinfs token list`, and revoke any that it knew or that you do "
+      "not know.\n");
   if (status.at("cluster").at("by_invitation").get<bool>()) {
     fmt::print(
         "Each host withdraws its open invitations when it hears of the theft. The other hosts replace the copies that "

@@ -4,6 +4,8 @@
 #include <strings.h>
 #include <nlohmann/json.hpp>
 
+#include "storage/model/record_codec.h"
+
 namespace kinfs::daemon {
 namespace {
 
@@ -72,14 +74,22 @@ Task<HttpResponse> HttpApi::answer(HttpRequest& request) {
 Task<HttpResponse> HttpApi::serve_key(HttpRequest& request) {
   auto call = co_await key_call_in(request);
   if (!call) co_return std::move(call).error();
-  if (call->reads) {
-    const auto r = call->change.quorums.r;
-    const auto got = co_await get_row(access_, call->row, r, /*wants_lease=*/r == 0);
-    co_return got ? response_to_read(*call, *got) : refusal(got.error());
-  }
+  if (call->reads) co_return co_await serve_read(*call);
   if (const auto taken = take_body(call->change, std::move(request.body)); !taken) co_return refusal(taken.error());
   const auto written = co_await writer_.write(call->type, call->row, std::move(call->change));
   co_return written ? response_to_write(*call, *written) : refusal(written.error());
+}
+
+Task<HttpResponse> HttpApi::serve_read(const KeyCall& call) {
+  const auto until_ms = cluster::awake_ms() + kQueueMs;
+  const auto r = call.change.quorums.r;
+  co_await reads_.acquire();
+  const auto got = co_await get_row(access_, call.row, r, /*wants_lease=*/r == 0);
+  const auto bytes = got ? scan_weight({}, got->row) : 0;
+  const auto turn = co_await pace_.turn(bytes, until_ms);
+  reads_.release();
+  if (!got || !turn) co_return refusal(got ? turn.error() : got.error());
+  co_return pace_.charge([&] { return response_to_read(call, *got); });
 }
 
 HttpResponse HttpApi::health(std::string_view query) const {

@@ -17,13 +17,14 @@ std::string http_url_of(const Config& config);
 
 class HttpApi : public HttpHandler {
  public:
-  /// `client`: see RowEvents. `access` and `peers` must end all calls before this object goes.
-  HttpApi(NodeAccess& access, PeerCalls& peers, const Config& config, ClientId client)
+  /// `client`: see RowEvents. `access`, `peers` and `pace` must end all calls before this object goes.
+  HttpApi(NodeAccess& access, PeerCalls& peers, Pace& pace, const Config& config, ClientId client)
       : access_(access),
         node_(*access.node()),
         peers_(peers),
+        pace_(pace),
         tokens_(access),
-        writer_(access, client, config.name),
+        writer_(access, pace, client, config.name),
         urls_{{node_.self(), http_url_of(config)}} {}
 
   Task<std::optional<HttpResponse>> screen(const HttpRequest& request) override;
@@ -35,6 +36,7 @@ class HttpApi : public HttpHandler {
   Task<Result<std::shared_ptr<const AccessToken>>> authenticate(const HttpRequest& request);
   Task<OrRefusal<KeyCall>> key_call_in(const HttpRequest& request);
   Task<HttpResponse> serve_key(HttpRequest& request);
+  Task<HttpResponse> serve_read(const KeyCall& call);
   Task<HttpResponse> serve_layout(const HttpRequest& request);
   Task<Unit> learn_url(NodeId host);
   HttpResponse health(std::string_view query) const;
@@ -43,6 +45,8 @@ class HttpApi : public HttpHandler {
   NodeAccess& access_;
   const cluster::Node& node_;
   PeerCalls& peers_;
+  Pace& pace_;
+  AsyncSemaphore reads_{32};  // each may bring a row of 4 MiB
   TokenCheck tokens_;
   KeyWriter writer_;
   std::map<NodeId, std::string> urls_;  // as the hosts said last

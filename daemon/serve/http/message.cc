@@ -12,6 +12,7 @@ const std::string* HttpRequest::header(std::string_view name) const {
 HttpResponse refusal(unsigned status, const char* error, const std::string& message) {
   const nlohmann::json body{{"error", error}, {"message", message}};
   HttpResponse out{status, body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
+  if (status != 504) out.headers.emplace_back("Kinfs-Refused", "true");
   if (status == 401) out.headers.emplace_back("WWW-Authenticate", "Bearer realm=\"kinfs\"");
   if (status == 503) out.headers.emplace_back("Retry-After", "1");
   return out;

@@ -20,8 +20,8 @@ namespace {
 constexpr std::size_t kMostConnections = 1024;
 constexpr unsigned kSpareConnections = 32;    // that are accepted while those which make room are closing
 constexpr std::size_t kHeadBytes = 96 << 10;  // for the request line and the headers
-constexpr std::int64_t kUnscreenedBytes = 16 << 10;
-constexpr std::size_t kMostHeldBytes = 64 << 20;  // of all bodies
+constexpr std::int64_t kSmallBodyBytes = 16 << 10;
+constexpr std::size_t kMostHeldBytes = 160 << 20;  // of all bodies
 constexpr std::size_t kMostPemBytes = 1 << 20;
 constexpr std::int64_t kFirstRequestMs = 5000, kTransferMs = 30'000, kIdleMs = 120'000;
 
@@ -124,6 +124,7 @@ class HttpServer::Impl {
   void hold(Connection& connection, std::size_t bytes) {
     held_bytes_ += bytes - std::exchange(connection.held_bytes, bytes);
   }
+  bool lacks_room_for(std::size_t bytes) const { return bytes > kSmallBodyBytes && held_bytes_ > kMostHeldBytes; }
   static HttpResponse too_busy() {
     return refusal({Errc::kBusy, "this host is too busy to take more requests; try again in a moment"});
   }
@@ -220,9 +221,10 @@ void HttpServer::Impl::closed(MHD_Connection* handle) {
 /// take that for the answer to its next request.
 void HttpServer::Impl::dismiss(Connection& connection, const HttpResponse& why) const {
   if (connection.state == State::kNew && config_.certificate.empty()) {
-    const auto text =
-        fmt::format("HTTP/1.1 {} {}\r\nConnection: close\r\nContent-Type: {}\r\nContent-Length: {}\r\n\r\n{}",
-                    why.status, MHD_get_reason_phrase_for(why.status), why.type, why.body.size(), why.body);
+    const auto text = fmt::format(
+        "HTTP/1.1 {} {}\r\nConnection: close\r\nKinfs-Refused: true\r\nContent-Type: {}\r\nContent-Length: "
+        "{}\r\n\r\n{}",
+        why.status, MHD_get_reason_phrase_for(why.status), why.type, why.body.size(), why.body);
     ::send(connection.socket, text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
   }
   connection.enter(State::kDismissed);
@@ -273,9 +275,9 @@ void HttpServer::Impl::begin_request(Connection& connection, const char* method)
     connection.response = refusal({Errc::kInvalid, "the length of the body is unclear; send one Content-Length"});
   } else if (std::cmp_greater(bytes, kMaxValueBytes)) {
     connection.response = body_too_large();
-  } else if (held_bytes_ > kMostHeldBytes) {
+  } else if (lacks_room_for(bytes)) {
     connection.response = too_busy();
-  } else if (is_chunked || bytes > kUnscreenedBytes) {
+  } else if (is_chunked || bytes > kSmallBodyBytes) {
     await(connection, handler_.screen(request));
   }
 }
@@ -284,7 +286,7 @@ void HttpServer::Impl::take_body(Connection& connection, ByteView data) {
   auto& body = connection.request.body;
   if (connection.response) return;  // the library sends it only after the body
   if (body.size() + data.size() > kMaxValueBytes) connection.response = body_too_large();
-  if (held_bytes_ > kMostHeldBytes) connection.response = too_busy();
+  if (lacks_room_for(body.size() + data.size())) connection.response = too_busy();
   body.append(data);
   if (connection.response) Bytes().swap(body);
   hold(connection, body.size());
@@ -296,6 +298,10 @@ void HttpServer::Impl::await(Connection& connection, Task<T> task) {
   connection.awaits_handler = true;
   spawn(std::move(task), [this, &connection](T response) {
     connection.response = std::move(response);
+    if (connection.response && lacks_room_for(connection.response->body.size())) {
+      (void)std::exchange(*connection.response, too_busy());
+    }
+    if (connection.response) hold(connection, connection.response->body.size());
     connection.awaits_handler = false;
     connection.enter(connection.state);
     if (!std::exchange(connection.is_suspended, false)) return;
@@ -308,7 +314,6 @@ void HttpServer::Impl::await(Connection& connection, Task<T> task) {
 
 MHD_Result HttpServer::Impl::respond(Connection& connection) {
   auto& [status, body, type, headers] = *connection.response;
-  hold(connection, body.size());
   auto* response = MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_PERSISTENT);
   if (response == nullptr) return MHD_NO;
   if (status != 204 && status != 304) MHD_add_response_header(response, "Content-Type", type);

@@ -14,6 +14,12 @@ using Verb = KeyChange::Verb;
 
 bool names(const std::vector<Dot>& dots, const Dot& dot) { return std::ranges::find(dots, dot) != dots.end(); }
 
+/// A put that two hosts have coordinated has two dots, and its writer was told one of them.
+bool was_shown(const Row& row, const std::vector<Dot>& shown, const Version& version) {
+  return std::ranges::any_of(row.versions,
+                             [&](const Version& v) { return v.event == version.event && names(shown, v.dot); });
+}
+
 RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange> changes, EventId event) {
   RowPut put;
   std::vector<Dot> superseded;
@@ -21,8 +27,8 @@ RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange>
     const bool removes = change.verb == Verb::kRemove;
     // An equal value goes too, so that a repeated request leaves no further sibling.
     const auto goes = [&](const Version& v) {
-      return v.tombstone || type == crdt::Type::kLww || !change.shown ||
-             (v.dot.counter != 0 && names(*change.shown, v.dot)) || (!removes && v.value == change.bytes);
+      return v.tombstone || type == crdt::Type::kLww || !change.shown || was_shown(row, *change.shown, v) ||
+             (!removes && v.value == change.bytes);
     };
     for (const auto& version : row.versions) {
       if (!names(superseded, version.dot) && goes(version)) superseded.push_back(version.dot);
@@ -70,27 +76,31 @@ Result<RowPut> put_of_merged(crdt::Type type, const Row& row, std::span<const Ke
 
 }  // namespace
 
+bool has_seen(const Row& row, const std::vector<Dot>& dots) {
+  return std::ranges::all_of(dots, [&](const Dot& dot) { return row.context.covers(dot); });
+}
+
 bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change) {
   using enum KeyChange::Condition;
   if (change.condition == kNone) return true;
   const auto now = dots_of_values(type, row);
   if (change.condition != kUnchanged) return now.empty() == (change.condition == kAbsent);
-  const auto was_shown = [&](const Dot& dot) { return names(*change.shown, dot); };
+  const auto is_known = [&](const Dot& dot) { return was_shown(row, *change.shown, *row.find(dot)); };
   const auto is_there = [&](const Dot& dot) { return row.find(dot) != nullptr; };
-  return now.empty() == change.shown->empty() && std::ranges::all_of(now, was_shown) &&
+  return now.empty() == change.shown->empty() && std::ranges::all_of(now, is_known) &&
          std::ranges::all_of(*change.shown, is_there);
 }
 
 bool suffices_for(crdt::Type type, const Row& row, const KeyChange& change) {
   if (change.condition != KeyChange::Condition::kNone || change.quorums.r > 1) return false;
   if (change.verb == Verb::kAdd || change.verb == Verb::kInsert) return true;
-  return type == crdt::Type::kSiblings && change.shown &&
-         std::ranges::all_of(*change.shown, [&](const Dot& dot) { return row.context.covers(dot); });
+  return type == crdt::Type::kSiblings && change.shown && has_seen(row, *change.shown);
 }
 
 Result<RowPut> put_for(crdt::Type type, const Row& row, std::span<const KeyChange> changes, const Author& author) {
   const auto takes_away = [](const KeyChange& c) { return c.verb == Verb::kRemove || c.verb == Verb::kErase; };
-  if (!row.is_live() && std::ranges::all_of(changes, takes_away)) return RowPut{};
+  // The earlier removal may not be on as many disks as this one asks for.
+  if (!row.is_live() && std::ranges::all_of(changes, takes_away)) return RowPut{.base = row};
   const bool merges = type == crdt::Type::kCounter || type == crdt::Type::kSet;
   auto put =
       merges ? put_of_merged(type, row, changes, author.first) : put_of_values(type, row, changes, author.first.event);

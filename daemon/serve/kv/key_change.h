@@ -30,6 +30,8 @@ struct KeyChange {
   Quorums quorums;
 };
 
+/// Whether `row` has these versions, or knows that they have gone.
+bool has_seen(const Row& row, const std::vector<Dot>& dots);
 /// Whether `row` meets the condition of `change`.
 bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change);
 /// Whether `change` does the same on `row` as on any later state, so that no other host must be asked first.

@@ -3,11 +3,12 @@
 #include <fmt/format.h>
 #include <algorithm>
 
+#include "storage/model/record_codec.h"
+
 namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kGroupChanges = 64, kGroupBytes = 256 << 10;
-constexpr int kConditionTries = 4;
 
 bool has_condition(const KeyChange& change) { return change.condition != KeyChange::Condition::kNone; }
 
@@ -15,6 +16,10 @@ bool has_condition(const KeyChange& change) { return change.condition != KeyChan
 bool needs_majority(const KeyChange& change) { return has_condition(change) && change.quorums.w != 1; }
 
 bool is_left_open(const Error& error) { return error.code == Errc::kTimeout || error.code == Errc::kUnavailable; }
+
+bool is_of_one_change(const Error& error) {
+  return error.code == Errc::kTooLarge || error.code == Errc::kInvalid || error.code == Errc::kRefused;
+}
 
 /// Fails if the put has failed, or has not reached the hosts that `change` asks for.
 Result<void> check_put(const KeyChange& change, const Result<PutResult>& done) {
@@ -35,16 +40,17 @@ Result<void> check_put(const KeyChange& change, const Result<PutResult>& done) {
 Task<Result<KeyWritten>> KeyWriter::write(crdt::Type type, RowKey key, KeyChange change) {
   const Promise<Result<KeyWritten>> done;
   const auto [queue, is_new] = queues_.try_emplace(key);
-  queue->second.push_back({type, std::move(change), done});
+  queue->second.push_back({type, std::move(change), done, cluster::awake_ms() + kQueueMs});
   if (is_new) spawn(drain(std::move(key)));
   co_return co_await done;
 }
 
 Task<Unit> KeyWriter::drain(RowKey key) {
   for (auto& queue = queues_.at(key); !queue.empty();) {
+    co_await slots_.acquire();
     std::vector<KeyChange> changes;
     std::vector<Promise<Result<KeyWritten>>> writers;
-    Group group{queue.front().type, key, {}};
+    Group group{queue.front().type, key, {}, queue.front().until_ms};
     for (std::size_t bytes = 0; !queue.empty() && changes.size() < kGroupChanges && bytes < kGroupBytes;
          queue.pop_front()) {
       auto& next = queue.front().change;
@@ -57,13 +63,13 @@ Task<Unit> KeyWriter::drain(RowKey key) {
     group.changes = changes;
     auto outcome = co_await write_group(group);
     // A change that does not fit must not fail the others.
-    const bool goes_singly = changes.size() > 1 && !outcome &&
-                             (outcome.error().code == Errc::kTooLarge || outcome.error().code == Errc::kInvalid);
+    const bool goes_singly = changes.size() > 1 && !outcome && is_of_one_change(outcome.error());
     for (std::size_t i = 0; i < changes.size(); ++i) {
       group.changes = {&changes[i], 1};
       if (goes_singly) outcome = co_await write_group(group);
       writers[i].set(outcome.map([&](const auto& all) { return all[goes_singly ? 0 : i]; }));
     }
+    slots_.release();
   }
   queues_.erase(key);
   co_return Unit{};
@@ -96,13 +102,22 @@ Task<Result<KeyWriter::Base>> KeyWriter::read(const Group& group) {
   if (got->degraded && first.quorums.r > 1) {
     co_return fail(Errc::kUnavailable, fmt::format("fewer than r={} hosts have answered", first.quorums.r));
   }
+  const auto misses = [&](const KeyChange& c) {
+    return c.verb == KeyChange::Verb::kRemove && c.shown && !has_seen(got->row, *c.shown);
+  };
+  if ((got->degraded || node.roams(node.self()) || first.quorums.r == 1) &&
+      std::ranges::any_of(group.changes, misses)) {
+    co_return fail(Errc::kRefused,
+                   "this host has not seen the values that the context names; try later, or another host");
+  }
+  base.is_degraded = got->degraded;
   base.row = std::move(got->row);
   if (!keeps) base.is_whole = !got->degraded && (first.quorums.r == 0 || first.quorums.r >= node.quorum().r);
   co_return base;
 }
 
 void KeyWriter::note_outcome(const Group& group, const Base& base, const EventId& last, const Result<PutResult>& done) {
-  const bool is_refused = done ? !done->unseen.empty() && !done->perhaps_put : done.error().code == Errc::kTooLarge;
+  const bool is_refused = done ? !done->unseen.empty() && !done->perhaps_put : !is_left_open(done.error());
   if (is_refused) return;
   const auto& first = group.changes.front();
   bool is_sure = done && !done->perhaps_put;
@@ -114,35 +129,48 @@ void KeyWriter::note_outcome(const Group& group, const Base& base, const EventId
   events_.wrote(group.key, last, is_sure);
 }
 
+Task<KeyWriter::Outcome> KeyWriter::put(const Group& group, Base& base) {
+  const auto& first = group.changes.front();
+  std::vector<KeyWritten> written(group.changes.size(), {{}, base.is_degraded});
+  const Author author{events_.next(group.key, base.row, base.is_whole, written.size()), host_,
+                      access_.node()->time_ms()};
+  auto row = pace_.charge([&] { return put_for(group.type, base.row, group.changes, author); });
+  if (!row) co_return pass(std::move(row));
+  if (row->add.empty() && row->base.empty()) {
+    if (!base.is_degraded || first.quorums.w <= 1) co_return written;
+    co_return fail(Errc::kUnavailable, "this host has no such key, and is cut off from the hosts that may have it");
+  }
+  std::vector<EventId> events;
+  for (const auto& version : row->add) events.push_back(version.event);
+  cluster::PutRequest request{
+      group.key.volume, group.key.partition_key, {}, {first.quorums.sync, has_condition(first), first.quorums.w}};
+  request.rows.push_back(std::move(*row));
+  auto putting = ask_node<PutResult>(access_, std::move(request));
+  const auto done = co_await putting;
+  if (!events.empty()) note_outcome(group, base, events.back(), done);
+  if (auto good = check_put(first, done); !good) co_return pass(std::move(good));
+  for (const auto& unseen : done->unseen) base.row = merge(base.row, unseen.second);
+  if (done->rows.empty()) co_return std::vector<KeyWritten>();
+  for (auto& one : written) one.is_degraded |= done->degraded;
+  const auto& dots = done->rows.front().added;
+  for (std::size_t i = 0; i < std::min(events.size(), dots.size()); ++i) {
+    const auto at = events[i].sequence - author.first.event.sequence;
+    if (dots[i].counter != 0 && group.changes[at].verb == KeyChange::Verb::kPut) written[at].dots = {dots[i]};
+  }
+  co_return written;
+}
+
 Task<KeyWriter::Outcome> KeyWriter::write_group(const Group& group) {
   const auto& first = group.changes.front();
   auto base = co_await read(group);
   if (!base) co_return pass(std::move(base));
-  std::vector<KeyWritten> written(group.changes.size());
-  for (int tries = 0; tries < kConditionTries && meets_condition(group.type, base->row, first); ++tries) {
-    const Author author{events_.next(group.key, base->row, base->is_whole, written.size()), host_,
-                        access_.node()->time_ms()};
-    auto put = put_for(group.type, base->row, group.changes, author);
-    if (!put) co_return pass(std::move(put));
-    if (put->add.empty()) co_return written;
-    std::vector<EventId> events;
-    for (const auto& version : put->add) events.push_back(version.event);
-    cluster::PutRequest request{
-        group.key.volume, group.key.partition_key, {}, {first.quorums.sync, has_condition(first), first.quorums.w}};
-    request.rows.push_back(std::move(*put));
-    auto putting = ask_node<PutResult>(access_, std::move(request));
-    const auto done = co_await putting;
-    note_outcome(group, *base, events.back(), done);
-    if (auto good = check_put(first, done); !good) co_return pass(std::move(good));
-    for (const auto& unseen : done->unseen) base->row = merge(base->row, unseen.second);
-    if (done->rows.empty()) continue;
-    for (auto& one : written) one.is_degraded = done->degraded;
-    const auto& dots = done->rows.front().added;
-    for (std::size_t i = 0; i < std::min(events.size(), dots.size()); ++i) {
-      const auto at = events[i].sequence - author.first.event.sequence;
-      if (dots[i].counter != 0 && group.changes[at].verb == KeyChange::Verb::kPut) written[at].dots = {dots[i]};
-    }
-    co_return written;
+  auto bytes = scan_weight({}, base->row);
+  for (const auto& change : group.changes) bytes += change.bytes.size();
+  while (meets_condition(group.type, base->row, first)) {
+    auto turn = co_await pace_.turn(bytes, group.until_ms);
+    if (!turn) co_return pass(std::move(turn));
+    auto written = co_await put(group, *base);
+    if (!written || !written->empty()) co_return written;
   }
   co_return fail(Errc::kExists, first.condition == KeyChange::Condition::kAbsent
                                     ? "the key exists already"

@@ -10,6 +10,7 @@
 
 #include "daemon/serve/kv/key_change.h"
 #include "daemon/serve/kv/node_calls.h"
+#include "daemon/serve/kv/pace.h"
 #include "daemon/serve/kv/row_events.h"
 
 namespace kinfs::daemon {
@@ -21,9 +22,9 @@ struct KeyWritten {
 
 class KeyWriter {
  public:
-  /// `client`: see RowEvents. `access` must end all requests before this object goes.
-  KeyWriter(NodeAccess& access, ClientId client, std::string host)
-      : access_(access), host_(std::move(host)), events_(client) {}
+  /// `client`: see RowEvents. `access` and `pace` must end all requests before this object goes.
+  KeyWriter(NodeAccess& access, Pace& pace, ClientId client, std::string host)
+      : access_(access), pace_(pace), host_(std::move(host)), events_(client) {}
 
   /// Fails with kExists if the condition does not hold, and with kTimeout if the change may be stored, but not as
   /// surely as it asks. After any other error nothing is stored.
@@ -34,25 +35,32 @@ class KeyWriter {
     crdt::Type type;
     KeyChange change;
     Promise<Result<KeyWritten>> done;
+    std::int64_t until_ms = 0;
   };
   struct Group {
     crdt::Type type;
     RowKey key;
     std::span<const KeyChange> changes;  // with equal quorums; one with a condition is alone
+    std::int64_t until_ms = 0;
   };
   struct Base {
     Row row;
     bool is_own_copy = false;  // or includes it
     bool is_whole = false;     // see RowEvents::next
+    bool is_degraded = false;
   };
   using Outcome = Result<std::vector<KeyWritten>>;
 
   Task<Unit> drain(RowKey key);
   Task<Result<Base>> read(const Group& group);
   Task<Outcome> write_group(const Group& group);
+  /// Returns no entries if a condition has met a later state, which `base` then has.
+  Task<Outcome> put(const Group& group, Base& base);
   void note_outcome(const Group& group, const Base& base, const EventId& last, const Result<PutResult>& done);
 
   NodeAccess& access_;
+  Pace& pace_;
+  AsyncSemaphore slots_{128};  // for groups, each of which holds a row
   const std::string host_;
   RowEvents events_;
   std::tuple<LayoutId, bool, std::uint64_t> era_;  // when this changes, the own copy may lack own writes

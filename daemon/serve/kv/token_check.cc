@@ -17,9 +17,6 @@ Task<Result<Unit>> TokenCheck::read(std::string id) {
   }
   // A revocation may have come during the read.
   auto token = access_in(merge(got->row, access_.store().get(key).value_or(Row{})));
-  for (const auto& ban : access_.node()->bans()) {
-    if (token && token->issuer == fmt::format("{:016x}", static_cast<std::uint64_t>(ban.node))) token.reset();
-  }
   known_.erase(id);
   if (token) known_[id] = {std::make_shared<const AccessToken>(std::move(*token)), began_ms};
   co_return Unit{};
@@ -34,6 +31,10 @@ Task<Result<std::shared_ptr<const AccessToken>>> TokenCheck::check(std::string t
   auto known = known_.find(*id);
   if (known == known_.end() || cluster::EventLoop::mono_ms() - known->second.read_ms >= kTrustMs) {
     auto done = co_await read(*id);
+    for (const auto& ban : access_.node()->bans()) {
+      const auto stolen = fmt::format("{:016x}", static_cast<std::uint64_t>(ban.node));
+      std::erase_if(known_, [&](const auto& entry) { return entry.second.token->issuer == stolen; });
+    }
     known = known_.find(*id);
     // A host that is cut off goes by what it knew.
     if (!done && known == known_.end()) co_return pass(std::move(done));

@@ -1,0 +1,34 @@
+#include "daemon/serve/kv/pace.h"
+
+namespace kinfs::daemon {
+
+bool Pace::is_free() const {
+  constexpr std::size_t kShareBytes = 24 << 20;
+  return is_closed_ || (cluster::awake_ms() >= rests_until_ms_ && node_.bytes_under_way() < kShareBytes);
+}
+
+Task<Result<Unit>> Pace::turn(std::size_t bytes, std::int64_t until_ms) {
+  constexpr std::size_t kSmallBytes = 16 << 10;
+  if (bytes > kSmallBytes && !(idle() && is_free())) {
+    const Promise<Unit> goes_on;
+    waiting_.emplace_back(until_ms, goes_on);
+    co_await goes_on;
+  }
+  if (cluster::awake_ms() < until_ms) co_return Unit{};
+  co_return fail(Errc::kBusy, "this host is too busy to serve the request in time; try again in a moment");
+}
+
+void Pace::tick() {
+  while (!idle() && (is_free() || waiting_.front().first <= cluster::awake_ms())) {
+    const auto next = std::move(waiting_.front().second);
+    waiting_.pop_front();
+    next.set({});
+  }
+}
+
+void Pace::close() {
+  is_closed_ = true;
+  tick();
+}
+
+}  // namespace kinfs::daemon
