@@ -40,7 +40,8 @@ file(READ serve/http/openapi.yaml openapi)
 file(CONFIGURE OUTPUT openapi.inc CONTENT "R\"openapi(@openapi@)openapi\"\n" @ONLY)
 add_library(kinfs_keys STATIC serve/kv/key_change.cc serve/kv/key_writer.cc serve/kv/peer_calls.cc
             serve/kv/row_events.cc serve/kv/token_check.cc serve/kv/pace.cc serve/http/sockets.cc serve/kv/key_list.cc
-            serve/http/api.cc serve/http/key_call.cc serve/http/message.cc serve/http/server.cc serve/key_service.cc)
+            serve/http/api.cc serve/http/key_call.cc serve/http/message.cc serve/http/server.cc serve/key_service.cc
+            serve/http/contexts.cc)
 set_target_properties(kinfs_keys PROPERTIES UNITY_BUILD_BATCH_SIZE 7)
 target_include_directories(kinfs_keys PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(kinfs_keys PRIVATE kinfs_daemon spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::MICROHTTPD)

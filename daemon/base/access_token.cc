@@ -35,11 +35,8 @@ RowKey token_row(const std::string& id) {
 }
 
 Bytes encode_access(const AccessToken& token) {
-  return nlohmann::json{{"name", token.name},
-                        {"volumes", token.volumes},
-                        {"read_only", token.is_read_only},
-                        {"issuer", token.issuer},
-                        {"hash", token.hash}}
+  return nlohmann::json{{"name", token.name},     {"volumes", token.volumes}, {"read_only", token.is_read_only},
+                        {"issuer", token.issuer}, {"hash", token.hash},       {"seal_key", token.seal_key}}
       .dump();
 }
 
@@ -47,7 +44,8 @@ std::optional<AccessToken> access_in(const Row& row) {
   if (row.versions.empty() || std::ranges::any_of(row.versions, &Version::tombstone)) return std::nullopt;
   try {
     const auto json = nlohmann::json::parse(row.versions.front().value);
-    return AccessToken{json.at("name"), json.at("volumes"), json.at("read_only"), json.at("issuer"), json.at("hash")};
+    return AccessToken{json.at("name"),   json.at("volumes"), json.at("read_only"),
+                       json.at("issuer"), json.at("hash"),    json.at("seal_key")};
   } catch (const nlohmann::json::exception&) {
     return std::nullopt;
   }

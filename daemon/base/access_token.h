@@ -18,6 +18,7 @@ struct AccessToken {
   bool is_read_only = false;
   std::string issuer;  // the id of the host that made it, in 16 hexadecimal digits
   std::string hash;    // see token_hash()
+  std::string seal_key;  // random, and known to the hosts alone
 };
 
 /// Returns a new token as programs present it: kinfs_ID_SECRET. Fails with kIo if the system gives no random bytes.

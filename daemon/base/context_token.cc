@@ -1,5 +1,6 @@
 #include "daemon/base/context_token.h"
 
+#include <algorithm>
 #include <cstdint>
 
 
@@ -61,6 +62,7 @@ std::string encode_token(const ContextToken& token, const RowKey& key) {
     append_be64(out, entry.after);
     append_be64(out, entry.last);
   }
+  if (token.seal) out += bytes_view(*token.seal);
   return to_base64(out + checksum(out));
 }
 
@@ -99,6 +101,7 @@ Result<ContextToken> decode_token(const std::string& word, const RowKey& key) {
     const auto after = in.u64();
     add(Interval<ClientBoot>{{client, boot}, after, in.u64()});
   }
+  if (in.left.size() == sizeof(Digest128)) std::ranges::copy(std::exchange(in.left, {}), token.seal.emplace().begin());
   if (!in.good || !in.left.empty()) return bad();
   return token;
 }

@@ -4,6 +4,7 @@
 // token of another key or with a typing error is refused, because it would supersede the wrong versions.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@ struct ContextToken {
   std::vector<Dot> shown;
   bool all = false;  // every live version was shown, so a put may supersede the whole context
   CausalContext context;
+  std::optional<Digest128> seal = {};  // of a token that was given out over HTTP: see daemon/serve/http/contexts.h
   bool operator==(const ContextToken&) const = default;
 };
 

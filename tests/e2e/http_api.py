@@ -95,7 +95,7 @@ class Api(http_lab.HttpTest):
         self.ask(1, "PUT", "kv/few?w=3", b"x", status=504)
         self.ask(3, "PUT", "kv/cut", b"x", status=503, If_Match=context)
         self.ask(3, "PUT", "kv/alone?w=1", b"x", status=204, If_None_Match="*")
-        unseen = self.ask(1, "PUT", "kv/unseen", b"x", status=204).context
+        unseen = self.ask(1, "PUT", "kv/unseen", b"x", status=204).headers["ETag"]
         self.ask(3, "DELETE", "kv/unseen", status=503, Kinfs_Context=unseen)
         self.ask(3, "DELETE", "kv/unseen?w=2", status=503)
         self.assertIn("Kinfs-Degraded", self.ask(3, "DELETE", "kv/unseen", status=204).headers)
@@ -105,7 +105,13 @@ class Api(http_lab.HttpTest):
             done = self.ask(host, "PUT", "kv/cut", str(host), status=204, Kinfs_Context=context)
             self.assertEqual("Kinfs-Degraded" in done.headers, host == 3)
             at_once(100, lambda _: self.ask(host, "POST", "counters/cut", str(host), status=204))
+        context = "none"
+        for save in range(500):  # as behind a load balancer that reaches both sides
+            context = self.ask(2 + save % 2, "PUT", "kv/both", str(save), status=204, Kinfs_Context=context).context
+        context = self.ask(1, "PUT", "kv/removed", b"x", status=204).context
+        self.ask(3, "DELETE", "kv/removed", status=204, Kinfs_Context=context)
         self.mend()
+        self.assertEqual((self.values(1, "kv/both"), self.values(1, "kv/removed")), ([b"499"], []))
         self.assertEqual(self.values(2, "kv/cut"), [b"1", b"3"])
         self.assertEqual(self.values(2, "counters/cut"), [b'{"value":400}\n'])
 

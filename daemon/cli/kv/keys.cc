@@ -25,6 +25,12 @@ bool has_caught_up(Session& session) {
   return has_compared && std::ranges::count_if(status->at("hosts"), is_missed) < status->at("quorum").value("w", 1);
 }
 
+std::string with_doubled_backslashes(std::string_view key) {
+  std::string out;
+  for (const char c : key) out.append(c == '\\' ? 2 : 1, c);
+  return out;
+}
+
 Result<std::vector<Bytes>> all_keys(Session& session, const Volume& volume, const std::string& prefix) {
   const auto decoded = [](const Json& text) { return from_base64(text.get<std::string>()).value_or(""); };
   std::vector<Bytes> keys;
@@ -57,7 +63,7 @@ int kv_keys(const KvOptions& options) {
     for (const auto& key : *keys) {
       const auto line = options.json ? Json{{"key", key}, {"key_base64", to_base64(key)}}.dump(
                                            -1, ' ', false, Json::error_handler_t::replace)
-                                     : printable(key);
+                                     : printable(with_doubled_backslashes(key));
       if (std::puts(line.c_str()) < 0) break;
     }
   } catch (const Json::exception& e) {

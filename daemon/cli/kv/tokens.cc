@@ -82,11 +82,11 @@ int token_create(const std::string& socket, const TokenOptions& options) {
     if (const auto volume = find_volume(table->session, name, Holds::kAnything); !volume)
       return give_up(volume.error());
   }
-  const auto text = new_token_text();
-  if (!text) return give_up(text.error());
+  const auto text = new_token_text(), seal_key = new_token_text();
+  if (!text || !seal_key) return give_up((text ? seal_key : text).error());
   const auto id = *token_id_in(*text);
-  const AccessToken token{options.name, options.volumes, options.read_only, table->status.at("node").at("id"),
-                          token_hash(*text)};
+  const AccessToken token{options.name,      options.volumes,      options.read_only, table->status.at("node").at("id"),
+                          token_hash(*text), token_hash(*seal_key)};
   if (const auto done = write_token(table->session, id, encode_access(token)); !done) return give_up(done.error());
   if (options.json) {
     auto json = token_json(id, token);

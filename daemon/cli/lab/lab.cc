@@ -146,6 +146,9 @@ void print_hosts(const LabState& lab) {
     fmt::print("{:<8} {:<18} {:<24} KINFS_SOCKET={}\n", host.name, state, host.mountpoint,
                lab.file(host, "kinfsd.sock"));
   }
+  if (lab.http_port == 0) return;
+  fmt::print("host1 serves keys at http://127.0.0.1:{}, the others on the next ports; see `man kinfs-http`\n",
+             lab.http_port);
 }
 
 Json lab_json(const LabState& lab) {

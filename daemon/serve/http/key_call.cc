@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "daemon/base/context_token.h"
 #include "daemon/base/numbers.h"
 #include "daemon/base/values.h"
+#include "daemon/serve/http/contexts.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -51,7 +51,9 @@ Result<std::string_view> read_query(std::string_view query, std::uint32_t most_h
     if (name == "r" || name == "w") {
       const auto hosts = parse_decimal(value).value_or(0);
       if (hosts < 1 || hosts > most_hosts)
-        return fail(Errc::kInvalid, fmt::format("{} is '{}'; this host takes 1 to {}", name, value, most_hosts));
+        return fail(Errc::kInvalid,
+                    fmt::format("{} is '{}'; this host takes 1 to {}, the number of copies, or only 1 if it roams",
+                                name, value, most_hosts));
       (name == "r" ? quorums.r : quorums.w) = static_cast<std::uint32_t>(hosts);
     } else if (name == "sync") {
       quorums.sync = value == "true" || value == "1";
@@ -83,8 +85,8 @@ Result<void> check_access(const AccessToken& token, std::string_view volume, boo
 /// Returns nullopt if a volume of that type takes no such write.
 std::optional<KeyChange::Verb> verb_of(Type type, const std::string& method, std::string_view op) {
   using enum KeyChange::Verb;
-  if (method == "DELETE" && op.empty()) return kRemove;
-  if (method == "PUT" && op.empty() && has_plain_values(type)) return kPut;
+  if (method == "DELETE") return kRemove;
+  if (method == "PUT" && has_plain_values(type)) return kPut;
   if (method != "POST") return std::nullopt;
   if (type == Type::kCounter && (op.empty() || op == "add")) return kAdd;
   if (type == Type::kSet && op != "add") return op == "erase" ? kErase : kInsert;
@@ -120,22 +122,20 @@ Result<void> read_context(const HttpRequest& request, KeyCall& call) {
   if (change.condition == kUnchanged || context == nullptr) context = match;
   if (context != nullptr ? *context == "none" : change.verb == KeyChange::Verb::kPut) change.shown.emplace();
   if (context == nullptr || *context == "*" || *context == "none") return {};
-  const bool is_quoted = context->size() >= 2 && context->starts_with('"') && context->ends_with('"');
-  auto token = decode_token(is_quoted ? context->substr(1, context->size() - 2) : *context, call.row);
-  if (!token) {
+  auto shown = shown_by(*context, call.row, call.seal_key);
+  if (!shown) {
     return fail(Errc::kInvalid,
                 fmt::format("{} is no context of this key; send the whole Kinfs-Context of a response for the same key",
                             context == match ? "If-Match" : "Kinfs-Context"));
   }
-  change.shown = std::move(token->shown);
+  change.shown = std::move(*shown);
   return {};
 }
 
-void add_context(HttpResponse& response, const RowKey& row, std::vector<Dot> dots) {
-  auto context = encode_token({std::move(dots)}, row);
-  // With many siblings, two copies would not fit into the buffer of a proxy.
-  if (response.status < 300) response.headers.emplace_back("ETag", '"' + context + '"');
-  response.headers.emplace_back("Kinfs-Context", std::move(context));
+void add_context(HttpResponse& response, const KeyCall& call, const ShownValues& shown) {
+  // With many siblings, both would not fit into the buffer of a proxy.
+  if (response.status < 300) response.headers.emplace_back("ETag", entity_tag(call.row, shown));
+  response.headers.emplace_back("Kinfs-Context", context_text(call.row, shown, call.seal_key));
 }
 
 HttpResponse json_response(unsigned status, const nlohmann::json& body) {
@@ -188,8 +188,15 @@ OrRefusal<KeyCall> parse_key_call(const HttpRequest& request, const AccessToken&
         refusal({Errc::kUnavailable, fmt::format("this host does not know the volume {} yet; try again", name)}));
   }
   call.type = volume->type;
+  call.seal_key = token.seal_key;
   call.row = row_key_of(*volume, *key);
-  if (call.reads && op->empty()) return call;
+  if (!op->empty() && request.method != "POST")
+    return tl::unexpected(refusal({Errc::kInvalid, "op goes only with POST"}));
+  if (call.reads) return call;
+  if (request.header("content-range") != nullptr || request.header("content-encoding") != nullptr) {
+    return tl::unexpected(refusal(
+        {Errc::kInvalid, "a value is stored whole and as it is; leave out Content-Range and Content-Encoding"}));
+  }
   const auto verb = verb_of(call.type, request.method, *op);
   if (!verb) return tl::unexpected(wrong_method(*volume));
   call.change.verb = *verb;
@@ -221,7 +228,7 @@ HttpResponse response_to_read(const KeyCall& call, const GetResult& got) {
   }
   auto out =
       has_plain_values(call.type) ? response_with_values(call.type, got.row) : response_with_merged(call.type, got.row);
-  if (has_plain_values(call.type)) add_context(out, call.row, dots_of_values(call.type, got.row));
+  if (has_plain_values(call.type)) add_context(out, call, {dots_of_values(call.type, got.row), got.row.context});
   if (got.degraded) out.headers.emplace_back("Kinfs-Degraded", "true");
   out.headers.emplace_back("Cache-Control", "no-store");
   return out;
@@ -229,7 +236,7 @@ HttpResponse response_to_read(const KeyCall& call, const GetResult& got) {
 
 HttpResponse response_to_write(const KeyCall& call, const KeyWritten& written) {
   HttpResponse out{204};
-  if (has_plain_values(call.type)) add_context(out, call.row, written.dots);
+  if (has_plain_values(call.type)) add_context(out, call, written.shown);
   if (written.is_degraded) out.headers.emplace_back("Kinfs-Degraded", "true");
   return out;
 }

@@ -14,6 +14,7 @@ inline constexpr std::size_t kMostUrlKeyBytes = 4096;
 struct KeyCall {
   crdt::Type type = crdt::Type::kSiblings;
   RowKey row;
+  Bytes seal_key;
   bool reads = false;
   KeyChange change;  // of a read, only the quorums count
 };

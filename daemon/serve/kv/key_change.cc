@@ -14,10 +14,11 @@ using Verb = KeyChange::Verb;
 
 bool names(const std::vector<Dot>& dots, const Dot& dot) { return std::ranges::find(dots, dot) != dots.end(); }
 
-/// A put that two hosts have coordinated has two dots, and its writer was told one of them.
-bool was_shown(const Row& row, const std::vector<Dot>& shown, const Version& version) {
-  return std::ranges::any_of(row.versions,
-                             [&](const Version& v) { return v.event == version.event && names(shown, v.dot); });
+/// Equal values count as one: a put that was repeated through another host has two dots.
+bool was_shown(const Row& row, const ShownValues& shown, const Version& version) {
+  return std::ranges::any_of(row.versions, [&](const Version& v) {
+    return !v.tombstone && names(shown.dots, v.dot) && v.value == version.value;
+  });
 }
 
 RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange> changes, EventId event) {
@@ -38,6 +39,9 @@ RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange>
     ++event.sequence;
   }
   put.base = superseding(row, superseded);
+  for (const auto& change : changes) {
+    if (change.shown && !change.shown->past.empty()) put.base = merge(put.base, Row{change.shown->past});
+  }
   return put;
 }
 
@@ -76,8 +80,23 @@ Result<RowPut> put_of_merged(crdt::Type type, const Row& row, std::span<const Ke
 
 }  // namespace
 
-bool has_seen(const Row& row, const std::vector<Dot>& dots) {
-  return std::ranges::all_of(dots, [&](const Dot& dot) { return row.context.covers(dot); });
+ShownValues shown_after(const PutRowResult& put, std::optional<Dot> own) {
+  ShownValues out;
+  if (own) out.dots = {*own};
+  for (auto part : put.context.nodes()) {
+    for (const auto& other : put.live) {
+      if (other == own || other.node != part.key || other.counter <= part.after || other.counter > part.last) continue;
+      if (other.counter - 1 > part.after) out.past.add(Interval<NodeId>{part.key, part.after, other.counter - 1});
+      part.after = other.counter;
+    }
+    if (part.after < part.last) out.past.add(part);
+  }
+  return out;
+}
+
+bool can_replace(const Row& row, const ShownValues& shown) {
+  return std::ranges::all_of(shown.dots,
+                             [&](const Dot& dot) { return row.context.covers(dot) || shown.past.covers(dot); });
 }
 
 bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change) {
@@ -87,18 +106,20 @@ bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change) {
   if (change.condition != kUnchanged) return now.empty() == (change.condition == kAbsent);
   const auto is_known = [&](const Dot& dot) { return was_shown(row, *change.shown, *row.find(dot)); };
   const auto is_there = [&](const Dot& dot) { return row.find(dot) != nullptr; };
-  return now.empty() == change.shown->empty() && std::ranges::all_of(now, is_known) &&
-         std::ranges::all_of(*change.shown, is_there);
+  return now.empty() == change.shown->dots.empty() && std::ranges::all_of(now, is_known) &&
+         std::ranges::all_of(change.shown->dots, is_there);
 }
 
 bool suffices_for(crdt::Type type, const Row& row, const KeyChange& change) {
   if (change.condition != KeyChange::Condition::kNone || change.quorums.r > 1) return false;
   if (change.verb == Verb::kAdd || change.verb == Verb::kInsert) return true;
-  return type == crdt::Type::kSiblings && change.shown && has_seen(row, *change.shown);
+  return type == crdt::Type::kSiblings && change.shown && can_replace(row, *change.shown);
 }
 
 Result<RowPut> put_for(crdt::Type type, const Row& row, std::span<const KeyChange> changes, const Author& author) {
-  const auto takes_away = [](const KeyChange& c) { return c.verb == Verb::kRemove || c.verb == Verb::kErase; };
+  const auto takes_away = [](const KeyChange& c) {
+    return (c.verb == Verb::kRemove && (!c.shown || c.shown->dots.empty())) || c.verb == Verb::kErase;
+  };
   // The earlier removal may not be on as many disks as this one asks for.
   if (!row.is_live() && std::ranges::all_of(changes, takes_away)) return RowPut{.base = row};
   const bool merges = type == crdt::Type::kCounter || type == crdt::Type::kSet;

@@ -1,7 +1,4 @@
 // The changes that programs make to a key, and the put that several of them come to. Pure functions.
-//
-// A program's context only chooses among the versions that a row has. Nothing of it enters the row, so a forged or
-// foreign context harms no other write.
 #pragma once
 
 #include <optional>
@@ -19,19 +16,27 @@ struct Quorums {
   bool operator==(const Quorums&) const = default;
 };
 
+/// The values that a program has read or written.
+struct ShownValues {
+  std::vector<Dot> dots;
+  CausalContext past = {};  // covers some or all of these, and otherwise only versions that have gone; may be empty
+};
+/// Returns what the writer of `own` knows after its put: not the other values that the row has.
+ShownValues shown_after(const PutRowResult& put, std::optional<Dot> own);
+
 struct KeyChange {
   enum class Verb : std::uint8_t { kPut, kRemove, kAdd, kInsert, kErase };
   enum class Condition : std::uint8_t { kNone, kUnchanged, kAbsent, kPresent };
   Verb verb = Verb::kPut;
   Bytes bytes;                            // the value, or the member of a set
   std::int64_t amount = 0;                // of kAdd
-  std::optional<std::vector<Dot>> shown;  // the values that the change replaces; none: all
+  std::optional<ShownValues> shown;       // the values that the change replaces; none: all
   Condition condition = Condition::kNone;
   Quorums quorums;
 };
 
-/// Whether `row` has these versions, or knows that they have gone.
-bool has_seen(const Row& row, const std::vector<Dot>& dots);
+/// Whether a put over `row` replaces all of `shown`, wherever these values are.
+bool can_replace(const Row& row, const ShownValues& shown);
 /// Whether `row` meets the condition of `change`.
 bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change);
 /// Whether `change` does the same on `row` as on any later state, so that no other host must be asked first.

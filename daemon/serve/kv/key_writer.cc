@@ -103,7 +103,7 @@ Task<Result<KeyWriter::Base>> KeyWriter::read(const Group& group) {
     co_return fail(Errc::kUnavailable, fmt::format("fewer than r={} hosts have answered", first.quorums.r));
   }
   const auto misses = [&](const KeyChange& c) {
-    return c.verb == KeyChange::Verb::kRemove && c.shown && !has_seen(got->row, *c.shown);
+    return c.verb == KeyChange::Verb::kRemove && c.shown && !can_replace(got->row, *c.shown);
   };
   if ((got->degraded || node.roams(node.self()) || first.quorums.r == 1) &&
       std::ranges::any_of(group.changes, misses)) {
@@ -151,11 +151,14 @@ Task<KeyWriter::Outcome> KeyWriter::put(const Group& group, Base& base) {
   if (auto good = check_put(first, done); !good) co_return pass(std::move(good));
   for (const auto& unseen : done->unseen) base.row = merge(base.row, unseen.second);
   if (done->rows.empty()) co_return std::vector<KeyWritten>();
-  for (auto& one : written) one.is_degraded |= done->degraded;
-  const auto& dots = done->rows.front().added;
-  for (std::size_t i = 0; i < std::min(events.size(), dots.size()); ++i) {
-    const auto at = events[i].sequence - author.first.event.sequence;
-    if (dots[i].counter != 0 && group.changes[at].verb == KeyChange::Verb::kPut) written[at].dots = {dots[i]};
+  const auto& result = done->rows.front();
+  for (std::size_t i = 0; i < written.size(); ++i) {
+    const auto at = static_cast<std::size_t>(
+        std::ranges::find(events, author.first.event.sequence + i, &EventId::sequence) - events.begin());
+    const bool has_value =
+        group.changes[i].verb == KeyChange::Verb::kPut && at < result.added.size() && result.added[at].counter != 0;
+    written[i] = {shown_after(result, has_value ? std::optional(result.added[at]) : std::nullopt),
+                  base.is_degraded || done->degraded};
   }
   co_return written;
 }

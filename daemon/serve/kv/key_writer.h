@@ -16,7 +16,7 @@
 namespace kinfs::daemon {
 
 struct KeyWritten {
-  std::vector<Dot> dots;  // of the new value; empty if a later change has replaced it
+  ShownValues shown;  // the new value; none if a later change has replaced it
   bool is_degraded = false;
 };
 

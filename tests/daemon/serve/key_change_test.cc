@@ -5,6 +5,7 @@
 
 #include <random>
 
+#include "daemon/serve/http/contexts.h"
 #include "daemon/serve/kv/row_events.h"
 
 namespace kinfs::daemon {
@@ -62,10 +63,30 @@ TEST_F(OneKey, ARowDoesNotGrowHoweverManyOthersAreWritten) {
   EXPECT_LT(row.versions.at(0).value.size(), 100U);
 }
 
-TEST_F(OneKey, AForeignContextDoesNotEnterTheRow) {
-  const Dot future{NodeId{1}, 99};
-  write(crdt::Type::kSiblings, {{.bytes = "a", .shown = std::vector{future}}}, true);
-  EXPECT_FALSE(row.context.covers(future));
+TEST_F(OneKey, OnlyASealedPastEntersTheRow) {
+  const Dot unseen{NodeId{2}, 99};
+  ShownValues shown{{unseen}};
+  shown.past.add(unseen);
+  for (const Bytes key : {"guessed", "secret"}) {
+    write(crdt::Type::kSiblings, {{.shown = shown_by(context_text({}, shown, key), {}, "secret").value()}}, true);
+    EXPECT_EQ(row.context.covers(unseen), key == "secret");
+  }
+}
+
+TEST_F(OneKey, AContextStaysSmallAfterManyStarts) {
+  ShownValues shown;
+  for (std::uint64_t start = 1; start <= 3000; ++start) shown.past.add(Dot{NodeId{start % 3}, 10 * start});
+  const auto text = context_text({}, shown, "");
+  EXPECT_LT(text.size(), 500U);
+  EXPECT_TRUE(shown_by(text, {}, "").value().past.covers(Dot{NodeId{0}, 30'000}));
+}
+
+TEST_F(OneKey, ThePastOfAPutLeavesOutItsSiblings) {
+  const NodeId node{1};
+  PutRowResult put{.live = {{node, 1}, {node, 4}, {node, 5}, {node, 7}, {node, 9}}};
+  put.context.add(Dot{node, 9}, 0);
+  const auto past = shown_after(put, Dot{node, 7}).past;
+  EXPECT_EQ(past.nodes(), (std::vector<Interval<NodeId>>{{node, 1, 3}, {node, 5, 8}}));
 }
 
 }  // namespace

@@ -1,0 +1,42 @@
+#include "daemon/serve/http/contexts.h"
+
+#include <algorithm>
+
+namespace kinfs::daemon {
+namespace {
+
+Digest128 seal_of(const RowKey& row, const CausalContext& past, ByteView seal_key) {
+  CanonicalWriter text;
+  text.bytes(seal_key).u64(static_cast<std::uint64_t>(row.volume)).bytes(row.partition_key).u64(past.nodes().size());
+  for (const auto& part : past.nodes()) text.u64(static_cast<std::uint64_t>(part.key)).u64(part.after).u64(part.last);
+  return short_sha256(text.out());
+}
+
+}  // namespace
+
+std::string context_text(const RowKey& row, const ShownValues& shown, ByteView seal_key) {
+  constexpr std::size_t kPartsOfNode = 3, kMostParts = 32;
+  ContextToken token{shown.dots};
+  const auto& parts = shown.past.nodes();
+  for (std::size_t i = 0; i < parts.size() && token.context.nodes().size() < kMostParts; ++i) {
+    if (i + kPartsOfNode >= parts.size() || parts[i + kPartsOfNode].key != parts[i].key) token.context.add(parts[i]);
+  }
+  token.seal = seal_of(row, token.context, seal_key);
+  return encode_token(token, row);
+}
+
+std::string entity_tag(const RowKey& row, const ShownValues& shown) {
+  return '"' + encode_token({shown.dots}, row) + '"';
+}
+
+Result<ShownValues> shown_by(std::string_view text, const RowKey& row, ByteView seal_key) {
+  if (text.size() >= 2 && text.starts_with('"') && text.ends_with('"')) text = text.substr(1, text.size() - 2);
+  auto token = decode_token(std::string(text), row);
+  if (!token) return pass(std::move(token));
+  // The time of this comparison tells something of a hash alone.
+  const bool is_sealed = token->seal && token->context.clients().empty() &&
+                         sha256(bytes_view(*token->seal)) == sha256(bytes_view(seal_of(row, token->context, seal_key)));
+  return ShownValues{std::move(token->shown), is_sealed ? std::move(token->context) : CausalContext()};
+}
+
+}  // namespace kinfs::daemon
