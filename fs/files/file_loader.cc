@@ -41,7 +41,8 @@ bool was_outdated_at_open(const RowState& row, const OpenFile& file) {
   return std::ranges::any_of(row.row.versions, [&](const Version& version) {
     const auto facts = facts_of(version);
     const bool is_earlier = version.time_ns / 1'000'000 < file.opened_wall_ms;
-    return version.hlc > own.hlc && (is_earlier || std::ranges::any_of(facts.recent, is_between));
+    const bool follows = facts.descends_from(own) || std::ranges::count(facts.recent, own.event, &Save::event) != 0;
+    return follows && (is_earlier || std::ranges::any_of(facts.recent, is_between));
   });
 }
 

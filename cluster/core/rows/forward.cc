@@ -40,16 +40,17 @@ void Forwarder::ask_next(std::uint64_t id) {
   }
   op.asked = op.left.back();
   op.left.pop_back();
-  // The coordinator itself may wait for a silent replica, or for the end of its lease. To wait longer would not help:
-  // one that has restarted meanwhile answers all probes, and never this request.
-  const auto patience_ms = core_.timeout_ms(op.asked) * 9 / 8;
-  op.deadline_ms = core_.now.mono_ms + patience_ms;
-  core_.send(id, op.asked, id, patience_ms, Forward{op.request});
+  // The coordinator itself may wait for a silent replica, or for the end of its lease. One that has restarted answers
+  // all probes, and never this request. So the next owner is asked soon after that, and a later success still counts.
+  op.deadline_ms = core_.now.mono_ms + core_.timeout_ms(op.asked) * 9 / 8;
+  core_.send(id, op.asked, id, 2 * core_.timeout_ms(op.asked), Forward{op.request});
 }
 
 void Forwarder::replied(std::uint64_t id, NodeId from, ForwardReply reply) {
   const auto it = under_way_.find(id);
-  if (it == under_way_.end() || it->second.asked != from) return;
+  const auto* done = std::get_if<PutResult>(&reply.answer);
+  const bool is_success = done != nullptr && done->unseen.empty();
+  if (it == under_way_.end() || (it->second.asked != from && !is_success)) return;
   const auto* error = std::get_if<Error>(&reply.answer);
   constexpr std::array kOfThatOwner{Errc::kBusy, Errc::kNoSpace, Errc::kIo, Errc::kCorrupt};
   if (error != nullptr && std::find(kOfThatOwner.begin(), kOfThatOwner.end(), error->code) != kOfThatOwner.end()) {
