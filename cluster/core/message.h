@@ -39,6 +39,9 @@ struct PutRequest {
   Bytes partition_key;
   std::vector<RowPut> rows;
   PutOptions options;
+  /// Exclusive puts of these rows often meet, so the first owner in reach coordinates all of them. A contest between
+  /// coordinators may end in doubt, and leave a gap in the row's context. Not sent: it is for the daemon's own puts.
+  bool is_contested = false;
 };
 struct PutBlockRequest {
   BlockKey key;

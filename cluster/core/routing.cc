@@ -31,6 +31,11 @@ bool coordinates(const Core& core, const PutRequest& put) {
   const auto partition = partition_of(put.volume, put.partition_key);
   const bool needs_owner = put.options.exclusive && !core.roams() && !core.placement.history().changing() &&
                            !core.bug(PlantedBug::kContestWithoutVote);
+  if (needs_owner && put.is_contested) {
+    for (const auto owner : core.placement.head().owners(partition)) {
+      if (core.peers.healthy(owner)) return owner == core.config.self;
+    }
+  }
   return needs_owner ? core.placement.owns(core.config.self, partition) : core.keeps(ItemKind::kRow, partition);
 }
 

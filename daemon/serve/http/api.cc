@@ -84,10 +84,11 @@ Task<HttpResponse> HttpApi::serve_read(const KeyCall& call) {
   const auto until_ms = cluster::awake_ms() + kQueueMs;
   const auto r = call.change.quorums.r;
   co_await reads_.acquire();
-  const auto got = co_await get_row(access_, call.row, r, /*wants_lease=*/r == 0);
+  Result<GetResult> got = too_late();
+  if (in_time(until_ms)) got = co_await get_row(access_, call.row, r, /*wants_lease=*/r == 0);
+  reads_.release();
   const auto bytes = got ? scan_weight({}, got->row) : 0;
   const auto turn = co_await pace_.turn(bytes, until_ms);
-  reads_.release();
   if (!got || !turn) co_return refusal(got ? turn.error() : got.error());
   co_return pace_.charge([&] { return response_to_read(call, *got); });
 }

@@ -18,6 +18,13 @@ std::string context_text(const RowKey& row, const ShownValues& shown, ByteView s
   constexpr std::size_t kPartsOfNode = 3, kMostParts = 32;
   ContextToken token{shown.dots};
   const auto& parts = shown.past.nodes();
+  for (const auto& part : parts) {
+    const auto is_inside = [&](const Dot& d) {
+      return d.node == part.key && d.counter > part.after && d.counter <= part.last;
+    };
+    if (token.context.nodes().size() < kMostParts && std::ranges::any_of(shown.dots, is_inside))
+      token.context.add(part);
+  }
   for (std::size_t i = 0; i < parts.size() && token.context.nodes().size() < kMostParts; ++i) {
     if (i + kPartsOfNode >= parts.size() || parts[i + kPartsOfNode].key != parts[i].key) token.context.add(parts[i]);
   }

@@ -28,8 +28,8 @@ RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange>
     const bool removes = change.verb == Verb::kRemove;
     // An equal value goes too, so that a repeated request leaves no further sibling.
     const auto goes = [&](const Version& v) {
-      return v.tombstone || type == crdt::Type::kLww || !change.shown || was_shown(row, *change.shown, v) ||
-             (!removes && v.value == change.bytes);
+      return v.tombstone || type == crdt::Type::kLww || !change.shown ||
+             (v.dot.counter != 0 && was_shown(row, *change.shown, v)) || (!removes && v.value == change.bytes);
     };
     for (const auto& version : row.versions) {
       if (!names(superseded, version.dot) && goes(version)) superseded.push_back(version.dot);

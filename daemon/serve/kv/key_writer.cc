@@ -8,7 +8,8 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kGroupChanges = 64, kGroupBytes = 256 << 10;
+constexpr std::size_t kGroupChanges = 64;  // a forwarded put may add no more versions to a row
+constexpr std::size_t kGroupBytes = 256 << 10;
 
 bool has_condition(const KeyChange& change) { return change.condition != KeyChange::Condition::kNone; }
 
@@ -48,6 +49,7 @@ Task<Result<KeyWritten>> KeyWriter::write(crdt::Type type, RowKey key, KeyChange
 Task<Unit> KeyWriter::drain(RowKey key) {
   for (auto& queue = queues_.at(key); !queue.empty();) {
     co_await slots_.acquire();
+    for (; queue.size() > 1 && !in_time(queue.front().until_ms); queue.pop_front()) queue.front().done.set(too_late());
     std::vector<KeyChange> changes;
     std::vector<Promise<Result<KeyWritten>>> writers;
     Group group{queue.front().type, key, {}, queue.front().until_ms};
@@ -144,6 +146,7 @@ Task<KeyWriter::Outcome> KeyWriter::put(const Group& group, Base& base) {
   for (const auto& version : row->add) events.push_back(version.event);
   cluster::PutRequest request{
       group.key.volume, group.key.partition_key, {}, {first.quorums.sync, has_condition(first), first.quorums.w}};
+  request.is_contested = true;
   request.rows.push_back(std::move(*row));
   auto putting = ask_node<PutResult>(access_, std::move(request));
   const auto done = co_await putting;
@@ -165,6 +168,7 @@ Task<KeyWriter::Outcome> KeyWriter::put(const Group& group, Base& base) {
 
 Task<KeyWriter::Outcome> KeyWriter::write_group(const Group& group) {
   const auto& first = group.changes.front();
+  if (!in_time(group.until_ms)) co_return too_late();
   auto base = co_await read(group);
   if (!base) co_return pass(std::move(base));
   auto bytes = scan_weight({}, base->row);
@@ -174,6 +178,7 @@ Task<KeyWriter::Outcome> KeyWriter::write_group(const Group& group) {
     if (!turn) co_return pass(std::move(turn));
     auto written = co_await put(group, *base);
     if (!written || !written->empty()) co_return written;
+    if (!in_time(group.until_ms)) co_return too_late();
   }
   co_return fail(Errc::kExists, first.condition == KeyChange::Condition::kAbsent
                                     ? "the key exists already"

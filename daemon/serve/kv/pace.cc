@@ -8,14 +8,15 @@ bool Pace::is_free() const {
 }
 
 Task<Result<Unit>> Pace::turn(std::size_t bytes, std::int64_t until_ms) {
-  constexpr std::size_t kSmallBytes = 16 << 10;
-  if (bytes > kSmallBytes && !(idle() && is_free())) {
-    const Promise<Unit> goes_on;
-    waiting_.emplace_back(until_ms, goes_on);
-    co_await goes_on;
-  }
-  if (cluster::awake_ms() < until_ms) co_return Unit{};
-  co_return fail(Errc::kBusy, "this host is too busy to serve the request in time; try again in a moment");
+  constexpr std::size_t kSmallBytes = 16 << 10, kMostWaitingBytes = 256 << 20;
+  if (bytes <= kSmallBytes || (idle() && is_free())) co_return Unit{};
+  if (waiting_bytes_ > kMostWaitingBytes) co_return too_late();
+  const Promise<Unit> goes_on;
+  waiting_.emplace_back(until_ms, goes_on);
+  waiting_bytes_ += bytes;
+  co_await goes_on;
+  waiting_bytes_ -= bytes;
+  co_return in_time(until_ms) ? Result<Unit>() : too_late();
 }
 
 void Pace::tick() {
