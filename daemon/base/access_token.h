@@ -16,8 +16,8 @@ struct AccessToken {
   std::string name;  // for people; may be empty
   std::vector<std::string> volumes;
   bool is_read_only = false;
-  std::string issuer;  // the id of the host that made it, in 16 hexadecimal digits
-  std::string hash;    // see token_hash()
+  std::string issuer;    // the id of the host that made it, in 16 hexadecimal digits
+  std::string hash;      // see token_hash()
   std::string seal_key;  // random, and known to the hosts alone
 };
 

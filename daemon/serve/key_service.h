@@ -48,7 +48,7 @@ class KeyService {
   NodeAccess& access_;
   const std::string url_;
   PeerCalls peers_;
-  Pace pace_{*access_.node()};
+  KeyPace pace_{*access_.node()};
   std::unique_ptr<HttpApi> api_;
   std::unique_ptr<HttpServer> server_;
   std::string trouble_;

@@ -18,7 +18,7 @@ std::string http_url_of(const Config& config);
 class HttpApi : public HttpHandler {
  public:
   /// `client`: see RowEvents. `access`, `peers` and `pace` must end all calls before this object goes.
-  HttpApi(NodeAccess& access, PeerCalls& peers, Pace& pace, const Config& config, ClientId client)
+  HttpApi(NodeAccess& access, PeerCalls& peers, KeyPace& pace, const Config& config, ClientId client)
       : access_(access),
         node_(*access.node()),
         peers_(peers),
@@ -45,7 +45,7 @@ class HttpApi : public HttpHandler {
   NodeAccess& access_;
   const cluster::Node& node_;
   PeerCalls& peers_;
-  Pace& pace_;
+  KeyPace& pace_;
   AsyncSemaphore reads_{32};  // each may bring a row of 4 MiB
   TokenCheck tokens_;
   KeyWriter writer_;

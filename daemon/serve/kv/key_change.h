@@ -28,9 +28,9 @@ struct KeyChange {
   enum class Verb : std::uint8_t { kPut, kRemove, kAdd, kInsert, kErase };
   enum class Condition : std::uint8_t { kNone, kUnchanged, kAbsent, kPresent };
   Verb verb = Verb::kPut;
-  Bytes bytes;                            // the value, or the member of a set
-  std::int64_t amount = 0;                // of kAdd
-  std::optional<ShownValues> shown;       // the values that the change replaces; none: all
+  Bytes bytes;                       // the value, or the member of a set
+  std::int64_t amount = 0;           // of kAdd
+  std::optional<ShownValues> shown;  // the values that the change replaces; none: all
   Condition condition = Condition::kNone;
   Quorums quorums;
 };

@@ -23,7 +23,7 @@ struct KeyWritten {
 class KeyWriter {
  public:
   /// `client`: see RowEvents. `access` and `pace` must end all requests before this object goes.
-  KeyWriter(NodeAccess& access, Pace& pace, ClientId client, std::string host)
+  KeyWriter(NodeAccess& access, KeyPace& pace, ClientId client, std::string host)
       : access_(access), pace_(pace), host_(std::move(host)), events_(client) {}
 
   /// Fails with kExists if the condition does not hold, and with kTimeout if the change may be stored, but not as
@@ -59,7 +59,7 @@ class KeyWriter {
   void note_outcome(const Group& group, const Base& base, const EventId& last, const Result<PutResult>& done);
 
   NodeAccess& access_;
-  Pace& pace_;
+  KeyPace& pace_;
   AsyncSemaphore slots_{128};  // for groups, each of which holds a row
   const std::string host_;
   RowEvents events_;

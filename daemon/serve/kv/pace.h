@@ -11,9 +11,9 @@
 
 namespace kinfs::daemon {
 
-class Pace {
+class KeyPace {
  public:
-  explicit Pace(const cluster::Node& node) : node_(node) {}
+  explicit KeyPace(const cluster::Node& node) : node_(node) {}
   /// Ends when work on a row of so many bytes may begin. Fails with kBusy if too much waits, or the wait lasts beyond
   /// `until_ms`, by cluster::awake_ms().
   Task<Result<Unit>> turn(std::size_t bytes, std::int64_t until_ms);
