@@ -128,6 +128,10 @@ class Api(http_lab.HttpTest):
             self.assertEqual(call(1, "GET", "/layout", token=wrong).status, 401)
         self.cut(3)
         self.ask(3, "GET", "kv/none", status=404, token=reader)
+        unheard = self.lab.kinfs(3, "token", "revoke", new_token(self.lab, "--volume", "kv"))
+        self.assertEqual(unheard.returncode, 3)
+        self.assertIn(b"may still be valid", unheard.stderr)
+        self.assertIn(b"cut off", self.lab.kinfs(3, "token", "list").stderr)
         self.lab.kinfs(1, "token", "revoke", "reader").check_returncode()
         self.ask(2, "GET", "kv/none", status=401, token=reader)
         self.mend()
@@ -193,6 +197,11 @@ class Api(http_lab.HttpTest):
                 write(self.path(1, "file"), "works")
         self.assertEqual({put.result().status for put in puts} - {503}, {204})
         self.assertEqual(self.lab.status(1)["overload"]["refused"], refused)
+
+    def test_the_command_puts_a_value_as_it_is_typed(self):
+        for value in (b"{}", b"[1,2]", b'"a"', b"status", b"join", b"a b\n"):
+            self.lab.kinfs(1, "put", "typed", value).check_returncode()
+            self.assertEqual(self.values(2, "kv/typed"), [value])
 
     def test_the_command_lists_keys(self):
         keys = [b"list/%d" % i for i in range(1500)] + [b"list/", b"list/\0\n\xff"]

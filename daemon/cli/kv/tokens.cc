@@ -22,6 +22,7 @@ struct TokenTable {
   Session session;
   Json status;
   std::vector<ListedToken> valid;  // the oldest first
+  bool is_partial = false;
 };
 
 Result<TokenTable> read_tokens(const std::string& socket) {
@@ -32,6 +33,7 @@ Result<TokenTable> read_tokens(const std::string& socket) {
   std::set<std::string> stolen;
   for (const auto& host : status->value("stolen", Json::array())) stolen.insert(host.value("id", ""));
   std::vector<ListedToken> valid;
+  bool is_partial = false;
   for (auto from = token_row("");;) {
     auto page = session->call([&](auto& c) { return c.scan(from.volume, from.partition_key, from.sort_key, {}); });
     if (!page) return pass(std::move(page));
@@ -40,10 +42,11 @@ Result<TokenTable> read_tokens(const std::string& socket) {
         valid.push_back({id, std::move(*token), row.versions.front()});
       from.sort_key = id + '\0';
     }
+    is_partial |= page->degraded;
     if (page->complete) break;
   }
   std::ranges::sort(valid, {}, [](const ListedToken& one) { return one.made.hlc; });
-  return TokenTable{std::move(*session), std::move(*status), std::move(valid)};
+  return TokenTable{std::move(*session), std::move(*status), std::move(valid), is_partial};
 }
 
 /// An empty value revokes the token.
@@ -104,6 +107,7 @@ int token_create(const std::string& socket, const TokenOptions& options) {
 int token_list(const std::string& socket, const TokenOptions& options) {
   const auto table = read_tokens(socket);
   if (!table) return give_up(table.error());
+  if (table->is_partial) complain("note: this host is cut off, so the other hosts may have further tokens");
   constexpr auto kLine = "{:<12}  {:<20}  {:<10}  {:<10}  {:<12}  {}\n";
   if (!options.json) fmt::print(kLine, "ID", "NAME", "ACCESS", "CREATED", "ON", "VOLUMES");
   for (const auto& [id, token, made] : table->valid) {
@@ -127,6 +131,13 @@ int token_revoke(const std::string& socket, const TokenOptions& options) {
   auto& named = table->valid;
   const bool is_id = std::ranges::count(named, word, &ListedToken::id) != 0;
   std::erase_if(named, [&](const ListedToken& one) { return (is_id ? one.id : one.token.name) != word; });
+  if (named.empty() && table->is_partial) {
+    return give_up(
+        {Errc::kUnavailable,
+         fmt::format(
+             "this host is cut off, and does not know the token {}. It may still be valid; revoke it on another host",
+             printable(word))});
+  }
   if (named.empty())
     return give_up(
         {Errc::kNotFound, fmt::format("there is no valid token {}; see `kinfs token list`", printable(word))});

@@ -316,7 +316,7 @@ MHD_Result HttpServer::Impl::respond(Connection& connection) {
   auto& [status, body, type, headers] = *connection.response;
   auto* response = MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_PERSISTENT);
   if (response == nullptr) return MHD_NO;
-  if (status != 204 && status != 304) MHD_add_response_header(response, "Content-Type", type);
+  if (status != 204) MHD_add_response_header(response, "Content-Type", type);
   for (const auto& [name, value] : headers) MHD_add_response_header(response, name, value.c_str());
   const auto queued = MHD_queue_response(connection.handle, status, response);
   MHD_destroy_response(response);
