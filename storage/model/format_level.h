@@ -15,8 +15,9 @@ enum class FormatLevel : std::uint32_t {
   kLineages = 0,  // all releases
   kFacts = 1,     // Version::facts
   kComplete = 2,  // hard links, extended attributes, device files, locks between hosts, local folders
+  kWriters = 3,   // versions that their writer has not closed, writes to files that have lost their name
 };
-inline constexpr auto kLatestLevel = FormatLevel::kComplete;
+inline constexpr auto kLatestLevel = FormatLevel::kWriters;
 
 constexpr std::uint32_t number_of(FormatLevel level) { return static_cast<std::uint32_t>(level); }
 
