@@ -20,6 +20,7 @@
 #include "daemon/serve/local_node.h"
 #include "storage/base/bytes.h"
 #include "storage/base/heap.h"
+#include "storage/base/standard_streams.h"
 #include "storage/base/user_paths.h"
 #include "storage/disk/damage.h"
 #include "storage/disk/rocks_store.h"
@@ -88,7 +89,6 @@ void block_signals() {
   sigaddset(&set, SIGTERM);
   sigaddset(&set, SIGINT);
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
-  signal(SIGPIPE, SIG_IGN);
 }
 
 int serve(const Config& config) {
@@ -157,6 +157,7 @@ int main_of(int argc, char** argv) {
 int main(int argc, char** argv) {
   kinfs::keep_block_memory();
   try {
+    kinfs::guard_standard_streams();
     return kinfs::daemon::main_of(argc, argv);
   } catch (const std::exception& e) {
     fmt::print(stderr, "kinfsd: internal error: {}\n", e.what());

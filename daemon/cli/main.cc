@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include <CLI/CLI.hpp>
+#include <cstring>
 #include <functional>
 #include <string>
 
@@ -43,6 +44,7 @@
 #include "daemon/cli/state/traffic.h"
 #include "daemon/web/web.h"
 #include "fs/mount/id_map.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -518,9 +520,17 @@ void add_lab(CLI::App& app, Words& w, Run& run) {
   down->callback([&] { run = [&] { return lab_down(w.lab); }; });
 }
 
+/// If the reader of the output has gone, the code is the one that a shell shows for SIGPIPE, unless the command failed.
+int exit_code_after_output(int code) {
+  const int error = flush_output();
+  if (error == 0) return code;
+  if (error == EPIPE) return code > kExitAttention ? code : 128 + SIGPIPE;
+  complain(fmt::format("cannot write to standard output: {}", std::strerror(error)));
+  return kExitInternal;
+}
+
 int main_of(int argc, char** argv) {
-  // If the reader of a pipe has gone, write(2) fails instead, and the command reports it.
-  signal(SIGPIPE, SIG_IGN);
+  guard_standard_streams();
   CLI::App app("kinfs: one shared directory on many hosts that never says no.", "kinfs");
   app.footer(
       "Exit codes: 0 done, 1 needs attention or was not found, 2 usage, 3 not reachable, 4 refused, 5 internal.");
@@ -565,12 +575,7 @@ int main_of(int argc, char** argv) {
   words.kv.socket = words.status.socket = words.ring.socket = words.walk.socket = words.mount.socket =
       words.invite.socket = words.leave.socket = words.nodes_of.socket = words.scrub.socket = words.volume.socket =
           words.typed.socket = words.sync.socket = words.pin.socket = words.socket;
-  const int code = run ? run() : kExitUsage;
-  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
-    complain("cannot write to standard output");
-    return kExitInternal;
-  }
-  return code;
+  return exit_code_after_output(run ? run() : kExitUsage);
 }
 
 }  // namespace

@@ -50,6 +50,7 @@
 #include "daemon/tree/pins.h"
 #include "daemon/tree/tree_care.h"
 #include "fs/mount/system_env.h"
+#include "storage/base/printable_log.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
@@ -753,6 +754,7 @@ Result<void> start_log(const Config& config) {
     return fail(Errc::kRefused,
                 fmt::format("cannot log to {}: {}; make its folder, or set log.file", config.log_file, e.what()));
   }
+  make_log_printable();
   spdlog::set_level(spdlog::level::from_str(config.log_level));
   spdlog::set_pattern("%Y-%m-%dT%H:%M:%S.%e %^%l%$ %v");
   // Flush each line, so that the log is complete after a crash. There are few lines at these levels.

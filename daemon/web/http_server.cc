@@ -145,9 +145,9 @@ void fill_response(const WebReply& reply, httplib::Response& response) {
 
 }  // namespace
 
-Error serve_http(int port, const WebHandler& handler, const std::function<void(const std::string&)>& on_ready) {
+Result<void> serve_http(int port, const WebHandler& handler, const std::function<bool(const std::string&)>& on_ready) {
   Bytes token(kTokenBytes, '\0');
-  if (::getentropy(token.data(), token.size()) != 0) return failure_at("make", "a token").value();
+  if (::getentropy(token.data(), token.size()) != 0) return failure_at("make", "a token");
   const auto prefix = "/" + to_hex(token) + "/";
   TokenServer server(prefix);
   // The default is SO_REUSEPORT, with which two servers would share a port.
@@ -166,8 +166,8 @@ Error serve_http(int port, const WebHandler& handler, const std::function<void(c
                               {"Cache-Control", "no-store"}});
   const int bound = port == 0 ? server.bind_to_any_port(kLoopback) : server.bind_to_port(kLoopback, port) ? port : -1;
   if (bound < 0) {
-    return {Errc::kRefused, fmt::format("cannot listen on port {} of {}: {}; choose another one with --port", port,
-                                        kLoopback, std::strerror(errno))};
+    return fail(Errc::kRefused, fmt::format("cannot listen on port {} of {}: {}; choose another one with --port", port,
+                                            kLoopback, std::strerror(errno)));
   }
   server.set_pre_routing_handler([&](const httplib::Request& request, httplib::Response& response) {
     auto reply = refusal_of(request, bound);
@@ -175,9 +175,9 @@ Error serve_http(int port, const WebHandler& handler, const std::function<void(c
     fill_response(*reply, response);
     return httplib::Server::HandlerResponse::Handled;
   });
-  on_ready(fmt::format("http://{}:{}{}", kLoopback, bound, prefix));
+  if (!on_ready(fmt::format("http://{}:{}{}", kLoopback, bound, prefix))) return {};
   server.listen_after_bind();
-  return {Errc::kIo, fmt::format("port {} takes no more connections; start `kinfs web` again", bound)};
+  return fail(Errc::kIo, fmt::format("port {} takes no more connections; start `kinfs web` again", bound));
 }
 
 }  // namespace kinfs::daemon

@@ -37,8 +37,8 @@ struct WebReply {
 /// Runs on several threads at once.
 using WebHandler = std::function<WebReply(const WebRequest&)>;
 
-/// Listens on 127.0.0.1, gives the link to `on_ready`, and serves. Port 0 means any free one. Returns only when it
-/// fails, with kRefused if the port cannot be used.
-Error serve_http(int port, const WebHandler& handler, const std::function<void(const std::string&)>& on_ready);
+/// Listens on 127.0.0.1, gives the link to `on_ready`, and serves for ever unless that returns false. Port 0 means any
+/// free one. Fails with kRefused if the port cannot be used.
+Result<void> serve_http(int port, const WebHandler& handler, const std::function<bool(const std::string&)>& on_ready);
 
 }  // namespace kinfs::daemon

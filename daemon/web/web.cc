@@ -13,6 +13,7 @@
 #include "daemon/web/overview.h"
 #include "daemon/web/page_files.h"
 #include "daemon/web/restore_calls.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -107,10 +108,11 @@ int web(const WebOptions& options, const std::string& socket_option) {
         fmt::format("open this link to see {}. Keep it to yourself: it acts with your rights. Ctrl-C ends the page.",
                     printable(tree->top)));
     fmt::print("{}\n", link);
-    std::fflush(stdout);
+    return flush_output() == 0;
   };
   const auto handler = [&](const WebRequest& request) { return route(*tree, *changes, request); };
-  return give_up(serve_http(options.port, handler, on_ready));
+  const auto served = serve_http(options.port, handler, on_ready);
+  return served ? kExitDone : give_up(served.error());
 }
 
 }  // namespace kinfs::daemon

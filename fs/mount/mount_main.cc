@@ -54,6 +54,8 @@
 #include "fs/watch/relay.h"
 #include "storage/base/heap.h"
 #include "storage/base/lost_note.h"
+#include "storage/base/printable_log.h"
+#include "storage/base/standard_streams.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::fs {
@@ -391,6 +393,7 @@ std::optional<Refusal> open_log(const Options& options) {
     }
     logger->flush_on(spdlog::level::info);
     spdlog::set_default_logger(std::move(logger));
+    make_log_printable();
   } catch (const spdlog::spdlog_ex& e) {
     return Refusal{kRefused, fmt::format("cannot write the log {}: {}", options.log, e.what())};
   }
@@ -402,7 +405,6 @@ int serve(const Options& options, Launch launch, const Shift& shift, const Repla
   sigemptyset(&signals);
   for (const int signal : {SIGTERM, SIGINT, SIGUSR1, SIGUSR2}) sigaddset(&signals, signal);
   pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  signal(SIGPIPE, SIG_IGN);
   signal(SIGHUP, SIG_IGN);
   close_descriptors_on_crash();
   Mount mount;
@@ -532,6 +534,7 @@ int main_of(int argc, char** argv) {
 int main(int argc, char** argv) {
   kinfs::keep_block_memory();
   try {
+    kinfs::guard_standard_streams();
     return kinfs::fs::main_of(argc, argv);
   } catch (const std::exception& e) {
     fmt::print(stderr, "mount.kinfs: internal error: {}\n", e.what());

@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/session.h"
 #include "daemon/cli/common/terminal.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -17,13 +19,10 @@ constexpr std::int64_t kPlainEveryMs = 5000;
 
 bool g_is_line_drawn = false;
 
-/// Ignores errors: the work goes on when the reader of its progress has gone.
-void put_progress(const std::string& text) { (void)std::fputs(text.c_str(), stderr); }
-
 /// A line that wraps cannot be redrawn, so the words give way to the figures. The last column stays free.
 void draw_progress(const std::string& words, const std::string& figures, std::size_t columns) {
   const auto room = columns > figures.size() ? columns - figures.size() - 1 : 0;
-  put_progress("\r" + wrapped(wrapped(words, room).front() + figures, columns - 1).front() + "\033[K");
+  print_raw(stderr, "\r" + wrapped(wrapped(printable(words), room).front() + figures, columns - 1).front() + "\033[K");
   g_is_line_drawn = true;
 }
 
@@ -32,13 +31,13 @@ void draw_progress(const std::string& words, const std::string& figures, std::si
 ProgressLine::ProgressLine(std::int64_t quiet_ms) : quiet_until_ms_(detail::mono_now_ms() + quiet_ms) {}
 
 void ProgressLine::erase() {
-  if (std::exchange(g_is_line_drawn, false)) put_progress("\r\033[K");
+  if (std::exchange(g_is_line_drawn, false)) print_raw(stderr, "\r\033[K");
 }
 
 void ProgressLine::show(const Stage& stage) {
   if (std::exchange(notice_, stage.notice) != stage.notice && !notice_.empty()) {
     erase();
-    put_progress("kinfs: " + notice_ + "\n");
+    complain(printable(notice_));
   }
   const auto now_ms = detail::mono_now_ms();
   if (words_ != stage.words) {
@@ -60,7 +59,7 @@ void ProgressLine::print_plain(const std::string& line, std::int64_t now_ms) {
   if (line == last_plain_ || (!last_plain_.empty() && now_ms < next_plain_ms_)) return;
   next_plain_ms_ = now_ms + (last_plain_.empty() ? kFirstFiguresMs : kPlainEveryMs);
   last_plain_ = line;
-  put_progress("kinfs: " + line + "\n");
+  complain(printable(line));
 }
 
 }  // namespace kinfs::daemon

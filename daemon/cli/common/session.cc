@@ -88,24 +88,8 @@ int give_up_unreadable(const Json::exception& error) {
   return exit_code_of(Errc::kInternal);
 }
 
-void print_json(const Json& json) { fmt::print("{}\n", json.dump(-1, ' ', false, Json::error_handler_t::replace)); }
-
-std::string printable(std::string_view name) {
-  std::string out;
-  for (std::size_t i = 0; i < name.size();) {
-    const auto c = static_cast<unsigned char>(name[i]);
-    const std::size_t length = c < 0x80 ? 1 : c >= 0xf0 && c < 0xf8 ? 4 : c >= 0xe0 ? 3 : c >= 0xc2 ? 2 : 0;
-    bool good = length != 0 && c < 0xf8 && i + length <= name.size() && c >= 0x20 && c != 0x7f;
-    for (std::size_t j = 1; good && j < length; ++j) good = (static_cast<unsigned char>(name[i + j]) & 0xc0) == 0x80;
-    if (good) {
-      out.append(name.substr(i, length));
-      i += length;
-    } else {
-      out += fmt::format("\\x{:02x}", c);
-      ++i;
-    }
-  }
-  return out;
+void print_json(const Json& json) {
+  fmt::print("{}\n", printable_json(json.dump(-1, ' ', false, Json::error_handler_t::replace)));
 }
 
 Result<Session> Session::open(const std::string& socket_path, std::uint32_t timeout_ms) {

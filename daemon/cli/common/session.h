@@ -14,6 +14,7 @@
 
 #include "cluster/net/socket_client.h"
 #include "daemon/base/exit_code.h"
+#include "storage/base/printable.h"
 #include "storage/base/result.h"
 
 namespace kinfs::settle {
@@ -42,8 +43,6 @@ int give_up(const Error& error);
 int give_up_unreadable(const Json::exception& error);
 /// Prints one line of JSON on standard output. Bytes that are not UTF-8 appear as U+FFFD.
 void print_json(const Json& json);
-/// Returns a name that is safe to print on a terminal: control characters and bytes that are not UTF-8 become \xNN.
-std::string printable(std::string_view name);
 
 class Session {
  public:

@@ -6,6 +6,7 @@
 
 #include "daemon/cli/common/ancestor.h"
 #include "daemon/cli/files/siblings.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -30,7 +31,7 @@ Result<void> print_changes(const settle::File& file, const settle::Sibling& othe
   if (!fs::is_text(before->bytes)) return fail(Errc::kFormat, "the common ancestor is not text");
   auto changes = fs::diff_texts(*before, *after);
   if (!changes) return pass(std::move(changes));
-  fmt::print("{}", *changes);
+  print_data(*changes);
   return {};
 }
 

@@ -22,6 +22,7 @@
 #include "daemon/cli/files/tree_watch.h"
 #include "fs/merge/lock_files.h"
 #include "fs/merge/units.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -120,7 +121,7 @@ bool report_event(const TreeEvent& event, const WatchOptions& options) {
   } else {
     fmt::print("{:8} {}{}\n", word, is_move ? printable(event.other) + " -> " : "", printable(event.path));
   }
-  if (std::fflush(stdout) != 0) return false;
+  if (flush_output() != 0) return false;
   if (options.command) run_for_event(*options.command, word, event);
   return true;
 }
@@ -169,7 +170,7 @@ int follow_tree(TreeWatch& tree, const MountWatch& mount, const std::string& fil
     for (const auto& event : events) {
       if (options.conflicts && event.kind != kConflict && event.kind != kOverflow) continue;
       if (report_event(event, options)) continue;
-      if (errno == EPIPE) std::_Exit(kExitDone);
+      if (flush_output() == EPIPE) std::_Exit(kExitDone);
       return kExitInternal;
     }
     if (!good) return give_up(good.error());

@@ -61,10 +61,11 @@ int kv_keys(const KvOptions& options) {
     const auto keys = all_keys(*session, *volume, options.key);
     if (!keys) return give_up(keys.error());
     for (const auto& key : *keys) {
-      const auto line = options.json ? Json{{"key", key}, {"key_base64", to_base64(key)}}.dump(
-                                           -1, ' ', false, Json::error_handler_t::replace)
-                                     : printable(with_doubled_backslashes(key));
-      if (std::puts(line.c_str()) < 0) break;
+      if (options.json) {
+        print_json({{"key", key}, {"key_base64", to_base64(key)}});
+      } else {
+        fmt::print("{}\n", printable(with_doubled_backslashes(key)));
+      }
     }
   } catch (const Json::exception& e) {
     return give_up_unreadable(e);

@@ -13,6 +13,7 @@
 #include "cluster/core/hlc_clock.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/writes.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -72,16 +73,6 @@ Result<Bytes> read_stdin() {
   }
 }
 
-Result<void> write_stdout(ByteView bytes) {
-  while (!bytes.empty()) {
-    const auto n = ::write(STDOUT_FILENO, bytes.data(), bytes.size());
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return fail(Errc::kIo, fmt::format("cannot write to standard output: {}", std::strerror(errno)));
-    bytes.remove_prefix(static_cast<std::size_t>(n));
-  }
-  return {};
-}
-
 Json version_json(const Version& v, bool winner, bool degraded, const std::string& key, const std::string& token) {
   return {{"key", key},
           {"key_base64", to_base64(key)},
@@ -101,7 +92,7 @@ std::vector<std::vector<const Version*>> shown_in(const Place& place, const Row&
   return all ? shown_versions(row) : values_in(place.volume.type, row);
 }
 
-Result<void> print_versions(const KvOptions& options, const Place& place, const GetResult& got) {
+void print_versions(const KvOptions& options, const Place& place, const GetResult& got) {
   const auto groups = shown_in(place, got.row, options.all);
   const bool all = options.all || place.lww();
   ContextToken token{dots_to_supersede(got.row, all), all || groups.size() == 1, got.row.context};
@@ -115,18 +106,14 @@ Result<void> print_versions(const KvOptions& options, const Place& place, const 
     for (const auto& v : got.row.versions) {
       if (options.all && v.tombstone) print(v);
     }
-    return {};
+    return;
   }
-  if (!options.all || groups.size() == 1) return write_stdout(groups[0][0]->value);
+  if (!options.all || groups.size() == 1) return print_data(groups[0][0]->value);
   for (const auto& group : groups) {
     const auto& v = *group[0];
-    const auto head =
-        fmt::format("==> {} at {}, {} bytes <==\n", printable(v.host), iso_time(v.time_ns), v.value.size());
-    for (const ByteView part : {ByteView(head), ByteView(v.value), ByteView("\n")}) {
-      if (auto written = write_stdout(part); !written) return written;
-    }
+    fmt::print("==> {} at {}, {} bytes <==\n", printable(v.host), iso_time(v.time_ns), v.value.size());
+    print_data(v.value + "\n");
   }
-  return {};
 }
 
 std::string changed_words(const std::string& key) {
@@ -231,7 +218,7 @@ int kv_get(const KvOptions& options) {
     complain(fmt::format("there is no key {}", printable(options.key)));
     return kExitAttention;
   }
-  if (auto printed = print_versions(options, *place, *got); !printed) return give_up(printed.error());
+  print_versions(options, *place, *got);
   if (groups.size() == 1 || place->lww()) return kExitDone;
   if (!options.all) {
     complain(

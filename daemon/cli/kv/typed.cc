@@ -13,6 +13,7 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/writes.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -217,7 +218,7 @@ int set_list(const TypedOptions& options) {
     if (options.json) {
       print_json({{"member", member}, {"member_base64", to_base64(member)}});
     } else {
-      std::fwrite((member + "\n").data(), 1, member.size() + 1, stdout);
+      print_data(member + "\n");
     }
   }
   return kExitDone;

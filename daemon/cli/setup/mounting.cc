@@ -76,11 +76,14 @@ Result<void> check_has_files(Session& session, const std::string& volume) {
                                           printable(volume), near.empty() ? "" : " (did you mean " + near + "?)"));
 }
 
-/// Writes the characters that end a field of fstab as octal numbers.
+/// Writes the characters that end a field of fstab, and those that cannot be printed, as octal numbers.
 std::string fstab_field(const std::string& text) {
+  const bool is_printable = printable(text) == text;
   std::string out;
   for (const char c : text) {
-    out += std::strchr(" \t\n\\", c) != nullptr ? fmt::format("\\{:03o}", static_cast<int>(c)) : std::string(1, c);
+    const auto byte = static_cast<unsigned char>(c);
+    const bool is_plain = byte > ' ' && byte != '\\' && (byte <= '~' || is_printable);
+    out += is_plain ? std::string(1, c) : fmt::format("\\{:03o}", byte);
   }
   return out;
 }

@@ -88,7 +88,7 @@ int umount(const UmountOptions& options) {
   const auto lost = read_whole_file(note, kMostNoteBytes);
   if (!lost) return kExitDone;
   ::unlink(note.c_str());
-  return give_up({Errc::kUnavailable, *lost});
+  return give_up({Errc::kUnavailable, printable(*lost)});
 }
 
 }  // namespace kinfs::daemon

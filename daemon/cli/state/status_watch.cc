@@ -17,6 +17,7 @@
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/terminal.h"
 #include "daemon/cli/state/status_text.h"
+#include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -93,19 +94,18 @@ int watch_status(const std::function<Result<Json>()>& look, bool json) {
     const auto status = look();
     const auto took_ms = detail::mono_now_ms() - began_ms;
     if (!status && is_first) return give_up(status.error());
-    std::string text;
     if (!json) {
       const auto terminal = terminal_at(STDOUT_FILENO);
-      text = watch_heading() + (terminal ? "; Ctrl-C ends it\n" : "\n");
+      auto text = watch_heading() + (terminal ? "; Ctrl-C ends it\n" : "\n");
       text += status ? task_lines(*status, meters) + "\n" + status_as_text(*status) : "\n" + status.error().text + "\n";
-      if (terminal) text = screen_of(text, *terminal);
-      if (!terminal) text += '\n';
+      text = printable_lines(text);
+      print_raw(stdout, terminal ? screen_of(text, *terminal) : text + '\n');
     } else if (status) {
-      text = status->dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+      print_json(*status);
     } else {
       complain(status.error().text);
     }
-    if (std::fputs(text.c_str(), stdout) < 0 || std::fflush(stdout) != 0) return kExitInternal;
+    if (flush_output() != 0) return kExitDone;             // main() judges the error
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;  // children that have asked a silent mount
     // The search for lost files walks the whole tree, and must not keep the host busy.
     detail::pause_ms(static_cast<int>(std::max(kStatusEveryMs, took_ms)));

@@ -220,6 +220,10 @@ TEST(Printable, ATerminalGetsNoSurprises) {
   EXPECT_EQ(printable("report.txt"), "report.txt");
   EXPECT_EQ(printable("gr\xc3\xb6\xc3\x9f"), "gr\xc3\xb6\xc3\x9f");
   EXPECT_EQ(printable("\x1b[31m"), "\\x1b[31m");
+  EXPECT_EQ(printable("\x7f\xc2\x9b\xe2\x80\x8f"), R"(\x7f\xc2\x9b\xe2\x80\x8f)");
+  EXPECT_EQ(printable("\xe0\x80\x9b \xed\xa0\x80 \xf4\x90\x80\x80"), R"(\xe0\x80\x9b \xed\xa0\x80 \xf4\x90\x80\x80)");
+  EXPECT_EQ(printable("\u00a0\u20ac\U0001f600"), "\u00a0\u20ac\U0001f600");
+  EXPECT_EQ(printable_lines("a\tb\r\n"), "a\tb\\x0d\n");
   EXPECT_EQ(printable("a\nb"), "a\\x0ab");
   EXPECT_EQ(printable("\xff\xc3"), "\\xff\\xc3");
 }
