@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstring>
 
+#include "daemon/web/peer_user.h"
 #include "fs/watch/descriptor.h"
 #include "storage/base/bytes.h"
 
@@ -72,7 +73,13 @@ class HeadStream : public httplib::Stream {
   std::size_t taken_ = 0;
 };
 
-/// Takes one request from each connection, and parses it only if it has the token.
+/// Whether `user` has started this process, or can act as its user anyway.
+bool may_use_page(uid_t user) {
+  const char* before_sudo = std::getenv("SUDO_UID");
+  return user == ::geteuid() || user == 0 || (before_sudo != nullptr && std::to_string(user) == before_sudo);
+}
+
+/// Takes one request from each connection, and parses it only if it has the token and comes from the right user.
 class TokenServer : public httplib::Server {
  public:
   explicit TokenServer(std::string prefix) : prefix_(std::move(prefix)) {}
@@ -86,10 +93,18 @@ class TokenServer : public httplib::Server {
     } else if (head == HeadStream::Head::kWhole && !stream.has_path_prefix(prefix_)) {
       stream.refuse("403 Forbidden", "Open the whole link that `kinfs web` has printed. Each start has a new one.\n");
     } else if (head == HeadStream::Head::kWhole) {
-      process(*this, stream);
+      serve_own_user(stream);
     }
     ::shutdown(fd, SHUT_RDWR);  // a command that runs may have inherited the socket
     return true;
+  }
+
+  void serve_own_user(HeadStream& stream) {
+    const auto user = peer_user(stream.socket());
+    if (user && may_use_page(*user)) return process(*this, stream);
+    stream.refuse("403 Forbidden",
+                  user ? "This page serves only the user who started it. Run `kinfs web` yourself.\n"
+                       : "The user of this connection is unknown. The kernel needs its module tcp_diag to tell.\n");
   }
 
   /// A template, because the arguments differ between cpp-httplib 0.11 and 0.18.

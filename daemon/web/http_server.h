@@ -3,6 +3,7 @@
 // Every user of the machine and every site in the browser can reach a port on loopback. So a request gets to the
 // handler only if its path begins with a random token, and its Host and Origin are those of this server. The token is
 // no cookie, because browsers send a cookie to all ports of a host. Requests have no body.
+// Other users can read the token in a browser's arguments, so the owner of the connecting socket is checked too.
 #pragma once
 
 #include <cstdint>

@@ -105,8 +105,7 @@ int web(const WebOptions& options, const std::string& socket_option) {
   const auto on_ready = [&](const std::string& link) {
     changes.emplace(*tree);
     complain(
-        fmt::format("open this link to see {}. Keep it to yourself: it acts with your rights. Ctrl-C ends the page.",
-                    printable(tree->top)));
+        fmt::format("open this link to see {}. The page acts with your rights. Ctrl-C ends it.", printable(tree->top)));
     fmt::print("{}\n", link);
     return flush_output() == 0;
   };

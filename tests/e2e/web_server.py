@@ -1,6 +1,7 @@
 """Tests what the server of `kinfs web` refuses."""
 import contextlib
 import os
+import signal
 import socket
 
 import lab as e2e
@@ -44,6 +45,35 @@ class Server(web_lab.WebTest):
         self.assertEqual(read(self.path(1, "plan")), text("home", "TWO", "away"))
         self.says(ATTENTION, "resolve", "--newest", "--if-unchanged", stamp, "other")
         self.says(DONE, "resolve", "--newest", "--if-unchanged", self.listed()["other"]["stamp"], "other")
+
+    def request_as(self, user, line, address="127.0.0.1"):
+        """Sends a request from a socket of `user`, and returns the socket."""
+        os.seteuid(user)
+        try:
+            connection = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
+        finally:
+            os.seteuid(0)
+        connection.connect((address, self.url.port))
+        host = self.url.netloc
+        connection.sendall(f"{line} HTTP/1.1\r\nHost: {host}\r\nOrigin: http://{host}\r\n\r\n".encode())
+        return connection
+
+    def test_the_link_is_of_no_use_to_another_user(self):
+        for address in ("127.0.0.1", "::ffff:127.0.0.1"):
+            for user, status in ((web_lab.USER, 200), (web_lab.USER + 1, 403)):
+                with self.request_as(user, f"GET {self.url.path}", address) as connection:
+                    self.assertEqual(connection.recv(12), b"HTTP/1.1 %d" % status)
+        # The kernel names root as the owner of a socket that is closed before the server looks.
+        write(self.path(1, "plan"), "text")
+        self.server.send_signal(signal.SIGSTOP)
+        try:
+            self.request_as(web_lab.USER + 1, f"POST {self.target('copy', path='plan', at='now')}").close()
+            e2e.wait_until(lambda: e2e.must("ss", "-Ht", "state", "fin-wait-2", f"dport = :{self.url.port}"), 5, "FIN")
+        finally:
+            self.server.send_signal(signal.SIGCONT)
+        self.ask("overview")
+        self.ask("copy", 200, "POST", path="plan", at="now")
+        self.assertEqual(len(os.listdir(self.path(1))), 2)
 
     def test_oversized_requests_are_refused_before_their_end(self):
         head = f"POST {self.target('restore')} HTTP/1.1\r\nHost: {self.url.netloc}\r\n" \
