@@ -67,6 +67,11 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.optimize_filters_for_memory = true;
   table.format_version = 5;
+  if (family != kSums) {  // that family has a fixed size
+    // Once indexes and filters outgrow the cache, a miss reads 4 KiB of them, and not megabytes.
+    table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+    table.partition_filters = true;
+  }
   rocksdb::ColumnFamilyOptions o;
   o.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   o.level_compaction_dynamic_level_bytes = true;
@@ -102,7 +107,9 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
 
 rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& path, bool rewrites,
                           OpenedDatabase& out) {
-  const auto cache = rocksdb::NewLRUCache(kBlockCacheBytes);
+  // One shard, because a block that is larger than its shard is read anew at each lookup. The tables of earlier
+  // releases have their whole index in one block. Only one thread serves reads, so more shards would gain nothing.
+  const auto cache = rocksdb::NewLRUCache(kBlockCacheBytes, /*num_shard_bits=*/0);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
   for (std::size_t i = 0; i < kFamilies; ++i) wanted.emplace_back(kFamilyNames[i], family_options(i, cache));
   wanted.emplace_back(rocksdb::kDefaultColumnFamilyName, family_options(kMeta, cache));

@@ -1,6 +1,7 @@
 // What an older kinfs wrote is read, and goes on as if this one had written it.
 #include <gtest/gtest.h>
 
+#include <fstream>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,30 @@ TEST(OlderFormat, RowsWithoutDigestsCountInTheSums) {
     }
     EXPECT_EQ(store->sum(ItemKind::kRow, p), sum) << p;
   }
+}
+
+std::uint64_t bytes_read_by_this_thread() {
+  std::string label;
+  std::uint64_t bytes = 0;
+  std::ifstream("/proc/thread-self/io") >> label >> bytes;
+  return bytes;
+}
+
+TEST(OlderFormat, ALargeIndexStaysInTheCache) {
+  constexpr std::uint64_t kTheirRows = 2000;  // with their long keys, the index has 2 MB
+  const TempDirectory tmp;
+  const std::string path = tmp / "data";
+  const auto key = [](std::uint64_t i) { return RowKey{kVolume, "p", Bytes(1000, 'k') + std::to_string(i)}; };
+  Batch batch;
+  for (std::uint64_t i = 1; i <= kTheirRows; ++i) batch.rows.emplace_back(key(i), sample_row(i, Bytes(4000, 'v')));
+  ASSERT_TRUE(open_rocks(path)->apply(batch));
+  open_rocks(path).reset();  // RocksDB alone cannot replay the log
+  into_one_table(path + "/db");
+
+  const auto store = open_rocks(path);
+  const auto before = bytes_read_by_this_thread();
+  for (const auto& [at, row] : batch.rows) ASSERT_EQ(*store->get(at), row);
+  EXPECT_LT(bytes_read_by_this_thread() - before, kTheirRows * 10'000);
 }
 
 }  // namespace

@@ -71,6 +71,13 @@ std::vector<std::string> into_small_tables(const std::string& database) {
   return out;
 }
 
+void into_one_table(const std::string& database) {
+  const RawDatabase raw(database);
+  rocksdb::CompactRangeOptions all;
+  all.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  EXPECT_TRUE(raw.db->CompactRange(all, raw.rows, nullptr, nullptr).ok());
+}
+
 void lose_a_listed_log(const std::string& database) {
   {
     rocksdb::DBOptions how;
