@@ -30,7 +30,8 @@ function(kinfs_e2e name seconds)
     ENVIRONMENT "KINFS_BIN=$<TARGET_FILE_DIR:kinfs>;KINFS_SANITIZED=${KINFS_SANITIZE};KINFS_SLACK=${slack}")
 endfunction()
 
-add_executable(library_calls library_calls.cc)
+add_executable(library_calls library_calls.cc library_routes.cc)
+target_include_directories(library_calls PRIVATE ${CMAKE_BINARY_DIR}/layer/client)
 target_link_libraries(library_calls PRIVATE kinfs::kinfs fmt::fmt GTest::gtest_main)
 set_target_properties(library_calls PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 

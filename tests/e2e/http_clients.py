@@ -3,6 +3,7 @@ import json
 import os
 import re
 import signal
+import socket
 import sys
 
 import http_lab
@@ -46,6 +47,30 @@ class Calls(ClientTest):
 class ThreeHosts(ClientTest):
     def test_the_cart_in_python(self):
         self.check_cart("python", sys.executable, f"{TOP}/examples/cart/cart.py")
+
+    def test_the_layout_tells_a_silent_host_from_one_that_has_lost_its_port(self):
+        def wait_for(**host):
+            wait_until(lambda: host in json.loads(call(1, "GET", "/layout", token=self.token).body)["hosts"], 20, host)
+        wait_for(name="host3", url=url(3), silent=False)
+        self.lab.lab("kill", 3)
+        wait_for(name="host3", url="", silent=True)
+        with socket.create_server(("127.0.0.1", http_lab.PORT + 2)):
+            self.lab.lab("start", 3)
+            wait_for(name="host3", url="", silent=False)
+            self.lab.lab("kill", 3)
+        self.lab.lab("start", 3)
+
+    def test_a_program_that_takes_the_port_of_a_dead_host_gets_no_token(self):
+        self.mend()
+        with load(self.token, "put", "owners", url(1), 2, 100, 600):
+            self.wait_for_load(3)
+            self.lab.lab("kill", 3)
+            self.addCleanup(self.lab.lab, "start", 3)
+            self.wait_for_load(1)
+            with socket.create_server(("127.0.0.1", http_lab.PORT + 2)) as other:
+                other.settimeout(30)
+                with other.accept()[0] as connection:
+                    self.assertNotIn(self.token.encode(), connection.recv(4096))
 
     def kill_under_load(self, routing, host):
         with load(self.token, "put", routing, url(host), 16, 100, 6) as result:

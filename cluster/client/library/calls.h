@@ -13,6 +13,7 @@ struct Call {
   std::string body;
   /// The call must not be sent again if a host may have done it: it would count twice, or undo a later write.
   bool goes_once = false;
+  bool has_token = true;
 
   bool reads() const { return method == std::string_view("GET"); }
   /// Returns the key and the query, as they end a URL.

@@ -67,6 +67,7 @@ class Client::Impl {
 
   const Settings settings_;
   const Call plain_get_;
+  const Call probe_{.has_token = false};  // another program may have the port of a host that has failed
   Routes routes_{settings_};
   std::mutex mutex_;  // for the next three
   std::size_t under_way_ = 0;
@@ -91,8 +92,7 @@ void Client::Impl::do_chores() {
   if (chores.probes.empty() && chores.layout_from.empty()) return;
   transport_.post([this, chores = std::move(chores)] {
     for (const auto& url : chores.probes) {
-      transport_.start(url + "/health", plain_get_,
-                       [this, url](const Reply& reply) { routes_.take_health(url, reply); });
+      transport_.start(url + "/health", probe_, [this, url](const Reply& reply) { routes_.take_health(url, reply); });
     }
     if (const auto& url = chores.layout_from; !url.empty()) {
       transport_.start(url + "/layout", plain_get_,

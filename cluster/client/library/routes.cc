@@ -31,7 +31,7 @@ std::vector<std::string> Routes::hosts_for(const std::string& key) const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> out;
   const auto add = [&](const std::string& url) {
-    if (!url.empty() && std::ranges::find(out, url) == out.end()) out.push_back(url);
+    if (hosts_.contains(url) && std::ranges::find(out, url) == out.end()) out.push_back(url);
   };
   if (!layout_.owners.empty()) {
     for (const auto owner : layout_.owners[partition_of(VolumeId{layout_.volume}, layout_.prefix + key)])
@@ -43,11 +43,21 @@ std::vector<std::string> Routes::hosts_for(const std::string& key) const {
   return out;
 }
 
+std::string Routes::take_url(const std::string& from, const Listed& host) {
+  auto& named = named_[host.name];
+  // A host that is cut off does not know where the others are.
+  if (host.is_silent.value_or(false)) return std::ranges::count(layout_.urls, named) != 0 ? named : "";
+  if (host.is_silent.has_value() && named != host.url) withdrawn_.insert(named);
+  named = host.url;
+  return settings_.goes_to_owners && may_follow(from, named) ? named : "";
+}
+
 Result<void> Routes::take_layout(const std::string& url, const Reply& reply) {
   note(url, reply);
   if (reply.status != 200) return tl::unexpected(error_in(reply));
   const Error foreign{Errc::kInvalid, "the answer is no layout of kinfs; is this the port of http.listen?"};
   Layout next;
+  std::vector<Listed> listed;
   try {
     const auto body = nlohmann::json::parse(reply.body);
     if (!body.at("volumes").contains(settings_.volume)) {
@@ -61,25 +71,26 @@ Result<void> Routes::take_layout(const std::string& url, const Reply& reply) {
             {},
             body.at("owners")};
     for (const auto& host : body.at("hosts")) {
-      const std::string named = host.at("url");
-      next.urls.push_back(settings_.goes_to_owners && may_follow(url, named) ? named : "");
+      listed.push_back({host.at("name"), host.at("url"), std::nullopt});
+      if (host.contains("silent")) listed.back().is_silent = host.at("silent").get<bool>();
     }
   } catch (const nlohmann::json::exception&) {
     return tl::unexpected(foreign);
   }
-  const auto is_known = [&](const auto& owners) {
-    return owners.empty() || std::ranges::max(owners) < next.urls.size();
-  };
+  const auto is_known = [&](const auto& owners) { return owners.empty() || std::ranges::max(owners) < listed.size(); };
   if (next.owners.size() != kPartitions || !std::ranges::all_of(next.owners, is_known)) return tl::unexpected(foreign);
   const std::lock_guard lock(mutex_);
-  // A host that is cut off may not know where the others are.
-  for (std::size_t i = 0; next.name == layout_.name && i < std::min(next.urls.size(), layout_.urls.size()); ++i) {
-    if (next.urls[i].empty()) next.urls[i] = layout_.urls[i];
+  for (const auto& host : listed) next.urls.push_back(take_url(url, host));
+  // Several hosts may name one URL, such as that of a balancer. An earlier release may repeat one that is withdrawn.
+  for (const auto& host : listed) {
+    if (host.is_silent.has_value()) withdrawn_.erase(host.url);
   }
+  withdrawn_.erase(url);  // it still serves the cluster
   layout_ = std::move(next);
   auto before = std::exchange(hosts_, {});
   for (const auto& known : settings_.urls) hosts_[known] = before[known];
   for (const auto& known : layout_.urls) hosts_[known] = before[known];
+  for (const auto& gone : withdrawn_) hosts_.erase(gone);
   hosts_.erase("");
   is_outdated_ = false;
   return {};

@@ -7,6 +7,8 @@
 
 #include <map>
 #include <mutex>
+#include <optional>
+#include <set>
 
 #include "client/library/calls.h"
 
@@ -44,12 +46,21 @@ class Routes {
     std::vector<std::string> urls;                 // empty ones: hosts that cannot be asked
     std::vector<std::vector<std::size_t>> owners;  // by partition; indexes into `urls`
   };
+  /// What a layout says about one host.
+  struct Listed {
+    std::string name, url;
+    std::optional<bool> is_silent;  // earlier releases do not say
+  };
+  /// Returns the URL at which to ask the host from now on; may be empty. `from` has sent the layout.
+  std::string take_url(const std::string& from, const Listed& host);
   void set_health(const std::string& url, Health health);
 
   const Settings& settings_;
   mutable std::mutex mutex_;
   Layout layout_;
-  std::map<std::string, Health> hosts_;  // those of the layout and of the settings
+  std::map<std::string, Health> hosts_;       // those of the layout and of the settings, unless withdrawn
+  std::map<std::string, std::string> named_;  // the last URL of each host, by its name
+  std::set<std::string> withdrawn_;
   bool is_outdated_ = false;
   std::int64_t chores_ms_ = 0, layout_ms_ = 0;
   std::size_t turn_ = 0;  // among the hosts that are asked for the layout

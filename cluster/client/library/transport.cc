@@ -57,7 +57,6 @@ Transfer::Transfer(const Settings& settings) {
   curl_easy_setopt(handle_, CURLOPT_MAXAGE_CONN, kKeptSeconds);
   curl_easy_setopt(handle_, CURLOPT_TIMEOUT_MS, static_cast<long>(settings.timeout_ms));
   curl_easy_setopt(handle_, CURLOPT_ERRORBUFFER, words_.data());
-  curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, headers_.data());
   curl_easy_setopt(handle_, CURLOPT_WRITEFUNCTION, on_body);
   curl_easy_setopt(handle_, CURLOPT_HEADERFUNCTION, on_header);
   curl_easy_setopt(handle_, CURLOPT_PREREQFUNCTION, before_sending);
@@ -91,6 +90,7 @@ void Transfer::begin(const std::string& url, const Call& call) {
   for (std::size_t i = 0; i < lines_.size(); ++i) {
     headers_[i] = {lines_[i].data(), i + 1 < lines_.size() && !lines_[i + 1].empty() ? &headers_[i + 1] : nullptr};
   }
+  curl_easy_setopt(handle_, CURLOPT_HTTPHEADER, &headers_[call.has_token ? 0 : 1]);
   curl_easy_setopt(handle_, CURLOPT_URL, url.c_str());
   curl_easy_setopt(handle_, CURLOPT_CUSTOMREQUEST, call.method);
   curl_easy_setopt(handle_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(call.body.size()));

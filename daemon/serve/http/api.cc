@@ -111,11 +111,11 @@ HttpResponse HttpApi::health(std::string_view query) const {
 
 std::string HttpApi::layout_name() const { return fmt::format("{}-{:x}", node_.layout().number, node_.layout().hash); }
 
-Task<Unit> HttpApi::learn_url(NodeId host) {
+Task<Unit> HttpApi::learn_url(NodeId host, std::map<NodeId, std::string>& urls) {
   constexpr std::uint32_t kUrlMs = 500;
   cluster::AdminRequest command{std::string(kHttpUrlCommand), {}};
   auto url = co_await peers_.ask(host, std::move(command), kUrlMs);
-  if (url) urls_[host] = std::move(*url);
+  if (url) urls[host] = std::move(*url);
   co_return Unit{};
 }
 
@@ -123,10 +123,12 @@ Task<HttpResponse> HttpApi::serve_layout(const HttpRequest& request) {
   const auto token = co_await authenticate(request);
   if (!token) co_return refusal(token.error());
   if (auto state = health({}); state.status != 200) co_return state;
+  // No URL is kept for the next request: its host may have withdrawn it by then.
+  std::map<NodeId, std::string> urls{{node_.self(), url_}};
   std::vector<Task<Unit>> questions;
   for (const auto& peer : node_.peers()) {
     const auto host = peer.member.node;
-    if (host != node_.self() && !peer.suspected && !node_.roams(host)) questions.push_back(learn_url(host));
+    if (host != node_.self() && !peer.suspected && !node_.roams(host)) questions.push_back(learn_url(host, urls));
   }
   co_await when_all(std::move(questions));
   auto hosts = nlohmann::json::array(), owners = nlohmann::json::array(), volumes = nlohmann::json::object();
@@ -135,9 +137,11 @@ Task<HttpResponse> HttpApi::serve_layout(const HttpRequest& request) {
     auto& of_partition = owners.emplace_back(nlohmann::json::array());
     for (const auto owner : node_.owners(partition)) {
       const auto [number, is_new] = numbers.try_emplace(owner, hosts.size());
-      if (is_new)
-        hosts.push_back({{"name", node_.name_of(owner)}, {"url", node_.is_banned(owner) ? "" : urls_[owner]}});
       of_partition.push_back(number->second);
+      if (!is_new) continue;
+      if (node_.is_banned(owner)) urls[owner].clear();
+      const bool is_silent = !urls.contains(owner);
+      hosts.push_back({{"name", node_.name_of(owner)}, {"url", urls[owner]}, {"silent", is_silent}});
     }
   }
   for (const auto& volume : volumes_) {

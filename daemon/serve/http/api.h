@@ -25,7 +25,7 @@ class HttpApi : public HttpHandler {
         pace_(pace),
         tokens_(access),
         writer_(access, pace, client, config.name),
-        urls_{{node_.self(), http_url_of(config)}} {}
+        url_(http_url_of(config)) {}
 
   Task<std::optional<HttpResponse>> screen(const HttpRequest& request) override;
   Task<HttpResponse> answer(HttpRequest& request) override;
@@ -38,7 +38,7 @@ class HttpApi : public HttpHandler {
   Task<HttpResponse> serve_key(HttpRequest& request);
   Task<HttpResponse> serve_read(const KeyCall& call);
   Task<HttpResponse> serve_layout(const HttpRequest& request);
-  Task<Unit> learn_url(NodeId host);
+  Task<Unit> learn_url(NodeId host, std::map<NodeId, std::string>& urls);
   HttpResponse health(std::string_view query) const;
   std::string layout_name() const;
 
@@ -49,7 +49,7 @@ class HttpApi : public HttpHandler {
   AsyncSemaphore reads_{32};  // each may bring a row of 4 MiB
   TokenCheck tokens_;
   KeyWriter writer_;
-  std::map<NodeId, std::string> urls_;  // as the hosts said last
+  const std::string url_;
   Volumes volumes_ = node_.volumes();
 };
 

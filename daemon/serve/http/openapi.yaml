@@ -252,6 +252,9 @@ components:
             properties:
               name: {type: string}
               url: {type: string, description: Empty if the host serves no HTTP or has not answered.}
+              silent:
+                type: boolean
+                description: The host has not answered. If this is false, send no token to an earlier URL of the host.
         volumes:
           type: object
           additionalProperties:
