@@ -98,21 +98,25 @@ Result<settle::Findings> volume_conflicts(Session& session, const std::string& v
   });
 }
 
-std::map<std::string, std::string> volumes_to_search(Session& session) {
+Result<std::map<std::string, std::string>> volumes_to_search(Session& session) {
   if (const auto& mount = session.mount(); !mount.empty()) {
     auto out = mounted_volumes(socket_of_mount(mount, ""));
     std::erase_if(out, [](const auto& one) { return ::access(one.second.c_str(), R_OK) != 0; });
     out[volume_at(mount)] = mount;
     return out;
   }
+  const auto names = file_volumes(session);
+  if (!names) return fail(names.error().code, "cannot list the volumes to search for conflicts: " + names.error().text);
   std::map<std::string, std::string> out;
-  for (const auto& name : file_volumes(session).value_or(fs::volumes_in({}))) out[name] = fs::path_prefix_of(name);
+  for (const auto& name : *names) out[name] = fs::path_prefix_of(name);
   return out;
 }
 
 Result<settle::Findings> all_conflicts(Session& session) {
+  auto volumes = volumes_to_search(session);
+  if (!volumes) return pass(std::move(volumes));
   settle::Findings all;
-  for (const auto& [volume, top] : volumes_to_search(session)) {
+  for (const auto& [volume, top] : *volumes) {
     auto found = volume_conflicts(session, volume, top, /*needs_index=*/true);
     if (!found) return found;
     all.MergeFrom(*found);

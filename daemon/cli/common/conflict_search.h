@@ -17,8 +17,8 @@ Result<settle::Findings> conflicts_at(const std::string& path);
 /// folder in a mount, and `volume` does not count. With `needs_index`, it fails instead of reading the whole tree.
 Result<settle::Findings> volume_conflicts(Session& session, const std::string& volume, const std::string& top,
                                           bool needs_index);
-/// Returns the volumes that the session can search, each with a `top` for that.
-std::map<std::string, std::string> volumes_to_search(Session& session);
+/// Returns the volumes that the session can search, each with a `top` for that. Fails if they cannot be listed.
+Result<std::map<std::string, std::string>> volumes_to_search(Session& session);
 /// Returns the conflicts of all these volumes, from the daemon's index.
 Result<settle::Findings> all_conflicts(Session& session);
 /// Says on standard error why there may be more conflicts.

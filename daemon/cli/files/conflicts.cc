@@ -75,11 +75,12 @@ bool print_conflicts(const settle::Findings& found, const std::string& volume, c
 Result<bool> print_other_volumes(const WalkStart& done, bool json) {
   auto session = Session::open(done.socket).value_or(Session::through_mount(done.top));
   auto volumes = volumes_to_search(session);
-  volumes.erase(done.volume);
-  if (volumes.empty()) return false;
+  if (!volumes) return pass(std::move(volumes));
+  volumes->erase(done.volume);
+  if (volumes->empty()) return false;
   const auto mounted = mounted_volumes(done.socket);
   bool has_any = false;
-  for (auto& [volume, top] : volumes) {
+  for (auto& [volume, top] : *volumes) {
     top = top_path(volume, mounted);
     auto found = volume_conflicts(session, volume, top, /*needs_index=*/false);
     if (!found) return pass(std::move(found));

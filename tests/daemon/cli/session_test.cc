@@ -1,7 +1,8 @@
-// Tests how commands ask a daemon that is busy.
+// Tests how commands ask a daemon that is busy or fails.
 #include "daemon/cli/common/session.h"
 
 #include "../../net/fake_daemon.h"
+#include "daemon/cli/common/conflict_search.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -21,6 +22,16 @@ TEST(Session, AChangeOfMembersWaitsAMomentForABusyDaemon) {
   const auto refused = session->change_member(change);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().text, "later");
+}
+
+TEST(Session, VolumesThatCannotBeListedAreNotTakenForAbsent) {
+  cluster::TempDir dir;
+  cluster::FakeDaemon daemon(dir / "s", [](const cluster::Request&) -> cluster::Answer {
+    return Error{Errc::kCorrupt, "damaged"};
+  });
+  auto session = Session::open(dir / "s");
+  ASSERT_TRUE(session);
+  EXPECT_FALSE(volumes_to_search(*session));
 }
 
 }  // namespace
