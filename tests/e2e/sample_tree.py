@@ -25,6 +25,12 @@ def plant(top):
     os.link(f"{top}/program", f"{top}/closed/second name")
     os.symlink("/no/such/file", f"{top}/link")
     os.mkfifo(f"{top}/fifo")
+    os.setxattr(f"{top}/fifo", "system.posix_acl_access", ACL)
+    os.mkfifo(f"{top}/closed/fifo without an ACL")
+    for name in ("link", "fifo"):
+        os.chown(f"{top}/{name}", 1234, 100, follow_symlinks=False)
+        os.setxattr(f"{top}/{name}", "trusted.note", b"kept", follow_symlinks=False)
+        os.link(f"{top}/{name}", f"{top}/thesis/{name}", follow_symlinks=False)
     os.chown(f"{top}/program", 1234, 100)
     os.chmod(f"{top}/program", 0o4750)
     os.setxattr(f"{top}/photos/large", "user.place", b"coast")
@@ -44,8 +50,10 @@ def described(top, folder_times=True):
                 facts.append(st.st_mtime_ns)
             if stat.S_ISLNK(st.st_mode):
                 facts.append(os.readlink(path))
-            else:
-                facts.append({name: os.getxattr(path, name) for name in os.listxattr(path)})
+            facts.append({name: os.getxattr(path, name, follow_symlinks=False)
+                          for name in os.listxattr(path, follow_symlinks=False)})
+            if not stat.S_ISDIR(st.st_mode):
+                facts.append(st.st_nlink)
             if stat.S_ISREG(st.st_mode):
-                facts += [st.st_nlink, hashlib.sha256(read(path)).hexdigest()]
+                facts.append(hashlib.sha256(read(path)).hexdigest())
     return out

@@ -3,11 +3,9 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/limits.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 #include <array>
 #include <cerrno>
-#include <sstream>
 
 #include "daemon/base/config.h"
 #include "daemon/cli/common/session.h"
@@ -15,40 +13,6 @@
 
 namespace kinfs::daemon {
 namespace {
-
-/// Gives the file the owner and group of `like`, as far as `owner` asks. Returns its mode; nullopt: see errno.
-std::optional<mode_t> give_owner(int fd, const char* name, const FileStatus& like, Owner owner) {
-  const auto change = [&](uid_t uid) {
-    return ::fchownat(fd, name, uid, like.st_gid, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) == 0;
-  };
-  if (change(like.st_uid)) return like.st_mode & ALLPERMS;
-  if (errno != EPERM || owner == Owner::kMustStay) return std::nullopt;
-  const mode_t mode = like.st_mode & ALLPERMS & ~(S_ISDIR(like.st_mode) ? 0 : S_ISUID | S_ISGID);
-  // Another group gets no more than all users had.
-  return change(static_cast<uid_t>(-1)) ? mode : mode & (~S_IRWXG | (mode & S_IRWXO) << 3);
-}
-
-Result<void> copy_xattrs(const OpenPath& from, const OpenPath& to) {
-  std::string buffer(XATTR_SIZE_MAX, '\0');
-  const auto listed = ::flistxattr(from.fd(), buffer.data(), buffer.size());
-  if (listed < 0 && errno == EOPNOTSUPP) return {};
-  if (listed < 0) return failure_at("list the attributes of", from.path());
-  for (const auto* inherited : {"system.posix_acl_access", "system.posix_acl_default"}) {
-    if (::fgetxattr(to.fd(), inherited, nullptr, 0) > 0) ::fremovexattr(to.fd(), inherited);
-  }
-  std::istringstream list(buffer.substr(0, static_cast<std::size_t>(listed)));
-  std::vector<std::string> names;
-  for (std::string name; std::getline(list, name, '\0');) names.push_back(name);
-  std::ranges::stable_partition(names,
-                                [](const auto& name) { return name != fs::kAccessAcl; });  // it may forbid writing
-  for (const auto& name : names) {
-    const auto size = ::fgetxattr(from.fd(), name.c_str(), buffer.data(), buffer.size());
-    if (size < 0 || ::fsetxattr(to.fd(), name.c_str(), buffer.data(), static_cast<std::size_t>(size), 0) != 0) {
-      return failure_at("copy the attributes of", from.path());
-    }
-  }
-  return {};
-}
 
 /// Returns the next offset from `offset` on that lies in no hole; the size if there is none.
 off_t next_data(const OpenPath& file, off_t offset, off_t size) {
@@ -69,10 +33,12 @@ Result<void> copy_regular(const OpenPath& from, const std::string& name, const O
                           const OnCopied& on_copied) {
   auto original = from.open(name, O_RDONLY);
   if (!original) return pass(std::move(original));
+  auto st = original->status();
+  if (!st) return pass(std::move(st));
   auto copy = to.open(unfinished_name(), O_WRONLY | O_CREAT | O_EXCL);
   if (!copy) return pass(std::move(copy));
   if (auto done = copy_bytes(*original, *copy, to.path_of(name), on_copied); !done) return done;
-  return copy_attributes(*original, *copy, owner);
+  return copy_attributes(*original, *st, *copy, owner);
 }
 
 /// Copies a symbolic link, a fifo, a socket or a device.
@@ -86,13 +52,9 @@ Result<void> copy_special(const OpenPath& from, const std::string& name, const F
   } else if (::mknodat(to.fd(), copy, st.st_mode & S_IFMT, st.st_rdev) != 0) {
     return failure_at("make", to.path_of(name));
   }
-  const std::array times{st.st_atim, st.st_mtim};
-  const auto mode = give_owner(to.fd(), copy, st, owner);
-  if (!mode || (!S_ISLNK(st.st_mode) && ::fchmodat(to.fd(), copy, *mode, AT_SYMLINK_NOFOLLOW) != 0) ||
-      ::utimensat(to.fd(), copy, times.data(), AT_SYMLINK_NOFOLLOW) != 0) {
-    return failure_at("copy the attributes of", from.path_of(name));
-  }
-  return {};
+  auto original = from.open(name, O_PATH), made = to.open(copy, O_PATH);
+  if (!original || !made) return pass(std::move(original ? made : original));
+  return copy_attributes(*original, st, *made, owner);
 }
 
 }  // namespace
@@ -165,19 +127,6 @@ Result<void> copy_bytes(const OpenPath& from, const OpenPath& to, const std::str
     if (on_copied) on_copied(at);
   }
   if (::ftruncate(to.fd(), size) != 0) return failure_at("write", path);
-  return {};
-}
-
-Result<void> copy_attributes(const OpenPath& from, const OpenPath& to, Owner owner) {
-  auto st = from.status();
-  if (!st) return pass(std::move(st));
-  // The owner comes first, because chown(2) clears capabilities and set-user bits.
-  const auto mode = give_owner(to.fd(), "", *st, owner);
-  if (!mode) return failure_at("keep the owner and group of", from.path());
-  if (auto copied = copy_xattrs(from, to); !copied) return copied;
-  const std::array times{st->st_atim, st->st_mtim};
-  if (::fchmod(to.fd(), *mode) != 0 || ::futimens(to.fd(), times.data()) != 0)
-    return failure_at("copy the attributes of", from.path());
   return {};
 }
 

@@ -5,16 +5,12 @@
 #include <functional>
 #include <optional>
 
-#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/files/file_attributes.h"
 
 namespace kinfs::daemon {
 
-using FileStatus = struct stat;
 /// Hears up to which offset a file is copied.
 using OnCopied = std::function<void(off_t)>;
-
-/// With kMayChange, a user who may not give the copy away keeps it, without set-ID bits.
-enum class Owner : std::uint8_t { kMustStay, kMayChange };
 
 /// Lets the owner change a read-only file or folder for a while.
 class Writable {
@@ -44,8 +40,6 @@ Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::s
 /// Fills the empty file `to`, which errors call `path`.
 Result<void> copy_bytes(const OpenPath& from, const OpenPath& to, const std::string& path,
                         const OnCopied& on_copied = {});
-/// Gives `to` the owner, the extended attributes, the mode and the times of `from`.
-Result<void> copy_attributes(const OpenPath& from, const OpenPath& to, Owner owner = Owner::kMustStay);
 
 /// Makes the folder `name` in `parent`, with the attributes of `like`. It is made under another name first, so no rule
 /// for local folders applies to it.

@@ -27,7 +27,9 @@ class FolderImport {
   static Stamp stamp_of(const FileStatus& st) { return {st.st_ino, st.st_size, st.st_mtim.tv_sec, st.st_mtim.tv_nsec}; }
   static Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name);
   static Result<bool> is_same(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
+  static Result<void> check_attributes(const OpenPath& from, const std::string& name, const OpenPath& to);
 
+  Result<void> check_links(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   Result<void> walk(const OpenPath& from, const OpenPath& to, Step step);
   Result<void> descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step);
   Result<void> copy(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
@@ -40,12 +42,21 @@ class FolderImport {
 
   const OpenPath &from_, &to_;
   std::map<ino_t, std::string> linked_;    // the first copy of each file with several names, below `to_`
+  std::map<ino_t, ino_t> linked_inodes_;   // of the same files and their copies
   std::map<std::string, Stamp> verified_;  // by the path of the original
   FileCount count_{"copying"};
   bool has_failed_ = false;
 };
 
+/// An interrupted import may have left a read-only folder, or its copy, writable.
+void undo_writable(const OpenPath& from, const OpenPath& to) {
+  const auto a = from.status(), b = to.status();
+  if (!a || !b || (a->st_mode ^ b->st_mode) != S_IWUSR) return;
+  ::fchmod((a->st_mode & S_IWUSR) != 0 ? from.fd() : to.fd(), a->st_mode & b->st_mode);
+}
+
 Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step step) {
+  if (step == &FolderImport::copy) undo_writable(from, to);
   auto own = from.status();
   if (!own) return pass(std::move(own));
   auto names = from.names();
@@ -63,8 +74,9 @@ Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step s
     }));
   }
   if (step == &FolderImport::copy) ::futimens(to.fd(), std::array{own->st_atim, own->st_mtim}.data());
-  if (step == &FolderImport::verify && ::fsync(to.fd()) != 0) return failure_at("sync", to.path());
-  return {};
+  if (step != &FolderImport::verify) return {};
+  if (::fsync(to.fd()) != 0) return failure_at("sync", to.path());
+  return check_attributes(from, ".", to);
 }
 
 Result<void> FolderImport::descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step) {
@@ -123,12 +135,34 @@ Result<bool> FolderImport::is_same(const OpenPath& from, const std::string& name
   return is_safe_copy(*original, *copied);
 }
 
+Result<void> FolderImport::check_attributes(const OpenPath& from, const std::string& name, const OpenPath& to) {
+  auto original = from.open(name, O_PATH), copied = to.open(name, O_PATH);
+  if (!original || !copied) return pass(std::move(original ? copied : original));
+  auto attribute = differing_attribute(*original, *copied);
+  if (!attribute) return pass(std::move(attribute));
+  if (attribute->empty()) return {};
+  return stays(original->path(),
+               fmt::format("differs from {} in its {}; give both the same", printable(copied->path()), *attribute));
+}
+
+Result<void> FolderImport::check_links(const OpenPath& from, const std::string& name, const FileStatus& st,
+                                       const OpenPath& to) {
+  if (st.st_nlink == 1) return {};
+  auto copied = to.status(name);
+  if (!copied) return pass(std::move(copied));
+  if (linked_inodes_.try_emplace(st.st_ino, copied->st_ino).first->second == copied->st_ino) return {};
+  return stays(from.path_of(name),
+               "is a hard link, but " + printable(to.path_of(name)) + " is a separate copy; remove the copy");
+}
+
 Result<void> FolderImport::verify(const OpenPath& from, const std::string& name, const FileStatus& st,
                                   const OpenPath& to) {
   if (S_ISDIR(st.st_mode)) return descend(from, name, to, &FolderImport::verify);
   auto same = is_same(from, name, st, to);
   if (!same) return pass(std::move(same));
   if (!*same) return stays(from.path_of(name), "differs from " + printable(to.path_of(name)) + "; remove one of them");
+  if (auto kept = check_attributes(from, name, to); !kept) return kept;
+  if (auto kept = check_links(from, name, st, to); !kept) return kept;
   verified_[from.path_of(name)] = stamp_of(st);
   count_.add(1, st.st_size);
   return {};
@@ -139,7 +173,7 @@ Result<void> FolderImport::remove(const OpenPath& from, const std::string& name,
   const auto path = from.path_of(name);
   if (S_ISDIR(st.st_mode)) {
     if (auto emptied = descend(from, name, to, &FolderImport::remove); !emptied) return emptied;
-  } else if (verified_[path] != stamp_of(st)) {
+  } else if (verified_[path] != stamp_of(st) || !check_attributes(from, name, to)) {
     return stays(path, "was changed meanwhile");
   } else if (S_ISREG(st.st_mode)) {
     if (auto file = open_unwritten(from, name); !file) return pass(std::move(file));

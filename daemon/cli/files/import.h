@@ -1,7 +1,7 @@
 // Takes the files of an ordinary folder into a mount, for kinfs init --import.
 //
 // Invariants:
-//  - No original is removed before all have a copy on disk that was read back and compared.
+//  - No original is removed before all have a copy on disk that was read back and compared, with its attributes.
 //  - An original that has changed since the comparison stays, and nothing in the mount is overwritten.
 // There is no state on disk, so the same call continues an import that was interrupted.
 #pragma once

@@ -12,8 +12,8 @@
 
 namespace kinfs::daemon {
 
-/// Keeps owners, modes, times, holes, hard links and the extended attributes of files and folders. Returns the reasons
-/// for what stays in `from`; none if it is empty now.
+/// Keeps owners, modes, times, holes, hard links and extended attributes. Returns the reasons for what stays in `from`;
+/// none if it is empty now.
 std::vector<Error> move_contents(const OpenPath& from, const OpenPath& to);
 
 }  // namespace kinfs::daemon

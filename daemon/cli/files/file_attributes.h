@@ -1,0 +1,25 @@
+// Copies and compares the attributes of any kind of file: owner, mode, times, extended attributes and ACLs. The files
+// may be open with O_PATH, as symbolic links, sockets and devices must be.
+#pragma once
+
+#include <sys/stat.h>
+
+#include "daemon/cli/files/open_path.h"
+
+namespace kinfs::daemon {
+
+using FileStatus = struct stat;
+
+/// With kMayChange, a user who may not give the copy away keeps it, without set-ID bits.
+enum class Owner : std::uint8_t { kMustStay, kMayChange };
+
+/// Gives `to` the attributes of `from`.
+Result<void> copy_attributes(const OpenPath& from, const OpenPath& to, Owner owner = Owner::kMustStay);
+/// Does the same with the status that `from` had before it was read, which changes the time of access.
+Result<void> copy_attributes(const OpenPath& from, const FileStatus& st, const OpenPath& to, Owner owner);
+
+/// Names an attribute, such as "mode", that `copy` in a mount does not have as copy_attributes() with kMayChange gives
+/// it; empty if there is none. The time of access and the label of SELinux do not count: the system changes them.
+Result<std::string> differing_attribute(const OpenPath& original, const OpenPath& copy);
+
+}  // namespace kinfs::daemon
