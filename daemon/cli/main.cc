@@ -479,6 +479,7 @@ void add_mounts(CLI::App& app, Words& w, Run& run) {
   m->add_option("DIR", w.mount.directory, "where")->required();
   m->add_option("-o", w.mount.options, "options of mount.kinfs, NAME=VALUE,…")->allow_extra_args(false);
   m->add_flag("--keep", w.mount.keeps, "make DIR, and mount at each login (without root) or print the line for fstab");
+  w.mount.importer = import_early_files;
   m->callback([&] { run = [&] { return mount(w.mount); }; });
   auto* u = app.add_subcommand("umount", "unmount, and wait until the cluster has all changes");
   u->add_option("DIR", w.umount.directory, "the mounted folder")->required();

@@ -8,11 +8,12 @@
 namespace kinfs::daemon {
 
 Result<Json> page_overview(const ShownTree& tree, const RecentChanges& changes) {
-  if (!mount_above(tree.top))
-    return fail(Errc::kUnavailable, printable(tree.top) + " is not mounted any more; mount it again");
+  const auto mount = mount_above(tree.top);
+  if (!mount) return fail(Errc::kUnavailable, printable(tree.top) + " is not mounted any more; mount it again");
   auto session = Session::through_mount(tree.top);
   auto status = session.admin("status");
   if (!status) return status;
+  add_mount_status(*status, socket_of_mount(mount->directory, ""));
   add_pin_status(*status);
   if (!(*status)["scrub"]["lost_parts"].empty()) {
     (*status)["safe"] = false;

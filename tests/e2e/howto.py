@@ -190,6 +190,26 @@ class Howto(joining.Joining):
         self.assertEqual(described(host.path(SHARED)), files)
         self.assertFalse(os.path.exists(aside))
 
+    def save_early(self, host, folder, mount, *settings):
+        """Programs save into the mount point while the mount is down."""
+        def says(line, *outcome):
+            self.says(self.as_user(host, line, f"D={folder}", *settings), *outcome)
+        says('mkdir "$D/both" "$D/open"; echo shared >"$D/both/taken"; kinfs umount "$D"', DONE)
+        says("kinfs status", ATTENTION, f"{folder} is not mounted")
+        says("kinfs sync", DONE, f"{folder} is not mounted")
+        says('cd "$D"; mkdir both; mkdir -m 700 open; echo early | tee both/new both/taken open/secret busy', DONE)
+        says("kinfs sync", ATTENTION, "takes them in")
+        with open(host.path(folder + "/busy"), "ab") as busy:
+            says(mount, DONE, "taken differs", "busy is open for writing", "more private")
+            busy.write(b"late")
+        says('cd "$D"; cat both/new both/taken; rmdir open', DONE, "early\nshared\n")
+        says('cd "$D.kinfs-early-1"; test ! -e both/new; cat */* busy', DONE, "early\nearly\nearly\nlate")
+        for command in ("status", "sync"):
+            says(f"kinfs {command}", ATTENTION, ".kinfs-early-1")
+        says(f'kinfs umount "$D"; echo again >"$D/second"; {mount}; cat "$D/second"', DONE, "again")
+        says('mv "$D.kinfs-early-1" ~/other; kinfs sync', DONE)
+        says("kinfs mount home ~/other", REFUSED, "not empty")
+
     def test_without_root(self):
         for host in (self.desktop, self.laptop):
             host.must("sh", "-c", FOR_A_USER)
@@ -201,6 +221,7 @@ class Howto(joining.Joining):
         self.says(self.desktop.run("env", f"HOME={HOME}", "kinfs", "invite"), UNREACHABLE, "/run/kinfs/kinfsd.sock")
         self.stop(self.laptop)
         self.says(self.as_user(self.laptop, "kinfs mount home ~/Shared; cat ~/Shared/note"), DONE, "hello")
+        self.save_early(self.laptop, HOME + "/Shared", "kinfs mount home ~/Shared")
         self.says(self.as_user(self.desktop, "kinfs reset --force -y; kinfs export ~/.local/share/kinfs.old-1 ~/two; "
                                "cat ~/two/note"), DONE, "hello")
 
@@ -219,6 +240,8 @@ class Howto(joining.Joining):
         self.says(self.as_user(host, "kinfs volume create photos --files; kinfs mount --keep photos ~/Photos; "
                                "findmnt -no SOURCE ~/Photos | grep -x photos", *settings), DONE, "each login")
         self.assertIn("kinfs-mount-photos.service", os.listdir(host.path(units)))
+        self.save_early(host, folder, "systemctl --user start kinfs-mount.service", *settings)
+        self.says(self.as_user(host, "kinfs mount --keep photos ~/other", *settings), REFUSED, "not empty")
         self.says(self.as_user(host, "kinfs reset --yes", *settings), DONE)
         self.assertEqual(os.listdir(host.path(units)), [])
 

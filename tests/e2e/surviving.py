@@ -161,7 +161,7 @@ class Surviving(unittest.TestCase):
                                             "home /srv/seldom kinfs noauto 0 0\n")
         write(self.on("in the way"), "")
         self.says(f"mount {SHARED}", REFUSED, "not empty")
-        self.says("kinfs status", ATTENTION, f"{SHARED} is in /etc/fstab and is not mounted")
+        self.says("kinfs status", ATTENTION, f"{SHARED} is not mounted, so files that are put there are not shared")
         self.assertEqual(self.mount_states(), {SHARED: "missing"})
         os.unlink(self.on("in the way"))
         self.says(f"mount {SHARED} && kinfs status", DONE)

@@ -17,8 +17,10 @@
 #include <sstream>
 
 #include "daemon/base/config.h"
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "fs/mount/mount_note.h"
 #include "fs/mount/mount_table.h"
 
@@ -31,7 +33,7 @@ enum class MountState { kUp, kOnDemand, kFailed, kDead, kSilent, kMissing };
 
 struct MountVerdict {
   const char* name;
-  const char* words;    // {0} is the directory
+  const char* words;    // {0} is the directory, {1} the command that mounts it
   const char* trouble;  // null: it needs no attention
 };
 
@@ -57,8 +59,7 @@ MountVerdict verdict_of(MountState state) {
       break;
   }
   return {"missing",
-          "{0} is in /etc/fstab and is not mounted, so files that are put there are not shared. `mount {0}` mounts it, "
-          "or says why it cannot",
+          "{0} is not mounted, so files that are put there are not shared. `{1}` mounts it, or says why it cannot",
           "is not mounted"};
 }
 
@@ -112,7 +113,24 @@ std::map<std::string, bool> fstab_directories(const std::string& socket) {
   return out;
 }
 
-std::map<std::string, MountState> states_of_mounts(const std::string& socket) {
+bool is_disabled(const UserMount& mount) {
+  std::string words;
+  return !mount.unit.empty() &&
+         run_program({"/usr/bin/systemctl", "--user", "is-enabled", mount.unit}, kMountPatienceMs, &words) &&
+         words.starts_with("disabled");
+}
+
+using UserMounts = std::map<std::string, UserMount>;
+
+std::string mount_command(const std::string& directory, const UserMounts& of_user) {
+  const auto found = of_user.find(directory);
+  if (found == of_user.end()) return "mount " + pasteable(directory);
+  const auto& [volume, unit] = found->second;
+  return unit.empty() ? fmt::format("kinfs mount {} {}", volume, pasteable(directory))
+                      : "systemctl --user restart " + unit;
+}
+
+std::map<std::string, MountState> states_of_mounts(const std::string& socket, const UserMounts& of_user) {
   std::map<std::string, kinfs::fs::Mounted> topmost;
   for (const auto& mount : kinfs::fs::mount_table()) topmost[mount.directory] = mount;
   const auto listed = fstab_directories(socket);
@@ -122,12 +140,16 @@ std::map<std::string, MountState> states_of_mounts(const std::string& socket) {
     if (mount.type == "autofs" && listed.contains(directory)) out[directory] = ask_systemd(directory);
     if (mount.type != kinfs::fs::kMountType) continue;
     const auto note = kinfs::fs::read_mount_note(mount);
-    if (!listed.contains(directory) && !(note && absolute_path(note->socket) == socket)) continue;
+    const bool is_named = listed.contains(directory) || of_user.contains(directory);
+    if (!is_named && !(note && absolute_path(note->socket) == socket)) continue;
     if (!by_device.contains(mount.device)) by_device[mount.device] = ask_mount(directory);
     out[directory] = by_device[mount.device];
   }
   for (const auto& [directory, is_wanted] : listed) {
     if (is_wanted) out.try_emplace(directory, MountState::kMissing);
+  }
+  for (const auto& [directory, mount] : of_user) {
+    if (!out.contains(directory) && !is_disabled(mount)) out[directory] = MountState::kMissing;
   }
   return out;
 }
@@ -137,19 +159,42 @@ void add_attention(Json& status, const std::string& words) {
   status["attention"].push_back(words);
 }
 
+/// Returns a sentence for each place with files that were meant for the mount, and are not in it.
+std::vector<std::string> files_outside(const std::string& directory, MountState state, const UserMounts& of_user) {
+  std::vector<std::string> out;
+  if (state == MountState::kMissing && has_early_files(directory)) {
+    out.push_back(fmt::format("the files in {} are not shared; {}", directory,
+                              of_user.contains(directory) ? "the mount takes them in when it starts"
+                                                          : "move them away, mount it, and copy them in"));
+  }
+  for (const auto& folder : of_user.contains(directory) ? early_folders(directory) : std::vector<std::string>()) {
+    out.push_back(
+        fmt::format("the files in {} were saved before the mount was up, and are not shared; move them into {}, and "
+                    "remove the folder",
+                    folder, directory));
+  }
+  if (const auto originals = directory + kImportSuffix; ::access(originals.c_str(), F_OK) == 0) {
+    out.push_back(
+        fmt::format("the import of {} is not done; if it has stopped, run the same `kinfs init` again", originals));
+  }
+  return out;
+}
+
+std::string mount_words(MountState state, const std::string& directory, const std::string& command) {
+  return printable(fmt::format(fmt::runtime(verdict_of(state).words), directory, command));
+}
+
 }  // namespace
 
 void add_mount_status(Json& status, const std::string& socket) {
   Json all = Json::array();
-  for (const auto& [directory, state] : states_of_mounts(absolute_path(socket))) {
+  const auto of_user = user_mounts(socket);
+  for (const auto& [directory, state] : states_of_mounts(absolute_path(socket), of_user)) {
     const auto verdict = verdict_of(state);
     all.push_back({{"directory", directory}, {"state", verdict.name}});
+    if (state == MountState::kMissing) all.back()["command"] = mount_command(directory, of_user);
     if (verdict.trouble != nullptr) add_attention(status, fmt::format("the mount {} {}", directory, verdict.trouble));
-    if (const auto originals = directory + kImportSuffix; ::access(originals.c_str(), F_OK) == 0) {
-      add_attention(
-          status,
-          fmt::format("the import of {} is not done; if it has stopped, run the same `kinfs init` again", originals));
-    }
+    for (const auto& words : files_outside(directory, state, of_user)) add_attention(status, words);
   }
   status["mounts"] = std::move(all);
 }
@@ -157,12 +202,24 @@ void add_mount_status(Json& status, const std::string& socket) {
 void print_mounts(const Json& status, std::FILE* out) {
   for (const auto& mount : status.at("mounts")) {
     for (const auto state : kMountStates) {
-      const auto verdict = verdict_of(state);
-      if (mount.at("state") != verdict.name) continue;
-      const auto directory = printable(mount.at("directory").get<std::string>());
-      fmt::print(out, "mount             {}\n", fmt::format(fmt::runtime(verdict.words), directory));
+      if (mount.at("state") != verdict_of(state).name) continue;
+      fmt::print(out, "mount             {}\n", mount_words(state, mount.at("directory"), mount.value("command", "")));
     }
   }
+}
+
+bool complain_of_mounts(const std::string& socket) {
+  bool has_files_outside = false;
+  const auto of_user = user_mounts(socket);
+  for (const auto& [directory, state] : states_of_mounts(absolute_path(socket), of_user)) {
+    if (verdict_of(state).trouble != nullptr)
+      complain(mount_words(state, directory, mount_command(directory, of_user)));
+    for (const auto& words : files_outside(directory, state, of_user)) {
+      complain(printable(words));
+      has_files_outside = true;
+    }
+  }
+  return has_files_outside;
 }
 
 std::vector<std::string> gone_pins(const Json& status) {

@@ -10,11 +10,14 @@
 
 namespace kinfs::daemon {
 
-/// Adds "mounts" to a daemon's status: those that use the daemon at `socket`, and those that /etc/fstab wants to. A
-/// mount that has failed needs attention. Takes some seconds for each mount that does not answer.
+/// Adds "mounts" to a daemon's status: those that use the daemon at `socket`, and those that should, by /etc/fstab or
+/// user_mounts.h. A mount that has failed or is missing needs attention, as do files that were meant for a mount and
+/// are not in it. Takes some seconds for each mount that does not answer.
 void add_mount_status(Json& status, const std::string& socket);
 /// Prints a line for each of these mounts.
 void print_mounts(const Json& status, std::FILE* out = stdout);
+/// Prints the same troubles on standard error. Returns whether there are such files.
+bool complain_of_mounts(const std::string& socket);
 
 /// Returns the pinned paths at which there is nothing now, from the top of the volume.
 std::vector<std::string> gone_pins(const Json& status);

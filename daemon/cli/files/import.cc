@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <filesystem>
 #include <map>
+#include <set>
 
 #include "daemon/cli/files/file_copy.h"
 #include "daemon/cli/files/file_count.h"
@@ -18,7 +19,8 @@ namespace {
 
 class FolderImport {
  public:
-  FolderImport(const OpenPath& from, const OpenPath& to) : from_(from), to_(to) {}
+  enum class Target : std::uint8_t { kNew, kInUse };
+  FolderImport(const OpenPath& from, const OpenPath& to, Target target) : from_(from), to_(to), target_(target) {}
   int run();
 
  private:
@@ -41,9 +43,12 @@ class FolderImport {
   }
 
   const OpenPath &from_, &to_;
+  const Target target_;
+  std::set<std::string> made_;             // paths of the folders that this run has made
   std::map<ino_t, std::string> linked_;    // the first copy of each file with several names, below `to_`
   std::map<ino_t, ino_t> linked_inodes_;   // of the same files and their copies
   std::map<std::string, Stamp> verified_;  // by the path of the original
+  std::set<std::string> failed_;           // paths of originals that stay
   FileCount count_{"copying"};
   bool has_failed_ = false;
 };
@@ -56,7 +61,8 @@ void undo_writable(const OpenPath& from, const OpenPath& to) {
 }
 
 Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step step) {
-  if (step == &FolderImport::copy) undo_writable(from, to);
+  const bool is_copy = target_ == Target::kNew || made_.contains(to.path());
+  if (step == &FolderImport::copy && is_copy) undo_writable(from, to);
   auto own = from.status();
   if (!own) return pass(std::move(own));
   auto names = from.names();
@@ -65,18 +71,21 @@ Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step s
   if (step != &FolderImport::verify) writable.emplace(step == &FolderImport::copy ? to : from);
   if (step == &FolderImport::copy) remove_unfinished(to);
   for (const auto& name : *names) {
-    note(from.status(name).and_then([&](const FileStatus& st) -> Result<void> {
+    if (failed_.contains(from.path_of(name))) continue;
+    const auto done = from.status(name).and_then([&](const FileStatus& st) -> Result<void> {
       if (S_ISDIR(st.st_mode) && st.st_dev != own->st_dev) {
         return stays(from.path_of(name), "is another file system; unmount it, or move it away");
       }
       if (name == unfinished_name()) return stays(from.path_of(name), "has a name that kinfs needs; rename it");
       return (this->*step)(from, name, st, to);
-    }));
+    });
+    note(done);
+    if (!done) failed_.insert(from.path_of(name));
   }
-  if (step == &FolderImport::copy) ::futimens(to.fd(), std::array{own->st_atim, own->st_mtim}.data());
+  if (step == &FolderImport::copy && is_copy) ::futimens(to.fd(), std::array{own->st_atim, own->st_mtim}.data());
   if (step != &FolderImport::verify) return {};
   if (::fsync(to.fd()) != 0) return failure_at("sync", to.path());
-  return check_attributes(from, ".", to);
+  return is_copy ? check_attributes(from, ".", to) : Result<void>();
 }
 
 Result<void> FolderImport::descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step) {
@@ -100,8 +109,13 @@ Result<OpenPath> FolderImport::open_unwritten(const OpenPath& folder, const std:
 
 Result<void> FolderImport::copy(const OpenPath& from, const std::string& name, const FileStatus& st,
                                 const OpenPath& to) {
-  const bool is_there = to.status(name).has_value();
+  const auto present = to.status(name);
+  const bool is_there = present.has_value();
   if (S_ISDIR(st.st_mode)) {
+    if (is_there && target_ == Target::kInUse && (present->st_mode & ~st.st_mode & (S_IXGRP | S_IXOTH)) != 0) {
+      return stays(from.path_of(name), "is more private than " + printable(to.path_of(name)) + "; move it by hand");
+    }
+    if (!is_there) made_.insert(to.path_of(name));
     const auto make = [&](const OpenPath& like) { return make_folder_like(like, to, name, Owner::kMayChange); };
     if (auto made = is_there ? Result<void>() : from.open_folder(name).and_then(make); !made) return made;
     return descend(from, name, to, &FolderImport::copy);
@@ -183,12 +197,18 @@ Result<void> FolderImport::remove(const OpenPath& from, const std::string& name,
 }
 
 int FolderImport::run() {
+  const bool is_new = target_ == Target::kNew;
   // The mode comes first, so that the files of a private folder are never open to others.
-  if (const auto names = to_.names(); names && names->empty()) note(copy_attributes(from_, to_, Owner::kMayChange));
-  if (!has_failed_) note(walk(from_, to_, &FolderImport::copy));
+  if (const auto names = to_.names(); is_new && names && names->empty())
+    note(copy_attributes(from_, to_, Owner::kMayChange));
+  const auto passes = [&](Step step) {
+    const auto done = walk(from_, to_, step);
+    note(done);
+    return is_new ? !has_failed_ : done.has_value();
+  };
+  const bool is_copied = !has_failed_ && passes(&FolderImport::copy);
   count_ = FileCount("verifying");
-  if (!has_failed_) note(walk(from_, to_, &FolderImport::verify));
-  if (has_failed_) {
+  if (!is_copied || !passes(&FolderImport::verify)) {
     complain(fmt::format("nothing was removed: the originals are in {}", printable(from_.path())));
     return kExitAttention;
   }
@@ -199,16 +219,24 @@ int FolderImport::run() {
   return has_failed_ ? kExitAttention : kExitDone;
 }
 
-}  // namespace
-
-int import_folder(const std::string& originals, const std::string& mount) {
+int import_into(const std::string& originals, const std::string& mount, FolderImport::Target target) {
   const std::filesystem::path path(originals);
   const auto from = OpenPath::folder(path.parent_path()).and_then([&](const OpenPath& above) {
     return above.open_folder(path.filename());
   });
   const auto to = OpenPath::folder(mount);
   if (!from || !to) return give_up((from ? to : from).error());
-  return FolderImport(*from, *to).run();
+  return FolderImport(*from, *to, target).run();
+}
+
+}  // namespace
+
+int import_folder(const std::string& originals, const std::string& mount) {
+  return import_into(originals, mount, FolderImport::Target::kNew);
+}
+
+int import_early_files(const std::string& originals, const std::string& mount) {
+  return import_into(originals, mount, FolderImport::Target::kInUse);
 }
 
 }  // namespace kinfs::daemon

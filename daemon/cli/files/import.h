@@ -12,5 +12,8 @@ namespace kinfs::daemon {
 
 /// Moves the contents of `originals` to `mount`, and removes `originals`. Prints the outcome; returns an exit code.
 int import_folder(const std::string& originals, const std::string& mount);
+/// Does the same for early files (user_mounts.h). The mount is in use, so its folders keep their attributes, and each
+/// original goes if its own copy is verified.
+int import_early_files(const std::string& originals, const std::string& mount);
 
 }  // namespace kinfs::daemon

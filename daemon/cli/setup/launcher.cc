@@ -15,6 +15,7 @@
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/setup/unit_files.h"
 #include "storage/base/user_paths.h"
 #include "storage/base/whole_file.h"
@@ -26,25 +27,12 @@ constexpr std::int64_t kLaunchMs = 60'000;
 constexpr std::int64_t kSystemdMs = 16 * 60'000ll;  // longer than the unit's TimeoutStartSec
 constexpr std::int64_t kEarlierLaunchMs = 5000;     // for a daemon that an interrupted run has just started
 constexpr std::size_t kSelfLogLines = 12;
-constexpr const char* kDaemonUnit = "kinfsd.service";
 constexpr const char* kDataDirDropIn = "/etc/systemd/system/kinfsd.service.d/kinfs-data-dir.conf";
-
-std::string user_unit_path(const std::string& name) {
-  return xdg_directory("XDG_CONFIG_HOME", ".config") + "/systemd/user/" + name;
-}
-
-/// The name of a volume needs no escaping in that of a unit.
-std::string mount_unit_of(const std::string& volume) {
-  return volume == "home" ? "kinfs-mount.service" : "kinfs-mount-" + volume + ".service";
-}
 
 /// Returns the names of this user's units, that of the daemon last.
 std::vector<std::string> user_units() {
-  auto names = data_entries(user_unit_path("")).value_or(std::vector<std::string>());
-  std::erase_if(names, [](const std::string& name) {
-    return !name.starts_with("kinfs-mount") || !name.ends_with(".service") ||
-           !read_small(user_unit_path(name)).starts_with("# Written by kinfs");
-  });
+  auto names = volumes_with_units();
+  for (auto& name : names) name = mount_unit_of(name);
   names.emplace_back(kDaemonUnit);
   return names;
 }
@@ -265,6 +253,7 @@ Result<void> Launcher::forget() const {
   std::vector<std::string> files;
   if (kind_ == Kind::kSystem) files.emplace_back(kDataDirDropIn);
   if (is_of_user()) {
+    forget_user_mounts();
     files.push_back(user_socket_link());
     for (const auto& unit : user_units()) {
       if (kind_ == Kind::kUser) (void)systemctl({"disable", "--now", unit});

@@ -10,6 +10,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/folders.h"
 #include "daemon/cli/setup/launcher.h"
@@ -20,6 +21,7 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::int64_t kMountTimeoutMs = 60'000;
+constexpr std::int64_t kFirstListingMs = 15'000;  // a daemon that has just started may refuse reads for a moment
 
 /// Returns VALUE of the last NAME=VALUE in comma-separated lists.
 std::optional<std::string> option_of(const std::vector<std::string>& options, const std::string& name) {
@@ -101,6 +103,23 @@ int mount_at_each_login(const MountOptions& options) {
   return kExitDone;
 }
 
+/// Runs the `command` that mounts, and returns its exit code even if early files stay outside: systemd would end the
+/// mount after a failure. For the same reason, no later start tries these files again.
+Result<int> mount_over_early_files(const std::vector<std::string>& command, const MountOptions& options) {
+  const auto& directory = options.directory;
+  auto aside = set_early_files_aside(directory);
+  if (!aside) return pass(std::move(aside));
+  auto code = make_folders(directory, 0700).and_then([&] { return run_program(command, kMountTimeoutMs); });
+  if (code && *code == kExitDone) {
+    complain(fmt::format("taking in the files that were put into {} while it was not mounted", printable(directory)));
+    wait_until(kFirstListingMs, [&] { return mount_answers(directory, kFirstListingMs); });
+    options.importer(*aside, directory);
+  } else if (::rename(aside->c_str(), directory.c_str()) != 0) {
+    complain(fmt::format("the files of {} are now in {}", printable(directory), printable(*aside)));
+  }
+  return code;
+}
+
 }  // namespace
 
 void print_fstab_line(const MountOptions& mount, const std::string& host) {
@@ -121,11 +140,13 @@ int mount(const MountOptions& options) {
   if (options.volume == "kv")
     return give_up({Errc::kRefused, "volume kv is of kind kv and holds no files; mount volume home"});
   const auto directory = absolute_path(options.directory);
-  if (options.keeps && !mount_at(directory)) {
+  const auto socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
+  const auto wanted = user_mounts(socket);
+  const bool is_wanted = wanted.contains(directory) && wanted.at(directory).volume == options.volume;
+  if ((options.keeps || is_wanted) && !mount_at(directory)) {
     if (auto made = make_folders(directory, 0755); !made) return give_up(made.error());
   }
   if (auto good = check_mountpoint(directory); !good) return give_up(good.error());
-  const auto socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
   if (auto started = start_own_daemon(socket); !started) return give_up(started.error());
   auto session = Session::open(socket);
   if (!session && options.volume != kinfs::fs::kHomeName) {
@@ -135,7 +156,12 @@ int mount(const MountOptions& options) {
   }
   if (!session) return give_up(session.error());
   if (auto known = check_has_files(*session, options.volume); !known) return give_up(known.error());
-  const MountOptions whole{socket, options.volume, directory, options.options};
+  const MountOptions whole{socket, options.volume, directory, options.options, false, options.importer};
+  const bool has_files = has_user_host() && has_early_files(directory);
+  if (has_files && !is_wanted) {
+    return give_up({Errc::kRefused,
+                    printable(directory) + " is not empty: mounting would hide its files; use an empty directory"});
+  }
   if (options.keeps && has_user_host()) return mount_at_each_login(whole);
   auto status = session->admin("status");
   if (!status) return give_up(status.error());
@@ -150,10 +176,16 @@ int mount(const MountOptions& options) {
   add("host", node.value("name", own_host_name()));
   add("client", client_of(node, directory));
   for (const auto& list : options.options) all += "," + list;
-  auto code = run_program({*helper, options.volume, directory, "-o", all}, kMountTimeoutMs);
+  const std::vector<std::string> command{*helper, options.volume, directory, "-o", all};
+  const auto code = has_files && options.importer != nullptr ? mount_over_early_files(command, whole)
+                                                             : run_program(command, kMountTimeoutMs);
   if (!code) return give_up(code.error());
-  if (options.keeps && *code == kExitDone) print_fstab_line(whole, node.value("name", own_host_name()));
-  return *code;
+  if (*code != kExitDone) return *code;
+  if (options.keeps) print_fstab_line(whole, node.value("name", own_host_name()));
+  if (!path_exists(user_unit_path(kDaemonUnit))) {
+    if (auto noted = remember_user_mount(socket, options.volume, directory); !noted) complain(noted.error().text);
+  }
+  return kExitDone;
 }
 
 }  // namespace kinfs::daemon

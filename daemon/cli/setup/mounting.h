@@ -12,6 +12,8 @@ struct MountOptions {
   std::string directory;
   std::vector<std::string> options;  // passed to mount.kinfs with -o
   bool keeps = false;                // mount it at each login or boot too, or say how
+  /// Takes early files (user_mounts.h) into the mount. Without it, they keep the mount from starting.
+  int (*importer)(const std::string& originals, const std::string& mount) = nullptr;
 };
 
 /// Asks the daemon about this host and runs mount.kinfs accordingly. Returns its exit code.

@@ -67,6 +67,8 @@ StartLimitBurst=20
 Type=forking
 ExecStartPre=-{}
 ExecStart={}
+# The start takes in the files that were put into the directory before.
+TimeoutStartSec=15min
 KillMode=mixed
 Restart=on-failure
 RestartSec=15s

@@ -143,6 +143,13 @@ void print_conflict_count(const SyncOptions& options) {
   if (!found->conflicts().empty()) complain(conflicts_words(found->conflicts_size()));
 }
 
+/// Returns whether files that were meant for a mount are not in it.
+bool print_mount_troubles(const SyncOptions& options) {
+  const auto session = session_for(options);
+  const bool is_through_mount = session && !session->mount().empty();
+  return complain_of_mounts(is_through_mount ? socket_of_mount(session->mount(), "") : socket_path_of(options.socket));
+}
+
 }  // namespace
 
 int sync(const SyncOptions& options) {
@@ -151,7 +158,7 @@ int sync(const SyncOptions& options) {
   const int code = wait_for_all([&] { return session_for(options); },
                                 {left_to_give, to_get, CatchingUp(), pins_part(), print_limits});
   if (code == kExitDone) print_conflict_count(options);
-  return code;
+  return print_mount_troubles(options) && code == kExitDone ? kExitAttention : code;
 }
 
 }  // namespace kinfs::daemon

@@ -1,0 +1,132 @@
+#include "daemon/cli/common/user_mounts.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "daemon/cli/common/mounts.h"
+#include "storage/base/bytes.h"
+#include "storage/base/printable.h"
+#include "storage/base/user_paths.h"
+#include "storage/base/whole_file.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr const char* kEarlySuffix = ".kinfs-early-";
+constexpr std::string_view kVolumeUnitPrefix = "kinfs-mount-";
+
+std::string mount_link_prefix() { return user_config_folder() + "/mount-"; }
+
+/// Returns the paths in one folder that begin with `prefix`, sorted.
+std::vector<std::string> paths_beginning(const std::string& prefix) {
+  std::vector<std::string> out;
+  std::error_code error;
+  const auto folder = prefix.substr(0, prefix.rfind('/') + 1);
+  for (std::filesystem::directory_iterator it(folder, error), end; it != end; it.increment(error)) {
+    if (it->path().native().starts_with(prefix)) out.push_back(it->path());
+  }
+  std::ranges::sort(out);
+  return out;
+}
+
+/// Reads the directory from the command that user_mount_unit() has written; empty if the user has rewritten that.
+std::string directory_in_unit(const std::string& volume) {
+  const auto text = read_small(user_unit_path(mount_unit_of(volume)));
+  const auto before = fmt::format(R"( "mount" "{}" ")", volume);
+  const auto found = text.find(before);
+  if (found == std::string::npos) return "";
+  std::string out;
+  for (auto at = found + before.size(); at < text.size() && text[at] != '"'; ++at) {
+    if (text.compare(at, 2, "\\x") == 0) {
+      out += from_hex(text.substr(at + 2, 2)).value_or("");
+      at += 3;
+      continue;
+    }
+    if (text[at] == '\\' || text[at] == '%' || text[at] == '$') ++at;
+    out += text[at];
+  }
+  return out;
+}
+
+bool is_of_user_host(const std::string& socket) {
+  const auto own = usual_socket("");
+  return !own.empty() && absolute_path(own) == absolute_path(socket);
+}
+
+}  // namespace
+
+std::string user_unit_path(const std::string& name) {
+  return xdg_directory("XDG_CONFIG_HOME", ".config") + "/systemd/user/" + name;
+}
+
+/// The name of a volume needs no escaping in that of a unit.
+std::string mount_unit_of(const std::string& volume) {
+  return volume == "home" ? "kinfs-mount.service" : fmt::format("{}{}.service", kVolumeUnitPrefix, volume);
+}
+
+std::vector<std::string> volumes_with_units() {
+  std::vector<std::string> out;
+  for (const auto& path : paths_beginning(user_unit_path("kinfs-mount"))) {
+    if (!path.ends_with(".service") || !read_small(path).starts_with("# Written by kinfs")) continue;
+    const auto name = std::filesystem::path(path).stem().string();
+    out.push_back(name.starts_with(kVolumeUnitPrefix) ? name.substr(kVolumeUnitPrefix.size()) : "home");
+  }
+  return out;
+}
+
+std::map<std::string, UserMount> user_mounts(const std::string& socket) {
+  std::map<std::string, UserMount> out;
+  if (!is_of_user_host(socket)) return out;
+  for (const auto& link : paths_beginning(mount_link_prefix())) {
+    std::error_code error;
+    const auto directory = std::filesystem::read_symlink(link, error).string();
+    if (mount_at(directory) || std::filesystem::is_directory(directory, error))
+      out[directory] = {link.substr(mount_link_prefix().size()), ""};
+  }
+  for (const auto& volume : volumes_with_units()) {
+    if (const auto directory = directory_in_unit(volume); directory.starts_with('/'))
+      out[absolute_path(directory)] = {volume, mount_unit_of(volume)};
+  }
+  return out;
+}
+
+Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory) {
+  const auto is_taken = [&](const auto& mount) { return mount.first == directory || mount.second.volume == volume; };
+  if (!is_of_user_host(socket) || std::ranges::any_of(user_mounts(socket), is_taken)) return {};
+  const auto link = mount_link_prefix() + volume;
+  ::unlink(link.c_str());
+  if (::symlink(directory.c_str(), link.c_str()) != 0) return file_error("cannot make", link, errno);
+  return sync_folder_of(link);
+}
+
+void forget_user_mounts() {
+  for (const auto& link : paths_beginning(mount_link_prefix())) {
+    if (std::error_code error; std::filesystem::is_symlink(link, error)) ::unlink(link.c_str());
+  }
+}
+
+bool has_early_files(const std::string& directory) {
+  std::error_code error;
+  return std::filesystem::directory_iterator(directory, error) != std::filesystem::directory_iterator();
+}
+
+std::vector<std::string> early_folders(const std::string& directory) {
+  return paths_beginning(directory + kEarlySuffix);
+}
+
+Result<std::string> set_early_files_aside(const std::string& directory) {
+  for (int number = 1;; ++number) {
+    auto aside = fmt::format("{}{}{}", directory, kEarlySuffix, number);
+    std::error_code error;
+    if (std::filesystem::exists(std::filesystem::symlink_status(aside, error))) continue;
+    std::filesystem::rename(directory, aside, error);
+    if (!error) return aside;
+    return fail(Errc::kRefused,
+                fmt::format("{} is not empty, and cannot be renamed: {}; move its files away, and mount again",
+                            printable(directory), error.message()));
+  }
+}
+
+}  // namespace kinfs::daemon
