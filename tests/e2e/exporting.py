@@ -51,7 +51,11 @@ class Exporting(unittest.TestCase):
                 expected = json.loads(read(folder + "/shown.json"))
                 os.utime(folder, (FAR_AHEAD, FAR_AHEAD))  # as far as this file system counts
                 expected["far-ahead"][5] = os.stat(folder).st_mtime_ns
-                self.assertEqual(shown(self.export(folder + "/host3/data", DONE, "siblings")), expected)
+                out = self.export(folder + "/host3/data", DONE, "siblings")
+                if os.path.exists(folder + "/token"):  # this release had more volumes too
+                    self.assertEqual(read(out + "/kinfs-volume-photos/coast"), b"photo" * 10_000)
+                    shutil.rmtree(out + "/kinfs-volume-photos")
+                self.assertEqual(shown(out), expected)
 
     def fill(self, lab):
         plant(lab.at(1))

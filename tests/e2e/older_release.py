@@ -4,8 +4,10 @@
     older_release.py --make FILE         makes such a file with the programs in KINFS_BIN; hosts roam if FILE says so
     older_release.py --with FOLDER       hosts with the programs in KINFS_BIN work together with those in FOLDER
 
-A file in releases/ is the state of three hosts, with a list of what a mount showed.
+A file in releases/ is the state of three hosts, with a list of what a mount showed. From 6ec666d on, it also has all
+that fill_features() makes, and the text of its token.
 """
+import contextlib
 import glob
 import hashlib
 import json
@@ -20,8 +22,10 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+import http_lab
 import lab as e2e
 from lab import SLACK, Lab, LabTest, must, read, wait_until, write
+from sample_tree import ACL
 
 RELEASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "releases")
 FAR_AHEAD = 10_413_792_000  # 2300-01-01, which releases up to 747a78c showed as a year before 1901
@@ -71,6 +75,52 @@ def fill(lab):
     wait_until(lambda: len(lab.names(1)) == 9 and lab.names(1) == lab.names(3), 20, "one sibling")
 
 
+@contextlib.contextmanager
+def photos(lab, host):
+    """Mounts the second volume, and yields its directory."""
+    place = tempfile.mkdtemp(dir=lab.directory)
+    lab.kinfs(host, "mount", "photos", place).check_returncode()
+    try:
+        yield place
+    finally:
+        lab.kinfs(host, "umount", place).check_returncode()
+
+
+def fill_features(lab):
+    """Uses each feature that stores something of its own. Returns a token."""
+    def segment_bytes():
+        lab.kinfs(1, "sync").check_returncode()
+        return sum(map(os.path.getsize, glob.glob(lab.state("host*/data/blocks/*.blocks"))))
+    for host in lab.each():
+        lab.kinfs(host, "history", "--days", "3650").check_returncode()
+    for text in ("first", "second"):
+        write(lab.at(1, "diary"), text)
+    write(lab.at(1, "removed.bin"), b"large" * 10_000)
+    write(lab.at(1, "linked"), "two names")
+    os.link(lab.at(1, "linked"), lab.at(1, "folder", "linked"))
+    os.setxattr(lab.at(1, "linked"), "user.place", b"coast")
+    os.setxattr(lab.at(1, "small.txt"), "system.posix_acl_access", ACL)
+    os.setxattr(lab.at(1, "folder", "deep"), "system.posix_acl_default", ACL)
+    with open(lab.at(1, "patched"), "wb", buffering=0) as file:
+        file.write(bytes(range(251)) * 2000)
+        os.fsync(file.fileno())
+        before = segment_bytes()
+        for offset in (1000, 9000, 300_000):
+            os.pwrite(file.fileno(), b"patch", offset)
+            os.fsync(file.fileno())
+    assert segment_bytes() - before < 50_000, "the changed blocks are not stored as patches"
+    os.unlink(lab.at(1, "removed.bin"))
+    for line in (["local", lab.at(1, "own")], ["volume", "create", "photos", "--files"], ["put", "key", "value"]):
+        lab.kinfs(1, *line).check_returncode()
+    with photos(lab, 1) as place:
+        write(place + "/coast", b"photo" * 10_000)
+    return http_lab.new_token(lab, "shop", "--volume", "kv")
+
+
+def has_latest_level(lab):
+    return levels(lab) == {lab.status(1)["format"]["latest"]}
+
+
 def levels(lab, hosts=(1, 2, 3)):
     return {lab.status(host)["format"]["level"] for host in hosts}
 
@@ -81,7 +131,7 @@ def restart(lab, host, programs):
 
 
 def lab_for(file):
-    return Lab(options=["--roaming"] if "roaming" in os.path.basename(file) else [])
+    return Lab(options=["--http", str(http_lab.PORT), *(["--roaming"] if "roaming" in os.path.basename(file) else [])])
 
 
 def make(file):
@@ -89,25 +139,32 @@ def make(file):
     roaming host are in its journal alone."""
     with lab_for(file) as lab:
         fill(lab)
+        token = fill_features(lab)
+        for host in lab.each():  # a start moves the log into tables
+            lab.kinfs(host, "sync").check_returncode()
+            restart(lab, host, e2e.BIN)
         os.makedirs(lab.at(1, "folder", "deep", "wanderer"))
         write(lab.at(1, "folder", "deep", "wanderer", "inside"), "its folder was moved\n")
         os.rename(lab.at(1, "folder", "deep", "wanderer"), lab.at(1, "folder", "arrived"))
         wait_until(lambda: shown(lab.at(3)) == shown(lab.at(1)), 30, "host 3 shows everything")
         wait_until(lambda: all(lab.status(h)["safe"] for h in lab.each()), 30, "all hosts have everything")
-        if lab.options:
+        if "--roaming" in lab.options:
             lab.cut(3)
             write(lab.at(3, "folder", "offline.bin"), bytes(range(255)) * 2000)
             os.rename(lab.at(3, "folder", "arrived"), lab.at(3, "moved-offline"))
         listed = shown(lab.at(3))
+        write(lab.at(1, "own", "cache"), b"local" * 10_000)
+        must("sync", lab.at(1, "own", "cache"))
         for host in lab.each():
             lab.lab("kill", host)
         with tempfile.TemporaryDirectory() as folder:
             write(os.path.join(folder, "shown.json"), json.dumps(listed, indent=1, sort_keys=True))
+            write(os.path.join(folder, "token"), token)
             shutil.copy(lab.state("lab.json"), folder)
             for host in lab.each():
                 for part in ("key", "data"):
                     must("cp", "-a", "--parents", f"host{host}/{part}", folder, cwd=lab.state())
-            for diary in glob.glob(folder + "/host*/data/db/LOG*"):
+            for diary in glob.glob(folder + "/host*/data/**/db/LOG*", recursive=True):
                 os.unlink(diary)
             with tarfile.open(file, "w:xz") as archive:
                 archive.add(folder, ".")
@@ -115,7 +172,7 @@ def make(file):
 
 class OlderData(unittest.TestCase):
     def open(self, file, lab):
-        """Makes the hosts of a lab those of the file. Returns what a mount showed then."""
+        """Makes the hosts of a lab those of the file. Returns what a mount showed then, and the token, if any."""
         with tempfile.TemporaryDirectory() as folder:
             with tarfile.open(file) as archive:
                 archive.extractall(folder)
@@ -132,21 +189,50 @@ class OlderData(unittest.TestCase):
             write(lab.state("lab.json"), json.dumps(ours))
             for host in lab.each():
                 lab.lab("start", host)
-            return json.loads(read(os.path.join(folder, "shown.json")))
+            token = os.path.join(folder, "token")
+            return json.loads(read(os.path.join(folder, "shown.json"))), os.path.exists(token) and read(token).decode()
+
+    def check_local_folder(self, lab):
+        self.assertEqual(read(lab.at(1, "own", "cache")), b"local" * 10_000)
+        self.assertEqual(lab.names(2, "own"), [])
+        os.unlink(lab.at(1, "own", "cache"))
+
+    def check_features(self, lab, token):
+        for host in lab.each():
+            self.assertEqual(os.stat(lab.at(host, "linked")).st_nlink, 2)
+            self.assertEqual(os.getxattr(lab.at(host, "folder", "linked"), "user.place"), b"coast")
+            self.assertEqual(os.getxattr(lab.at(host, "small.txt"), "system.posix_acl_access"), ACL)
+            self.assertEqual(os.getxattr(lab.at(host, "folder", "deep"), "system.posix_acl_default"), ACL)
+            self.assertEqual(read(lab.at(host, "patched")).count(b"patch"), 3)
+            self.assertEqual(http_lab.call(host, "GET", "/v1/kv/key", token=token).values, [b"value"])
+            versions = lab.kinfs(host, "log", "--json", lab.at(host, "diary")).stdout.splitlines()
+            self.assertEqual([read(json.loads(line)["copy"]) for line in versions], [b"second", b"first"])
+        with photos(lab, 2) as place:
+            self.assertEqual(read(place + "/coast"), b"photo" * 10_000)
+        lab.kinfs(2, "restore", lab.at(2, "removed.bin")).check_returncode()
+        write(lab.at(2, "folder", "linked"), "one file")
+        with open(lab.at(2, "patched"), "r+b") as file:
+            patched = b"again" + file.read()[5:]
+            os.pwrite(file.fileno(), b"again", 0)
+        lab.hold({"removed.bin": b"large" * 10_000, "linked": "one file", "patched": patched}, only=False)
 
     def test_data_opens_whole(self):
         files = sorted(glob.glob(RELEASES + "/*.tar.xz"))
         self.assertNotEqual(files, [])
         for file in files:
             with self.subTest(os.path.basename(file)), lab_for(file) as lab:
-                expected = self.open(file, lab)
+                expected, token = self.open(file, lab)
+                if token:
+                    self.check_local_folder(lab)
                 expected["far-ahead"][5] = FAR_AHEAD * 1_000_000_000
                 for host in lab.each():
-                    if lab.options:  # the journal has to arrive first
+                    if "--roaming" in lab.options:  # the journal has to arrive first
                         wait_until(lambda: shown(lab.at(host)) == expected, 30, f"host {host} shows everything")
                     self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
-                wait_until(lambda: levels(lab) == {2}, 60, "the format level has risen")
+                wait_until(lambda: has_latest_level(lab), 60, "the format level has risen")
                 self.assertEqual(shown(lab.at(2)), expected)
+                if token:
+                    self.check_features(lab, token)
                 sibling = next(name for name in expected if ".+" in name)
                 os.rename(lab.at(1, sibling), lab.at(1, "report.txt"))
                 write(lab.at(2, "folder", "deep", "new"), "new\n")
@@ -282,20 +368,22 @@ class Upgrade(LabTest):
             def behind():
                 return [(b["host"], reason in b["reason"]) for b in self.lab.status(1)["format"]["behind"]]
             wait_until(lambda: behind() == [("host3", True)], 90, lambda: self.lab.status(1)["format"])
+        old_level = self.lab.status(1).get("format", {}).get("level", 0)
         for host in (1, 2):
             self.upgrade_daemon(host)
             with self.locks[host]:
                 restart(self.lab, host, e2e.BIN)
-        is_behind("has not been heard")
-        self.assertIn(b"host3 has not been heard", self.lab.kinfs(1, "status").stdout)
+        reason = "runs an older release" if old_level else "has not been heard"  # at level 0, hosts named no levels
+        is_behind(reason)
+        self.assertIn(f"host3 {reason}".encode(), self.lab.kinfs(1, "status").stdout)
         self.lab.heal()
         is_behind("older release: upgrade it")
         self.upgrade_daemon(3)
         is_behind("has a mount of an older release")
         self.end.wait(45)  # an idle mount holds the level back too
-        self.assertEqual(levels(self.lab), {0})
+        self.assertEqual(levels(self.lab), {old_level})
         restart(self.lab, 3, e2e.BIN)
-        wait_until(lambda: levels(self.lab) == {2}, 90, "the level has risen")
+        wait_until(lambda: has_latest_level(self.lab), 90, "the level has risen")
         self.end.wait(3)
 
     def test_host_by_host_with_a_laptop_that_returns_last(self):
@@ -323,7 +411,7 @@ class Upgrade(LabTest):
         self.lab.lab("kill", 3)
         done = e2e.run(old, "lab", "start", self.lab.root, "3")
         self.assertNotEqual(done.returncode, 0)
-        self.assertIn(b"this version of kinfs does not know: upgrade", done.stderr)
+        self.assertRegex(done.stderr, rb"(this version of kinfs does not know|reads only level \d): upgrade")
         self.lab.lab("start", 3)
         self.lab.hold(self.files, self.folder, 30)
 
