@@ -21,8 +21,8 @@ kinfs_proto(kinfs_fs fs/format format)
 
 # The history, as a mount shows it below .kinfs/.
 add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc past/times.cc past/tree.cc past/views.cc
-            past/records.cc)
-target_link_libraries(kinfs_past PUBLIC kinfs_fs)
+            past/records.cc past/access_check.cc past/present.cc)
+target_link_libraries(kinfs_past PUBLIC kinfs_settle)
 
 # The mount: connects the file system to the kernel.
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)

@@ -72,7 +72,7 @@ PARTS = {
     "fs/mend": {"fs/mend", "fs/rows", "fs/merge", "fs/format"},
     "fs/local": {"fs/local", "fs/files", "fs/format"},
     "fs/settle": {"fs/settle", "fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
-    "fs/past": {"fs/past", "fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
+    "fs/past": {"fs/past", "fs/settle", "fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
     "storage/base": {"storage/base"},
     "storage/model": {"storage/model", "storage/base"},
     "daemon/base": {"daemon/base"},

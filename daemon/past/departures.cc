@@ -93,6 +93,7 @@ std::optional<Departure> departure_of_file(const std::string& name, const Versio
       went_ns - came_ns < kOneSaveNs)
     return std::nullopt;
   Departure out{{name, old, heir.fate, went_ns, entry->size, entry->uid}};
+  if (heir.fate != fs::Fate::kReplaced) note_end(after, &out.record);
   out.may_be_thinned = may_be_thinned && !brings_older_back(*entry, *heir.version);
   if (old.tree) out.tree_bytes = fs::used_bytes(entry->size, entry->holes);
   if (heir.version != nullptr) out.next_tree = heir.fate == fs::Fate::kMoved ? old.tree : heir.version->tree;
@@ -119,6 +120,26 @@ std::vector<Departure> departures(const std::string& name, const Row& before, co
     }
   }
   return out;
+}
+
+void note_end(const Row& after, fs::PastVersion* record) {
+  const auto old = fs::facts_of(record->version);
+  const auto heir = heir_of(old, after);
+  if (heir.version == nullptr) {  // a mender may have taken a late edit to its moved file
+    record->has_unknown_end = std::ranges::any_of(after.versions, [&](const Version& marker) {
+      return fs::moved_to(marker) && fs::facts_of(marker).is_same_file(old);
+    });
+    return;
+  }
+  const auto& next = heir.facts;
+  if (next.drops_link()) record->from = *next.unlinked;
+  if (heir.fate == fs::Fate::kMoved) record->from = *next.place;
+  if (heir.fate != fs::Fate::kRemoved) return;
+  // A file that takes the name brings its own rights.
+  const bool is_put_over = !heir.version->tombstone && !next.recent.empty() && next.recent[0].event == old.self.event;
+  const bool has_same_rights = std::equal(old.changed.begin(), &old.changed[fs::kModified], next.changed.begin());
+  // The marker of a sibling that was moved does not say where to.
+  record->has_unknown_end = (heir.version->tombstone && !next.is_removal) || !(is_put_over || has_same_rights);
 }
 
 bool is_plain_removal(const std::string& name, const Row& before, const Row& after) {

@@ -13,6 +13,7 @@ constexpr std::int64_t kBurstVersions = 100;  // of one row; after these, one ve
 constexpr std::size_t kMostPaces = 20'000;
 constexpr std::int64_t kRunPauseNs = 100 * fs::kMillisecondNs;
 constexpr std::size_t kOrderPage = 256;
+constexpr int kOrderPagesAtOnce = 16;
 
 bool has_history(const RowKey& key) {
   const auto name = fs::name_of(key.sort_key);
@@ -152,7 +153,8 @@ Result<std::vector<fs::PastVersion>> History::versions(fs::NamePlace place, std:
 
 void History::learn_order(ByteView key) {
   const auto order = fs::unpack<fs::Forgetting>(key);
-  if (order && orders_[order->place].emplace(key, *order).second) to_obey_.insert(order->place.first);
+  if (order && orders_[order->place].emplace(key, *order).second)
+    to_obey_[order->place.first] = {{order->place.first, ""}};
 }
 
 bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record) const {
@@ -169,34 +171,39 @@ bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersi
 Result<void> History::obey_orders() {
   auto out = to_obey_.empty() ? Result<void>() : index();
   if (!out) return out;
-  std::erase_if(to_obey_, [&](const fs::DirectoryId& directory) {
-    const auto done = obey_orders_in(directory);
-    if (!done) out = done;
-    return done.has_value();
-  });
+  int pages = 0;
+  for (auto it = to_obey_.begin(); it != to_obey_.end() && pages < kOrderPagesAtOnce;) {
+    auto is_done = obey_page(&it->second);
+    if (is_done) {
+      ++pages;
+      if (*is_done) it = to_obey_.erase(it);
+    } else {
+      out = pass(std::move(is_done));
+      ++it;
+    }
+  }
   return out;
 }
 
 /// Also drops the damaged records, which are of no use and may hold the secret.
-Result<void> History::obey_orders_in(const fs::DirectoryId& directory) {
+Result<bool> History::obey_page(PastAge* next) {
   const auto forget = [this](const PastAge& one, const std::optional<BlockTree>& tree) {
     const auto age = table_.age_from(one.stamp);
     return drop(age && age->stamp == one.stamp ? *age : one, tree, {});
   };
-  for (PastAge next{{directory, ""}};; ++next.stamp) {
-    std::vector<PastAge> damaged;
-    auto page = table_.versions(next.place, next.stamp, kOrderPage, &damaged);
-    if (!page) return pass(std::move(page));
-    for (const auto& one : damaged) {
-      if (auto done = forget(one, std::nullopt); !done) return done;
-    }
-    if (page->empty()) return {};
-    for (const auto& record : *page) {
-      next = {{directory, record.name}, record.stamp};
-      if (!is_forgotten(directory, record)) continue;
-      if (auto done = forget(next, record.version.tree); !done) return done;
-    }
+  std::vector<PastAge> damaged;
+  auto page = table_.versions(next->place, next->stamp, kOrderPage, &damaged);
+  if (!page) return pass(std::move(page));
+  for (const auto& one : damaged) {
+    if (auto done = forget(one, std::nullopt); !done) return pass(std::move(done));
   }
+  for (const auto& record : *page) {
+    *next = {{next->place.first, record.name}, record.stamp};
+    if (!is_forgotten(next->place.first, record)) continue;
+    if (auto done = forget(*next, record.version.tree); !done) return pass(std::move(done));
+  }
+  ++next->stamp;
+  return page->empty();
 }
 
 Result<void> History::set_limits(fs::HistoryLimits limits) {

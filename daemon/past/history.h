@@ -34,7 +34,8 @@ class History {
 
   /// Notes the sort key of a row of fs::kForgottenPartition.
   void learn_order(ByteView key);
-  /// Drops all that the known orders cover. An error in one directory does not stop the others.
+  /// Drops what the known orders cover, and leaves the rest of a large folder to trim(). An error in one directory does
+  /// not stop the others.
   Result<void> obey_orders();
   /// Fails with kInvalid for limits that are out of range.
   Result<void> set_limits(fs::HistoryLimits limits);
@@ -66,7 +67,8 @@ class History {
   void take_row(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns, Batch* batch);
   void append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
   Result<void> index_some();
-  Result<void> obey_orders_in(const fs::DirectoryId& directory);
+  /// Moves `next` on by one page. Returns whether its directory is done.
+  Result<bool> obey_page(PastAge* next);
   bool has_orders(const fs::NamePlace& place) const {
     return orders_.contains(place) || orders_.contains({place.first, ""});
   }
@@ -92,7 +94,7 @@ class History {
   std::uint64_t stored_bytes_ = 0;
   std::unordered_map<std::size_t, Pace> paces_;
   std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;
-  std::set<fs::DirectoryId> to_obey_;
+  std::map<fs::DirectoryId, PastAge> to_obey_;  // with the next record to look at
   std::uint64_t full_room_ = 0, room_ = 0, others_room_ = UINT64_MAX;
   std::uint64_t oldest_ = 0, oldest_blocks_ = 0;  // no lower stamp is there, or has blocks
   std::uint64_t fitted_until_ = 0;                // the last stamp before the present run of trim() calls

@@ -94,6 +94,11 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       return fs::pack(history_.state(question.stamp));
     case PastVerb::kForget:
       return history_.obey_orders().map([] { return Bytes(); });
+    case PastVerb::kNames: {
+      std::vector<fs::DirectoryName> names;
+      for (auto& place : names_of_(question.place.first)) names.push_back({std::move(place)});
+      return fs::pack(names);
+    }
     default:
       return fail(Errc::kUnsupported, "this question about the history is not known here; upgrade this host");
   }

@@ -19,8 +19,14 @@ class PastService {
  public:
   using Send = std::function<void(const cluster::Message&)>;
   using Reply = std::function<void(cluster::Answer)>;
-  PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, Send send)
-      : history_(history), node_(node), client_(client), env_(env), send_(std::move(send)) {}
+  using NamesOf = std::function<std::vector<fs::NamePlace>(const fs::DirectoryId&)>;
+  PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, Send send, NamesOf names_of)
+      : history_(history),
+        node_(node),
+        client_(client),
+        env_(env),
+        send_(std::move(send)),
+        names_of_(std::move(names_of)) {}
 
   static bool is_question(const cluster::Request& request);
   /// Takes such a request of this host. Calls `reply` once, perhaps later; see PastPeers::ask.
@@ -44,6 +50,7 @@ class PastService {
   Client& client_;
   fs::Env& env_;
   const Send send_;
+  const NamesOf names_of_;
   // The highest bit keeps these ids apart from the node's.
   PastPeers peers_{static_cast<std::uint64_t>(env_.wall_ns()) | 1ULL << 63, std::bind_front(&PastService::send, this)};
   std::int64_t next_ms_ = 0;

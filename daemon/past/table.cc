@@ -1,5 +1,6 @@
 #include "daemon/past/table.h"
 
+#include "daemon/past/departures.h"
 #include "fs/past/fields.h"
 
 namespace kinfs::daemon {
@@ -61,6 +62,9 @@ Result<std::optional<fs::PastVersion>> PastTable::whole(ByteView value) const {
   auto arrival = fs::unpack<PastArrival>(found->empty() ? ByteView() : found->front().second);
   if (!arrival) return std::nullopt;
   record->version = std::move(arrival->record.version);
+  // Release 0.3.0 has these facts only in the journal.
+  if (!arrival->moved_to.second.empty()) record->from = arrival->moved_to;
+  if (!arrival->markers.empty()) note_end({.versions = std::move(arrival->markers)}, &*record);
   return std::move(*record);
 }
 

@@ -3,6 +3,7 @@
 
 #include "daemon/past/history.h"
 #include "fs/format/keys.h"
+#include "fs/format/links.h"
 #include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
@@ -49,7 +50,7 @@ bool History::trim(std::int64_t wall_ns) {
   int pages = 0;
   while (pages < kIndexSteps && is_index_due(now_ns) && index_some()) ++pages;
   measure_room(now_ns);
-  (void)obey_orders();  // after an error, the next call tries again
+  const bool has_orders_left = obey_orders() && !to_obey_.empty();  // after an error, the next call tries again
   auto& sums = table_.sums();
   if (!is_trimming_) fitted_until_ = sums.last_stamp;
   int steps = 0;
@@ -57,7 +58,7 @@ bool History::trim(std::int64_t wall_ns) {
   while (steps < kTrimSteps && thin(fs::kDayNs, &sums.daily_until, now_ns)) ++steps;
   while (steps < 2 * kTrimSteps && (drop_oldest(now_ns) || drop_oldest_blocks(now_ns))) ++steps;
   is_trimming_ = steps >= kTrimSteps;
-  return is_trimming_ || pages == kIndexSteps;
+  return is_trimming_ || pages == kIndexSteps || has_orders_left;
 }
 
 Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch) {
@@ -68,9 +69,13 @@ Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& t
 
 bool History::is_ancestor(const PastAge& age, const fs::PastVersion& record) const {
   if (record.name.empty()) return false;
-  const auto row = store_.get({kVolumeHome, fs::partition_key(age.place.first), fs::sort_key(record.name)});
-  if (!row || row->versions.size() < 2) return false;
-  const auto names = fs::view_of(*row, record.name).names;
+  const auto names_at = [this](const fs::DirectoryId& directory, const std::string& name) {
+    return fs::view_of(store_.get({kVolumeHome, fs::partition_key(directory), fs::sort_key(name)}).value_or(Row{}),
+                       name)
+        .names;
+  };
+  auto names = names_at(age.place.first, record.name);
+  if (names.size() == 1 && names[0].entry.body) names = names_at(*names[0].entry.body, fs::kBodyName);
   for (std::size_t i = 0; i < names.size(); ++i) {
     for (std::size_t j = 0; j < i; ++j) {
       const auto save = fs::common_save(names[i].facts, names[j].facts);

@@ -408,7 +408,7 @@ void Daemon::Impl::start_care() {
   tree_care = std::make_unique<TreeCare>(*own_requests, env, client, config.name);
   tree_care->started();
   const auto send = [this](const cluster::Message& m) { line->send(m); };
-  past.emplace(*history, *node, *tree_care, env, send);
+  past.emplace(*history, *node, *tree_care, env, send, [this](auto id) { return conflict_care->index().names_of(id); });
   key_service.emplace(loop, *own_requests, config, run_file->name(), send);
   conflict_care = std::make_unique<ConflictCare>(*own_requests, *tree_care, env,
                                                  ancestors_from_history(*own_requests, *tree_care, env));

@@ -14,6 +14,7 @@ constexpr std::int64_t kBuildInTickMs = 5;
 constexpr std::int64_t kBuildForAnswerMs = 100;
 constexpr std::int64_t kMergeTurnMs = 1'000;
 constexpr std::int64_t kMergeAgainMs = 30'000;
+constexpr std::int64_t kPausePerSearchTime = 20;
 constexpr std::size_t kMostFindingsBytes = 4 << 20;  // fits a frame
 
 }  // namespace
@@ -89,7 +90,8 @@ void ConflictCare::tick() {
   if (!due_ms_ && has_news()) {
     const auto& node = *access_.node();
     const auto is_earlier = [&](const auto& peer) { return !peer.suspected && peer.member.node < node.self(); };
-    due_ms_ = now_ms + kMergeTurnMs * (1 + std::ranges::count_if(node.peers(), is_earlier));
+    due_ms_ = now_ms + kMergeTurnMs * (1 + std::ranges::count_if(node.peers(), is_earlier)) +
+              kPausePerSearchTime * search_ms_;
   }
   if (const auto next_ms = due_ms_ ? due_ms_ : again_ms_; next_ms && now_ms >= *next_ms) merge();
 }
@@ -100,7 +102,9 @@ void ConflictCare::merge() {
   if (!index_.may_have_merges()) return;
   again_ms_ = env_.mono_ms() + kMergeAgainMs;
   if (!has_all_rows()) return;
+  const auto began_ms = env_.mono_ms();
   auto found = find_all();
+  search_ms_ = env_.mono_ms() - began_ms;
   if (!found) return;
   is_merging_ = true;
   spawn(merger_.merge_all(std::move(*found)), [this](bool is_done) {

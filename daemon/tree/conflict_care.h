@@ -18,7 +18,8 @@ class ConflictCare {
   void saved(const Batch& batch) { index_.saved(batch); }
   /// Call it several times a second unless idle(), and else now and then.
   void tick();
-  bool idle() const { return index_.is_built() && !due_ms_ && !has_news(); }
+  bool idle() const { return index_.is_built() && !due_ms_ && !has_news() && merger_.idle(); }
+  const ConflictIndex& index() const { return index_; }
   /// Answers fs::kConflictsCommand. Fails with kUnsupported if the asker must read the tree instead.
   cluster::Answer answer(const cluster::AdminRequest& request);
   /// Counts the conflicts of all volumes; nullopt if this host cannot tell. Very many are only estimated.
@@ -38,6 +39,7 @@ class ConflictCare {
   std::uint64_t seen_changes_ = 0;
   std::optional<std::int64_t> due_ms_;    // of the next merges
   std::optional<std::int64_t> again_ms_;  // after merges have failed; the daemon does not wake for it
+  std::int64_t search_ms_ = 0;            // that the last search took
   bool is_merging_ = false;
 };
 

@@ -39,9 +39,10 @@ void ConflictIndex::note(const RowKey& key, const Row& row) {
   if (key.sort_key.empty()) {
     if (fs::find_xattr(fs::merge_attributes(row).xattrs, fs::kAutoMerge) == nullptr) {
       merging_.erase(*directory);
-    } else if (merging_.insert(*directory).second) {
-      ++changes_;
+    } else {
+      merging_.insert(*directory);
     }
+    ++changes_;  // other users may have asked, or have got rights
   } else if (at.name.empty()) {
     ++changes_;  // the directory may have moved
   } else {
@@ -51,6 +52,7 @@ void ConflictIndex::note(const RowKey& key, const Row& row) {
       ++changes_;
     } else {
       contested_.erase(at);
+      if (at.name == fs::kBodyName) ++changes_;  // a sibling may point to it
     }
   }
 }
@@ -81,6 +83,13 @@ void ConflictIndex::build_some() {
       unreadable_.insert(*key);
     }
   }
+}
+
+std::vector<fs::NamePlace> ConflictIndex::names_of(const fs::DirectoryId& directory) const {
+  std::vector<fs::NamePlace> out;
+  for (auto [parent, end] = parents_.equal_range(directory); parent != end; ++parent)
+    out.emplace_back(parent->second->directory, parent->second->name);
+  return out;
 }
 
 Result<settle::Findings> ConflictIndex::find(const settle::Search& search) const {

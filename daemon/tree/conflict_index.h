@@ -26,6 +26,8 @@ class ConflictIndex {
   /// Fails with kUnsupported until is_built(), if rows could not be read, and if there are so many conflicts that the
   /// search would hold the daemon up.
   Result<settle::Findings> find(const settle::Search& search) const;
+  /// Returns the rows that point to a directory, as far as the index has them.
+  std::vector<fs::NamePlace> names_of(const fs::DirectoryId& directory) const;
   /// Whether there are conflicts, and any directory has fs::kAutoMerge.
   bool may_have_merges() const { return !contested_.empty() && !merging_.empty(); }
   std::size_t contested_rows() const { return contested_.size(); }

@@ -5,6 +5,7 @@
 #include "daemon/cli/common/ancestor.h"
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/files/siblings.h"
+#include "fs/settle/finder.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -53,7 +54,7 @@ std::optional<Bytes> ancestor_to_show(const settle::File& file, int index) {
 
 std::optional<fs::Text> clean_merge(const settle::File& file, const std::vector<Result<fs::Text>>& texts) {
   const auto is_read = [](const auto& text) { return text.has_value(); };
-  if (file.is_mixed() || texts.size() < 2 || !std::ranges::all_of(texts, is_read)) return std::nullopt;
+  if (!fs::may_merge(file) || texts.size() < 2 || !std::ranges::all_of(texts, is_read)) return std::nullopt;
   auto out = *texts.front();
   for (int i = 1; i < file.siblings_size(); ++i) {
     auto merged = fs::merge_texts(ancestor_to_show(file, i), out, *texts[i]);

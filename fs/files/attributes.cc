@@ -137,6 +137,7 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   }
   if (const auto& rule = change.local_rule) attributes.local_rules.set(rule->first, rule->second, version.hlc);
   version.value = encode(attributes);
+  note_replaced(shown->row, &version);
   auto base = superseding(shown->row, dots);
   auto done = co_await shared_.rows.put_directory(id, std::move(base), attributes, std::move(version), std::nullopt);
   if (!done) co_return pass(std::move(done));

@@ -156,6 +156,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
   auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false);
   attributes.mode_set = attributes.owner_set = attributes.mtime_set = version.hlc;
   version.value = encode(attributes);
+  note_replaced(shown->row, &version);
   const auto made_by = !again || again->is_empty ? std::optional(thread) : std::nullopt;
   std::vector<Task<Result<Unit>>> puts;
   if (again) {

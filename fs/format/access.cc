@@ -111,6 +111,15 @@ std::vector<EventId> makings_of(const Row& row) {
   return out;
 }
 
+void note_replaced(const Row& row, Version* version) {
+  auto facts = decode_facts(*version);
+  if (!facts) return;
+  for (const auto& replaced : row.versions) {
+    if (facts->seen.size() < kMostRuns) facts->seen.push_back({replaced.event, replaced.event.sequence, replaced.hlc});
+  }
+  version->facts = encode(*facts);
+}
+
 void keep_private(const Row& row, DirectoryAttributes* merged) {
   if (row.versions.size() < 2) return;
   std::set<std::set<EventId>> stems;

@@ -38,6 +38,9 @@ std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t 
 
 /// Returns the calls of mkdir(2) from which a version stems that supersedes all of `row`, a directory's own row.
 std::vector<EventId> makings_of(const Row& row);
+/// Makes `version` name the versions of `row`, a directory's own row, as seen. The history then knows that the
+/// directory had no other rights between them. Does nothing below format level 1.
+void note_replaced(const Row& row, Version* version);
 /// Gives `merged` the owner and mode of the private versions of `row`, if its versions stem from different calls of
 /// mkdir(2). Of several private ones it gets the rights that all give; if their owners differ, it belongs to root.
 void keep_private(const Row& row, DirectoryAttributes* merged);

@@ -8,6 +8,8 @@
 #include <cstring>
 #include <utility>
 
+#include "fs/files/write_proof.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -110,6 +112,7 @@ Result<LocalFolders::Description> describe_folder(int directory) {
 }
 
 Result<void> set_local_rule(int directory, const LocalRule& rule, bool holds) {
+  if (auto proven = prove_writable(directory); !proven) return proven;
   auto answer = ask_mount(directory, {{holds ? Letter::kSet : Letter::kWithdraw}, word_of(rule)});
   if (!answer) return pass(std::move(answer));
   return {};
@@ -131,7 +134,7 @@ Task<Result<Bytes>> answer_local_control(LocalFolders& folders, std::uint64_t no
   const auto rule = rule_in(words.back());
   if (!rule || (verb != Letter::kSet && verb != Letter::kWithdraw))
     co_return fail(Errc::kInvalid, "an unknown request");
-  if (is_read_only) co_return pack_error({Errc::kRefused, "the mount is read-only"});
+  if (is_read_only) co_return pack_error({Errc::kRefused, kNoWriteProof});
   const auto done = co_await folders.set_rule(node, *rule, verb == Letter::kSet, std::move(acts_for));
   co_return done ? pack_words({}) : pack_error(done.error());
 }

@@ -76,6 +76,12 @@ struct FuseServer::Impl final : KernelCache {
   bool clears_set_id = false;  // of that request
   bool mounted = false;
   bool resumed = false;
+  struct WriteTicket {
+    std::uint64_t node = 0;
+    std::uint32_t uid = 0;
+    bool is_proven = false;
+  };
+  std::unordered_map<std::uint64_t, WriteTicket> write_tickets;  // by handle; see caller_rights.h
 
   // Inside the strand.
   std::array<std::uint64_t, kKinds> counts{};

@@ -14,6 +14,7 @@
 #include "fs/format/entry.h"
 #include "fs/format/file_time.h"
 #include "fs/local/control.h"
+#include "fs/mount/caller_rights.h"
 #include "fs/mount/connection.h"
 #include "fs/mount/fuse_call.h"
 #include "fs/mount/settle_ops.h"
@@ -407,7 +408,7 @@ void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_fil
   if ((flags & FUSE_IOCTL_DIR) != 0 && serve_settle_call(req, node, command, fi->fh, bytes)) return;
   if (!is_local_control(command, size)) return (void)fuse_reply_err(req, ENOTTY);
   const auto& options = server_of(req).options;
-  const bool is_read_only = std::ranges::count(options.kernel_options, "ro") != 0;
+  const bool is_read_only = !has_write_proof(req, node, fi->fh);
   const auto acts_for = [&options, caller = fuse_req_ctx(req)->uid](std::uint32_t owner) {
     return caller == 0 || caller == options.ids.users().shown(owner);
   };

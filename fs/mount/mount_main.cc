@@ -352,7 +352,8 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   const auto ask_past = [daemon = mount.client.get()](Bytes question) {
     return daemon->admin(kPastCommand, {std::move(question)});
   };
-  mount.past.emplace(*mount.client, mount.env, ask_past, uid, gid, mount.env.mono_us());
+  mount.past.emplace(*mount.client, mount.env, mount.filesystem->shared().rows, ask_past, uid, gid,
+                     mount.env.mono_us());
   mount.filesystem->shared().inodes.set_top(top_of(options.volume));
   mount.past->views().set_top(top_of(options.volume));
   const auto has = [&](const char* option) {

@@ -7,6 +7,7 @@
 #include "fs/format/acl.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/mount/caller_rights.h"
 #include "fs/past/requests.h"
 
 namespace kinfs::fs {
@@ -19,12 +20,6 @@ fuse_lowlevel_ops live_ops;
 bool is_past(fuse_ino_t node) { return (node & kPastBit) != 0; }
 bool names_past(fuse_ino_t parent, std::string_view name) { return parent == kRootNode && name == kPastFolder; }
 PastTree& past_of(fuse_req_t req) { return *server_of(req).options.past; }
-
-Viewer viewer_of(fuse_req_t req) {
-  const auto uid = fuse_req_ctx(req)->uid;
-  const auto& users = ids_of(req).users();
-  return {users.stored(uid), uid == 0 || (users.shown(0) == uid && users.shown(1) == uid)};
-}
 
 /// Calls `reply` with the node, inside the strand.
 template <class Reply>
@@ -55,7 +50,7 @@ void look_up_past_top(fuse_req_t req) {
 
 void past_lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
   run(
-      req, kLookup, About::kNode, [&](Filesystem&) { return past_of(req).lookup(parent, name, viewer_of(req)); },
+      req, kLookup, About::kNode, [&](Filesystem&) { return past_of(req).lookup(parent, name, user_of(req)); },
       reply_past_entry);
 }
 
@@ -80,7 +75,7 @@ void past_open(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   if ((fi->flags & (O_ACCMODE | O_TRUNC)) != O_RDONLY) return (void)fuse_reply_err(req, EROFS);
   run(
       req, kOpen, About::kNode,
-      [&](Filesystem&) { return past_of(req).open(node, viewer_of(req), (fi->flags & kOpenedToExecute) != 0); },
+      [&](Filesystem&) { return past_of(req).open(node, user_of(req), (fi->flags & kOpenedToExecute) != 0); },
       [info = *fi](Server& server, fuse_req_t r, std::uint64_t handle) {
         auto out = info;
         out.fh = handle;
@@ -133,7 +128,19 @@ int reply_past_value(fuse_req_t req, const Bytes& value, std::size_t size) {
   return value.size() > size ? fuse_reply_err(req, ERANGE) : fuse_reply_buf(req, value.data(), value.size());
 }
 
+/// These attributes need the right to read their file.
+void get_past_user_xattr(fuse_req_t req, fuse_ino_t number, const std::string& name, std::size_t size) {
+  run(
+      req, kGetxattr, About::kNode, [&](Filesystem&) { return past_of(req).check_reading(number, user_of(req)); },
+      [number, name, size](Server&, fuse_req_t r, Unit) {
+        const auto node = past_of(r).node(number);
+        const auto* value = node ? find_xattr((*node)->entry.xattrs, name) : nullptr;
+        return value != nullptr ? reply_past_value(r, *value, size) : fuse_reply_err(r, ENODATA);
+      });
+}
+
 void past_getxattr(fuse_req_t req, fuse_ino_t number, const char* name, std::size_t size) {
+  if (std::string_view(name).starts_with("user.")) return get_past_user_xattr(req, number, name, size);
   with_past_node(req, number, [&](const PastNode& node) {
     auto all = past_xattrs(req, node.entry);
     const auto& of = node.record;
@@ -155,14 +162,14 @@ void past_listxattr(fuse_req_t req, fuse_ino_t number, std::size_t size) {
   });
 }
 
-void past_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info*, unsigned, const void* in,
+void past_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info* fi, unsigned, const void* in,
                 std::size_t size, std::size_t) {
   if (command != kPastControl || size != kPastControlBytes) return (void)fuse_reply_err(req, ENOTTY);
-  const bool is_read_only = std::ranges::count(server_of(req).options.kernel_options, "ro") != 0;
+  const bool is_read_only = !has_write_proof(req, node, fi->fh);
   const Bytes request(static_cast<const char*>(in), size);
   run_interruptible(
       req, kIoctl, About::kNode,
-      [&](Filesystem&) { return answer_past_request(past_of(req), node, request, viewer_of(req), is_read_only); },
+      [&](Filesystem&) { return answer_past_request(past_of(req), node, request, user_of(req), is_read_only); },
       [](Server&, fuse_req_t r, const Bytes& answer) { fuse_reply_ioctl(r, 0, answer.data(), answer.size()); });
 }
 

@@ -1,30 +1,20 @@
 #include "fs/mount/settle_ops.h"
 
-#include <unistd.h>
-
-#include <algorithm>
-#include <climits>
-
-#include "fs/mount/process_groups.h"
+#include "fs/mount/caller_rights.h"
+#include "fs/settle/auto_merge.h"
 #include "fs/settle/service.h"
 
 namespace kinfs::fs {
 namespace {
 
-settle::User user_of(fuse_req_t req) {
-  const auto& caller = *fuse_req_ctx(req);
-  const auto &users = ids_of(req).users(), &groups = ids_of(req).groups();
-  auto gids = groups_of_process(fuse_req_ctx(req)->pid);
-  gids.push_back(caller.gid);
-  settle::User user;
-  user.set_is_root(caller.uid == 0);
-  user.set_uid(users.stored(caller.uid));
-  for (const auto gid : gids) user.add_groups(groups.stored(gid));
-  // Only the options uid= and gid= show two numbers as one.
-  if (users.shown(0) == users.shown(1)) user.set_owns_all(users.shown(0) == caller.uid);
-  if (groups.shown(0) == groups.shown(1)) user.set_in_all_groups(std::ranges::count(gids, groups.shown(0)) != 0);
-  user.set_owns_top(users.shown(users.stored(::geteuid())) == caller.uid);
-  return user;
+Task<Result<bool>> record_auto_merge(Filesystem* fs, std::uint64_t node, settle::User user, Caller caller) {
+  auto directory = fs->shared().directory_of(node);
+  if (!directory) co_return false;
+  auto state = co_await fs->shared().rows.directory(*directory, Freshness::kNow);
+  if (!state) co_return pass(std::move(state));
+  auto record = auto_merge_record(state->attributes, user);
+  if (!record) co_return false;
+  co_return co_await fs->setxattr(node, std::move(*record), caller);
 }
 
 }  // namespace
@@ -33,7 +23,7 @@ bool serve_settle_call(fuse_req_t req, fuse_ino_t node, unsigned command, std::u
   const auto& options = server_of(req).options;
   auto* service = options.settle;
   if (service == nullptr || !is_settle_call(command, in.size())) return false;
-  const bool is_read_only = std::ranges::count(options.kernel_options, "ro") != 0;
+  const bool is_read_only = !has_write_proof(req, node, handle);
   const auto serve = [service, node, is_read_only, user = user_of(req)](settle::Request request) {
     return service->answer(node, std::move(request), user, is_read_only);
   };
@@ -41,6 +31,16 @@ bool serve_settle_call(fuse_req_t req, fuse_ino_t node, unsigned command, std::u
       req, kIoctl, About::kNodeChange,
       [&](Filesystem&) { return service->channel().exchange(handle, fuse_req_ctx(req)->uid, Bytes(in), serve); },
       [](Server&, fuse_req_t r, const Bytes& piece) { fuse_reply_ioctl(r, 0, piece.data(), piece.size()); });
+  return true;
+}
+
+bool serve_auto_merge(fuse_req_t req, fuse_ino_t node, std::string_view name) {
+  if (name != kAutoMergeForCaller) return false;
+  const auto user = user_of(req);
+  run(
+      req, kSetxattr, About::kNodeChange,
+      [&](Filesystem& fs) { return record_auto_merge(&fs, node, user, caller_of(req)); },
+      [](Server&, fuse_req_t r, bool is_done) { fuse_reply_err(r, is_done ? 0 : ENODATA); });
   return true;
 }
 

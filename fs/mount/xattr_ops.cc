@@ -6,6 +6,7 @@
 
 #include "fs/mount/fuse_call.h"
 #include "fs/mount/process_groups.h"
+#include "fs/mount/settle_ops.h"
 
 namespace kinfs::fs {
 namespace {
@@ -52,6 +53,7 @@ void change_xattr(fuse_req_t req, fuse_ino_t node, XattrChange change) {
 }
 
 void op_setxattr(fuse_req_t req, fuse_ino_t node, const char* name, const char* data, std::size_t size, int flags) {
+  if (flags == XATTR_REPLACE && serve_auto_merge(req, node, name)) return;
   const ByteView value(data, size);
   change_xattr(req, node,
                {name, is_acl(name) ? ids_of(req).stored_acl(value) : Bytes(value), (flags & XATTR_CREATE) != 0,

@@ -36,6 +36,7 @@ struct PastRequest {
   std::int64_t since_ns = 0;  // see HistoryState::recent_bytes
   bool calls_hosts = false;   // to find out which of them answer
   std::uint64_t mark = 0;     // see PastAnswer::unheard
+  bool changes() const { return forgets || limits.changes(); }
   static auto fields(auto& v) { return std::tie(v.limits, v.forgets, v.since_ns, v.calls_hosts, v.mark); }
 };
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "fs/format/links.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -30,11 +32,17 @@ Row row_of_versions(std::vector<Version> versions) {
   return {.versions = std::move(versions)};
 }
 
+}  // namespace
+
 std::int64_t rights_set_ns(const DirectoryAttributes& attributes) {
   return came_ns({.hlc = std::max(attributes.mode_set, attributes.owner_set)}) + kMillisecondNs;
 }
 
-}  // namespace
+std::optional<PastMoment> last_moment(const PastVersion& one, const PastVersion& other) {
+  const auto& first = other.went_ns < one.went_ns ? other : one;
+  if (first.fate == Fate::kLive) return std::nullopt;
+  return PastMoment{first.went_ns - 1, first.stamps};
+}
 
 bool has_same_rights(const DirectoryAttributes& a, const DirectoryAttributes& b) {
   return std::tie(a.mode, a.uid, a.gid, a.acl) == std::tie(b.mode, b.uid, b.gid, b.acl);
@@ -61,9 +69,20 @@ void PastFolder::add_past(PastVersion version) {
   if (version.stat != PartitionStat{}) add_stat(version.stat);
   if (!version.name.empty() && version.fate != Fate::kTrace) add_stat(stat_of(version.version));
   const auto [known, is_new] = rows_[version.name].try_emplace(version.version.event);
-  if (is_new || (known->second.fate != Fate::kLive && version.went_ns < known->second.went_ns)) {
-    known->second = std::move(version);
-  }
+  auto& kept = known->second;
+  if (is_new || (kept.fate != Fate::kLive && version.went_ns < kept.went_ns)) std::swap(kept, version);
+  kept.stamps.merge(version.stamps);
+  std::ranges::move(version.removed_on, std::back_inserter(kept.removed_on));
+  kept.has_unknown_end |= version.has_unknown_end;
+  if (kept.fate == version.fate && kept.from.second.empty()) kept.from = std::move(version.from);
+}
+
+Hlc PastFolder::linked_at(const Version& pointer) const {
+  const auto& all = versions(kBodyName);
+  const auto after = all.lower_bound(pointer.event);
+  if (after == all.begin()) return {};
+  const auto& before = std::prev(after)->second.version;
+  return before.event.client == pointer.event.client ? before.hlc : Hlc{};
 }
 
 const PastFolder::Versions& PastFolder::versions(const std::string& name) const {

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "fs/format/place.h"
 #include "fs/merge/siblings.h"
 #include "fs/past/records.h"
 
@@ -21,6 +22,16 @@ struct PastRights {
   std::int64_t since_ns = 0;  // owner, group, mode and ACL had not changed since then
 };
 
+/// A moment of the past. If a version went just after it, it has the stamps of that version.
+struct PastMoment {
+  std::int64_t time_ns = 0;
+  std::map<std::string, std::uint64_t> stamps;
+};
+/// Returns the last moment at which both were there; nullopt if they still are.
+std::optional<PastMoment> last_moment(const PastVersion& one, const PastVersion& other);
+
+/// Returns a time by which the mode and the owner were set.
+std::int64_t rights_set_ns(const DirectoryAttributes& attributes);
 bool has_same_rights(const DirectoryAttributes& a, const DirectoryAttributes& b);
 
 class PastFolder {
@@ -32,7 +43,12 @@ class PastFolder {
   /// Hosts may differ in when a version went, since one may have missed the next. The earliest time counts.
   void add_past(PastVersion version);
   void add_stat(const PartitionStat& stat) { stats_.push_back(stat); }
+  void set_place(DirectoryPlace place) { place_ = std::move(place); }
 
+  const DirectoryPlace& place() const { return place_; }
+  /// For a body: returns the clock of the version that came with the link of `pointer`, or of an earlier one. Older
+  /// versions never had that name, whatever their times say.
+  Hlc linked_at(const Version& pointer) const;
   /// By name. The directory's own row has the empty one.
   const std::map<std::string, Versions>& rows() const { return rows_; }
   const Versions& versions(const std::string& name) const;
@@ -53,6 +69,7 @@ class PastFolder {
   std::map<std::string, Versions> rows_;
   std::map<std::string, std::vector<Version>> markers_;  // of the live rows
   std::vector<PartitionStat> stats_;
+  DirectoryPlace place_;
 };
 using FolderPtr = std::shared_ptr<const PastFolder>;
 

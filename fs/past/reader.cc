@@ -21,6 +21,7 @@ struct LineRow {
   std::int64_t until_ns = kNeverNs;  // versions that came later are none of its history
   std::int64_t named_ns = 0;         // since then the first directory led to the row; kNeverNs: it did not
   std::optional<Facts> file;         // only versions of this file count
+  std::optional<PastVersion> pointer;  // that led to the row
 };
 
 /// Takes the versions of `row` into `out`, and the rows to which they lead into `rows`.
@@ -30,6 +31,7 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
   const auto is_of_file = [&](const PastVersion& one) {
     return !row.file || row.file->is_same_file(facts_of(one.version));
   };
+  const auto linked = row.pointer ? folder.linked_at(row.pointer->version) : Hlc{};
   auto began_ns = kNeverNs;
   for (const auto& [event, record] : versions) {
     if (came_ns(record.version) < began_ns && is_of_file(record)) began_ns = came_ns(record.version);
@@ -48,10 +50,15 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
     const auto entry = decode_entry(record.version.value);
     if (!entry || entry->type == FileType::kDirectory) continue;
     if (entry->body) {
-      rows.push_back({{*entry->body, kBodyName}, std::min(record.went_ns, row.until_ns), std::max(came, row.named_ns)});
+      rows.push_back({{*entry->body, kBodyName},
+                      std::min(record.went_ns, row.until_ns),
+                      std::max(came, row.named_ns),
+                      {},
+                      record});
     } else {
-      out.push_back(
-          {row.place.first, record, record.went_ns > row.named_ns ? std::min(record.went_ns, row.until_ns) : 0});
+      const bool had_name = record.went_ns > row.named_ns && record.version.hlc >= linked;
+      out.push_back({row.place.first, record, had_name ? std::min(record.went_ns, row.until_ns) : 0,
+                     last_moment(record, row.pointer ? *row.pointer : record)});
     }
   }
 }
@@ -61,6 +68,23 @@ bool has_all_shared(const Facts& base, const Facts& one, const Facts& other) {
     return one.has_seen(save) && other.has_seen(save) && save.event != base.self.event && !base.has_seen(save);
   };
   return std::ranges::none_of(one.seen, is_missed) && std::ranges::none_of(other.seen, is_missed);
+}
+
+/// Returns the version of `body` to which `pointer` led when `host` saved over it; null if that is not certain.
+const PastVersion* saved_over(const PastFolder& body, const Version& pointer, const std::string& host) {
+  const auto linked = body.linked_at(pointer);
+  std::map<Hlc, const PastVersion*> named;
+  std::set<Digest256> contents;
+  for (const auto& [event, record] : body.versions(kBodyName)) {
+    const auto entry = decode_entry(record.version.value);
+    if (!entry || record.fate == Fate::kTrace || record.version.hlc < linked) continue;
+    named[record.version.hlc] = &record;
+    contents.insert(content_digest(*entry));
+  }
+  for (const auto& [clock, record] : named) {
+    if (std::ranges::count(record->removed_on, host) != 0) return record;
+  }
+  return contents.size() == 1 && named.contains(linked) ? named[linked] : nullptr;
 }
 
 }  // namespace
@@ -115,6 +139,7 @@ Task<Result<Unit>> PastReader::read_live(DirectoryId id, PastFolder* folder) {
     if (!page) co_return pass(std::move(page));
     folder->add_stat(page->stat);
     for (auto& [key, row] : page->rows) {
+      if (key == place_key()) folder->set_place(merge_places(row));
       if (key.empty() || !name_of(key).empty()) folder->add_live(std::string(name_of(key)), std::move(row));
     }
     if (page->complete || page->rows.empty()) co_return Unit{};
@@ -133,6 +158,8 @@ Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastF
     question.stamp = page->back().stamp;
     for (auto& record : *page) {
       record.keeper = host;
+      record.stamps[host] = record.stamp;
+      if (record.fate == Fate::kRemoved) record.removed_on.push_back(host.empty() ? client_.host() : host);
       folder->add_past(std::move(record));
     }
   }
@@ -190,9 +217,37 @@ Task<Result<std::vector<LineVersion>>> PastReader::line(NamePlace place, std::in
   co_return out;
 }
 
+Task<Result<Facts>> PastReader::through_pointer(NamePlace place, Facts side, std::optional<Save> common) {
+  auto names = co_await folder(place.first, 0);
+  if (names && !(*names)->versions(place.second).contains(side.self.event))
+    names = co_await folder(place.first, env_.wall_ns());
+  if (!names) co_return pass(std::move(names));
+  std::map<Hlc, const Version*, std::greater<>> line;
+  for (const auto& [event, record] : (*names)->versions(place.second)) {
+    if (record.fate != Fate::kTrace && (event == side.self.event || side.has_seen(facts_of(record.version).self)))
+      line[record.version.hlc] = &record.version;
+  }
+  const auto last = std::ranges::find_if(line, [](const auto& one) { return is_pointer(*one.second); });
+  if (last == line.end() || last == line.begin() || (common && common->event != last->second->event)) co_return side;
+  const auto id = *decode_entry(last->second->value)->body;
+  auto body = co_await folder(id, env_.wall_ns());
+  if (!body) co_return pass(std::move(body));
+  const auto* record = saved_over(**body, *last->second, std::prev(last)->second->host);
+  if (record == nullptr) co_return side;
+  Facts out;
+  out.see(facts_of(record->version));
+  co_return out;
+}
+
 /// An earlier ancestor would not do: a merge with it would miss that one side has taken a change back.
 Task<Result<LineVersion>> PastReader::ancestor(NamePlace place, Facts one, Facts other) {
-  const auto save = common_save(one, other);
+  auto save = common_save(one, other);
+  auto first = co_await through_pointer(place, one, save);
+  auto second = co_await through_pointer(place, other, save);
+  if (!first || !second) co_return pass(std::move(first ? second : first));
+  one = std::move(*first);
+  other = std::move(*second);
+  save = common_save(one, other);
   if (!save) co_return fail(Errc::kNotFound, "the versions were made apart, and have no common ancestor");
   for (const bool is_fresh : {false, true}) {
     auto all = co_await line(place, kNeverNs, is_fresh ? env_.wall_ns() : 0);
@@ -238,6 +293,15 @@ Task<Result<HistoryState>> PastReader::state(HistoryLimits limits, std::int64_t 
       .verb = PastQuestion::Verb::kState, .stamp = static_cast<std::uint64_t>(since_ns), .limits = limits};
   const auto answer = co_await ask_(pack(question));
   co_return answer.and_then(unpack<HistoryState>);
+}
+
+Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
+  const PastQuestion question{.verb = PastQuestion::Verb::kNames, .place = {id, ""}};
+  const auto answer = co_await ask_(pack(question));
+  std::vector<NamePlace> out;
+  if (const auto names = answer.and_then(unpack<std::vector<DirectoryName>>))
+    std::ranges::transform(*names, std::back_inserter(out), &DirectoryName::place);
+  co_return out;
 }
 
 Task<Result<Unit>> PastReader::forget(std::vector<Forgetting> orders) {

@@ -22,6 +22,7 @@ struct LineVersion {
   DirectoryId directory{};
   PastVersion record;
   std::int64_t left_ns = 0;  // when it could last be opened through the directory that was asked for; 0: never
+  std::optional<PastMoment> last;  // at which it had its name
 };
 
 class PastReader {
@@ -41,6 +42,8 @@ class PastReader {
   /// Returns the entry with its content. Fails with kNotFound if the version has left the history.
   Task<Result<Entry>> whole(DirectoryId directory, PastVersion record);
   Task<Result<HistoryState>> state(HistoryLimits limits, std::int64_t since_ns);
+  /// Returns the names that may lead to a live directory; none if the own daemon cannot tell.
+  Task<std::vector<NamePlace>> names_of(DirectoryId id);
   /// Puts the orders on disk, for all hosts.
   Task<Result<Unit>> forget(std::vector<Forgetting> orders);
   /// Asks each host for a sign of life.
@@ -60,6 +63,9 @@ class PastReader {
   };
   Task<Result<std::vector<std::string>>> hosts();
   Task<Result<Bytes>> ask_host(PastQuestion question);
+  /// A version that was saved over a linked file stems from the pointer. Returns facts that stem from the body's
+  /// version of that time instead; `side` itself if there is none, or if it is not certain.
+  Task<Result<Facts>> through_pointer(NamePlace place, Facts side, std::optional<Save> common);
   Task<Result<FolderPtr>> read_folder(DirectoryId id);
   Task<Result<Unit>> read_live(DirectoryId id, PastFolder* folder);
   Task<Result<Unit>> read_past(DirectoryId id, std::string host, PastFolder* folder);

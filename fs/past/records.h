@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <limits>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -46,16 +47,21 @@ struct PastVersion {
   std::uint64_t size = 0;
   std::uint32_t uid = 0;
   PartitionStat stat;       // of the directory just before, if the end of this version changed a name
-  NamePlace from;           // of a trace
+  NamePlace from;           // of a trace. Else where the file went, or the last name of a removed body
   std::uint64_t stamp = 0;  // tells the records of one host apart
   bool is_abridged = false;
   std::string keeper;  // the host that has the record; not stored
+  /// The file has ended with rights or at a place that this host has not seen.
+  bool has_unknown_end = false;
+  std::map<std::string, std::uint64_t> stamps;  // on all hosts that have the record; not stored
+  std::vector<std::string> removed_on;          // those of them for which its fate is kRemoved; not stored
+  static constexpr int kFirstFields = 12;
 
   /// Replaces content that lies in the value by its digest, so that listings stay small.
   void abridge();
   static auto fields(auto& v) {
     return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
-                    v.from.first, v.from.second, v.stamp, v.is_abridged);
+                    v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end);
   }
 };
 
@@ -116,6 +122,7 @@ struct PastQuestion {
     kState = 4,   // with the HistoryState, after `limits` are set
     kRoom = 5,    // between daemons: tells both rooms, and is answered with the same of the receiver
     kForget = 6,  // with nothing, once `orders` hold
+    kNames = 7,   // with the live names of the directory, each a DirectoryName, if the host knows them
   };
   Verb verb = Verb::kHosts;
   std::string host;  // that is to answer; empty: the receiver
@@ -130,6 +137,11 @@ struct PastQuestion {
     return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room_bytes, v.orders,
                     v.full_room_bytes);
   }
+};
+
+struct DirectoryName {
+  NamePlace place;
+  static auto fields(auto& v) { return std::tie(v.place.first, v.place.second); }
 };
 
 struct HistoryState {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "fs/files/write_proof.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/format/step.h"
@@ -24,7 +25,7 @@ bool has_copies_of(const std::string& file, const std::string& name, const PastF
 class Forgetter {
  public:
   Forgetter(PastTree& tree, Viewer viewer, PastAnswer* answer)
-      : reader_(tree.reader()), viewer_(viewer), now_ns_(tree.env().wall_ns()), answer_(answer) {}
+      : reader_(tree.reader()), viewer_(std::move(viewer)), now_ns_(tree.env().wall_ns()), answer_(answer) {}
 
   Task<Result<Unit>> run(PastNode node) {
     for (const auto& layer : node.layers) left_.push_back({layer.id, node.record.name});
@@ -83,7 +84,7 @@ class Forgetter {
     if (record.fate == Fate::kLive) {
       auto& first = first_live_.try_emplace(own.run, own.first).first->second;
       first = std::min(first, own.first);
-    } else if (viewer_.owns(record.uid)) {
+    } else if (acts_as(viewer_, record.uid)) {
       forgotten_.insert(record.version.event);
       cover(directory, own);
     } else {
@@ -110,7 +111,8 @@ class Forgetter {
   }
 
   void order(const NamePlace& place, std::int64_t gone_ns) {
-    orders_.push_back({place, 0, gone_ns, viewer_.owns_all, viewer_.uid, /*goes_by_end=*/true});
+    orders_.push_back(
+        {place, 0, gone_ns, viewer_.is_root() || viewer_.owns_all(), viewer_.uid(), /*goes_by_end=*/true});
   }
 
   PastReader& reader_;
@@ -129,7 +131,7 @@ Task<Result<Unit>> carry_out_past(PastTree& tree, PastNode node, PastRequest req
   if (request.limits.changes()) {
     auto top = co_await tree.views().top(PastNode::Kind::kVersions, std::string(), kNeverNs);
     if (!top) co_return pass(std::move(top));
-    if (!viewer.owns(top->entry.uid)) {
+    if (!acts_as(viewer, top->entry.uid)) {
       co_return fail(
           Errc::kAccess,
           "the limits hold for all users, so only root and the owner of the mounted folder may set them; use sudo");
@@ -164,8 +166,8 @@ Task<Result<Bytes>> answer_past_request(PastTree& tree, std::uint64_t node, Byte
   tree.reader().refresh();
   const auto mark = asked->mark != 0 ? asked->mark : tree.reader().mark();
   PastAnswer answer;
-  Result<Unit> done = fail(Errc::kRefused, "the mount is read-only");
-  if (!is_read_only || !(asked->forgets || asked->limits.changes())) {
+  Result<Unit> done = fail(Errc::kRefused, kNoWriteProof);
+  if (!is_read_only || !asked->changes()) {
     done = co_await carry_out_past(tree, **known, *asked, viewer, &answer);
   }
   if (!done) {

@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::size_t kPastCacheBytes = 32 << 20;
 constexpr std::size_t kPastNamesAtOnce = 256;
+constexpr std::size_t kChecksAtOnce = 64;
 
 /// The names of a linked file get one number. A folder that a program holds open must not come to show another
 /// directory, which its user may not be allowed to reach.
@@ -24,10 +25,11 @@ std::uint64_t past_number(std::uint64_t parent, const PastNode& node) {
 
 }  // namespace
 
-PastTree::PastTree(Client& client, Env& env, PastReader::Ask ask, std::uint32_t uid, std::uint32_t gid,
+PastTree::PastTree(Client& client, Env& env, RowClient& rows, PastReader::Ask ask, std::uint32_t uid, std::uint32_t gid,
                    std::uint64_t last_handle)
     : client_(client),
       env_(env),
+      rows_(rows),
       reader_(client, env, std::move(ask)),
       views_(reader_, env, uid, gid),
       blocks_(kPastCacheBytes),
@@ -62,9 +64,32 @@ Task<Result<PastNodes>> PastTree::visible(std::uint64_t parent, std::string name
                                           std::int64_t least_ns) {
   auto known = node(parent);
   if (!known) co_return pass(std::move(known));
-  auto out = co_await views_.children(**known, std::move(name), least_ns);
-  if (out) std::erase_if(*out, [&](const PastNode& one) { return one.is_guarded && !viewer.owns(one.entry.uid); });
+  const bool is_listed = name.empty() && (*known)->is_folder();
+  PastAccessCheck check(reader_, rows_, viewer, least_ns != 0 ? least_ns : env_.wall_ns());
+  auto all = co_await views_.children(**known, std::move(name), least_ns);
+  if (!all) co_return all;
+  PastNodes out;
+  for (std::size_t first = 0; first < all->size(); first += kChecksAtOnce) {
+    std::vector<Task<Result<bool>>> checks;
+    for (auto i = first; i < std::min(first + kChecksAtOnce, all->size()); ++i)
+      checks.push_back(check.may_find((*all)[i], is_listed));
+    auto results = co_await when_all(std::move(checks));
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      if (!results[i]) co_return pass(std::move(results[i]));
+      if (*results[i]) out.push_back(std::move((*all)[first + i]));
+    }
+  }
   co_return out;
+}
+
+Task<Result<Unit>> PastTree::check_reading(std::uint64_t number, Viewer viewer) {
+  auto known = node(number).map([](const PastNode* one) { return *one; });
+  if (!known) co_return pass(std::move(known));
+  PastAccessCheck check(reader_, rows_, viewer, env_.wall_ns());
+  auto sight = co_await check.sight_of(*known);
+  if (!sight) co_return pass(std::move(sight));
+  if (*sight != Sight::kContent) co_return fail(Errc::kAccess, known->name + " is closed to this user now");
+  co_return Unit{};
 }
 
 Task<Result<Found>> PastTree::lookup(std::uint64_t parent, std::string name, Viewer viewer) {
@@ -89,6 +114,8 @@ void PastTree::forget(std::uint64_t number, std::uint64_t lookups) {
 }
 
 Task<Result<std::uint64_t>> PastTree::open(std::uint64_t number, Viewer viewer, bool executes) {
+  auto allowed = co_await check_reading(number, viewer);
+  if (!allowed) co_return pass(std::move(allowed));
   auto known = node(number);
   if (!known) co_return pass(std::move(known));
   const auto& shown = (*known)->entry;

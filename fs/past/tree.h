@@ -10,7 +10,7 @@
 
 #include "fs/content/file_content.h"
 #include "fs/files/calls.h"
-#include "fs/past/views.h"
+#include "fs/past/access_check.h"
 
 namespace kinfs::fs {
 
@@ -18,16 +18,12 @@ namespace kinfs::fs {
 inline constexpr std::uint64_t kPastBit = std::uint64_t{1} << 63;
 
 /// The user who makes a call.
-struct Viewer {
-  std::uint32_t uid = 0;  // as it is stored
-  bool owns_all = false;  // root, or the user to whom the mount gives all files
-  bool owns(std::uint32_t owner) const { return owns_all || owner == uid; }
-};
+using Viewer = settle::User;
 
 class PastTree {
  public:
   /// For `uid` and `gid` see PastViews. Handles begin after `last_handle`.
-  PastTree(Client& client, Env& env, PastReader::Ask ask, std::uint32_t uid, std::uint32_t gid,
+  PastTree(Client& client, Env& env, RowClient& rows, PastReader::Ask ask, std::uint32_t uid, std::uint32_t gid,
            std::uint64_t last_handle);
 
   PastReader& reader() { return reader_; }
@@ -41,7 +37,9 @@ class PastTree {
   Result<Attr> getattr(std::uint64_t number) const;
   Task<Result<Found>> lookup(std::uint64_t parent, std::string name, Viewer viewer);
   void forget(std::uint64_t number, std::uint64_t lookups);
-  /// Opens a file or a folder. Fails with kAccess if `executes` would give the program rights: it may have been
+  /// Fails with kAccess unless the rights of now let the user read the node. The kernel checks those of then.
+  Task<Result<Unit>> check_reading(std::uint64_t number, Viewer viewer);
+  /// Opens a file or a folder. Also fails with kAccess if `executes` would give the program rights: it may have been
   /// replaced because of a flaw.
   Task<Result<std::uint64_t>> open(std::uint64_t number, Viewer viewer, bool executes);
   Task<Result<Bytes>> read(std::uint64_t handle, std::uint64_t offset, std::size_t size);
@@ -67,6 +65,7 @@ class PastTree {
 
   Client& client_;
   Env& env_;
+  RowClient& rows_;
   PastReader reader_;
   PastViews views_;
   BlockCache blocks_;

@@ -40,6 +40,7 @@ PastNode file_node(std::string name, Entry entry, const PastVersion& record, con
 PastNode version_node(std::string name, const LineVersion& version, const PastNode::Layer& layer) {
   auto out = file_node(std::move(name), *decode_entry(version.record.version.value), version.record, version.directory);
   out.is_guarded = is_guarded_since(version.left_ns, layer.since_ns);
+  out.source = {layer.id, version.last, {version.directory, version.record.name}, version.record.version};
   return out;
 }
 
@@ -93,7 +94,11 @@ Task<Result<PastNodes>> PastViews::children(PastNode parent, std::string name, s
                  : parent.kind == PastKind::kBases ? of_bases(parent, name, least_ns)
                                                    : of_folder(parent, name, least_ns);
   auto out = co_await listing;
-  if (out && !name.empty()) std::erase_if(*out, [&](const PastNode& node) { return node.name != name; });
+  if (!out) co_return out;
+  for (auto& node : *out) {
+    if (!node.way) node.way = parent.way;
+  }
+  if (!name.empty()) std::erase_if(*out, [&](const PastNode& node) { return node.name != name; });
   co_return out;
 }
 
@@ -204,6 +209,10 @@ Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::ve
     node.is_body_live = body && !body->names_at(kBodyName, kNeverNs).empty();
     const auto since_ns = std::max(first.layer.since_ns, entry.body ? came_ns(first.record->version) : 0);
     node.is_guarded = is_guarded_since(std::min(went_ns, file.record->went_ns), std::min(since_ns, parent.time_ns));
+    node.is_guarded |=
+        body && file.record->fate != Fate::kLive && file.record->version.hlc < body->linked_at(first.record->version);
+    const NamePlace row{entry.body.value_or(first.layer.id), file.record->name};
+    node.source = {first.layer.id, last_moment(*first.record, *file.record), row, file.record->version};
     out.push_back(std::move(node));
   }
   co_return out;
@@ -216,6 +225,8 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
   if (is_local(first.shown.entry.directory_id)) co_return PastNodes();
   PastNode out{.kind = parent.kind, .name = first.shown.name, .time_ns = parent.time_ns};
   out.is_guarded = is_guarded_since(first.record->went_ns, std::min(first.layer.since_ns, parent.time_ns));
+  out.source = {first.layer.id, last_moment(*first.record, *first.record)};
+  out.way = parent.way;
   DirectoryAttributes shown;
   for (const auto& one : all) {
     const auto id = one.shown.entry.directory_id;
@@ -232,6 +243,7 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
       out.entry.mtime_ns =
           (*folder)->mtime_at(is_removed ? (*folder)->removal_began(out.ctime_ns) - 1 : parent.time_ns, shown);
     }
+    out.way = std::make_shared<PastWay>(PastWay{id, {one.layer.id, one.record->name}, out.way});
     const auto placed_ns = came_ns({.hlc = one.shown.facts.placed}) + kMillisecondNs;
     const auto since_ns = std::max({one.layer.since_ns, rights.since_ns, placed_ns});
     const auto until_ns = std::min(one.layer.until_ns, is_removed ? one.record->went_ns : kNeverNs);

@@ -7,6 +7,7 @@
 //
 // The kernel checks permissions, by the rights that the nodes show. That proves nothing for a version which had gone
 // before the folders above it got these rights, or their places. Such a node is *guarded*: only its owner may see it.
+// The checks that depend on the user are in access_check.h.
 //
 // Threading: inside the strand.
 #pragma once
@@ -18,6 +19,21 @@
 #include "fs/past/reader.h"
 
 namespace kinfs::fs {
+
+/// The directories that lead to a node, from the bottom up.
+struct PastWay {
+  DirectoryId id{};
+  NamePlace name;
+  std::shared_ptr<const PastWay> above;
+};
+
+/// Where a node comes from.
+struct PastSource {
+  std::optional<DirectoryId> folder;  // that had its name
+  std::optional<PastMoment> last;     // at which it had that name; nullopt: it still has
+  NamePlace row;                      // of a file's version
+  Version version;
+};
 
 struct PastNode {
   enum class Kind : std::uint8_t { kTop, kTimes, kAt, kRemoved, kVersions, kLine, kBases, kFile };
@@ -39,6 +55,11 @@ struct PastNode {
   bool is_guarded = false;
   std::int64_t found_ns = 0;  // when it was looked up
   bool is_body_live = false;  // of a file with hard links: it still has a name
+  PastSource source;
+  std::shared_ptr<const PastWay> way;
+
+  /// Whether it shows a directory of the volume.
+  bool is_folder() const { return kind == Kind::kAt || kind == Kind::kRemoved || kind == Kind::kVersions; }
 };
 using PastNodes = std::vector<PastNode>;
 

@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "fs/files/write_proof.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -50,6 +52,9 @@ settle::Answer answer_of(const Error& error) {
 }  // namespace
 
 Result<settle::Answer> call_mount(int directory, const settle::Request& request) {
+  if (request.has_decision()) {
+    if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
+  }
   const auto asked = request.SerializeAsString();
   auto piece = send_piece(directory, first_piece(asked));
   for (auto at = kLoadBytes; piece && at < asked.size(); at += kLoadBytes) {

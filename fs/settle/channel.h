@@ -8,12 +8,11 @@
 
 #include "client/task.h"
 #include "fs/settle/settle.pb.h"
+#include "fs/settle/text.h"
 #include "storage/base/bytes.h"
 #include "storage/base/result.h"
 
 namespace kinfs::fs {
-
-inline constexpr std::size_t kMostTextBytes = 32 << 20;  // of a file that commands compare or merge
 
 /// For commands. Fails with kUnsupported if the mount is of an older release, with kNotFound if a file has changed, and
 /// else with kUnavailable or kRefused.

@@ -5,7 +5,6 @@
 #include "fs/content/file_content.h"
 #include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
-#include "fs/rows/link_rows.h"
 #include "fs/settle/finder.h"
 
 namespace kinfs::fs {
@@ -42,6 +41,25 @@ bool have_same_readers(const View& view) {
   });
 }
 
+Task<Result<Contest>> Decider::with_bodies(RowId at, RowPtr row) {
+  const auto shown = std::make_shared<RowState>(*row);
+  Contest out{std::move(at), shown};
+  for (std::size_t i = 1; i < shown->view.names.size(); ++i) {
+    auto& sibling = shown->view.names[i];
+    if (!sibling.entry.body) continue;
+    const auto body_at = body_of(sibling.entry);
+    auto body = co_await rows_.row(body_at, Freshness::kNow);
+    if (!body) co_return pass(std::move(body));
+    if (!is_lone_version((*body)->view)) continue;
+    const auto& file = *(*body)->view.plain();
+    for (auto& link : pointers_among(row->row, sibling.dots)) out.links.emplace_back(std::move(link)).seen = file;
+    sibling.entry = file.entry;
+    sibling.version = file.version;
+    sibling.facts = file.facts;
+  }
+  co_return out;
+}
+
 Task<Result<Contest>> Decider::look(DirectoryId directory, settle::File file) {
   RowId at{directory, file.plain()};
   auto row = co_await rows_.row(at, Freshness::kNow);
@@ -51,7 +69,9 @@ Task<Result<Contest>> Decider::look(DirectoryId directory, settle::File file) {
     row = co_await rows_.row(at, Freshness::kNow);
   }
   if (!row) co_return pass(std::move(row));
-  const auto& names = (*row)->view.names;
+  auto contest = co_await with_bodies(at, *row);
+  if (!contest) co_return contest;
+  const auto& names = contest->row->view.names;
   const auto is_same = [](const Shown& now, const settle::Sibling& then) { return event_bytes(now) == then.event(); };
   if (!(*row)->view.has_siblings() ||
       !std::equal(names.begin(), names.end(), file.siblings().begin(), file.siblings().end(), is_same)) {
@@ -63,7 +83,7 @@ Task<Result<Contest>> Decider::look(DirectoryId directory, settle::File file) {
       co_return fail(Errc::kRefused, "its siblings are not versions of one file");
     }
   }
-  co_return Contest{at, *row};
+  co_return contest;
 }
 
 Task<Result<Entry>> Decider::with_text(Entry entry, Bytes text) {
@@ -114,6 +134,8 @@ Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optio
   auto done = co_await rows_.put_over_known(contest.at.directory, std::move(change));
   if (!done) co_return pass(std::move(done));
   if (done->empty()) co_return fail(Errc::kNotFound, kChangedMeanwhile);
+  // After an error, or a newer edit of a body, a mender makes that a sibling again.
+  for (const auto& link : contest.links) (void)co_await drop_link(rows_, link);
   co_return Unit{};
 }
 

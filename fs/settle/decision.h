@@ -5,7 +5,7 @@
 #pragma once
 
 #include "fs/content/block_cache.h"
-#include "fs/rows/row_client.h"
+#include "fs/rows/link_rows.h"
 #include "fs/settle/settle.pb.h"
 
 namespace kinfs::fs {
@@ -14,6 +14,7 @@ namespace kinfs::fs {
 struct Contest {
   RowId at;
   RowPtr row;
+  std::vector<Unlinked> links;  // of the siblings that were linked once; `row` shows their bodies
 };
 
 class Decider {
@@ -22,13 +23,15 @@ class Decider {
       : client_(client), env_(env), rows_(rows), blocks_(blocks) {}
 
   /// Returns the present row of `file`. Its names are in the order of the file's siblings. Fails with kNotFound if the
-  /// file has other versions by now, and with kRefused if it is mixed or of a later release.
+  /// file has other versions by now, and with kRefused if it is no single file, or of a later release.
   Task<Result<Contest>> look(DirectoryId directory, settle::File file);
   /// Keeps the name with the number `kept`, with `text` as its content if that is set. Fails with kNotFound, and
   /// changes nothing, if the row has changed.
   Task<Result<Unit>> decide(Contest contest, std::size_t kept, std::optional<Bytes> text);
 
  private:
+  /// A file that was once linked meets its own body as a sibling, if one host saves it by rename and one in place.
+  Task<Result<Contest>> with_bodies(RowId at, RowPtr row);
   Task<Result<Entry>> with_text(Entry entry, Bytes text);
 
   Client& client_;

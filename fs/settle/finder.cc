@@ -22,15 +22,18 @@ class Finder {
     DirectoryId id{};
     std::string path;
     std::string only;
-    bool merges_itself = false;
+    const Folder* above = nullptr;
+    DirectoryAttributes attributes;
   };
   struct Names {
     View view;  // a hard link stands for its file, and brings the file's siblings
     bool is_mixed = false;
+    bool may_merge = true;
     std::optional<DirectoryId> body;  // has all of the versions
   };
 
-  void visit(Folder folder);
+  void visit(Folder& folder);
+  static bool merges_itself(const Folder& folder, const View& view);
   Names names_at(const RowId& at);
   bool exists(const std::string& path);
   void add(const Folder& folder, const std::string& name, const Names& names);
@@ -38,28 +41,28 @@ class Finder {
 
   SearchedRows& rows_;
   const settle::Search& search_;
-  std::deque<Folder> left_;
+  std::deque<Folder> queue_;
   std::set<DirectoryId> seen_;  // a directory has two names while it is being moved
   std::map<std::string, DirectoryId> folders_;
   std::map<std::string, bool> exists_;
   std::map<std::string, settle::Conflict> found_;
+  std::map<DirectoryId, std::string> bodies_;  // their keys in found_
 };
 
 settle::Findings Finder::run(const DirectoryId& top) {
-  for (left_.push_back({top, search_.folder(), search_.only()}); !left_.empty(); left_.pop_front())
-    visit(left_.front());
+  queue_.push_back({top, search_.folder(), search_.only()});
+  for (std::size_t visited = 0; visited < queue_.size();) visit(queue_[visited++]);
   settle::Findings out;
   for (auto& [key, conflict] : found_) *out.add_conflicts() = std::move(conflict);
   return out;
 }
 
-void Finder::visit(Folder folder) {
+void Finder::visit(Folder& folder) {
   if (is_local(folder.id) || !seen_.insert(folder.id).second) return;
   const auto leads = rows_.leads(folder.id);
   if (leads.empty()) return;
-  const auto attributes = merge_attributes(rows_.row({folder.id, ""}));
-  if (!Permission(search_.user(), folder.id, attributes).allows(R_OK | X_OK)) return;
-  folder.merges_itself |= find_xattr(attributes.xattrs, kAutoMerge) != nullptr;
+  folder.attributes = merge_attributes(rows_.row({folder.id, ""}));
+  if (!Permission(search_.user(), folder.id, folder.attributes).allows(R_OK | X_OK)) return;
   folders_[folder.path] = folder.id;
   const auto& only = folder.only;
   const auto plain = parse_sibling_name(only).value_or(ParsedSibling{only});
@@ -72,10 +75,24 @@ void Finder::visit(Folder folder) {
     if (!is_meant && names.view.find(only) == nullptr) continue;
     for (const auto& shown : names.view.names) {
       if (shown.entry.type != FileType::kDirectory || (!only.empty() && shown.name != only)) continue;
-      left_.push_back({shown.entry.directory_id, folder.path + "/" + shown.name, "", folder.merges_itself});
+      queue_.push_back({shown.entry.directory_id, folder.path + "/" + shown.name, "", &folder});
     }
-    if (names.view.has_siblings() && (!names.body || seen_.insert(*names.body).second)) add(folder, name, names);
+    if (names.view.has_siblings()) add(folder, name, names);
   }
+}
+
+bool Finder::merges_itself(const Folder& folder, const View& view) {
+  const auto could_merge = [&](const settle::User& user) {
+    for (const auto* above = folder.above; above != nullptr; above = above->above) {
+      if (!Permission(user, above->id, above->attributes).allows(X_OK)) return false;
+    }
+    const Permission own(user, folder.id, folder.attributes);
+    return own.allows(R_OK | W_OK | X_OK) && own.check_decision(view, /*writes=*/true).has_value();
+  };
+  for (const auto* asked = &folder; asked != nullptr; asked = asked->above) {
+    if (std::ranges::any_of(auto_merge_users(asked->attributes), could_merge)) return true;
+  }
+  return false;
 }
 
 Finder::Names Finder::names_at(const RowId& at) {
@@ -84,10 +101,13 @@ Finder::Names Finder::names_at(const RowId& at) {
   const bool has_own_siblings = out.view.has_siblings();
   for (std::size_t i = 0, own = names.size(); i < own; ++i) {
     out.is_mixed |= names[i].entry.type == FileType::kDirectory || (has_own_siblings && names[i].entry.body);
+    out.may_merge &= names[i].entry.type != FileType::kDirectory;
     if (!names[i].entry.body) continue;
     const auto pointer = names[i];
     if (!has_own_siblings) out.body = pointer.entry.body;
-    for (auto& shown : view_of(rows_.row({*pointer.entry.body, kBodyName}), kBodyName).names) {
+    auto body = view_of(rows_.row({*pointer.entry.body, kBodyName}), kBodyName);
+    out.may_merge &= i > 0 && is_lone_version(body);
+    for (auto& shown : body.names) {
       if (!shown.plain && !pointer.plain) continue;
       auto& to = shown.plain ? names[i] : names.emplace_back();
       shown.name = linked_name(shown, pointer.name);
@@ -112,9 +132,17 @@ void Finder::add(const Folder& folder, const std::string& name, const Names& nam
   const auto path = folder.path + "/" + name;
   const auto unit = unit_of(path, [this](const std::string& other) { return exists(other); });
   // The directory of a repository may have siblings itself. That is another conflict than the one inside.
-  auto& conflict = found_[unit ? unit->path + "/" : path];
+  const auto key = unit ? unit->path + "/" : path;
+  if (names.body && bodies_.contains(*names.body)) {
+    auto& listed = found_.at(bodies_.at(*names.body));
+    if (listed.kind() != settle::Conflict::FILE) return;
+    if (!unit) return listed.set_merges_itself(listed.merges_itself() || merges_itself(folder, names.view));
+    found_.erase(bodies_.at(*names.body));
+  }
+  if (names.body) bodies_[*names.body] = key;
+  auto& conflict = found_[key];
   conflict.set_path(unit ? unit->path : path);
-  conflict.set_merges_itself(folder.merges_itself && !unit);
+  conflict.set_merges_itself(!unit && merges_itself(folder, names.view));
   describe(folder, name, names, conflict.add_files());
   if (!unit || conflict.files_size() > 1) return;
   const bool is_database = unit->kind == FileUnit::Kind::kDatabase;
@@ -132,6 +160,7 @@ void Finder::describe(const Folder& folder, const std::string& name, const Names
   out->set_directory(partition_key(folder.id));
   out->set_plain(name);
   out->set_is_mixed(names.is_mixed);
+  out->set_may_merge(names.may_merge);
   for (std::size_t i = 0; i < names.view.names.size(); ++i) {
     const auto& shown = names.view.names[i];
     auto* sibling = out->add_siblings();

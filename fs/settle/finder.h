@@ -6,12 +6,10 @@
 #include <string>
 
 #include "fs/rows/row_state.h"
-#include "fs/settle/settle.pb.h"
+#include "fs/settle/auto_merge.h"
 
 namespace kinfs::fs {
 
-/// Clean merges happen by themselves below a directory that has this extended attribute.
-inline constexpr const char* kAutoMerge = "user.kinfs.auto-merge";
 /// The AdminRequest that takes the bytes of a settle::Search, and answers with those of settle::Findings.
 inline constexpr const char* kConflictsCommand = "conflicts";
 /// The AdminRequest for the part of the status that all users may see.
@@ -26,9 +24,16 @@ class SearchedRows {
   virtual Row row(const RowId& id) = 0;
 };
 
-/// The files of a unit (fs/merge/units.h) are one conflict. A file with several names is listed under one of them.
+/// The files of a unit (fs/merge/units.h) are one conflict. A file with several names is listed under one of them,
+/// which lies in a unit if any does.
 settle::Findings find_conflicts(SearchedRows& rows, const settle::Search& search);
 
+/// Whether a body has one version and one name, like a file that was never linked.
+inline bool is_lone_version(const View& body) {
+  return body.link_count == 1 && body.plain() != nullptr && !body.has_siblings();
+}
+/// Whether one file can take the place of all siblings.
+inline bool may_merge(const settle::File& file) { return !file.is_mixed() || file.may_merge(); }
 /// Whether the row shows siblings. Decodes nothing for most rows.
 bool is_contested(const Row& row, std::string_view name);
 /// Returns the directories to which the versions of a row point.

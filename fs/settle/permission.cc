@@ -3,6 +3,7 @@
 #include <endian.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstring>
@@ -28,6 +29,8 @@ settle::User root_user() {
   user.set_is_root(true);
   return user;
 }
+
+bool acts_as(const settle::User& user, std::uint32_t uid) { return user.is_root() || has_uid(user, uid); }
 
 Permission::Permission(const settle::User& user, const Entry& file)
     : user_(user), rights_{file.mode, file.acl}, gid_(file.gid), is_owner_(has_uid(user, file.uid)) {}
@@ -61,6 +64,20 @@ bool Permission::allows(unsigned wanted) const {
     }
   }
   return !is_named && gives(rights_.mode);
+}
+
+Result<void> Permission::check_decision(const View& view, bool writes) const {
+  const bool must_own = (rights_.mode & S_ISVTX) != 0 && !acts_as_owner();
+  for (const auto& shown : view.names) {
+    const Permission file(user_, shown.entry);
+    if (writes && shown.entry.type != FileType::kRegular) return fail(Errc::kRefused, "it is not a regular file");
+    if (file.acts_as_owner()) continue;
+    if (must_own) return fail(Errc::kAccess, "a version belongs to another user, and its folder has the sticky bit");
+    if ((writes || view.link_count > 1) && !file.allows(R_OK | W_OK)) {
+      return fail(Errc::kAccess, "you may not write to all of its versions; ask their owner");
+    }
+  }
+  return {};
 }
 
 }  // namespace kinfs::fs

@@ -1,30 +1,12 @@
 #include "fs/settle/service.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 
+#include "fs/files/write_proof.h"
 #include "fs/format/keys.h"
 #include "fs/settle/permission.h"
 
 namespace kinfs::fs {
-namespace {
-
-/// A decision needs the rights of the calls that would do the same: unlink(2) and rename(2), and write(2) for a merge.
-Result<void> check_rights(const settle::User& user, const View& view, bool must_own, bool writes) {
-  for (const auto& shown : view.names) {
-    const Permission file(user, shown.entry);
-    if (writes && shown.entry.type != FileType::kRegular) return fail(Errc::kRefused, "it is not a regular file");
-    if (file.acts_as_owner()) continue;
-    if (must_own) return fail(Errc::kAccess, "a version belongs to another user, and its folder has the sticky bit");
-    if ((writes || view.link_count > 1) && !file.allows(R_OK | W_OK)) {
-      return fail(Errc::kAccess, "you may not write to all of its versions; ask their owner");
-    }
-  }
-  return {};
-}
-
-}  // namespace
 
 Task<Result<settle::Answer>> SettleService::answer(std::uint64_t node, settle::Request request, settle::User user,
                                                    bool is_read_only) {
@@ -39,7 +21,7 @@ Task<Result<settle::Answer>> SettleService::answer(std::uint64_t node, settle::R
     if (!found) co_return pass(std::move(found));
     *out.mutable_findings() = std::move(*found);
   } else if (request.has_decision()) {
-    if (is_read_only) co_return fail(Errc::kRefused, "the mount is read-only");
+    if (is_read_only) co_return fail(Errc::kRefused, kNoWriteProof);
     auto done = co_await decide(*directory, std::move(*request.mutable_decision()), user);
     if (!done) co_return pass(std::move(done));
   } else if (request.has_status() || request.has_catch_up_since()) {
@@ -68,11 +50,12 @@ Task<Result<Unit>> SettleService::decide(DirectoryId directory, settle::Decision
   if (!folder.allows(W_OK | X_OK)) co_return fail(Errc::kAccess, "you may not write to its folder; ask the owner");
   auto contest = co_await decider_.look(directory, decision.file());
   if (!contest) co_return pass(std::move(contest));
-  const bool must_own = (state->attributes.mode & S_ISVTX) != 0 && !folder.acts_as_owner();
-  auto allowed = check_rights(user, contest->row->view, must_own, decision.has_text());
+  auto allowed = folder.check_decision(contest->row->view, decision.has_text());
   if (!allowed) co_return pass(std::move(allowed));
   const auto is_written = [](const FilePtr& file) { return file->being_changed() || !file->writers.empty(); };
-  if (std::ranges::any_of(files_.at(contest->at), is_written)) {
+  std::vector<RowId> rows(1, contest->at);
+  for (const auto& link : contest->links) rows.push_back(link.body);
+  if (std::ranges::any_of(rows, [&](const RowId& at) { return std::ranges::any_of(files_.at(at), is_written); })) {
     co_return fail(Errc::kBusy, "a program has it open for writing; close that first");
   }
   if (decision.only_checks()) co_return Unit{};

@@ -2,6 +2,8 @@
 
 #include <git2.h>
 
+#include <algorithm>
+
 namespace kinfs::fs {
 namespace {
 
@@ -36,7 +38,20 @@ Bytes whole_lines(const Bytes& text) { return text.empty() || text.ends_with('\n
 
 }  // namespace
 
+Result<void> check_text_size(ByteView bytes, const std::string& name) {
+  const auto too_many = [&](std::size_t most, const char* unit) {
+    return fail(Errc::kFormat, name + " has over " + std::to_string(most) + unit + ", too large to compare or merge");
+  };
+  if (bytes.size() > kMostTextBytes) return too_many(kMostTextBytes >> 20, " MiB");
+  if (static_cast<std::size_t>(std::ranges::count(bytes, '\n')) > kMostTextLines)
+    return too_many(kMostTextLines, " lines");
+  return {};
+}
+
 Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs) {
+  for (const auto bytes : {ancestor ? ByteView(*ancestor) : "", ByteView(ours.bytes), ByteView(theirs.bytes)}) {
+    if (auto fits = check_text_size(bytes, "a version"); !fits) return pass(std::move(fits));
+  }
   // libgit2 would take an empty side for unchanged.
   if (!ancestor && ours.bytes.empty() != theirs.bytes.empty()) {
     return MergedText{"<<<<<<< " + ours.label + "\n" + whole_lines(ours.bytes) + "=======\n" +
@@ -61,6 +76,9 @@ bool has_markers(ByteView merged, const Text& ours, const Text& theirs) {
 }
 
 Result<std::string> diff_texts(const Text& from, const Text& to) {
+  for (const auto* text : {&from, &to}) {
+    if (auto fits = check_text_size(text->bytes, "a version"); !fits) return pass(std::move(fits));
+  }
   const auto on_hunk = [](const git_diff_delta*, const git_diff_hunk* hunk, void* out) {
     static_cast<std::string*>(out)->append(hunk->header, hunk->header_len);
     return 0;

@@ -1,4 +1,5 @@
-// Compares and merges texts line by line. Only text.cc knows libgit2. Pure functions; they fail with kInternal.
+// Compares and merges texts line by line. Only text.cc knows libgit2. Pure functions, for any thread. They fail
+// with kFormat at once for a text beyond the limits, and else with kInternal.
 #pragma once
 
 #include <optional>
@@ -9,12 +10,19 @@
 
 namespace kinfs::fs {
 
+inline constexpr std::size_t kMostTextBytes = 32 << 20;
+/// A merge takes about 270 bytes for each line of a version, however short, and its time grows faster than the lines.
+inline constexpr std::size_t kMostTextLines = 200'000;
+
 struct Text {
   std::string label;  // one line
   Bytes bytes;
 };
 
 inline bool is_text(ByteView bytes) { return bytes.find('\0') == ByteView::npos; }
+
+/// Checks the limits. `name` stands for the text in the error.
+Result<void> check_text_size(ByteView bytes, const std::string& name);
 
 struct MergedText {
   Bytes bytes;

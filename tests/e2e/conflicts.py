@@ -1,6 +1,7 @@
 """Tests the commands that list, compare, merge and resolve conflicts. KINFS_FULL=1 lists them among 100,000 files."""
 import json
 import os
+import random
 import re
 import shlex
 import shutil
@@ -104,6 +105,42 @@ class Merging:
         self.says(DONE, "merge", "--auto", "later", host=3)
         self.lab.hold({"b": text("home", "two", "away")}, self.folder + "/later", 15)
         self.assertEqual(set(self.listed()), {"notes/overlap", "ended/c"})
+
+    def test_automatic_merges_use_the_rights_of_who_asked(self):
+        mine = ["private/a", "readable", "denied/a", "sticky/a"]
+        names = [f"{top}/{name}" for top in ("asked", "bare") for name in (*mine, "z team")]
+        self.fill(1, names, text())
+        must("sh", "-ec", f"""ln 'asked/z team' linked; chown -R {ANNA}:{TEAM} *; chmod -R g+w *; chmod 700 */private
+             chmod 644 */readable; chmod +t */sticky; setfacl -m u:{BERT}:- asked/denied; chmod g-w bare/denied""",
+             cwd=self.path(1))
+        self.edit_apart(names)
+        self.heal()
+        self.says(DONE, "merge", "--auto", "asked", user=BERT)
+        os.setxattr(self.path(1, "bare"), "user.kinfs.auto-merge", b"1")
+        left = {name for name in names if "team" not in name}
+        wait_until(lambda: set(self.listed()) == left, 15, self.listed)
+        self.says(DONE, "merge", "--auto", "asked", user=ANNA)
+        wait_until(lambda: set(self.listed()) == {"bare/" + name for name in mine}, 15, self.listed)
+        self.says(DONE, "merge", "bare")
+
+    def test_files_that_were_linked(self):
+        names = ["before", "apart", "saved", "saved twice"]
+        self.fill(1, [f"{top}/{name}" for top in ("auto", "hand") for name in names], text())
+        link = "for f; do ln \"$f\" other; rm other; done"
+        must("sh", "-ec", "set */before */saved*; " + link, cwd=self.path(1))
+        self.says(DONE, "merge", "--auto", "auto")
+        self.cut()
+        must("sh", "-ec", "set */apart; " + link, cwd=self.path(1))
+        for top in ("auto", "hand"):
+            self.fill(1, [f"{top}/{name}" for name in names[:3]], text(first="home"))
+            self.fill(3, [f"{top}/before", f"{top}/apart"], text(third="away"))
+            must("sed", "-i", "s/three/away/", self.path(3, top, "saved"), self.path(3, top, "saved twice"))
+            must("sed", "-i", "s/one/home/", self.path(1, top, "saved twice"))
+        self.heal()
+        wait_until(lambda: set(self.listed()) == {"hand/" + name for name in names}, 15, lambda: set(self.listed()))
+        self.says(DONE, "merge", "hand")
+        for top in ("auto", "hand"):
+            self.lab.hold(dict.fromkeys(names, text("home", "two", "away")), f"{self.folder}/{top}", 15)
 
 
 class Roaming(Merging, ConflictTest):
@@ -242,6 +279,48 @@ class Near(Merging, ConflictTest):
         self.says(DONE, "merge", "private", "sticky", user=ANNA)
         self.assertEqual(set(self.listed()), {"open/a", "denied/a", "team/secret"})
         self.assertEqual(os.stat(self.path(1, "team/a")).st_uid, ANNA)
+
+    def test_a_read_only_bind_mount_changes_nothing(self):
+        self.fill(1, ["a"], text())
+        self.edit_apart(["a"])
+        self.heal()
+
+        def read_only(*command):
+            return run("unshare", "-m", "sh", "-ec", 'mount --bind $0 $0; mount -i -o remount,bind,ro $0; cd $1; '
+                       'shift; "$@"', self.lab.at(1), self.path(1), *command)
+        for words in ("resolve --newest a", "merge a", "merge --auto .", "forget a", "local --name cache .",
+                      "history . --days 29"):
+            done = read_only(self.for_users, *words.split())
+            self.assertEqual((done.returncode, b"ead-only" in done.stderr), (REFUSED, True), words)
+        self.assertEqual(read_only(self.for_users, "diff", "--base", "a").returncode, ATTENTION)
+        # The request of an older `kinfs local`, which brings no proof.
+        older = ("import fcntl, os; request = bytearray(b'+\\0Rcache'.ljust(16000, b'\\0')); "
+                 "fcntl.ioctl(os.open('.', 0), 0xFE806BC1, request); print(request[:50])")
+        self.assertIn(b"read-only", read_only("python3", "-c", older).stdout)
+        self.assertEqual((set(self.listed()), self.says(DONE, "local", "--list", ".")), ({"a"}, ""))
+
+    def test_large_merges_stop_nobody(self):
+        def fill(host, **edit):
+            for name, lines in (("hard", 200_000), ("long", 200_001)):
+                write(self.path(host, name), "\n".join(random.choices("0123456789", k=lines)) + "\n")
+            write(self.path(host, "simple"), text(**edit, lines=30_000))
+        fill(1)
+        self.cut()
+        fill(1, first="home")
+        fill(3, third="away")
+        self.heal()
+        for command in ("merge", "diff"):
+            self.assertIn("over 200000 lines", self.says(ATTENTION, command, "long"))
+        self.says(DONE, "merge", "--auto", ".")
+
+        def is_merged():
+            began = time.monotonic()
+            for host in self.lab.each():
+                self.lab.status(host)
+            self.assertLess(time.monotonic() - began, 2 * SLACK)
+            return set(self.listed()) == {"hard", "long"}
+        wait_until(is_merged, 60, "the simple file is merged")
+        self.says(DONE, "resolve", "--newest", "-r", ".")
 
     def test_the_index_follows_moves_and_restarts(self):
         names = [f"tree/{i // 10_000}/{i // 100}/{i}" for i in range(FILES)]

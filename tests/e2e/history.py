@@ -3,6 +3,7 @@
 KINFS_HISTORY_FILES is the size of the trees that are restored (60)."""
 import errno
 import fcntl
+import glob
 import json
 import os
 import shlex
@@ -12,6 +13,7 @@ import stat
 import subprocess
 import threading
 import time
+import unittest
 
 import lab as e2e
 from hosts import SHARED, Hosts
@@ -89,8 +91,60 @@ class Past(LabTest):
         self.assertEqual({name: (found.get(name), wanted.get(name)) for name in {*found, *wanted}
                           if found.get(name) != wanted.get(name)}, {})
 
+    def by(self, user, line, host=1):
+        os.chmod(self.lab.directory, 0o755)
+        return run("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "sh", "-ec", line,
+                   cwd=self.path(host))
+
+    def anna(self, line, host=1):
+        """Returns a time after her commands."""
+        done = self.by(ANNA, line, host)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return moment()
+
+    def words_for(self, user, *views):
+        """Returns what the user can read in these views, by listing them or by knowing all paths."""
+        tops = [self.past(1, view) for view in views]
+        paths = [os.path.join(folder, name) for top in tops for folder, _, names in os.walk(top) for name in names]
+        return set(self.by(user, "grep -rh . " + shlex.join(tops + paths)).stdout.decode().split())
+
 
 class Near(Past):
+    def test_other_users_need_the_rights_of_now(self):
+        os.chown(self.path(1), ANNA, ANNA)
+        link = "ln d/f g; rm g; "
+        closed = ["chmod 700 d", "chmod 600 d/f", f"setfacl -m u:{BERT}:- d", f"setfacl -m u:{BERT}:- d/f",
+                  "mv d safe/in", "mv d/f safe/in", "mv d/f safe/f; : > d/f", ": > safe/f; mv d/f safe/f",
+                  "mv d/f g; sed -i p g; chmod 600 g", "chmod 600 d/f; rm d/f", "chmod 700 d; rm -r d",
+                  "mv d safe; rm -r safe", "mv d/f safe; rm -r safe", "rm d/f; chmod 700 d", "ln d/f safe; rm d/f",
+                  "ln d/f g; chmod 600 g", link + "mv d/f safe/in", link + "sed -i p d/f; chmod 600 d/f",
+                  link + "mv d/f safe; rm safe/f", "mv d/f open/in; chmod 700 open",
+                  link + "mv d/f d/f~; : > d/f; chmod 600 d/f d/f~", "mv d/f d/f.old; mv d/f.old safe"]
+        still_open = [":", "rm -r d", "mv d open/in", "mv d/f open/in", "sed -i p d/f; chmod 775 d", "ln d/f safe",
+                      link + "rm d/f", link + "sed -i p d/f", link + "mv d/f g", "mv d/f g; mv g d/f; rm d/f",
+                      ": > d/f; chmod 700 d; chmod 755 d", "rm -r d; mkdir d", "mv d e; rm -r e",
+                      "mv d/f d/f~; : > d/f; rm d/f~", link + "mv d/f d/f~; : > d/f; rm d/f~",
+                      f"setfacl -m u:{BERT}:rx,o::- d d/f"]
+        lines = {str(number): line for number, line in enumerate(closed + still_open)}
+        then = self.anna(f"for n in {' '.join(lines)}; do mkdir -p $n/d $n/safe/in $n/open/in; chmod 700 $n/safe; "
+                         "echo $n > $n/d/f; done; setfattr -n user.tag -v 1 1/d/f")
+        self.assertEqual(self.words_for(BERT, f"at/{then}"), set(lines))
+        self.anna("; ".join(f"(cd {number}; {line})" for number, line in lines.items()))
+        for views in ([f"at/{then}"], [f"at/{then}", "versions", "removed"]):
+            self.assertEqual({lines[n] for n in self.words_for(BERT, *views)}, set(still_open))
+        self.assertEqual(self.words_for(ANNA, f"at/{then}"), set(lines))
+        for line in ("ls 0/d", "stat 0/d/f", "getfattr -n user.tag 1/d/f", "stat 5/d/f"):
+            self.assertEqual(self.by(BERT, f"cd {self.past(1, f'at/{then}')}; {line}").stdout, b"", line)
+
+    def test_a_file_that_was_linked_is_forgotten(self):
+        for step in ("echo secret > a", "ln a b; echo secret 2 > a", "rm a; mv b c", "sed -i s/2/3/ c", "mv c d",
+                     "echo clean > d"):
+            self.shell(step)
+            moment()
+        self.assertEqual(len({read(v["copy"]) for v in self.log(2, "d")}), 4)
+        kinfs("forget", self.path(1, "d"))
+        self.assertEqual({read(v["copy"]) for v in self.log(2, "")}, {b"clean\n"})
+
     def test_a_removed_tree_comes_back_on_a_new_disk(self):
         make_tree(self.path(1, "tree"))
         before = state_of(self.path(1, "tree"))
@@ -241,10 +295,7 @@ class Near(Past):
         os.chmod(self.lab.directory, 0o755)
         os.chmod(self.path(1), 0o1777)
         program = shutil.copy(shutil.which(e2e.program("kinfs")), self.lab.directory)
-
-        def by(user, line):
-            return run("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "sh", "-ec", line,
-                       cwd=self.path(1))
+        by = self.by
         by(ANNA, "mkdir -m 700 d p; mkdir p/in; (umask 77; echo secret > own); "
                  "for f in d/gone d/edited d/moved p/in/gone; do echo secret > $f; done; echo public > open")
         then = now()
@@ -288,6 +339,42 @@ class Near(Past):
 class Roaming(Past):
     hosts = 2
     options = ("--roaming",)
+
+    def sync(self):
+        for host in (2, 1):
+            kinfs("sync", self.path(host))
+
+    def test_only_the_owner_sees_into_a_gap(self):
+        os.chown(self.path(1), ANNA, ANNA)
+        self.anna("mkdir touched twice; echo closed > last; echo public > open")
+        self.sync()
+        self.lab.cut(2)
+        then = self.anna("chmod 700 t*; echo secret | tee touched/f twice/f; chmod 600 last; : > open", host=2)
+        self.anna("touch touched; chmod 750 twice; rm last open", host=2)
+        self.lab.heal()
+        self.sync()
+        self.lab.cut(2)
+        self.anna("rm t*/f; chmod 755 t*")
+        self.assertEqual(self.words_for(BERT, f"at/{then}", "versions", "removed"), {"public"})
+        self.assertEqual(self.words_for(ANNA, f"at/{then}", "removed"), {"public", "secret", "closed"})
+
+    @unittest.skipIf(e2e.SANITIZED, "a sanitizer's library must be the first, and libfaketime would be")
+    def test_a_wrong_clock_opens_nothing(self):
+        def restart(**env):
+            self.lab.lab("kill", 2)
+            must(e2e.program("kinfs"), "lab", "start", self.lab.root, "2", env={**os.environ, **env})
+        os.chown(self.path(1), ANNA, ANNA)
+        self.anna("mkdir -m 700 d safe; mkdir safe/in; echo public > open")
+        self.addCleanup(restart)
+        restart(LD_PRELOAD=glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], FAKETIME="+1h", NO_FAKE_STAT="1",
+                FAKETIME_DONT_FAKE_MONOTONIC="1", FAKETIME_FORCE_MONOTONIC_FIX="0")
+        self.sync()
+        self.anna("echo secret | tee d/f safe/in/f safe/f; ln safe/f safe/g", host=2)
+        self.anna("rm d/f safe/in/f open; echo public > safe/f", host=2)
+        self.sync()
+        self.anna("chmod 755 d; mv safe/in .; ln safe/f .")
+        self.sync()
+        self.assertEqual(self.words_for(BERT, "versions", "removed"), {"public"})
 
     def test_a_laptop_restores_offline(self):
         self.lab.cut(2)

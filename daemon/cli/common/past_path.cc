@@ -10,6 +10,7 @@
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
+#include "fs/files/write_proof.h"
 #include "fs/past/fields.h"
 
 namespace kinfs::daemon {
@@ -44,8 +45,10 @@ Result<fs::PastAnswer> ask_past(const std::string& folder, const fs::PastRequest
   auto buffer = fs::pack(request);
   buffer.resize(fs::kPastControlBytes);
   const int fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  auto proven = request.changes() && fd >= 0 ? fs::prove_writable(fd) : Result<void>();
   const int error = fd < 0 || ::ioctl(fd, fs::kPastControl, buffer.data()) != 0 ? errno : 0;
   if (fd >= 0) ::close(fd);
+  if (!proven) return pass(std::move(proven));
   if (error != 0) {
     return fail(error == ENOENT ? Errc::kNotFound : Errc::kRefused,
                 fmt::format("cannot read {}: {}", printable(folder), std::strerror(error)));

@@ -57,7 +57,7 @@ Result<void> merge_conflict(const settle::Conflict& conflict, MergeEditor* edito
     if (type_of(sibling) != fs::FileType::kRegular)
       return fail(Errc::kFormat, fmt::format("a version is a {}", type_name(sibling)));
   }
-  if (file.is_mixed()) return fail(Errc::kFormat, "a version is a hard link to another file");
+  if (!fs::may_merge(file)) return fail(Errc::kFormat, "a version is a hard link to another file");
   const Bytes any;
   if (auto allowed = decide(file, file.siblings(0), &any, /*only_checks=*/true); !allowed) return allowed;
   auto text = merged_text(file, editor);
@@ -111,12 +111,16 @@ int set_automatic(const std::string& typed, const MergeOptions& options) {
   const auto folder = OpenPath::folder(path);
   if (!folder) return give_up(folder.error());
   if (options.undo) return end_automatic(*folder, mount->directory);
-  if (::fsetxattr(folder->fd(), fs::kAutoMerge, "1", 1, 0) != 0) {
+  if (::fsetxattr(folder->fd(), fs::kAutoMerge, "1", 1, XATTR_CREATE) != 0 && errno != EEXIST) {
     if (errno != EOPNOTSUPP) return give_up(failure_at("change", path).value());
     return give_up(
         {Errc::kRefused, "--auto needs format level 2; `kinfs status` names the hosts that need an upgrade"});
   }
-  fmt::print("Text files in and below {} are merged automatically where no changes overlap.\n", pasteable(path));
+  if (::fsetxattr(folder->fd(), fs::kAutoMergeForCaller, "", 0, XATTR_REPLACE) != 0 && errno != ENODATA)
+    return give_up(failure_at("change", path).value());
+  fmt::print(
+      "Text files in and below {} are merged automatically where no changes overlap, if you may write to them.\n",
+      pasteable(path));
   auto session = Session::through_mount(path);
   if (const auto found = volume_conflicts(session, "", path, /*needs_index=*/true); !found) {
     complain(

@@ -71,6 +71,7 @@ Result<fs::Text> read_text(const settle::File& file, const settle::Sibling& sibl
     return fail(Errc::kNotFound, pasteable(sibling.name()) + " is being changed; run the command again");
   bytes.resize(size);
   if (!fs::is_text(bytes)) return no_text(" is not text");
+  if (auto fits = fs::check_text_size(bytes, pasteable(sibling.name())); !fits) return pass(std::move(fits));
   return fs::Text{sibling_words(sibling), std::move(bytes)};
 }
 

@@ -1,0 +1,226 @@
+#include "fs/past/present.h"
+
+#include <algorithm>
+
+#include "fs/format/links.h"
+#include "fs/format/tops.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr int kMostRowsOfSearch = 256;
+
+bool ends_file(const PastVersion& record) { return record.fate == Fate::kRemoved || record.fate == Fate::kDiscarded; }
+
+/// Whether both were read from the same state of a row.
+bool agree(const PastFolder::Versions& versions, const Row& row) {
+  const auto is_live = [](const auto& one) { return one.second.fate == Fate::kLive; };
+  const auto is_in_row = [&](const auto& one) {
+    return std::ranges::count(row.versions, one.first, &Version::event) > 0;
+  };
+  return std::ranges::all_of(versions, [&](const auto& one) { return is_live(one) == is_in_row(one); }) &&
+         std::ranges::all_of(row.versions, [&](const Version& v) { return v.tombstone || versions.contains(v.event); });
+}
+
+}  // namespace
+
+void PresentRights::expect(const PastWay* way) {
+  for (; way != nullptr; way = way->above.get()) seen_at_.emplace(way->id, way->name);
+}
+
+Task<Result<bool>> PresentRights::allows(DirectoryId id, unsigned wanted) {
+  auto state = co_await rows_.directory(id, Freshness::kRecent);
+  if (!state) co_return pass(std::move(state));
+  co_return (is_top(id) || state->row.is_live()) && Permission(user_, id, state->attributes).allows(wanted);
+}
+
+Task<Result<bool>> PresentRights::has_name(DirectoryId id, NamePlace name) {
+  const RowId at{name.first, name.second};
+  auto row = co_await rows_.row(at, Freshness::kRecent);
+  if (!row) co_return pass(std::move(row));
+  co_return std::ranges::any_of((*row)->view.names, [&](const Shown& one) { return one.entry.directory_id == id; });
+}
+
+Task<Result<std::optional<DirectoryId>>> PresentRights::parent_of(DirectoryId id) {
+  if (is_top(id) || parents_.contains(id)) co_return parents_[id];
+  if (seen_at_.contains(id)) {
+    auto is_there = co_await has_name(id, seen_at_.at(id));
+    if (!is_there) co_return pass(std::move(is_there));
+    if (*is_there) co_return parents_[id] = seen_at_.at(id).first;
+  }
+  auto known = co_await rows_.place(id);
+  if (!known) co_return pass(std::move(known));
+  const auto* move = known->place.now();
+  if (move != nullptr && known->place.life.removed) co_return parents_[id] = move->parent;
+  // A directory that was never moved does not know its parent.
+  std::vector<NamePlace> names;
+  if (move != nullptr) names.emplace_back(move->parent, move->name);
+  if (move == nullptr) names = co_await reader_.names_of(id);
+  for (const auto& name : names) {
+    auto is_there = co_await has_name(id, name);
+    if (!is_there) co_return pass(std::move(is_there));
+    if (*is_there) co_return parents_[id] = name.first;
+  }
+  co_return parents_[id];
+}
+
+Task<Result<bool>> PresentRights::reaches(DirectoryId id) {
+  std::set<DirectoryId> below;  // moves on two hosts may have made a loop
+  bool out = false;
+  while (!reached_.contains(id) && below.insert(id).second) {
+    auto is_open = co_await allows(id, X_OK);
+    if (!is_open) co_return is_open;
+    out = *is_open && is_top(id);
+    if (!*is_open) break;
+    auto parent = co_await parent_of(id);
+    if (!parent) co_return pass(std::move(parent));
+    id = parent->value_or(id);
+  }
+  if (reached_.contains(id)) out = reached_.at(id);
+  for (const auto& one : below) reached_[one] = out;
+  co_return out;
+}
+
+Task<Result<Sight>> PresentRights::of_directory(DirectoryId id) {
+  auto parent = co_await parent_of(id);
+  if (!parent) co_return pass(std::move(parent));
+  Result<bool> is_reached = is_top(id);
+  if (*parent) is_reached = co_await reaches(**parent);
+  if (!is_reached) co_return pass(std::move(is_reached));
+  if (!*is_reached) co_return Sight::kNothing;
+  const auto may_read = co_await allows(id, R_OK);
+  co_return may_read.map([](bool may) { return may ? Sight::kContent : Sight::kName; });
+}
+
+bool PresentRights::Traits::matches(const Facts& other_facts, const Entry& other) const {
+  return facts.is_same_file(other_facts) || (entry.file_id != FileId{} && entry.file_id == other.file_id);
+}
+
+const PresentRights::Traits& PresentRights::traits_of(const PastVersion& record) {
+  const auto [known, is_new] = traits_.try_emplace(&record);
+  if (is_new) known->second = {facts_of(record.version), decode_entry(record.version.value).value_or(Entry{})};
+  return known->second;
+}
+
+std::vector<const PastVersion*> PresentRights::later_versions(const FolderPtr& folder, Search* search) {
+  held_.insert(folder);
+  const auto& all = folder->versions(search->row.second);
+  const auto first = search->file.facts.self;
+  // A discarded version may be newer than the sibling that went on.
+  const auto own = all.find(first.event);
+  const auto lost_ns = own != all.end() && own->second.fate == Fate::kDiscarded ? own->second.went_ns : kNeverNs;
+  std::vector<const PastVersion*> out;
+  for (const auto& [event, record] : all) {
+    if (record.fate == Fate::kTrace || record.fate == Fate::kLive) continue;
+    if (record.version.hlc >= first.hlc || record.went_ns >= lost_ns) out.push_back(&record);
+  }
+  std::ranges::sort(out, {}, [](const PastVersion* one) { return one->version.hlc; });
+  const auto* file = &search->file;
+  std::size_t count = 0;
+  for (const auto* record : out) {
+    const auto& next = traits_of(*record);
+    if (!file->matches(next.facts, next.entry)) continue;
+    file = &next;
+    out[count++] = record;
+    if (record->fate == Fate::kMoved) break;
+  }
+  out.resize(count);
+  search->file = *file;
+  return out;
+}
+
+void PresentRights::limit(Search* search, const Entry& entry) const {
+  if (!entry.body && !Permission(user_, entry).allows(R_OK)) search->sight = std::min(search->sight, Sight::kName);
+}
+
+Task<Result<Unit>> PresentRights::end_in(Search* search, std::vector<DirectoryId> directories) {
+  search->is_done = true;
+  for (const auto& id : directories) {
+    auto is_reached = co_await reaches(id);
+    if (!is_reached) co_return pass(std::move(is_reached));
+    if (*is_reached) co_return Unit{};
+  }
+  search->sight = Sight::kNothing;
+  co_return Unit{};
+}
+
+/// An editor ends the body of a linked file when it saves under the last name. The file goes on there.
+Task<Result<Unit>> PresentRights::leave_body(Search* search, NamePlace last_name, std::int64_t least_ns) {
+  auto folder = co_await reader_.folder(last_name.first, least_ns);
+  if (!folder) co_return pass(std::move(folder));
+  held_.insert(*folder);
+  const Traits* last = nullptr;
+  std::pair<bool, Hlc> best;
+  for (const auto& [event, record] : (*folder)->versions(last_name.second)) {
+    const auto& pointer = traits_of(record);
+    if (record.fate == Fate::kLive || pointer.entry.body != search->row.first) continue;
+    // A body that came back as a sibling may have been merged into the saved file.
+    const auto rank = std::pair(record.fate != Fate::kDiscarded, record.version.hlc);
+    if (rank < best) continue;
+    best = rank;
+    last = &pointer;
+  }
+  if (last == nullptr) co_return co_await end_in(search, std::vector<DirectoryId>());
+  search->row = last_name;
+  search->file = *last;
+  co_return Unit{};
+}
+
+Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
+  const RowId at{search->row.first, search->row.second};
+  auto row = co_await rows_.row(at, Freshness::kRecent);
+  auto folder = co_await reader_.folder(at.directory, least_ns);
+  if (row && folder && !agree((*folder)->versions(at.name), (*row)->row)) {
+    row = co_await rows_.row(at, Freshness::kNow);
+    folder = co_await reader_.folder(at.directory, asked_ns_);
+  }
+  if (!row || !folder) co_return tl::unexpected(row ? folder.error() : row.error());
+  const auto& view = (*row)->view;
+  const auto& file = search->file;
+  const auto own = std::ranges::find(view.names, file.facts.self.event, [](const Shown& s) { return s.version.event; });
+  const bool is_live = own != view.names.end();
+  const auto later = is_live ? std::vector<const PastVersion*>() : later_versions(*folder, search);
+  const bool is_moved = !later.empty() && later.back()->fate == Fate::kMoved;
+  auto next = is_moved ? later.back()->from : NamePlace();
+  for (const auto& trail : view.trails) {
+    if (!is_live && next.second.empty() && trail.facts.has_seen(file.facts.self) &&
+        trail.facts.is_same_file(file.facts))
+      next = trail.facts.place.value_or(next);
+  }
+  if (!next.second.empty()) {
+    search->row = next;
+    co_return Unit{};
+  }
+  std::vector<DirectoryId> places;
+  for (const auto& shown : view.names) {
+    if (is_moved || shown.entry.body || !(is_live ? &shown == &*own : file.matches(shown.facts, shown.entry))) continue;
+    limit(search, shown.entry);
+    if (at.name != kBodyName) places.push_back(at.directory);
+    for (const auto& [dot, link] : view.links) places.push_back(link.place.first);
+  }
+  if (places.empty() && !later.empty() && ends_file(*later.back()) && !later.back()->has_unknown_end) {
+    NamePlace last_name;
+    for (const auto* record : later) {
+      if (ends_file(*record)) limit(search, traits_of(*record).entry);
+      if (!record->from.second.empty()) last_name = record->from;
+    }
+    if (at.name != kBodyName) places.push_back(at.directory);
+    if (at.name == kBodyName && !last_name.second.empty()) co_return co_await leave_body(search, last_name, least_ns);
+  }
+  co_return co_await end_in(search, std::move(places));
+}
+
+Task<Result<Sight>> PresentRights::of_file(NamePlace row, Version version) {
+  // The history in memory may lack the file's last steps.
+  for (const bool is_fresh : {false, true}) {
+    Search search{row, {facts_of(version), decode_entry(version.value).value_or(Entry{})}};
+    for (int rows = 0; !search.is_done && rows < kMostRowsOfSearch; ++rows) {
+      auto done = co_await step(&search, is_fresh ? asked_ns_ : 0);
+      if (!done) co_return pass(std::move(done));
+    }
+    if (search.is_done && search.sight != Sight::kNothing) co_return search.sight;
+  }
+  co_return Sight::kNothing;
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,70 @@
+// Finds where a past file or directory is now, and what a user may do with it there. A removed one has its last place
+// and its last rights. If either is not known, the user has no rights.
+//
+// Live rows come from the mount's cache, so a chmod(2) holds here as soon as it does for open(2). Calls fail as those
+// of PastReader do. An object serves one request. Threading: inside the strand.
+#pragma once
+
+#include "fs/past/views.h"
+#include "fs/rows/row_client.h"
+#include "fs/settle/permission.h"
+
+namespace kinfs::fs {
+
+/// What a user gets of a file or folder.
+enum class Sight : std::uint8_t { kNothing, kName, kContent };
+
+class PresentRights {
+ public:
+  /// `asked_ns` is the time of the request.
+  PresentRights(PastReader& reader, RowClient& rows, const settle::User& user, std::int64_t asked_ns)
+      : reader_(reader), rows_(rows), user_(user), asked_ns_(asked_ns) {}
+
+  /// Tells where directories were seen. Most are still there.
+  void expect(const PastWay* way);
+  Task<Result<Sight>> of_directory(DirectoryId id);
+  /// For the file that had `version` in `row`.
+  Task<Result<Sight>> of_file(NamePlace row, Version version);
+  /// Returns nullopt for a top directory, and if the parent is not known.
+  Task<Result<std::optional<DirectoryId>>> parent_of(DirectoryId id);
+
+ private:
+  /// What tells the versions of one file from others. A save keeps the identity, and a move the file id.
+  struct Traits {
+    Facts facts;
+    Entry entry;
+    bool matches(const Facts& other_facts, const Entry& other) const;
+  };
+  /// A search for one file, from row to row.
+  struct Search {
+    NamePlace row;
+    Traits file;                    // of the last version that was found
+    Sight sight = Sight::kContent;  // by the files that ended on the way
+    bool is_done = false;
+  };
+
+  Task<Result<bool>> allows(DirectoryId id, unsigned wanted);
+  /// Whether the user may search the directory, and all above it.
+  Task<Result<bool>> reaches(DirectoryId id);
+  Task<Result<bool>> has_name(DirectoryId id, NamePlace name);
+  const Traits& traits_of(const PastVersion& record);
+  /// Returns the versions of the file in its row, from the last one found on.
+  std::vector<const PastVersion*> later_versions(const FolderPtr& folder, Search* search);
+  /// Looks at one row. The search is then done, or goes on in another row.
+  Task<Result<Unit>> step(Search* search, std::int64_t least_ns);
+  Task<Result<Unit>> leave_body(Search* search, NamePlace last_name, std::int64_t least_ns);
+  Task<Result<Unit>> end_in(Search* search, std::vector<DirectoryId> directories);
+  void limit(Search* search, const Entry& entry) const;
+
+  PastReader& reader_;
+  RowClient& rows_;
+  const settle::User& user_;
+  const std::int64_t asked_ns_;
+  std::map<DirectoryId, NamePlace> seen_at_;
+  std::map<DirectoryId, std::optional<DirectoryId>> parents_;
+  std::map<DirectoryId, bool> reached_;
+  std::set<FolderPtr> held_;  // keeps the keys of traits_
+  std::map<const PastVersion*, Traits> traits_;
+};
+
+}  // namespace kinfs::fs
