@@ -11,7 +11,7 @@
 namespace kinfs::fs {
 
 inline constexpr std::size_t kMostTextBytes = 32 << 20;
-/// A merge takes about 270 bytes for each line of a version, however short, and its time grows faster than the lines.
+/// A merge takes up to 700 bytes for each line of a version, however short, and its time grows faster than the lines.
 inline constexpr std::size_t kMostTextLines = 200'000;
 
 struct Text {
