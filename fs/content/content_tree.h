@@ -112,7 +112,8 @@ struct FileContent::Impl {
 
   // Writing
   static Task<Result<Unit>> write(Self self, std::uint64_t offset, Bytes data);
-  static Task<Result<Unit>> write_piece(Self self, std::uint64_t offset, ByteView data);
+  static Task<Result<Unit>> prepare_write(Self self, std::uint64_t offset, std::uint64_t end);
+  static Task<Unit> write_piece(Self self, std::uint64_t offset, ByteView data);
   static Task<Result<Unit>> load_buffer(Self self, std::uint64_t block);
   static Task<Result<Unit>> relieve(Self self);
   static Task<Result<Unit>> truncate(Self self, std::uint64_t to);

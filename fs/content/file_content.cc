@@ -219,20 +219,28 @@ Task<Result<Unit>> FileContent::Impl::load_buffer(Self self, std::uint64_t block
   co_return Unit{};
 }
 
-Task<Result<Unit>> FileContent::Impl::write_piece(Self self, std::uint64_t offset, ByteView data) {
+/// Fetches what a write from `offset` up to `end` needs. Changes no byte.
+Task<Result<Unit>> FileContent::Impl::prepare_write(Self self, std::uint64_t offset, std::uint64_t end) {
+  for (auto block = offset / kBlockBytes; offset < end && block < blocks_in(end); ++block) {
+    if (self->buffers.contains(block)) continue;
+    const auto start = block * kBlockBytes;
+    const bool replaces_all = offset <= start && end >= std::min(start + kBlockBytes, self->size);
+    if (start < self->size && !replaces_all) {
+      auto loaded = co_await load_buffer(self, block);
+      if (!loaded) co_return loaded;
+    } else if (self->height > 0) {
+      // The block cannot be published without its parent. Many programs would not look at an error of close(2).
+      auto parent = co_await ensure_node(self, NodeName{1, block / kFanOut});
+      if (!parent) co_return parent;
+    }
+  }
+  co_return Unit{};
+}
+
+Task<Unit> FileContent::Impl::write_piece(Self self, std::uint64_t offset, ByteView data) {
   const auto block = offset / kBlockBytes;
   const std::size_t from = offset % kBlockBytes;
-  const auto start = offset - from;
   const auto end = offset + data.size();
-  const bool replaces_all = from == 0 && (data.size() == kBlockBytes || end >= self->size);
-  if (!self->buffers.contains(block) && start < self->size && !replaces_all) {
-    auto loaded = co_await load_buffer(self, block);
-    if (!loaded) co_return loaded;
-  } else if (!self->buffers.contains(block) && self->height > 0) {
-    // The block cannot be published without its parent. Many programs would not look at an error of close(2).
-    auto parent = co_await ensure_node(self, NodeName{1, block / kFanOut});
-    if (!parent) co_return parent;
-  }
   auto& buffer = self->buffers[block];
   if (buffer.bytes.size() < from) buffer.bytes.resize(from);
   buffer.bytes.replace(from, data.size(), data);
@@ -242,9 +250,8 @@ Task<Result<Unit>> FileContent::Impl::write_piece(Self self, std::uint64_t offse
     self->grow_tree(end);
     self->size = end;
   }
-  if (from + data.size() < kBlockBytes) co_return Unit{};
-  auto sent = co_await send_buffer(self, block);  // a sequential writer has left this block
-  if (!sent && self->buffers.size() > 2 * kMaxBuffers) co_return sent;
+  // A sequential writer has left this block. After an error it stays a buffer.
+  if (from + data.size() == kBlockBytes) (void)co_await send_buffer(self, block);
   co_return Unit{};
 }
 
@@ -256,14 +263,15 @@ Task<Result<Unit>> FileContent::Impl::write(Self self, std::uint64_t offset, Byt
     co_await send_failed(self);
     if (self->failed() >= kBlocksInFlight) co_return tl::unexpected<Error>(*self->send_error);
   }
+  auto ready = co_await relieve(self);
+  if (ready) ready = co_await prepare_write(self, offset, offset + data.size());
+  if (!ready) co_return ready;
   for (std::size_t at = 0; at < data.size();) {
     const auto take = std::min<std::size_t>(kBlockBytes - (offset + at) % kBlockBytes, data.size() - at);
-    auto ok = co_await write_piece(self, offset + at, ByteView(data).substr(at, take));
-    if (!ok) co_return ok;
+    co_await write_piece(self, offset + at, ByteView(data).substr(at, take));
     at += take;
   }
-  auto relieved = co_await relieve(self);
-  co_return relieved;
+  co_return Unit{};
 }
 
 /// Sends buffers and nodes until the bounds on them hold.

@@ -41,7 +41,7 @@ class FileContent {
   Task<Result<Bytes>> read(std::uint64_t offset, std::size_t length);
   /// Waits only while kBlocksInFlight blocks are on their way. Fails with kTooLarge beyond kMaxFileBytes. Errors of
   /// blocks sent earlier come from seal(). Only when kBlocksInFlight blocks have failed, and fail again, does
-  /// write() return their error and take no more data.
+  /// write() return their error and take no more data. A write that fails has changed no byte.
   Task<Result<Unit>> write(std::uint64_t offset, Bytes data);
   /// Cuts the file, or extends it with a hole.
   Task<Result<Unit>> truncate(std::uint64_t size);

@@ -72,6 +72,10 @@ Task<Result<std::uint64_t>> FileContent::seek(std::uint64_t from, bool data) {
 Task<Result<Unit>> FileContent::punch(std::uint64_t from, std::uint64_t to) {
   const auto self = impl_;
   to = std::min(to, self->size);
+  if (from >= to) co_return Unit{};
+  // Only the first and the last block are read. Neither must fail once a byte has changed.
+  auto ready = co_await Impl::prepare_write(self, std::max(from, to - to % kBlockBytes), to);
+  if (!ready) co_return ready;
   while (from < to) {
     const auto block = from / kBlockBytes;
     if (!self->buffers.contains(block)) {

@@ -198,17 +198,22 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
                                             bool clears_set_id) {
   auto found = file_of_handle(handle);
   if (!found) co_return pass(std::move(found));
-  if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
   const FilePtr file = *found;
   const Use use(file);
-  if (handles_.at(handle).has_lost())
-    co_return tl::unexpected<Error>(*file->draft.lost());  // it would write beside the hole
+  // The kernel has put the bytes into its pages already.
+  const auto refuse = [&](const Error& why) {
+    shared_.drop_pages(file->node);
+    return tl::unexpected<Error>(why);
+  };
+  if (auto room = publisher_.check_backlog(); !room) co_return refuse(room.error());
+  if (handles_.at(handle).has_lost()) co_return refuse(*file->draft.lost());  // it would write beside the hole
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
   auto written = co_await write_in_memory(file, handle, offset, std::move(data), append);
+  if (!written) co_return refuse(written.error());
   if (clears_set_id) clear_set_id(*file);
   changed(handle);
-  if (!written || !syncs_data_) co_return written;
+  if (!syncs_data_) co_return written;
   auto synced = co_await publisher_.publish(file, true);
   if (!synced) co_return pass(std::move(synced));
   co_return written;
@@ -228,13 +233,13 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   }
   if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
   if (!append) file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
-  if (is_patch) file->draft.patch(offset, size);
   if (!is_patch) file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
-  if (append && !file->unpublished()) file->draft.fits_at_the_end(offset);
   auto done = co_await file->content->write(offset, std::move(data));
   files_.count_written(*file);
-  if (done || file->content->dirty()) modified(*file);  // a failed write may have changed it too
   if (!done) co_return pass(std::move(done));
+  if (is_patch) file->draft.patch(offset, size);
+  if (append && !file->unpublished()) file->draft.fits_at_the_end(offset);
+  modified(*file);
   guard.release();
   if (files_.written_bytes() > kMaxWrittenBytes) co_await publisher_.limit_written();
   co_return size;
@@ -293,6 +298,7 @@ Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, 
     file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
     file->writers.change(handle, /*appends=*/false);
     done = co_await file->content->punch(range.from, range.to);
+    if (!done) shared_.drop_pages(file->node);
     files_.count_written(*file);
     modified(*file);
   }

@@ -267,8 +267,7 @@ void Publisher::give_up(const FilePtr& file, const Error& why) {
     files_.count_written(*file);
   }
   file->synced = false;
-  if (auto* inode = shared_.inodes.find(file->node); inode != nullptr) inode->cached = inode->sized = EventId{};
-  shared_.stale_pages.push_back(file->node);
+  shared_.drop_pages(file->node);
 }
 
 void Publisher::published(const FilePtr& file, const RowPtr& state, const Entry& entry, const Version& version) {

@@ -10,6 +10,11 @@ Result<Inode*> Shared::inode_of(std::uint64_t node) {
   return inode;
 }
 
+void Shared::drop_pages(std::uint64_t node) {
+  if (auto* inode = inodes.find(node)) inode->cached = inode->sized = EventId{};
+  stale_pages.push_back(node);
+}
+
 Result<void> Shared::check_level(Errc code, const std::string& feature) const {
   if (client.format_level() >= FormatLevel::kComplete) return {};
   return fail(code, feature + " need all hosts upgraded; `kinfs status` names those that are not");

@@ -30,6 +30,8 @@ struct Shared {
     inode.kept_until_ms = std::max(inode.kept_until_ms, env.mono_ms() + valid_ms);
     if (valid_ms > FreshnessRules::kKernelMs) inode.is_kept_long = true;
   }
+  /// Makes the kernel drop its pages of `node`: soon, and at the latest at the next open.
+  void drop_pages(std::uint64_t node);
   /// Fails with `code` until all hosts read format level 2. `feature` is a plural, for the message.
   Result<void> check_level(Errc code, const std::string& feature) const;
   /// Notes that the versions `dots` are gone from `row`. `saver`: the program that has renamed a file over them.

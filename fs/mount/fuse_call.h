@@ -104,6 +104,9 @@ struct FuseServer::Impl final : KernelCache {
   bool drop_attributes(std::uint64_t node) override {
     return fuse_lowlevel_notify_inval_inode(session, node, -1, 0) == 0;
   }
+  void drop_pages(const std::vector<std::uint64_t>& nodes) {
+    for (const auto node : nodes) pages->add([this, node] { fuse_lowlevel_notify_inval_inode(session, node, 0, 0); });
+  }
   /// A step of the kernel's epoch (since 6.16) would need no thread, but it drops all names, and with them the mounts
   /// below any of them.
   void drop_name(StaleName stale) override {
@@ -133,6 +136,7 @@ void run(fuse_req_t req, Kind kind, About about, Call call, Reply reply) {
     if (result) {
       reply(server, req, std::move(*result));
     } else {
+      server.drop_pages(server.filesystem.take_stale());  // they may have the bytes of a failed write
       fuse_reply_err(req, errno_of(result.error().code, about));
     }
   });

@@ -160,9 +160,7 @@ void FuseServer::unmount() {
 void FuseServer::invalidate(const std::vector<std::uint64_t>& nodes) {
   const std::lock_guard lock(impl_->strand);
   drop_stale_names(*impl_);
-  for (const auto node : nodes) {
-    impl_->pages->add([session = impl_->session, node] { fuse_lowlevel_notify_inval_inode(session, node, 0, 0); });
-  }
+  impl_->drop_pages(nodes);
 }
 
 bool FuseServer::write_back_maps() {
