@@ -24,7 +24,7 @@ target_sources(kinfs_daemon PRIVATE serve/name_feed.cc)
 target_link_libraries(kinfs_daemon PRIVATE kinfs_watch)
 target_sources(kinfs_daemon PRIVATE tree/auto_merger.cc tree/conflict_care.cc tree/conflict_index.cc)
 target_sources(kinfs_daemon PRIVATE past/departures.cc past/history.cc past/service.cc past/table.cc past/thinning.cc
-               past/calendar.cc past/peers.cc)
+               past/calendar.cc past/peers.cc past/orphans.cc)
 target_sources(kinfs_daemon PRIVATE serve/admins.cc serve/first_members.cc serve/line.cc serve/rate_limit.cc
                serve/metrics.cc)
 target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS)

@@ -37,7 +37,8 @@ target_link_libraries(mount.kinfs PRIVATE kinfs_fuse kinfs_cluster spdlog::spdlo
 set_target_properties(mount.kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 add_subdirectory(watch)
-target_sources(kinfs_fs PRIVATE merge/lock_files.cc mend/unit_choice.cc mend/unit_mender.cc)
+target_sources(kinfs_fs PRIVATE merge/lock_files.cc mend/unit_choice.cc mend/unit_mender.cc format/orphans.cc
+               rows/orphan_rows.cc)
 target_sources(mount.kinfs PRIVATE mount/replay_gate.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_watch kinfs_malloc)
 

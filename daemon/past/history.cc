@@ -56,10 +56,15 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
     if (key.volume != kVolumeHome) continue;
     if (key.partition_key == fs::kForgottenPartition) learn_order(key.sort_key);
     const auto directory = fs::directory_of(key.partition_key);
-    if (!directory || !has_history(key)) continue;
+    const auto lost_name = fs::orphaned_name(key);
+    if (!lost_name && (!directory || !has_history(key))) continue;
     const auto* earlier = batch.rows.size() > 1 ? std::exchange(states[key], &row) : nullptr;
     const auto stored = earlier != nullptr ? Row{} : store_.get(key).value_or(Row{});
     const auto& before = earlier != nullptr ? *earlier : stored;
+    if (lost_name) {
+      take_orphans(*lost_name, before, row, wall_ns, &batch);
+      continue;
+    }
     if (changes) changes(key, before, row);
     if (table_.sums().limits.days == 0 || room_ == 0) continue;
     if (before.is_live()) take_row({*directory, std::string(fs::name_of(key.sort_key))}, before, row, wall_ns, &batch);

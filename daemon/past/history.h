@@ -11,6 +11,7 @@
 #include <functional>
 #include "daemon/past/departures.h"
 #include "daemon/past/table.h"
+#include "fs/format/orphans.h"
 
 namespace kinfs::daemon {
 
@@ -77,6 +78,16 @@ class History {
   bool is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record) const;
   std::uint64_t block_room() const { return std::min(room_, others_room_); }
 
+  // orphans.cc
+  struct Orphan {
+    EventId event;  // of its last state here
+    std::uint64_t stamp = 0;
+    bool is_logged = false;  // that a state could not be kept
+  };
+  void take_orphans(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns,
+                    Batch* batch);
+  void drop_outdated_orphans();
+
   // thinning.cc. Each step returns false if there is nothing to do, or it cannot be done now.
   void measure_room(std::int64_t now_ns);
   bool is_index_due(std::int64_t now_ns) const;
@@ -93,6 +104,8 @@ class History {
   std::int64_t appended_ns_ = 0;
   std::uint64_t stored_bytes_ = 0;
   std::unordered_map<std::size_t, Pace> paces_;
+  std::map<fs::OrphanId, Orphan> orphans_;
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> outdated_orphans_;  // the stamps of a state and of the next
   std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;
   std::map<fs::DirectoryId, PastAge> to_obey_;  // with the next record to look at
   std::uint64_t full_room_ = 0, room_ = 0, others_room_ = UINT64_MAX;

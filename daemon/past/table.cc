@@ -119,7 +119,7 @@ Result<std::uint64_t> PastTable::bytes_from(std::uint64_t stamp) const {
   }
 }
 
-void PastTable::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
+std::uint64_t PastTable::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
   auto& record = arrival.record;
   record.stamp = last_appended_ = std::max(last_appended_ + 2, static_cast<std::uint64_t>(now_ns));
   const auto& [key, value] = batch->put_past.emplace_back(with_stamp("j", record.stamp), fs::pack(arrival));
@@ -127,6 +127,7 @@ void PastTable::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
   ++backlog_.entries;
   backlog_.bytes += value.size() + arrival.block_bytes;
   backlog_.block_bytes += arrival.block_bytes;
+  return record.stamp;
 }
 
 Result<void> PastTable::index_some(const std::function<bool(PastArrival&)>& keeps) {

@@ -83,8 +83,8 @@ class PastTable {
   /// Reads all entries from `stamp` on, and returns their size.
   Result<std::uint64_t> bytes_from(std::uint64_t stamp) const;
 
-  /// Gives the record its stamp. The batch needs no commit().
-  void append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
+  /// Gives the record its stamp, and returns that. The batch needs no commit().
+  std::uint64_t append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
   const PastBacklog& backlog() const { return backlog_; }
   /// Makes the next part of the backlog known to the other calls. `keeps` completes an entry, or has it dropped.
   Result<void> index_some(const std::function<bool(PastArrival&)>& keeps);

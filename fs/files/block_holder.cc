@@ -41,7 +41,7 @@ Task<Result<Unit>> BlockHolder::hold_open() {
     };
     for (; !files.empty() && trees.size() + 2 <= kMaxTreesHeld; files.pop_back()) {
       const auto& file = files.back();
-      // A file without a name is never put, so only holding its sealed tree keeps its new blocks.
+      // No row has a file without a name, so only holding its sealed tree keeps its new blocks.
       if (!file->attached() && file->content->dirty()) {
         const Use use(file);
         const auto guard = co_await file->writing.lock();

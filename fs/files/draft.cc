@@ -10,6 +10,10 @@ Draft::State Draft::state() const {
   return changes_ == published_ ? State::kPublished : State::kChanged;
 }
 
+bool Draft::is_unpublished() const {
+  return is_detached_ ? lost_name_ && changes_ != published_ : state() != State::kPublished;
+}
+
 void Draft::change(std::int64_t now_ms) {
   if (!is_unpublished()) since_ms_ = now_ms;
   ++changes_;

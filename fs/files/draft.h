@@ -23,7 +23,7 @@ class Draft {
     kChanged,    // a put is due
     kOffered,    // a put is under way, or no host has taken it
     kInDoubt,    // some host may have it: it is repeated with the same event before any other put of the row
-    kDetached,   // the file was unlinked or replaced by a rename, and is never put again
+    kDetached,   // the file was unlinked or replaced by a rename, and is never put into its row again
   };
   /// Where the changes may go if other hosts have saved the file meanwhile.
   enum class Fit : std::uint8_t {
@@ -39,7 +39,7 @@ class Draft {
   };
 
   State state() const;
-  bool is_unpublished() const { return state() != State::kPublished && state() != State::kDetached; }
+  bool is_unpublished() const;
   /// Counts the changes. A call counts its change before it returns.
   std::uint64_t changes() const { return changes_; }
   /// The time of the first unpublished change.
@@ -58,6 +58,11 @@ class Draft {
   /// Drops all unpublished changes.
   void give_up(const Error& why);
   void abandon() { is_detached_ = true; }
+  /// Changes are still to be put after abandon(), for the history of `name`: see fs/format/orphans.h.
+  void orphan(NamePlace name) { lost_name_ = std::move(name); }
+  const std::optional<NamePlace>& lost_name() const { return lost_name_; }
+  /// Such a put is done, with all changes up to `changes`.
+  void confirm_orphan(std::uint64_t changes, std::int64_t now_ms) { published_ = changes, since_ms_ = now_ms; }
 
   Fit fit() const { return fit_; }
   /// For Fit::kAtTheEnd: the size of the file before the appended bytes.
@@ -83,6 +88,7 @@ class Draft {
   std::uint64_t changes_ = 0, published_ = 0;
   std::int64_t since_ms_ = 0;
   std::optional<Offer> offer_;
+  std::optional<NamePlace> lost_name_;
   bool is_in_doubt_ = false, is_detached_ = false;
   Fit fit_ = Fit::kOnItsBase;
   std::uint64_t appended_from_ = 0;

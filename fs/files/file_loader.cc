@@ -15,9 +15,8 @@ constexpr std::int64_t kOverlapMs = 1'000;       // of saves that others would s
 constexpr std::size_t kMostAppended = 16 << 20;  // that is written anew when others have appended too
 constexpr std::int64_t kQuietMs = 2'000;         // since its last read: no program is reading the file
 
-/// Whether `row` proves that the version of `file` was removed, or that another file was renamed over it. What is
-/// written to such a file goes nowhere. A version that was only merged with this one, or that follows a backup, proves
-/// nothing.
+/// Whether `row` proves that the version of `file` was removed, or that another file was renamed over it. A version
+/// that was only merged with this one, or that follows a backup, proves nothing.
 bool is_unlinked(const RowState& row, const OpenFile& file) {
   const auto& own = file.shown->facts.self;
   const auto removes = [&](const Version& version) {
@@ -33,17 +32,11 @@ bool is_unlinked(const RowState& row, const OpenFile& file) {
          std::any_of(row.view.names.begin(), row.view.names.end(), replaces);
 }
 
-/// Whether the version of `file` had a successor before a program opened it for writing: this host was cut off or
-/// behind. That program means the name, and cannot expect to write to a removed file.
-bool was_outdated_at_open(const RowState& row, const OpenFile& file) {
-  const auto& own = file.shown->facts.self;
-  const auto is_between = [&](const Save& s) { return s.hlc > own.hlc && s.hlc.physical_ms() < file.opened_wall_ms; };
-  return std::ranges::any_of(row.row.versions, [&](const Version& version) {
-    const auto facts = facts_of(version);
-    const bool is_earlier = version.time_ns / 1'000'000 < file.opened_wall_ms;
-    const bool follows = facts.descends_from(own) || std::ranges::count(facts.recent, own.event, &Save::event) != 0;
-    return follows && (is_earlier || std::ranges::any_of(facts.recent, is_between));
-  });
+/// Returns the last name of the file that has left `row`.
+RowId last_name(const RowId& at, const RowState& row) {
+  if (row.view.unlinks.empty()) return at;
+  const auto place = *facts_of(*row.row.find(row.view.unlinks.back())).unlinked;
+  return {place.first, place.second};
 }
 
 /// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes.
@@ -278,6 +271,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   if (!row) alone_until_ms_ = shared_.env.mono_ms() + kAloneMs;
   if (!row || !may()) co_return Unit{};
   if (const auto* now = numbers_.shown_of(**row, at, file->node); now != nullptr) {
+    if (shared_.rows.is_confirmed(**row)) file->may_be_outdated = false;
     const bool is_other = now->version.event != file->shown->version.event;
     if (is_other && is_later(**row, *file) && has_same_bytes(*file, *now)) go_on_with(*file, *row, *now);
     co_return Unit{};
@@ -285,8 +279,8 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   if (shown_with(**row, file->shown->version.event) != nullptr) co_return Unit{};
   const StaleName old{shared_.inodes.node_of(at.directory), file->name};
   if (is_unlinked(**row, *file)) {
-    if (file->being_changed() || was_outdated_at_open(**row, *file)) co_return Unit{};  // the edit wins
-    files_.detach(file);
+    if (file->being_changed() || file->may_be_outdated) co_return Unit{};  // the edit wins
+    files_.orphan(file, last_name(at, **row));
     shared_.stale_names.push_back(old);
     co_return Unit{};
   }

@@ -30,9 +30,9 @@ class FileLoader {
   bool may_catch_up(const OpenFile& file) const;
   /// Finds out what other hosts have done to the name and the attributes of `file`. Call it before a change of the
   /// file, and before it is published. If the name was removed, or another file was renamed over it, only the handles
-  /// lead to the file from now on, unless it has unpublished changes: these win. If the file was moved within its
-  /// directory, it is written under its new name. `has_lock`: the caller holds the lock of the file's row. Without it,
-  /// this does nothing while the file has unpublished changes.
+  /// lead to the file from now on, unless it has unpublished changes or may be outdated: then the edit wins. If the
+  /// file was moved within its directory, it is written under its new name. `has_lock`: the caller holds the lock of
+  /// the file's row. Without it, this does nothing while the file has unpublished changes.
   Task<Unit> follow(FilePtr file, bool has_lock);
   /// Makes the kernel drop its pages if they belong to another version than `file` does.
   void drop_other_pages(const OpenFile& file);

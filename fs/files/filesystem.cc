@@ -139,7 +139,10 @@ Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags) {
   if (flags.truncate) changed(out.handle);
   ++file->handles;
   if (flags.write && !forgets_writers_) file->writers.add(out.handle, flags.append);
-  if (flags.write) file->opened_wall_ms = shared_.env.wall_ns() / 1'000'000;
+  if (flags.write) {
+    const auto row = shared_.rows.known(file->at);
+    file->may_be_outdated = !row || !shared_.rows.is_confirmed(*row);
+  }
   file->used_ms = shared_.env.mono_ms();
   if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms + kBlindMs;
   if (auto* inode = shared_.inodes.find(file->node); inode != nullptr && file->shown) {

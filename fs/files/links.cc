@@ -203,13 +203,19 @@ Task<Result<bool>> Links::drop(Unlinked gone, std::optional<Caller> saver, std::
     const auto read = saver ? shared_.rows.history().seen_in_body(at, *body, now, *saver) : std::nullopt;
     gone.seen = file && file->stays_behind(now) ? *file->shown : read ? read->shown : now;
   }
+  const auto before = shared_.rows.known(at);
   auto was_last = co_await drop_link(shared_.rows, gone);
   if (const auto now_ms = shared_.env.mono_ms(); !was_last && now_ms - since_ms < kOwedMs) {
     owed_.emplace(Moment{now_ms + (now_ms - since_ms) / 4 + 1}, Owed{std::move(gone), since_ms});
   }
   if (!was_last || !*was_last) co_return was_last;
   shared_.inodes.unbind(shared_.inodes.told(at, kBodyName));
-  if (const auto open = files_.named(at, kBodyName)) files_.detach(open);
+  const auto open = files_.named(at, kBodyName);
+  if (open && saver && before && !before->view.links.empty()) {
+    files_.orphan(open, names_of(at, before->view).front());
+  } else if (open) {
+    files_.detach(open);
+  }
   co_return true;
 }
 

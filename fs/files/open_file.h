@@ -56,7 +56,9 @@ struct OpenFile {
   bool publishing = false;        // the timer or a release is publishing the file
   int writes = 0;                 // calls that are changing `content`
   std::int64_t used_ms = 0;       // the time of the last open or read
-  std::int64_t opened_wall_ms = 0;  // the time of the last open for writing
+  /// The file may have lost its name before the last open for writing, unknown to this host. That program means the
+  /// name, so its writes count as an edit. A quorum's answer or an own version ends the doubt; no clock does.
+  bool may_be_outdated = false;
   Writers writers;
   std::vector<LockRange> locked;  // by programs of this mount, against other hosts
   /// Set while this mount has commits in the log of the file, which is a database: when it last said so at once.

@@ -4,6 +4,8 @@
 #include <memory>
 #include <utility>
 
+#include "fs/format/keys.h"
+
 namespace kinfs::fs {
 
 FilePtr OpenFiles::find(std::uint64_t node) const {
@@ -62,6 +64,12 @@ void OpenFiles::detach(const FilePtr& file) {
   unlist(file);
   shared_.inodes.unbind(file->node);
   drop_if_idle(file);
+}
+
+void OpenFiles::orphan(const FilePtr& file, const RowId& name) {
+  if (file->handles > 0 && !is_local(name.directory)) file->draft.orphan({name.directory, name.name});
+  file->synced = true;  // an fsync has no work before the next change
+  detach(file);
 }
 
 void OpenFiles::move(const FilePtr& file, const RowId& at, const std::string& name) {

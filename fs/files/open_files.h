@@ -37,6 +37,9 @@ class OpenFiles {
   void shown_as(const FilePtr& file, const std::string& name);
   /// Notes that the file's name is gone: only its handles lead to it from now on.
   void detach(const FilePtr& file);
+  /// Does the same, and what programs write from now on goes to the history of `name` (fs/format/orphans.h). That is
+  /// not for a file that this mount has unlinked: programs do so with their scratch files.
+  void orphan(const FilePtr& file, const RowId& name);
   void drop(const FilePtr& file);
   /// Drops a file that has no handle and nothing to publish.
   void drop_if_idle(const FilePtr& file);

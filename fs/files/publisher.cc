@@ -8,6 +8,7 @@
 
 #include "fs/files/name_lease.h"
 #include "fs/format/facts.h"
+#include "fs/rows/orphan_rows.h"
 #include "fs/rows/put_checks.h"
 
 namespace kinfs::fs {
@@ -100,7 +101,7 @@ void Publisher::publish_later(const FilePtr& file) {
 }
 
 Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
-  if (!file->attached()) co_return Unit{};
+  if (!file->attached()) co_return co_await publish_orphan(file, sync);
   std::optional<NameLease> turn;
   if (file->unpublished() && file->shown && file->draft.fit() == Draft::Fit::kInLockedRanges) {
     auto taken = co_await turn.emplace(shared_, file->at).take();
@@ -130,6 +131,24 @@ Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
   }
   file->deferred.reset();
   co_return Unit{};
+}
+
+Task<Result<Unit>> Publisher::publish_orphan(FilePtr file, bool sync) {
+  if (!file->draft.lost_name() || (!file->unpublished() && (!sync || file->synced))) co_return Unit{};
+  auto guard = co_await file->writing.lock();
+  const auto changes = file->draft.changes();
+  // This state takes the place of the last one, so a power cut must not leave it without its blocks.
+  auto done = co_await files_.seal(file, sync ? SyncedBlocks::kAll : holder_.synced_before_put(true));
+  const Entry entry = file->entry;
+  guard.release();
+  if (done) done = co_await holder_.keep(file, entry);
+  const auto key = orphan_row(shared_.volume, *file->draft.lost_name());
+  if (done) done = co_await put_orphan(shared_.rows, key, entry, sync);
+  if (!done) co_return done;
+  file->draft.confirm_orphan(changes, shared_.env.mono_ms());
+  file->synced = sync;
+  file->deferred.reset();
+  co_return done;
 }
 
 Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
@@ -272,6 +291,7 @@ void Publisher::give_up(const FilePtr& file, const Error& why) {
 
 void Publisher::published(const FilePtr& file, const RowPtr& state, const Entry& entry, const Version& version) {
   file->blocks_ms = shared_.env.mono_ms();
+  file->may_be_outdated = false;  // a removal of this version comes after the open
   // The kernel's pages belong to the new version if they belonged to the one before it.
   const auto before = file->shown ? file->shown->version.event : EventId{};
   if (auto* inode = shared_.inodes.find(file->node); inode != nullptr) {

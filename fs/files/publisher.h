@@ -73,6 +73,7 @@ class Publisher {
  private:
   FilePtr database_of(const RowId& log) const;
   Task<Unit> log_changes(FilePtr log);
+  Task<Result<Unit>> publish_orphan(FilePtr file, bool sync);
   Task<Result<Unit>> sync_published(FilePtr file);
   Task<Result<bool>> put_file(FilePtr file, bool sync, bool exclusive = false);
   void give_up(const FilePtr& file, const Error& why);

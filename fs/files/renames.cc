@@ -429,7 +429,7 @@ void Renames::moved(const Ends& ends, const RowPtr& state, const Version& versio
   };
   const FilePtr file = now_open(ends.from.file, node, ends.from.at);
   const FilePtr over = now_open(ends.to.file, replaced, ends.to.at);
-  if (over && over != file) files_.detach(over);
+  if (over && over != file) files_.orphan(over, ends.to.at);
   if (replaced != node) shared_.inodes.unbind(replaced);
   const Digest128 id = is_directory ? entry.directory_id : entry.file_id;
   shared_.inodes.move(node, Place{entry.type, id, ends.to.at, ends.new_name, version.event});

@@ -7,6 +7,7 @@
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
 #include "fs/merge/on_top.h"
+#include "fs/rows/orphan_rows.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
@@ -80,6 +81,7 @@ void make_void(const Move& latest, DirectoryPlace* place) {
 void Mender::saved(const Batch& batch) {
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != volume_) continue;
+    if (row.is_live()) look_at_orphans(key);
     const auto id = directory_of(key.partition_key);
     if (!id) continue;
     // Nearly all rows end here, so it costs little: a partition, for one, takes an MD5.
@@ -174,6 +176,20 @@ void Mender::look_at_file(const RowId& at, std::optional<std::size_t> turn) {
   if (turn && left_out_ != LeftOut::kLateFiles) files_.changed(at, env_.mono_ms(), *turn);
 }
 
+/// A host that owns no copy takes the second turn: it may be away from the owners for weeks.
+void Mender::look_at_orphans(const RowKey& key) {
+  if (!orphaned_name(key)) return;
+  orphans_.changed(key, env_.mono_ms(), host_.turn(partition_of(key.volume, key.partition_key)).value_or(1));
+}
+
+/// Returns false if the row is to be looked at again. The repair of a damaged row is a save.
+Task<bool> Mender::retire(RowKey key) {
+  auto row = host_.store().get(key).value_or(Row{});
+  if (!row.is_live()) co_return true;
+  const auto done = co_await retire_orphans(rows_, std::move(key), std::move(row));
+  co_return done.has_value();
+}
+
 void Mender::look_through_some() {
   while (host_.store().sum(ItemKind::kRow, next_partition_).items == 0) {
     after_.clear();
@@ -187,7 +203,9 @@ void Mender::look_through_some() {
   if (!page) return;
   for (const auto& item : page->items) {
     const auto key = parse_row_key(item.key);
-    const auto id = key && key->volume == volume_ ? directory_of(key->partition_key) : std::nullopt;
+    if (!key || key->volume != volume_) continue;
+    look_at_orphans(*key);
+    const auto id = directory_of(key->partition_key);
     if (!id) continue;
     if (key->sort_key == place_key()) look_at(*id, turn);
     const std::string name(name_of(key->sort_key));
@@ -212,6 +230,9 @@ void Mender::tick() {
       if (!done) names_[id].insert(known.begin(), known.end());
       directories_.ended(id, done, env_.mono_ms());
     });
+  }
+  for (const auto& key : orphans_.take_due(env_.mono_ms(), kMostAtOnce)) {
+    spawn(retire(key), [this, key](bool done) { orphans_.ended(key, done, env_.mono_ms()); });
   }
   for (const auto& at : files_.take_due(env_.mono_ms(), kMostAtOnce)) {
     spawn(late_files_.mend(at), [this, at](bool done) { files_.ended(at, done, env_.mono_ms()); });

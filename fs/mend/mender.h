@@ -1,6 +1,7 @@
 // Corrects what hosts leave behind that changed a tree without knowing of each other: names that lead to a directory
 // which is elsewhere by now, directories that are in themselves, files in a directory that another host has removed,
 // edits under the old name of a file (late_files.h), and units whose plain names mix two hosts (unit_mender.h).
+// It also hands what was written to files without a name on to the history (fs/format/orphans.h).
 //
 // The owners of a row look at it soon after it has changed, or the names that lead to its directory. The first owner
 // that answers does so at once. The others do some seconds later, and find nothing left to do. It does no harm if
@@ -54,7 +55,9 @@ class Mender {
   /// Looks at the directories whose time has come. Call it several times a second.
   void tick();
   /// Whether nothing waits to be looked at.
-  bool idle() const { return directories_.idle() && files_.idle() && units_.idle() && next_partition_ == kPartitions; }
+  bool idle() const {
+    return directories_.idle() && files_.idle() && orphans_.idle() && units_.idle() && next_partition_ == kPartitions;
+  }
 
  private:
   using Names = std::map<RowId, RowPtr>;
@@ -73,6 +76,8 @@ class Mender {
   void tell_units(const RowId& at, const Row& row, const std::vector<Named>& names);
   void look_through_some();
   void look_at_file(const RowId& at, std::optional<std::size_t> turn);
+  void look_at_orphans(const RowKey& key);
+  Task<bool> retire(RowKey key);
   bool is_of_interest(const DirectoryId& id);
   /// The latest move of a loop.
   struct Loop {
@@ -116,6 +121,7 @@ class Mender {
   /// half goes when there are too many.
   std::unordered_multimap<std::size_t, Named> moved_in_;
   Schedule<RowId> files_;
+  Schedule<RowKey> orphans_;
   std::unordered_set<DirectoryId, DirectoryHash> settled_;  // that are not of interest; not all of them
   std::uint16_t next_partition_ = kPartitions;              // of look_through()
   Bytes after_;                                             // the last row of it that was looked at

@@ -33,7 +33,8 @@ enum class Fate : std::uint8_t {
   kRemoved = 2,
   kDiscarded = 3,  // in favour of a sibling
   kMoved = 4,
-  kTrace = 5,  // no version of this row: it was moved here from PastVersion::from, and its value is left out
+  kTrace = 5,     // no version of this row: it was moved here from PastVersion::from, and its value is left out
+  kOrphaned = 6,  // it was never in the row: a program wrote it after the file had lost this name
 };
 
 /// Returns when the version was put. For a clock alone, the result may be a minute late.

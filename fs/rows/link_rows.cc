@@ -6,6 +6,14 @@
 
 namespace kinfs::fs {
 
+std::vector<RowId> names_of(const RowId& at, const View& view) {
+  if (!is_body(at)) return {at};
+  std::vector<RowId> out;
+  out.reserve(view.links.size());
+  for (const auto& [dot, link] : view.links) out.push_back({link.place.first, link.place.second});
+  return out;
+}
+
 std::vector<Unlinked> pointers_among(const Row& row, const std::vector<Dot>& dots) {
   std::vector<Unlinked> out;
   for (const auto& dot : dots) {

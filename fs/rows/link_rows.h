@@ -14,6 +14,9 @@ inline bool is_body(const RowId& at) { return at.name == kBodyName; }
 /// Entry::body of `pointer` must be set.
 inline RowId body_of(const Entry& pointer) { return {*pointer.body, kBodyName}; }
 
+/// Returns the rows of the names of the file at row `at`, which has `view`.
+std::vector<RowId> names_of(const RowId& at, const View& view);
+
 /// Whether a put that has failed with `code` has taken effect nowhere. No read fails in this way.
 inline bool is_refusal(Errc code) { return code == Errc::kNoSpace || code == Errc::kTooLarge; }
 

@@ -86,6 +86,7 @@ RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   }
   kept.asked = std::max(kept.asked, source.as_of);
   state->as_of = kept.asked > kept.heard ? kept.asked : kLongAgo;
+  state->by_quorum = source.by_quorum;
   state->own_put = source.own_put;
   state->asked_us = source.asked_us;
   state->view = view_of(state->row, id.name);

@@ -47,6 +47,7 @@ class RowCache {
     bool own_put = false;
     std::int64_t asked_us = 0;  // of a get: when it was sent
     bool is_foreign = false;    // another owner has told it, and the own daemon may have more
+    bool by_quorum = false;
   };
   RowPtr store(const RowId& id, Row row, const Source& source);
   /// `row`: the directory's own; without it only the times of a directory that is known change.

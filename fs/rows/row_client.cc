@@ -57,7 +57,8 @@ Task<Result<RowPtr>> RowClient::row(RowId id, Freshness fresh, std::uint32_t thr
   const auto sent_us = env_.mono_us();
   auto got = co_await client_.get(volume_, partition_key(id.directory), sort_key(id.name));
   if (!got) co_return pass(std::move(got));
-  co_return cache_.store(id, std::move(got->row), {{sent_us / 1000}, false, sent_us});
+  co_return cache_.store(id, std::move(got->row),
+                         {.as_of = {sent_us / 1000}, .asked_us = sent_us, .by_quorum = !got->degraded});
 }
 
 /// Null: the row is not on the page, or there is none.
@@ -313,7 +314,8 @@ Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::v
   if (!done->unseen.empty()) co_return out;
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const auto& put = rows[i].put;
-    out.states.push_back(after_put(id, put, done->rows.at(i), sent));
+    out.states.push_back(
+        after_put(id, put, done->rows.at(i), {.as_of = sent, .own_put = true, .by_quorum = !done->degraded}));
     unsynced_.put(id, std::string(name_of(put.sort_key)), options.sync);
     const auto* directory = known(id);
     subdirectories_.put(id, rows[i], out.states.back().get(), directory != nullptr ? directory->stat : PartitionStat{});
@@ -330,7 +332,8 @@ Task<Result<Unit>> RowClient::put_row(DirectoryId id, RowChange row) {
   co_return Unit{};
 }
 
-RowPtr RowClient::after_put(const DirectoryId& id, const RowPut& put, const PutRowResult& result, Moment sent) {
+RowPtr RowClient::after_put(const DirectoryId& id, const RowPut& put, const PutRowResult& result,
+                            const RowCache::Source& source) {
   const RowId row_id{id, std::string(name_of(put.sort_key))};
   history_.put(row_id, put, result);
   // The coordinator's context may be taken over whole only where every version that it covers and that lives is here.
@@ -352,7 +355,7 @@ RowPtr RowClient::after_put(const DirectoryId& id, const RowPut& put, const PutR
       return nullptr;
     }
   }
-  return cache_.store(row_id, std::move(row), {sent, true});
+  return cache_.store(row_id, std::move(row), source);
 }
 
 Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryAttributes attributes, Version version,

@@ -59,6 +59,8 @@ class RowClient {
   Trust& trust() { return trust_; }
   /// Whether `state` is fresh enough for every call.
   bool is_current(const Known& state) const { return state.is_followed && trust_.holds(); }
+  /// Whether no quorum had a later state when `state` was asked for. A roaming host never knows that.
+  bool is_confirmed(const RowState& state) const { return !client_.roams() && (state.by_quorum || is_current(state)); }
   /// Whether it is good for Freshness::kRecent.
   bool is_recent(const Known& state) const { return is_current(state) || fresh_.is_recent(state.as_of); }
   /// Whether it is sure that no row of the directory has changed since then, through this mount or another.
@@ -131,6 +133,7 @@ class RowClient {
 
   /// A call that puts a row holds its lock.
   Task<RowLocks::Lock> lock(RowId id) { return locks_.lock(std::move(id)); }
+  Client& client() { return client_; }
   ReadHistory& history() { return history_; }
   UnsyncedRows& unsynced() { return unsynced_; }
   Undoer& undoer() { return undoer_; }
@@ -141,7 +144,8 @@ class RowClient {
  private:
   Task<Result<bool>> put_place(DirectoryId id, PlaceState before, DirectoryPlace place, PutOptions options);
   Task<RowPtr> row_by_page(RowId id);
-  RowPtr after_put(const DirectoryId& id, const RowPut& put, const PutRowResult& result, Moment sent);
+  RowPtr after_put(const DirectoryId& id, const RowPut& put, const PutRowResult& result,
+                   const RowCache::Source& source);
 
   Client& client_;
   Env& env_;

@@ -40,6 +40,7 @@ struct RowState : Known {
   mutable std::uint32_t looked_up_by = 0;
   mutable std::int64_t looked_up_us = 0;
   mutable bool is_used = false;  // a call has got it from memory (page_guess.h)
+  bool by_quorum = false;        // the answer that told it was not degraded
   bool own_put = false;  // as a put of this mount left it
 };
 using RowPtr = std::shared_ptr<const RowState>;

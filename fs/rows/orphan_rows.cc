@@ -1,0 +1,42 @@
+#include "fs/rows/orphan_rows.h"
+
+#include "fs/rows/put_checks.h"
+
+namespace kinfs::fs {
+namespace {
+
+Task<Result<Unit>> put_beside(RowClient& rows, RowKey key, Row base, Version version, bool sync) {
+  RowChange change;
+  change.put.sort_key = key.sort_key;
+  change.put.base = std::move(base);
+  change.put.add.push_back(std::move(version));
+  if (const auto good = check_put(change); !good)
+    co_return tl::unexpected<Error>(rows.refuse(orphaned_name(key)->second, good.error()));
+  std::vector<RowPut> puts;
+  puts.push_back(std::move(change.put));
+  const PutOptions options{.sync = sync};
+  const auto done = co_await rows.client().put(key.volume, key.partition_key, std::move(puts), options);
+  co_return done.map([](const PutResult&) { return Unit{}; });
+}
+
+}  // namespace
+
+Task<Result<Unit>> put_orphan(RowClient& rows, RowKey key, Entry entry, bool sync) {
+  auto got = co_await rows.client().get(key.volume, key.partition_key, key.sort_key);
+  if (!got) co_return pass(std::move(got));
+  entry.mode &= 0700;
+  entry.acl.clear();
+  entry.branch.reset();
+  auto version = rows.version(nullptr, {}, nullptr, entry, {.later_than = got->row.latest()});
+  std::erase_if(got->row.versions,
+                [own = orphan_of(version)](const Version& old) { return old.tombstone || orphan_of(old) == own; });
+  co_return co_await put_beside(rows, std::move(key), std::move(got->row), std::move(version), sync);
+}
+
+Task<Result<Unit>> retire_orphans(RowClient& rows, RowKey key, Row row) {
+  auto marker = rows.version(nullptr, {}, nullptr, Bytes(), true, {.later_than = row.latest()});
+  row.versions.clear();
+  return put_beside(rows, std::move(key), std::move(row), std::move(marker), /*sync=*/false);
+}
+
+}  // namespace kinfs::fs
