@@ -62,6 +62,7 @@ struct OpenFlags {
   bool truncate = false;
   bool exclusive = false;  // of create
   bool append = false;     // the same
+  bool has_made = false;   // the call has just made the file
 };
 
 struct Opened {

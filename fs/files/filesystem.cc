@@ -12,6 +12,7 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::int64_t kFollowMs = 120'000;
+constexpr std::int64_t kBriefOpenMs = 100;
 constexpr std::int64_t kBlindMs = 1'000;  // from open(2) to an ftruncate(2) that stands for O_TRUNC
 
 /// Whether `caller` may open the file. False for a caller whose groups decide that.
@@ -132,18 +133,20 @@ void Filesystem::changed(std::uint64_t handle) {
   it->second.last = it->second.file->draft.changes();
 }
 
-Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags) {
+Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags, const Caller& caller) {
   Opened out;
   out.handle = next_handle_++;
   handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->draft.losses().size()});
   if (flags.truncate) changed(out.handle);
   ++file->handles;
-  if (flags.write && !forgets_writers_) file->writers.add(out.handle, flags.append);
+  if (flags.write && !forgets_writers_) file->writers.add(out.handle, flags.append, flags.truncate || flags.has_made);
   if (flags.write) {
     const auto row = shared_.rows.known(file->at);
     file->may_be_outdated = !row || !shared_.rows.is_confirmed(*row);
   }
   file->used_ms = shared_.env.mono_ms();
+  handles_[out.handle].opener = caller.thread;
+  handles_[out.handle].opened_ms = file->used_ms;
   if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms + kBlindMs;
   if (auto* inode = shared_.inodes.find(file->node); inode != nullptr && file->shown) {
     const auto event = file->shown->version.event;
@@ -183,7 +186,7 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
     files_.drop_if_idle(file);
     co_return pass(std::move(good));
   }
-  const auto opened = open_handle(file, flags);
+  const auto opened = open_handle(file, flags, caller);
   use.reset();
   co_return opened;
 }
@@ -210,6 +213,7 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   };
   if (auto room = publisher_.check_backlog(); !room) co_return refuse(room.error());
   if (handles_.at(handle).has_lost()) co_return refuse(*file->draft.lost());  // it would write beside the hole
+  handles_.at(handle).has_written = true;
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
   auto written = co_await write_in_memory(file, handle, offset, std::move(data), append);
@@ -380,12 +384,22 @@ Task<Result<std::string>> Filesystem::readlink(std::uint64_t node) {
   co_return file->entry.content;
 }
 
-Task<Result<Unit>> Filesystem::flush(std::uint64_t handle) {
+/// The kernel says only afterwards whether a close was that of the last descriptor, and telling that takes another put.
+/// A thread that opens, writes and closes at once is spared this. A shell closes its first descriptor before anything
+/// is written, and a child that has inherited one closes it as another thread.
+bool Filesystem::is_last_close(const Handle& handle, std::uint32_t thread) const {
+  return handle.has_written && !handle.was_flushed && (thread == 0 || thread == handle.opener) &&
+         shared_.env.mono_ms() - handle.opened_ms < kBriefOpenMs;
+}
+
+Task<Result<Unit>> Filesystem::flush(std::uint64_t handle, std::uint32_t thread) {
   auto found = file_of_handle(handle);
   if (!found) co_return pass(std::move(found));
   // A program that only reads does not wait for the changes of others.
   if (handles_.at(handle).only_reads()) co_return Unit{};
   const FilePtr file = *found;
+  if (is_last_close(handles_.at(handle), thread)) file->writers.close(handle);
+  handles_.at(handle).was_flushed = true;
   if (auto lost = take_loss(handle)) co_return tl::unexpected<Error>(*lost);
   if (!file->unpublished()) {
     if (auto deferred = std::exchange(file->deferred, std::nullopt)) co_return tl::unexpected<Error>(*deferred);
@@ -432,6 +446,7 @@ void Filesystem::release(std::uint64_t handle) {
   const bool only_read = it->second.only_reads();
   file->writers.remove(handle);
   handles_.erase(it);
+  if (!only_read) closer_.look_at(*file);
   --file->handles;
   if (file->unpublished() && !file->publishing && (!only_read || file->handles == 0)) {
     publisher_.publish_later(file);
@@ -535,9 +550,12 @@ Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name,
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   const DirectoryId in = *directory;
+  Entry entry;
+  entry.mode = mode;
   if ((flags.exclusive || flags.append) && !shared_.rows.follows() && !shared_.rows.is_filling(in, caller.thread)) {
-    auto made = co_await mknod(parent, name, FileType::kRegular, mode, caller);
+    auto made = co_await names_.make(parent, name, entry, caller, /*is_open=*/flags.write);
     if (made) {
+      flags.has_made = true;
       if (const auto row = shared_.rows.known(RowId{in, name})) {
         row->looked_up_by = caller.thread;
         row->looked_up_us = shared_.env.mono_us();
@@ -546,8 +564,6 @@ Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name,
     }
     if (flags.exclusive || made.error().code != Errc::kExists) co_return pass(std::move(made));
   }
-  Entry entry;
-  entry.mode = mode;
   auto given = co_await names_.give_rights(in, caller, &entry);
   if (!given) co_return pass(std::move(given));
   auto located = co_await lookup_.resolve(in, name, Freshness::kAtOpen, caller.thread);
@@ -586,7 +602,8 @@ Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name,
   if (!there) co_return pass(std::move(there));
   Created out;
   out.found = *there;
-  out.opened = open_handle(file, flags);
+  flags.has_made = true;
+  out.opened = open_handle(file, flags, caller);
   handles_.at(out.opened.handle).changes = true;
   changed(out.opened.handle);
   if (!syncs_names_) co_return out;

@@ -6,6 +6,7 @@
 //   name_changes, renames, links      making, removing and moving names
 //   open_files, file_loader, writers  which files are open, and which version each stands on
 //   publisher, block_holder           how what was written reaches the ring, and stays there
+//   closer                            tells other hosts that a writer has closed its file
 //   inode_table, node_numbers         inode numbers
 //   follower                          changes that others make
 //
@@ -109,7 +110,8 @@ class Filesystem {
   Task<Result<Unit>> allocate(std::uint64_t handle, Allocation range, Caller caller);
   /// SEEK_DATA, or else SEEK_HOLE. Returns nullopt if there is none from `from` on.
   Task<Result<std::optional<std::uint64_t>>> seek(std::uint64_t handle, std::uint64_t from, bool data);
-  Task<Result<Unit>> flush(std::uint64_t handle);
+  /// close(2) of one descriptor of the handle, by `thread`.
+  Task<Result<Unit>> flush(std::uint64_t handle, std::uint32_t thread = 0);
   Task<Result<Unit>> fsync(std::uint64_t handle);
   /// Returns once the current rows of the directory are on disk at W.
   Task<Result<Unit>> fsync_directory(std::uint64_t node);
@@ -170,6 +172,9 @@ class Filesystem {
     std::uint64_t last = 0;  // OpenFile::changes after the last change through the handle
     /// Until then, the program cannot have read the file, and means to replace whatever it is by a truncation.
     std::int64_t blind_until_ms = 0;
+    std::uint32_t opener = 0;  // the thread
+    std::int64_t opened_ms = 0;
+    bool has_written = false, was_flushed = false;
     bool only_reads() const { return !write && !changes; }
     bool has_lost() const { return losses < file->draft.losses().size() && last > file->draft.losses()[losses]; }
   };
@@ -182,7 +187,8 @@ class Filesystem {
   /// Notes that the content of `file` has changed.
   void modified(OpenFile& file);
   void clear_set_id(OpenFile& file);
-  Opened open_handle(const FilePtr& file, const OpenFlags& flags);
+  Opened open_handle(const FilePtr& file, const OpenFlags& flags, const Caller& caller);
+  bool is_last_close(const Handle& handle, std::uint32_t thread) const;
   void handle_used(std::uint64_t handle, const OpenFile& file);
   /// `handle` is 0 if the truncation does not come through one.
   Task<Result<Unit>> truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller);
@@ -196,7 +202,8 @@ class Filesystem {
   NodeNumbers numbers_{shared_, files_};
   FileLoader loader_{shared_, files_, numbers_};
   BlockHolder holder_{shared_, files_};
-  Publisher publisher_{shared_, files_, loader_, holder_};
+  Closer closer_{shared_, files_};
+  Publisher publisher_{shared_, files_, loader_, holder_, closer_};
   Attributes attributes_{shared_, loader_};
   Lookup lookup_{shared_, files_, numbers_, loader_, attributes_};
   NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_};

@@ -38,7 +38,8 @@ Task<Result<Unit>> NameChanges::give_rights(DirectoryId directory, Caller caller
   co_return Unit{};
 }
 
-Task<Result<Found>> NameChanges::make(std::uint64_t parent, std::string name, Entry entry, Caller caller) {
+Task<Result<Found>> NameChanges::make(std::uint64_t parent, std::string name, Entry entry, Caller caller,
+                                      bool is_open) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   auto given = co_await give_rights(*directory, caller, &entry);
@@ -46,17 +47,17 @@ Task<Result<Found>> NameChanges::make(std::uint64_t parent, std::string name, En
   entry.mtime_ns = shared_.env.wall_ns();
   entry.file_id = file_id(shared_.client.next_event(), *directory);
   RowId at{*directory, std::move(name)};
-  co_return co_await put_name(std::move(at), std::move(entry), caller);
+  co_return co_await put_name(std::move(at), std::move(entry), caller, is_open);
 }
 
-Task<Result<Found>> NameChanges::put_name(RowId at, Entry entry, Caller caller) {
+Task<Result<Found>> NameChanges::put_name(RowId at, Entry entry, Caller caller, bool is_open) {
   const auto lock = co_await shared_.rows.lock(at);
   for (;;) {
     auto located = co_await lookup_.locate(at.directory, at.name, Freshness::kAtOpen, caller.thread);
     if (!located) co_return pass(std::move(located));
     if (located->exists()) co_return fail(Errc::kExists, at.name + " exists");
     auto making = entry.type == FileType::kDirectory ? make_directory(std::move(*located), entry, caller)
-                                                     : put_new(std::move(*located), entry);
+                                                     : put_new(std::move(*located), entry, is_open);
     auto made = co_await making;
     if (!made) co_return pass(std::move(made));
     if (*made) co_return **made;
@@ -176,12 +177,12 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
   co_return made;
 }
 
-Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry entry) {
+Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry entry, bool is_open) {
   const RowId at = located.at;
   const auto& view = located.row->view;
   const auto dots = superseded_by_write(view, nullptr);
   entry = entry_on_top(std::move(entry), &view, nullptr);
-  auto version = shared_.rows.version(located.row, dots, nullptr, entry);
+  auto version = shared_.rows.version(located.row, dots, nullptr, entry, {.is_open = is_open});
   std::vector<RowChange> rows;
   rows.push_back(shared_.rows.row_put(located.row, at.name, dots, std::move(version)));
   auto done = co_await shared_.rows.put_over_known(at.directory, std::move(rows));

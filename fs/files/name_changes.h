@@ -27,10 +27,10 @@ class NameChanges {
         lookup_(lookup),
         attributes_(attributes) {}
 
-  /// Makes a directory, or a file that is put at once. Fails with kExists.
-  Task<Result<Found>> make(std::uint64_t parent, std::string name, Entry entry, Caller caller);
+  /// Makes a directory, or a file that is put at once. `is_open`: see Step. Fails with kExists.
+  Task<Result<Found>> make(std::uint64_t parent, std::string name, Entry entry, Caller caller, bool is_open = false);
   /// Does the same with an entry that is complete.
-  Task<Result<Found>> put_name(RowId at, Entry entry, Caller caller);
+  Task<Result<Found>> put_name(RowId at, Entry entry, Caller caller, bool is_open = false);
   /// unlink(2) and, with `is_directory`, rmdir(2). Fails with kNotFound, kNotEmpty, kIsDirectory or kNotDirectory.
   Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory);
 
@@ -52,7 +52,7 @@ class NameChanges {
     return shared_.rows.removal(what.row, what.at.name, *what.shown, std::nullopt);
   }
   /// These return nullopt if others have changed the row of the name. Then nothing that was known of it holds.
-  Task<Result<std::optional<Found>>> put_new(Located located, Entry entry);
+  Task<Result<std::optional<Found>>> put_new(Located located, Entry entry, bool is_open = false);
   Task<Result<std::optional<Found>>> make_directory(Located located, Entry rights, Caller caller);
   struct Made {
     DirectoryId id{};

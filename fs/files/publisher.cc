@@ -182,10 +182,12 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   Entry entry;
   std::uint64_t changes = 0;
   std::int64_t ctime_ns = 0;
+  bool is_open = false;
   {
     const auto guard = co_await file->writing.lock();
     changes = file->draft.changes();
     ctime_ns = file->ctime_ns;
+    is_open = file->writers.is_writing();
     entry = file->entry;
     const bool has_had_file = file->shown || !file->base || !file->base->row.empty();
     const auto synced = sync ? SyncedBlocks::kAll : holder_.synced_before_put(has_had_file);
@@ -206,7 +208,8 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   entry = entry_on_top(std::move(entry), &file->base->view, shown);
   // The database keeps the plain name when its log ends: SQLite writes nothing back to a file that has moved.
   if (entry.branch && shown->plain && shown->facts.is_logged) entry.branch->hlc = shared_.client.next_hlc();
-  auto version = shared_.rows.version(file->base, file->dots, shown, entry, {.is_logged = file->logged_ms.has_value()});
+  auto version = shared_.rows.version(file->base, file->dots, shown, entry,
+                                      {.is_logged = file->logged_ms.has_value(), .is_open = is_open});
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
   auto change =
       shared_.rows.keeping_names(shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version)));
@@ -246,6 +249,7 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusiv
   // The first attempt may have sealed and put it without fsync.
   file->synced = sync && (!offer.entry.root || offer.entry.blocks_synced);
   published(file, done->front(), offer.entry, offer.change.put.add.front());
+  closer_.look_at(*file);
   co_return true;
 }
 
@@ -334,6 +338,7 @@ Task<Result<Unit>> Publisher::publish_all() {
     }
   }
   for (const auto& file : files) files_.drop_if_idle(file);
+  if (first) co_await closer_.tell_all();
   co_return first;
 }
 
@@ -391,6 +396,7 @@ void Publisher::tick() {
     }
   }
   for (const auto& file : idle) files_.drop_if_idle(file);
+  closer_.tick();
   count_backlog();
   // A full ring may leave tens of thousands of files to put. All at once, they would crowd out other calls.
   std::sort(due.begin(), due.end(), [](const FilePtr& a, const FilePtr& b) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "fs/files/block_holder.h"
+#include "fs/files/closer.h"
 #include "fs/files/file_loader.h"
 #include "fs/files/open_files.h"
 
@@ -30,8 +31,8 @@ void set_attributes(const Change& change, Entry* entry);
 
 class Publisher {
  public:
-  Publisher(Shared& shared, OpenFiles& files, FileLoader& loader, BlockHolder& holder)
-      : shared_(shared), files_(files), loader_(loader), holder_(holder) {}
+  Publisher(Shared& shared, OpenFiles& files, FileLoader& loader, BlockHolder& holder, Closer& closer)
+      : shared_(shared), files_(files), loader_(loader), holder_(holder), closer_(closer) {}
 
   /// Puts the file's changes into its row. With `sync`, returns once they are on disk at W.
   Task<Result<Unit>> publish(FilePtr file, bool sync);
@@ -50,6 +51,7 @@ class Publisher {
   /// Notes that `version` of `entry` has been put for `file`. `state` is the row's state after the put, or null if
   /// that is unknown.
   void published(const FilePtr& file, const RowPtr& state, const Entry& entry, const Version& version);
+  Closer& closer() { return closer_; }
   /// Notes that the file at row `at` is removed or empty. If it was the write-ahead log of a database that is open
   /// here, a new version of the database says so.
   void log_ends(const RowId& at);
@@ -83,6 +85,7 @@ class Publisher {
   OpenFiles& files_;
   FileLoader& loader_;
   BlockHolder& holder_;
+  Closer& closer_;
   std::size_t backlog_ = 0;         // see kMaxBacklogBytes; as of the last tick()
   std::optional<Error> put_error_;  // of the last background put that failed
   std::vector<std::string> given_up_;

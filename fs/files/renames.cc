@@ -387,7 +387,8 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
             .moved = &from->facts,
             .later_than = from->version.hlc,
             .begins_file = entry.body || (to == nullptr ? !from->plain : !is_save(*from, *to, shared_.client)),
-            .is_backup = ends.makes_backup()};
+            .is_backup = ends.makes_backup(),
+            .is_open = ends.from.file && ends.from.file->writers.is_writing()};
   if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};
   const auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry, std::move(step));
   ends.keeps_identity = to == nullptr && facts_of(version).is_same_file(from->facts);
@@ -441,6 +442,7 @@ void Renames::moved(const Ends& ends, const RowPtr& state, const Version& versio
     if (inode->cached != EventId{} && inode->cached != before) shared_.stale_pages.push_back(node);
     inode->cached = inode->cached == before ? version.event : EventId{};
   }
+  publisher_.closer().moved({ends.from.at, ends.from.shown->entry.file_id}, {ends.to.at, entry.file_id}, version);
   if (!file) return;
   // The moved version may be newer than the open one, or may have got an id of its own.
   const bool other_bytes = file->entry.file_id != entry.file_id || !file->shown ||

@@ -19,12 +19,22 @@ namespace kinfs::fs {
 
 class Writers {
  public:
-  void add(std::uint64_t handle, bool appends) { writers_[handle].appends = appends; }
+  /// `has_begun`: the open itself has made or emptied the file.
+  void add(std::uint64_t handle, bool appends, bool has_begun) {
+    writers_[handle] = {.appends = appends, .is_writing = has_begun};
+  }
   void remove(std::uint64_t handle) { writers_.erase(handle); }
   bool empty() const { return writers_.empty(); }
 
   /// Whether a handle other than `but` may write in place. Then the file must not get the bytes of another host.
   bool keep_base(std::uint64_t but = 0) const;
+  /// Whether a program has changed the file, and may not have closed it.
+  bool is_writing() const;
+  /// Notes that the last descriptor of `handle` is being closed, as far as the mount can tell.
+  void close(std::uint64_t handle) {
+    if (const auto it = writers_.find(handle); it != writers_.end()) it->second.is_writing = false;
+  }
+
   /// Notes that the file leaves `base` for bytes that another host wrote.
   void leave(const Shown& base);
   /// Notes that the file is being changed through `handle`: at its end if `appends`, else anywhere. Takes no notice of
@@ -41,6 +51,7 @@ class Writers {
  private:
   struct Writer {
     bool appends = false;            // by its last change, or else by its flags
+    bool is_writing = false;
     std::optional<Shown> last_seen;  // set once the file has bytes that the program may not know
   };
   std::map<std::uint64_t, Writer> writers_;  // by handle

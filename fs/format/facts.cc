@@ -134,6 +134,7 @@ Bytes encode(const Facts& facts) {
   out.set_set_aside(facts.set_aside.value);
   out.mutable_rights()->Add(facts.rights.begin(), facts.rights.end());
   if (facts.unlinked) write_place(*facts.unlinked, *out.mutable_unlinked());
+  if (facts.writer) out.set_writer(static_cast<std::uint64_t>(*facts.writer));
   return out.SerializeAsString();
 }
 
@@ -170,6 +171,7 @@ Result<Facts> decode_facts(const Version& version) {
   out.set_aside = Hlc{in.set_aside()};
   out.rights.assign(in.rights().begin(), in.rights().end());
   out.unlinked = read_place(in.unlinked());
+  if (in.has_writer()) out.writer = ClientId{in.writer()};
   return out;
 }
 

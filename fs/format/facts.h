@@ -63,6 +63,8 @@ struct Facts {
   bool is_blank = false;   // the file was made empty under this name, and never written to
   bool is_backup = false;  // an editor has set the file aside, or this marker says so: see is_backup_name()
   Hlc set_aside;           // when an ancestor was last set aside; 0: never
+  /// The mount on which the program that wrote these bytes still has the file open. Only watchers depend on it.
+  std::optional<ClientId> writer;
 
   // Only markers have these.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which

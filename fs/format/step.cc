@@ -94,6 +94,16 @@ std::optional<NamePlace> body_left(const Step& step) {
   return NamePlace{*step.before->body, kBodyName};
 }
 
+/// A move or a change of attributes leaves the file open.
+std::optional<ClientId> writer_after(const Step& step, ClientId own) {
+  if (step.after == nullptr || step.after->type != FileType::kRegular || step.after->body) return std::nullopt;
+  if (step.is_open == true) return own;
+  const bool is_unwritten = step.before != nullptr && has_same_content(*step.before, *step.after);
+  const auto* source = step.moved != nullptr ? step.moved : step.merged;
+  if (source == nullptr && is_unwritten) source = step.past;
+  return source == nullptr || (step.is_open == false && source->writer == own) ? std::nullopt : source->writer;
+}
+
 std::optional<Hlc> name_made_before(const Step& step) {
   if (step.kind == Step::Kind::kNoName) return Hlc{};
   if (step.kind != Step::Kind::kWrite || step.parent == nullptr || step.after == nullptr) return std::nullopt;
@@ -157,6 +167,7 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.outlasts_name = step.outlasts_name;
   facts.is_logged = step.is_logged && facts.origin == Facts::Origin::kContinued;
   facts.is_backup |= step.is_backup;
+  if (level >= FormatLevel::kWriters) facts.writer = writer_after(step, version->event.client);
   version->facts = encode(facts);
   version->name_made = name_made_before(step);
 }

@@ -40,6 +40,8 @@ struct Step {
   bool outlasts_name = false;
   bool is_logged = false;
   bool is_backup = false;
+  /// Whether a program of this mount is still writing the file; nullopt: as before. See Facts::writer.
+  std::optional<bool> is_open;
 };
 
 /// Whether `new_name` is one that editors give to the file `name` just before they write that anew, such as `name~`.

@@ -49,6 +49,7 @@ Part merge_parts(const std::vector<const Part*>& parts) {
   for (const auto* part : parts) {
     if (part->version->event == out.version->event) continue;
     out.facts.see(part->facts);
+    if (part->digest == out.digest && !part->facts.writer) out.facts.writer.reset();
     auto xattrs = part->entry.xattrs;
     if (part->digest != out.digest) xattrs.erase(kCapability);  // it was given to other bytes
     if (part->digest == out.digest || part->facts.is_same_file(out.facts)) merge_xattrs(xattrs, &out.entry.xattrs);

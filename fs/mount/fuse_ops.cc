@@ -283,7 +283,10 @@ void op_lseek(fuse_req_t req, fuse_ino_t, off_t offset, int whence, fuse_file_in
 void op_flush(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   run_interruptible(
       req, kFlush, About::kChange,
-      [&](Filesystem& fs) { return server_of(req).locks->close(fs.flush(fi->fh), node, fi->lock_owner); }, kReplyDone);
+      [&](Filesystem& fs) {
+        return server_of(req).locks->close(fs.flush(fi->fh, caller_of(req).thread), node, fi->lock_owner);
+      },
+      kReplyDone);
 }
 
 void op_fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* fi) {

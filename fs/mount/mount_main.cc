@@ -264,7 +264,7 @@ bool publish_everything(Mount& mount) {
       const std::lock_guard lock(mount.strand);
       left = mount.filesystem->unpublished();
     }
-    if (left.empty()) break;
+    if (left.empty() && attempt > 1) break;  // the first attempt also tells of closes
     auto task = mount.filesystem->publish_all();
     const auto done = cluster::wait_for(mount.strand, std::move(task));
     if (!done) spdlog::error("publishing {} files: {}", left.size(), done.error().text);

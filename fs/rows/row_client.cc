@@ -194,6 +194,7 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
                            bool tombstone, Step step) {
   Version v;
   v.event = client_.next_event();
+  own_client_ = v.event.client;
   v.hlc = std::max(client_.next_hlc(), Hlc{step.later_than.value + 1});
   for (const auto& dot : dots) {
     const auto* old = shown ? shown->row.find(dot) : nullptr;

@@ -82,6 +82,8 @@ class RowClient {
 
   // --- writing ---
   EventId next_event() { return client_.next_event(); }
+  /// The client of the versions that version() makes; zero before the first one.
+  ClientId own_client() const { return own_client_; }
   /// `add` on top of `shown`, superseding `dots` of it.
   RowChange row_put(const RowPtr& shown, const std::string& name, const std::vector<Dot>& dots,
                     std::optional<Version> add) const;
@@ -153,6 +155,7 @@ class RowClient {
   Trust trust_{client_, env_};
   RowCache cache_;
   FactWriter facts_;
+  ClientId own_client_{};
   RowLocks locks_;
   ReadHistory history_;
   PageGuess pages_;

@@ -22,12 +22,13 @@ void ChangeQueue::add(NameChange change) {
   using enum NameChange::Kind;
   if (const auto it = names_.find({change.at.directory, change.name}); it != names_.end()) {
     const auto last = it->second.last;
-    if (change.kind == kWritten && (last == kWritten || last == kMade)) return;
+    const bool closes = it->second.is_open && !change.is_open;
+    if (change.kind == kWritten && !closes && (last == kWritten || last == kMade)) return;
     if (change.kind == kAttributes && last == kAttributes) return;
   }
   for (const auto& name : names_touched(change)) {
     auto& waiting = names_[name];
-    waiting = {waiting.count + 1, change.kind};
+    waiting = {waiting.count + 1, change.kind, change.is_open};
   }
   changes_.push_back(std::move(change));
 }

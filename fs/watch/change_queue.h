@@ -26,6 +26,7 @@ class ChangeQueue {
   struct Waiting {
     std::size_t count = 0;
     NameChange::Kind last{};
+    bool is_open = false;  // after the last change
   };
   void add(NameChange change);
 

@@ -21,6 +21,7 @@ std::vector<Shown> names_in(const Row& row, const std::string& name) {
   out.front().name = name;
   out.front().plain = true;
   out.front().entry = std::move(*entry);
+  out.front().facts = facts_of(row.versions.front());
   return out;
 }
 
@@ -49,11 +50,13 @@ std::vector<NameChange> differences(const RowId& at, const std::vector<Shown>& b
   }
   for (const auto& now : after) {
     const auto* old = counterpart(before, now);
-    if (old == nullptr) out.push_back({kMade, at, now.name, directory_behind(now.entry)});
+    const bool is_open = now.facts.writer.has_value();
+    if (old == nullptr) out.push_back({kMade, at, now.name, directory_behind(now.entry), {}, is_open});
     if (old == nullptr || now.entry.type == FileType::kDirectory) continue;
     const auto &a = old->entry, &b = now.entry;
-    if (a.mtime_ns != b.mtime_ns || a.file_id != b.file_id || !has_same_content(a, b)) {
-      out.push_back({kWritten, at, now.name});
+    if (a.mtime_ns != b.mtime_ns || a.file_id != b.file_id || !has_same_content(a, b) ||
+        (old->facts.writer && !is_open)) {
+      out.push_back({kWritten, at, now.name, {}, {}, is_open});
     } else if (!has_same_rights(a, b) || a.atime_ns != b.atime_ns) {
       out.push_back({kAttributes, at, now.name});
     }
@@ -131,6 +134,7 @@ std::vector<NameChange> join_moves(std::vector<NameChange> changes) {
       if (come.at != gone.to || come.name != come.at.name || come.leads_to != gone.leads_to) return;
       is_joined[k] = true;
       gone.kind = kMoved;
+      gone.is_open = come.is_open;
     };
     for (std::size_t step = 1; gone.to && gone.kind == kRemoved && step <= kMostBetweenHalves; ++step) {
       if (step <= i) join(i - step);
@@ -165,6 +169,7 @@ Bytes encode(const std::vector<NameChange>& changes) {
     out.set_directory(Bytes(bytes_view(change.at.directory)));
     out.set_row(change.at.name);
     out.set_name(change.name);
+    out.set_is_open(change.is_open);
     if (change.leads_to) out.set_leads_to(Bytes(bytes_view(*change.leads_to)));
     if (!change.to) continue;
     out.set_to_directory(Bytes(bytes_view(change.to->directory)));
@@ -183,6 +188,7 @@ std::vector<NameChange> decode_name_changes(ByteView packet) {
     if (!directory || in.kind() == 0 || in.kind() > static_cast<std::uint32_t>(kRemoved)) continue;
     NameChange change{
         static_cast<NameChange::Kind>(in.kind()), {*directory, in.row()}, in.name(), id_in(in.leads_to())};
+    change.is_open = in.is_open();
     if (const auto to = id_in(in.to_directory()); to && is_component(in.to_name())) change.to = {*to, in.to_name()};
     if (is_component(change.name) || (change.name.empty() && change.kind == kAttributes)) {
       out.push_back(std::move(change));

@@ -22,6 +22,7 @@ struct NameChange {
   std::string name;                          // that of the row, or of a sibling
   std::optional<DirectoryId> leads_to = {};  // set for the name of a directory
   std::optional<RowId> to = {};              // where it went: of kMoved, and of a kRemoved that is half of a move
+  bool is_open = false;                      // the program that writes the file has not closed it
   bool operator==(const NameChange&) const = default;
 };
 

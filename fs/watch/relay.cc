@@ -167,9 +167,13 @@ void Relay::replay(const NameChange& change) {
     if (ends_) return;
   }
   lock.lock();
-  auto scenes = stage_.plan(change, rows.get(), watched_, due_);
+  const auto now = rows.get();
+  auto scenes = stage_.plan(change, now, watched_, due_);
   lock.unlock();
-  for (auto& scene : scenes) play(std::move(scene));
+  for (auto& scene : scenes) {
+    scene.order.closes = !change.is_open && !now.is_open;
+    play(std::move(scene));
+  }
 }
 
 void Relay::play(Scene scene) {

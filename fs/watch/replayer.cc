@@ -30,7 +30,7 @@ struct OrderPacket {
   std::uint64_t serial;
   dev_t device;
   ReplayOrder::Call call;
-  bool is_directory;
+  bool is_directory, closes;
   std::array<char, PATH_MAX> path, to;
 };
 
@@ -65,8 +65,8 @@ struct OpenName {
   /// The kernel trusts no cached name for a call that would make it. The mount refuses the call itself.
   void look_anew() const { (void)!::symlinkat(".", folder.get(), name.c_str()); }
 
-  /// Raises MODIFY and CLOSE_WRITE for a regular file. Returns false if it raises neither.
-  bool write() const {
+  /// Raises MODIFY for a regular file, and CLOSE_WRITE if it `closes`. Returns false if it raises neither.
+  bool write(bool closes) const {
     look_anew();
     const auto file = open_beneath(folder, name);
     struct stat found {};
@@ -74,7 +74,7 @@ struct OpenName {
     const std::array<timespec, 2> times{{{0, UTIME_OMIT}, {0, UTIME_NOW}}};
     const bool is_modified = ::utimensat(file.get(), "", times.data(), AT_EMPTY_PATH) == 0;
     const auto again = "/proc/self/fd/" + std::to_string(file.get());
-    return Descriptor(::open(again.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC)) || is_modified;
+    return (closes && Descriptor(::open(again.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC))) || is_modified;
   }
 
   /// Raises ATTRIB.
@@ -94,10 +94,10 @@ void make_calls(const Descriptor& top, const OrderPacket& order) {
     case ReplayOrder::Call::kMake:
       if (order.is_directory) ::mkdirat(at.folder.get(), at.name.c_str(), 0);
       if (!order.is_directory) ::mknodat(at.folder.get(), at.name.c_str(), S_IFREG, 0);
-      at.write();
+      at.write(order.closes);
       return;
     case ReplayOrder::Call::kWrite:
-      if (!at.write()) at.touch();
+      if (!at.write(order.closes)) at.touch();
       return;
     case ReplayOrder::Call::kTouch:
       return at.touch();
@@ -163,7 +163,7 @@ Replayer::~Replayer() {
 bool Replayer::is(std::uint32_t pid) const { return static_cast<pid_t>(pid) == pid_ && !has_hung_up(line_, 0); }
 
 bool Replayer::send(std::uint64_t serial, dev_t device, const ReplayOrder& order) const {
-  OrderPacket packet{serial, device, order.call, order.is_directory, {}, {}};
+  OrderPacket packet{serial, device, order.call, order.is_directory, order.closes, {}, {}};
   order.path.copy(packet.path.data(), packet.path.size() - 1);
   order.to.copy(packet.to.data(), packet.to.size() - 1);
   return ::send(line_.get(), &packet, sizeof packet, MSG_NOSIGNAL | MSG_DONTWAIT) == sizeof packet;

@@ -30,6 +30,7 @@ struct ReplayOrder {
   Call call = Call::kTouch;
   bool is_directory = false;
   std::string path = {}, to = {};  // from the top of the mount; they begin with "./"
+  bool closes = true;              // kMake and kWrite raise CLOSE_WRITE too
 };
 
 class Replayer {

@@ -16,6 +16,11 @@ const Inode* held_directory(const InodeTable& inodes, const DirectoryId& id) {
   return inode != nullptr && inode->bound && inode->directory() ? inode : nullptr;
 }
 
+bool is_being_written(const RowPtr& row, std::string_view name) {
+  const auto* shown = row ? row->view.find(name) : nullptr;
+  return shown != nullptr && shown->facts.writer;
+}
+
 /// Returns the directories from `id` up to the top, as the kernel knows them; none if there is no such way.
 std::vector<const Inode*> way_up(const InodeTable& inodes, const DirectoryId& id) {
   std::vector<const Inode*> out;
@@ -91,10 +96,13 @@ Task<Stage::Rows> Stage::fetch(Filesystem* filesystem, NameChange change) {
   }
   const auto row = co_await shared.rows.row(change.at, Freshness::kNow);
   out.at = row.value_or(nullptr);
+  out.is_open = is_being_written(out.at, change.name);
   const auto* plain = out.at ? out.at->view.plain() : nullptr;
   if (plain != nullptr && plain->entry.body) {
     const auto body = body_of(plain->entry);
-    (void)co_await shared.rows.row(body, Freshness::kNow);
+    if (shared.rows.hears()) shared.rows.heard_of(body);
+    const auto linked = co_await shared.rows.row(body, Freshness::kNow);
+    out.is_open = linked && change.name == change.at.name && is_being_written(*linked, kBodyName);
     if (change.name != change.at.name) out.at = nullptr;  // the row of a pointer does not tell of siblings
   }
   co_return out;

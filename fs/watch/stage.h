@@ -46,6 +46,7 @@ class Stage {
   struct Rows {
     RowPtr at, to;
     bool is_empty = false;  // the directory that was removed
+    bool is_open = false;   // a program is writing the file, and its close will be another change
   };
   /// Fetches these, so that a watcher finds the new state when it looks.
   static Task<Rows> fetch(Filesystem* filesystem, NameChange change);

@@ -13,7 +13,7 @@ class FirstLock : public Hosts {
 };
 
 TEST_F(FirstLock, AReadOnlyMountPutsNothing) {
-  MUST(a.close(a.create("f").value()));
+  MUST(a.flush(a.create("f").value()));
   later();
   b.fs.shared().is_read_only = true;
   cluster.calls = {};
@@ -30,7 +30,7 @@ Task<Unit> pass_row_lock(RowClient& rows, RowId at) {
 
 TEST_F(FirstLock, TheRowIsFreeWhileARaceIsAwaited) {
   cut(a);
-  for (auto* host : {&a, &b}) MUST(host->close(host->create("f").value()));
+  for (auto* host : {&a, &b}) MUST(host->flush(host->create("f").value()));
   heal();
   bool is_locked = false;
   spawn(lock_on(c), [&](const Result<LockOutcome>& outcome) { is_locked = outcome == LockOutcome::kLocked; });
