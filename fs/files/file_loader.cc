@@ -138,7 +138,7 @@ const std::string& FileLoader::name_told(const OpenFile& file) const {
 
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {
   if (!file.shown || !file.base) return true;  // the process may have read it
-  const auto& history = shared_.rows.history();
+  auto& history = shared_.rows.history();
   const auto seen = is_body(file.at) ? history.seen_in_body(file.at, *file.base, *file.shown, caller)
                                      : history.seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
   if (!seen) return false;

@@ -15,6 +15,7 @@
 namespace kinfs::fs {
 namespace {
 
+constexpr std::int64_t kRecentThreadsMs = 200;
 constexpr std::int64_t kNsPerSecond = 1'000'000'000;
 
 std::int64_t now_ns(clockid_t clock) {
@@ -26,14 +27,14 @@ std::int64_t now_ns(clockid_t clock) {
 std::optional<std::uint32_t> process_of_thread(std::uint32_t thread) {
   std::ifstream status("/proc/" + std::to_string(thread) + "/status");
   for (std::string line; std::getline(status, line);) {
-    if (line.rfind("Tgid:", 0) == 0) return static_cast<std::uint32_t>(std::stoul(line.substr(5)));
+    if (line.rfind("Tgid:", 0) == 0) return static_cast<std::uint32_t>(std::strtoul(&line[5], nullptr, 10));
   }
   return std::nullopt;
 }
 
 /// Returns when the process started: field 22 of stat, clock ticks since boot. It shows that another process has
 /// got the same number since.
-std::optional<std::int64_t> started_ms(std::uint32_t process) {
+std::optional<std::uint64_t> start_of(std::uint32_t process) {
   std::ifstream file("/proc/" + std::to_string(process) + "/stat");
   std::string line;
   std::getline(file, line);
@@ -44,7 +45,7 @@ std::optional<std::int64_t> started_ms(std::uint32_t process) {
   constexpr int kStartField = 20;  // counted after the name
   for (int i = 0; i < kStartField; ++i) fields >> field;
   if (field.empty()) return std::nullopt;
-  return std::stoll(field) * 1000 / ::sysconf(_SC_CLK_TCK);
+  return std::strtoull(field.c_str(), nullptr, 10);
 }
 
 }  // namespace
@@ -55,20 +56,21 @@ std::int64_t SystemEnv::wall_ns() { return now_ns(CLOCK_REALTIME); }
 
 void SystemEnv::report(const std::string& words) { spdlog::error("{}", words); }
 
-bool SystemEnv::same_process(std::uint32_t then, std::int64_t then_ms, std::uint32_t now) {
-  if (then == 0 || now == 0) return false;
-  try {
-    const auto process = process_of_thread(now);
-    if (!process) return false;
-    if (then != *process &&
-        ::access(("/proc/" + std::to_string(*process) + "/task/" + std::to_string(then)).c_str(), F_OK) != 0) {
-      return false;
-    }
-    const auto started = started_ms(*process);
-    return started && *started <= then_ms;
-  } catch (const std::exception&) {
-    return false;  // /proc cannot be read: assume another process
+std::optional<ProcessId> SystemEnv::process_of(std::uint32_t thread) {
+  if (const auto now_ms = mono_ms(); now_ms >= recent_until_ms_) {
+    recent_threads_.clear();
+    recent_until_ms_ = now_ms + kRecentThreadsMs;
   }
+  if (const auto known = recent_threads_.find(thread); known != recent_threads_.end()) return known->second;
+  const auto number = process_of_thread(thread);
+  const auto started = number ? start_of(*number) : std::nullopt;
+  if (!started) return std::nullopt;
+  return recent_threads_[thread] = {*number, *started};
+}
+
+bool SystemEnv::has_ended(const ProcessId& process) {
+  if (::kill(static_cast<pid_t>(process.number), 0) != 0 && errno == ESRCH) return true;
+  return start_of(process.number).value_or(process.started) != process.started;
 }
 
 bool is_dying(pid_t thread) {

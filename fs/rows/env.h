@@ -2,9 +2,17 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace kinfs::fs {
+
+/// Linux gives a number to another process once the first has ended.
+struct ProcessId {
+  std::uint32_t number = 0;
+  std::uint64_t started = 0;
+  auto operator<=>(const ProcessId&) const = default;
+};
 
 /// Clocks and processes. fs/mount has those of this machine; a test brings its own.
 class Env {
@@ -13,9 +21,10 @@ class Env {
   virtual std::int64_t mono_us() = 0;  // CLOCK_BOOTTIME
   std::int64_t mono_ms() { return mono_us() / 1000; }
   virtual std::int64_t wall_ns() = 0;  // since 1970
-  /// Whether thread `now` belongs to the process that thread `then` belonged to at `then_ms` (mono_ms). False when that
-  /// cannot be told.
-  virtual bool same_process(std::uint32_t then, std::int64_t then_ms, std::uint32_t now) = 0;
+  /// Returns the process of a thread; nullopt if the thread has ended, or is hidden.
+  virtual std::optional<ProcessId> process_of(std::uint32_t thread) = 0;
+  /// False if that cannot be told.
+  virtual bool has_ended(const ProcessId& process) = 0;
   /// Tells people that a write was refused because of a fault in kinfs.
   virtual void report(const std::string& words) = 0;
 };

@@ -7,9 +7,7 @@
 namespace kinfs::fs {
 namespace {
 
-constexpr std::int64_t kRememberMs = 600'000;
-constexpr std::size_t kMaxOpensOfRow = 8;
-constexpr std::size_t kMaxRowsWithOpens = 1024;
+constexpr std::int64_t kMostCheckPauseMs = 60'000;  // between two looks at whether a process has ended
 
 bool contains(const std::vector<Dot>& dots, const Dot& dot) {
   return std::find(dots.begin(), dots.end(), dot) != dots.end();
@@ -33,27 +31,53 @@ bool gives_only_attributes(const Version* version, const Shown& shown) {
 
 void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller,
                          bool is_link) {
-  if (caller.thread == 0) return;
-  const auto [it, is_new] = opens_.try_emplace(id);
-  if (is_new) it->second.at = order_.insert(order_.end(), id);
-  order_.splice(order_.end(), order_, it->second.at);
-  auto& opens = it->second.all;
-  std::erase_if(opens, [&](const Open& o) { return o.thread == caller.thread && o.name == name; });
-  if (opens.size() == kMaxOpensOfRow) opens.pop_front();
-  opens.push_back(Open{caller.thread, env_.mono_ms(), name, shown, {}, false, is_link});
+  const auto process = caller.thread == 0 ? std::nullopt : env_.process_of(caller.thread);
+  if (process) add(*process, Open{id, name, shown, {}, false, is_link});
+}
+
+const ReadHistory::Open& ReadHistory::add(const ProcessId& id, Open open) {
+  OpenKey key{open.at, open.name, id};
+  if (const auto earlier = opens_.find(key); earlier != opens_.end()) remove(id, earlier->second);
+  const auto [found, is_new] = processes_.try_emplace(id);
+  auto& process = found->second;
+  if (is_new) process.since_ms = env_.mono_ms();
+  while (process.recent_bytes > limits_.recent) shrink(id);
+  process.recent_bytes += open.bytes();
+  opens_.emplace(std::move(key), process.recent.insert(process.recent.end(), std::move(open)));
+  return process.recent.back();
+}
+
+void ReadHistory::remove(const ProcessId& id, std::list<Open>::iterator open) {
+  auto& process = processes_.at(id);
+  opens_.erase({open->at, open->name, id});
+  process.recent_bytes -= open->bytes();
+  process.recent.erase(open);
+}
+
+/// Returns false if the process has nothing to give up.
+bool ReadHistory::shrink(const ProcessId& id) {
+  auto& process = processes_.at(id);
+  if (process.recent.empty()) return process.older.shrink();
+  const auto oldest = process.recent.begin();
+  process.older.add({oldest->at.directory, oldest->name}, oldest->shown.facts, own_);
+  remove(id, oldest);
+  if (process.older.bytes() > limits_.older) process.older.shrink();
+  return true;
 }
 
 void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& result) {
-  if (!put.add.empty()) own_ = put.add.front().event.client;
-  const auto it = opens_.find(id);
-  if (it == opens_.end()) return;
+  if (!put.add.empty()) own_ = {put.add.front().event.client, put.add.front().event.boot};
+  const auto first = opens_.lower_bound({id, "", {}});
+  const auto last = std::find_if(first, opens_.end(), [&](const auto& one) { return one.second->at != id; });
+  if (first == last) return;
   for (std::size_t i = 0; i < result.added.size(); ++i) {
     if (result.added[i] == Dot{}) continue;  // a retry of what has been superseded since
     const auto& added = put.add.at(i);
     if (only_keeps_names(added)) continue;
     const auto facts = facts_of(added);
     if (facts.unlinked) continue;  // the file has other names
-    for (auto& open : it->second.all) {
+    for (auto it = first; it != last; ++it) {
+      auto& open = *it->second;
       // A change of mode, say, may stand on what another host has saved since.
       const bool upon = facts.origin != Facts::Origin::kContinued || open.knows(facts.recent.front().event) ||
                         (open.removed && takes_plain_name(added));
@@ -66,9 +90,15 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
       } else if (upon) {
         open.own.emplace_back(result.added[i], added.event);
         open.removed = false;
+        if (!facts.content.empty()) open.saved = facts.content.front().event;
       }
     }
   }
+}
+
+std::size_t ReadHistory::Open::bytes() const {
+  const auto saves = shown.facts.seen.size() + shown.facts.recent.size();
+  return sizeof(Open) + sizeof(OpenKey) + 5 * name.size() + 2 * (shown.version.value.size() + saves * sizeof(Save));
 }
 
 bool ReadHistory::Open::knows(const Dot& dot) const {
@@ -81,39 +111,38 @@ bool ReadHistory::Open::knows(const EventId& event) const {
          std::any_of(own.begin(), own.end(), [&](const auto& put) { return put.second == event; });
 }
 
-const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const Caller& caller) const {
-  const auto it = opens_.find(id);
-  if (it == opens_.end() || caller.thread == 0) return nullptr;
-  const auto& opens = it->second.all;
-  const auto open = std::find_if(opens.rbegin(), opens.rend(), [&](const Open& o) {
-    return o.name == name && env_.mono_ms() - o.at_ms <= kRememberMs &&
-           env_.same_process(o.thread, o.at_ms, caller.thread);
-  });
-  return open == opens.rend() ? nullptr : &*open;
+/// An older read becomes a recent one again, so that put() follows the save that is about to come.
+const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const Shown& now,
+                                                const Caller& caller) {
+  const auto process = caller.thread == 0 || processes_.empty() ? std::nullopt : env_.process_of(caller.thread);
+  if (!process || !processes_.contains(*process)) return nullptr;
+  if (const auto recent = opens_.find({id, name, *process}); recent != opens_.end()) return &*recent->second;
+  auto base = processes_.at(*process).older.base_for({id.directory, name}, now, own_);
+  return base ? &add(*process, Open{id, name, std::move(*base)}) : nullptr;
 }
 
 /// `open` has read another row than that of `now`, so only the bytes and their writer can be compared.
 ReadHistory::Seen ReadHistory::seen_elsewhere(const Open& open, const Shown& now) const {
   const bool is_own =
-      std::ranges::any_of(now.facts.content, [&](const Save& save) { return save.event.client == own_; });
+      std::ranges::any_of(now.facts.content, [&](const Save& save) { return save.event.client == own_.client; });
   if (is_own || has_same_content(open.shown.entry, now.entry)) return {now, now.dots};
   return {open.shown, {}};
 }
 
 std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, const RowState& state, const Shown& now,
-                                                           const Caller& caller) const {
+                                                           const Caller& caller) {
   if (auto seen = seen_by(id, now.name, state, now, caller); seen || !now.plain) return seen;
   for (const auto& [dot, link] : state.view.links) {
-    const auto* open = last_open({link.place.first, link.place.second}, link.place.second, caller);
+    const auto* open = last_open({link.place.first, link.place.second}, link.place.second, now, caller);
     if (open != nullptr && open->shown.facts.is_same_file(now.facts)) return seen_elsewhere(*open, now);
   }
   return std::nullopt;
 }
 
 std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std::string& name, const RowState& state,
-                                                      const Shown& now, const Caller& caller) const {
-  const auto* open = last_open(id, name, caller);
-  if (open == nullptr || now.entry.body) return std::nullopt;
+                                                      const Shown& now, const Caller& caller) {
+  const auto* open = now.entry.body ? nullptr : last_open(id, name, now, caller);
+  if (open == nullptr) return std::nullopt;
   if (open->is_link) return seen_elsewhere(*open, now);
   // A reader takes what stands behind one name for one version, also if two daemons put it.
   const auto known = [&](const Shown& shown) {
@@ -127,17 +156,35 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std
   for (const auto& shown : state.view.names) {
     if (auto dots = known(shown); !dots.empty()) return Seen{shown, std::move(dots)};
   }
+  // Another host may have changed only the attributes of what this process has saved.
+  const auto is_own_save = [&](const Save& save) { return open->saved == save.event; };
+  if (!now.facts.is_logged && std::ranges::any_of(now.facts.content, is_own_save)) return Seen{now, now.dots};
   return Seen{open->shown, {}};
+}
+
+std::size_t ReadHistory::bytes() const {
+  std::size_t out = 0;
+  for (const auto& [id, process] : processes_) out += process.bytes();
+  return out;
 }
 
 void ReadHistory::tick() {
   const auto now_ms = env_.mono_ms();
-  while (!order_.empty()) {
-    const auto it = opens_.find(order_.front());
-    const bool is_old = it->second.all.back().at_ms + kRememberMs < now_ms;
-    if (!is_old && opens_.size() <= kMaxRowsWithOpens) break;
-    opens_.erase(it);
-    order_.pop_front();
+  const bool is_full = bytes() > limits_.all;
+  for (auto it = processes_.begin(); it != processes_.end();) {
+    auto& [id, process] = *it;
+    const bool is_due = is_full || now_ms >= process.next_check_ms;
+    // Most processes end young.
+    if (is_due) process.next_check_ms = now_ms + std::min(now_ms - process.since_ms, kMostCheckPauseMs);
+    const bool has_ended = is_due && env_.has_ended(id);
+    while (has_ended && !process.recent.empty()) remove(id, process.recent.begin());
+    it = has_ended ? processes_.erase(it) : std::next(it);
+  }
+  while (is_full && bytes() > limits_.all) {
+    const auto largest = std::ranges::max_element(processes_, {}, [](const auto& one) { return one.second.bytes(); });
+    for (const auto goal = largest->second.bytes() / 2; largest->second.bytes() > goal;) {
+      if (!shrink(largest->first)) return;
+    }
   }
 }
 

@@ -3,26 +3,37 @@
 //
 // If this mount has removed or moved the file since, the process knows what this mount puts under the name next.
 //
+// A process is remembered until it ends. Each has a bound of its own, so a search pushes out only its own reads, and
+// these go to OlderReads.
+//
 // Threading: inside the strand.
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <list>
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "fs/rows/env.h"
+#include "fs/rows/older_reads.h"
 #include "fs/rows/row_state.h"
 
 namespace kinfs::fs {
 
 class ReadHistory {
  public:
+  /// Bounds on memory, in bytes.
+  struct Limits {
+    std::size_t recent = 2 << 20;  // of one process
+    std::size_t older = 24 << 20;  // likewise: 260,000 files
+    std::size_t all = 64 << 20;
+  };
   explicit ReadHistory(Env& env) : env_(env) {}
+  void set_limits(const Limits& limits) { limits_ = limits; }
 
   /// `caller` opened `name`, as it knows it, of row `id` for reading, and was shown `shown`. `is_link`: the name is a
   /// pointer, and `shown` is of its body.
@@ -38,38 +49,47 @@ class ReadHistory {
   /// Returns what the process of `caller` saw at its last open of `name`, or this mount has written upon that since, in
   /// `state`. nullopt: no such open is known, so `now`, which the row shows now, counts as seen.
   std::optional<Seen> seen_by(const RowId& id, const std::string& name, const RowState& state, const Shown& now,
-                              const Caller& caller) const;
+                              const Caller& caller);
 
   /// Does the same for the row of a linked file. The process may also have read it before it had a second name.
-  std::optional<Seen> seen_in_body(const RowId& id, const RowState& state, const Shown& now,
-                                   const Caller& caller) const;
-  /// Forgets what was read too long ago.
+  std::optional<Seen> seen_in_body(const RowId& id, const RowState& state, const Shown& now, const Caller& caller);
+  /// Forgets the processes that have ended, and keeps to Limits::all.
   void tick();
+  std::size_t bytes() const;
 
  private:
   struct Open {
-    std::uint32_t thread = 0;
-    std::int64_t at_ms = 0;
+    RowId at;
     std::string name;
     Shown shown;
     std::vector<std::pair<Dot, EventId>> own;  // written upon that through this mount since
     bool removed = false;                      // by this mount, and it has put nothing under the name since
     bool is_link = false;
+    std::optional<EventId> saved = {};  // that made the bytes of the last of `own`
+    std::size_t bytes() const;
     bool knows(const Dot& dot) const;
     bool knows(const EventId& event) const;
   };
-  struct Opens {
-    std::deque<Open> all;           // the latest last
-    std::list<RowId>::iterator at;  // in order_
+  struct Process {
+    std::list<Open> recent;  // the latest last
+    std::size_t recent_bytes = 0;
+    OlderReads older;
+    std::int64_t since_ms = 0, next_check_ms = 0;
+    std::size_t bytes() const { return recent_bytes + older.bytes(); }
   };
+  using OpenKey = std::tuple<RowId, std::string, ProcessId>;
 
-  const Open* last_open(const RowId& id, const std::string& name, const Caller& caller) const;
+  const Open& add(const ProcessId& id, Open open);
+  void remove(const ProcessId& id, std::list<Open>::iterator open);
+  bool shrink(const ProcessId& id);
+  const Open* last_open(const RowId& id, const std::string& name, const Shown& now, const Caller& caller);
   Seen seen_elsewhere(const Open& open, const Shown& now) const;
 
   Env& env_;
-  ClientId own_{};  // of this mount, once it has put something
-  std::map<RowId, Opens> opens_;
-  std::list<RowId> order_;  // the row that was opened last, last
+  Limits limits_;
+  ClientBoot own_;  // of this mount, once it has put something
+  std::map<ProcessId, Process> processes_;
+  std::map<OpenKey, std::list<Open>::iterator> opens_;
 };
 
 }  // namespace kinfs::fs

@@ -102,7 +102,8 @@ class MountEnv : public fs::Env {
   MountEnv(World& world, std::size_t host) : world_(world), host_(host) {}
   std::int64_t mono_us() override { return world_.clock_us(host_); }
   std::int64_t wall_ns() override { return world_.wall_ms(host_) * 1'000'000; }
-  bool same_process(std::uint32_t then, std::int64_t, std::uint32_t now) override { return then == now; }
+  std::optional<fs::ProcessId> process_of(std::uint32_t thread) override { return fs::ProcessId{thread}; }
+  bool has_ended(const fs::ProcessId& /*process*/) override { return false; }
   void report(const std::string& words) override { world_.complaints.insert(words); }
 
  private:

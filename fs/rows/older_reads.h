@@ -1,0 +1,39 @@
+// The reads of one process for which ReadHistory has no room. Each shrinks to a few numbers, which still tell whether
+// another mount has saved the file since. If these take too much room as well, one bit stays for each name, and all
+// that other mounts have written under it counts as unseen. So a lack of memory may make a sibling, and never lets a
+// save overwrite what its program has not seen.
+//
+// Threading: inside the strand.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <unordered_map>
+#include <vector>
+
+#include "fs/rows/row_state.h"
+
+namespace kinfs::fs {
+
+class OlderReads {
+ public:
+  /// The process has read the version with `facts` under `name`. `own` is this mount.
+  void add(const RowId& name, const Facts& facts, const ClientBoot& own);
+  /// Returns the version on which a save of `name` is to stand: `now` if the process knows that, and else a stand-in
+  /// for the one that it has read, without content. Returns nullopt if the process has surely not read the name.
+  std::optional<Shown> base_for(const RowId& name, const Shown& now, const ClientBoot& own) const;
+  /// Returns the memory in use.
+  std::size_t bytes() const;
+  /// Frees some memory. Returns false if there is none to free.
+  bool shrink();
+
+ private:
+  struct Read {
+    Save version;
+    std::uint64_t content = 0, others = 0;  // digests: of the save that made the bytes; of the saves of other mounts
+  };
+  std::unordered_map<std::uint64_t, Read> reads_;  // by RowHash
+  std::vector<bool> marks_;                        // likewise; its size is a power of two, or zero
+};
+
+}  // namespace kinfs::fs
