@@ -210,9 +210,16 @@ Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
   if (auto* known = shared_.inodes.find(file->node)) known->cached = known->sized = event;
   // SQLite decides by stat(2) of these whether the last holder has left the database half changed.
   static constexpr std::array kCompanions{"-journal", "-wal"};
-  for (const auto* suffix : kCompanions) {
-    RowId companion{file->at.directory, file->at.name + suffix};
-    co_await forget_row(std::move(companion));
+  auto names = co_await names_of(shared_.rows, file->at);
+  if (!names) co_return pass(std::move(names));
+  for (const auto& name : *names) {
+    for (const auto* suffix : kCompanions) {
+      const RowId companion{name.directory, name.name + suffix};
+      const auto known = shared_.rows.known(companion);
+      const auto at = known ? row_of_file(companion, known->view) : companion;
+      co_await forget_row(companion);
+      if (at != companion) co_await forget_row(at);
+    }
   }
   co_return Unit{};
 }

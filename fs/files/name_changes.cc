@@ -291,7 +291,7 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
   shared_.inodes.unbind(node);
   if (file) files_.detach(file);
   shared_.note_unlinked(*what.row, what.shown->dots);
-  publisher_.log_ends(what.at);
+  co_await publisher_.log_ends(what.at);
   co_return true;
 }
 

@@ -46,37 +46,55 @@ void set_attributes(const Change& change, Entry* entry) {
 }
 
 /// Returns null if `log` is not the name of a log, or no program here may write to its database.
-FilePtr Publisher::database_of(const RowId& log) const {
-  if (!log.name.ends_with(kLogSuffix)) return nullptr;
-  for (auto& file : files_.at({log.directory, log.name.substr(0, log.name.size() - kLogSuffix.size())})) {
-    if (file->writers.keep_base()) return std::move(file);
-  }
-  return nullptr;
+Task<Result<FilePtr>> Publisher::database_of(RowId log) {
+  if (!log.name.ends_with(kLogSuffix) || log.name == kLogSuffix) co_return FilePtr();
+  const auto written_at = [this](const RowId& at) {
+    const auto all = files_.at(at);
+    const auto found = std::ranges::find_if(all, [](const FilePtr& file) { return file->writers.keep_base(); });
+    return found != all.end() ? *found : nullptr;
+  };
+  const RowId name{log.directory, log.name.substr(0, log.name.size() - kLogSuffix.size())};
+  if (auto database = written_at(name)) co_return database;
+  auto row = co_await shared_.rows.row(name, Freshness::kRecent);
+  if (!row) co_return pass(std::move(row));
+  co_return written_at(row_of_file(name, (*row)->view));
 }
 
-void Publisher::log_ends(const RowId& at) {
-  const auto database = database_of(at);
-  if (!database || !std::exchange(database->logged_ms, std::nullopt)) return;
+Task<Unit> Publisher::log_ends(RowId at) {
+  const auto found = co_await database_of(std::move(at));
+  const auto database = found.value_or(nullptr);
+  if (!database || !std::exchange(database->logged_ms, std::nullopt)) co_return Unit{};
   database->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
   if (!database->publishing) publish_later(database);
+  co_return Unit{};
 }
 
-/// Puts a version of the database before the changes of `log` are put. The caller holds no lock of a row.
-Task<Unit> Publisher::log_changes(FilePtr log) {
-  if (log->size() == 0) log_ends(log->at);
-  const auto database = log->size() == 0 ? nullptr : database_of(log->at);
-  if (!database) co_return Unit{};
-  const auto now_ms = shared_.env.mono_ms();
-  database->touch(now_ms, shared_.env.wall_ns());
-  if (database->logged_ms && now_ms - *database->logged_ms < kLoggedMs) co_return Unit{};
-  database->logged_ms = now_ms;
-  const Use use(database);
-  (void)co_await publish(database, false);  // after an error, tick() tries again
+/// If `file` is a log, puts a version of its database before its changes are put. The caller holds no lock of a row.
+Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
+  auto names = co_await names_of(shared_.rows, file->at);
+  if (!names) co_return pass(std::move(names));
+  std::erase_if(*names, [](const RowId& name) { return !name.name.ends_with(kLogSuffix); });
+  for (const auto& name : *names) {
+    auto found = co_await database_of(name);
+    if (!found) co_return pass(std::move(found));
+    const auto& database = *found;
+    if (!database || database == file) continue;
+    if (file->size() == 0) co_return co_await log_ends(name);
+    const auto now_ms = shared_.env.mono_ms();
+    database->touch(now_ms, shared_.env.wall_ns());
+    if (database->logged_ms && now_ms - *database->logged_ms < kLoggedMs) continue;
+    database->logged_ms = now_ms;
+    const Use use(database);
+    (void)co_await publish(database, false);  // after an error, tick() tries again
+  }
   co_return Unit{};
 }
 
 Task<Result<Unit>> Publisher::publish(FilePtr file, bool sync) {
-  if (file->unpublished() && file->at.name.ends_with(kLogSuffix)) co_await log_changes(file);
+  if (file->attached() && file->unpublished() && (file->at.name.ends_with(kLogSuffix) || is_body(file->at))) {
+    auto logged = co_await log_changes(file);
+    if (!logged) co_return logged;
+  }
   for (;;) {
     const RowId at = file->at;
     const auto lock = co_await shared_.rows.lock(at);

@@ -54,7 +54,7 @@ class Publisher {
   Closer& closer() { return closer_; }
   /// Notes that the file at row `at` is removed or empty. If it was the write-ahead log of a database that is open
   /// here, a new version of the database says so.
-  void log_ends(const RowId& at);
+  Task<Unit> log_ends(RowId at);
   /// Publishes all files, and returns the first error. Stops early after a timeout, because no host answers then.
   Task<Result<Unit>> publish_all();
   /// Returns the names of files with unpublished changes, and of those that a failed put has replaced, for the log.
@@ -73,8 +73,8 @@ class Publisher {
   void tick();
 
  private:
-  FilePtr database_of(const RowId& log) const;
-  Task<Unit> log_changes(FilePtr log);
+  Task<Result<FilePtr>> database_of(RowId log);
+  Task<Result<Unit>> log_changes(FilePtr file);
   Task<Result<Unit>> publish_orphan(FilePtr file, bool sync);
   Task<Result<Unit>> sync_published(FilePtr file);
   Task<Result<bool>> put_file(FilePtr file, bool sync, bool exclusive = false);

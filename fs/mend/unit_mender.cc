@@ -7,11 +7,13 @@
 #include "fs/format/keys.h"
 #include "fs/mend/mender.h"
 #include "fs/merge/lock_files.h"
+#include "fs/rows/link_rows.h"
 
 namespace kinfs::fs {
 namespace {
 
 constexpr std::size_t kUnitRowsAtOnce = 16;
+constexpr std::size_t kMostNamesRead = 512;   // of a linked file
 constexpr std::size_t kMostMembersRead = 16;  // for the anchor of one row
 
 }  // namespace
@@ -19,14 +21,13 @@ constexpr std::size_t kMostMembersRead = 16;  // for the anchor of one row
 /// Reads the rows around one row by their paths, and notes which ones it has read.
 class UnitMender::Paths {
  public:
-  Paths(UnitMender& mender, const RowId& at) : mender_(mender) {
+  Paths(UnitMender& mender, const RowId& at, std::set<RowId>* read) : mender_(mender), read_(*read) {
     for (auto& row : mender.directories_.way_to(at)) {
       folders_[own_] = row.directory;
       own_ += '/' + row.name;
     }
   }
   const std::string& own() const { return own_; }
-  std::set<RowId> take_read() { return std::move(read_); }
 
   std::optional<RowId> row_at(const std::string& path) {
     const auto slash = path.rfind('/');
@@ -43,14 +44,21 @@ class UnitMender::Paths {
     const auto at = std::ranges::count(path, '/') > kMostSlashes ? std::nullopt : row_at(path);
     if (!at || at->name.empty() || at->name.size() > kMaxNameBytes) return {};
     read_.insert(*at);
-    return mender_.stored(*at)->view;
+    const auto row = mender_.stored(*at);
+    const auto file = row_of_file(*at, row->view);
+    if (file == *at || row->view.has_siblings()) return row->view;
+    read_.insert(file);
+    return mender_.stored(file)->view;
+  }
+  std::optional<FileUnit> unit() {
+    return unit_of(own_, [this](const std::string& path) { return !view_at(path).names.empty(); });
   }
 
  private:
   UnitMender& mender_;
   std::string own_ = ".";
   std::map<std::string, DirectoryId> folders_;
-  std::set<RowId> read_;
+  std::set<RowId>& read_;
 };
 
 void UnitMender::saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories) {
@@ -100,31 +108,37 @@ RowPtr UnitMender::stored(const RowId& at) {
   return state;
 }
 
-std::optional<Anchor> UnitMender::anchor_for(const RowId& at) {
+std::optional<Anchor> UnitMender::anchor_in(const FileUnit& unit, Paths& paths, const RowId& at, bool was_member) {
+  auto& members = members_[contested_.at(at).unit = paths.row_at(unit.path).value_or(at)];
+  members[at] = paths.own().substr(unit.path.size());
+  std::vector<std::string> first;
+  for (auto it = members.begin(); it != members.end() && first.size() < kMostMembersRead; ++it) {
+    first.push_back(unit.path + it->second);
+  }
+  if (!was_member && std::ranges::count(first, paths.own()) != 0) {
+    for (const auto& [other, path] : members) look_at(other);
+  }
+  // HEAD says which row is the anchor. If it followed that row, the two could change places without end.
+  if (paths.own() == unit.path + "/HEAD") return std::nullopt;
+  return find_anchor(unit, first, [&](const std::string& path) { return paths.view_at(path); });
+}
+
+/// A linked file belongs to the first unit in which it has a name.
+std::optional<Anchor> UnitMender::anchor_for(const RowId& at, const View& view) {
   const bool was_member = contested_.contains(at) && !contested_.at(at).unit.name.empty();
   forget(at);
-  auto& known = contested_[at];
-  Paths paths(*this, at);
-  const auto unit = unit_of(paths.own(), [&](const std::string& path) { return !paths.view_at(path).names.empty(); });
+  auto& read = contested_[at].read;
   std::optional<Anchor> anchor;
-  if (unit) {
-    known.unit = paths.row_at(unit->path).value_or(at);
-    auto& members = members_[known.unit];
-    members[at] = paths.own().substr(unit->path.size());
-    std::vector<std::string> first;
-    for (auto it = members.begin(); it != members.end() && first.size() < kMostMembersRead; ++it) {
-      first.push_back(unit->path + it->second);
-    }
-    if (!was_member && std::ranges::count(first, paths.own()) != 0) {
-      for (const auto& [other, path] : members) look_at(other);
-    }
-    // HEAD says which row is the anchor. If it followed that row, the two could change places without end.
-    if (paths.own() != unit->path + "/HEAD") {
-      anchor = find_anchor(*unit, first, [&](const std::string& path) { return paths.view_at(path); });
-    }
+  auto names = names_of(at, view);
+  names.resize(std::min(names.size(), kMostNamesRead));
+  for (const auto& name : names) {
+    Paths paths(*this, name, &read);
+    const auto unit = paths.unit();
+    if (!unit) continue;
+    anchor = anchor_in(*unit, paths, at, was_member);
+    break;
   }
-  known.read = paths.take_read();
-  for (const auto& read : known.read) readers_[read].insert(at);
+  for (const auto& row : read) readers_[row].insert(at);
   return anchor;
 }
 
@@ -150,7 +164,7 @@ Task<bool> UnitMender::mend(RowId at) {
     forget(at);
     co_return true;
   }
-  const auto anchor = anchor_for(at);
+  const auto anchor = anchor_for(at, row->view);
   if (!host_.turn(partition_of(volume_, partition_key(at.directory)))) co_return true;
   auto change = change_for(at, row, anchor);
   if (!change) co_return true;

@@ -40,7 +40,8 @@ class UnitMender {
   class Paths;
   void look_at(const RowId& at);
   void forget(const RowId& at);
-  std::optional<Anchor> anchor_for(const RowId& at);
+  std::optional<Anchor> anchor_in(const FileUnit& unit, Paths& paths, const RowId& at, bool was_member);
+  std::optional<Anchor> anchor_for(const RowId& at, const View& view);
   std::optional<RowChange> change_for(const RowId& at, const RowPtr& row, const std::optional<Anchor>& anchor);
   Task<bool> mend(RowId at);
   RowPtr stored(const RowId& at);

@@ -14,6 +14,18 @@ std::vector<RowId> names_of(const RowId& at, const View& view) {
   return out;
 }
 
+Task<Result<std::vector<RowId>>> names_of(RowClient& rows, RowId at) {
+  if (!is_body(at)) co_return std::vector<RowId>(1, at);
+  auto row = co_await rows.row(at, Freshness::kRecent);
+  if (!row) co_return pass(std::move(row));
+  co_return names_of(at, (*row)->view);
+}
+
+RowId row_of_file(const RowId& name, const View& view) {
+  const auto* plain = view.plain();
+  return plain != nullptr && plain->entry.body ? body_of(plain->entry) : name;
+}
+
 std::vector<Unlinked> pointers_among(const Row& row, const std::vector<Dot>& dots) {
   std::vector<Unlinked> out;
   for (const auto& dot : dots) {

@@ -16,6 +16,11 @@ inline RowId body_of(const Entry& pointer) { return {*pointer.body, kBodyName}; 
 
 /// Returns the rows of the names of the file at row `at`, which has `view`.
 std::vector<RowId> names_of(const RowId& at, const View& view);
+/// Does the same with a recent state of the row. Asks for nothing unless the file is linked.
+Task<Result<std::vector<RowId>>> names_of(RowClient& rows, RowId at);
+/// Returns the row that has the versions of the file `name`, whose own row has `view`. Each rule that looks for a file
+/// by its name needs this: a file stays in its body once it has had a second name.
+RowId row_of_file(const RowId& name, const View& view);
 
 /// Whether a put that has failed with `code` has taken effect nowhere. No read fails in this way.
 inline bool is_refusal(Errc code) { return code == Errc::kNoSpace || code == Errc::kTooLarge; }
