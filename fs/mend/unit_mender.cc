@@ -6,7 +6,6 @@
 
 #include "fs/format/keys.h"
 #include "fs/mend/mender.h"
-#include "fs/merge/lock_files.h"
 #include "fs/rows/link_rows.h"
 
 namespace kinfs::fs {
@@ -64,8 +63,7 @@ class UnitMender::Paths {
 void UnitMender::saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories) {
   directories_.note(at, directories);
   const auto live = std::ranges::count(row.versions, false, &Version::tombstone);
-  const bool may_be_left = live == 1 && row.versions.size() > 1 && is_lock_name(at.name);
-  if (live - std::ssize(directories) > 1 || may_be_left) {
+  if (live - std::ssize(directories) > 1) {
     look_at(at);
   } else {
     forget(at);
@@ -144,9 +142,6 @@ std::optional<Anchor> UnitMender::anchor_for(const RowId& at, const View& view) 
 
 std::optional<RowChange> UnitMender::change_for(const RowId& at, const RowPtr& row,
                                                 const std::optional<Anchor>& anchor) {
-  for (const auto& shown : row->view.names) {
-    if (!shown.plain && is_owner_note(at.name, shown.entry)) return rows_.removal(row, at.name, shown, std::nullopt);
-  }
   const auto marker = anchor ? marker_for_choice(*row, *anchor) : std::nullopt;
   if (!marker) return std::nullopt;
   const Step step{.later_than = std::max(anchor->clock, row->row.latest())};

@@ -1,5 +1,4 @@
-// Gives all contested plain names of a unit to one host's versions (unit_choice.h), and discards the siblings of files
-// that only say who has a document open (fs/merge/lock_files.h).
+// Gives all contested plain names of a unit to one host's versions (unit_choice.h).
 //
 // It looks at a row with siblings when that changes, and when a row changes that was read for it. It reads only the
 // host's own store, so a conflict outside of any unit costs no message.

@@ -15,8 +15,8 @@ namespace kinfs::fs {
 bool is_lock_name(std::string_view name);
 /// Returns the version of `host` among the siblings of a lock or swap file; null if `view` is not that of one.
 const Shown* own_lock(const View& view, std::string_view name, std::string_view host);
-/// Whether `entry` only says who has a document open. Office programs and Emacs do not remove such a file if it names
-/// somebody else, so the mender discards its siblings.
+/// Whether `entry` only says who has a document open. Office programs and Emacs neither save the document nor remove
+/// such a file while it names somebody else. So each host shows its own version under the plain name.
 bool is_owner_note(std::string_view name, const Entry& entry);
 
 }  // namespace kinfs::fs

@@ -15,6 +15,7 @@
 
 #include <utility>
 #include "fs/format/links.h"
+#include "fs/merge/lock_files.h"
 #include "fs/merge/parts.h"
 
 namespace kinfs::fs {
@@ -393,6 +394,15 @@ std::vector<Shown> show(const std::vector<Group>& groups) {
   return out;
 }
 
+void prefer_own_note(std::vector<Shown>& shown, std::string_view plain_name, std::string_view host) {
+  const auto is_own = [&](const Shown& one) {
+    return one.version.host == host && !one.left && is_owner_note(plain_name, one.entry);
+  };
+  const auto plain = std::ranges::find(shown, true, &Shown::plain), own = std::ranges::find_if(shown, is_own);
+  if (own != shown.end() && !is_own(*plain) && is_owner_note(plain_name, plain->entry))
+    std::swap(own->plain, plain->plain);
+}
+
 /// Names the siblings. Tags grow until all names differ.
 void name_siblings(std::vector<Shown>& shown, std::string_view plain_name) {
   std::vector<std::size_t> chars(shown.size(), kTagChars);
@@ -444,7 +454,7 @@ std::vector<Dot> View::all_dots() const {
   return out;
 }
 
-View view_of(const Row& row, std::string_view plain_name) {
+View view_of(const Row& row, std::string_view plain_name, std::string_view host) {
   View view;
   std::vector<Part> live;
   std::vector<Removal> removals;
@@ -484,6 +494,7 @@ View view_of(const Row& row, std::string_view plain_name) {
   if (view.links.empty()) take_removed(groups, removals, is_linked, view.hidden);
   find_branches(groups, marks);
   view.names = show(groups);
+  if (groups.size() > 1 && !host.empty()) prefer_own_note(view.names, plain_name, host);
   name_siblings(view.names, plain_name);
   std::sort(view.names.begin(), view.names.end(),
             [](const Shown& a, const Shown& b) { return a.plain != b.plain ? a.plain : a.name < b.name; });

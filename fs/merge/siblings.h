@@ -1,7 +1,7 @@
 // Siblings: decides which names one row shows. The names depend on the row alone, so every host shows the same.
 //
 // `report.txt` shows the winning version; each other version is `report.+HOST-TAG.txt`. A name depends neither on
-// the time nor on the host that reads it. Pure functions.
+// the time nor on the host that reads it, except for the lock files of office programs. Pure functions.
 #pragma once
 
 #include <optional>
@@ -60,7 +60,8 @@ struct View {
 
 /// Returns the names that `row` shows. `plain_name` is the name in the row's key. A version whose value cannot be
 /// decoded has a name too (Entry::unreadable). A marker that cannot be decoded stays, whatever is written.
-View view_of(const Row& row, std::string_view plain_name);
+/// `host` reads the row; it counts only for is_owner_note() in lock_files.h.
+View view_of(const Row& row, std::string_view plain_name, std::string_view host = {});
 
 /// Returns the name of a sibling: `report.txt`, `host1`, `ab3d` -> `report.+host1-ab3d.txt`. The last extension is
 /// kept (`.tar.*` as one; a leading dot begins no extension). The stem is cut so that the name fits kMaxNameBytes.

@@ -89,7 +89,7 @@ RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   state->by_quorum = source.by_quorum;
   state->own_put = source.own_put;
   state->asked_us = source.asked_us;
-  state->view = view_of(state->row, id.name);
+  state->view = view_of(state->row, id.name, client_.host());
   slot = state;
   bytes_ += bytes_of(*state);
   return state;

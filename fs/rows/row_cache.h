@@ -25,7 +25,7 @@ namespace kinfs::fs {
 
 class RowCache {
  public:
-  RowCache(Env& env, const Trust& trust) : fresh_(env), trust_(trust) {}
+  RowCache(const Client& client, Env& env, const Trust& trust) : client_(client), fresh_(env), trust_(trust) {}
 
   /// Returns a state of any age; null when there is none.
   RowPtr find(const RowId& id) const;
@@ -99,6 +99,7 @@ class RowCache {
   void doubt_absence(const DirectoryId& id);
   void evict(const RowId& id);
 
+  const Client& client_;
   FreshnessRules fresh_;
   const Trust& trust_;
   std::unordered_map<RowId, Slot, RowHash> rows_;

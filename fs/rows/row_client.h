@@ -27,7 +27,13 @@ namespace kinfs::fs {
 class RowClient {
  public:
   RowClient(Client& client, Env& env, VolumeId volume)
-      : client_(client), env_(env), volume_(volume), cache_(env, trust_), history_(env), pages_(env), fresh_(env) {}
+      : client_(client),
+        env_(env),
+        volume_(volume),
+        cache_(client, env, trust_),
+        history_(env),
+        pages_(env),
+        fresh_(env) {}
 
   // --- reading ---
   /// An absent row is an empty state. `thread`: the one that asks, for Freshness::kOwnPut and kAtOpen: right after a

@@ -70,7 +70,7 @@ TEST_F(Following, ARowCountsOnlyWhileTheLeaseLasts) {
 TEST_F(Following, AnOldRowWhoseTombstoneIsForgottenDoesNotComeBack) {
   const RowId at{root_directory(), "f"};
   const Trust none(a.client, a.env);
-  RowCache cache(a.env, none);
+  RowCache cache(a.client, a.env, none);
   cache.follow(true);
   const auto now_ms = a.env.mono_ms() + 1;
   EXPECT_EQ(cache.store(at, a.fs.shared().rows.known(at)->row, {{now_ms}})->view.names.size(), 1U);
