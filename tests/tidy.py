@@ -69,7 +69,7 @@ PARTS = {
     "fs/rows": {"fs/rows", "fs/merge", "fs/format"},
     "fs/locks": {"fs/locks", "fs/format"},
     "fs/files": {"fs/files", "fs/locks", "fs/rows", "fs/content", "fs/merge", "fs/format"},
-    "fs/mend": {"fs/mend", "fs/rows", "fs/merge", "fs/format"},
+    "fs/mend": {"fs/mend", "fs/rows", "fs/content", "fs/merge", "fs/format"},
     "fs/local": {"fs/local", "fs/files", "fs/format"},
     "fs/settle": {"fs/settle", "fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
     "fs/past": {"fs/past", "fs/settle", "fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},

@@ -63,7 +63,9 @@ class UnitMender::Paths {
 void UnitMender::saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories) {
   directories_.note(at, directories);
   const auto live = std::ranges::count(row.versions, false, &Version::tombstone);
-  if (live - std::ssize(directories) > 1) {
+  const auto files = live - std::ssize(directories);
+  const auto is_removal = [](const Version& one) { return one.tombstone && facts_of(one).is_removal; };
+  if (files > 1 || (files == 1 && !is_body(at) && std::ranges::any_of(row.versions, is_removal))) {
     look_at(at);
   } else {
     forget(at);
@@ -122,22 +124,26 @@ std::optional<Anchor> UnitMender::anchor_in(const FileUnit& unit, Paths& paths, 
 }
 
 /// A linked file belongs to the first unit in which it has a name.
-std::optional<Anchor> UnitMender::anchor_for(const RowId& at, const View& view) {
+UnitMender::Findings UnitMender::look_around(const RowId& at, const View& view) {
   const bool was_member = contested_.contains(at) && !contested_.at(at).unit.name.empty();
   forget(at);
   auto& read = contested_[at].read;
-  std::optional<Anchor> anchor;
+  Findings out;
   auto names = names_of(at, view);
   names.resize(std::min(names.size(), kMostNamesRead));
   for (const auto& name : names) {
     Paths paths(*this, name, &read);
     const auto unit = paths.unit();
     if (!unit) continue;
-    anchor = anchor_in(*unit, paths, at, was_member);
+    if (view.has_siblings()) out.anchor = anchor_in(*unit, paths, at, was_member);
+    const auto inside = unit->kind == FileUnit::Kind::kGit ? paths.own().substr(unit->path.size() + 1) : "";
+    if (inside.starts_with("refs/")) out.ref = inside, out.packed = paths.view_at(unit->path + "/packed-refs");
+    const auto head = inside == "packed-refs" ? paths.row_at(unit->path + "/refs/heads/") : std::nullopt;
+    if (head) out.heads = head->directory;
     break;
   }
   for (const auto& row : read) readers_[row].insert(at);
-  return anchor;
+  return out;
 }
 
 std::optional<RowChange> UnitMender::change_for(const RowId& at, const RowPtr& row,
@@ -155,16 +161,21 @@ std::optional<RowChange> UnitMender::change_for(const RowId& at, const RowPtr& r
 /// Returns false if the row is to be looked at again.
 Task<bool> UnitMender::mend(RowId at) {
   const auto row = stored(at);
-  if (!row->view.has_siblings()) {
+  if (!row->view.has_siblings() && unseen_removal(*row) == nullptr) {
     forget(at);
     co_return true;
   }
-  const auto anchor = anchor_for(at, row->view);
+  const auto found = look_around(at, row->view);
   if (!host_.turn(partition_of(volume_, partition_key(at.directory)))) co_return true;
-  auto change = change_for(at, row, anchor);
-  if (!change) co_return true;
+  Result<Unit> done = Unit{};
   // The put need not be exclusive: it names the versions that it means, and two equal markers say what one says.
-  const auto done = co_await rows_.put_row(at.directory, std::move(*change));
+  if (auto change = change_for(at, row, found.anchor)) {
+    done = co_await rows_.put_row(at.directory, std::move(*change));
+  } else if (found.heads) {
+    done = co_await packed_refs_.keep_from_siblings(*found.heads, row->view);
+  } else if (!found.ref.empty()) {
+    done = co_await packed_refs_.keep_beside_edit(at, row, found.ref, found.packed);
+  }
   co_return done.has_value();
 }
 

@@ -1,4 +1,5 @@
-// Gives all contested plain names of a unit to one host's versions (unit_choice.h).
+// Gives all contested plain names of a unit to one host's versions (unit_choice.h), and keeps the branches that git has
+// packed (packed_refs.h).
 //
 // It looks at a row with siblings when that changes, and when a row changes that was read for it. It reads only the
 // host's own store, so a conflict outside of any unit costs no message.
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "fs/mend/directory_names.h"
+#include "fs/mend/packed_refs.h"
 #include "fs/mend/schedule.h"
 #include "fs/mend/unit_choice.h"
 #include "fs/rows/row_client.h"
@@ -37,10 +39,17 @@ class UnitMender {
     RowId unit;            // the row of its repository or database; no name: none
   };
   class Paths;
+  /// The surroundings of a row in its unit.
+  struct Findings {
+    std::optional<Anchor> anchor;
+    std::string ref;                   // its path, if it is a ref of git
+    View packed;                       // of packed-refs, for such a ref
+    std::optional<DirectoryId> heads;  // refs/heads, if it is packed-refs itself
+  };
   void look_at(const RowId& at);
   void forget(const RowId& at);
   std::optional<Anchor> anchor_in(const FileUnit& unit, Paths& paths, const RowId& at, bool was_member);
-  std::optional<Anchor> anchor_for(const RowId& at, const View& view);
+  Findings look_around(const RowId& at, const View& view);
   std::optional<RowChange> change_for(const RowId& at, const RowPtr& row, const std::optional<Anchor>& anchor);
   Task<bool> mend(RowId at);
   RowPtr stored(const RowId& at);
@@ -49,6 +58,7 @@ class UnitMender {
   Env& env_;
   const VolumeId volume_;
   MenderHost& host_;
+  PackedRefs packed_refs_{rows_, volume_};
   DirectoryNames directories_;
   Schedule<RowId> schedule_;
   std::map<RowId, Contested> contested_;
