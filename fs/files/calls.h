@@ -45,8 +45,6 @@ struct XattrChange {
   std::string name;
   std::optional<Bytes> value;  // nullopt: it is to be removed
   bool must_be_new = false, must_be_there = false;
-  /// For an access ACL: whether the program may keep the set-group-id bit of a file of this group. Empty: it may.
-  std::function<bool(std::uint32_t gid)> keeps_set_group;
 };
 
 /// The arguments of fallocate(2).

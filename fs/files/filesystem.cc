@@ -22,9 +22,6 @@ bool is_surely_allowed(const Entry& entry, const OpenFlags& flags, const Caller&
   return caller.uid == entry.uid && (entry.mode & wanted) == wanted;
 }
 
-/// The set-group-id bit gives no right while the group may not execute the file.
-std::uint32_t without_set_id(std::uint32_t mode) { return mode & ((mode & 010) != 0 ? ~06000U : ~04000U); }
-
 }  // namespace
 
 Filesystem::Filesystem(Client& client, Env& env, VolumeId volume) : shared_(client, env, volume) {}
@@ -201,7 +198,7 @@ Task<Result<Bytes>> Filesystem::read(std::uint64_t handle, std::uint64_t offset,
 }
 
 Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
-                                            bool clears_set_id) {
+                                            Caller caller) {
   auto found = file_of_handle(handle);
   if (!found) co_return pass(std::move(found));
   const FilePtr file = *found;
@@ -216,9 +213,8 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   handles_.at(handle).has_written = true;
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
-  auto written = co_await write_in_memory(file, handle, offset, std::move(data), append);
+  auto written = co_await write_in_memory(file, handle, offset, std::move(data), append, caller);
   if (!written) co_return refuse(written.error());
-  if (clears_set_id) clear_set_id(*file);
   changed(handle);
   if (!syncs_data_) co_return written;
   auto synced = co_await publisher_.publish(file, true);
@@ -227,7 +223,7 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
 }
 
 Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_t handle, std::uint64_t offset,
-                                                      Bytes data, bool append) {
+                                                      Bytes data, bool append, Caller caller) {
   const Writing writing(file);
   const auto size = data.size();
   auto guard = co_await file->writing.lock();
@@ -247,6 +243,7 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
   if (is_patch) file->draft.patch(offset, size);
   if (append && !file->unpublished()) file->draft.fits_at_the_end(offset);
   modified(*file);
+  clear_set_id(*file, caller);
   guard.release();
   if (files_.written_bytes() > kMaxWrittenBytes) co_await publisher_.limit_written();
   co_return size;
@@ -272,7 +269,7 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
   // While another handle keeps the file on its version, no program of this mount can look at a newer one.
   if (is_unread && is_blind && !file->writers.keep_base(handle)) file->draft.fits_anywhere();
   modified(*file);
-  if (caller.clears_set_id) clear_set_id(*file);
+  clear_set_id(*file, caller);
   co_return Unit{};
 }
 
@@ -283,9 +280,16 @@ void Filesystem::modified(OpenFile& file) {
   set_xattr(kCapability, {std::nullopt, shared_.client.next_hlc()}, &file.entry.xattrs);
 }
 
-void Filesystem::clear_set_id(OpenFile& file) {
-  if (without_set_id(file.entry.mode) == file.entry.mode) return;
-  file.entry.mode = without_set_id(file.entry.mode);
+/// As in Linux, a member of the file's group keeps a set-group-id bit while the group may not execute the file.
+std::uint32_t Filesystem::mode_after(const Entry& entry, const Caller& caller) const {
+  if (!caller.clears_set_id || (entry.mode & 06000) == 0) return entry.mode;
+  const bool keeps_group = (entry.mode & 02010) == 02000 && acts_for_group_(caller, entry.gid);
+  return entry.mode & (keeps_group ? ~04000U : ~06000U);
+}
+
+void Filesystem::clear_set_id(OpenFile& file, const Caller& caller) {
+  const auto mode = mode_after(file.entry, caller);
+  if (std::exchange(file.entry.mode, mode) == mode) return;
   file.touch(shared_.env.mono_ms(), shared_.env.wall_ns());
   follower_.drop_attributes(file.node);
 }
@@ -308,8 +312,10 @@ Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, 
     if (!done) shared_.drop_pages(file->node);
     files_.count_written(*file);
     modified(*file);
+    clear_set_id(*file, caller);
   }
   if (done && !range.keeps_size && range.to > file->size()) done = co_await truncate(file, range.to, handle, caller);
+  if (done) clear_set_id(*file, caller);
   changed(handle);
   if (done && syncs_data_) done = co_await publisher_.publish(file, true);
   co_return done;
@@ -327,7 +333,7 @@ Task<Result<std::optional<std::uint64_t>>> Filesystem::seek(std::uint64_t handle
 }
 
 Task<Result<Unit>> Filesystem::change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller) {
-  if (const auto mode = without_set_id(file->entry.mode); caller.clears_set_id && mode != file->entry.mode) {
+  if (const auto mode = mode_after(file->entry, caller); mode != file->entry.mode) {
     change.mode = change.mode.value_or(mode);
   }
   if (!change.size && file->attached() && !file->being_changed() && file->writers.keep_base()) {
@@ -373,6 +379,22 @@ Task<Result<Attr>> Filesystem::setattr(std::uint64_t node, Change change, std::u
   }
   if (!done) co_return pass(std::move(done));
   co_return attr;
+}
+
+Task<Result<Attr>> Filesystem::drop_set_id(std::uint64_t node, Caller caller,
+                                           std::function<bool(std::uint32_t uid)> acts_for) {
+  auto attr = co_await getattr(node);
+  if (!attr) co_return attr;
+  Entry rights;
+  rights.mode = attr->mode;
+  rights.gid = attr->gid;
+  const Change none;
+  if (acts_for(attr->uid)) co_return co_await setattr(node, none, 0, caller);
+  const auto open = files_.find(node);
+  if (attr->type == FileType::kDirectory || mode_after(rights, caller) == rights.mode ||
+      (open && !open->writers.empty()))
+    co_return attr;
+  co_return fail(Errc::kNotPermitted, "only the owner may take the set-id bits from a file without writing to it");
 }
 
 Task<Result<std::string>> Filesystem::readlink(std::uint64_t node) {

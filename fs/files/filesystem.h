@@ -66,6 +66,9 @@ class Filesystem {
   void resume(const std::map<std::uint64_t, Place>& directories, std::uint64_t last_handle);
   /// A planted bug, for the simulator: files go on to newer versions although programs may write to them.
   void forget_writers() { forgets_writers_ = true; }
+  /// Says whether a caller is root or a member of a group. Without it, only Caller::gid counts.
+  using GroupCheck = std::function<bool(const Caller& caller, std::uint32_t gid)>;
+  void check_groups(GroupCheck check) { acts_for_group_ = std::move(check); }
   /// See Follower::tell.
   void tell(KernelCache* kernel) { follower_.tell(kernel); }
   /// See InodeTable::watch_directories.
@@ -100,12 +103,16 @@ class Filesystem {
   Task<Result<Attr>> getattr(std::uint64_t node);
   /// `handle` is 0 if the change does not come through one.
   Task<Result<Attr>> setattr(std::uint64_t node, Change change, std::uint64_t handle, Caller caller);
+  /// A setattr that sets nothing. The kernel sends it without checking any right: for a chown(2) that names nobody, and
+  /// before a write or fallocate(2) to a set-id file. So it changes the file only if the caller `acts_for` its owner.
+  /// For others, a write that follows takes the bits itself; if none can follow, this fails with kNotPermitted.
+  Task<Result<Attr>> drop_set_id(std::uint64_t node, Caller caller, std::function<bool(std::uint32_t uid)> acts_for);
   Task<Result<std::string>> readlink(std::uint64_t node);
   Task<Result<Opened>> open(std::uint64_t node, OpenFlags flags, Caller caller);
   Task<Result<Bytes>> read(std::uint64_t handle, std::uint64_t offset, std::size_t size);
   /// With `append`, writes at the end and ignores `offset`. Returns the number of bytes written: always all.
   Task<Result<std::size_t>> write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
-                                  bool clears_set_id = false);
+                                  Caller caller = {});
   /// fallocate(2). It reserves no space.
   Task<Result<Unit>> allocate(std::uint64_t handle, Allocation range, Caller caller);
   /// SEEK_DATA, or else SEEK_HOLE. Returns nullopt if there is none from `from` on.
@@ -186,14 +193,15 @@ class Filesystem {
   Task<Result<Extended>> extended(std::uint64_t node);
   /// Notes that the content of `file` has changed.
   void modified(OpenFile& file);
-  void clear_set_id(OpenFile& file);
+  std::uint32_t mode_after(const Entry& entry, const Caller& caller) const;
+  void clear_set_id(OpenFile& file, const Caller& caller);
   Opened open_handle(const FilePtr& file, const OpenFlags& flags, const Caller& caller);
   bool is_last_close(const Handle& handle, std::uint32_t thread) const;
   void handle_used(std::uint64_t handle, const OpenFile& file);
   /// `handle` is 0 if the truncation does not come through one.
   Task<Result<Unit>> truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller);
   Task<Result<std::size_t>> write_in_memory(FilePtr file, std::uint64_t handle, std::uint64_t offset, Bytes data,
-                                            bool append);
+                                            bool append, Caller caller);
   Task<Result<Unit>> change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller);
 
   Shared shared_;
@@ -215,6 +223,9 @@ class Filesystem {
   std::unordered_map<std::uint64_t, Handle> handles_;
   Coherence coherence_{shared_, files_, numbers_, loader_, publisher_};
   Locks locks_{shared_, coherence_, [this](std::uint64_t handle) { return file_of_handle(handle); }};
+  GroupCheck acts_for_group_ = [](const Caller& caller, std::uint32_t gid) {
+    return caller.uid == 0 || caller.gid == gid;
+  };
   std::uint64_t next_handle_ = 1;
   std::int64_t next_follow_ms_ = 0;                // see FileLoader::follow
   bool syncs_names_ = false, syncs_data_ = false;  // see sync_all()

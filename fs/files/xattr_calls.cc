@@ -80,7 +80,7 @@ Task<Result<bool>> Filesystem::setxattr(std::uint64_t node, XattrChange change, 
   Change next;
   if (name == kAccessAcl) {
     next.mode = rights->mode | (all->rights.mode & 07000);
-    if ((*next.mode & 02000) != 0 && change.keeps_set_group && !change.keeps_set_group(all->gid)) *next.mode &= ~02000U;
+    if ((*next.mode & 02000) != 0 && !acts_for_group_(caller, all->gid)) *next.mode &= ~02000U;
     next.acl = std::move(rights->acl);
   } else {
     if (change.value) good = check_room(all->xattrs, name, *change.value);

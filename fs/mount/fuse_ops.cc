@@ -130,7 +130,17 @@ void op_getattr(fuse_req_t req, fuse_ino_t node, fuse_file_info*) {
   run_interruptible(req, kGetattr, About::kNode, [&](Filesystem& fs) { return fs.getattr(node); }, kReplyAttr);
 }
 
+std::function<bool(std::uint32_t)> acts_for_owner(fuse_req_t req) {
+  return [&ids = ids_of(req), caller = fuse_req_ctx(req)->uid](std::uint32_t owner) {
+    return caller == 0 || caller == ids.users().shown(owner);
+  };
+}
+
 void op_setattr(fuse_req_t req, fuse_ino_t node, struct stat* st, int set, fuse_file_info* fi) {
+  if (set == 0) {
+    const auto call = [&](Filesystem& fs) { return fs.drop_set_id(node, caller_of(req), acts_for_owner(req)); };
+    return run(req, kSetattr, About::kNodeChange, call, kReplyAttr);
+  }
   timespec now{};
   clock_gettime(CLOCK_REALTIME, &now);
   Change change;
@@ -256,7 +266,7 @@ void op_write(fuse_req_t req, fuse_ino_t, const char* data, std::size_t size, of
       req, kWrite, About::kChange,
       [&](Filesystem& fs) {
         return fs.write(fi->fh, static_cast<std::uint64_t>(offset), std::move(bytes), (fi->flags & O_APPEND) != 0,
-                        server_of(req).clears_set_id);
+                        caller_of(req));
       },
       [](Server&, fuse_req_t r, std::size_t written) { fuse_reply_write(r, written); });
 }
@@ -410,11 +420,8 @@ void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_fil
   const ByteView bytes(static_cast<const char*>(in), size);
   if ((flags & FUSE_IOCTL_DIR) != 0 && serve_settle_call(req, node, command, fi->fh, bytes)) return;
   if (!is_local_control(command, size)) return (void)fuse_reply_err(req, ENOTTY);
-  const auto& options = server_of(req).options;
   const bool is_read_only = !has_write_proof(req, node, fi->fh);
-  const auto acts_for = [&options, caller = fuse_req_ctx(req)->uid](std::uint32_t owner) {
-    return caller == 0 || caller == options.ids.users().shown(owner);
-  };
+  const auto acts_for = acts_for_owner(req);
   const Bytes request(bytes);
   run(
       req, kIoctl, About::kNodeChange,

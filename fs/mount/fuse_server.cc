@@ -12,6 +12,7 @@
 #include "fs/mount/fuse_call.h"
 #include "fs/mount/mount_table.h"
 #include "fs/mount/past_ops.h"
+#include "fs/mount/process_groups.h"
 #include "fs/mount/raw_requests.h"
 #include "fs/mount/system_env.h"
 
@@ -121,6 +122,10 @@ void FuseServer::begin(std::function<void()> ready) {
   if (impl_->resumed) repeat_init(impl_->session);
   const std::lock_guard lock(impl_->strand);
   impl_->filesystem.tell(impl_.get());
+  impl_->filesystem.check_groups([&ids = impl_->options.ids](const Caller& caller, std::uint32_t gid) {
+    return caller.uid == ids.users().stored(0) || caller.gid == ids.groups().stored(ids.groups().shown(gid)) ||
+           std::ranges::count(groups_of_process(static_cast<pid_t>(caller.thread)), ids.groups().shown(gid)) != 0;
+  });
   if (impl_->options.ids.hides_owners()) impl_->filesystem.local_folders().hide_owners();
   impl_->filesystem.locks().tell(&*impl_->locks);
 }

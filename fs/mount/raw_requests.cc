@@ -74,6 +74,8 @@ bool clears_set_id(ByteView request) {
       return (read_as<fuse_open_in>(request).body.open_flags & FUSE_OPEN_KILL_SUIDGID) != 0;
     case FUSE_CREATE:
       return (read_as<fuse_create_in>(request).body.open_flags & FUSE_OPEN_KILL_SUIDGID) != 0;
+    case FUSE_FALLOCATE:  // it has no such flag
+      return read_as<char>(request).header.uid != 0;
     case FUSE_SETATTR: {
       // For fallocate(2), and for chown(2) that changes nobody, the kernel sends a request that sets nothing.
       const auto valid = read_as<fuse_setattr_in>(request).body.valid;

@@ -5,7 +5,6 @@
 #include <climits>
 
 #include "fs/mount/fuse_call.h"
-#include "fs/mount/process_groups.h"
 #include "fs/mount/settle_ops.h"
 
 namespace kinfs::fs {
@@ -40,11 +39,6 @@ void op_listxattr(fuse_req_t req, fuse_ino_t node, std::size_t size) {
       });
 }
 
-bool is_root_or_in_group(fuse_req_t req, gid_t group) {
-  if (fuse_req_ctx(req)->uid == 0 || fuse_req_ctx(req)->gid == group) return true;
-  return std::ranges::count(groups_of_process(fuse_req_ctx(req)->pid), group) > 0;
-}
-
 void change_xattr(fuse_req_t req, fuse_ino_t node, XattrChange change) {
   run(
       req, kSetxattr, About::kNodeChange,
@@ -57,8 +51,7 @@ void op_setxattr(fuse_req_t req, fuse_ino_t node, const char* name, const char* 
   const ByteView value(data, size);
   change_xattr(req, node,
                {name, is_acl(name) ? ids_of(req).stored_acl(value) : Bytes(value), (flags & XATTR_CREATE) != 0,
-                (flags & XATTR_REPLACE) != 0,
-                [req](std::uint32_t gid) { return is_root_or_in_group(req, ids_of(req).groups().shown(gid)); }});
+                (flags & XATTR_REPLACE) != 0});
 }
 
 }  // namespace
