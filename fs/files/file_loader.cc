@@ -103,6 +103,20 @@ Task<Result<FilePtr>> FileLoader::load(std::uint64_t node, Freshness fresh, std:
   co_return file;
 }
 
+Result<FilePtr> FileLoader::load_sighted(const SecondTries::Sighting& sighting) {
+  const auto node = sighting.attr.node;
+  if (auto open = files_.find(node)) return open;
+  if (auto good = sighting.shown ? check_readable(*sighting.shown) : Result<void>(); !good)
+    return pass(std::move(good));
+  auto file = files_.add(node, sighting.at);
+  adopt(*file, shared_.client, shared_.blocks, shared_.volume, sighting.row,
+        sighting.shown.value_or(Shown{.name = sighting.at.name, .entry = sighting.entry}));
+  // follow() finds out what another host has done to the file. This mount has removed one whose node is not bound.
+  const Use use(file);
+  if (!sighting.shown || !shared_.inodes.find(node)->bound) files_.orphan(file, sighting.at);
+  return file;
+}
+
 /// Brings a file without unpublished changes as near to `shown` as its writers allow.
 void FileLoader::go_to(OpenFile& file, const RowPtr& row, const Shown& shown) {
   if (!file.shown || !file.writers.keep_base() || has_same_content(file.shown->entry, shown.entry)) {

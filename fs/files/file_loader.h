@@ -19,6 +19,8 @@ class FileLoader {
 
   /// Returns the file of `node`, from OpenFiles or from its row. Fails with kIsDirectory or kNotFound.
   Task<Result<FilePtr>> load(std::uint64_t node, Freshness fresh, std::uint32_t thread);
+  /// Returns the file as a lookup found it, although it has left its row since. Fails if that version is unreadable.
+  Result<FilePtr> load_sighted(const SecondTries::Sighting& sighting);
   /// Moves the file to the version that its row shows now, unless the file has unpublished changes (close-to-open). A
   /// file that stays behind (OpenFile::stays_behind) gets only the mode and the owner of that version.
   Task<Result<Unit>> refresh(FilePtr file, Freshness fresh, std::uint32_t thread);

@@ -15,13 +15,6 @@ constexpr std::int64_t kFollowMs = 120'000;
 constexpr std::int64_t kBriefOpenMs = 100;
 constexpr std::int64_t kBlindMs = 1'000;  // from open(2) to an ftruncate(2) that stands for O_TRUNC
 
-/// Whether `caller` may open the file. False for a caller whose groups decide that.
-bool is_surely_allowed(const Entry& entry, const OpenFlags& flags, const Caller& caller) {
-  if (caller.uid == 0) return true;
-  const std::uint32_t wanted = (flags.read ? 0400u : 0u) | (flags.write || flags.truncate ? 0200u : 0u);
-  return caller.uid == entry.uid && (entry.mode & wanted) == wanted;
-}
-
 }  // namespace
 
 Filesystem::Filesystem(Client& client, Env& env, VolumeId volume) : shared_(client, env, volume) {}
@@ -65,7 +58,7 @@ void Filesystem::told(const Attr& attr) {
   shared_.kernel_keeps(*inode, attr.valid_ms);
 }
 
-Task<Result<Attr>> Filesystem::getattr(std::uint64_t node) {
+Task<Result<Attr>> Filesystem::getattr(std::uint64_t node, std::uint32_t thread) {
   follower_.use();
   if (const auto open = files_.find(node)) {
     co_await loader_.catch_up(open);
@@ -80,7 +73,7 @@ Task<Result<Attr>> Filesystem::getattr(std::uint64_t node) {
   if (!row) co_return pass(std::move(row));
   if (const auto open = files_.find(node)) co_return attributes_.of(*open);
   const auto* shown = numbers_.shown_of(**row, at, node);
-  // The kernel may have forgotten the inode since.
+  if (const auto* sighting = shown == nullptr ? shared_.last_sighting(node, thread) : nullptr) co_return sighting->attr;
   if (shown == nullptr) co_return fail(Errc::kNotFound, "the file is no longer there");
   if ((*row)->view.has_siblings()) follower_.doubt_name(node, shown->name);
   co_return attributes_.of(node, **row, *shown);
@@ -90,6 +83,7 @@ Task<Result<StoreUsage>> Filesystem::statfs() { co_return co_await shared_.clien
 
 void Filesystem::tick() {
   shared_.rows.tick();
+  shared_.second_tries.tick();
   locks_.tick();
   publisher_.tick();
   holder_.tick();
@@ -131,6 +125,7 @@ void Filesystem::changed(std::uint64_t handle) {
 }
 
 Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags, const Caller& caller) {
+  shared_.second_tries.end(caller.thread);
   Opened out;
   out.handle = next_handle_++;
   handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->draft.losses().size()});
@@ -169,6 +164,10 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   follower_.use();
   const bool known = files_.find(node) != nullptr;
   auto loaded = co_await loader_.load(node, Freshness::kAtOpen, caller.thread);
+  const auto sighting_after = [&](const auto& result) {
+    return !result && result.error().code == Errc::kNotFound ? shared_.last_sighting(node, caller.thread) : nullptr;
+  };
+  if (const auto* sighting = sighting_after(loaded)) loaded = loader_.load_sighted(*sighting);
   if (!loaded) co_return pass(std::move(loaded));
   const FilePtr file = *loaded;
   auto use = std::make_unique<Use>(file);
@@ -176,6 +175,7 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   if (file->entry.type != FileType::kRegular) good = fail(Errc::kInvalid, file->name + " is no regular file");
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
   if (good) good = links_.open_by_name(*file, caller, flags.read && !flags.truncate).map([] { return Unit{}; });
+  if (sighting_after(good) != nullptr) good = Unit{};
   if (good && flags.read && !flags.truncate) loader_.remember_read(*file, caller);
   if (good && flags.truncate) good = co_await truncate(file, 0, 0, caller);
   if (!good) {
@@ -548,92 +548,6 @@ Task<Result<Unit>> Filesystem::publish_all() {
   const Moment any_time{std::numeric_limits<std::int64_t>::max()};
   co_await links_.settle(any_time);
   co_return co_await publisher_.publish_all();
-}
-
-/// Opens a file that the kernel has not looked up.
-Task<Result<Created>> Filesystem::open_found(Found there, OpenFlags flags, Caller caller) {
-  Created out;
-  out.found = there;
-  auto opened = co_await open(there.attr.node, flags, caller);
-  if (!opened) {
-    forget(there.attr.node, 1);
-    co_return pass(std::move(opened));
-  }
-  out.opened = *opened;
-  out.found.attr = attributes_.of(*handles_.at(opened->handle).file);
-  co_return out;
-}
-
-/// Puts the name at once if another host must not make it too. Any other new file is put when it is closed, and so are
-/// those with which a program fills a directory that it has just made: to put each twice would take half as long again.
-/// The only mount of a roaming host decides alone.
-Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name, std::uint32_t mode, OpenFlags flags,
-                                         Caller caller) {
-  auto directory = shared_.directory_of(parent);
-  if (!directory) co_return pass(std::move(directory));
-  const DirectoryId in = *directory;
-  Entry entry;
-  entry.mode = mode;
-  if ((flags.exclusive || flags.append) && !shared_.rows.follows() && !shared_.rows.is_filling(in, caller.thread)) {
-    auto made = co_await names_.make(parent, name, entry, caller, /*is_open=*/flags.write);
-    if (made) {
-      flags.has_made = true;
-      if (const auto row = shared_.rows.known(RowId{in, name})) {
-        row->looked_up_by = caller.thread;
-        row->looked_up_us = shared_.env.mono_us();
-      }
-      co_return co_await open_found(*made, flags, caller);
-    }
-    if (flags.exclusive || made.error().code != Errc::kExists) co_return pass(std::move(made));
-  }
-  auto given = co_await names_.give_rights(in, caller, &entry);
-  if (!given) co_return pass(std::move(given));
-  auto located = co_await lookup_.resolve(in, name, Freshness::kAtOpen, caller.thread);
-  // Another call may have made the file during that wait.
-  if (const auto own = files_.named(RowId{in, name}, name); own && own->created() && located && !located->exists())
-    located = co_await lookup_.resolve(in, name, Freshness::kRecent, caller.thread);
-  if (!located) co_return pass(std::move(located));
-  if (located->exists()) {
-    if (flags.exclusive) co_return fail(Errc::kExists, name + " exists");
-    if (located->type() == FileType::kDirectory) co_return fail(Errc::kIsDirectory, name + " is a directory");
-    // The kernel found no such name, so it has checked no permission. It does when it looks again.
-    const auto& other = located->file ? located->file->entry : located->shown->entry;
-    if (!is_surely_allowed(other, flags, caller)) co_return fail(Errc::kNotFound, name + " has been made meanwhile");
-    auto there = co_await lookup_.found(name, std::move(*located));
-    if (!there) co_return pass(std::move(there));
-    co_return co_await open_found(*there, flags, caller);
-  }
-  if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
-  entry.mtime_ns = shared_.env.wall_ns();
-  entry.file_id = file_id(shared_.client.next_event(), in);
-  const RowId at{in, name};
-  const auto file = files_.add(numbers_.number_for_new(at, entry.file_id), at);
-  file->name = name;
-  file->base = located->row;
-  file->dots = superseded_by_write(located->row->view, nullptr);
-  file->content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, entry);
-  file->entry = std::move(entry);
-  file->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
-  Located here;
-  here.at = at;
-  here.row = file->base;
-  here.file = file;
-  ++file->handles;  // keeps the file until its handle exists
-  auto there = co_await lookup_.found(name, std::move(here));
-  --file->handles;
-  if (!there) co_return pass(std::move(there));
-  Created out;
-  out.found = *there;
-  flags.has_made = true;
-  out.opened = open_handle(file, flags, caller);
-  handles_.at(out.opened.handle).changes = true;
-  changed(out.opened.handle);
-  if (!syncs_names_) co_return out;
-  auto synced = co_await publisher_.publish(file, syncs_data_);
-  if (synced) co_return out;
-  release(out.opened.handle);
-  forget(out.found.attr.node, 1);
-  co_return pass(std::move(synced));
 }
 
 }  // namespace kinfs::fs

@@ -96,11 +96,14 @@ class Filesystem {
                             RenameFlags flags, Caller caller);
   /// Makes a file and opens it, or opens the one that has the name by now. This mount sees a new file at once, other
   /// mounts once it is published. Fails with kNotFound when the kernel must check whether `caller` may open the file.
+  /// In the kernel's second try, `may_open` decides that instead, and a refusal is kAccess.
+  using OpenCheck = std::function<bool(const Entry& file)>;
   Task<Result<Created>> create(std::uint64_t parent, std::string name, std::uint32_t mode, OpenFlags flags,
-                               Caller caller);
+                               Caller caller, OpenCheck may_open = {});
 
   // --- files ---
-  Task<Result<Attr>> getattr(std::uint64_t node);
+  /// For `thread`, here and in getxattr(), see SecondTries.
+  Task<Result<Attr>> getattr(std::uint64_t node, std::uint32_t thread = 0);
   /// `handle` is 0 if the change does not come through one.
   Task<Result<Attr>> setattr(std::uint64_t node, Change change, std::uint64_t handle, Caller caller);
   /// A setattr that sets nothing. The kernel sends it without checking any right: for a chown(2) that names nobody, and
@@ -128,7 +131,7 @@ class Filesystem {
 
   // --- extended attributes, with the ACLs (xattr_calls.cc) ---
   /// Returns nullopt if there is no such attribute.
-  Task<Result<std::optional<Bytes>>> getxattr(std::uint64_t node, std::string name);
+  Task<Result<std::optional<Bytes>>> getxattr(std::uint64_t node, std::string name, std::uint32_t thread = 0);
   Task<Result<std::vector<std::string>>> listxattr(std::uint64_t node);
   /// Returns false if the attribute must be there, and is not. Fails with kExists if it must be new; with kNoSpace; and
   /// with kUnsupported for an unknown name space and below format level 2.
@@ -169,7 +172,14 @@ class Filesystem {
 
  private:
   friend class Stage;  // shows the replayer nodes that no name leads to any more
+  // create_calls.cc
   Task<Result<Created>> open_found(Found there, OpenFlags flags, Caller caller);
+  Task<Result<Created>> open_existing(std::string name, Located located, OpenFlags flags, Caller caller,
+                                      OpenCheck may_open);
+  Task<Result<Created>> open_new(Located located, Entry entry, OpenFlags flags, Caller caller);
+  Task<Result<Created>> try_create(std::uint64_t parent, std::string name, Entry entry, OpenFlags flags, Caller caller,
+                                   OpenCheck may_open);
+
   struct Handle {
     bool write = false;
     FilePtr file;
@@ -190,7 +200,7 @@ class Filesystem {
   /// Returns the error of changes that were given up, if the program of `handle` made some and was not told yet.
   std::optional<Error> take_loss(std::uint64_t handle);
   struct Extended;
-  Task<Result<Extended>> extended(std::uint64_t node);
+  Task<Result<Extended>> extended(std::uint64_t node, std::uint32_t thread = 0);
   /// Notes that the content of `file` has changed.
   void modified(OpenFile& file);
   std::uint32_t mode_after(const Entry& entry, const Caller& caller) const;

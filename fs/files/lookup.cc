@@ -244,7 +244,8 @@ Task<Result<Found>> Lookup::ask(DirectoryId directory, std::string name, Caller 
   const auto began_us = shared_.env.mono_us();
   const RowId at{directory, name};
   co_await fetch_both(at);
-  auto located = co_await resolve(directory, name, Freshness::kRecent, caller.thread);
+  const bool is_second_try = shared_.second_tries.has(caller.thread, name);
+  auto located = co_await resolve(directory, name, is_second_try ? Freshness::kNow : Freshness::kRecent, caller.thread);
   // Close-to-open also holds for new files, so an absent name is fetched anew each time. The create that often
   // follows uses this answer. So do programs that ask several times in a row, as git does for each object.
   const auto has_just_asked = [&](const RowState& row) {
@@ -264,7 +265,13 @@ Task<Result<Found>> Lookup::ask(DirectoryId directory, std::string name, Caller 
     located->row->looked_up_us = shared_.env.mono_us();
   }
   const auto link = located->link;
-  auto out = co_await found(name, std::move(*located));
+  auto out = co_await found(name, *located);
+  if (is_second_try && out && located->exists() && located->type() != FileType::kDirectory) {
+    out->valid_ms = out->attr.valid_ms = 0;  // the next system call must look for itself
+    const auto shown = located->shown != nullptr ? std::optional(*located->shown) : std::nullopt;
+    shared_.second_tries.found(
+        caller.thread, {out->attr, located->at, located->row, shown, shown ? shown->entry : located->file->entry});
+  }
   if (auto* inode = out && link ? shared_.inodes.find(out->attr.node) : nullptr)
     inode->reached_by = {caller.thread, *link};
   co_return out;

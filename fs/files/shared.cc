@@ -10,6 +10,14 @@ Result<Inode*> Shared::inode_of(std::uint64_t node) {
   return inode;
 }
 
+const SecondTries::Sighting* Shared::last_sighting(std::uint64_t node, std::uint32_t thread) {
+  const auto* inode = inodes.find(node);
+  if (inode == nullptr || thread == 0) return nullptr;
+  const auto* out = second_tries.sighting(thread, node);
+  if (out == nullptr) second_tries.begin(thread, inode->name);
+  return out;
+}
+
 void Shared::drop_pages(std::uint64_t node) {
   if (auto* inode = inodes.find(node)) inode->cached = inode->sized = EventId{};
   stale_pages.push_back(node);

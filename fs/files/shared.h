@@ -9,6 +9,7 @@
 #include "fs/content/block_cache.h"
 #include "fs/files/calls.h"
 #include "fs/files/inode_table.h"
+#include "fs/files/second_tries.h"
 #include "fs/rows/link_rows.h"
 #include "fs/rows/row_client.h"
 
@@ -30,6 +31,9 @@ struct Shared {
     inode.kept_until_ms = std::max(inode.kept_until_ms, env.mono_ms() + valid_ms);
     if (valid_ms > FreshnessRules::kKernelMs) inode.is_kept_long = true;
   }
+  /// The file of `node` is gone. Returns it as the second try of `thread` has found it. If the call is a first try,
+  /// returns null; the caller then fails with kNotFound.
+  const SecondTries::Sighting* last_sighting(std::uint64_t node, std::uint32_t thread);
   /// Makes the kernel drop its pages of `node`: soon, and at the latest at the next open.
   void drop_pages(std::uint64_t node);
   /// Fails with `code` until all hosts read format level 2. `feature` is a plural, for the message.
@@ -47,6 +51,7 @@ struct Shared {
   RowClient rows;
   BlockCache blocks{kBlockCacheBytes};
   InodeTable inodes;
+  SecondTries second_tries{env};
   std::vector<std::uint64_t> stale_pages;  // nodes whose pages the kernel must drop
   std::vector<StaleName> stale_names;      // names that the kernel must look up anew
   std::set<RowId> doubted_rows;  // with names that the kernel knows, and that may lead elsewhere; for Follower

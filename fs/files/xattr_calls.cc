@@ -26,7 +26,7 @@ struct Filesystem::Extended {
 };
 
 /// Answers from the version that getattr() shows.
-Task<Result<Filesystem::Extended>> Filesystem::extended(std::uint64_t node) {
+Task<Result<Filesystem::Extended>> Filesystem::extended(std::uint64_t node, std::uint32_t thread) {
   if (const auto open = files_.find(node)) co_await loader_.catch_up(open);
   if (const auto open = files_.find(node)) co_return Extended(open->entry);
   auto inode = shared_.inode_of(node);
@@ -41,13 +41,14 @@ Task<Result<Filesystem::Extended>> Filesystem::extended(std::uint64_t node) {
   if (!row) co_return pass(std::move(row));
   if (const auto open = files_.find(node)) co_return Extended(open->entry);
   const auto* shown = numbers_.shown_of(**row, at, node);
-  if (shown == nullptr) co_return fail(Errc::kNotFound, "the file is no longer there");
-  co_return Extended(shown->entry);
+  if (shown != nullptr) co_return Extended(shown->entry);
+  if (const auto* sighting = shared_.last_sighting(node, thread)) co_return Extended(sighting->entry);
+  co_return fail(Errc::kNotFound, "the file is no longer there");
 }
 
-Task<Result<std::optional<Bytes>>> Filesystem::getxattr(std::uint64_t node, std::string name) {
+Task<Result<std::optional<Bytes>>> Filesystem::getxattr(std::uint64_t node, std::string name, std::uint32_t thread) {
   if (auto good = check_name(name); !good) co_return pass(std::move(good));
-  auto all = co_await extended(node);
+  auto all = co_await extended(node, thread);
   if (!all) co_return pass(std::move(all));
   if (name == kAccessAcl && !all->rights.acl.empty()) co_return acl_of(all->rights);
   const auto* value = find_xattr(all->xattrs, name);

@@ -18,6 +18,7 @@
 #include "fs/mount/connection.h"
 #include "fs/mount/fuse_call.h"
 #include "fs/mount/settle_ops.h"
+#include "fs/settle/permission.h"
 
 namespace kinfs::fs {
 
@@ -127,7 +128,8 @@ void op_forget_multi(fuse_req_t req, std::size_t count, fuse_forget_data* forget
 }
 
 void op_getattr(fuse_req_t req, fuse_ino_t node, fuse_file_info*) {
-  run_interruptible(req, kGetattr, About::kNode, [&](Filesystem& fs) { return fs.getattr(node); }, kReplyAttr);
+  run_interruptible(
+      req, kGetattr, About::kNode, [&](Filesystem& fs) { return fs.getattr(node, caller_of(req).thread); }, kReplyAttr);
 }
 
 std::function<bool(std::uint32_t)> acts_for_owner(fuse_req_t req) {
@@ -240,9 +242,13 @@ void op_open(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
 
 void op_create(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* fi) {
   const auto info = *fi;
+  const auto flags = flags_of(info.flags);
+  const auto may_open = [req, flags](const Entry& file) {
+    return Permission(user_of(req), file).allows((flags.read ? R_OK : 0) | (flags.write || flags.truncate ? W_OK : 0));
+  };
   run(
       req, kCreate, About::kNodeChange,
-      [&](Filesystem& fs) { return fs.create(parent, name, mode & 07777, flags_of(info.flags), caller_of(req)); },
+      [&](Filesystem& fs) { return fs.create(parent, name, mode & 07777, flags, caller_of(req), may_open); },
       [info](Server& server, fuse_req_t r, Created created) {
         auto out = info;
         out.fh = created.opened.handle;

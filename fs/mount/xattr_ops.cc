@@ -20,7 +20,7 @@ void op_getxattr(fuse_req_t req, fuse_ino_t node, const char* name, std::size_t 
   // ls(1) asks for the label of each file, until it hears that the file system has none.
   const int absent = std::string_view(name) == "security.selinux" ? EOPNOTSUPP : ENODATA;
   run_interruptible(
-      req, kGetxattr, About::kNode, [&](Filesystem& fs) { return fs.getxattr(node, name); },
+      req, kGetxattr, About::kNode, [&](Filesystem& fs) { return fs.getxattr(node, name, caller_of(req).thread); },
       [size, absent, has_ids = is_acl(name)](Server&, fuse_req_t r, const std::optional<Bytes>& value) {
         if (!value) return fuse_reply_err(r, absent);
         return reply_value(r, has_ids ? ids_of(r).shown_acl(*value) : *value, size);
