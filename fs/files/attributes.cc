@@ -101,7 +101,26 @@ Task<Result<Attr>> Attributes::of_directory(DirectoryId id, std::uint64_t node) 
     co_await rows.count_subdirectories(id);
     if (const auto* now = rows.known(id)) state = *now;
   }
-  co_return of(node, *state);
+  auto attr = of(node, *state);
+  const bool is_gone = co_await is_removed(node);
+  if (is_gone) attr.links = 0;
+  co_return attr;
+}
+
+/// A directory that has left its name may have moved. After an error, it counts as being there.
+Task<bool> Attributes::is_removed(std::uint64_t node) {
+  const auto* inode = shared_.inodes.find(node);
+  if (inode == nullptr || node == kRootNode) co_return false;
+  if (!inode->bound) co_return true;
+  const Place known = *inode;
+  const auto* own = shared_.rows.known(known.id);
+  if (own == nullptr || shared_.rows.subdirectories().links(known.id, *own, shared_.rows.fresh().now()) != 2U)
+    co_return false;
+  const auto row = co_await shared_.rows.row(known.at, Freshness::kRecent);
+  const auto leads_to_it = [&](const Shown& one) { return one.entry.directory_id == known.id; };
+  if (!row || std::ranges::any_of((*row)->view.names, leads_to_it)) co_return false;
+  const auto now = co_await shared_.rows.place(known.id);
+  co_return now.has_value() && now->place.life.removed;
 }
 
 Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t node, Change change) {

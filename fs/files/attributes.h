@@ -31,6 +31,7 @@ class Attributes {
   Task<Result<Attr>> change_directory(DirectoryId id, std::uint64_t node, Change change);
 
  private:
+  Task<bool> is_removed(std::uint64_t node);
   void count_names(const RowState* row, Attr* attr) const;
 
   Shared& shared_;
