@@ -122,6 +122,9 @@ enum class PlantedBug : std::uint32_t {
   kForgetAbsent,          // nothing is kept for a host that is away
   kSkipInventory,         // a host takes it for granted that another one needs only the live versions
   kForgetWriters,         // an open file goes on to the version of another host although a program may write to it
+  kDropOrphans,           // what is written to a file that has lost its name goes nowhere
+  kCloseEarly,            // no version says that its writer still has it open
+  kForgetReads,           // a mount forgets what a living process has read
   kRaiseWithoutAbsent,    // the format level rises although a host that is away cannot read it
   kRaiseWithoutMounts,    // the format level rises although a mount cannot read it
   kForgetLeases,          // an owner that has just restarted votes as if it knew all locks

@@ -5,7 +5,7 @@ add_library(kinfs_simulation STATIC
             writer_workload.cc
             theft_checker.cc world_disks.cc upgrader.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
-            lease_workload.cc mutex_workload.cc)
+            lease_workload.cc mutex_workload.cc inbox_workload.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
@@ -108,6 +108,9 @@ set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_
 add_test(NAME sim_locks COMMAND kinfs-sim --locks --seeds 1..100)
 add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..800
          --bug forget-leases,forget-lock-owners,lock-by-one-vote,jump-lock-queue,skip-renewals,take-unseen)
+add_test(NAME sim_inbox COMMAND kinfs-sim --inbox --seeds 1..100)
+add_test(NAME sim_inbox_find_bugs COMMAND kinfs-sim --inbox --find --seeds 1..100
+         --bug drop-orphans,close-early,forget-reads)
 add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
 add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
          --bug drop-other-links,leave-late-edits,forget-xattrs)
@@ -141,7 +144,8 @@ foreach(seed 30859 36158 38664)
   add_test(NAME sim_coordinator_dies_${seed} COMMAND kinfs-sim --leases --seeds ${seed}..${seed})
 endforeach()
 keep_seeds(locks 104869 105533 106528 106948 500692)
-set_tests_properties(sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
+set_tests_properties(sim_inbox sim_inbox_find_bugs sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs
+                     PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario
 # finds look-once: that bug lets a degraded put stand, and the checkers allow a degraded put to be a second winner.

@@ -259,25 +259,7 @@ std::uint64_t LinkRun::run() {
 }  // namespace
 
 RunResult run_links(const RunOptions& options) {
-  WorldOptions w;
-  w.seed = options.seed;
-  w.hosts = kLinkHosts;
-  w.bug = options.bug;
-  w.leases = options.takes_leases();
-  w.trace = options.trace;
-  w.reads = kLatestLevel;
-  w.rule = kLatestRule;
-  w.compare_interval_ms = 4000;
-  w.loss = options.seed % 3 == 0 ? 0.02 : 0;
-  w.roaming = options.roaming || options.seed % 2 == 0 ? 1 : 0;
-  World world(w);
-  RunResult result;
-  result.hosts = w.hosts;
-  result.operations = LinkRun(world).run();
-  result.faults = world.faults;
-  result.counters = world.counters();
-  result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());
-  return result;
+  return run_with_mounts(options, kLinkHosts, [](World& world) { return LinkRun(world).run(); });
 }
 
 }  // namespace kinfs::sim

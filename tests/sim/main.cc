@@ -18,6 +18,7 @@
 #include "sim/day_workload.h"
 #include "sim/document_workload.h"
 #include "sim/file_workload.h"
+#include "sim/inbox_workload.h"
 #include "sim/lease_workload.h"
 #include "sim/link_workload.h"
 #include "sim/lock_workload.h"
@@ -80,6 +81,9 @@ const std::map<std::string, PlantedBug> kBugs{
     {"leave-old-names", PlantedBug::kLeaveOldNames},
     {"leave-late-edits", PlantedBug::kLeaveLateEdits},
     {"forget-writers", PlantedBug::kForgetWriters},
+    {"drop-orphans", PlantedBug::kDropOrphans},
+    {"close-early", PlantedBug::kCloseEarly},
+    {"forget-reads", PlantedBug::kForgetReads},
     {"take-unseen", PlantedBug::kTakeUnseen},
     {"contest-without-vote", PlantedBug::kContestWithoutVote},
     {"look-once", PlantedBug::kLookOnce},
@@ -150,6 +154,7 @@ const std::string& name_of(PlantedBug bug) {
 }
 
 RunResult run(const RunOptions& options) {
+  if (options.inbox) return run_inbox(options);
   if (options.links) return run_links(options);
   if (options.locks) return run_locks(options);
   if (options.leases) return run_leases(options);
@@ -231,7 +236,7 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
-  if (options.links) {
+  if (options.links || options.inbox) {
     fmt::print("{:.1f} changes were tried per seed; 40 are the least\n", totals.mean(totals.operations));
     return totals.seeds >= 20 && totals.mean(totals.operations) < 40 ? 1 : 0;
   }
@@ -313,6 +318,7 @@ int main(int argc, char** argv) {
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
   app.add_flag("--days", options.days, "with --files: only the last part of each run, two days apart")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
+  app.add_flag("--inbox", options.inbox, "programs write to files that others remove")->excludes(files);
   app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_flag("--leases", options.leases, "programs look at each change of other mounts at once")->excludes(files);

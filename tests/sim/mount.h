@@ -103,7 +103,7 @@ class MountEnv : public fs::Env {
   std::int64_t mono_us() override { return world_.clock_us(host_); }
   std::int64_t wall_ns() override { return world_.wall_ms(host_) * 1'000'000; }
   std::optional<fs::ProcessId> process_of(std::uint32_t thread) override { return fs::ProcessId{thread}; }
-  bool has_ended(const fs::ProcessId& /*process*/) override { return false; }
+  bool has_ended(const fs::ProcessId& /*process*/) override { return world_.bug() == PlantedBug::kForgetReads; }
   void report(const std::string& words) override { world_.complaints.insert(words); }
 
  private:

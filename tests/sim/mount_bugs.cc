@@ -21,6 +21,10 @@ void MountBugs::spoil_file(Version* version) const {
     facts->changed = {};
     version->facts = fs::encode(*facts);
   }
+  if (auto facts = fs::decode_facts(*version); facts && bug_ == PlantedBug::kCloseEarly) {
+    facts->writer.reset();
+    version->facts = fs::encode(*facts);
+  }
 }
 
 std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std::vector<RowPut>* rows) {
@@ -30,6 +34,7 @@ std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std
     if (fs::name_of(put.sort_key).empty() || put.add.empty()) continue;
     if (bug_ == PlantedBug::kDropSiblings) put.base.versions.clear();
     auto& version = put.add.front();
+    if (bug_ == PlantedBug::kDropOrphans && !fs::directory_of(partition_key)) version.value = fs::encode(fs::Entry{});
     if (bug_ == PlantedBug::kDropOtherLinks && fs::facts_of(version).unlinked) {
       std::erase_if(put.base.versions, [](const Version& other) { return other.tombstone; });
     }

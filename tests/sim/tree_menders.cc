@@ -56,7 +56,10 @@ TreeMenders::TreeMenders(World& world, PlantedBug bug) : world_(world) {
 
 TreeMenders::~TreeMenders() { world_.observe(nullptr); }
 
-void TreeMenders::saved(std::size_t host, const Batch& batch) { hosts_[host]->care.saved(batch); }
+void TreeMenders::saved(std::size_t host, const Batch& batch) {
+  hosts_[host]->care.saved(batch);
+  if (on_save) on_save(host, batch);
+}
 
 void TreeMenders::tick() {
   for (auto& host : hosts_) {

@@ -19,6 +19,9 @@ class TreeMenders : private World::Observer {
   /// Whether no mender has anything to look at.
   bool idle() const;
 
+  /// Is told of each batch that a host saves; may be empty.
+  std::function<void(std::size_t host, const Batch& batch)> on_save;
+
  private:
   struct Host;
   void saved(std::size_t host, const Batch& batch) override;

@@ -609,4 +609,27 @@ std::string RunResult::census() const {
       f.emptied_disks, f.restored_disks, f.lost_messages, f.repeated_messages, f.late_messages);
 }
 
+RunResult run_with_mounts(const RunOptions& options, std::size_t hosts,
+                          const std::function<std::uint64_t(World&)>& work) {
+  WorldOptions w;
+  w.seed = options.seed;
+  w.hosts = hosts;
+  w.bug = options.bug;
+  w.leases = options.takes_leases();
+  w.trace = options.trace;
+  w.reads = kLatestLevel;
+  w.rule = kLatestRule;
+  w.compare_interval_ms = 4000;
+  w.loss = options.seed % 3 == 0 ? 0.02 : 0;
+  w.roaming = options.roaming || options.seed % 2 == 0 ? 1 : 0;
+  World world(w);
+  RunResult result;
+  result.hosts = w.hosts;
+  result.operations = work(world);
+  result.faults = world.faults;
+  result.counters = world.counters();
+  result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());
+  return result;
+}
+
 }  // namespace kinfs::sim
