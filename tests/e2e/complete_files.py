@@ -87,6 +87,18 @@ class Near(LabTest):
               done
             done""")
 
+    def test_strangers_take_privileges_only_by_writing(self):
+        self.as_on_disk("""n=0; for group in 7 8; do for mode in 6666 6777 6750 666; do
+              for change in 'echo >> $0' ': > $0' 'truncate -s 1 $0' 'fallocate -l 9 $0' \
+                  'fallocate -pl 1 $0' 'chown : $0'; do
+                n=$((n + 1)); echo text > $n; chown 9:$group $n; chmod $mode $n
+                by 7 sh -c "$change" $n || echo refused; stat -c "$change $mode %g %a" $n
+              done
+            done; done""")
+
+    def test_a_replaced_directory_has_no_links(self):
+        self.as_on_disk("mkdir d e; exec 3< d; mv -T e d; sleep 1; stat -Lc %h /dev/fd/3")
+
     def test_names_are_exchanged(self):
         self.as_on_disk("""fill; echo 1 > one; echo 2 > two; exec 3>> one; swap one two; swap two t/b/c; swap t/a t/b
             swap one t/b/f; echo more >&3; exec 3>&-; sleep 3""")

@@ -1,4 +1,5 @@
 """Tests that a program which keeps a file open for writing never overwrites what another host has saved meanwhile."""
+import glob
 import mmap
 import os
 import sqlite3
@@ -69,6 +70,23 @@ class Near(LabTest):
             log.write(b"3")
         self.lab.hold({"log": "123"}, self.folder)
 
+    def test_lines_after_the_end_of_a_name_are_in_its_history(self):
+        for number, command in enumerate(("rm $0/log", "echo > new; mv new $0/log", "rm -r $0")):
+            folder, text = str(number), os.urandom(300_000 * number + 1)
+            os.mkdir(self.path(3, folder))
+            with self.subTest(command), open(self.path(3, folder, "log"), "ab", buffering=0) as log:
+                log.write(text)
+                os.fsync(log.fileno())
+                self.arrive(3, 1)
+                must("sh", "-c", command, folder, cwd=self.path(1))
+                self.arrive(1, 3)
+                wait_until(lambda: e2e.run("cat", log.name).stdout != text, 5, "the name has gone")
+                log.write(b"afterwards")
+                os.fsync(log.fileno())
+                versions = self.lab.at(2, ".kinfs", "versions", self.folder, folder, "log", "*")
+                wait_until(lambda: text + b"afterwards" in map(read, glob.glob(versions)), 15, "the line is kept")
+        self.assertEqual(glob.glob("*/*", root_dir=self.path(2)), ["1/log"])
+
     def start(self, host):
         command = [sys.executable, "-c", DATABASE, self.path(host, "c.db")]
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
@@ -102,6 +120,17 @@ class Near(LabTest):
             self.use(3, "insert into t values('laptop')")
             self.arrive(3, 1)
             must("cat", self.path(1, "c.db"))
+        self.assertEqual(self.rows(), {"desktop", "laptop"})
+
+    def test_a_database_that_was_linked_once(self):
+        self.use(1, "pragma journal_mode=wal", "create table t(x)")
+        with self.start(1) as idle:
+            self.execute(idle, "select * from t")
+            must("sh", "-ec", "mkdir snapshot; cp -al c.db* snapshot; rm -r snapshot", cwd=self.path(1))
+            self.execute(idle, "insert into t values('desktop')")
+            self.arrive(1, 3)
+            self.use(3, "insert into t values('laptop')")
+            self.arrive(3, 1)
         self.assertEqual(self.rows(), {"desktop", "laptop"})
 
     def test_the_log_of_an_idle_database_is_not_applied_to_what_another_host_has_committed(self):

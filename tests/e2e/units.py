@@ -20,7 +20,7 @@ class Units(LabTest):
 
     def tree(self, host):
         return {os.path.relpath(os.path.join(folder, name), self.path(host)): read(os.path.join(folder, name))
-                for folder, _, names in os.walk(self.path(host)) for name in names}
+                for folder, _, names in os.walk(self.path(host)) for name in names if ".~lock." not in name}
 
     def settle(self):
         if not self.options:  # a near host shows rows that its own store still lacks
@@ -97,6 +97,24 @@ class Units(LabTest):
         self.expect(chosen)
         self.git(DESKTOP, "fsck")
 
+    def test_packed_branches_keep_their_commits(self):
+        self.git(DESKTOP, "init", "-q", "--bare", "--template=", "-b", "main")
+        tree = self.git(DESKTOP, "mktree")
+        base = self.git(DESKTOP, "commit-tree", "-m", "base", tree)
+        write(self.path(DESKTOP, "packed-refs"), "".join(f"{base} refs/tags/{i}\n" for i in range(1000)))
+        for packers in ([DESKTOP], [LAPTOP], [DESKTOP, LAPTOP]):
+            tips = set()
+            with self.apart():
+                for host in (DESKTOP, LAPTOP):
+                    for branch in ("main", "topic/a"):
+                        tips.add(tip := self.git(host, "commit-tree", "-m", f"{packers} {host} {branch}", tree))
+                        self.git(host, "update-ref", f"refs/heads/{branch}", tip)
+                for host in packers:
+                    self.git(host, "pack-refs", "--all")
+            for host in (DESKTOP, LAPTOP):
+                wait_until(lambda: tips <= set(self.git(host, "rev-list", "--branches").split()), 15,
+                           f"each commit is on a branch of host {host} after {packers} have packed")
+
     @unittest.skipUnless(shutil.which("hg"), "needs Mercurial")
     def test_mercurial(self):
         def hg(host, *arguments):
@@ -123,6 +141,11 @@ class Units(LabTest):
         with contextlib.closing(sqlite3.connect(self.path(DESKTOP, "a.db"))) as database:
             self.assertEqual(database.execute("pragma integrity_check").fetchall(), [("ok",)])
             return [row[0] for row in database.execute("select * from t")]
+
+    def test_a_journal_stays_with_a_linked_database(self):
+        write(self.path(DESKTOP, "a.db"), "")
+        os.link(self.path(DESKTOP, "a.db"), self.path(DESKTOP, "0.snapshot"))
+        self.test_a_journal_stays_with_its_database()
 
     def test_a_journal_stays_with_its_database(self):
         self.sql(DESKTOP, "create table t(x)")
@@ -158,8 +181,10 @@ class Units(LabTest):
             os.unlink(self.path(second, name))
         for host in (LAPTOP, DESKTOP):
             os.unlink(self.path(host, "index.lock"))
-        for name in (".~lock.c.odt#", "Cargo.lock"):
-            os.unlink(self.path(LAPTOP, name))
+        for host in (DESKTOP, LAPTOP):
+            self.assertEqual(read(self.path(host, ".~lock.c.odt#")), f"of {host}".encode())
+            os.unlink(self.path(host, ".~lock.c.odt#"))
+        os.unlink(self.path(LAPTOP, "Cargo.lock"))
         shutil.rmtree(self.path(LAPTOP, "d"))
         (kept,) = glob.glob("Cargo.+host1-*.lock", root_dir=self.path(LAPTOP))
         self.lab.hold({kept: "of 1"}, self.folder, 10)

@@ -84,6 +84,15 @@ class Events(Watching):
         watcher.expect("DELETE b")
         self.assertFalse(os.path.exists(self.path(2, "b")))
 
+    def test_a_file_is_closed_once(self):
+        watcher = Watcher(self, self.path(2))
+        script = "{ /bin/echo one; sync scan; read line; } > scan"
+        with subprocess.Popen(["sh", "-c", script], stdin=subprocess.PIPE, cwd=self.path(1)):
+            self.lab.hold({"scan": "one\n"}, self.folder)
+            os.chmod(self.path(1, "scan"), 0o600)
+            self.assertEqual(set(watcher.expect("ATTRIB scan")), {"CREATE scan", "MODIFY scan", "ATTRIB scan"})
+        self.assertEqual(watcher.expect("CLOSE_WRITE scan"), ["MODIFY scan", "CLOSE_WRITE scan"])
+
     def test_the_life_of_a_directory(self):
         above = Watcher(self, self.path(2))
         os.mkdir(self.path(1, "d"))

@@ -21,8 +21,9 @@ add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_filter=-All/
 set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
                      ENVIRONMENT KINFS_TEST_LEVEL_0=1)
 
-# These need format level 2.
-add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xattrs_test.cc coherence_test.cc)
+# These need format level 2 or 3.
+add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xattrs_test.cc coherence_test.cc
+               open_files_test.cc)
 target_link_libraries(complete_files_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(complete_files_test PROPERTIES TIMEOUT 300)
 

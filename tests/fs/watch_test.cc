@@ -40,6 +40,17 @@ TEST(Feed, JoinsSavesAndNamesOnlyTheDirectoryWhenFull) {
   EXPECT_FALSE(queue.has({}, "a"));
 }
 
+TEST(Feed, JoinsNoCloseWithAnEarlierWrite) {
+  auto open = named(Kind::kWritten, "a");
+  open.is_open = true;
+  ChangeQueue queue;
+  for (const auto& change : decode_name_changes(encode(Told{open, open, named(Kind::kWritten, "a")})))
+    queue.push(change);
+  EXPECT_EQ(queue.pop(), open);
+  ASSERT_FALSE(queue.empty());
+  EXPECT_FALSE(queue.pop().is_open);
+}
+
 TEST(Feed, FindsTheWatchesOfOneDevice) {
   std::istringstream info("ino:\t9\ninotify wd:2 ino:1f sdev:2a mask:2\ninotify wd:1 ino:7 sdev:80002a mask:2\n");
   WatchedNodes watched;

@@ -91,6 +91,19 @@ TEST_F(HistoryTest, TheOwnSideOfASettledConflictIsNotThinnedOut) {
   EXPECT_EQ(kept_after(20 * kDayNs), (Sequences{2, 3}));
 }
 
+TEST_F(HistoryTest, KeepsTheLastStateOfAFileWithoutAName) {
+  const auto key = fs::orphan_row(kVolumeHome, {fs::root_directory(), "log"});
+  for (int i = 0; i < 500; ++i) {
+    Batch batch;
+    batch.rows.assign(2, {key, {}});
+    const auto version = edit(nullptr);
+    add_version(batch.rows[0].second, version, version.dot);
+    ASSERT_TRUE(history_->apply(batch, now_ns_));
+  }
+  EXPECT_EQ(kept_after(20 * kDayNs), Sequences{500});
+  EXPECT_EQ(listed().at(0).name, "log");
+}
+
 TEST_F(HistoryTest, ThinsOutAndKeepsTheLastVersion) {
   saves(edit(nullptr), 149);
   put({});
