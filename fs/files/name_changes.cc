@@ -291,7 +291,9 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
   shared_.inodes.unbind(node);
   if (file) files_.detach(file);
   shared_.note_unlinked(*what.row, what.shown->dots);
-  co_await publisher_.log_ends(what.at);
+  // The name may be that of a snapshot, while a program goes on with the log under another one.
+  const auto linked = files_.named(row_of_file(what.at, what.row->view), kBodyName);
+  if (!linked || linked->writers.empty()) co_await publisher_.log_ends(what.at);
   co_return true;
 }
 

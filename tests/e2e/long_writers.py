@@ -126,8 +126,9 @@ class Near(LabTest):
         self.use(1, "pragma journal_mode=wal", "create table t(x)")
         with self.start(1) as idle:
             self.execute(idle, "select * from t")
-            must("sh", "-ec", "mkdir snapshot; cp -al c.db* snapshot; rm -r snapshot", cwd=self.path(1))
+            must("sh", "-ec", "mkdir snapshot; cp -al c.db* snapshot", cwd=self.path(1))
             self.execute(idle, "insert into t values('desktop')")
+            must("rm", "-r", "snapshot/c.db-wal", "snapshot", cwd=self.path(1))
             self.arrive(1, 3)
             self.use(3, "insert into t values('laptop')")
             self.arrive(3, 1)
