@@ -50,7 +50,7 @@ History::History(Store& store) : store_(store), table_(store) {
 }
 
 Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& changes) {
-  const auto refs = batch.put_refs.size();
+  const auto refs = batch.put_refs.size(), orphans = new_orphans_.size();
   std::map<RowKey, const Row*> states;  // a batch may have several of one row
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != kVolumeHome) continue;
@@ -73,6 +73,7 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
   if (batch.put_past.empty()) return done;
   batch.put_past.clear();
   batch.put_refs.resize(refs);
+  if (new_orphans_.size() != orphans) return done;  // the row has the only copy, and the mender tries again
   return done || done.error().code != Errc::kNoSpace ? done : store_.apply(batch);
 }
 

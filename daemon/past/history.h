@@ -86,7 +86,9 @@ class History {
   };
   void take_orphans(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns,
                     Batch* batch);
-  void drop_outdated_orphans();
+  void count_blocks_once(const fs::NamePlace& place, const BlockTree& orphan);
+  /// Drops the states whose successors are stored.
+  void settle_orphans();
 
   // thinning.cc. Each step returns false if there is nothing to do, or it cannot be done now.
   void measure_room(std::int64_t now_ns);
@@ -105,7 +107,7 @@ class History {
   std::uint64_t stored_bytes_ = 0;
   std::unordered_map<std::size_t, Pace> paces_;
   std::map<fs::OrphanId, Orphan> orphans_;
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> outdated_orphans_;  // the stamps of a state and of the next
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> new_orphans_;  // the stamps of the last state, or 0, and the new
   std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;
   std::map<fs::DirectoryId, PastAge> to_obey_;  // with the next record to look at
   std::uint64_t full_room_ = 0, room_ = 0, others_room_ = UINT64_MAX;

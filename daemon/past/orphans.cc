@@ -10,6 +10,7 @@
 namespace kinfs::daemon {
 namespace {
 
+constexpr std::size_t kOrphanPage = 256;
 constexpr std::size_t kMostOrphans = 4096;  // one that is forgotten keeps a state more
 
 }  // namespace
@@ -36,18 +37,40 @@ void History::take_orphans(const fs::NamePlace& place, const Row& before, const 
     if (is_forgotten(place.first, record)) continue;
     const auto stamp = table_.append({place.first, std::move(record), block_bytes}, time_at(wall_ns), batch);
     if (old.event < orphan.event) continue;
-    if (orphan.stamp != 0) outdated_orphans_.emplace_back(orphan.stamp, stamp);
+    new_orphans_.emplace_back(orphan.stamp, stamp);
     orphan = {old.event, stamp};
   }
 }
 
-void History::drop_outdated_orphans() {
-  if (outdated_orphans_.empty() || !index()) return;
-  for (const auto& [stamp, next] : std::exchange(outdated_orphans_, {})) {
+/// The version that lost the name was counted with all of its blocks, and `orphan` is counted with most of them again.
+void History::count_blocks_once(const fs::NamePlace& place, const BlockTree& orphan) {
+  std::optional<fs::PastVersion> last;
+  for (std::uint64_t from = 0, count = kOrphanPage; count == kOrphanPage;) {
+    count = 0;
+    for (auto& one : table_.versions(place, from, kOrphanPage).value_or(std::vector<fs::PastVersion>())) {
+      if (one.name != place.second) break;
+      ++count;
+      from = one.stamp + 1;
+      if (one.version.tree && one.version.tree->file_id == orphan.file_id && one.fate != fs::Fate::kOrphaned)
+        last = std::move(one);
+    }
+  }
+  const auto age = last ? table_.age_from(last->stamp) : std::nullopt;
+  if (!age || age->stamp != last->stamp) return;
+  Batch batch;
+  table_.set_block_bytes(*age, bytes_only_in(store_, *last->version.tree, orphan, age->block_bytes), &batch);
+  (void)table_.commit(batch);  // after an error, the count stays too high
+}
+
+void History::settle_orphans() {
+  if (new_orphans_.empty() || !index()) return;
+  for (const auto& [before, stamp] : std::exchange(new_orphans_, {})) {
     const auto age = table_.age_from(stamp);
-    // The disk may have refused the next state.
-    if (!age || age->stamp != stamp || !table_.version(age->place, next)) continue;
-    if (const auto record = table_.version(age->place, stamp)) (void)drop(*age, record->version.tree, {});
+    if (!age || age->stamp != stamp) continue;  // the disk has refused it
+    const auto record = table_.version(age->place, before != 0 ? before : stamp);
+    if (record && before == 0 && record->version.tree) count_blocks_once(age->place, *record->version.tree);
+    const auto outdated = record && before != 0 ? table_.age_from(before) : std::nullopt;
+    if (outdated && outdated->stamp == before) (void)drop(*outdated, record->version.tree, {});
   }
 }
 

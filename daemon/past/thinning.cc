@@ -47,7 +47,7 @@ bool History::is_index_due(std::int64_t now_ns) const {
 bool History::trim(std::int64_t wall_ns) {
   const auto now_ns = time_at(wall_ns);
   if (calendar_.is_unsaved() && !is_empty() && table_.save(calendar_)) calendar_.saved();
-  drop_outdated_orphans();
+  settle_orphans();
   int pages = 0;
   while (pages < kIndexSteps && is_index_due(now_ns) && index_some()) ++pages;
   measure_room(now_ns);

@@ -11,7 +11,7 @@ Draft::State Draft::state() const {
 }
 
 bool Draft::is_unpublished() const {
-  return is_detached_ ? lost_name_ && changes_ != published_ : state() != State::kPublished;
+  return is_detached_ ? orphan_ && changes_ != published_ : state() != State::kPublished;
 }
 
 void Draft::change(std::int64_t now_ms) {

@@ -58,9 +58,13 @@ class Draft {
   /// Drops all unpublished changes.
   void give_up(const Error& why);
   void abandon() { is_detached_ = true; }
-  /// Changes are still to be put after abandon(), for the history of `name`: see fs/format/orphans.h.
-  void orphan(NamePlace name) { lost_name_ = std::move(name); }
-  const std::optional<NamePlace>& lost_name() const { return lost_name_; }
+  /// Changes are still to be put after abandon(), for the history of a name: see fs/format/orphans.h.
+  struct Orphan {
+    NamePlace name;
+    EventId id;
+  };
+  void orphan(Orphan as) { orphan_ = std::move(as); }
+  const std::optional<Orphan>& orphaned() const { return orphan_; }
   /// Such a put is done, with all changes up to `changes`.
   void confirm_orphan(std::uint64_t changes, std::int64_t now_ms) { published_ = changes, since_ms_ = now_ms; }
 
@@ -88,7 +92,7 @@ class Draft {
   std::uint64_t changes_ = 0, published_ = 0;
   std::int64_t since_ms_ = 0;
   std::optional<Offer> offer_;
-  std::optional<NamePlace> lost_name_;
+  std::optional<Orphan> orphan_;
   bool is_in_doubt_ = false, is_detached_ = false;
   Fit fit_ = Fit::kOnItsBase;
   std::uint64_t appended_from_ = 0;

@@ -67,7 +67,8 @@ void OpenFiles::detach(const FilePtr& file) {
 }
 
 void OpenFiles::orphan(const FilePtr& file, const RowId& name) {
-  if (file->handles > 0 && !is_local(name.directory)) file->draft.orphan({name.directory, name.name});
+  if (file->handles > 0 && !is_local(name.directory))
+    file->draft.orphan({{name.directory, name.name}, shared_.client.next_event()});
   file->synced = true;  // an fsync has no work before the next change
   detach(file);
 }

@@ -152,7 +152,7 @@ Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
 }
 
 Task<Result<Unit>> Publisher::publish_orphan(FilePtr file, bool sync) {
-  if (!file->draft.lost_name() || (!file->unpublished() && (!sync || file->synced))) co_return Unit{};
+  if (!file->draft.orphaned() || (!file->unpublished() && (!sync || file->synced))) co_return Unit{};
   auto guard = co_await file->writing.lock();
   const auto changes = file->draft.changes();
   // This state takes the place of the last one, so a power cut must not leave it without its blocks.
@@ -160,8 +160,12 @@ Task<Result<Unit>> Publisher::publish_orphan(FilePtr file, bool sync) {
   const Entry entry = file->entry;
   guard.release();
   if (done) done = co_await holder_.keep(file, entry);
-  const auto key = orphan_row(shared_.volume, *file->draft.lost_name());
-  if (done) done = co_await put_orphan(shared_.rows, key, entry, sync);
+  const auto key = orphan_row(shared_.volume, file->draft.orphaned()->name);
+  if (done) done = co_await put_orphan(shared_.rows, key, file->draft.orphaned()->id, entry, sync);
+  if (!done && refused_for_good(done.error().code)) {
+    file->draft.give_up(done.error());
+    if (file->writers.empty()) given_up_.push_back(file->name + ": " + done.error().text);
+  }
   if (!done) co_return done;
   file->draft.confirm_orphan(changes, shared_.env.mono_ms());
   file->synced = sync;

@@ -23,7 +23,7 @@ std::optional<NamePlace> orphaned_name(const RowKey& key) {
 std::optional<OrphanId> orphan_of(const Version& version) {
   if (version.tombstone) return std::nullopt;
   const auto entry = decode_entry(version.value);
-  return entry ? std::optional(OrphanId{version.event.client, entry->file_id}) : std::nullopt;
+  return entry && entry->branch ? std::optional(entry->branch->event) : std::nullopt;
 }
 
 }  // namespace kinfs::fs

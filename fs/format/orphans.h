@@ -3,7 +3,8 @@
 //
 // The mount puts each state of an orphan into a row that no directory shows, with the same durability as any save. A
 // mender removes it from there a moment later, and each host takes it into the history of the lost name. So nothing
-// stays behind if the mount dies. Older releases store these rows, and do nothing else with them.
+// stays behind if the mount dies. The rows have no new field, so they wait for no format level: an older host stores
+// them, and leaves the rest to the others, or to its own upgrade.
 //
 // Pure functions.
 #pragma once
@@ -20,8 +21,8 @@ RowKey orphan_row(VolumeId volume, const NamePlace& place);
 /// Returns the name whose orphans the row has; nullopt for any other row.
 std::optional<NamePlace> orphaned_name(const RowKey& key);
 
-/// One file, as one mount has it open.
-using OrphanId = std::pair<ClientId, FileId>;
+/// One open file. Its states have this as their branch: a file may come back, and lose its name once more.
+using OrphanId = EventId;
 /// Returns nullopt for a marker, and for a version that cannot be read.
 std::optional<OrphanId> orphan_of(const Version& version);
 

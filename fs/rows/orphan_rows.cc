@@ -21,15 +21,14 @@ Task<Result<Unit>> put_beside(RowClient& rows, RowKey key, Row base, Version ver
 
 }  // namespace
 
-Task<Result<Unit>> put_orphan(RowClient& rows, RowKey key, Entry entry, bool sync) {
+Task<Result<Unit>> put_orphan(RowClient& rows, RowKey key, OrphanId id, Entry entry, bool sync) {
   auto got = co_await rows.client().get(key.volume, key.partition_key, key.sort_key);
   if (!got) co_return pass(std::move(got));
   entry.mode &= 0700;
   entry.acl.clear();
-  entry.branch.reset();
+  entry.branch = Branch{id};
   auto version = rows.version(nullptr, {}, nullptr, entry, {.later_than = got->row.latest()});
-  std::erase_if(got->row.versions,
-                [own = orphan_of(version)](const Version& old) { return old.tombstone || orphan_of(old) == own; });
+  std::erase_if(got->row.versions, [&](const Version& old) { return old.tombstone || orphan_of(old) == id; });
   co_return co_await put_beside(rows, std::move(key), std::move(got->row), std::move(version), sync);
 }
 

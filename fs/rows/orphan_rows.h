@@ -8,9 +8,9 @@
 
 namespace kinfs::fs {
 
-/// Puts `entry` in the place of this client's earlier state of the same file. No name leads to these bytes, so only
+/// Puts `entry` in the place of the earlier state of `id`. No name leads to these bytes, so only
 /// their owner gets rights to them. With `sync`, returns once they are on disk at W. Fails as a get or a put does.
-Task<Result<Unit>> put_orphan(RowClient& rows, RowKey key, Entry entry, bool sync);
+Task<Result<Unit>> put_orphan(RowClient& rows, RowKey key, OrphanId id, Entry entry, bool sync);
 /// Removes all versions of `row`, which is a state of `key`. Fails as a put does.
 Task<Result<Unit>> retire_orphans(RowClient& rows, RowKey key, Row row);
 

@@ -96,11 +96,12 @@ TEST_F(HistoryTest, KeepsTheLastStateOfAFileWithoutAName) {
   for (int i = 0; i < 500; ++i) {
     Batch batch;
     batch.rows.assign(2, {key, {}});
-    const auto version = edit(nullptr);
+    auto version = edit(nullptr);
+    version.value = fs::encode(fs::Entry{.branch = fs::Branch{{client_, 1, i < 200 ? 1U : 2U}}});
     add_version(batch.rows[0].second, version, version.dot);
     ASSERT_TRUE(history_->apply(batch, now_ns_));
   }
-  EXPECT_EQ(kept_after(20 * kDayNs), Sequences{500});
+  EXPECT_EQ(kept_after(20 * kDayNs), (Sequences{200, 500}));
   EXPECT_EQ(listed().at(0).name, "log");
 }
 
