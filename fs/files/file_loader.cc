@@ -150,11 +150,21 @@ const std::string& FileLoader::name_told(const OpenFile& file) const {
   return inode != nullptr && inode->bound && inode->at == file.at ? inode->name : file.name;
 }
 
+/// `file` must have a version and a base.
+std::optional<ReadHistory::Seen> FileLoader::seen_by(const OpenFile& file, const Caller& caller) {
+  auto& history = shared_.rows.history();
+  return is_body(file.at) ? history.seen_in_body(file.at, *file.base, *file.shown, caller)
+                          : history.seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
+}
+
+bool FileLoader::has_read_older(const OpenFile& file, const Caller& caller) {
+  const auto seen = file.shown && file.base ? seen_by(file, caller) : std::nullopt;
+  return seen && !has_same_content(seen->shown.entry, file.shown->entry);
+}
+
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {
   if (!file.shown || !file.base) return true;  // the process may have read it
-  auto& history = shared_.rows.history();
-  const auto seen = is_body(file.at) ? history.seen_in_body(file.at, *file.base, *file.shown, caller)
-                                     : history.seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
+  const auto seen = seen_by(file, caller);
   if (!seen) return false;
   if (seen->shown.name == file.shown->name && seen->dots.size() == file.shown->dots.size()) return true;
   file.dots = seen->dots;

@@ -43,6 +43,8 @@ class FileLoader {
 
   /// Notes that `caller` reads the file from now on: see ReadHistory.
   void remember_read(const OpenFile& file, const Caller& caller);
+  /// Whether the process of `caller` has read other bytes under this name than the file has now.
+  bool has_read_older(const OpenFile& file, const Caller& caller);
   /// Puts a save that replaces the file on top of the version that its process read. Versions that arrived since
   /// become siblings. If the process has surely not read the file, the save goes on top of the current version, and
   /// this returns false.
@@ -60,6 +62,7 @@ class FileLoader {
   };
   Task<std::optional<Moved>> find_moved(DirectoryId directory, FileId file);
   void go_to(OpenFile& file, const RowPtr& row, const Shown& shown);
+  std::optional<ReadHistory::Seen> seen_by(const OpenFile& file, const Caller& caller);
   const std::string& name_told(const OpenFile& file) const;
 
   Shared& shared_;

@@ -176,14 +176,19 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
   if (good) good = links_.open_by_name(*file, caller, flags.read && !flags.truncate).map([] { return Unit{}; });
   if (sighting_after(good) != nullptr) good = Unit{};
-  if (good && flags.read && !flags.truncate) loader_.remember_read(*file, caller);
+  // Some editors save by O_RDWR and ftruncate(2). So such an open counts as a read only once the kernel asks for bytes.
+  const bool reads = good && flags.read && !flags.truncate;
+  const bool awaits_read = reads && flags.write && file->size() > 0 && loader_.has_read_older(*file, caller);
+  if (reads && !awaits_read) loader_.remember_read(*file, caller);
   if (good && flags.truncate) good = co_await truncate(file, 0, 0, caller);
   if (!good) {
     use.reset();
     files_.drop_if_idle(file);
     co_return pass(std::move(good));
   }
-  const auto opened = open_handle(file, flags, caller);
+  auto opened = open_handle(file, flags, caller);
+  handles_.at(opened.handle).awaits_read = awaits_read;
+  opened.keep_cache &= !awaits_read;
   use.reset();
   co_return opened;
 }
@@ -193,6 +198,8 @@ Task<Result<Bytes>> Filesystem::read(std::uint64_t handle, std::uint64_t offset,
   if (!file) co_return pass(std::move(file));
   (*file)->used_ms = shared_.env.mono_ms();
   handle_used(handle, **file);
+  if (auto& own = handles_.at(handle); std::exchange(own.awaits_read, false))
+    loader_.remember_read(**file, {.thread = own.opener});
   const auto content = (*file)->content;
   co_return co_await content->read(offset, size);
 }

@@ -192,6 +192,7 @@ class Filesystem {
     std::uint32_t opener = 0;  // the thread
     std::int64_t opened_ms = 0;
     bool has_written = false, was_flushed = false;
+    bool awaits_read = false;  // ReadHistory is to hear of the first one
     bool only_reads() const { return !write && !changes; }
     bool has_lost() const { return losses < file->draft.losses().size() && last > file->draft.losses()[losses]; }
   };

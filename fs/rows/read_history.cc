@@ -134,7 +134,19 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, cons
   if (auto seen = seen_by(id, now.name, state, now, caller); seen || !now.plain) return seen;
   for (const auto& [dot, link] : state.view.links) {
     const auto* open = last_open({link.place.first, link.place.second}, link.place.second, now, caller);
-    if (open != nullptr && open->shown.facts.is_same_file(now.facts)) return seen_elsewhere(*open, now);
+    if (open == nullptr || !open->shown.facts.is_same_file(now.facts)) continue;
+    // What this mount has written since may stand on a save of another host.
+    const auto is_known = [&](const Save& save) {
+      return save.event.client == own_.client || save.event == open->shown.version.event ||
+             open->shown.facts.has_seen(save);
+    };
+    const auto is_own_save = [&](const Save& save) { return open->saved == save.event; };
+    const bool is_seen = has_same_content(open->shown.entry, now.entry) ||
+                         std::ranges::any_of(now.facts.content, is_own_save) ||
+                         (is_known(now.facts.self) && std::ranges::all_of(now.facts.seen, is_known));
+    auto out = is_seen ? Seen{now, now.dots} : Seen{open->shown, {}};
+    opened(id, now.name, out.shown, caller);  // so that put() follows the save that is about to come
+    return out;
   }
   return std::nullopt;
 }

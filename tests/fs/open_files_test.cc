@@ -138,6 +138,34 @@ TEST_F(KeptOpen, AnEditorIsProtectedAfterWeeksAndSearches) {
   EXPECT_EQ(reads().bytes(), 0U);
 }
 
+TEST_F(KeptOpen, AnOpenForASaveCountsAsAReadOnlyIfItReads) {
+  MUST(b.write("f", "first"));
+  EXPECT_EQ(a.read("f"), "first");
+  for (const bool reads : {true, false}) {
+    MUST(b.write("f", "colleague"));
+    later();
+    const auto file = a.open("f", {.read = true, .write = true});
+    if (reads) a.read_at(*file);
+    MUST(cluster.wait(a.fs.setattr(file->node, {.size = 0}, file->handle, a.caller)));
+    MUST(a.write_at(*file, 0, "mine"));
+    MUST(a.close(*file));
+    EXPECT_EQ(versions(), (reads ? Texts{"mine"} : Texts{"colleague", "mine"}));
+  }
+}
+
+TEST_F(KeptOpen, AnEditorIsProtectedWhenItsFileIsLinkedMeanwhile) {
+  MUST(b.write("f", "first"));
+  EXPECT_EQ(a.read("f"), "first");
+  MUST(cluster.wait(b.fs.link(*b.node_of("f"), kRootNode, "snapshot", b.caller)));
+  MUST(b.write("f", "colleague"));
+  later();
+  const auto file = a.open("f", kAppend);
+  MUST(a.write_at(*file, 0, "!", true));
+  MUST(a.close(*file));
+  for (const auto* text : {"mine", "mine again"}) MUST(a.write("f", text));
+  EXPECT_EQ(versions(), (Texts{"colleague!", "mine again"}));
+}
+
 TEST_F(KeptOpen, AShortageOfMemoryOverwritesNothing) {
   reads().set_limits({.all = 100});
   MUST(b.write("f", "first"));
