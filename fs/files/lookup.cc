@@ -203,6 +203,7 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
   auto& inode = shared_.inodes.remember(node, Place{entry.type, id, located.at, name, located.shown->version.event});
   // No table knows the names of a linked file, so the kernel could not be told to drop them.
   out.valid_ms = is_body(located.at) || entry.body ? 0 : attributes_.valid_ms(located.row.get());
+  if (shared_.second_tries.is_sighted(node)) out.valid_ms = 0;
   if (state) {
     // The kernel cannot be told to ask for this name again: it would unmount what is mounted below.
     out.valid_ms = std::min<std::uint32_t>(out.valid_ms, FreshnessRules::kKernelMs);

@@ -5,6 +5,7 @@
 // Threading: inside the strand.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <unordered_map>
@@ -43,6 +44,9 @@ class SecondTries {
   const Sighting* sighting(std::uint32_t thread, std::uint64_t node) const {
     const auto it = tries_.find(thread);
     return it != tries_.end() && it->second.sighting.attr.node == node ? &it->second.sighting : nullptr;
+  }
+  bool is_sighted(std::uint64_t node) const {
+    return std::ranges::any_of(tries_, [node](const auto& one) { return one.second.sighting.attr.node == node; });
   }
   /// The kernel does not say when a system call has ended.
   void tick() {
