@@ -16,6 +16,7 @@ const char* version_state(fs::Fate fate) {
          : fate == kRemoved   ? "removed"
          : fate == kDiscarded ? "discarded"
          : fate == kMoved     ? "moved"
+         : fate == kOrphaned  ? "orphaned"
                               : "replaced";
 }
 

@@ -8,7 +8,7 @@ namespace kinfs::fs {
 namespace {
 
 bool was_there(const PastVersion& record, std::int64_t time_ns) {
-  if (record.fate == Fate::kTrace || came_ns(record.version) > time_ns) return false;
+  if (!record.was_in_row() || came_ns(record.version) > time_ns) return false;
   return record.fate == Fate::kLive || time_ns < record.went_ns;
 }
 
@@ -16,7 +16,7 @@ bool was_there(const PastVersion& record, std::int64_t time_ns) {
 const PastVersion* stand_in(const PastFolder::Versions& versions, std::int64_t time_ns) {
   const PastVersion* last = nullptr;
   for (const auto& [event, record] : versions) {
-    if (record.fate == Fate::kTrace || record.went_ns > time_ns) continue;
+    if (!record.was_in_row() || record.went_ns > time_ns) continue;
     if (last == nullptr || last->went_ns < record.went_ns) last = &record;
   }
   if (last == nullptr || last->fate != Fate::kReplaced) return nullptr;
@@ -67,7 +67,7 @@ void PastFolder::add_live(const std::string& name, Row row) {
 
 void PastFolder::add_past(PastVersion version) {
   if (version.stat != PartitionStat{}) add_stat(version.stat);
-  if (!version.name.empty() && version.fate != Fate::kTrace) add_stat(stat_of(version.version));
+  if (!version.name.empty() && version.was_in_row()) add_stat(stat_of(version.version));
   const auto [known, is_new] = rows_[version.name].try_emplace(version.version.event);
   auto& kept = known->second;
   if (is_new || (kept.fate != Fate::kLive && version.went_ns < kept.went_ns)) std::swap(kept, version);

@@ -111,7 +111,7 @@ std::vector<const PastVersion*> PresentRights::later_versions(const FolderPtr& f
   const auto lost_ns = own != all.end() && own->second.fate == Fate::kDiscarded ? own->second.went_ns : kNeverNs;
   std::vector<const PastVersion*> out;
   for (const auto& [event, record] : all) {
-    if (record.fate == Fate::kTrace || record.fate == Fate::kLive) continue;
+    if (!record.was_in_row() || record.fate == Fate::kLive) continue;
     if (record.version.hlc >= first.hlc || record.went_ns >= lost_ns) out.push_back(&record);
   }
   std::ranges::sort(out, {}, [](const PastVersion* one) { return one->version.hlc; });

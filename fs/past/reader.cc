@@ -40,7 +40,7 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
     const auto came = came_ns(record.version);
     // An editor saves by renaming another file over this one.
     const bool is_save = record.fate == Fate::kTrace && came > began_ns;
-    if (came > row.until_ns || !(is_save || is_of_file(record))) continue;
+    if ((came > row.until_ns && record.fate != Fate::kOrphaned) || !(is_save || is_of_file(record))) continue;
     if (!seen.emplace(row.place, event).second) continue;
     if (record.fate == Fate::kTrace) {
       rows.push_back(

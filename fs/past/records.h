@@ -58,6 +58,8 @@ struct PastVersion {
   std::vector<std::string> removed_on;          // those of them for which its fate is kRemoved; not stored
   static constexpr int kFirstFields = 12;
 
+  /// Whether the row has ever had this version.
+  bool was_in_row() const { return fate != Fate::kTrace && fate != Fate::kOrphaned; }
   /// Replaces content that lies in the value by its digest, so that listings stay small.
   void abridge();
   static auto fields(auto& v) {

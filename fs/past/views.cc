@@ -65,7 +65,8 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
   for (const auto& [event, record] : folder.versions(row)) {
     if (record.fate != Fate::kLive && record.fate != Fate::kTrace) earlier.push_back(&record);
   }
-  std::ranges::sort(earlier, std::greater(), &PastVersion::went_ns);
+  std::ranges::sort(earlier, std::greater(),
+                    [](const PastVersion* one) { return std::pair(one->was_in_row(), one->went_ns); });
   for (const auto* record : earlier) {
     const bool lacks_name = view.kind == PastKind::kVersions && (out.empty() || out.back().shown.name != row);
     if (!(may_be_directory(record->version.value) ? record->fate == Fate::kRemoved : lacks_name)) continue;
@@ -150,7 +151,8 @@ Task<Result<PastNodes>> PastViews::of_folder(const PastNode& parent, const std::
     if (!folder) co_return pass(std::move(folder));
     for (const auto& row : rows_for(**folder, name)) {
       for (auto& one : names_in_view(parent, **folder, row)) {
-        if (came_ns(one.record->version) > layer.until_ns) continue;
+        // A program may write to a file long after its folder was removed.
+        if (came_ns(one.record->version) > layer.until_ns && one.record->was_in_row()) continue;
         auto& all = names[one.shown.name];
         all.push_back({std::move(one), layer, *folder});
       }

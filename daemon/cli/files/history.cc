@@ -33,6 +33,8 @@ const char* fate_word(fs::Fate fate) {
       return "discarded";
     case fs::Fate::kMoved:
       return "moved";
+    case fs::Fate::kOrphaned:
+      return "orphaned";
     default:
       return "replaced";
   }

@@ -66,7 +66,7 @@ Path under_earlier_name(const PastPath& path, std::int64_t time_ns) {
   for (const auto& name : names.value_or(std::vector<std::string>())) {  // the oldest first
     const auto copy = path.in("versions") / name;
     const auto note = version_note(copy);
-    if (!note || note->came_ns > time_ns) continue;
+    if (!note || note->came_ns > time_ns || note->fate == fs::Fate::kOrphaned) continue;
     const bool goes_on =
         note->fate == fs::Fate::kReplaced || (note->fate == fs::Fate::kMoved && note->name != path.below.filename());
     out = time_ns < note->went_ns || goes_on ? copy : Path();

@@ -4,7 +4,9 @@ import {act, address, ask} from './server.js';
 import {ago, count, date, isPicture, nameText, pathLabel, size} from './words.js';
 
 const MOST_TEXT_BYTES = 1 << 20;
-const STATE_TONES = {current: 'good', removed: 'bad', discarded: 'warn', replaced: 'calm', moved: 'calm'};
+const STATE_TONES = {
+  current: 'good', removed: 'bad', discarded: 'warn', orphaned: 'warn', replaced: 'calm', moved: 'calm',
+};
 
 const NAMES = new Intl.Collator(undefined, {numeric: true});
 const byName = (a, b) => b.is_folder - a.is_folder || NAMES.compare(nameText(a.path), nameText(b.path));
