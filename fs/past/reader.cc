@@ -253,8 +253,12 @@ Task<Result<LineVersion>> PastReader::ancestor(NamePlace place, Facts one, Facts
     auto all = co_await line(place, kNeverNs, is_fresh ? env_.wall_ns() : 0);
     if (!all) co_return pass(std::move(all));
     for (auto& version : *all) {
-      if (version.record.version.event != save->event) continue;
-      if (has_all_shared(facts_of(version.record.version), one, other)) co_return std::move(version);
+      // The history may have only the next version of the same bytes, such as the one that told of their close.
+      const auto facts = facts_of(version.record.version);
+      const bool is_same_again = !facts.recent.empty() && facts.recent.front().event == save->event &&
+                                 std::ranges::count(facts.content, facts.self) == 0;
+      if (facts.self.event != save->event && !is_same_again) continue;
+      if (has_all_shared(facts, one, other)) co_return std::move(version);
       co_return fail(Errc::kNotFound,
                      "two hosts have merged the file apart, so no single version is the common ancestor");
     }
