@@ -186,6 +186,22 @@ Task<Result<bool>> Coherence::read_anew(FilePtr file) {
   co_return true;
 }
 
+Task<bool> Coherence::has_open_log(RowId database) {
+  const auto found = co_await names_of(shared_.rows, database);
+  if (!found) co_return false;
+  const bool has_other_linked = std::ranges::any_of(files_.all(), [&](const auto& one) {
+    return is_body(one.second->at) && one.second->at != database && !one.second->writers.empty();
+  });
+  for (const auto& name : *found) {
+    const RowId log{name.directory, name.name + "-wal"};
+    if (!files_.at(log).empty()) co_return true;
+    if (!has_other_linked) continue;
+    const auto row = co_await shared_.rows.row(log, Freshness::kRecent);
+    if (row && !files_.at(row_of_file(log, (*row)->view)).empty()) co_return true;
+  }
+  co_return false;
+}
+
 Task<Unit> Coherence::forget_row(RowId at) {
   shared_.rows.heard_of(at);
   const auto node = shared_.inodes.told(at, at.name);

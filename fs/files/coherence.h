@@ -34,9 +34,8 @@ class Coherence {
   /// mount puts nothing, so it goes by the race as far as that shows.
   Task<Result<Unit>> before_locking(FilePtr file);
   /// Whether `file` is a database whose write-ahead log is open here. That log fits no other version (publisher.h).
-  bool has_open_log(const OpenFile& file) const {
-    return !files_.at({file.at.directory, file.at.name + "-wal"}).empty();
-  }
+  /// Either may be linked. A row that cannot be read counts as absent: then no other host grants locks either.
+  Task<bool> has_open_log(RowId database);
   /// Publishes the file, moves it to its newest version, and has the kernel forget the older one.
   Task<Result<Unit>> after_locking(FilePtr file);
   /// Publishes the file; `with_maps`: also what was written through shared maps.

@@ -39,7 +39,9 @@ Locks::Locked Locks::locked(const FilePtr& file) {
     out->node = file->node;
     out->file_id = file->entry.file_id;
     // SQLite locks NAME-shm several times for each query, to guard memory that other hosts cannot see anyway.
-    if (!file->at.name.ends_with("-shm")) out->holder = read_be64(bytes_view(file_id(shared_.client.next_event()))) | 1;
+    const auto names = file->base ? names_of(file->at, file->base->view) : std::vector{file->at};
+    if (std::ranges::none_of(names, [](const RowId& at) { return at.name.ends_with("-shm"); }))
+      out->holder = read_be64(bytes_view(file_id(shared_.client.next_event()))) | 1;
   }
   out->file = file;
   out->directory = file->at.directory;
@@ -105,7 +107,8 @@ Task<Unit> Locks::end_reservation(Locked locked) {
 Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
   // SQLite leaves its commits in the log if it sees another user of the database. A user on another host shares no
   // memory with it, does not know these commits, and would remove the log.
-  if (coherence_.has_open_log(*locked->file)) co_return LockVerdict::kNotShared;
+  const bool has_log = co_await coherence_.has_open_log(locked->file->at);
+  if (has_log) co_return LockVerdict::kNotShared;
   if (locked->is_reserved && is_sure(*locked) && locked->leased.size() < kMaxLockRanges / 4) {
     if (std::ranges::count(locked->leased, wish.range) == 0) locked->leased.push_back(wish.range);
     co_return LockVerdict::kGranted;
