@@ -16,7 +16,8 @@ bool is_lock_name(std::string_view name);
 /// Returns the version of `host` among the siblings of a lock or swap file; null if `view` is not that of one.
 const Shown* own_lock(const View& view, std::string_view name, std::string_view host);
 /// Whether `entry` only says who has a document open. Office programs and Emacs neither save the document nor remove
-/// such a file while it names somebody else. So each host shows its own version under the plain name.
+/// such a file while it names somebody else. So each host shows its own version under the plain name. No other
+/// version takes that name when it is removed: LibreOffice makes the file anew with each save.
 bool is_owner_note(std::string_view name, const Entry& entry);
 
 }  // namespace kinfs::fs

@@ -69,7 +69,9 @@ Marker marker_for(const View& view, const Shown* removed) {
   for (const auto& s : view.names) {
     if (removed != nullptr && s.name == removed->name) continue;
     // Another program will remove its lock file by the plain name.
-    if (removed != nullptr && !s.left && s.entry.type != FileType::kDirectory && is_lock_name(removed->name)) continue;
+    if (removed != nullptr && !s.left && s.entry.type != FileType::kDirectory && is_lock_name(removed->name) &&
+        !is_owner_note(removed->name, s.entry))
+      continue;
     marker.left.push_back(s.branch.event);
     marker.left_dots.insert(marker.left_dots.end(), s.dots.begin(), s.dots.end());
   }

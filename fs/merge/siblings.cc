@@ -396,11 +396,14 @@ std::vector<Shown> show(const std::vector<Group>& groups) {
 
 void prefer_own_note(std::vector<Shown>& shown, std::string_view plain_name, std::string_view host) {
   const auto is_own = [&](const Shown& one) {
-    return one.version.host == host && !one.left && is_owner_note(plain_name, one.entry);
+    return one.version.host == host && is_owner_note(plain_name, one.entry);
   };
   const auto plain = std::ranges::find(shown, true, &Shown::plain), own = std::ranges::find_if(shown, is_own);
-  if (own != shown.end() && !is_own(*plain) && is_owner_note(plain_name, plain->entry))
-    std::swap(own->plain, plain->plain);
+  if (own == shown.end() || (plain != shown.end() && (is_own(*plain) || !is_owner_note(plain_name, plain->entry))))
+    return;
+  if (plain != shown.end()) plain->plain = false;
+  own->plain = true;
+  own->left = false;
 }
 
 /// Names the siblings. Tags grow until all names differ.
@@ -494,7 +497,7 @@ View view_of(const Row& row, std::string_view plain_name, std::string_view host)
   if (view.links.empty()) take_removed(groups, removals, is_linked, view.hidden);
   find_branches(groups, marks);
   view.names = show(groups);
-  if (groups.size() > 1 && !host.empty()) prefer_own_note(view.names, plain_name, host);
+  if (view.has_siblings() && !host.empty()) prefer_own_note(view.names, plain_name, host);
   name_siblings(view.names, plain_name);
   std::sort(view.names.begin(), view.names.end(),
             [](const Shown& a, const Shown& b) { return a.plain != b.plain ? a.plain : a.name < b.name; });

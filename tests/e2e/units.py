@@ -184,6 +184,10 @@ class Units(LabTest):
         for host in (DESKTOP, LAPTOP):
             self.assertEqual(read(self.path(host, ".~lock.c.odt#")), f"of {host}".encode())
             os.unlink(self.path(host, ".~lock.c.odt#"))
+            write(self.path(host, ".~lock.c.odt#"), f"again {host}", mode="x")  # as LibreOffice does with each save
+        for host in (DESKTOP, LAPTOP):
+            self.assertEqual(read(self.path(host, ".~lock.c.odt#")), f"again {host}".encode())
+            os.unlink(self.path(host, ".~lock.c.odt#"))
         os.unlink(self.path(LAPTOP, "Cargo.lock"))
         shutil.rmtree(self.path(LAPTOP, "d"))
         (kept,) = glob.glob("Cargo.+host1-*.lock", root_dir=self.path(LAPTOP))
