@@ -101,7 +101,8 @@ std::optional<ClientId> writer_after(const Step& step, ClientId own) {
   const bool is_unwritten = step.before != nullptr && has_same_content(*step.before, *step.after);
   const auto* source = step.moved != nullptr ? step.moved : step.merged;
   if (source == nullptr && is_unwritten) source = step.past;
-  return source == nullptr || (step.is_open == false && source->writer == own) ? std::nullopt : source->writer;
+  if (source == nullptr) return step.writer;
+  return step.is_open == false && source->writer == own ? std::nullopt : source->writer;
 }
 
 std::optional<Hlc> name_made_before(const Step& step) {

@@ -53,7 +53,7 @@ class InboxRun {
   std::vector<std::unique_ptr<SimMount>> mounts_;
   std::vector<std::string> scans_ = std::vector<std::string>(world_.hosts());  // the last name of each host
   std::vector<Bytes> synced_, edited_;
-  std::set<Bytes> stored_;
+  std::set<Bytes> stored_, closed_;
   std::set<std::pair<std::size_t, RowKey>> rows_;
   std::uint64_t folder_ = 0, lines_ = 0;
   std::int64_t end_us_ = 0;
@@ -130,6 +130,7 @@ void InboxRun::saved(std::size_t host, const Batch& batch) {
       if (version.tombstone) continue;
       const auto text = fs::decode_entry(version.value).value_or(fs::Entry{}).content;
       stored_.insert(text);
+      if (!fs::facts_of(version).writer) closed_.insert(text);
       const bool is_unfinished = text.starts_with("<scanned") && !text.ends_with(kEnd);
       if (is_unfinished && !fs::orphaned_name(key) && !fs::facts_of(version).writer)
         world_.complaints.insert(text + " counts as closed, and its program writes on");
@@ -143,7 +144,7 @@ void InboxRun::judge() {
     const auto row = world_.store(host).get(key).value_or(Row{});
     for (const auto& one : fs::view_of(row, fs::name_of(key.sort_key)).names) {
       if (fs::orphaned_name(key)) world_.complaints.insert("an orphan of " + one.name + " has not reached the history");
-      if (one.facts.writer && one.entry.content.ends_with(kEnd))
+      if (one.entry.content.ends_with(kEnd) && !closed_.contains(one.entry.content))
         world_.complaints.insert("the close of " + one.name + " is never told");
       if (host == 0) shown += one.entry.content;
     }
