@@ -39,20 +39,24 @@ Shown stand_in_for(const Save& version, const Shown& now) {
 
 }  // namespace
 
-void OlderReads::add(const RowId& name, const Facts& facts, const ClientBoot& own) {
+void OlderReads::add(const RowId& name, const Facts& facts, const std::optional<EventId>& saved,
+                     const ClientBoot& own) {
   const auto& made = facts.content.empty() ? facts.self : facts.content.front();
-  reads_[RowHash()(name)] = {facts.self, digest_of_save(made), digest_of_others(facts, own)};
+  reads_[RowHash()(name)] = {facts.self, digest_of_save({saved.value_or(made.event)}), digest_of_others(facts, own)};
 }
 
-std::optional<Shown> OlderReads::base_for(const RowId& name, const Shown& now, const ClientBoot& own) const {
+std::optional<Shown> OlderReads::base_for(const RowId& name, const View& view, const Shown& now,
+                                          const ClientBoot& own) const {
   const auto hash = RowHash()(name);
   const auto found = reads_.find(hash);
   if (found == reads_.end() && (marks_.empty() || !marks_[hash % marks_.size()])) return std::nullopt;
   const auto read = found != reads_.end() ? found->second : Read{};
+  for (const auto& one : view.names) {
+    if (std::ranges::count(one.facts.content, read.content, digest_of_save) != 0) return one;
+  }
+  // Among siblings, a version of this mount may lie on another branch than the one that was read.
   const auto others = digest_of_others(now.facts, own);
-  const bool is_known =
-      others == 0 || others == read.others || std::ranges::count(now.facts.content, read.content, digest_of_save) != 0;
-  return is_known ? now : stand_in_for(read.version, now);
+  return !view.has_siblings() && (others == 0 || others == read.others) ? now : stand_in_for(read.version, now);
 }
 
 std::size_t OlderReads::bytes() const { return reads_.size() * kOlderReadBytes + marks_.size() / 8; }

@@ -17,11 +17,12 @@ namespace kinfs::fs {
 
 class OlderReads {
  public:
-  /// The process has read the version with `facts` under `name`. `own` is this mount.
-  void add(const RowId& name, const Facts& facts, const ClientBoot& own);
-  /// Returns the version on which a save of `name` is to stand: `now` if the process knows that, and else a stand-in
-  /// for the one that it has read, without content. Returns nullopt if the process has surely not read the name.
-  std::optional<Shown> base_for(const RowId& name, const Shown& now, const ClientBoot& own) const;
+  /// The process has read the version with `facts` under `name`. `saved` has made the last bytes that this mount,
+  /// `own`, has written upon it.
+  void add(const RowId& name, const Facts& facts, const std::optional<EventId>& saved, const ClientBoot& own);
+  /// Returns the version on which a save of `name`, which shows `now`, is to stand: one of `view` that the process
+  /// knows, or else a stand-in without content. Returns nullopt if the process has surely not read the name.
+  std::optional<Shown> base_for(const RowId& name, const View& view, const Shown& now, const ClientBoot& own) const;
   /// Returns the memory in use.
   std::size_t bytes() const;
   /// Frees some memory. Returns false if there is none to free.

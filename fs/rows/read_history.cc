@@ -59,7 +59,7 @@ bool ReadHistory::shrink(const ProcessId& id) {
   auto& process = processes_.at(id);
   if (process.recent.empty()) return process.older.shrink();
   const auto oldest = process.recent.begin();
-  process.older.add({oldest->at.directory, oldest->name}, oldest->shown.facts, own_);
+  process.older.add({oldest->at.directory, oldest->name}, oldest->shown.facts, oldest->saved, own_);
   remove(id, oldest);
   if (process.older.bytes() > limits_.older) process.older.shrink();
   return true;
@@ -112,12 +112,12 @@ bool ReadHistory::Open::knows(const EventId& event) const {
 }
 
 /// An older read becomes a recent one again, so that put() follows the save that is about to come.
-const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const Shown& now,
-                                                const Caller& caller) {
+const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const View& view,
+                                                const Shown& now, const Caller& caller) {
   const auto process = caller.thread == 0 || processes_.empty() ? std::nullopt : env_.process_of(caller.thread);
   if (!process || !processes_.contains(*process)) return nullptr;
   if (const auto recent = opens_.find({id, name, *process}); recent != opens_.end()) return &*recent->second;
-  auto base = processes_.at(*process).older.base_for({id.directory, name}, now, own_);
+  auto base = processes_.at(*process).older.base_for({id.directory, name}, view, now, own_);
   return base ? &add(*process, Open{id, name, std::move(*base)}) : nullptr;
 }
 
@@ -133,7 +133,7 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, cons
                                                            const Caller& caller) {
   if (auto seen = seen_by(id, now.name, state, now, caller); seen || !now.plain) return seen;
   for (const auto& [dot, link] : state.view.links) {
-    const auto* open = last_open({link.place.first, link.place.second}, link.place.second, now, caller);
+    const auto* open = last_open({link.place.first, link.place.second}, link.place.second, state.view, now, caller);
     if (open == nullptr || !open->shown.facts.is_same_file(now.facts)) continue;
     // What this mount has written since may stand on a save of another host.
     const auto is_known = [&](const Save& save) {
@@ -153,7 +153,7 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, cons
 
 std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std::string& name, const RowState& state,
                                                       const Shown& now, const Caller& caller) {
-  const auto* open = now.entry.body ? nullptr : last_open(id, name, now, caller);
+  const auto* open = now.entry.body ? nullptr : last_open(id, name, state.view, now, caller);
   if (open == nullptr) return std::nullopt;
   if (open->is_link) return seen_elsewhere(*open, now);
   // A reader takes what stands behind one name for one version, also if two daemons put it.

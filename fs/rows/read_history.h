@@ -82,7 +82,8 @@ class ReadHistory {
   const Open& add(const ProcessId& id, Open open);
   void remove(const ProcessId& id, std::list<Open>::iterator open);
   bool shrink(const ProcessId& id);
-  const Open* last_open(const RowId& id, const std::string& name, const Shown& now, const Caller& caller);
+  const Open* last_open(const RowId& id, const std::string& name, const View& view, const Shown& now,
+                        const Caller& caller);
   Seen seen_elsewhere(const Open& open, const Shown& now) const;
 
   Env& env_;
