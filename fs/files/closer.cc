@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "fs/merge/parts.h"
-
 namespace kinfs::fs {
 namespace {
 
@@ -19,20 +17,22 @@ void Closer::look_at(const OpenFile& file) {
   const auto& facts = file.shown->facts;
   if (facts.writer != shared_.rows.own_client()) return;
   const Closed closed{file.at, file.entry.file_id};
-  const Owed owed{facts, shared_.env.mono_ms()};
+  const Owed owed{facts, content_digest(file.shown->entry), shared_.env.mono_ms()};
   // Editors sync a file, close it and rename it. The rename tells of the close, which saves a put.
   if (!file.synced && under_way_.size() < kMostClosesAtOnce) return begin(closed, owed);
   owed_[closed] = owed;
 }
 
 void Closer::moved(const Closed& from, const Closed& to, const Version& version) {
-  if (owed_.erase(from) == 0) return;
-  if (auto facts = facts_of(version); facts.writer == shared_.rows.own_client())
-    owed_[to] = {std::move(facts), shared_.env.mono_ms()};
+  auto owed = owed_.extract(from);
+  if (!owed) return;
+  owed.key() = to;
+  owed.mapped().facts = facts_of(version);
+  if (owed.mapped().facts.writer == shared_.rows.own_client()) owed_.insert(std::move(owed));
 }
 
 void Closer::begin(const Closed& file, const Owed& owed) {
-  spawn(tell(file, owed.facts), [this, it = under_way_.emplace(file, owed)](Result<Unit>&& done) {
+  spawn(tell(file, owed), [this, it = under_way_.emplace(file, owed)](Result<Unit>&& done) {
     auto ended = under_way_.extract(it);
     const auto now_ms = shared_.env.mono_ms(), age_ms = now_ms - ended.mapped().since_ms;
     if (done || done.error().code == Errc::kInternal) return;
@@ -55,24 +55,20 @@ Task<Unit> Closer::tell_all() {
   auto all = under_way_;
   all.insert(owed_.begin(), owed_.end());
   for (const auto& one : all) {
-    const auto done = co_await tell(one.first, one.second.facts);
+    const auto done = co_await tell(one.first, one.second);
     if (!done && done.error().code != Errc::kNotFound) break;
   }
   co_return Unit{};
 }
 
 /// Fails with kNotFound if the version has not reached the hosts that answer.
-Task<Result<Unit>> Closer::tell(Closed file, Facts facts) {
+Task<Result<Unit>> Closer::tell(Closed file, Owed owed) {
   auto at = file.first;
-  // A mender may be about to bring the last write to a file that was moved before it.
-  const auto is_earlier = [&](const Shown& one) {
-    return has_seen_content(facts, one.facts) &&
-           std::ranges::find_first_of(one.facts.content, facts.content) == one.facts.content.end();
+  const auto& facts = owed.facts;
+  const auto is_own = [&](const Shown& one) {
+    return one.entry.file_id == file.second && one.facts.writer == facts.writer;
   };
-  const auto is_open = [&](const Shown& one) {
-    return one.entry.file_id == file.second && one.facts.writer == facts.writer && !one.entry.unreadable &&
-           !is_earlier(one);
-  };
+  const auto is_open = [&](const Shown& one) { return is_own(one) && content_digest(one.entry) == owed.content; };
   const auto is_in_use = [&](const FilePtr& one) {
     return one->entry.file_id == file.second && (one->being_changed() || one->writers.is_writing());
   };
@@ -88,8 +84,9 @@ Task<Result<Unit>> Closer::tell(Closed file, Facts facts) {
       if (*is_put) break;
       continue;
     }
+    // A mender may be about to bring the last write to a file that was moved before it.
     if (at == file.first ? !(*row)->row.context.covers(facts.self.event)
-                         : (*row)->row.empty() || std::ranges::any_of(view.names, is_earlier))
+                         : (*row)->row.empty() || std::ranges::any_of(view.names, is_own))
       co_return fail(Errc::kNotFound, at.name + " has not arrived");
     const auto trail =
         std::ranges::find_if(view.trails, [&](const Trail& one) { return one.facts.is_same_file(facts); });

@@ -30,11 +30,12 @@ class Closer {
  private:
   struct Owed {
     Facts facts;  // of the version that says that it is open
+    Digest256 content{};
     std::int64_t since_ms = 0, due_ms = 0;
   };
 
   void begin(const Closed& file, const Owed& owed);
-  Task<Result<Unit>> tell(Closed file, Facts facts);
+  Task<Result<Unit>> tell(Closed file, Owed owed);
   Task<Result<bool>> put_closed(RowId at, RowPtr row, Shown open);
 
   Shared& shared_;

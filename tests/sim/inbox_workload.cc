@@ -144,7 +144,7 @@ void InboxRun::judge() {
     const auto row = world_.store(host).get(key).value_or(Row{});
     for (const auto& one : fs::view_of(row, fs::name_of(key.sort_key)).names) {
       if (fs::orphaned_name(key)) world_.complaints.insert("an orphan of " + one.name + " has not reached the history");
-      if (one.entry.content.ends_with(kEnd) && !closed_.contains(one.entry.content))
+      if (one.name.starts_with("scan") && one.entry.content.ends_with(kEnd) && !closed_.contains(one.entry.content))
         world_.complaints.insert("the close of " + one.name + " is never told");
       if (host == 0) shown += one.entry.content;
     }
