@@ -176,8 +176,8 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
   if (good) good = links_.open_by_name(*file, caller, flags.read && !flags.truncate).map([] { return Unit{}; });
   if (sighting_after(good) != nullptr) good = Unit{};
-  // A truncation must not bring back a name that is known to be gone.
-  if (good && shared_.second_tries.sighting(caller.thread, node) != nullptr)
+  // A truncation must not bring back a lock file that is known to be gone. The save of a document is an edit.
+  if (good && file->size() == 0 && shared_.second_tries.sighting(caller.thread, node) != nullptr)
     co_await loader_.follow(file, /*has_lock=*/false);
   // Some editors save by O_RDWR and ftruncate(2). So such an open counts as a read only once the kernel asks for bytes.
   const bool reads = good && flags.read && !flags.truncate;
