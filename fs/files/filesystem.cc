@@ -160,6 +160,16 @@ void Filesystem::handle_used(std::uint64_t handle, const OpenFile& file) {
   if (handles_[handle].opened == event) inode->cached = event;
 }
 
+/// Whether the process of `caller` keeps another version of the file open and locked. LibreOffice does so with its
+/// document, and reads whatever has the name just before a save, for a backup that its user does not see.
+bool Filesystem::edits_other_version(const OpenFile& file, const Caller& caller) {
+  return std::ranges::any_of(editors_, [&](const auto& one) {
+    const auto& [own, process] = one.second;
+    return own->at == file.at && own.get() != &file && locks_.has_any(own->node) && file.name == file.at.name &&
+           shared_.env.process_of(caller.thread) == process;
+  });
+}
+
 Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Caller caller) {
   follower_.use();
   const bool known = files_.find(node) != nullptr;
@@ -174,13 +184,16 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   Result<Unit> good = Unit{};
   if (file->entry.type != FileType::kRegular) good = fail(Errc::kInvalid, file->name + " is no regular file");
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
-  if (good) good = links_.open_by_name(*file, caller, flags.read && !flags.truncate).map([] { return Unit{}; });
+  const bool is_copy = good && !flags.write && edits_other_version(*file, caller);
+  if (is_copy) shared_.rows.history().claim_name(file->at, file->name, caller);
+  if (good)
+    good = links_.open_by_name(*file, caller, flags.read && !flags.truncate && !is_copy).map([] { return Unit{}; });
   if (sighting_after(good) != nullptr) good = Unit{};
   // A truncation must not bring back a lock file that is known to be gone. The save of a document is an edit.
   if (good && file->size() == 0 && shared_.second_tries.sighting(caller.thread, node) != nullptr)
     co_await loader_.follow(file, /*has_lock=*/false);
   // Some editors save by O_RDWR and ftruncate(2). So such an open counts as a read only once the kernel asks for bytes.
-  const bool reads = good && flags.read && !flags.truncate;
+  const bool reads = good && flags.read && !flags.truncate && !is_copy;
   const bool awaits_read = reads && flags.write && file->size() > 0 && loader_.has_read_older(*file, caller);
   if (reads && !awaits_read) loader_.remember_read(*file, caller);
   if (good && flags.truncate) good = co_await truncate(file, 0, 0, caller);
@@ -192,6 +205,8 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   auto opened = open_handle(file, flags, caller);
   handles_.at(opened.handle).awaits_read = awaits_read;
   opened.keep_cache &= !awaits_read;
+  if (const auto process = reads && flags.write ? shared_.env.process_of(caller.thread) : std::nullopt)
+    editors_[opened.handle] = {file, *process};
   use.reset();
   co_return opened;
 }
@@ -478,6 +493,7 @@ void Filesystem::release(std::uint64_t handle) {
   const bool only_read = it->second.only_reads();
   file->writers.remove(handle);
   handles_.erase(it);
+  editors_.erase(handle);
   if (!only_read) closer_.look_at(*file);
   --file->handles;
   if (file->unpublished() && !file->publishing && (!only_read || file->handles == 0)) {

@@ -207,6 +207,7 @@ class Filesystem {
   std::uint32_t mode_after(const Entry& entry, const Caller& caller) const;
   void clear_set_id(OpenFile& file, const Caller& caller);
   Opened open_handle(const FilePtr& file, const OpenFlags& flags, const Caller& caller);
+  bool edits_other_version(const OpenFile& file, const Caller& caller);
   bool is_last_close(const Handle& handle, std::uint32_t thread) const;
   void handle_used(std::uint64_t handle, const OpenFile& file);
   /// `handle` is 0 if the truncation does not come through one.
@@ -232,6 +233,7 @@ class Filesystem {
   LocalFolders local_folders_{shared_, lookup_, attributes_};
   Follower follower_{shared_, files_, numbers_};
   std::unordered_map<std::uint64_t, Handle> handles_;
+  std::unordered_map<std::uint64_t, std::pair<FilePtr, ProcessId>> editors_;  // by handle, if that reads and writes
   Coherence coherence_{shared_, files_, numbers_, loader_, publisher_};
   Locks locks_{shared_, coherence_, [this](std::uint64_t handle) { return file_of_handle(handle); }};
   GroupCheck acts_for_group_ = [](const Caller& caller, std::uint32_t gid) {

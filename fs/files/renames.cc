@@ -372,6 +372,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
     const auto& open = ends.to.file;
     if (open && open->is_locked_whole() && open->shown && has_same_content(open->shown->entry, to->entry)) seen.reset();
     if (ends.to.is_unseen()) seen = ReadHistory::Seen{*ends.to.file->shown, {}};
+    if (seen && seen->claims_name) seen->shown.branch.hlc = Hlc{to->branch.hlc.value + 1};
     if (seen && (seen->shown.name != to->name || seen->dots.size() < to->dots.size())) {
       dots = seen->dots;
       to = &seen->shown;

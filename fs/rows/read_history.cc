@@ -35,6 +35,11 @@ void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& 
   if (process) add(*process, Open{id, name, shown, {}, false, is_link});
 }
 
+void ReadHistory::claim_name(const RowId& id, const std::string& name, const Caller& caller) {
+  const auto open = opens_.find({id, name, env_.process_of(caller.thread).value_or(ProcessId{})});
+  if (open != opens_.end()) open->second->claims_name = true;
+}
+
 const ReadHistory::Open& ReadHistory::add(const ProcessId& id, Open open) {
   OpenKey key{open.at, open.name, id};
   if (const auto earlier = opens_.find(key); earlier != opens_.end()) remove(id, earlier->second);
@@ -166,12 +171,12 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std
   if (auto dots = known(now); !dots.empty()) return Seen{now, std::move(dots)};
   // Another version has taken the name since; what was opened may live on under another.
   for (const auto& shown : state.view.names) {
-    if (auto dots = known(shown); !dots.empty()) return Seen{shown, std::move(dots)};
+    if (auto dots = known(shown); !dots.empty()) return Seen{shown, std::move(dots), open->claims_name};
   }
   // Another host may have changed only the attributes of what this process has saved.
   const auto is_own_save = [&](const Save& save) { return open->saved == save.event; };
   if (!now.facts.is_logged && std::ranges::any_of(now.facts.content, is_own_save)) return Seen{now, now.dots};
-  return Seen{open->shown, {}};
+  return Seen{open->shown, {}, open->claims_name};
 }
 
 std::size_t ReadHistory::bytes() const {

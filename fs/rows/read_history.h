@@ -38,6 +38,9 @@ class ReadHistory {
   /// `caller` opened `name`, as it knows it, of row `id` for reading, and was shown `shown`. `is_link`: the name is a
   /// pointer, and `shown` is of its body.
   void opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller, bool is_link = false);
+  /// The process of `caller` will read `name` back after its next save, and take that for its own. So the save is to
+  /// get the plain name, also if it continues a sibling. Its next opened() ends the claim.
+  void claim_name(const RowId& id, const std::string& name, const Caller& caller);
   /// This mount has put `put` to row `id`: a process that had read what it was made from knows the new version too.
   void put(const RowId& id, const RowPut& put, const PutRowResult& result);
 
@@ -45,6 +48,7 @@ class ReadHistory {
   struct Seen {
     Shown shown;
     std::vector<Dot> dots;  // of the versions that live now, those that it supersedes
+    bool claims_name = false;
   };
   /// Returns what the process of `caller` saw at its last open of `name`, or this mount has written upon that since, in
   /// `state`. nullopt: no such open is known, so `now`, which the row shows now, counts as seen.
@@ -66,6 +70,7 @@ class ReadHistory {
     bool removed = false;                      // by this mount, and it has put nothing under the name since
     bool is_link = false;
     std::optional<EventId> saved = {};  // that made the bytes of the last of `own`
+    bool claims_name = false;
     std::size_t bytes() const;
     bool knows(const Dot& dot) const;
     bool knows(const EventId& event) const;

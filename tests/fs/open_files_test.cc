@@ -166,6 +166,30 @@ TEST_F(KeptOpen, AnEditorIsProtectedWhenItsFileIsLinkedMeanwhile) {
   EXPECT_EQ(versions(), (Texts{"colleague!", "mine again"}));
 }
 
+TEST_F(KeptOpen, TheBackupThatAnOfficeProgramMakesIsNoRead) {
+  std::map<Mount*, Mount::Open> documents;
+  const auto load = [&](Mount& host) {
+    const auto file = documents[&host] = host.open("f", {.read = true, .write = true}).value();
+    host.read_at(file);
+    MUST(cluster.wait(
+        host.fs.locks().lock(std::make_shared<LockRequest>(Lock{{0, kLastLockByte, true}, 1, file.handle}, false))));
+  };
+  const auto save = [&](Mount& host, const std::string& text) {
+    later();
+    host.read("f");
+    MUST(host.close(documents.at(&host)));
+    host.fs.locks().release(documents.at(&host).node, documents.at(&host).handle);
+    replace(host, text);
+    load(host);
+  };
+  MUST(a.write("f", "first"));
+  cut(b);
+  for (auto* host : {&a, &b}) load(*host), save(*host, host->client.host());
+  heal();
+  for (int round = 0; round < 20; ++round) save(round % 4 < 2 ? a : b, std::to_string(round));
+  EXPECT_EQ(versions(), (Texts{"17", "19"}));
+}
+
 TEST_F(KeptOpen, AShortageOfMemoryOverwritesNothing) {
   reads().set_limits({.all = 100});
   MUST(b.write("f", "first"));
