@@ -142,7 +142,7 @@ TEST_F(KeptOpen, AnOpenForASaveCountsAsAReadOnlyIfItReads) {
   MUST(b.write("f", "first"));
   EXPECT_EQ(a.read("f"), "first");
   for (const bool reads : {true, false}) {
-    MUST(b.write("f", "colleague"));
+    MUST(b.write("f", reads ? "seen" : "colleague"));
     later();
     const auto file = a.open("f", {.read = true, .write = true});
     if (reads) a.read_at(*file);
