@@ -41,6 +41,14 @@ bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker)
   return file && marker.set_aside < file->facts.set_aside && is_backup_name(at.name, marker.place->second);
 }
 
+/// The commits in a log that has not moved need their database beside them. It follows its move when the log ends.
+Task<Result<bool>> stays_with_log(RowClient& rows, RowId database, bool is_logged) {
+  if (!is_logged) co_return false;
+  database.name += "-wal";
+  const auto log = co_await rows.row(database, Freshness::kNow);
+  co_return log.map([](const RowPtr& row) { return row->view.trails.empty(); });
+}
+
 }  // namespace
 
 bool LateFiles::may_concern(const Row& row) {
@@ -202,6 +210,9 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
   for (const auto& shown : here) {
     // A symbolic link, say, has only taken the name.
     if (last.file && last.file->entry.type != shown.entry.type) continue;
+    auto stays = co_await stays_with_log(rows_, at, shown.facts.is_logged);
+    if (!stays) co_return pass(std::move(stays));
+    if (*stays) continue;
     auto copies = co_await copy(shown, last);
     if (!copies) co_return pass(std::move(copies));
     std::move(copies->begin(), copies->end(), std::back_inserter(out.copies));
@@ -222,7 +233,7 @@ Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) 
   Entry entry = file.entry;
   entry.branch.reset();
   entry.generation = there->view.generation;
-  auto version = rows_.version(there, {}, &file, entry, {.placed = end.clock});
+  auto version = rows_.version(there, {}, &file, entry, {.placed = end.clock, .is_logged = file.facts.is_logged});
   version.host = file.version.host;
   version.time_ns = file.version.time_ns;
   // See what the row would show.
@@ -243,7 +254,9 @@ Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) 
     }
     Entry joined = shown->entry;
     joined.branch = view.has_siblings() ? joined.branch : std::nullopt;
-    auto next = rows_.version(there, dots, before, joined, {.merged = &shown->facts, .placed = end.clock});
+    auto next = rows_.version(
+        there, dots, before, joined,
+        {.merged = &shown->facts, .placed = end.clock, .is_logged = file.facts.is_logged || before->facts.is_logged});
     next.host = shown->version.host;
     next.time_ns = shown->version.time_ns;
     version = std::move(next);

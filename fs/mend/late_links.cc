@@ -47,6 +47,15 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_to_body(RowId at, RowPtr row, st
   Moved out;
   const auto* pointer = pointer_in(*row, body.at);
   if (pointer != nullptr && body.row->row.empty()) co_return fail(Errc::kUnavailable, "the file has not arrived");
+  for (const auto& shown : row->view.names) {
+    // A close or a change of attributes does not bring back a file that has lost all names.
+    const auto removes = [&](const Dot& dot) {
+      const auto facts = facts_of(*body.row->row.find(dot));
+      return facts.is_removal && has_seen_content(facts, shown.facts);
+    };
+    const bool is_late = !shown.left && !shown.entry.body && shown.facts.is_same_file(moves.front().facts);
+    if (!body.file && is_late && std::ranges::any_of(body.row->view.unlinks, removes)) leave(row, shown, body, &out);
+  }
   if (!body.file) co_return out;
   const auto knows_content = [&](const Facts& change) { return has_seen_content(change, body.file->facts); };
   const auto is_edit = [&](const Shown& file) { return file.entry.file_id == body.file->entry.file_id; };

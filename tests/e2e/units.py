@@ -168,6 +168,36 @@ class Units(LabTest):
         self.expect(chosen)
         self.assertEqual(self.rows(), [LAPTOP, LAPTOP])
 
+    def commit_while(self, command):
+        self.sql(DESKTOP, "create table t(x); pragma journal_mode=wal")
+        with self.apart():
+            self.sql(LAPTOP, "insert into t values('laptop')")
+            chosen = self.files(LAPTOP, "a.db")
+            with contextlib.closing(sqlite3.connect(self.path(DESKTOP, "a.db"))) as database:
+                database.executescript("create table u(x)")
+            must("sh", "-ec", command, cwd=self.path(DESKTOP))
+        return chosen
+
+    def test_a_log_stays_with_a_database_that_is_linked_meanwhile(self):
+        chosen = self.commit_while("ln a.db snapshot")
+        self.expect({**chosen, "snapshot": chosen["a.db"]})
+        self.assertEqual(self.rows(), ["laptop"])
+
+    def test_a_database_follows_its_move_when_its_log_ends(self):
+        self.expect(self.commit_while("mv a.db b.db"), 0)
+        self.assertEqual(self.rows(), ["laptop"])
+        wait_until(lambda: len(glob.glob(self.path(LAPTOP, "b*.db"))) == 2, 15, "both versions have the new name")
+
+    def test_a_close_brings_no_linked_file_back(self):
+        with open(self.path(LAPTOP, "f"), "wb", buffering=0) as file:
+            file.write(b"text")
+            os.fsync(file.fileno())
+            with self.apart():
+                must("sh", "-ec", "ln f g; rm f g", cwd=self.path(DESKTOP))
+                file.close()
+                os.chmod(file.name, 0o600)
+        self.lab.agree([], self.folder, 15)
+
     def test_lock_and_swap_files(self):
         with self.apart():
             for host in (DESKTOP, LAPTOP):
