@@ -34,6 +34,7 @@ void Filesystem::resume(const std::map<std::uint64_t, Place>& directories, std::
   next_handle_ = last_handle + 1;
   listings_.begin_after(last_handle);
   follower_.resumed();
+  shared_.rows.history().resume();
 }
 
 Task<Result<Found>> Filesystem::lookup(std::uint64_t parent, std::string name, Caller caller) {

@@ -34,7 +34,7 @@ std::optional<std::uint32_t> process_of_thread(std::uint32_t thread) {
 
 /// Returns when the process started: field 22 of stat, clock ticks since boot. It shows that another process has
 /// got the same number since.
-std::optional<std::uint64_t> start_of(std::uint32_t process) {
+std::optional<std::int64_t> start_of(std::uint32_t process) {
   std::ifstream file("/proc/" + std::to_string(process) + "/stat");
   std::string line;
   std::getline(file, line);
@@ -45,7 +45,7 @@ std::optional<std::uint64_t> start_of(std::uint32_t process) {
   constexpr int kStartField = 20;  // counted after the name
   for (int i = 0; i < kStartField; ++i) fields >> field;
   if (field.empty()) return std::nullopt;
-  return std::strtoull(field.c_str(), nullptr, 10);
+  return std::strtoll(field.c_str(), nullptr, 10) * 1000 / ::sysconf(_SC_CLK_TCK);
 }
 
 }  // namespace
@@ -70,7 +70,7 @@ std::optional<ProcessId> SystemEnv::process_of(std::uint32_t thread) {
 
 bool SystemEnv::has_ended(const ProcessId& process) {
   if (::kill(static_cast<pid_t>(process.number), 0) != 0 && errno == ESRCH) return true;
-  return start_of(process.number).value_or(process.started) != process.started;
+  return start_of(process.number).value_or(process.started_ms) != process.started_ms;
 }
 
 bool is_dying(pid_t thread) {

@@ -10,7 +10,7 @@ namespace kinfs::fs {
 /// Linux gives a number to another process once the first has ended.
 struct ProcessId {
   std::uint32_t number = 0;
-  std::uint64_t started = 0;
+  std::int64_t started_ms = 0;  // Env::mono_ms
   auto operator<=>(const ProcessId&) const = default;
 };
 

@@ -23,6 +23,8 @@ class OlderReads {
   /// Returns the version on which a save of `name`, which shows `now`, is to stand: one of `view` that the process
   /// knows, or else a stand-in without content. Returns nullopt if the process has surely not read the name.
   std::optional<Shown> base_for(const RowId& name, const View& view, const Shown& now, const ClientBoot& own) const;
+  /// The process may have read any name.
+  void mark_all() { marks_.assign(1, true); }
   /// Returns the memory in use.
   std::size_t bytes() const;
   /// Frees some memory. Returns false if there is none to free.

@@ -81,11 +81,16 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
     if (only_keeps_names(added)) continue;
     const auto facts = facts_of(added);
     if (facts.unlinked) continue;  // the file has other names
+    // A move may bring another host's save back to the name.
+    const auto has_known_bytes = [&](const Open& open) {
+      return facts.content == open.shown.facts.content ||
+             std::ranges::any_of(facts.content, [&](const Save& save) { return save.event.client == own_.client; });
+    };
     for (auto it = first; it != last; ++it) {
       auto& open = *it->second;
       // A change of mode, say, may stand on what another host has saved since.
       const bool upon = facts.origin != Facts::Origin::kContinued || open.knows(facts.recent.front().event) ||
-                        (open.removed && takes_plain_name(added));
+                        (open.removed && takes_plain_name(added) && has_known_bytes(open));
       std::erase_if(open.own, [&](const auto& own) { return !contains(result.live, own.first); });
       if (added.tombstone && open.name == id.name) {
         open.removed = true;
@@ -119,7 +124,8 @@ bool ReadHistory::Open::knows(const EventId& event) const {
 /// An older read becomes a recent one again, so that put() follows the save that is about to come.
 const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const View& view,
                                                 const Shown& now, const Caller& caller) {
-  const auto process = caller.thread == 0 || processes_.empty() ? std::nullopt : env_.process_of(caller.thread);
+  const auto process = caller.thread == 0 ? std::nullopt : env_.process_of(caller.thread);
+  if (process && process->started_ms < lost_until_ms_) processes_[*process].older.mark_all();
   if (!process || !processes_.contains(*process)) return nullptr;
   if (const auto recent = opens_.find({id, name, *process}); recent != opens_.end()) return &*recent->second;
   auto base = processes_.at(*process).older.base_for({id.directory, name}, view, now, own_);

@@ -31,6 +31,16 @@ const Version* marker_below(const Row& row, const std::vector<Dot>& dots, const 
   return out;
 }
 
+/// Whether `change` puts new bytes in the place of several names, as a merge does. No reader of one of them knows
+/// these.
+bool joins_siblings(const RowChange& change) {
+  if (!change.before || change.put.add.empty() || change.put.add.front().tombstone) return false;
+  const auto is_replaced = [&](const Shown& one) { return change.put.base.find(one.version.dot) == nullptr; };
+  if (std::ranges::count_if(change.before->view.names, is_replaced) < 2) return false;
+  const auto facts = facts_of(change.put.add.front());
+  return std::ranges::count(facts.content, facts.self) != 0;
+}
+
 }  // namespace
 
 // --- reading ---
@@ -336,7 +346,6 @@ Task<Result<Unit>> RowClient::put_row(DirectoryId id, RowChange row) {
 RowPtr RowClient::after_put(const DirectoryId& id, const RowPut& put, const PutRowResult& result,
                             const RowCache::Source& source) {
   const RowId row_id{id, std::string(name_of(put.sort_key))};
-  history_.put(row_id, put, result);
   // The coordinator's context may be taken over whole only where every version that it covers and that lives is here.
   Row row;
   row.context = result.context;

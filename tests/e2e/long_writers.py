@@ -87,6 +87,17 @@ class Near(LabTest):
                 wait_until(lambda: text + b"afterwards" in map(read, glob.glob(versions)), 15, "the line is kept")
         self.assertEqual(glob.glob("*/*", root_dir=self.path(2)), ["1/log"])
 
+    def test_a_merge_beside_an_editor_is_not_overwritten(self):
+        write(self.path(1, "f"), "1\n2\n3\n")
+        self.arrive(1, 3)
+        self.assertEqual(read(self.path(1, "f")), b"1\n2\n3\n")
+        must("sed", "-i", "s/3/theirs/", self.path(3, "f"))
+        self.arrive(3, 1)
+        write(self.path(1, "f"), "mine\n2\n3\n")
+        self.assertEqual(e2e.kinfs("merge", "--no-edit", self.path(1, "f")).returncode, 0)
+        write(self.path(1, "f"), "more\n2\n3\n")
+        self.hold_texts("", b"mine\n2\ntheirs\n", b"more\n2\n3\n")
+
     def start(self, host):
         command = [sys.executable, "-c", DATABASE, self.path(host, "c.db")]
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)

@@ -190,6 +190,24 @@ TEST_F(KeptOpen, TheBackupThatAnOfficeProgramMakesIsNoRead) {
   EXPECT_EQ(versions(), (Texts{"17", "19"}));
 }
 
+TEST_F(KeptOpen, AMoveThereAndBackShowsTheEditorNothing) {
+  MUST(b.write("f", "first"));
+  EXPECT_EQ(a.read("f"), "first");
+  MUST(b.write("f", "colleague"));
+  later();
+  MUST(a.mv("f", "g"));
+  MUST(a.mv("g", "f"));
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(versions(), (Texts{"colleague", "mine"}));
+}
+
+TEST_F(KeptOpen, AnEditorThatOutlivesTheMountsProcessIsProtected) {
+  MUST(b.write("f", "colleague"));
+  a.fs.resume({}, 0);
+  for (const auto* text : {"mine", "mine again"}) MUST(a.write("f", text));
+  EXPECT_EQ(versions(), (Texts{"colleague", "mine again"}));
+}
+
 TEST_F(KeptOpen, AShortageOfMemoryOverwritesNothing) {
   reads().set_limits({.all = 100});
   MUST(b.write("f", "first"));
