@@ -74,6 +74,15 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
       out.push_back({{row, true, std::move(*entry), record->version, facts_of(record->version)}, record});
     }
   }
+  // A folder of that name would hide the file's versions, and no time leads to an orphan.
+  const auto orphan = std::ranges::find(earlier, Fate::kOrphaned, &PastVersion::fate);
+  if (view.kind == PastKind::kVersions && orphan != earlier.end() && !out.empty() &&
+      out.front().shown.entry.type == FileType::kDirectory) {
+    const auto& version = (*orphan)->version;
+    if (auto entry = decode_entry(version.value))
+      out.push_back(
+          {{sibling_name(row, host_label(version.host), "file"), false, std::move(*entry), version}, *orphan});
+  }
   return out;
 }
 

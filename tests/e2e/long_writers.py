@@ -71,7 +71,8 @@ class Near(LabTest):
         self.lab.hold({"log": "123"}, self.folder)
 
     def test_lines_after_the_end_of_a_name_are_in_its_history(self):
-        for number, command in enumerate(("rm $0/log", "echo > new; mv new $0/log", "rm -r $0")):
+        commands = "rm $0/log", "echo > new; mv new $0/log", "rm -r $0", "rm $0/log; mkdir $0/log"
+        for number, command in enumerate(commands):
             folder, text = str(number), os.urandom(300_000 * number + 1)
             os.mkdir(self.path(3, folder))
             with self.subTest(command), open(self.path(3, folder, "log"), "ab", buffering=0) as log:
@@ -83,9 +84,9 @@ class Near(LabTest):
                 wait_until(lambda: e2e.run("cat", log.name).stdout != text, 5, "the name has gone")
                 log.write(b"afterwards")
                 os.fsync(log.fileno())
-                versions = self.lab.at(2, ".kinfs", "versions", self.folder, folder, "log", "*")
+                versions = self.lab.at(2, ".kinfs", "versions", self.folder, folder, "log*", "*")
                 wait_until(lambda: text + b"afterwards" in map(read, glob.glob(versions)), 15, "the line is kept")
-        self.assertEqual(glob.glob("*/*", root_dir=self.path(2)), ["1/log"])
+        self.assertEqual(sorted(glob.glob("*/*", root_dir=self.path(2))), ["1/log", "3/log"])
 
     def test_a_merge_beside_an_editor_is_not_overwritten(self):
         write(self.path(1, "f"), "1\n2\n3\n")
