@@ -325,6 +325,7 @@ Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::v
   if (!done->unseen.empty()) co_return out;
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const auto& put = rows[i].put;
+    if (!joins_siblings(rows[i])) history_.put({id, std::string(name_of(put.sort_key))}, put, done->rows.at(i));
     out.states.push_back(
         after_put(id, put, done->rows.at(i), {.as_of = sent, .own_put = true, .by_quorum = !done->degraded}));
     unsynced_.put(id, std::string(name_of(put.sort_key)), options.sync);
