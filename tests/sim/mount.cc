@@ -79,7 +79,7 @@ Task<Result<PutResult>> MountClient::put(VolumeId volume, Bytes partition_key, s
     }
     shows_({volume, partition_key, meant[i].sort_key}, row);
   }
-  if (extra) {
+  if (extra && (!done || done->unseen.empty())) {
     std::vector<RowPut> more(1, extra->second);
     for (auto& version : more.front().add) version.event = next_event(), version.hlc = next_hlc();
     options.exclusive = false;
