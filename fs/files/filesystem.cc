@@ -34,7 +34,7 @@ void Filesystem::resume(const std::map<std::uint64_t, Place>& directories, std::
   next_handle_ = last_handle + 1;
   listings_.begin_after(last_handle);
   follower_.resumed();
-  shared_.rows.history().resume();
+  shared_.rows.history().resume(shared_.client.host());
 }
 
 Task<Result<Found>> Filesystem::lookup(std::uint64_t parent, std::string name, Caller caller) {

@@ -125,10 +125,16 @@ bool ReadHistory::Open::knows(const EventId& event) const {
 const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const View& view,
                                                 const Shown& now, const Caller& caller) {
   const auto process = caller.thread == 0 ? std::nullopt : env_.process_of(caller.thread);
-  if (process && process->started_ms < lost_until_ms_) processes_[*process].older.mark_all();
-  if (!process || !processes_.contains(*process)) return nullptr;
+  if (!process) return nullptr;
   if (const auto recent = opens_.find({id, name, *process}); recent != opens_.end()) return &*recent->second;
-  auto base = processes_.at(*process).older.base_for({id.directory, name}, view, now, own_);
+  const auto known = processes_.find(*process);
+  auto base =
+      known != processes_.end() ? known->second.older.base_for({id.directory, name}, view, now, own_) : std::nullopt;
+  if (!base && process->started_ms < lost_until_ms_ && now.version.host != host_) {
+    OlderReads lost;
+    lost.mark_all();
+    base = lost.base_for({id.directory, name}, view, now, own_);
+  }
   return base ? &add(*process, Open{id, name, std::move(*base)}) : nullptr;
 }
 

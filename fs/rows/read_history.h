@@ -57,8 +57,9 @@ class ReadHistory {
 
   /// Does the same for the row of a linked file. The process may also have read it before it had a second name.
   std::optional<Seen> seen_in_body(const RowId& id, const RowState& state, const Shown& now, const Caller& caller);
-  /// The mount goes on after its process has died. The processes that run now may have read any file.
-  void resume() { lost_until_ms_ = env_.mono_ms(); }
+  /// The mount goes on after its process has died. The processes that run now may have read any file, so a
+  /// version by another host than `host` counts as unseen until they read it again.
+  void resume(const std::string& host) { lost_until_ms_ = env_.mono_ms(), host_ = host; }
   /// Forgets the processes that have ended, and keeps to Limits::all.
   void tick();
   std::size_t bytes() const;
@@ -96,6 +97,7 @@ class ReadHistory {
   Env& env_;
   Limits limits_;
   std::int64_t lost_until_ms_ = 0;
+  std::string host_;
   ClientBoot own_;  // of this mount, once it has put something
   std::map<ProcessId, Process> processes_;
   std::map<OpenKey, std::list<Open>::iterator> opens_;
