@@ -11,8 +11,12 @@ foreach(section 1 5 7 8)
   file(GLOB pages CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/man/*.${section})
   install(FILES ${pages} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})
 endforeach()
-install(FILES ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/LICENSE debian/copyright
-        DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs)
+# The Markdown files keep their relative places, so that the links between them work.
+set(guides README.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md)
+list(TRANSFORM guides PREPEND ${CMAKE_SOURCE_DIR}/)
+install(FILES ${guides} ${CMAKE_SOURCE_DIR}/LICENSE debian/copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs)
+file(GLOB chapters CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/man/internals/*.md)
+install(FILES ${chapters} DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/man/internals)
 install(FILES prometheus/alerts.yml ${CMAKE_SOURCE_DIR}/daemon/serve/http/openapi.yaml
         DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kinfs)
 # Installed as an example, since kinfs init and kinfs join write /etc/kinfs/kinfs.toml.

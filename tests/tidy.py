@@ -6,9 +6,9 @@
 
 What it holds: lengths of lines, files and functions; calls that are banned, with what to use instead; that each
 third-party library is included by its one adapter, and each part of a folder uses only those below it; that
-no file is dead; that the files, symbols and pages that man/kinfs-*.7 name are there. It reads C++ by its own small
-scanner (comments and strings blanked, braces counted): no compiler is needed, and a construct it cannot name is
-never reported as a function.
+no file is dead; that the files, symbols, pages and headings that the docs name are there; that the README is short, and
+has the figures of the manual. It reads C++ by its own small scanner (comments and strings blanked, braces counted): no
+compiler is needed, and a construct it cannot name is never reported as a function.
 
 A line that must break a rule says so at its end: `tidy: allow NAME, reason` (in a comment).
 """
@@ -17,8 +17,11 @@ import os
 import re
 import sys
 import tempfile
+from collections.abc import Iterator
 
 MAX_LINE, MAX_FILE, MAX_FUNCTION = 120, 800, 70
+MAX_README_WORDS = 1200
+INSTALLED = "/usr/share/doc/kinfs/"  # the package puts the Markdown files here
 
 CXX = (".cc", ".h")
 SOURCE = CXX + (".proto", ".py", ".cmake", ".sh", ".json", ".toml", ".js", ".css", ".html")
@@ -283,44 +286,134 @@ def check_dead(tree):
                 tree.report(path, 0, "dead-file", "no CMakeLists.txt names it: add it there or remove it")
 
 
-def check_manual(tree):
-    pages = [path for path in tree.text if re.fullmatch(r"man/kinfs-[^/]+\.7", path)]
-    code = "\n".join(t for p, t in tree.text.items() if p.endswith(CXX + (".proto",))) if pages else ""
-    words = set(re.findall(r"\w+", code))
-    folders = {p.split("/")[0] for p in tree.text if "/" in p}
-    for path, number, line in [(p, n, l) for p in pages for n, l in enumerate(tree.text[p].split("\n"), 1)]:
-        if not line.startswith("."):
-            continue
-        for name, section in re.findall(r"(?:^\.|\s)Xr\s+(\S*kinfs\S*)\s+(\d)", line):
-            if f"man/{name}.{section}" not in tree.text:
-                tree.report(path, number, "manual", f"there is no page {name}({section})")
-        for macro, rest in re.findall(r"(?:^\.|\s)(Fn|Vt|Va|Pa)\s+((?:\"[^\"]*\"|\S+))", line):
-            name = rest.strip('"').rstrip(".,;:)")
-            if macro == "Pa":
-                if name.split("/")[0] in folders and not name.startswith("/") and \
-                        name.rstrip("/") not in tree.text and \
-                        not any(p.startswith(name.rstrip("/") + "/") for p in tree.text):
-                    tree.report(path, number, "manual", f"there is no file {name}")
-            elif missing := [w for w in re.findall(r"\w+", name) if w not in words]:
-                tree.report(path, number, "manual", f"nothing in the code is called {missing[0]} (in {name})")
+class Names:
+    """The names that the source has, for the docs to be checked against."""
+
+    def __init__(self, tree: Tree) -> None:
+        self.cxx = "\n".join(text for path, text in tree.text.items() if path.endswith(CXX))
+        others = [text for path, text in tree.text.items()
+                  if path.endswith((".proto", ".py", ".json", "CMakeLists.txt")) and path != "tests/tidy.py"]
+        self.words = set(re.findall(r"\w+", "\n".join([self.cxx, *others])))
+        self.headers = [blank(text) for path, text in tree.text.items() if path.endswith(".h")]
+
+    def bodies(self, scope: str) -> Iterator[str]:
+        """The code between the braces of each type or namespace of this name in a header."""
+        head = re.compile(rf"\b(?:class|struct|enum|namespace) (?:\w+::)*{scope}\b[^;(){{]*\{{")
+        for code, match in ((code, match) for code in self.headers if scope in code for match in head.finditer(code)):
+            depth = 0
+            for brace in re.finditer(r"[{}]", code[match.end() - 1:]):
+                depth += 1 if brace.group() == "{" else -1
+                if depth == 0:
+                    yield code[match.end():match.end() + brace.start()]
+                    break
+
+    def has(self, name: str) -> bool:
+        """`name` is like `f()`, `Type` or `Type::f()`. A member must belong to its type, and be a function if so."""
+        parts = re.findall(r"\w+", name)
+        if not self.words.issuperset(parts):
+            return False
+        if "::" not in name:
+            return True
+        member = parts[-1] + (r"\(" if name.endswith("()") else r"\b")
+        return bool(re.search(f"{parts[-2]}::{member}", self.cxx)) or \
+            any(re.search(rf"\b{member}", body) for body in self.bodies(parts[-2]))
 
 
-def check_speeds(tree: Tree) -> None:
-    """Each row of the README's speed table names a workload, and has its figures from the results in the manual."""
-    results = tree.text.get("man/kinfs-performance.7", "").split("\n.El")[0]
-    measured = {name: re.findall(r" Ta ([\d.]+)", cells) for name, cells in re.findall(r"\.It (\S+)(.*)", results)}
+def exists(tree: Tree, path: str) -> bool:
+    return os.path.exists(os.path.join(tree.root, path))
+
+
+def check_mention(tree: Tree, path: str, number: int, name: str) -> None:
+    """Reports `name` if it looks like a path in the repository, and is none. NAME stands for any name."""
+    top, slash, _ = name.partition("/")
+    if slash and top not in ("", ".", "..", "build") and "NAME" not in name and exists(tree, top) and \
+            not exists(tree, name):
+        tree.report(path, number, "manual", f"there is no file {name}")
+
+
+def check_manual(tree: Tree) -> None:
+    """The pages and files that the manual pages name exist, and in section 7 the symbols too."""
+    names = Names(tree)
+    for path, text in tree.text.items():
+        for number, line in enumerate(text.split("\n"), 1) if re.fullmatch(r"man/[^/]+\.\d", path) else []:
+            if not line.startswith("."):
+                continue
+            for name, section in re.findall(r"(?:^\.|\s)Xr\s+(\S*kinfs\S*)\s+(\d)", line):
+                if f"man/{name}.{section}" not in tree.text:
+                    tree.report(path, number, "manual", f"there is no page {name}({section})")
+            for macro, rest in re.findall(r"(?:^\.|\s)(Fn|Vt|Va|Pa)\s+((?:\"[^\"]*\"|\S+))", line):
+                name = rest.strip('"').rstrip(".,;:)")
+                if macro != "Pa":
+                    if path.endswith(".7") and not names.has(name):
+                        tree.report(path, number, "manual", f"nothing in the code is called {name}")
+                elif name.startswith(INSTALLED) and name.endswith(".md"):
+                    if name.removeprefix(INSTALLED) not in tree.text:
+                        tree.report(path, number, "manual", f"the package has no file {name}")
+                else:
+                    check_mention(tree, path, number, name)
+
+
+def prose(text: str) -> Iterator[tuple[int, str]]:
+    """The numbered lines of a Markdown text that are outside of fenced blocks."""
+    fenced = False
+    for number, line in enumerate(text.split("\n"), 1):
+        if line.lstrip().startswith("```"):
+            fenced = not fenced
+        elif not fenced:
+            yield number, line
+
+
+def anchors(text: str) -> set[str]:
+    """The anchors of the headings of a Markdown text. A repeated heading gets -1, -2 and so on."""
+    found = [re.sub(r"[^\w -]", "", line.lstrip("# ").lower()).replace(" ", "-")
+             for _, line in prose(text) if line.startswith("#")]
+    return {f"{name}-{found[:at].count(name)}" if name in found[:at] else name for at, name in enumerate(found)}
+
+
+def check_markdown(tree: Tree) -> None:
+    """The links of the Markdown files lead somewhere, and the files and symbols in their backticks exist."""
+    names = Names(tree)
+    for path, text in tree.text.items():
+        for number, line in prose(text) if path.endswith(".md") else []:
+            for file, anchor in re.findall(r"\]\((?!\w+:)([^)#]*)#?([^)]*)\)", line):
+                target = os.path.normpath(os.path.join(os.path.dirname(path), file)) if file else path
+                if not exists(tree, target):
+                    tree.report(path, number, "link", f"there is no file {target}")
+                elif anchor and anchor not in anchors(tree.text.get(target, "")):
+                    tree.report(path, number, "link", f"{target} has no heading #{anchor}")
+            for code in re.findall(r"`([^`]+)`", line):
+                if not re.fullmatch(r"\w+(::\w+)*(\(\))?", code):
+                    for word in code.split():
+                        check_mention(tree, path, number, word)
+                elif not names.has(code):
+                    tree.report(path, number, "manual", f"nothing in the code is called {code}")
+
+
+def check_readme(tree: Tree) -> None:
+    """The README is short. Its speed table has the figures of the manual, and the worst row beside GlusterFS."""
+    readme, page = tree.text.get("README.md", ""), tree.text.get("man/kinfs-performance.7", "")
+    if (words := len(readme.split())) > MAX_README_WORDS:
+        tree.report("README.md", 0, "readme-length", f"{words} words, at most {MAX_README_WORDS}: move some to man/")
+    results = re.findall(r"\.It (\S+)(.*)", page.split("\n.El")[0])
+    measured = {name: figures for name, cells in results if (figures := re.findall(r" Ta ([\d.]+)", cells))}
     heading = ""
-    for number, line in enumerate(tree.text.get("README.md", "").split("\n"), 1):
+    for number, line in enumerate(readme.split("\n"), 1):
         heading = line if line.startswith("#") else heading
-        figures = re.findall(r"\| ([\d.]+)", line)
-        if heading != "## Speed" or not figures:
+        if heading != "## Speed":
             continue
-        name = "".join(re.findall(r"`(.+?)`", line))
+        figures, name = re.findall(r"\| ([\d.]+)", line), "".join(re.findall(r"`(.+?)`", line))
         if measured.get(name, [])[:len(figures)] != figures:
             tree.report("README.md", number, "speed", f"kinfs-performance(7) has other figures for `{name}`")
+        for ratio in re.findall(r"([\d.]+) times", line):
+            if ratio not in page.split(".Sh RESULTS")[0].split():
+                tree.report("README.md", number, "speed", f"the summary of kinfs-performance(7) has no ratio {ratio}")
+    worst = min(measured, key=lambda name: float(measured[name][0]) / float(measured[name][2]), default=None)
+    if worst and f"`{worst}`" not in readme:
+        tree.report("README.md", 0, "speed", f"the table lacks the worst row, `{worst}`")
 
 
-CHECKS = (check_lengths, check_text, check_banned, check_adapters, check_parts, check_dead, check_manual, check_speeds)
+CHECKS = (check_lengths, check_text, check_banned, check_adapters, check_parts, check_dead, check_manual,
+          check_markdown, check_readme)
 
 
 def findings_of(root):
@@ -334,14 +427,16 @@ def findings_of(root):
 
 CLEAN = {
     "storage/CMakeLists.txt": "add_library(s a.cc)\n",
-    "storage/a.h": "#pragma once\nint f();\n",
+    "storage/a.h": "#pragma once\nstruct H {\n  int size{};\n  void run() {}\n};\nint f();\n",
     "storage/a.cc": '#include "storage/a.h"\n\n// system("x") in a comment; sleep_for(1)\nconst char* k = "rand()";\n'
                     "struct S {\n  void detach();\n};\nint f() { return 1'000; }\n",
     "fs/CMakeLists.txt": "add_library(f format/k.cc)\n",
     "fs/format/k.cc": "int k;\n",
     "tests/e2e/CMakeLists.txt": "add_test(NAME t COMMAND t.py)\n",
-    "tests/e2e/t.py": "def f():\n    return 1\n",
-    "man/kinfs-internals.7": ".Dd today\n.Fn f\n.Pa storage/a.cc\n",
+    "tests/e2e/t.py": "def untar():\n    return 1\n",
+    "man/kinfs.7": f".Dd today\n.Fn f\n.Pa storage/a.cc\n.Pa {INSTALLED}man/internals/a.md\n",
+    "man/internals/a.md": "# The part\n# The part\n```\n# no heading, `gone`\n```\n[again](#the-part-1) "
+                          "[page](../kinfs.7) `f()` `H::run()` `H::size` `storage/a.cc` `tests/e2e/NAME.py`\n",
     "man/kinfs-performance.7": ".It untar Ta 5 Ta 9.5 Ta 20\n",
     "README.md": "## Speed\n| unpack (`untar`) | 5 files/s | 9.5 files/s |\n",
 }
@@ -381,10 +476,22 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("dead-file", "storage/b.cc", "int v;\n"),
     ("dead-file", "storage/b.h", "int v;\n"),
     ("dead-file", "tests/e2e/u.py", "pass\n"),
-    ("manual", "man/kinfs-internals.7", ".Fn gone\n"),
-    ("manual", "man/kinfs-internals.7", "text\n.Pa storage/gone.cc .\n"),
-    ("manual", "man/kinfs-internals.7", ".It Xr kinfs-gone 7 ,\n"),
-    ("manual", "man/kinfs-storage.7", ".Dd today\n.Fn f\n.Vt Gone\n"),
+    ("manual", "man/kinfs.7", ".Fn gone\n"),
+    ("manual", "man/kinfs.7", "text\n.Pa storage/gone.cc .\n"),
+    ("manual", "man/kinfsd.8", ".It Xr kinfs-gone 7 ,\n"),
+    ("manual", "man/kinfsd.8", f".Pa {INSTALLED}man/internals/gone.md\n"),
+    ("manual", "man/internals/a.md", "`Gone`\n"),
+    ("manual", "man/internals/a.md", "`gone()`\n"),
+    ("manual", "man/internals/a.md", "`H::f()`\n"),
+    ("manual", "man/internals/a.md", "`H::size()`\n"),
+    ("manual", "man/internals/a.md", "`storage/gone.cc`\n"),
+    ("manual", "CONTRIBUTING.md", "`tests/gone --long`\n"),
+    ("link", "man/internals/a.md", "[b](b.md)\n"),
+    ("link", "man/internals/a.md", "[third](#the-part-2)\n"),
+    ("link", "man/internals/a.md", "[fenced](#no-heading)\n"),
+    ("link", "README.md", "[a](man/internals/a.md#gone)\n"),
+    ("readme-length", "README.md", "word\n" * MAX_README_WORDS),
+    ("speed", "README.md", "It reaches 0.5 times the rate.\n"),
     ("speed", "README.md", "| unpack (`untar`) | 5 files/s | 9 files/s |\n"),
     ("speed", "README.md", "| unpack | 5 files/s | 9.5 files/s |\n"),
 ] + [("forbidden-word", "README.md", f"See {word} there.\n") for word in FORBIDDEN]
@@ -409,6 +516,9 @@ def self_test():
         got = findings_with(changes)
         if {r for _, _, r, _ in got} != {rule} or {p for p, _, _, _ in got} != {path}:
             failures.append(f"planted {rule} in {path}: {text[:40]!r}, found {got}")
+    worse = {"man/kinfs-performance.7": CLEAN["man/kinfs-performance.7"] + ".It save Ta 1 Ta 9 Ta 20\n"}
+    if [rule for _, _, rule, _ in findings_with(worse)] != ["speed"]:
+        failures.append("a README without the worst row was not reported")
     allowed = "void g(T t) { t.detach(); }  // tidy: allow detach, the test of the test\n"
     if got := findings_with({"storage/a.cc": CLEAN["storage/a.cc"] + allowed}):
         failures.append(f"an allowed line was reported: {got}")

@@ -81,7 +81,8 @@ Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
   if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown &&
       file->draft.fit() != Draft::Fit::kAnywhere) {
     // The hosts that are out of reach keep what this host needed. So waiting for the unchanged blocks saves none of
-    // them, and puts the changes at risk. Some may be gone if this process alone was stopped: see kinfs-reclaim(7).
+    // them, and puts the changes at risk. Some may be gone if this process alone was stopped:
+    // see "Known gaps" in man/internals/upkeep.md.
     const Entry opened = file->shown->entry;
     FileContent changed(shared_.client, shared_.blocks, shared_.volume, entry);
     if (opened.file_id == entry.file_id) put = co_await changed.put_again(&opened);

@@ -19,7 +19,9 @@ import unittest
 BUILD, VERSION = sys.argv[1:3]
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PROGRAMS = ["usr/bin/kinfs", "usr/sbin/kinfsd", "usr/sbin/mount.kinfs", "usr/sbin/umount.fuse.kinfs"]
-PAGES = [f"man{page[-1]}/{page}" for page in os.listdir(os.path.join(SOURCE, "man")) if page != "libkinfs.3"]
+PAGES = [f"man{page[-1]}/{page}" for page in glob.glob("*.[1578]", root_dir=os.path.join(SOURCE, "man"))]
+GUIDES = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md",
+          *glob.glob("man/internals/*.md", root_dir=SOURCE)]
 EXAMPLE = "usr/share/doc/kinfs/examples/kinfs.toml"
 UNIT = "usr/lib/systemd/system/kinfsd.service"
 
@@ -69,7 +71,7 @@ class DebTest(unittest.TestCase):
 
     def test_contents(self):
         expected = set(PROGRAMS) | {UNIT, EXAMPLE} | {f"usr/share/man/{p}.gz" for p in PAGES} | {
-            f"usr/share/doc/kinfs/{name}" for name in ("README.md", "copyright", "changelog.gz")}
+            f"usr/share/doc/kinfs/{name}" for name in (*GUIDES, "copyright", "changelog.gz")}
         expected |= {"usr/share/kinfs/alerts.yml", "usr/share/kinfs/openapi.yaml"}
         expected.add("usr/share/doc/kinfs/examples/cart.py")
         for shell, script in (("bash", "bash-completion/completions/kinfs"), ("zsh", "zsh/vendor-completions/_kinfs"),
