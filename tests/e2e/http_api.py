@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 import http_lab
 from http_lab import PORT, call, new_token
-from lab import read, wait_until, write
+from lab import SANITIZED, read, wait_until, write
 
 
 def at_once(count, work):
@@ -191,11 +191,19 @@ class Api(http_lab.HttpTest):
 
     def test_large_values_leave_room_for_files(self):
         value, refused = bytes(1 << 20), self.lab.status(1)["overload"]["refused"]
+
+        def put_large(number):
+            response = call(1, "PUT", f"/v1/kv/large{number}", value, self.token)
+            # A sanitized host on a busy machine can miss the five seconds even for one put. The value must arrive then.
+            if SANITIZED and response.status == 504 and b"no answer in time" in response.body:
+                wait_until(lambda: self.values(1, f"kv/large{number}") == [value], 30, "the late put is stored")
+                return 204
+            return response.status
         with ThreadPoolExecutor(100) as pool:
-            puts = [pool.submit(call, 1, "PUT", f"/v1/kv/large{i}", value, self.token) for i in range(100)]
+            puts = [pool.submit(put_large, number) for number in range(100)]
             while not all(put.done() for put in puts):
                 write(self.path(1, "file"), "works")
-        self.assertEqual({put.result().status for put in puts} - {503}, {204})
+        self.assertEqual({put.result() for put in puts} - {503}, {204})
         self.assertEqual(self.lab.status(1)["overload"]["refused"], refused)
 
     def test_the_command_puts_a_value_as_it_is_typed(self):

@@ -148,7 +148,13 @@ Task<KeyWriter::Outcome> KeyWriter::put(const Group& group, Base& base) {
       group.key.volume, group.key.partition_key, {}, {first.quorums.sync, has_condition(first), first.quorums.w}};
   request.is_contested = true;
   request.rows.push_back(std::move(*row));
-  auto putting = ask_node<PutResult>(access_, std::move(request));
+  // The node hashes, saves and sends the row before the call returns. That is most of the work of a large put.
+  const Promise<Result<PutResult>> putting;
+  pace_.charge([&] {
+    spawn(ask_node<PutResult>(access_, std::move(request)),
+          [putting](Result<PutResult> outcome) { putting.set(std::move(outcome)); });
+    return Unit{};
+  });
   const auto done = co_await putting;
   if (!events.empty()) note_outcome(group, base, events.back(), done);
   if (auto good = check_put(first, done); !good) co_return pass(std::move(good));
