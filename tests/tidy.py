@@ -56,7 +56,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "xxhash.h": {"storage/disk/page_sums.cc"},
     "cryptopp/": {"storage/base/bytes.cc"},
     "prometheus/": {"daemon/serve/metrics.cc"},
-    "httplib.h": {"daemon/web/http_server.cc"},
+    "zlib.h": {"daemon/serve/metrics.cc"},
     "microhttpd.h": {"daemon/serve/http/server.cc"},
     "curl/": {"cluster/client/library/transport.cc"},
     "git2": {"fs/settle/text.cc"},

@@ -1,14 +1,21 @@
 #include "daemon/serve/metrics.h"
 
-#include <prometheus/exposer.h>
 #include <prometheus/histogram.h>
 #include <prometheus/metric_family.h>
+#include <prometheus/summary.h>
+#include <prometheus/text_serializer.h>
 #include <spdlog/spdlog.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <zlib.h>
 #include <array>
+#include <atomic>
 #include <future>
 #include <nlohmann/json.hpp>
+#include <thread>
 
 #include "cluster/wire/hop.h"
+#include "daemon/serve/http/server.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -18,6 +25,8 @@ using prometheus::MetricType;
 using Families = std::vector<MetricFamily>;
 
 constexpr std::chrono::seconds kScrapePatience{5};
+constexpr HeadLimits kScrapeHeadLimits{16 << 10, 3000};
+constexpr unsigned kScrapeSendTimeoutS = 3;
 constexpr std::array kRequestKinds{"get", "scan", "put", "get_block", "put_block", "sync"};
 
 struct StatusMetric {
@@ -76,17 +85,42 @@ void add_status(const nlohmann::ordered_json& status, Families& out) {
   }
 }
 
+/// Leaves the response as it is if zlib fails.
+void compress_with_gzip(HttpResponse& response) {
+  constexpr int kGzipWindowBits = 15 + 16, kMemoryLevel = 8;
+  z_stream zip{};
+  if (deflateInit2(&zip, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindowBits, kMemoryLevel, Z_DEFAULT_STRATEGY) != Z_OK)
+    return;
+  Bytes packed(deflateBound(&zip, response.body.size()), '\0');
+  zip.next_in = reinterpret_cast<Bytef*>(response.body.data());
+  zip.avail_in = static_cast<uInt>(response.body.size());
+  zip.next_out = reinterpret_cast<Bytef*>(packed.data());
+  zip.avail_out = static_cast<uInt>(packed.size());
+  if (deflate(&zip, Z_FINISH) == Z_STREAM_END) {
+    response.body = packed.substr(0, zip.total_out);
+    response.headers.emplace_back("Content-Encoding", "gzip");
+  }
+  deflateEnd(&zip);
+}
+
+/// Accepts the spellings that released versions accept, such as //metrics and /metrics/.
+bool is_metrics_path(const std::string& path) {
+  constexpr std::string_view kName = "metrics";
+  const auto at = path.find_first_not_of('/');
+  return at != std::string::npos && ::strncasecmp(&path[at], kName.data(), kName.size()) == 0;
+}
+
 }  // namespace
 
-struct Metrics::Values final : prometheus::Collectable, std::enable_shared_from_this<Values> {
+struct Metrics::Values final : std::enable_shared_from_this<Values> {
   struct OfKind {
     std::uint64_t failed = 0;
     prometheus::Histogram seconds{
         prometheus::Histogram::BucketBoundaries{0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1, 3, 10}};
   };
   Values(cluster::EventLoop& its_loop, Sources its_sources) : loop(its_loop), sources(std::move(its_sources)) {}
-  /// Runs on a thread of the library.
-  Families Collect() const override;
+  /// Runs on a thread of the server.
+  Families collect() const;
   Families gather() const;
 
   cluster::EventLoop& loop;
@@ -96,14 +130,58 @@ struct Metrics::Values final : prometheus::Collectable, std::enable_shared_from_
   mutable std::int64_t count_again_us = 0;
 };
 
+/// Has threads of its own, so that a scrape gets an answer even if the loop hangs.
 struct Metrics::Server {
-  explicit Server(const std::string& address)
-      : exposer(
-            std::vector<std::string>{"listening_ports", address, "num_threads", "4", "request_timeout_ms", "3000"}) {}
-  prometheus::Exposer exposer;
+  Server(int socket, const Values& its_values) : listener(socket), values(its_values) {}
+  ~Server() {
+    ::shutdown(listener.get(), SHUT_RDWR);
+    thread.join();
+  }
+  void run();
+  HttpResponse answer(const BlockingRequest& request);
+  Families own_metrics() const;
+
+  const fs::Descriptor listener;
+  const Values& values;
+  std::atomic<std::uint64_t> sent_bytes{0};
+  prometheus::Summary took_us{prometheus::Summary::Quantiles{{0.5, 0.05}, {0.9, 0.01}, {0.99, 0.001}}};
+  std::atomic<bool> has_ended{false};
+  std::thread thread{[this] { run(); }};
 };
 
-Families Metrics::Values::Collect() const {
+void Metrics::Server::run() {
+  const auto respond = [this](const BlockingRequest& request) { return BlockingResponse{answer(request)}; };
+  const auto served = serve_on_threads(listener.get(), {kScrapeHeadLimits, kScrapeSendTimeoutS, {}, respond});
+  if (!served) spdlog::error("cannot serve metrics: {}; kinfsd keeps trying", served.error().text);
+  has_ended = true;
+}
+
+HttpResponse Metrics::Server::answer(const BlockingRequest& request) {
+  if (request.method == "PUT" || request.method == "DELETE") return {405, "Use GET.\n", kPlainTextType};
+  if (request.method != "GET" || !is_metrics_path(request.path)) return {404, "Use GET /metrics.\n", kPlainTextType};
+  const auto began_us = cluster::mono_us();
+  const prometheus::TextSerializer text;
+  HttpResponse out{200, text.Serialize(own_metrics()) + text.Serialize(values.collect()), kPlainTextType};
+  const auto encodings = request.headers.find("accept-encoding");
+  if (encodings != request.headers.end() && encodings->second.find("gzip") != std::string::npos)
+    compress_with_gzip(out);
+  took_us.Observe(static_cast<double>(cluster::mono_us() - began_us));
+  sent_bytes += out.body.size();
+  return out;
+}
+
+/// Each exporter of prometheus-cpp has these, so dashboards may ask for them.
+Families Metrics::Server::own_metrics() const {
+  const auto times = took_us.Collect();
+  Families out{{"exposer_transferred_bytes_total", "Bytes of metrics sent.", MetricType::Counter, {}},
+               {"exposer_scrapes_total", "Scrapes that were answered.", MetricType::Counter, {}},
+               {"exposer_request_latencies", "The time of a scrape, in microseconds.", MetricType::Summary, {times}}};
+  add_sample(out[0], static_cast<double>(sent_bytes));
+  add_sample(out[1], static_cast<double>(times.summary.sample_count));
+  return out;
+}
+
+Families Metrics::Values::collect() const {
   auto promise = std::make_shared<std::promise<Families>>();
   auto future = promise->get_future();
   loop.post([promise, weak = weak_from_this()] {
@@ -152,13 +230,15 @@ Metrics::Metrics(cluster::EventLoop& loop, std::string address, Sources sources)
 Metrics::~Metrics() = default;
 
 void Metrics::listen() {
-  if (server_) return;
-  try {
-    server_ = std::make_unique<Server>(address_);
-    server_->exposer.RegisterCollectable(values_);
+  if (server_ && !server_->has_ended) return;
+  server_.reset();
+  const auto socket = parse_address("tcp://" + address_).and_then([](const auto& at) {
+    return listen_at(at.first, at.second, /*resolves=*/true);
+  });
+  if (socket) {
+    server_ = std::make_unique<Server>(*socket, *values_);
     spdlog::info("metrics are at http://{}/metrics", address_);
-  } catch (const std::exception&) {
-    if (std::exchange(has_failed_, true)) return;
+  } else if (!std::exchange(has_failed_, true)) {
     spdlog::error(
         "cannot serve metrics on {}: the port is in use, or the address is not this host's. Check metrics.listen; "
         "kinfsd keeps trying",

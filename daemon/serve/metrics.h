@@ -2,7 +2,7 @@
 //
 // Most values are those of the status, so the two cannot disagree. A scrape does not wake a node that rests.
 //
-// Threading: the loop's thread. The library's threads hand each scrape to the loop, and wait for it.
+// Threading: the loop's thread. The server's threads hand each scrape to the loop, and wait for it.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,3 @@
-pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
-
 # The files of the page go into the program as they are.
 file(GLOB page_files CONFIGURE_DEPENDS page/*.html page/*.css page/*.js page/*.svg)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page_files})
@@ -16,6 +14,6 @@ add_library(kinfs_web STATIC shown_tree.cc overview.cc recent_changes.cc conflic
 set_target_properties(kinfs_web PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 set_source_files_properties(page_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_include_directories(kinfs_web PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(kinfs_web PUBLIC kinfs_cli PRIVATE PkgConfig::HTTPLIB)
+target_link_libraries(kinfs_web PUBLIC kinfs_cli)
 target_compile_options(kinfs_web PRIVATE ${KINFS_RUN_ONCE})
 kinfs_precompile(command kinfs_web)

@@ -1,4 +1,4 @@
-// Serves HTTP to one user on loopback. Only http_server.cc knows cpp-httplib.
+// Serves HTTP to one user on loopback.
 //
 // Every user of the machine and every site in the browser can reach a port on loopback. So a request gets to the
 // handler only if its path begins with a random token, and its Host and Origin are those of this server. The token is
@@ -29,7 +29,7 @@ struct WebRequest {
 
 struct WebReply {
   int status = 200;
-  std::string type;
+  const char* type = nullptr;  // a literal
   std::string body;
   std::shared_ptr<OpenPath> file;  // a download, instead of the body
   std::uint64_t file_bytes = 0;

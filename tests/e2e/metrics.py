@@ -1,5 +1,7 @@
 """Lets Prometheus scrape a lab, with the alert rules of the package. All runs in a network namespace of its own."""
+import contextlib
 import ctypes
+import gzip
 import http.client
 import json
 import os
@@ -13,6 +15,7 @@ from lab import must, read, wait_until, write
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 RULES = f"{TOP}/packaging/prometheus/alerts.yml"
 PORT, PROMETHEUS_PORT, CLONE_NEWNET = 9946, 9090, 0x40000000
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
 
 def get(port, path):
@@ -46,6 +49,36 @@ class Metrics(e2e.LabTest):
             self.assertRegex(text, f"\n{name}[ {{]")
         listed = " ".join(re.findall(r"^\.It Li (.*)", read(f"{TOP}/man/kinfs-metrics.7").decode(), re.M))
         self.assertCountEqual(re.findall(r"# TYPE kinfs_(\w+)", text), re.findall(r"\w+", listed))
+
+    def test_routes_and_encodings(self):
+        def send(request):
+            with socket.create_connection(("127.0.0.1", PORT), 30) as connection:
+                connection.sendall(f"{request}\r\nHost: a\r\n\r\n".encode())
+                return connection.makefile("rb").read().split(b"\r\n\r\n", 1)
+        for line, status in (("GET /metrics/?a=b", 200), ("GET /", 404), ("POST /metrics", 404), ("PUT /metrics", 405)):
+            self.assertEqual(send(line + " HTTP/1.1")[0][:12], b"HTTP/1.1 %d" % status, line)
+        head, body = send("GET /metrics HTTP/1.1\r\nAccept-Encoding: gzip")
+        self.assertIn(b"Content-Encoding: gzip", head)
+        self.assertRegex(gzip.decompress(body), rb"(?s)\nexposer_scrapes_total [1-9].*\nkinfs_responding 1\n")
+
+    def test_idle_connections_are_closed_and_scrapes_go_on(self):
+        with contextlib.ExitStack() as stack:
+            idle = [stack.enter_context(socket.create_connection(("127.0.0.1", PORT), 30)) for _ in range(100)]
+            self.assertIn("kinfs_responding", get(PORT, "/metrics"))
+            self.assertEqual({connection.recv(1) for connection in idle}, {b""})
+
+    def test_a_scrape_tells_that_the_loop_hangs(self):
+        pid = json.loads(e2e.kinfs("lab", "status", "--json", self.lab.root).stdout)["hosts"][0]["daemon"]
+        ptrace = ctypes.CDLL(None).ptrace
+        self.assertEqual(ptrace(PTRACE_SEIZE, pid, None, None), 0)  # the first thread alone, which runs the loop
+        try:
+            ptrace(PTRACE_INTERRUPT, pid, None, None)
+            os.waitpid(pid, 0)
+            self.assertIn("\nkinfs_responding 0\n", get(PORT, "/metrics"))
+        finally:
+            ptrace(PTRACE_DETACH, pid, None, None)
+        wait_until(lambda: all(h["state"] == "up" for host in self.lab.each() for h in self.lab.status(host)["hosts"]),
+                   30, "all hosts are up")
 
     def test_the_values_follow_a_cut(self):
         before = scrape(1)

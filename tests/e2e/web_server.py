@@ -88,6 +88,18 @@ class Server(web_lab.WebTest):
                 self.assertEqual(connection.recv(12), b"HTTP/1.1 %d" % status)
         self.assertEqual(self.ask("overview")["status"]["node"]["name"], "host1")
 
+    def test_a_head_may_come_in_pieces_but_not_for_ever(self):
+        with contextlib.ExitStack() as stack:
+            stalled, slow = (stack.enter_context(socket.create_connection(("127.0.0.1", self.url.port), 30 * SLACK))
+                             for _ in range(2))
+            for connection in (stalled, slow):
+                connection.sendall(f"GET {self.url.path} HTTP/1.1\r\nHost: {self.url.netloc}\r\n\r".encode())
+            self.assertIn("frame-ancestors 'none'", self.send("GET", self.url.path)[1]["Content-Security-Policy"])
+            slow.sendall(b"\n")
+            self.assertEqual(slow.recv(12), b"HTTP/1.1 200")
+            with contextlib.suppress(ConnectionResetError):
+                self.assertEqual(stalled.recv(1), b"")
+
     def test_files_are_read_with_the_rights_of_the_user_and_below_the_folder(self):
         write(self.lab.at(1, "outside"), "secret")
         os.mkdir(self.path(1, "private"), 0o700)

@@ -66,6 +66,7 @@ class DebTest(unittest.TestCase):
         depends = self.field("Depends")
         for name in ("fuse3", "adduser", "libc6", "librocksdb", "libzmq5", "libsystemd0", "libprotobuf", "libfuse3-"):
             self.assertIn(name, depends)
+        self.assertNotRegex(depends, "httplib|civetweb|prometheus-cpp-pull")  # libmicrohttpd serves all HTTP
         # What kinfs init writes is the host's own: an upgrade never asks about it.
         self.assertFalse(os.path.exists(os.path.join(self.control, "conffiles")))
 

@@ -10,10 +10,13 @@
 
 namespace kinfs::daemon {
 
+/// Names are in lower case. The values of a repeated header are joined by commas.
+using HttpHeaders = std::map<std::string, std::string, std::less<>>;
+
 struct HttpRequest {
   std::string method;
-  std::string target;                                       // path and query, as sent
-  std::map<std::string, std::string, std::less<>> headers;  // names in lower case; repeated ones are joined by commas
+  std::string target;  // path and query, as sent
+  HttpHeaders headers;
   Bytes body;
 
   /// Returns null if the request has no such header.
@@ -23,6 +26,7 @@ struct HttpRequest {
 };
 
 inline constexpr const char* kJsonType = "application/json";
+inline constexpr const char* kPlainTextType = "text/plain; charset=utf-8";
 
 struct HttpResponse {
   unsigned status = 200;

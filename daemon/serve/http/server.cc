@@ -1,5 +1,6 @@
 #include "daemon/serve/http/server.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <microhttpd.h>
 #include <sys/epoll.h>
@@ -11,7 +12,6 @@
 
 #include "cluster/net/awake_clock.h"
 #include "daemon/base/numbers.h"
-#include "daemon/serve/http/sockets.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
@@ -58,13 +58,33 @@ std::size_t room_for_connections() {
   return std::min<std::size_t>(kMostConnections, files.rlim_cur / 4);
 }
 
-MHD_Result take_header(void* request, MHD_ValueKind /*kind*/, const char* name, const char* value) {
+MHD_Result take_header(void* headers, MHD_ValueKind /*kind*/, const char* name, const char* value) {
   std::string lower(name);
   for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  auto& joined = static_cast<HttpRequest*>(request)->headers[lower];
+  auto& joined = (*static_cast<HttpHeaders*>(headers))[lower];
   joined.append(joined.empty() ? "" : ", ").append(value != nullptr ? value : "");
   joined.erase(joined.find_last_not_of(" \t") + 1);
   return MHD_YES;
+}
+
+/// Sends `response` past the library, as the last bytes of a connection.
+void send_last(int socket, const HttpResponse& response) {
+  auto text = fmt::format("HTTP/1.1 {} {}\r\nConnection: close\r\n", response.status,
+                          MHD_get_reason_phrase_for(response.status));
+  for (const auto& [name, value] : response.headers) text += fmt::format("{}: {}\r\n", name, value);
+  text += fmt::format("Content-Type: {}\r\nContent-Length: {}\r\n\r\n{}", response.type, response.body.size(),
+                      response.body);
+  ::send(socket, text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/// Sends `body` with the status and the headers of `head`. Owns `body`, which is null if the library lacked memory.
+MHD_Result queue_response(MHD_Connection* handle, const HttpResponse& head, MHD_Response* body) {
+  if (body == nullptr) return MHD_NO;
+  if (head.status != 204) MHD_add_response_header(body, "Content-Type", head.type);
+  for (const auto& [name, value] : head.headers) MHD_add_response_header(body, name, value.c_str());
+  const auto queued = MHD_queue_response(handle, head.status, body);
+  MHD_destroy_response(body);
+  return queued;
 }
 
 HttpResponse body_too_large() {
@@ -159,7 +179,10 @@ Result<void> HttpServer::Impl::start() {
   }
   tls.push_back({MHD_OPTION_END, 0, nullptr});
   auto socket = listen_at(config_.host, config_.port);
-  if (!socket) return pass(std::move(socket));
+  if (!socket) {
+    return fail(Errc::kRefused, fmt::format("cannot listen at {}:{}: {}; correct http.listen", config_.host,
+                                            config_.port, socket.error().text));
+  }
   // The library owns the socket from here on, also if it fails.
   daemon_ =
       MHD_start_daemon(flags, 0, nullptr, nullptr, on_request, this,                                               //
@@ -220,13 +243,7 @@ void HttpServer::Impl::closed(MHD_Connection* handle) {
 /// The library closes the connection when it notices the end. A client that has had an answer is told nothing: it would
 /// take that for the answer to its next request.
 void HttpServer::Impl::dismiss(Connection& connection, const HttpResponse& why) const {
-  if (connection.state == State::kNew && config_.certificate.empty()) {
-    const auto text = fmt::format(
-        "HTTP/1.1 {} {}\r\nConnection: close\r\nKinfs-Refused: true\r\nContent-Type: {}\r\nContent-Length: "
-        "{}\r\n\r\n{}",
-        why.status, MHD_get_reason_phrase_for(why.status), why.type, why.body.size(), why.body);
-    ::send(connection.socket, text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
-  }
+  if (connection.state == State::kNew && config_.certificate.empty()) send_last(connection.socket, why);
   connection.enter(State::kDismissed);
   ::shutdown(connection.socket, SHUT_RDWR);
 }
@@ -267,7 +284,7 @@ void HttpServer::Impl::begin_request(Connection& connection, const char* method)
   auto& request = connection.request;
   connection.enter(State::kScreening);
   request.method = method;
-  MHD_get_connection_values(connection.handle, MHD_HEADER_KIND, take_header, &request);
+  MHD_get_connection_values(connection.handle, MHD_HEADER_KIND, take_header, &request.headers);
   const auto* length = request.header("content-length");
   const auto bytes = length != nullptr ? parse_decimal(*length).value_or(-1) : 0;
   const bool is_chunked = request.header("transfer-encoding") != nullptr;
@@ -313,14 +330,9 @@ void HttpServer::Impl::await(Connection& connection, Task<T> task) {
 }
 
 MHD_Result HttpServer::Impl::respond(Connection& connection) {
-  auto& [status, body, type, headers] = *connection.response;
-  auto* response = MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_PERSISTENT);
-  if (response == nullptr) return MHD_NO;
-  if (status != 204) MHD_add_response_header(response, "Content-Type", type);
-  for (const auto& [name, value] : headers) MHD_add_response_header(response, name, value.c_str());
-  const auto queued = MHD_queue_response(connection.handle, status, response);
-  MHD_destroy_response(response);
-  return queued;
+  auto& body = connection.response->body;
+  return queue_response(connection.handle, *connection.response,
+                        MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_PERSISTENT));
 }
 
 void HttpServer::Impl::end_request(Connection& connection) {
@@ -334,5 +346,81 @@ HttpServer::HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler&
     : impl_(std::make_unique<Impl>(loop, std::move(config), handler)) {}
 HttpServer::~HttpServer() = default;
 Result<void> HttpServer::listen() { return impl_->listen(); }
+
+// --- Requests whose answer blocks ---
+
+namespace {
+
+MHD_Result take_argument(void* request, MHD_ValueKind /*kind*/, const char* name, std::size_t name_bytes,
+                         const char* value, std::size_t value_bytes) {
+  static_cast<BlockingRequest*>(request)->query.emplace(std::string(name, name_bytes),
+                                                        value != nullptr ? std::string(value, value_bytes) : "");
+  return MHD_YES;
+}
+
+MHD_Response* streamed_body(BlockingResponse::Reader read, std::uint64_t bytes) {
+  using Source = BlockingResponse::Reader;
+  constexpr std::uint64_t kPartBytes = 1 << 20;
+  const auto read_part = [](void* source, std::uint64_t offset, char* to, std::size_t most_bytes) -> ssize_t {
+    const auto count = (*static_cast<Source*>(source))(offset, {to, most_bytes});
+    return count > 0 ? count : MHD_CONTENT_READER_END_WITH_ERROR;
+  };
+  auto* kept = new Source(std::move(read));
+  auto* body = MHD_create_response_from_callback(bytes, std::clamp<std::uint64_t>(bytes, 1, kPartBytes), read_part,
+                                                 kept, [](void* source) { delete static_cast<Source*>(source); });
+  if (body == nullptr) delete kept;
+  return body;
+}
+
+/// Responds at the first call, which comes after the headers. So the library reads no body.
+MHD_Result answer_blocking(void* service, MHD_Connection* handle, const char* path, const char* method,
+                           const char* /*version*/, const char* /*data*/, std::size_t* /*size*/, void** /*unused*/) {
+  BlockingRequest request{method, path};
+  MHD_get_connection_values(handle, MHD_HEADER_KIND, take_header, &request.headers);
+  MHD_get_connection_values_n(handle, MHD_GET_ARGUMENT_KIND, take_argument, &request);
+  BlockingResponse out;
+  try {
+    out = static_cast<const BlockingService*>(service)->answer(request);
+  } catch (const std::exception& error) {  // it must not unwind the library
+    out.response = {500, fmt::format("{}\n", error.what()), kPlainTextType};
+  }
+  auto& body = out.response.body;
+  out.response.headers.emplace_back("Connection", "close");
+  return queue_response(handle, out.response,
+                        out.read ? streamed_body(std::move(out.read), out.read_bytes)
+                                 : MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_MUST_COPY));
+}
+
+}  // namespace
+
+Result<void> serve_on_threads(int listener, const BlockingService& service) {
+  constexpr unsigned kMostThreads = 256;
+  constexpr unsigned kFlags = MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC |
+                              MHD_USE_NO_LISTEN_SOCKET | MHD_USE_SUPPRESS_DATE_NO_CLOCK;
+  const std::unique_ptr<MHD_Daemon, void (*)(MHD_Daemon*)> library(
+      MHD_start_daemon(kFlags, 0, nullptr, nullptr, answer_blocking, const_cast<BlockingService*>(&service),  //
+                       MHD_OPTION_CONNECTION_LIMIT, kMostThreads,                                             //
+                       MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeadBytes,                                        //
+                       MHD_OPTION_CONNECTION_TIMEOUT, service.send_timeout_s, MHD_OPTION_END),
+      MHD_stop_daemon);
+  if (!library) return fail(Errc::kIo, "libmicrohttpd does not start; the process may lack memory or descriptors");
+  return accept_heads(listener, service.limits, [&](fs::Descriptor socket, std::optional<std::string_view> head) {
+    std::optional<HttpResponse> refused;
+    if (!head) refused = HttpResponse{431, "The request is too large.\n", kPlainTextType};
+    if (head && service.screen) refused = service.screen(socket.get(), *head);
+    if (refused) {
+      // To close a socket with unread bytes would reset the connection.
+      std::string unread(kHeadBytes, '\0');
+      ::recv(socket.get(), unread.data(), unread.size(), 0);
+      return send_last(socket.get(), *refused);
+    }
+    sockaddr_storage peer{};
+    socklen_t size = sizeof peer;
+    if (::getpeername(socket.get(), reinterpret_cast<sockaddr*>(&peer), &size) != 0) return;
+    // The library owns the duplicate, also if it fails.
+    if (const int given = ::fcntl(socket.get(), F_DUPFD_CLOEXEC, 0); given >= 0)
+      MHD_add_connection(library.get(), given, reinterpret_cast<sockaddr*>(&peer), size);
+  });
+}
 
 }  // namespace kinfs::daemon
