@@ -27,7 +27,7 @@ target_sources(kinfs_daemon PRIVATE past/departures.cc past/history.cc past/serv
                past/calendar.cc past/peers.cc past/orphans.cc)
 target_sources(kinfs_daemon PRIVATE serve/admins.cc serve/first_members.cc serve/line.cc serve/rate_limit.cc
                serve/metrics.cc)
-target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS)
+target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS PUBLIC kinfs_rocks_store)
 
 # Keys and tokens, as the daemon and the command line both see them.
 add_library(kinfs_values STATIC base/access_token.cc base/context_token.cc base/values.cc)

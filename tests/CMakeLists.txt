@@ -71,6 +71,9 @@ foreach(folder ${TEST_FOLDERS})
       # Simulations and benchmarks are not unit tests, and are optimized.
       if(type STREQUAL EXECUTABLE AND NOT target MATCHES "bench|sim|fake|flood")
         target_compile_options(${target} PRIVATE ${KINFS_TEST})
+        if(NOT folder STREQUAL e2e)  # those see only the public library
+          target_link_libraries(${target} PRIVATE kinfs_mem_store)
+        endif()
         kinfs_precompile(tests ${target})
         label_unit_tests(${folder} ${target})
       endif()

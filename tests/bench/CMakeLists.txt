@@ -1,10 +1,10 @@
 # Benchmarks, run by hand. tests/run --long builds them (target kinfs-benches), so that they keep compiling.
 add_custom_target(kinfs-benches DEPENDS kinfs-block-bench kinfs-compare-bench net_bench)
 add_executable(kinfs-block-bench EXCLUDE_FROM_ALL block_bench.cc)
-target_link_libraries(kinfs-block-bench PRIVATE kinfs_storage rocksdb)
+target_link_libraries(kinfs-block-bench PRIVATE kinfs_rocks_store rocksdb)
 kinfs_precompile(core kinfs-block-bench)
 add_executable(kinfs-compare-bench EXCLUDE_FROM_ALL compare_bench.cc)
-target_link_libraries(kinfs-compare-bench PRIVATE kinfs_codec fmt::fmt)
+target_link_libraries(kinfs-compare-bench PRIVATE kinfs_codec kinfs_rocks_store fmt::fmt)
 kinfs_precompile(core kinfs-compare-bench)
 # Tests use this one too.
 add_executable(kinfs-keys-bench keys_bench.cc)

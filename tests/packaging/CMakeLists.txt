@@ -5,3 +5,7 @@ if(NOT KINFS_SANITIZE)
            ${CMAKE_BINARY_DIR} ${PROJECT_VERSION})
   set_tests_properties(packaging_deb PROPERTIES TIMEOUT 300 LABELS text)
 endif()
+
+add_test(NAME packaging_linking COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/linking.py
+         ${CMAKE_BINARY_DIR})
+set_tests_properties(packaging_linking PROPERTIES TIMEOUT 60 LABELS text)

@@ -7,7 +7,7 @@ add_library(kinfs_simulation STATIC
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc inbox_workload.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
-target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_care fmt::fmt)
+target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_care fmt::fmt)
 add_executable(kinfs-sim main.cc)
 target_link_libraries(kinfs-sim PRIVATE kinfs_simulation kinfs_malloc Threads::Threads)
 target_compile_options(kinfs-sim PRIVATE ${KINFS_RUN_ONCE})  # its work is in the library
