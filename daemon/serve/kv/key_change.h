@@ -33,6 +33,7 @@ struct KeyChange {
   std::optional<ShownValues> shown;  // the values that the change replaces; none: all
   Condition condition = Condition::kNone;
   Quorums quorums;
+  std::optional<EventId> first_try = {};  // of a kAdd that is repeated: the amount counts once, under this event
 };
 
 /// Whether a put over `row` replaces all of `shown`, wherever these values are.
