@@ -10,18 +10,18 @@ target_link_libraries(kinfs_client INTERFACE kinfs_storage)
 add_library(kinfs_core STATIC
             core/admission.cc core/core.cc core/deferred_messages.cc core/dot_reservation.cc core/dot_source.cc
             core/node.cc core/request_client.cc core/routing.cc
-            core/rows/blocks.cc core/rows/change_feed.cc core/rows/claims.cc
+            core/rows/blocks.cc core/leases/change_feed.cc core/rows/claims.cc
             core/rows/forward.cc core/rows/hints.cc core/rows/journal.cc core/rows/outbox.cc core/rows/put.cc
             core/rows/read.cc core/rows/relay.cc core/rows/replica.cc core/rows/replication.cc
-            core/members/heartbeat.cc core/members/layout.cc core/members/layout_history.cc
-            core/members/membership.cc core/members/peers.cc core/members/placement.cc core/members/transition.cc
+            core/heartbeat.cc core/members/layout.cc core/members/layout_history.cc
+            core/members/membership.cc core/members/peers.cc core/members/placement.cc core/transition.cc
             core/members/volume_table.cc
             core/upkeep/anti_entropy.cc core/upkeep/anti_entropy_walk.cc core/upkeep/horizon.cc
             core/upkeep/partition_sums.cc core/upkeep/reaper.cc core/upkeep/reclaimer.cc core/upkeep/row_restorer.cc
             core/upkeep/room.cc core/upkeep/scrub.cc core/upkeep/surrender.cc core/upkeep/tree_refs.cc
             core/upkeep/contacts.cc core/upkeep/inventory.cc
             core/leases/lease_holder.cc core/leases/write_gate.cc
-            core/members/bans.cc core/members/level_keeper.cc core/rows/block_sender.cc
+            core/members/bans.cc core/members/level_keeper.cc core/block_sender.cc
             core/locks/lease_table.cc core/locks/lock_coordinator.cc core/locks/lock_voter.cc core/locks/tally.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt)

@@ -13,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/core/block_sender.h"
+#include "cluster/core/changed_files.h"
 #include "cluster/core/dot_source.h"
 #include "cluster/core/hlc_clock.h"
 #include "cluster/core/members/ban_list.h"
@@ -20,9 +22,7 @@
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
 #include "cluster/core/rest.h"
-#include "cluster/core/rows/block_sender.h"
 #include "cluster/core/rows/save_watch.h"
-#include "cluster/core/upkeep/changed_files.h"
 
 namespace kinfs::cluster {
 
@@ -95,7 +95,7 @@ class Core {
   std::mt19937_64 random;
   Time now;
   std::size_t bytes_held = 0;        // sum of all HeldBytes
-  bool has_followers = false;        // mounts are told of changes (rows/change_feed.h)
+  bool has_followers = false;        // mounts are told of changes (leases/change_feed.h)
   std::set<RowKey> replaced_large;   // rows in the journal that had blocks before (rows/journal.h)
   bool is_short_of_room = false;     // changed by Room alone
   std::uint32_t needs_stamp = 1;     // see Pong; changed by TreeRefs alone

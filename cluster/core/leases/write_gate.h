@@ -1,5 +1,5 @@
 // Grants read leases (lease_holder.h), and keeps their promise: the answer to a write waits here until the holders have
-// it, and the mounts of this host have heard of it (rows/change_feed.h), or until their leases have ended.
+// it, and the mounts of this host have heard of it (leases/change_feed.h), or until their leases have ended.
 //
 // A holder that lets a write wait for kReadRenewalMs gets no renewal. So a silent host delays the writers by
 // kReadRenewalMs + kReadGrantMs at most. A holder that keeps slowing them down gets no lease for a while, each time for
@@ -18,8 +18,8 @@
 #include <optional>
 #include <vector>
 
+#include "cluster/core/leases/change_feed.h"
 #include "cluster/core/leases/lease_rules.h"
-#include "cluster/core/rows/change_feed.h"
 
 namespace kinfs::cluster {
 

@@ -1,4 +1,4 @@
-#include "cluster/core/rows/change_feed.h"
+#include "cluster/core/leases/change_feed.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "cluster/core/members/heartbeat.h"
+#include "cluster/core/heartbeat.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "cluster/core/members/transition.h"
+#include "cluster/core/transition.h"
 
 namespace kinfs::cluster {
 

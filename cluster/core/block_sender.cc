@@ -1,4 +1,4 @@
-#include "cluster/core/rows/block_sender.h"
+#include "cluster/core/block_sender.h"
 
 #include <algorithm>
 
