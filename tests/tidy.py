@@ -91,6 +91,9 @@ PARTS = {
     "cluster/wire": {"cluster/wire", "cluster/core"},
 }
 
+# The folders of cluster/core, lowest first. None may use a later one, not even through a header of cluster/core itself.
+CORE_FOLDERS = ("members", "locks", "upkeep", "leases", "rows")
+
 # Spelled in halves, so that this file does not hold them.
 FORBIDDEN = ["TO" + "DO", "FIX" + "ME", "XX" + "X:"]
 
@@ -259,6 +262,29 @@ def check_parts(tree):
                 tree.report(path, number, "part", f"{part} may not use {other}")
 
 
+def check_core(tree: Tree) -> None:
+    def rank(path: str) -> int:
+        folder = path.split("/")[2]
+        return CORE_FOLDERS.index(folder) if folder in CORE_FOLDERS else -1
+
+    def highest(header: str, seen: set[str]) -> int:
+        if not header.startswith("cluster/core/") or header in seen:
+            return -1
+        if rank(header) >= 0:
+            return rank(header)
+        seen.add(header)
+        return max((highest(h, seen) for _, h in includes(tree.text.get(header, ""))), default=-1)
+
+    for path, text in tree.text.items():
+        if not re.match(r"cluster/core/\w+/", path):
+            continue
+        if rank(path) < 0:
+            tree.report(path, 0, "part", "its folder has no place in CORE_FOLDERS of tests/tidy.py: give it one")
+        for number, header in includes(text):
+            if (used := highest(header, set())) > rank(path):
+                tree.report(path, number, "part", f"{os.path.dirname(path)} may not use {CORE_FOLDERS[used]}")
+
+
 def check_dead(tree):
     included = {h for p, t in tree.text.items() if p.endswith(CXX) for _, h in includes(t)}
     for path in tree.text:
@@ -412,7 +438,7 @@ def check_readme(tree: Tree) -> None:
         tree.report("README.md", 0, "speed", f"the table lacks the worst row, `{worst}`")
 
 
-CHECKS = (check_lengths, check_text, check_banned, check_adapters, check_parts, check_dead, check_manual,
+CHECKS = (check_lengths, check_text, check_banned, check_adapters, check_parts, check_core, check_dead, check_manual,
           check_markdown, check_readme)
 
 
@@ -432,6 +458,10 @@ CLEAN = {
                     "struct S {\n  void detach();\n};\nint f() { return 1'000; }\n",
     "fs/CMakeLists.txt": "add_library(f format/k.cc)\n",
     "fs/format/k.cc": "int k;\n",
+    "cluster/CMakeLists.txt": "add_library(c core/all.cc core/upkeep/u.cc core/other/u.cc)\n",
+    "cluster/core/all.cc": '#include "cluster/core/all.h"\n',
+    "cluster/core/all.h": '#include "cluster/core/rows/put.h"\n',
+    "cluster/core/upkeep/u.cc": '#include "cluster/core/members/peers.h"\n',
     "tests/e2e/CMakeLists.txt": "add_test(NAME t COMMAND t.py)\n",
     "tests/e2e/t.py": "def untar():\n    return 1\n",
     "man/kinfs.7": f".Dd today\n.Fn f\n.Pa storage/a.cc\n.Pa {INSTALLED}man/internals/a.md\n",
@@ -473,6 +503,9 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("adapter", "storage/a.cc", "#include <cryptopp/sha.h>\n"),
     ("part", "fs/format/k.cc", '#include "fs/files/lookup.h"\n'),
     ("part", "fs/format/k.cc", '#include "cluster/core/node.h"\n'),
+    ("part", "cluster/core/upkeep/u.cc", '#include "cluster/core/rows/put.h"\n'),
+    ("part", "cluster/core/upkeep/u.cc", '#include "cluster/core/all.h"\n'),
+    ("part", "cluster/core/other/u.cc", "int u;\n"),
     ("dead-file", "storage/b.cc", "int v;\n"),
     ("dead-file", "storage/b.h", "int v;\n"),
     ("dead-file", "tests/e2e/u.py", "pass\n"),

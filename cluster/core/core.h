@@ -22,7 +22,6 @@
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
 #include "cluster/core/rest.h"
-#include "cluster/core/rows/save_watch.h"
 
 namespace kinfs::cluster {
 
@@ -73,6 +72,9 @@ struct RowClocks {
   void add(const RowClocks& more) { add(more.oldest, more.grave); }
 };
 
+/// Whether this error of a read means that the block is lost here. Other errors may pass.
+inline bool is_lost(const Error& error) { return error.code == Errc::kNotFound || error.code == Errc::kCorrupt; }
+
 inline constexpr std::int64_t kSaveAgainMs = 1000;    // pause after a save that the disk did not take
 inline constexpr std::size_t kOperationBytes = 1024;  // that an operation under way takes, without its rows or block
 
@@ -90,13 +92,11 @@ class Core {
   DotSource dots;
   HlcClock clock;
   Counters counters;
-  SaveWatch saves;
   BlockSender block_sender{*this};
   std::mt19937_64 random;
   Time now;
   std::size_t bytes_held = 0;        // sum of all HeldBytes
   bool has_followers = false;        // mounts are told of changes (leases/change_feed.h)
-  std::set<RowKey> replaced_large;   // rows in the journal that had blocks before (rows/journal.h)
   bool is_short_of_room = false;     // changed by Room alone
   std::uint32_t needs_stamp = 1;     // see Pong; changed by TreeRefs alone
   HostLevels reads;                  // changed by LevelKeeper alone

@@ -55,14 +55,15 @@ struct NodeParts {
   ChangeFeed feed{core, leases};
   WriteGate gate{core, feed};
   Claims claims;
+  SaveWatch saves;
   Outbox outbox;
   Replica replica;
   Replication replication;
+  Journal journal;
   PutCoordinator puts;
   ReadCoordinator reads;
   BlockCoordinator blocks;
   HintReplay hints;
-  Journal journal;
   Relay relay;
   Reaper reaper;
   Scrub scrub;

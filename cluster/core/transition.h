@@ -11,6 +11,7 @@
 #include "cluster/core/rows/blocks.h"
 #include "cluster/core/rows/read.h"
 #include "cluster/core/rows/replication.h"
+#include "cluster/core/upkeep/anti_entropy.h"
 
 namespace kinfs::cluster {
 

@@ -364,7 +364,7 @@ void Membership::adopt(LayoutHistory next, const std::vector<Member>& members) {
   core_.adopt(std::move(next), members);
   may_settle_ = true;
   if (history().head().id != head) head_since_ = core_.last_id();
-  if (history().base().id != base) anti_entropy_.members_changed();
+  if (history().base().id != base) upkeep_.members_changed();
 }
 
 std::uint64_t Membership::save(bool tells) {
@@ -489,7 +489,9 @@ void Membership::remind(NodeId host, const std::vector<Member>& said) {
 }
 
 Gossip Membership::gossip(bool reply) const {
-  return {core_.peers.members(), reply, on_disk_.layouts(), horizon_.all(), {}, horizon_.told_limit()};
+  Gossip out{core_.peers.members(), reply, on_disk_.layouts()};
+  upkeep_.add_horizons(out);
+  return out;
 }
 
 void Membership::tell_all(std::uint64_t origin) {

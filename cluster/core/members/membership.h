@@ -7,20 +7,23 @@
 // Threading: none.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cluster/core/core.h"
-#include "cluster/core/upkeep/anti_entropy.h"
-#include "cluster/core/upkeep/horizon.h"
 
 namespace kinfs::cluster {
 
 class Membership {
  public:
-  Membership(Core& core, AntiEntropy& anti_entropy, const Horizon& horizon)
-      : core_(core), anti_entropy_(anti_entropy), horizon_(horizon) {}
+  struct UpkeepCalls {
+    std::function<void()> members_changed;      // of AntiEntropy
+    std::function<void(Gossip&)> add_horizons;  // Horizon::add_to
+  };
+  Membership(Core& core, UpkeepCalls upkeep) : core_(core), upkeep_(std::move(upkeep)) {}
   /// Takes the members from `meta`, the record on disk. When it has none, takes them from the configuration and adds
   /// them to `meta`, which the caller saves.
   void start(NodeMeta& meta);
@@ -115,8 +118,7 @@ class Membership {
   void remind(NodeId host, const std::vector<Member>& said);
 
   Core& core_;
-  AntiEntropy& anti_entropy_;
-  const Horizon& horizon_;
+  const UpkeepCalls upkeep_;
   LayoutHistory on_disk_;
   std::uint64_t begun_ = 0, saved_ = 0;  // number of the last record whose save began, and of the last one on disk
   bool saving_ = true;

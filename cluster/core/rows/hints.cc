@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/core/rows/replica.h"
-
 namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kRowsPerBatch = 64;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/core/rows/replica.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -61,7 +60,7 @@ void Journal::tick() {
     bytes_under_way_ = 0;
     window_ = {};
     last_row_bytes_ = 0;
-    if (core_.is_carried_out()) core_.replaced_large.clear();
+    if (core_.is_carried_out()) replaced_large_.clear();
     return core_.journal_moves();
   }
   expire();
@@ -70,7 +69,7 @@ void Journal::tick() {
   if (!gate_) return;
   send_blocks();
   if (rows_ || core_.now.mono_ms < next_rows_ms_) return;
-  if (was_full_ || !core_.saves.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
+  if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
 }
 
 /// Forgets what is not answered in time, or went to a gate that is away: it goes once more.
@@ -172,7 +171,7 @@ Journal::Put Journal::read_put(const std::vector<Hint>& page, std::size_t& at) c
     auto row = core_.store.get(hint.key);
     if (!row) continue;  // corrupt here: a read of it may yet repair it
     put.has_blocks |= row->has_blocks();
-    put.is_removal |= core_.replaced_large.contains(hint.key);
+    put.is_removal |= replaced_large_.contains(hint.key);
     leaves_a_version |= row->is_live();
     put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
     put.hints.push_back(hint);

@@ -28,14 +28,20 @@
 
 #include "cluster/core/core.h"
 #include "cluster/core/rows/block_window.h"
+#include "cluster/core/rows/save_watch.h"
 
 namespace kinfs::cluster {
 
 class Journal {
  public:
-  explicit Journal(Core& core) : core_(core), patience_ms_(core.config.request_timeout_ms) {}
+  Journal(Core& core, const SaveWatch& saves)
+      : core_(core), saves_(saves), patience_ms_(core.config.request_timeout_ms) {}
   /// Call it after HintReplay::start.
   void start() { earlier_until_ = core_.last_hint_sequence(); }
+  /// A client's put takes the blocks from that row.
+  void loses_blocks(const RowKey& key) {
+    if (core_.roams()) replaced_large_.insert(key);
+  }
   void tick();
   void confirmed(std::uint64_t id, NodeId from);
   void refused(std::uint64_t id, NodeId from, const Error& error);
@@ -83,6 +89,8 @@ class Journal {
   std::int64_t patience_ms() const;
 
   Core& core_;
+  const SaveWatch& saves_;
+  std::set<RowKey> replaced_large_;  // rows in the journal that had blocks before
   std::optional<NodeId> gate_;
   std::set<NodeId> refused_by_;  // that have refused the first of what waits
   std::optional<SentRows> rows_;

@@ -59,7 +59,7 @@ void Outbox::send_from(Queue& queue, NodeId to) {
     if (bytes < kMostBytes) continue;
     send(to, std::exchange(part, {}), std::exchange(bytes, 0));
   }
-  if (!part.empty() && !(core_.is_far(to) && core_.saves.holds_back(queue.waits_since_ms, core_.now.mono_ms)))
+  if (!part.empty() && !(core_.is_far(to) && saves_.holds_back(queue.waits_since_ms, core_.now.mono_ms)))
     send(to, std::exchange(part, {}), bytes);
   queue.entries.erase(queue.entries.begin(), queue.entries.end() - std::ssize(part));
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/rows/save_watch.h"
 
 namespace kinfs::cluster {
 
@@ -23,7 +24,7 @@ class Outbox {
     Bytes partition_key;
     std::shared_ptr<const std::vector<std::pair<Bytes, Row>>> rows;
   };
-  explicit Outbox(Core& core) : core_(core) {}
+  Outbox(Core& core, const SaveWatch& saves) : core_(core), saves_(saves) {}
   /// `write`: the id of the write that these rows belong to.
   void add(std::uint64_t write, NodeId to, Entry entry);
   /// The disk has not taken that write, in the round of add().
@@ -51,6 +52,7 @@ class Outbox {
   void keep_hints(NodeId to, const std::vector<Entry>& entries);
 
   Core& core_;
+  const SaveWatch& saves_;
   std::map<NodeId, Queue> queues_;
   std::map<std::uint64_t, Sent> sent_;  // by the ids of the messages
 };

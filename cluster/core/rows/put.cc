@@ -226,9 +226,8 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     Row row = *stored;
     auto result = make_row(request.volume, partition_of(request.volume, request.partition_key), put, row);
     if (!result) return pass(std::move(result));
-    if (stored->has_blocks() && !row.has_blocks() && core_.roams()) core_.replaced_large.insert(key);
-    if (!core_.bug(PlantedBug::kSendMidSave))
-      core_.saves.note(key, stored->is_live(), row.is_live(), core_.now.mono_ms);
+    if (stored->has_blocks() && !row.has_blocks()) journal_.loses_blocks(key);
+    if (!core_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), core_.now.mono_ms);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);
     made.states.emplace_back(put.sort_key, std::move(row));
     made.result.rows.push_back(std::move(*result));

@@ -8,7 +8,9 @@
 #include <vector>
 
 #include "cluster/core/rows/claims.h"
+#include "cluster/core/rows/journal.h"
 #include "cluster/core/rows/replication.h"
+#include "cluster/core/rows/save_watch.h"
 #include "cluster/core/upkeep/horizon.h"
 
 namespace kinfs::cluster {
@@ -16,9 +18,15 @@ namespace kinfs::cluster {
 class PutCoordinator {
  public:
   /// `hand_on` is called with the put of an own client when a row is damaged here, so that another owner does it.
-  PutCoordinator(Core& core, Replication& replication, Claims& claims, const Horizon& horizon,
-                 std::function<void(const Asker&, PutRequest)> hand_on)
-      : core_(core), replication_(replication), claims_(claims), horizon_(horizon), hand_on_(std::move(hand_on)) {}
+  PutCoordinator(Core& core, Replication& replication, Claims& claims, const Horizon& horizon, Journal& journal,
+                 SaveWatch& saves, std::function<void(const Asker&, PutRequest)> hand_on)
+      : core_(core),
+        replication_(replication),
+        claims_(claims),
+        horizon_(horizon),
+        journal_(journal),
+        saves_(saves),
+        hand_on_(std::move(hand_on)) {}
   /// `is_last`: no other owner is left to ask, so a damaged row fails the put.
   void put(const Asker& asker, PutRequest request, bool is_last = false);
   /// Begins again with exclusive puts that another one has kept out.
@@ -55,6 +63,8 @@ class PutCoordinator {
   Replication& replication_;
   Claims& claims_;
   const Horizon& horizon_;
+  Journal& journal_;
+  SaveWatch& saves_;
   const std::function<void(const Asker&, PutRequest)> hand_on_;
   std::vector<std::pair<Asker, PutRequest>> again_;  // at the next tick
 };

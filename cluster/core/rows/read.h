@@ -28,6 +28,7 @@
 
 #include "cluster/core/core.h"
 #include "cluster/core/leases/lease_holder.h"
+#include "cluster/core/reconcile.h"
 #include "cluster/core/upkeep/horizon.h"
 
 namespace kinfs::cluster {
@@ -36,14 +37,6 @@ inline constexpr std::uint32_t kAskAllOneIn = 8;
 // A replica counts as late after kLateMs at least, and after 1/kLateShare of the read's time at most.
 inline constexpr std::int64_t kLateMs = 20;
 inline constexpr std::int64_t kLateShare = 4;
-
-/// A page of one replica, with the floor of the partition there (reaper.h).
-struct FlooredPage {
-  const RowPage* page = nullptr;
-  Hlc floor;
-};
-/// Merges the pages of several replicas into one, which ends where the shortest incomplete page ends.
-RowPage reconcile(const std::vector<FlooredPage>& pages);
 
 class ReadCoordinator {
  public:

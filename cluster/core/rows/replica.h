@@ -48,9 +48,6 @@ class Replica {
 /// Whether `row` has a version that is not in `seen`. Copies of one event count as one.
 bool has_unseen(const Row& row, const CausalContext& seen);
 
-/// Whether this error of a read means that the block is lost here. Other errors may pass.
-inline bool is_lost(const Error& error) { return error.code == Errc::kNotFound || error.code == Errc::kCorrupt; }
-
 /// Whether each of `blocks` is stored here.
 Result<bool> has_all(const Core& core, const BlockSet& blocks);
 

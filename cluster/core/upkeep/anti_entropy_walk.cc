@@ -1,7 +1,6 @@
 // The part of AntiEntropy that looks into one partition with one peer; see anti_entropy.h.
 #include <algorithm>
 
-#include "cluster/core/rows/replica.h"
 #include "cluster/core/upkeep/anti_entropy.h"
 #include "storage/model/record_codec.h"
 

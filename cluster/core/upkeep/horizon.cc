@@ -97,8 +97,9 @@ void Horizon::reached(Hlc clock) {
   own = std::max(own, clock);
 }
 
-Hlc Horizon::told_limit() const {
-  return core_.bug(PlantedBug::kKeepLimit) ? Hlc{} : std::max(core_.dots.horizon(), learned_);
+void Horizon::add_to(Gossip& gossip) const {
+  gossip.horizons.assign(horizons_.begin(), horizons_.end());
+  gossip.limit = core_.bug(PlantedBug::kKeepLimit) ? Hlc{} : std::max(core_.dots.horizon(), learned_);
 }
 
 void Horizon::heard(const std::vector<std::pair<NodeId, Hlc>>& horizons, Hlc limit, Hlc clock) {

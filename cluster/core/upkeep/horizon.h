@@ -51,11 +51,9 @@ class Horizon {
 
   /// Takes over the horizons and the limit that another node has sent. Ignores horizons above that node's `clock`.
   void heard(const std::vector<std::pair<NodeId, Hlc>>& horizons, Hlc limit, Hlc clock);
-  /// Returns the limit for other nodes, whose own limits must not be below it. Floors may be above all horizons, since
-  /// a start lowers these when the clock was set back.
-  Hlc told_limit() const;
-  /// The known horizons of all members, with this node's.
-  std::vector<std::pair<NodeId, Hlc>> all() const { return {horizons_.begin(), horizons_.end()}; }
+  /// Enters the known horizons of all members, with this node's, and the limit for other nodes, whose own limits
+  /// must not be below it. Floors may be above all horizons, since a start lowers these when the clock was set back.
+  void add_to(Gossip& gossip) const;
   /// The lowest horizon of all members; 0 while one is unknown.
   Hlc least() const;
 

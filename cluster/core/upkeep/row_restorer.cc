@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/core/reconcile.h"
+
 namespace kinfs::cluster {
 namespace {
 

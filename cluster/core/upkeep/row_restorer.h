@@ -22,7 +22,6 @@
 #include <vector>
 
 #include "cluster/core/core.h"
-#include "cluster/core/rows/read.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/partition_sums.h"
 

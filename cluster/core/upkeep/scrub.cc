@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/core/rows/replica.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
