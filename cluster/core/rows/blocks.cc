@@ -80,7 +80,7 @@ void BlockCoordinator::get(const Asker& asker, const GetBlockRequest& request) {
     return room_.was_read(request.key);
   }
   if (!core_.roams()) return begin(asker, request.key, is_lost(here.error()));
-  if (core_.now.mono_ms - fetched_ms_ > kPauseMs) window_ = {};
+  if (core_.now.mono_ms - fetched_ms_ > kPauseMs) window_.restart();
   queued_.push_back({asker, request.key, is_lost(here.error())});
   begin_queued();
 }
@@ -158,7 +158,7 @@ void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockRep
     core_.save_block(repair, op.key, reply.bytes);
   }
   fetched_ms_ = core_.now.mono_ms;
-  window_.confirmed(reply.bytes->size(), fetched_ms_ - op.asked_ms);
+  window_.answered(reply.bytes->size(), fetched_ms_ - op.asked_ms);
   under_way_.erase(it);
   begin_queued();
 }

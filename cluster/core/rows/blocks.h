@@ -1,7 +1,7 @@
 // Coordinates reads and writes of blocks. A block never changes and is named by its hash, so any replica may serve it,
 // and there is nothing to reconcile.
 //
-// A roaming host asks for only as many blocks at once as its line carries (block_window.h). The other reads queue here.
+// A roaming host asks for only as many blocks at once as its line carries (window.h). The other reads queue here.
 #pragma once
 
 #include <deque>
@@ -10,8 +10,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "cluster/core/rows/block_window.h"
 #include "cluster/core/rows/replication.h"
+#include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 
@@ -75,7 +75,7 @@ class BlockCoordinator {
   std::unordered_map<std::uint64_t, Syncing> syncing_;
   std::set<BlockKey> lost_;
   std::deque<Queued> queued_;
-  BlockWindow window_;
+  Window window_{Window::kForBlocks};
   std::int64_t fetched_ms_ = 0;  // when the last block came
 };
 

@@ -79,7 +79,7 @@ void HintReplay::tick() {
 
 void HintReplay::go_on(NodeId target, Queue& queue) {
   if (queue.rows_under_way) return;
-  if (!core_.peers.healthy(target)) queue.window = {};
+  if (!core_.peers.healthy(target)) queue.window.restart();
   if (!is_gone(target) && !core_.way_to(target)) {
     if (queue.blocks_under_way == 0) queue = {};
     return;
@@ -154,9 +154,8 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
     queue.blocks_after = *std::exchange(queue.again_after, std::nullopt);
   }
   const auto is_open = [&] {
-    if (core_.is_far(target) && core_.peers.healthy(target) && !queue.window.is_open(queue.bytes_under_way))
-      return false;
-    return queue.blocks_under_way < kBlocksUnderWay && queue.bytes_under_way < kBlockBytesUnderWay;
+    if (core_.is_far(target) && core_.peers.healthy(target) && !queue.window.is_open()) return false;
+    return queue.blocks_under_way < kBlocksUnderWay && queue.window.bytes_under_way() < kBlockBytesUnderWay;
   };
   // A hint that asks no host ends at once, and leaves the window open. So the looks are limited too.
   std::size_t looks = 0;
@@ -201,7 +200,7 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
                WriteBlock{hint.key, block->bytes, sync, op.hint_for(node), 0, block->patch});
   }
   ++queue.blocks_under_way;
-  queue.bytes_under_way += op.bytes;
+  queue.window.sent(op.bytes);
   begin(id, std::move(op));
 }
 
@@ -252,8 +251,8 @@ void HintReplay::finish(std::uint64_t id) {
   });
   if (op.block) {
     --queue.blocks_under_way;
-    queue.bytes_under_way -= op.bytes;
-    if (!op.gone && op.way == op.target) queue.window.confirmed(op.bytes, core_.now.mono_ms - op.sent_ms);
+    if (!op.gone && op.way == op.target) queue.window.answered(op.bytes, core_.now.mono_ms - op.sent_ms);
+    queue.window.ended(op.bytes);
     if (held(op, op.block->first)) {
       batch.drop_block_hints.push_back(std::move(op.block->second));
       op.block.reset();

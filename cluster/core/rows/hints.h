@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "cluster/core/core.h"
-#include "cluster/core/rows/block_window.h"
+#include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 
@@ -56,8 +56,8 @@ class HintReplay {
   };
   struct Queue {
     bool rows_under_way = false;
-    std::size_t blocks_under_way = 0, bytes_under_way = 0;
-    BlockWindow window;  // of the line to the target, if one of the two roams
+    std::size_t blocks_under_way = 0;
+    Window window{Window::kForBlocks};  // limits the blocks only if the target or this host roams
     std::int64_t next_ms = 0;
     int silences = 0;  // batches in a row that the target did not answer
     // Hints up to these sequences had their turn in this pass: they failed, or are under way.

@@ -57,8 +57,7 @@ void Journal::tick() {
   if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
     rows_.reset();
     blocks_.clear();
-    bytes_under_way_ = 0;
-    window_ = {};
+    window_ = Window(Window::kForBlocks);
     last_row_bytes_ = 0;
     if (core_.is_carried_out()) replaced_large_.clear();
     return core_.journal_moves();
@@ -80,12 +79,12 @@ void Journal::expire() {
   if (rows_ && (is_gone || rows_->deadline_ms <= now_ms)) rows_.reset();
   std::erase_if(blocks_, [&](const auto& entry) {
     const bool is_late = is_gone || entry.second.deadline_ms <= now_ms;
-    if (is_late) bytes_under_way_ -= entry.second.bytes;
+    if (is_late) window_.ended(entry.second.bytes);
     return is_late;
   });
   if (blocks_.size() + (rows_ ? 1 : 0) == before) return;
   blocks_after_ = 0;
-  window_ = {};
+  window_.restart();
   last_row_bytes_ = 0;
   if (!is_gone) patience_ms_ = std::min(2 * patience_ms_, LineLag::kMostMs);
 }
@@ -94,10 +93,10 @@ void Journal::send_blocks() {
   if (blocks_.empty()) blocks_after_ = 0;
   const auto page = core_.store.block_hints(kJournal, blocks_after_, kMostBlocks - blocks_.size());
   if (!page) return;
-  if (page->empty() && blocks_.empty()) window_ = {};
+  if (page->empty() && blocks_.empty()) window_.restart();
   Batch lost;
   for (const auto& hint : *page) {
-    if (core_.is_far(*gate_) && !window_.is_open(bytes_under_way_)) break;
+    if (core_.is_far(*gate_) && !window_.is_open()) break;
     const bool is_under_way = std::any_of(blocks_.begin(), blocks_.end(),
                                           [&](const auto& entry) { return entry.second.hint.key == hint.key; });
     blocks_after_ = hint.sequence;
@@ -117,7 +116,7 @@ void Journal::send_blocks() {
                WriteBlock{hint.key, block->bytes, true, std::move(others), core_.age_of(hint.key), block->patch});
     blocks_.emplace(id,
                     SentBlock{hint, block->payload()->size(), core_.now.mono_ms, core_.now.mono_ms + patience_ms()});
-    bytes_under_way_ += block->payload()->size();
+    window_.sent(block->payload()->size());
   }
   core_.save(core_.new_id(), std::move(lost));
 }
@@ -216,8 +215,8 @@ void Journal::confirmed(std::uint64_t id, NodeId from) {
     rows_.reset();
     most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
   } else if (const auto block = blocks_.extract(id)) {
-    bytes_under_way_ -= block.mapped().bytes;
-    window_.confirmed(block.mapped().bytes, core_.now.mono_ms - block.mapped().sent_ms);
+    window_.answered(block.mapped().bytes, core_.now.mono_ms - block.mapped().sent_ms);
+    window_.ended(block.mapped().bytes);
     batch.drop_block_hints.push_back(block.mapped().hint);
   }
   core_.counters.hints_delivered += batch.drop_hints.size() + batch.drop_block_hints.size();
@@ -233,7 +232,7 @@ void Journal::refused(std::uint64_t id, NodeId from, const Error& error) {
     last = rows_->hints.back().sequence;
     rows_.reset();
   } else if (const auto block = blocks_.extract(id)) {
-    bytes_under_way_ -= block.mapped().bytes;
+    window_.ended(block.mapped().bytes);
   } else {
     return;
   }

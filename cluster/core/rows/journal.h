@@ -27,8 +27,8 @@
 #include <vector>
 
 #include "cluster/core/core.h"
-#include "cluster/core/rows/block_window.h"
 #include "cluster/core/rows/save_watch.h"
+#include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 
@@ -95,8 +95,7 @@ class Journal {
   std::set<NodeId> refused_by_;  // that have refused the first of what waits
   std::optional<SentRows> rows_;
   std::map<std::uint64_t, SentBlock> blocks_;  // by the ids of their messages
-  std::size_t bytes_under_way_ = 0;
-  BlockWindow window_;
+  Window window_{Window::kForBlocks};
   std::size_t last_row_bytes_ = 0;   // of the last batch
   bool was_full_ = false;            // the last batch
   std::uint64_t earlier_until_ = 0;  // entries up to this one are from before this start

@@ -19,7 +19,7 @@
 // after a change of members. This node gives up the data that all owners have on their disks (surrender.h).
 //
 // Pace: for each peer, a tick looks at one page of items at most, one question is under way, and only as many gifts as
-// do not delay the peer (pacer.h, row_window.h). The next pass repeats what was lost on the way or refused.
+// do not delay the peer (pacer.h, window.h). The next pass repeats what was lost on the way or refused.
 #pragma once
 
 #include <deque>
@@ -34,8 +34,8 @@
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/pacer.h"
 #include "cluster/core/upkeep/partition_sums.h"
-#include "cluster/core/upkeep/row_window.h"
 #include "cluster/core/upkeep/surrender.h"
+#include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 
@@ -102,7 +102,7 @@ class AntiEntropy {
     std::int64_t deadline_ms = 0;
     std::deque<Place> differing;
     std::optional<Walk> walk;
-    RowWindow row_window;  // counts only if the peer is far
+    Window row_window{Window::kForRows};  // counts only if the peer is far
     // A pass that only gives asks the peer to sync, at its beginning and at its end. Both answers must name one start.
     std::uint64_t syncs = 0;  // the id of the question
     std::int64_t syncs_until_ms = 0;

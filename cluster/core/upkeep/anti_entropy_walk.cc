@@ -174,10 +174,11 @@ std::optional<AntiEntropy::Exchange> AntiEntropy::end_exchange(std::uint64_t id,
   if (peer->walk) peer->walk->under_way.erase(id);
   if (out.row_bytes == 0) return out;
   if (is_lost) {
-    peer->row_window.lost(out.row_bytes);
+    peer->row_window.lost();
   } else {
     peer->row_window.answered(out.row_bytes, core_.now.mono_ms - out.sent_ms);
   }
+  peer->row_window.ended(out.row_bytes);
   return out;
 }
 
@@ -212,8 +213,9 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
   }
   WriteRows write;
   std::size_t bytes = 0;
+  // Several gifts should fit into the window.
   const auto most_bytes =
-      core_.is_far(node) ? std::min(peers_.at(node).row_window.gift_bytes(), kBytesPerGift) : kBytesPerGift;
+      core_.is_far(node) ? std::min(peers_.at(node).row_window.bytes() / 4, kBytesPerGift) : kBytesPerGift;
   while (!walk.give.empty() && write.rows.size() < kRowsPerGift && bytes < most_bytes) {
     auto key = parse_row_key(walk.give.front());
     const bool fits =
