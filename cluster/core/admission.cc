@@ -19,7 +19,7 @@ Membership::Serving Admission::serving(const Message& message) const {
 std::optional<Error> Admission::refusal(const Request& request) {
   if (std::holds_alternative<UsageRequest>(request) && membership_.known()) return std::nullopt;
   if (auto error = membership_.serves_nothing()) {
-    ++core_.counters.refused;
+    core_.count(&Counters::refused);
     return error;
   }
   return refusal_when_full();
@@ -27,7 +27,7 @@ std::optional<Error> Admission::refusal(const Request& request) {
 
 std::optional<Error> Admission::refusal_of_forwarded() {
   if (auto error = membership_.serves_nothing()) {
-    ++core_.counters.refused;
+    core_.count(&Counters::refused);
     return Error{Errc::kBusy, std::move(error->text)};
   }
   return refusal_when_full();
@@ -35,9 +35,9 @@ std::optional<Error> Admission::refusal_of_forwarded() {
 
 std::optional<Error> Admission::refusal_when_full() {
   const auto& config = core_.config;
-  if (under_way() < config.max_under_way && core_.bytes_held < config.max_bytes_under_way) return std::nullopt;
-  ++core_.counters.refused;
-  ++core_.counters.refused_busy;
+  if (under_way() < config.max_under_way && core_.bytes_held() < config.max_bytes_under_way) return std::nullopt;
+  core_.count(&Counters::refused);
+  core_.count(&Counters::refused_busy);
   return Error{Errc::kBusy, "this host is too busy to take more requests; try again in a moment"};
 }
 
@@ -45,7 +45,7 @@ std::size_t Admission::under_way() const { return writes_.size() + reads_.size()
 
 bool Admission::is_crowded() const {
   const auto unanswered = writes_.unanswered() + reads_.unanswered() + blocks_.size() + forwards_.size();
-  return unanswered >= core_.config.crowded_at || core_.bytes_held >= core_.config.max_bytes_under_way / 2;
+  return unanswered >= core_.config.crowded_at || core_.bytes_held() >= core_.config.max_bytes_under_way / 2;
 }
 
 }  // namespace kinfs::cluster

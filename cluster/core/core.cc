@@ -24,10 +24,20 @@ bool loads_line(const Body& body) {
 
 }  // namespace
 
-void Core::set_time(Time time) {
+NodeMeta Core::start(Only<Node>, const std::optional<NodeMeta>& stored) {
+  // The reservation may lie in the future. A high count tells that to the history (fs/past/records.cc).
+  constexpr std::uint64_t kCountAfterStart = 64;
+  if (stored) clock_ = HlcClock(Hlc{stored->hlc_reserved.value + kCountAfterStart});
+  auto meta = dots.start(stored, config, now);
+  if (bug(PlantedBug::kReuseDots)) dots.forget();
+  last_id_ = meta.hlc_reserved.value << 4;  // a million each millisecond
+  return meta;
+}
+
+void Core::set_time(Only<Node>, Time time) {
   if (bug(PlantedBug::kCountStandstill)) time = {time.real_ms(), time.wall_ms};
   if (time.slept_ms != now.slept_ms) rest.work_long(time.mono_ms);
-  now = time;
+  now_ = time;
 }
 
 void Core::note_traffic(const Body& body) {
@@ -39,19 +49,19 @@ void Core::note_traffic(const Body& body) {
   }
 }
 
-void Core::adopt(LayoutHistory history, const std::vector<Member>& members) {
+void Core::adopt(Only<Membership>, LayoutHistory history, const std::vector<Member>& members) {
   const auto before = peers.members();
-  placement.set(std::move(history));
+  placement_.set(std::move(history));
   std::set<NodeId> gone;
   for (const auto& [node, role] : placement.history().head().roles) {
     if (!placement.hosts().contains(node)) gone.insert(node);
   }
-  peers.set_members(members, placement.hosts(), gone, now.mono_ms);
+  peers_.set_members(members, placement.hosts(), gone, now.mono_ms);
   if (peers.members() != before) say_members();
 }
 
-bool Core::heard_of(const std::vector<Member>& members) {
-  if (!peers.merge(members)) return false;
+bool Core::heard_of(Only<Membership>, const std::vector<Member>& members) {
+  if (!peers_.merge(members)) return false;
   say_members();
   return true;
 }
@@ -66,9 +76,7 @@ void Core::has_what_they_have(const std::set<NodeId>& nodes) {
     const bool all = std::all_of(others.begin(), others.end(), [&](NodeId node) { return compared_.contains(node); });
     if (!all) name_partition(left, p);
   }
-  Batch batch;
-  batch.meta = dots.with_incomplete(left);
-  save(new_id(), std::move(batch));
+  save(new_id(), {.meta = dots.with_incomplete(this, left)});
 }
 
 void Core::has_their_blocks(const std::set<NodeId>& nodes) {
@@ -81,9 +89,7 @@ void Core::has_their_blocks(const std::set<NodeId>& nodes) {
     return node == config.self || blocks_compared_.contains(node) || (!needs_roaming && placement.head().roams(node));
   });
   if (!all || dots.lacks_any()) return;
-  Batch batch;
-  batch.meta = dots.with_all_blocks();
-  save(new_id(), std::move(batch));
+  save(new_id(), {.meta = dots.with_all_blocks(this)});
 }
 
 std::optional<NodeId> Core::way_to(NodeId target) const {
@@ -140,10 +146,10 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
     ++row_changes_[partition_of(key.volume, key.partition_key)];
   }
   row_saves_ += !batch.rows.empty() || !batch.erase_rows.empty();
-  for (const auto& ref : batch.drop_refs) changed_files.add(ref.tree.file_id);
+  for (const auto& ref : batch.drop_refs) changed_files_.add(ref.tree.file_id);
   for (const auto& key : batch.erase_blocks) {
     ++block_changes_[partition_of(key.volume, block_partition_key(key))];
-    changed_files.add(key.file_id);
+    changed_files_.add(key.file_id);
   }
   if (!unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
   effects_.push_back({origin, Save{std::move(batch)}});
@@ -152,7 +158,7 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
 void Core::save_block(std::uint64_t origin, const BlockKey& key, const SharedBytes& bytes, std::uint64_t age_ms,
                       const SharedBytes& patch) {
   ++block_changes_[partition_of(key.volume, block_partition_key(key))];
-  changed_files.add(key.file_id);
+  changed_files_.add(key.file_id);
   // 0 would say that it is not known, and keep it for ever.
   const auto put_at = age_ms < this->age_ms() ? this->age_ms() - age_ms : 1;
   if (!unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
@@ -199,13 +205,13 @@ void Core::met_damage(const RowKey& key) const {
 
 void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout) {
   if (bans.has(to)) return;
-  ++counters.messages_out;
+  count(&Counters::messages_out);
   if (auto* write = std::get_if<WriteBlock>(&body)) block_sender.sends(id, to, ttl_ms, *write);
   note_traffic(body);
   // On a long line TCP often holds a message back for a whole round trip. These do no harm if they are late.
   if (is_answer(body) || is_one_of<Ping, Gossip>(body)) ttl_ms += peers.distance_ms(to);
   if (is_far(to) && loads_line(body)) {
-    peers.loaded(to, now);
+    peers_.loaded(to, now);
     ttl_ms = std::max(ttl_ms, patience_ms(to));
   }
   effects_.push_back({origin, Send{stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)})}});
@@ -214,13 +220,13 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
 Message Core::stamped(Message message) {
   bans.stamp(message);
   message.level = dots.level();
-  message.reads = reads;
+  message.reads = reads_;
   return message;
 }
 
 void Core::answer(std::uint64_t origin, const Asker& asker, Answer answer) {
   if (asker.deadline_ms <= now.mono_ms) {
-    ++counters.dropped_late;
+    count(&Counters::dropped_late);
     return;
   }
   if (asker.tried_before) answer = leave_open(std::move(answer));
@@ -259,12 +265,12 @@ void Core::save_failed(std::uint64_t origin, const Error& error) {
 }
 
 void Core::keep_hint(Batch& batch, NodeId target, const RowKey& key) {
-  ++counters.hints_kept;
+  count(&Counters::hints_kept);
   batch.add_hints.push_back({target, ++last_hint_sequence_, key});
 }
 
 void Core::keep_hint(Batch& batch, NodeId target, const BlockKey& key) {
-  ++counters.hints_kept;
+  count(&Counters::hints_kept);
   batch.add_block_hints.push_back({target, ++last_hint_sequence_, key});
 }
 
@@ -276,7 +282,7 @@ void Core::keep_hints(Batch& batch, NodeId target, VolumeId volume, const Bytes&
 void Core::observe(const Row& row) {
   const auto own = row.context.counter_of(config.self);
   const bool is_unknown = dots.observe(own);
-  counters.unknown_own_dots += is_unknown;
+  count(&Counters::unknown_own_dots, is_unknown);
   if (is_unknown || dots.is_of_lost_start(own)) has_older_disk();
 }
 

@@ -1,5 +1,7 @@
 // The state that all parts of a node share: its configuration, clocks, peers, counters, and the list of effects.
 // Private to cluster/core; other folders use node.h.
+//
+// Each part may read this state, and none assigns it. A transition that belongs to one part names that part (only.h).
 #pragma once
 
 #include <algorithm>
@@ -21,6 +23,7 @@
 #include "cluster/core/members/peers.h"
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
+#include "cluster/core/only.h"
 #include "cluster/core/rest.h"
 
 namespace kinfs::cluster {
@@ -78,29 +81,53 @@ inline bool is_lost(const Error& error) { return error.code == Errc::kNotFound |
 inline constexpr std::int64_t kSaveAgainMs = 1000;    // pause after a save that the disk did not take
 inline constexpr std::size_t kOperationBytes = 1024;  // that an operation under way takes, without its rows or block
 
+class ChangeFeed;
+class Heartbeat;
+class HintReplay;
+class Reclaimer;
+class Room;
+
 class Core {
  public:
   Core(NodeConfig c, const Reader& s, std::uint64_t seed)
-      : config(std::move(c)), store(s), placement(config), peers(config), rest(config.rest_after_ms), random(seed) {}
+      : config(std::move(c)), store(s), rest(config.rest_after_ms), placement_(config), peers_(config), random_(seed) {}
 
   const NodeConfig config;
   const Reader& store;
-  Placement placement;  // changed by adopt() alone
-  Peers peers;
+  const Time& now = now_;
+  const Placement& placement = placement_;
+  const Peers& peers = peers_;
+  const BanList& bans = bans_;
+  const HlcClock& clock = clock_;
+  const Counters& counters = counters_;
+  // These three serve all parts, and keep their own state private.
   Rest rest;
-  BanList bans;  // changed by BanKeeper alone
   DotSource dots;
-  HlcClock clock;
-  Counters counters;
   BlockSender block_sender{*this};
-  std::mt19937_64 random;
-  Time now;
-  std::size_t bytes_held = 0;        // sum of all HeldBytes
-  bool has_followers = false;        // mounts are told of changes (leases/change_feed.h)
-  bool is_short_of_room = false;     // changed by Room alone
-  std::uint32_t needs_stamp = 1;     // see Pong; changed by TreeRefs alone
-  HostLevels reads;                  // changed by LevelKeeper alone
-  ChangedFiles changed_files;
+
+  Peers& own_peers(Only<Heartbeat, Membership>) { return peers_; }
+  std::vector<Peers::Probe> due_probes(Only<Heartbeat>) { return peers_.tick(now, rest, random_); }
+  BanList& own_bans(Only<BanKeeper>) { return bans_; }
+  ChangedFiles& changed_files(Only<Reclaimer>) { return changed_files_; }
+  void note_changed_file(const Bytes& file_id) { changed_files_.add(file_id); }
+  /// See upkeep/room.h.
+  bool is_short_of_room() const { return is_short_of_room_; }
+  void set_short_of_room(Only<Room>, bool is_short) { is_short_of_room_ = is_short; }
+  /// The format levels that this host reads, which each message tells.
+  HostLevels reads() const { return reads_; }
+  void set_reads(Only<LevelKeeper>, HostLevels levels) { reads_ = levels; }
+  /// Changes are noted only while mounts follow them.
+  void set_has_followers(Only<ChangeFeed>, bool has_some) { has_followers_ = has_some; }
+
+  void count(std::uint64_t Counters::*counter, std::uint64_t more = 1) { counters_.*counter += more; }
+  /// Takes one back, since its save has failed.
+  void uncount(std::uint64_t Counters::*counter) { --(counters_.*counter); }
+  HeldBytes hold(std::size_t bytes) { return {bytes_held_, bytes}; }
+  /// The sum of all HeldBytes.
+  std::size_t bytes_held() const { return bytes_held_; }
+  std::uint64_t random() { return random_(); }
+  Hlc next_clock() { return clock_.next(now.wall_ms); }
+  void observe_clock(Hlc seen) { clock_.observe(seen, now.wall_ms); }
 
   bool bug(PlantedBug b) const { return config.bug == b; }
   /// Asks for the next tick at once, also at rest: a pass of upkeep is under way. A save or a question does so too.
@@ -120,7 +147,7 @@ class Core {
   bool awaits_copy() const { return roams() && (!placement.reading().roams(config.self) || dots.lacks_any()); }
   /// Whether `node`, a keeper, is to get all rows or blocks of a partition without asking for them (upkeep/room.h).
   bool wants_all(NodeId node, ItemKind kind, std::uint16_t partition) const {
-    const bool is_short = node == config.self ? is_short_of_room : peers.is_short_of_room(node);
+    const bool is_short = node == config.self ? is_short_of_room_ : peers.is_short_of_room(node);
     return kind == ItemKind::kRow || !is_short || placement.owns(node, partition);
   }
   /// The host that gets the hints for `target` now: itself if it answers; for a roaming host, else a near host that
@@ -173,22 +200,19 @@ class Core {
   /// Whether this node has all rows of the partition that the healthy other owners have, and there is such an owner.
   bool has_what_is_in_reach(std::uint16_t partition) const;
   /// Replaces the layouts. `members` describes the hosts in them.
-  void adopt(LayoutHistory history, const std::vector<Member>& members);
+  void adopt(Only<Membership>, LayoutHistory history, const std::vector<Member>& members);
   /// Takes over newer descriptions of hosts that are members. Returns whether there was one.
-  bool heard_of(const std::vector<Member>& members);
+  bool heard_of(Only<Membership>, const std::vector<Member>& members);
   /// Tells the runner to look at the members and the bans again.
   void say_members() { effects_.push_back({new_id(), MembersAre{peers.members()}}); }
 
   /// The stamp of a statement that this node makes now: later than `known`, even if its clock was ahead.
-  Said now_said(const Said& known) {
-    return {std::max(clock.next(now.wall_ms), Hlc{known.hlc.value + 1}), config.self};
-  }
+  Said now_said(const Said& known) { return {std::max(next_clock(), Hlc{known.hlc.value + 1}), config.self}; }
 
   /// A new id for a message or an origin. Ids grow across starts, also when the disk was lost: other nodes drop a
   /// message whose id they have seen, and an answer to an earlier start must not count for this one.
   std::uint64_t new_id() { return ++last_id_; }
   std::uint64_t last_id() const { return last_id_; }
-  void begin_ids(Hlc reserved) { last_id_ = reserved.value << 4; }  // a million each millisecond
 
   /// Saves `batch` as an effect of `origin`. Does nothing when it is empty. `writer`: the client whose put it is.
   void save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer = std::nullopt);
@@ -198,7 +222,7 @@ class Core {
   };
   /// The followers, but for `writer`, must forget that row. save() calls it.
   void note_change(const RowKey& key, std::optional<ClientId> writer = std::nullopt) {
-    if (has_followers && key.volume == kVolumeHome) changed_.push_back({key, writer});
+    if (has_followers_ && key.volume == kVolumeHome) changed_.push_back({key, writer});
   }
   /// The changes that were noted since the last call.
   std::vector<Change> take_changed() { return std::exchange(changed_, {}); }
@@ -252,7 +276,10 @@ class Core {
   /// Adds one for each of these rows of a partition key.
   void keep_hints(Batch& batch, NodeId target, VolumeId volume, const Bytes& partition_key,
                   const std::vector<std::pair<Bytes, Row>>& rows);
-  std::uint64_t& last_hint_sequence() { return last_hint_sequence_; }
+  /// Leaves a gap in the numbers, which parts the next hints from those of other puts (rows/journal.cc).
+  void begin_hints_of_put() { ++last_hint_sequence_; }
+  std::uint64_t last_hint_sequence() const { return last_hint_sequence_; }
+  void number_hints_after(Only<HintReplay>, std::uint64_t last) { last_hint_sequence_ = last; }
   /// Looks in the row's context for dots of this node that it does not know: then its disk is an older one.
   void observe(const Row& row);
 
@@ -261,10 +288,12 @@ class Core {
 
   // Node alone calls these.
   std::vector<Effect> take_effects() { return std::exchange(effects_, {}); }
-  void set_time(Time time);
-  void begin_round(Time time) {
+  /// Goes on from the record on disk. Returns the record of this start, which the caller saves.
+  NodeMeta start(Only<Node>, const std::optional<NodeMeta>& stored);
+  void set_time(Only<Node>, Time time);
+  void begin_round(Only<Node> node, Time time) {
     dots.runs(time.real_ms());
-    set_time(time);
+    set_time(node, time);
     ++round_;
     failures_.clear();
     saved_now_.clear();
@@ -276,6 +305,18 @@ class Core {
  private:
   TreeRef reference_to(const BlockTree& tree, const RowKey& row) const;
 
+  Time now_;
+  Placement placement_;
+  Peers peers_;
+  BanList bans_;
+  HlcClock clock_;
+  Counters counters_;
+  ChangedFiles changed_files_;
+  HostLevels reads_;
+  std::mt19937_64 random_;
+  std::size_t bytes_held_ = 0;
+  bool is_short_of_room_ = false;
+  bool has_followers_ = false;
   std::vector<Effect> effects_;
   std::map<RowKey, Row> saved_now_;
   std::vector<Change> changed_;

@@ -25,13 +25,13 @@ std::size_t carried_bytes(const Body& body) {
 }  // namespace
 
 bool DeferredMessages::has_room() const {
-  return messages_.size() < kMost && core_.bytes_held < core_.config.max_bytes_under_way;
+  return messages_.size() < kMost && core_.bytes_held() < core_.config.max_bytes_under_way;
 }
 
 void DeferredMessages::add(Message message) {
   const auto patience_ms = std::min<std::int64_t>(message.ttl_ms, kPatienceMs);
   const auto bytes = kOperationBytes + carried_bytes(message.body);
-  messages_.push_back({std::move(message), core_.now.mono_ms + patience_ms, HeldBytes(core_.bytes_held, bytes)});
+  messages_.push_back({std::move(message), core_.now.mono_ms + patience_ms, core_.hold(bytes)});
 }
 
 std::optional<Message> DeferredMessages::take() {

@@ -9,13 +9,11 @@ void DotReservation::tick() {
   const auto record = core_.dots.extend(core_.clock.last(), core_.now.wall_ms);
   if (!record) return;
   const auto origin = core_.new_id();
-  Batch batch;
-  batch.meta = *record;
   core_.on_save_failure(origin, [this](const Error&) {
     core_.dots.not_reserved();
     next_ms_ = core_.now.mono_ms + kSaveAgainMs;
   });
-  core_.save(origin, std::move(batch));
+  core_.save(origin, {.meta = *record});
   core_.after_sync(origin, [this, record = *record] { core_.dots.reserved(record); });
 }
 

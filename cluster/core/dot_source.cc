@@ -56,7 +56,7 @@ NodeMeta DotSource::erases(std::uint16_t partition) {
   return meta_;
 }
 
-NodeMeta DotSource::with_floor(std::uint16_t partition, Hlc floor) {
+NodeMeta DotSource::with_floor(Only<Reaper, Surrender>, std::uint16_t partition, Hlc floor) {
   if (floor != this->floor(partition)) {
     meta_.floors.resize(kPartitions);
     meta_.floors[partition] = floor;

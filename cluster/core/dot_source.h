@@ -15,9 +15,20 @@
 #include <vector>
 
 #include "cluster/core/node.h"
+#include "cluster/core/only.h"
 #include "storage/disk/damage.h"
 
 namespace kinfs::cluster {
+
+class BanKeeper;
+class Contacts;
+class Core;
+class Horizon;
+class LevelKeeper;
+class Membership;
+class Reaper;
+class Surrender;
+class VolumeTable;
 
 class DotSource {
  public:
@@ -54,7 +65,7 @@ class DotSource {
   /// Rows of that partition that this node lacks are dead up to this clock (reaper.h).
   Hlc floor(std::uint16_t partition) const { return meta_.floors.empty() ? Hlc{} : meta_.floors[partition]; }
   /// Sets the floor, and returns the record to save. It may always be lowered; reaper.h says when it may be raised.
-  NodeMeta with_floor(std::uint16_t partition, Hlc floor);
+  NodeMeta with_floor(Only<Reaper, Surrender>, std::uint16_t partition, Hlc floor);
   /// Whether rows of that partition may be missing here that the other owners have (storage/disk/damage.h).
   bool lacks(std::uint16_t partition) const { return names_partition(meta_.incomplete, partition); }
   bool lacks_any() const {
@@ -68,12 +79,12 @@ class DotSource {
   /// Whether an earlier start made the dot with that counter, and this disk does not know it.
   bool is_of_lost_start(std::uint64_t counter) const { return counter >= known_before_ && counter < first_; }
   /// Sets the partitions in which rows may be missing, and returns the record to save. Blocks may be missing still.
-  NodeMeta with_incomplete(const Bytes& partitions) {
+  NodeMeta with_incomplete(Only<Core>, const Bytes& partitions) {
     meta_.incomplete = partitions.empty() ? kBlocksAlone : partitions;
     return meta_;
   }
   /// Notes that no block is missing, and returns the record to save. Call it when no row is missing.
-  NodeMeta with_all_blocks() {
+  NodeMeta with_all_blocks(Only<Core>) {
     meta_.incomplete.clear();
     return meta_;
   }
@@ -81,7 +92,7 @@ class DotSource {
   bool nothing_lost() const { return nothing_lost_; }
   /// The limit of this node's horizon (horizon.h).
   Hlc horizon() const { return meta_.horizon; }
-  NodeMeta with_horizon(Hlc horizon) {
+  NodeMeta with_horizon(Only<Horizon>, Hlc horizon) {
     meta_.horizon = horizon;
     return meta_;
   }
@@ -89,30 +100,30 @@ class DotSource {
   std::uint64_t age_ms() const { return meta_.age_ms; }
   void runs(std::int64_t mono_ms);
   /// Sets the members, and returns the record to save.
-  NodeMeta with_members(Layouts layouts, std::vector<Member> members) {
+  NodeMeta with_members(Only<Membership>, Layouts layouts, std::vector<Member> members) {
     meta_.layouts = std::move(layouts);
     meta_.members = std::move(members);
     return meta_;
   }
   /// Sets the bans, and returns the record to save.
-  NodeMeta with_bans(Bans bans) {
+  NodeMeta with_bans(Only<BanKeeper>, Bans bans) {
     meta_.bans = std::move(bans);
     return meta_;
   }
   /// Sets the format level and the members' words, and returns the record to save.
-  NodeMeta with_level(FormatLevel level, LevelWords words) {
+  NodeMeta with_level(Only<LevelKeeper>, FormatLevel level, LevelWords words) {
     meta_.level = level;
     meta_.level_words = std::move(words);
     return meta_;
   }
   FormatLevel level() const { return meta_.level; }
   /// Sets the volumes, and returns the record to save.
-  NodeMeta with_volumes(Volumes volumes) {
+  NodeMeta with_volumes(Only<VolumeTable>, Volumes volumes) {
     meta_.volumes = std::move(volumes);
     return meta_;
   }
   /// Sets the contacts, and returns the record to save.
-  NodeMeta with_contacts(ContactBook contacts) {
+  NodeMeta with_contacts(Only<Contacts>, ContactBook contacts) {
     meta_.contacts = std::move(contacts);
     return meta_;
   }

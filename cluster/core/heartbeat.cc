@@ -7,33 +7,45 @@ namespace kinfs::cluster {
 
 void Heartbeat::tick() {
   const bool rests = !core_.rest.works(core_.now.mono_ms);
-  for (const auto& probe : core_.peers.tick(core_.now, core_.rest, core_.random)) {
+  for (const auto& probe : core_.due_probes(this)) {
     const auto id = core_.new_id();
     Body body = Ping{std::nullopt, rests};
     if (probe.gossip) body = gossip(false);
     if (probe.introduces) {
-      body = Ping{core_.peers.own(), rests};
-      core_.peers.introduced(probe.to, id);
+      body = Ping{peers_.own(), rests};
+      peers_.introduced(probe.to, id);
     }
     const bool is_ping = std::holds_alternative<Ping>(body);
-    if (is_ping) core_.peers.pinged(probe.to, id, core_.now);
+    if (is_ping) peers_.pinged(probe.to, id, core_.now);
     if (!core_.is_far(probe.to)) {
-      core_.peers.forget_lag(probe.to);
+      peers_.forget_lag(probe.to);
     } else if (is_ping) {
-      core_.peers.measure(probe.to, id, core_.now);
-      if (core_.awaits_copy()) core_.peers.loaded(probe.to, core_.now);
+      peers_.measure(probe.to, id, core_.now);
+      if (core_.awaits_copy()) peers_.loaded(probe.to, core_.now);
     }
     const auto ttl_ms = core_.config.suspect_after_ms;
     // A host that is away is dialled for as long as a message waits for it.
-    const auto ping_ms = rests && !core_.peers.healthy(probe.to) ? ttl_ms : core_.probe_ttl_ms(probe.to, ttl_ms);
+    const auto ping_ms = rests && !peers_.healthy(probe.to) ? ttl_ms : core_.probe_ttl_ms(probe.to, ttl_ms);
     core_.send(id, probe.to, id, is_ping ? ping_ms : std::max(ttl_ms, core_.patience_ms(probe.to)), std::move(body));
   }
+}
+
+void Heartbeat::note_sender(const Message& message) {
+  peers_.heard(message.from, core_.now);
+  core_.observe_clock(message.hlc);
+  horizon_.clock_of(message.from, message.hlc);
+  contacts_.heard(message.from, message.hlc);
+  if (is_answer(message.body) && peers_.answered(message.from, core_.now)) {
+    anti_entropy_.came_back(message.from);
+    core_.rest.work_long(core_.now.mono_ms);
+  }
+  core_.note_traffic(message.body);
 }
 
 void Heartbeat::heard(const Message& message, const Ping& ping) {
   if (!ping.rests) core_.rest.attend(core_.now.mono_ms);
   if (ping.from && ping.from->node == message.from) {
-    core_.peers.started(message.from);
+    peers_.started(message.from);
     membership_.heard(message.from, Gossip{{*ping.from}, true});
   }
   core_.send(core_.new_id(), message.from, message.id,
@@ -49,17 +61,17 @@ void Heartbeat::heard(const Message& message, const Gossip& gossip) {
 }
 
 Pong Heartbeat::pong(NodeId to) const {
-  Pong out{core_.store.usage().full, core_.peers.reached()};
+  Pong out{core_.store.usage().full, peers_.reached()};
   // A roaming host may not reach the hosts from which something is still to come here.
-  out.owes_you = core_.placement.head().roams(to) && !core_.roams() ? core_.peers.owed() : 0;
+  out.owes_you = core_.placement.head().roams(to) && !core_.roams() ? peers_.owed() : 0;
   for (const auto target : core_.store.hint_targets()) {
     // A journal that moves is no reason to worry, nor is a roaming host that is away.
     const bool counts = target == kJournal ? core_.journal_waits() : !core_.placement.head().roams(target);
     if (counts) out.owes += core_.store.hint_count(target);
     if (target == to || core_.way_to(target) == to) *out.owes_you += core_.store.hint_count(target);
   }
-  out.is_short_of_room = core_.is_short_of_room;
-  out.needs_stamp = std::max<std::uint32_t>(core_.needs_stamp, 1);
+  out.is_short_of_room = core_.is_short_of_room();
+  out.needs_stamp = std::max<std::uint32_t>(refs_.needs_stamp(), 1);
   out.given_percent = static_cast<std::uint32_t>(100 * anti_entropy_.given());
   out.lacks = core_.dots.lacks_any() || core_.lacks_blocks();
   out.grants_leases = core_.config.leases;

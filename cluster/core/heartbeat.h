@@ -1,28 +1,39 @@
-// Pings and gossip: sends them to the peers that are due (peers.h), and answers those of other nodes.
+// Pings and gossip: sends them to the peers that are due, answers those of other nodes, and notes which peers answer
+// (members/peers.h).
 //
 // Threading: none.
 #pragma once
+
+#include <utility>
 
 #include "cluster/core/core.h"
 #include "cluster/core/members/level_keeper.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/horizon.h"
+#include "cluster/core/upkeep/tree_refs.h"
 
 namespace kinfs::cluster {
 
 class Heartbeat {
  public:
-  Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, const AntiEntropy& anti_entropy,
-            const LevelKeeper& levels)
+  Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, AntiEntropy& anti_entropy,
+            const LevelKeeper& levels, Contacts& contacts, const TreeRefs& refs)
       : core_(core),
         membership_(membership),
         volumes_(volumes),
         horizon_(horizon),
         anti_entropy_(anti_entropy),
-        levels_(levels) {}
+        levels_(levels),
+        contacts_(contacts),
+        refs_(refs) {}
+  void start() { peers_.start(core_.now); }
   void tick();
+  /// Notes what a message tells of its sender, whatever it is about.
+  void note_sender(const Message& message);
+  void heard(const Message& message, Pong pong) { peers_.ponged(message.from, message.id, std::move(pong), core_.now); }
   /// Answers with how this node is, and takes over what the sender says of itself.
   void heard(const Message& message, const Ping& ping);
   /// Takes over what the sender knows, and answers with what this node knows unless the gossip is an answer itself.
@@ -36,8 +47,11 @@ class Heartbeat {
   Membership& membership_;
   VolumeTable& volumes_;
   Horizon& horizon_;
-  const AntiEntropy& anti_entropy_;
+  AntiEntropy& anti_entropy_;
   const LevelKeeper& levels_;
+  Contacts& contacts_;
+  const TreeRefs& refs_;
+  Peers& peers_ = core_.own_peers(this);
 };
 
 }  // namespace kinfs::cluster

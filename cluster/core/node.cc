@@ -37,7 +37,7 @@ NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
       membership(core, {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}),
       bans(core, membership),
       volumes(core),
-      heartbeat(core, membership, volumes, horizon, anti_entropy, levels),
+      heartbeat(core, membership, volumes, horizon, anti_entropy, levels, contacts, tree_refs),
       transition(core, membership, anti_entropy, replication, reads, blocks, gate),
       forwarder(core, [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }),
       admission(core, membership, replication, reads, blocks, forwarder),
@@ -68,20 +68,6 @@ Result<void> check_owner(const NodeMeta& stored, const NodeConfig& config, const
   return {};
 }
 
-/// Notes what a message tells of its sender, whatever it is about.
-void note_sender(NodeParts& node, const Message& message) {
-  auto& core = node.core;
-  core.peers.heard(message.from, core.now);
-  core.clock.observe(message.hlc, core.now.wall_ms);
-  node.horizon.clock_of(message.from, message.hlc);
-  node.contacts.heard(message.from, message.hlc);
-  if (is_answer(message.body) && core.peers.answered(message.from, core.now)) {
-    node.anti_entropy.came_back(message.from);
-    core.rest.work_long(core.now.mono_ms);
-  }
-  core.note_traffic(message.body);
-}
-
 /// Mounts send these by themselves, so they do not end a rest.
 bool is_routine(const Request& request) {
   if (const auto* call = std::get_if<LockCall>(&request)) return call->verb == LockCall::Verb::kHold;
@@ -98,7 +84,7 @@ bool members_can_change(const NodeParts& node) {
 }
 
 void refuse_layout(Core& core, const Message& message) {
-  ++core.counters.refused;
+  core.count(&Counters::refused);
   core.send(
       core.new_id(), message.from, message.id, core.config.request_timeout_ms,
       Refusal{Error{Errc::kRefused, "the two hosts do not agree on the members of the cluster; see 'kinfs status'"}});
@@ -109,22 +95,17 @@ void refuse_layout(Core& core, const Message& message) {
 Result<void> Node::start(Time now) {
   auto& core = parts_->core;
   auto& membership = parts_->membership;
-  core.begin_round(now);
+  core.begin_round(this, now);
   auto stored = core.store.meta();
   if (!stored) return pass(std::move(stored));
   if (*stored) {
     if (auto checked = check_owner(**stored, core.config, membership); !checked) return checked;
-    // The reservation may lie in the future. A high count tells that to the history (fs/past/records.cc).
-    constexpr std::uint64_t kCountAfterStart = 64;
-    core.clock = HlcClock(Hlc{(**stored).hlc_reserved.value + kCountAfterStart});
   }
-  auto meta = core.dots.start(*stored, core.config, core.now);
-  if (core.bug(PlantedBug::kReuseDots)) core.dots.forget();
-  core.begin_ids(meta.hlc_reserved);
+  auto meta = core.start(this, *stored);
   membership.start(meta);
   parts_->bans.start(meta);
   parts_->volumes.start(meta);
-  core.peers.start(core.now);
+  parts_->heartbeat.start();
   parts_->contacts.start(meta, /*is_new=*/!*stored);
   if (auto read = parts_->levels.start(meta, /*is_new=*/!*stored); !read) return read;
   core.rest.start(core.now.mono_ms);
@@ -139,9 +120,7 @@ Result<void> Node::start(Time now) {
   parts_->scrub.start();
   if (core.dots.lacks_any()) parts_->scrub.hurry();  // that disk may have damaged more
   const auto origin = core.new_id();
-  Batch batch;
-  batch.meta = meta;
-  core.save(origin, std::move(batch));
+  core.save(origin, {.meta = meta});
   core.on_save_failure(origin, [this](const Error&) {
     parts_->core.dots.not_reserved();
     parts_->membership.not_saved();
@@ -155,13 +134,13 @@ Result<void> Node::start(Time now) {
 
 void Node::receive(Message message, Time now) {
   auto& core = parts_->core;
-  core.begin_round(now);
+  core.begin_round(this, now);
   if (message.to != core.config.self || !core.peers.is_member(message.from)) return;
   if (core.bans.has(message.from) && !core.bug(PlantedBug::kHearBanned)) return;
   if (!parts_->levels.accepts(message)) return;
-  ++core.counters.messages_in;
+  core.count(&Counters::messages_in);
   parts_->bans.heard(message);
-  note_sender(*parts_, message);
+  parts_->heartbeat.note_sender(message);
   const auto serving = parts_->admission.serving(message);
   if (serving == Membership::Serving::kServe) return route(*parts_, message);
   parts_->membership.behind(message.from);
@@ -171,7 +150,7 @@ void Node::receive(Message message, Time now) {
 
 void Node::request(std::uint64_t client, Request request, std::uint32_t ttl_ms, Time now) {
   auto& core = parts_->core;
-  core.begin_round(now);
+  core.begin_round(this, now);
   if (!is_routine(request)) core.rest.work(core.now.mono_ms);
   const Asker asker{true, client, {}, 0, core.now.mono_ms + ttl_ms};
   if (auto error = parts_->admission.refusal(request)) return core.answer(core.new_id(), asker, std::move(*error));
@@ -179,17 +158,17 @@ void Node::request(std::uint64_t client, Request request, std::uint32_t ttl_ms, 
 }
 
 void Node::synced(std::uint64_t token, Time now) {
-  parts_->core.begin_round(now);
+  parts_->core.begin_round(this, now);
   parts_->core.synced(token);
 }
 
 bool Node::awaits_sync(std::uint64_t token, Time now) {
-  parts_->core.set_time(now);
+  parts_->core.set_time(this, now);
   return parts_->core.awaits_sync(token);
 }
 
 void Node::save_failed(std::uint64_t origin, const Error& error, Time now) {
-  parts_->core.set_time(now);
+  parts_->core.set_time(this, now);
   parts_->gate.save_failed(origin);
   parts_->leases.save_failed();
   parts_->core.save_failed(origin, error);
@@ -197,10 +176,10 @@ void Node::save_failed(std::uint64_t origin, const Error& error, Time now) {
 
 void Node::tick(Time now) {
   auto& core = parts_->core;
-  core.begin_round(now);
+  core.begin_round(this, now);
   core.rest.begin_tick(core.now.mono_ms);
   if (!idle() || members_can_change(*parts_)) core.rest.work(core.now.mono_ms);
-  core.clock.next(core.now.wall_ms);
+  core.next_clock();
   // These come first: they read the store, which lacks what this tick saves until its effects are carried out.
   parts_->leases.tick();
   parts_->sums.tick();
@@ -240,13 +219,13 @@ void Node::tick(Time now) {
 }
 
 FormatLevel Node::meet_client(FormatLevel reads, Time now) {
-  parts_->core.set_time(now);
+  parts_->core.set_time(this, now);
   parts_->levels.meet_client(reads);
   return format_level();
 }
 
 void Node::wake(Time now) {
-  parts_->core.set_time(now);
+  parts_->core.set_time(this, now);
   parts_->core.rest.work(parts_->core.now.mono_ms);
 }
 
@@ -257,7 +236,7 @@ std::vector<Effect> Node::take_effects() {
     auto message = parts_->deferred.take();
     if (!message) break;
     // Each gets a round of its own: what one message saves must not fail with what another saves.
-    core.begin_round(core.now);
+    core.begin_round(this, core.now);
     if (parts_->admission.serving(*message) == Membership::Serving::kServe) {
       route(*parts_, *message);
     } else {
@@ -269,7 +248,7 @@ std::vector<Effect> Node::take_effects() {
     auto next = parts_->claims.next();
     if (!next) next = parts_->gate.next();
     if (!next) break;
-    core.begin_round(core.now);
+    core.begin_round(this, core.now);
     next();
     effects = core.take_effects();
   }
@@ -348,7 +327,7 @@ Hlc Node::hlc() const { return parts_->core.clock.last(); }
 LayoutId Node::layout() const { return parts_->core.placement.head().id(); }
 const LayoutHistory& Node::layouts() const { return parts_->core.placement.history(); }
 std::vector<Member> Node::members() const { return parts_->core.peers.members_now(); }
-std::size_t Node::bytes_under_way() const { return parts_->core.bytes_held; }
+std::size_t Node::bytes_under_way() const { return parts_->core.bytes_held(); }
 bool Node::crowded() const { return parts_->admission.is_crowded(); }
 bool Node::knows_members() const { return parts_->membership.known(); }
 bool Node::is_excused() const { return parts_->membership.is_excused(); }

@@ -81,7 +81,7 @@ void route(NodeParts& node, Message& message) {
   const auto id = message.id;
   std::visit(Overloaded{
                  [&](Ping& b) { node.heartbeat.heard(message, b); },
-                 [&](Pong& b) { node.core.peers.ponged(from, id, std::move(b), node.core.now); },
+                 [&](Pong& b) { node.heartbeat.heard(message, std::move(b)); },
                  [&](Gossip& b) {
                    node.heartbeat.heard(message, b);
                    node.bans.look_at_layouts();

@@ -42,7 +42,7 @@ void ChangeFeed::begin_anew(Mount& mount) {
 }
 
 void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
-  core_.has_followers = true;
+  core_.set_has_followers(this, true);
   auto& mount = mounts_[request.client];
   answer(mount, {});  // to a question over a connection that broke
   mount.waiting = asker;
@@ -80,7 +80,7 @@ void ChangeFeed::go_on() {
     const auto& mount = entry.second;
     return !mount.waiting && core_.now.mono_ms - mount.asked_ms > (mount.has_gap ? kMountGoneMs : kMountForgottenMs);
   });
-  core_.has_followers = !mounts_.empty();
+  core_.set_has_followers(this, !mounts_.empty());
 }
 
 void ChangeFeed::go_on(Mount& mount) {

@@ -74,7 +74,7 @@ void BanKeeper::ban(const Asker& asker, const std::string& host) {
 }
 
 void BanKeeper::heard(const Message& message) {
-  core_.bans.note(message);
+  core_.own_bans(this).note(message);
   if (core_.bug(PlantedBug::kGossipBans) && !std::holds_alternative<Gossip>(message.body)) return;
   // A host that was removed as lost may be in the wrong hands, and must not shut the members out.
   if (membership_.known() && !membership_.shows_to(message.from)) return;
@@ -106,7 +106,7 @@ bool BanKeeper::adopt(Bans next) {
   next.erase(core_.config.self);
   if (next == core_.bans.all()) return false;
   const bool has_more = next.size() > core_.bans.all().size();
-  core_.bans.set(std::move(next));
+  core_.own_bans(this).set(std::move(next));
   if (!has_more) return true;
   core_.say_members();
   tell_all();  // before the save, which may fail
@@ -119,15 +119,13 @@ void BanKeeper::save(const std::function<void(std::optional<Error>)>& done) {
   bool is_news = false;
   for (auto& [node, ban] : saved) is_news |= ban.heard.insert(core_.config.self).second;
   const auto origin = core_.new_id();
-  Batch batch;
-  batch.meta = core_.dots.with_bans(saved);
   core_.on_save_failure(origin, [this, done](const Error& error) {
     save_at_ms_ = core_.now.mono_ms + kSaveAgainMs;
     if (done) done(error);
   });
-  core_.save(origin, std::move(batch));
+  core_.save(origin, {.meta = core_.dots.with_bans(this, saved)});
   core_.after_sync(origin, [this, saved = std::move(saved), is_news, done] {
-    core_.bans.set(kinfs::merge(core_.bans.all(), saved));
+    core_.own_bans(this).set(kinfs::merge(core_.bans.all(), saved));
     if (is_news) tell_all();
     if (done) done(std::nullopt);
     tick();

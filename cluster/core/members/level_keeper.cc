@@ -11,7 +11,7 @@ Result<void> LevelKeeper::start(NodeMeta& meta, bool is_new) {
   // An upgrade of the package starts the daemon again, and leaves the older mounts running.
   meet_client(is_new ? core_.config.reads : meta.level);
   announce();
-  meta.level = core_.dots.with_level(std::max(meta.level, common_level()), words_).level;
+  meta.level = core_.dots.with_level(this, std::max(meta.level, common_level()), words_).level;
   return {};
 }
 
@@ -25,7 +25,8 @@ void LevelKeeper::announce() {
   std::erase_if(older_clients_, [this](const auto& client) {
     return client.second <= core_.now.mono_ms || client.first < core_.dots.level();
   });
-  core_.reads = {core_.config.reads, older_clients_.empty() ? core_.config.reads : older_clients_.begin()->first};
+  core_.set_reads(this,
+                  {core_.config.reads, older_clients_.empty() ? core_.config.reads : older_clients_.begin()->first});
 }
 
 /// Returns whether the word says something new.
@@ -50,15 +51,13 @@ bool LevelKeeper::accepts(const Message& message) {
 
 void LevelKeeper::tick() {
   announce();
-  if (core_.dots.level() == core_.reads.all) return;
+  if (core_.dots.level() == core_.reads().all) return;
   if (const auto level = common_level(); level > core_.dots.level()) save(level);
 }
 
 void LevelKeeper::save(FormatLevel level) {
   const auto origin = core_.new_id();
-  Batch batch;
-  batch.meta = core_.dots.with_level(std::max(level, core_.dots.level()), words_);
-  core_.save(origin, std::move(batch));
+  core_.save(origin, {.meta = core_.dots.with_level(this, std::max(level, core_.dots.level()), words_)});
   core_.on_save_failure(origin, [this](const Error&) { core_.dots.not_reserved(); });
 }
 
@@ -75,14 +74,14 @@ std::vector<NodeId> LevelKeeper::members() const {
 }
 
 std::optional<HostLevels> LevelKeeper::reads_of(NodeId member) const {
-  if (member == core_.config.self) return core_.reads;
+  if (member == core_.config.self) return core_.reads();
   const auto word = words_.find(member);
   return word == words_.end() ? std::nullopt : std::optional(word->second.reads);
 }
 
 FormatLevel LevelKeeper::common_level() const {
   const auto all = members();
-  auto level = contains(all, core_.config.self) ? core_.reads.all : FormatLevel{};
+  auto level = contains(all, core_.config.self) ? core_.reads().all : FormatLevel{};
   for (const auto member : all) level = std::min(level, reads_of(member).value_or(HostLevels{}).all);
   return level;
 }

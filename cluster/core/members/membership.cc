@@ -29,17 +29,17 @@ void Membership::start(NodeMeta& meta) {
   const auto first = [&](std::uint64_t number, const std::vector<Member>& members,
                          PlacementRule rule = PlacementRule::kRing) {
     if (!config.roaming.empty()) rule = PlacementRule::kRowsEverywhere;
-    core_.adopt(LayoutHistory(first_layout(number, config.quorum.n, members, rule, config.roaming)), members);
+    core_.adopt(this, LayoutHistory(first_layout(number, config.quorum.n, members, rule, config.roaming)), members);
   };
   if (!config.members_grow) return first(config.layout_number, config.members, config.rule);
   // The clock, which the configuration's incarnation comes from, may have been ahead at an earlier start.
   for (const auto& m : meta.members) {
     if (m.node != config.self) continue;
-    core_.peers.say_after(m.incarnation);
+    core_.own_peers(this).say_after(m.incarnation);
     stored_incarnation_ = m.incarnation;
   }
   if (meta.layouts.base.id.number != 0) {
-    core_.adopt(LayoutHistory(meta.layouts), meta.members);
+    core_.adopt(this, LayoutHistory(meta.layouts), meta.members);
   } else if (meta.layout_number > config.layout_number) {
     first(meta.layout_number, meta.members);
   } else if (config.layout_number != 0) {
@@ -49,7 +49,7 @@ void Membership::start(NodeMeta& meta) {
   begun_ = 1;
   first_incarnation_ = core_.peers.own().incarnation;
   // The configuration describes this host best. It must be on disk before others are told.
-  if (known()) meta = core_.dots.with_members(history().layouts(), core_.peers.members());
+  if (known()) meta = core_.dots.with_members(this, history().layouts(), core_.peers.members());
 }
 
 void Membership::started() {
@@ -361,7 +361,7 @@ Answer Membership::said_of(const Spreading& made) const {
 void Membership::adopt(LayoutHistory next, const std::vector<Member>& members) {
   const auto head = history().head().id;
   const auto base = history().base().id;
-  core_.adopt(std::move(next), members);
+  core_.adopt(this, std::move(next), members);
   may_settle_ = true;
   if (history().head().id != head) head_since_ = core_.last_id();
   if (history().base().id != base) upkeep_.members_changed();
@@ -378,10 +378,8 @@ std::uint64_t Membership::save(bool tells) {
     members.insert(members.end(), making_->members.begin(), making_->members.end());
   }
   const auto origin = core_.new_id();
-  Batch batch;
-  batch.meta = core_.dots.with_members(known_now.layouts(), std::move(members));
   core_.on_save_failure(origin, [this, origin](const Error& error) { save_failed(origin, error); });
-  core_.save(origin, std::move(batch));
+  core_.save(origin, {.meta = core_.dots.with_members(this, known_now.layouts(), std::move(members))});
   core_.after_sync(origin, [this, change, tells, number = ++begun_, known_now = std::move(known_now)] {
     saving_ = false;
     saved_ = std::max(saved_, number);
@@ -398,7 +396,7 @@ void Membership::save_failed(std::uint64_t origin, const Error& error) {
   if (!making_ || making_->saved_by != origin) return;
   const auto asker = making_->asker;
   making_.reset();
-  (void)core_.dots.with_members(history().layouts(), core_.peers.members());
+  (void)core_.dots.with_members(this, history().layouts(), core_.peers.members());
   if (asker) core_.answer(core_.new_id(), *asker, error);
 }
 
@@ -471,8 +469,8 @@ void Membership::heard(NodeId from, const Gossip& gossip) {
     if (history().is_member(from)) base_elsewhere_ = theirs.base().id;
   }
   if (grows) remind(from, gossip.members);
-  news |= core_.heard_of(gossip.members);
-  const bool defends = core_.peers.defend(gossip.members);
+  news |= core_.heard_of(this, gossip.members);
+  const bool defends = core_.own_peers(this).defend(gossip.members);
   const auto origin = (news || defends) && grows && known() ? save() : core_.new_id();
   if (defends) tell_all(origin);
 }

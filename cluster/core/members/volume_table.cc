@@ -82,10 +82,8 @@ void VolumeTable::tick() {
 void VolumeTable::save(const std::function<void(std::optional<Error>)>& done) {
   saved_ms_ = core_.now.mono_ms;
   const auto origin = core_.new_id();
-  Batch batch;
-  batch.meta = core_.dots.with_volumes(known_);
   core_.on_save_failure(origin, [done](const Error& error) { done(error); });
-  core_.save(origin, std::move(batch));
+  core_.save(origin, {.meta = core_.dots.with_volumes(this, known_)});
   core_.after_sync(origin, [this, saved = known_, done] {
     on_disk_ = core_.bug(PlantedBug::kAdoptPeersVolumes) ? saved : kinfs::merge(on_disk_, saved);
     done(std::nullopt);

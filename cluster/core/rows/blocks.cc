@@ -28,13 +28,13 @@ std::vector<NodeId> take_out_roaming(const Core& core, std::uint16_t partition, 
 }  // namespace
 
 void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
-  ++core_.counters.blocks_put;
+  core_.count(&Counters::blocks_put);
   lost_.erase(request.key);
   if (!core_.block_sender.uses_patches()) request.patch = nullptr;
   const auto id = core_.new_id();
   const auto partition = partition_of(request.key.volume, block_partition_key(request.key));
   auto plan = replication_.plan(id, ItemKind::kBlock, partition, request.options.sync);
-  plan.held = HeldBytes(core_.bytes_held, kOperationBytes + request.bytes->size());
+  plan.held = core_.hold(kOperationBytes + request.bytes->size());
 
   // A copy is kept here by an owner, or by who must keep the hint.
   const auto hint_all = [key = request.key, this](Batch& batch, const std::vector<NodeId>& owners) {
@@ -72,7 +72,7 @@ void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
 }
 
 void BlockCoordinator::get(const Asker& asker, const GetBlockRequest& request) {
-  ++core_.counters.blocks_got;
+  core_.count(&Counters::blocks_got);
   auto here = core_.store.read_block(request.key, request.range);
   if (here) {
     lost_.erase(request.key);
@@ -154,7 +154,7 @@ void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockRep
   core_.answer(id, op.asker, BlockFound{reply.bytes});
   if (core_.keeps(ItemKind::kBlock, partition) && room_.may_keep(op.key)) {  // read repair
     const auto repair = core_.new_id();
-    ++core_.counters.repairs;
+    core_.count(&Counters::repairs);
     core_.save_block(repair, op.key, reply.bytes);
   }
   fetched_ms_ = core_.now.mono_ms;

@@ -49,7 +49,7 @@ struct HintReplay::Rows {
 Result<void> HintReplay::start() {
   auto last = core_.store.last_hint_sequence();
   if (!last) return pass(std::move(last));
-  core_.last_hint_sequence() = *last;
+  core_.number_hints_after(this, *last);
   return {};
 }
 
@@ -264,7 +264,7 @@ void HintReplay::finish(std::uint64_t id) {
   if (contains(op.holders, op.target)) queue.silences = 0;
   if (!op.rows.empty() || op.block) put_off(op, queue);
   if (const auto dropped = batch.drop_hints.size() + batch.drop_block_hints.size(); dropped > 0) {
-    core_.counters.hints_delivered += dropped;
+    core_.count(&Counters::hints_delivered, dropped);
     queue.delivered = true;
     core_.save(id, std::move(batch));
   }

@@ -219,7 +219,7 @@ void Journal::confirmed(std::uint64_t id, NodeId from) {
     window_.ended(block.mapped().bytes);
     batch.drop_block_hints.push_back(block.mapped().hint);
   }
-  core_.counters.hints_delivered += batch.drop_hints.size() + batch.drop_block_hints.size();
+  core_.count(&Counters::hints_delivered, batch.drop_hints.size() + batch.drop_block_hints.size());
   core_.save(core_.new_id(), std::move(batch));
 }
 

@@ -115,16 +115,16 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     return hand_on_(asker, std::move(request));  // others can read it
   }
   if (!made) {
-    ++core_.counters.refused;
+    core_.count(&Counters::refused);
     core_.answer(id, asker, std::move(made).error());
     return;
   }
-  ++core_.counters.puts;
-  core_.counters.put_rows += request.rows.size();
+  core_.count(&Counters::puts);
+  core_.count(&Counters::put_rows, request.rows.size());
 
   std::size_t bytes = 0;
   for (const auto& [sort_key, row] : made->states) bytes += scan_weight(sort_key, row);
-  plan.held = HeldBytes(core_.bytes_held, kOperationBytes + kCopies * bytes);
+  plan.held = core_.hold(kOperationBytes + kCopies * bytes);
   const Target target{id,
                       request.volume,
                       request.partition_key,
@@ -138,7 +138,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   plan.answer = [this, asker, is_unsure, result = std::move(made->result)](std::uint64_t origin,
                                                                            bool degraded) mutable {
     degraded |= is_unsure;
-    if (degraded) ++core_.counters.degraded_puts;
+    if (degraded) core_.count(&Counters::degraded_puts);
     result.degraded = degraded;
     core_.answer(origin, asker, result);
   };
@@ -163,7 +163,7 @@ void PutCoordinator::save(const Target& target, const Replication::Plan& plan, B
 
 void PutCoordinator::hint(const Target& target, Batch& batch, const std::vector<NodeId>& keepers) {
   for (const auto keeper : keepers) {
-    ++core_.last_hint_sequence();  // this gap parts them from those of other puts (journal.cc)
+    core_.begin_hints_of_put();
     core_.keep_hints(batch, keeper, target.volume, target.partition_key, *target.rows);
   }
 }
@@ -293,7 +293,7 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t par
     const auto& version = put.add[i];
     if (row.context.covers(version.event)) {
       // A retry: the same event keeps the dot it has, or has been superseded since. Both mean that it is done.
-      ++core_.counters.retries_collapsed;
+      core_.count(&Counters::retries_collapsed);
       const auto it = std::find_if(row.versions.begin(), row.versions.end(),
                                    [&](const Version& v) { return v.event == version.event; });
       result.added.push_back(it == row.versions.end() ? Dot{} : it->dot);
@@ -305,15 +305,14 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t par
     auto made = version;
     // One that was tried again for that long: with its old clock it would be taken for what was removed long ago.
     if (made.hlc <= horizon_.limit()) {
-      made.hlc =
-          std::max({core_.clock.next(core_.now.wall_ms), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
+      made.hlc = std::max({core_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
     }
     if (core_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
     const auto dot_after = core_.dots.vouches_from(partition, row.context.counter_of(core_.config.self));
     auto event_after = made.event.sequence - 1;
     if (i < put.previous.size()) event_after = std::min(event_after, put.previous[i]);
     if (core_.bug(PlantedBug::kVouchForUnseenEvents)) event_after = 0;
-    core_.clock.observe(made.hlc, core_.now.wall_ms);
+    core_.observe_clock(made.hlc);
     result.clocks.push_back(made.hlc);
     add_version(row, std::move(made), *dot, dot_after, event_after);
     result.added.push_back(*dot);
@@ -322,9 +321,9 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t par
   result.context = row.context;
   result.gone = row.gone;
   for (const auto& v : row.versions) result.live.push_back(v.dot);
-  if (row.versions.size() > 1) ++core_.counters.siblings_made;
+  if (row.versions.size() > 1) core_.count(&Counters::siblings_made);
   const auto live = std::ranges::count(row.versions, false, &Version::tombstone);  // each hard link is a marker
-  if (static_cast<std::size_t>(live) >= kManySiblings) ++core_.counters.puts_beside_many;
+  if (static_cast<std::size_t>(live) >= kManySiblings) core_.count(&Counters::puts_beside_many);
   return result;
 }
 

@@ -38,12 +38,12 @@ std::size_t bytes_of(const RowPage& page) {
 }  // namespace
 
 void ReadCoordinator::get(const Asker& asker, GetRequest request) {
-  ++core_.counters.gets;
+  core_.count(&Counters::gets);
   begin(asker, std::move(request));
 }
 
 void ReadCoordinator::scan(const Asker& asker, ScanRequest request) {
-  ++core_.counters.scans;
+  core_.count(&Counters::scans);
   begin(asker, std::move(request));
 }
 
@@ -82,13 +82,13 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   op.deadline_ms = std::min(op.asker.deadline_ms, core_.now.mono_ms + timeout_ms);
   const bool here = read_here(op, owner, alone);
   if (alone && here) {
-    core_.counters.leased_reads += is_current ? 1 : 0;
+    core_.count(&Counters::leased_reads, is_current ? 1 : 0);
     op.owners = op.keepers = {core_.config.self};
     op.quorum = 1;
   }
   op.keeps = op.keeps && here;
   op.has_all = here && has_all && layout.keeps(core_.config.self, ItemKind::kRow, partition);
-  op.held = HeldBytes(core_.bytes_held, kOperationBytes + (op.found.empty() ? 0 : bytes_of(op.found.front().page)));
+  op.held = core_.hold(kOperationBytes + (op.found.empty() ? 0 : bytes_of(op.found.front().page)));
 
   // 1. Ask the N-1 highest-ranked healthy nodes for their versions, N when there is nothing to read here: as many of
   // them as the quorum takes.
@@ -287,7 +287,7 @@ bool ReadCoordinator::has_replica(const UnderWay& op) const {
 
 // 3. Reconcile causally. 4. Return every concurrent version and one context.
 void ReadCoordinator::answer(std::uint64_t id, UnderWay& op, bool degraded) {
-  if (degraded) ++core_.counters.degraded_reads;
+  if (degraded) core_.count(&Counters::degraded_reads);
   PartitionStat stat;
   for (const auto& found : op.found) stat = std::max(stat, found.stat);
   // When all replicas have answered alike, the first page can be moved out: repair needs it no more.
@@ -358,7 +358,7 @@ void ReadCoordinator::repair(const UnderWay& op, std::optional<NodeId> only) {
     } else {
       core_.send(id, found.node, id, core_.config.request_timeout_ms, std::move(write));
     }
-    core_.counters.repairs += rows;
+    core_.count(&Counters::repairs, rows);
   }
 }
 

@@ -31,7 +31,7 @@ Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partitio
     }
     core.observe(state);
     Row merged = merge(FlooredRow{*stored, floor}, FlooredRow{state, {}});
-    if (has_dot_clash(merged)) ++core.counters.dot_clashes;
+    if (has_dot_clash(merged)) core.count(&Counters::dot_clashes);
     if (merged != *stored) batch.rows.emplace_back(std::move(key), std::move(merged));
   }
   return {};
@@ -239,7 +239,7 @@ void Replica::reply(std::uint64_t origin, ReturnTo to, Body body) {
 }
 
 void Replica::refuse(std::uint64_t origin, ReturnTo to, Error error) {
-  ++core_.counters.refused;
+  core_.count(&Counters::refused);
   reply(origin, to, Refusal{std::move(error)});
 }
 

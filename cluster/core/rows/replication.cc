@@ -74,7 +74,7 @@ void Replication::begin(Plan plan) {
         answered_ -= it->second.answered;
         under_way_.erase(it);
       }
-      ++core_.counters.refused;
+      core_.count(&Counters::refused);
       fail(error);
     });
   }
@@ -153,7 +153,7 @@ void Replication::not_here(std::uint64_t id, const Error& error) {
   if (op.confirmed.empty() && op.pending.empty() && !op.perhaps_taken) {
     const auto fail = op.plan.fail;
     under_way_.erase(id);
-    ++core_.counters.refused;
+    core_.count(&Counters::refused);
     return fail(error);
   }
   std::erase(op.confirmed, core_.config.self);
@@ -213,7 +213,7 @@ void Replication::keep_hints(UnderWay& op, const std::vector<NodeId>& keepers) {
 }
 
 void Replication::hint_failed(std::uint64_t id) {
-  ++core_.counters.refused;
+  core_.count(&Counters::refused);
   const auto it = under_way_.find(id);
   if (it == under_way_.end()) return;
   it->second.hint_lost = true;

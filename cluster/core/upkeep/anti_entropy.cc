@@ -178,7 +178,7 @@ void AntiEntropy::cannot_give(NodeId to, const Place& place, const Error& error)
   }
   // Bytes that do not match their hash are nothing; a row may be of use to somebody who looks at the disk.
   if (pass_ && place.first == ItemKind::kRow) pass_->unreadable.insert(place);
-  ++core_.counters.unreadable;
+  core_.count(&Counters::unreadable);
 }
 
 AntiEntropy::Peer* AntiEntropy::peer_of(NodeId node) {
@@ -272,7 +272,7 @@ void AntiEntropy::end_pass() {
   const auto now_ms = ended_ms_ = core_.now.mono_ms;
   switch (pass_->aim) {
     case Aim::kEqual:
-      if (!pass_->rows_alone) ++core_.counters.compare_passes;
+      if (!pass_->rows_alone) core_.count(&Counters::compare_passes);
       surrender_is_next_ = true;
       std::erase_if(pass_->with, [&](NodeId n) { return !peers_.contains(n) || pass_->not_taken.contains(n); });
       if (pass_->with_empty) core_.has_what_they_have(pass_->with);

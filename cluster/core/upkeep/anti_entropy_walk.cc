@@ -235,7 +235,7 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
     write.rows.emplace_back(std::move(key->sort_key), std::move(*row));
   }
   if (write.rows.empty()) return;
-  core_.counters.rows_exchanged += write.rows.size();
+  core_.count(&Counters::rows_exchanged, write.rows.size());
   const auto id = begin_exchange(node, walk, {.gift = true, .row_bytes = bytes});
   core_.send(id, node, id, core_.patience_ms(node), std::move(write));
 }
@@ -249,7 +249,7 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   }
   auto bytes = core_.store.get_block(*block_key);
   if (!bytes) return cannot_give(node, walk.place, bytes.error());
-  ++core_.counters.blocks_exchanged;
+  core_.count(&Counters::blocks_exchanged);
   const auto id = begin_exchange(node, walk, {.gift = true});
   const auto age_ms = core_.age_of(*block_key);
   core_.send(id, node, id, core_.patience_ms(node),
@@ -273,8 +273,8 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
                    ? reply.row
                    : merge(FlooredRow{*stored, floor}, FlooredRow{reply.row, horizon_.believed(reply.floor)});
   if (merged != *stored) {
-    ++core_.counters.rows_exchanged;
-    if (has_dot_clash(merged)) ++core_.counters.dot_clashes;
+    core_.count(&Counters::rows_exchanged);
+    if (has_dot_clash(merged)) core_.count(&Counters::dot_clashes);
     Batch batch;
     batch.rows.emplace_back(*key, merged);
     const auto origin = core_.new_id();
@@ -287,7 +287,7 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
     leave_over(from, true, true);
     return true;
   }
-  ++core_.counters.rows_exchanged;
+  core_.count(&Counters::rows_exchanged);
   WriteRows write{key->volume, std::move(key->partition_key), {}, false, {}};
   write.rows.emplace_back(std::move(key->sort_key), std::move(merged));
   const auto gift = begin_exchange(from, *peer->walk, {.gift = true});
@@ -303,7 +303,7 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadBlockReply& r
     leave_over(from, false, true);  // it named the block, and has not got its bytes
     return true;
   }
-  ++core_.counters.blocks_exchanged;
+  core_.count(&Counters::blocks_exchanged);
   const auto origin = core_.new_id();
   core_.on_save_failure(origin, [this, from](const Error&) { leave_over(from, false); });
   core_.save_block(origin, *key, reply.bytes, reply.age_ms);
@@ -345,7 +345,7 @@ void AntiEntropy::compare_items(const Message& message, const CompareItems& thei
   if (!reply.differing.empty()) {
     auto page = core_.store.items(theirs.kind, theirs.partition, theirs.after, kAnswerItems, set_of(reply.differing));
     if (!page) {
-      ++core_.counters.refused;
+      core_.count(&Counters::refused);
       return core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from),
                         Refusal{page.error()});
     }

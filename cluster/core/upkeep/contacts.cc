@@ -30,7 +30,7 @@ void Contacts::start(NodeMeta& meta, bool is_new) {
     contact.sent_until = std::max(contact.sent_until, core_.age_ms() + kForgottenAgeMs);
   }
   if (!book_.is_kept && may_be_kept()) begin(core_.clock.last(), !is_new);
-  meta = core_.dots.with_contacts(book_);
+  meta = core_.dots.with_contacts(this, book_);
 }
 
 /// Numbers go by the age, so that they still grow after a damaged disk has lost the book.
@@ -130,13 +130,13 @@ void Contacts::listed(NodeId node, std::uint64_t began_at, Hlc clock, const std:
   const auto origin = core_.new_id();
   core_.on_save_failure(origin, [this, before](const Error&) {
     book_ = before;
-    (void)core_.dots.with_contacts(book_);
+    (void)core_.dots.with_contacts(this, book_);
   });
   save(origin, std::move(batch));
 }
 
 void Contacts::save(std::uint64_t origin, Batch batch) {
-  batch.meta = core_.dots.with_contacts(book_);
+  batch.meta = core_.dots.with_contacts(this, book_);
   core_.save(origin, std::move(batch));
 }
 

@@ -77,9 +77,7 @@ void Horizon::look_begins() { look_from_ = to_reach(); }
 void Horizon::raise_limit(Hlc limit) {
   if (limit <= durable_) return;
   const auto origin = core_.new_id();
-  Batch batch;
-  batch.meta = core_.dots.with_horizon(limit);
-  core_.save(origin, std::move(batch));
+  core_.save(origin, {.meta = core_.dots.with_horizon(this, limit)});
   core_.after_sync(origin, [this, limit] { durable_ = std::max(durable_, limit); });
 }
 

@@ -85,7 +85,7 @@ void PartitionSums::compare(const Place& place, const LeafSums& seen) {
     batch.sum_corrections.emplace_back(LeafId{place.first, place.second, static_cast<std::uint8_t>(i)},
                                        seen[i] - kept[i]);
   }
-  ++core_.counters.sums_corrected;
+  core_.count(&Counters::sums_corrected);
   core_.save(core_.new_id(), std::move(batch));
 }
 

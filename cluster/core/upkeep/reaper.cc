@@ -225,7 +225,7 @@ void Reaper::given(const Message& message, const SyncStore& sync) {
   for (const auto& [partition, floor] : sync.floors) {
     const auto believed = horizon_.believed(floor);
     if (core_.keeps(ItemKind::kRow, partition) && believed > core_.dots.floor(partition))
-      batch.meta = core_.dots.with_floor(partition, believed);
+      batch.meta = core_.dots.with_floor(this, partition, believed);
   }
   if (batch.meta) core_.save(core_.new_id(), std::move(batch));
 }
@@ -241,8 +241,8 @@ void Reaper::apply(const Reap& reap) {
   }
   // Later dots go on vouching for those that are forgotten here: they are dead, and a row that is written for years
   // must not tell each of the times at which others were reaped.
-  batch.meta = core_.dots.with_floor(reap.partition, std::max(core_.dots.floor(reap.partition), reap.floor));
-  core_.counters.rows_reaped += batch.erase_rows.size();
+  batch.meta = core_.dots.with_floor(this, reap.partition, std::max(core_.dots.floor(reap.partition), reap.floor));
+  core_.count(&Counters::rows_reaped, batch.erase_rows.size());
   core_.save(core_.new_id(), std::move(batch));
 }
 

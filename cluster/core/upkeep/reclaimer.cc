@@ -50,7 +50,7 @@ bool Reclaimer::is_first_owner(std::uint16_t partition) const {
 bool Reclaimer::looks_at(std::uint16_t partition) const {
   if (core_.store.sum(ItemKind::kBlock, partition).items == 0) return false;
   if (is_first_owner(partition)) return true;
-  if (core_.is_short_of_room) return !core_.bug(PlantedBug::kKeepWhenShort);
+  if (core_.is_short_of_room()) return !core_.bug(PlantedBug::kKeepWhenShort);
   return contacts_.are_kept();  // also a stand-in, which keeps blocks for as long as their owner is away
 }
 
@@ -79,7 +79,7 @@ void Reclaimer::tick() {
   if (is_changing || !away().empty()) settled_ms_ = core_.now.mono_ms + refs_.settle_ms();
   // Then this host may become the one that looks at a block, without any change to the file.
   const std::tuple layouts(core_.placement.head().id(), core_.placement.reading().id(), is_changing);
-  if (std::exchange(layouts_, layouts) != layouts || !contacts_.are_kept()) core_.changed_files.add_all();
+  if (std::exchange(layouts_, layouts) != layouts || !contacts_.are_kept()) changed_files_.add_all();
   if (book_ != core_.dots.contacts()) {
     book_ = core_.dots.contacts();
     unsettled_ms_ = unsettled_pause_ms_ = 0;
@@ -141,7 +141,7 @@ bool Reclaimer::next_work() {
     if (looks) --steps_;
     const auto page = looks ? core_.store.items(ItemKind::kBlock, partition, after_, kPageItems) : ItemPage{};
     if (page) take(page->items);
-    if (!page) core_.changed_files.add_all();
+    if (!page) changed_files_.add_all();
     if (page && !page->complete) {
       after_ = page->items.back().key;
     } else {
@@ -157,13 +157,13 @@ bool Reclaimer::next_work() {
 /// False: there is nothing to look at now.
 bool Reclaimer::begin_pass() {
   if (!core_.is_carried_out()) return false;  // the store must show each change that the pass takes over
-  if (core_.changed_files.empty() && (unsettled_.empty() || core_.now.mono_ms < unsettled_ms_)) return false;
+  if (changed_files_.empty() && (unsettled_.empty() || core_.now.mono_ms < unsettled_ms_)) return false;
   const std::int64_t after_ms = core_.config.reclaim_after_ms;
   const auto doubled_ms = std::clamp(2 * unsettled_pause_ms_, after_ms / kPassesPerTime, kMostPauseTimes * after_ms);
-  unsettled_pause_ms_ = core_.changed_files.empty() ? doubled_ms : 0;
+  unsettled_pause_ms_ = changed_files_.empty() ? doubled_ms : 0;
   unsettled_ms_ = core_.now.mono_ms + unsettled_pause_ms_;
-  for (const auto& file_id : std::exchange(unsettled_, {})) core_.changed_files.add(file_id);
-  files_ = core_.changed_files.take();
+  for (const auto& file_id : std::exchange(unsettled_, {})) changed_files_.add(file_id);
+  files_ = changed_files_.take();
   began_ms_ = core_.now.mono_ms;
   return true;
 }
@@ -184,7 +184,7 @@ void Reclaimer::take(const std::vector<Item>& items) {
     auto key = parse_block_key(item.key);
     if (!key || item.put_at == 0 || !files_->contains(key->file_id)) continue;
     if (!is_old(item.put_at)) {
-      core_.changed_files.add(key->file_id);
+      changed_files_.add(key->file_id);
       continue;
     }
     const auto* last = queue_.empty() ? nullptr : &queue_.back();
@@ -369,7 +369,7 @@ void Reclaimer::erase(const BlockSet& set) {
     if (is_old(put_at) && contacts_.senders_of(put_at).empty()) batch.erase_blocks.push_back(std::move(key));
   }
   if (batch.empty()) return;
-  core_.counters.blocks_reclaimed += batch.erase_blocks.size();
+  core_.count(&Counters::blocks_reclaimed, batch.erase_blocks.size());
   core_.save(core_.new_id(), std::move(batch));
   // Until then their room is not free, and a process that dies would forget that it is to be.
   syncs_ = true;

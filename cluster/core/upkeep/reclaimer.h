@@ -115,6 +115,7 @@ class Reclaimer {
   Core& core_;
   const Contacts& contacts_;
   const TreeRefs& refs_;
+  ChangedFiles& changed_files_ = core_.changed_files(this);
   std::optional<ChangedFiles> files_;  // of the present pass
   // Files with blocks whose use may end without any change here. They are looked at less and less often.
   std::set<Bytes> unsettled_;

@@ -45,7 +45,7 @@ void Room::tick() {
   if (core_.now.mono_ms >= measure_ms_) {
     measure_ms_ = core_.now.mono_ms + kMeasureMs;
     measure();
-    if (core_.is_short_of_room) count_missing();
+    if (core_.is_short_of_room()) count_missing();
   }
   if (!may_evict()) {
     survey_.reset();
@@ -60,7 +60,7 @@ void Room::tick() {
 
 void Room::measure() {
   if (!core_.roams()) {
-    core_.is_short_of_room = false;
+    core_.set_short_of_room(this, false);
     room_bytes_ = to_evict_bytes_ = 0;
     return;
   }
@@ -74,9 +74,9 @@ void Room::measure() {
   const auto margin = std::min(room_bytes_ / 10, kMostMargin);
   const auto goal = room_bytes_ - margin / 2;
   to_evict_bytes_ = used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
-  const bool was_short = core_.is_short_of_room;
-  core_.is_short_of_room = used >= room_bytes_ - (was_short ? 3 : 1) * margin;
-  if (was_short && !core_.is_short_of_room) anti_entropy_.compare_all();
+  const bool was_short = core_.is_short_of_room();
+  core_.set_short_of_room(this, used >= room_bytes_ - (was_short ? 3 : 1) * margin);
+  if (was_short && !core_.is_short_of_room()) anti_entropy_.compare_all();
 }
 
 bool Room::may_keep(const BlockKey& key) const {

@@ -40,7 +40,7 @@ class Room {
   void was_read(const BlockKey& key);
   /// An owner has answered a SyncBlocks, perhaps one from here.
   void synced(std::uint64_t id, NodeId from, bool all);
-  RoomView view() const { return {room_bytes_, core_.is_short_of_room, core_.is_short_of_room ? not_here_ : 0}; }
+  RoomView view() const { return {room_bytes_, core_.is_short_of_room(), core_.is_short_of_room() ? not_here_ : 0}; }
 
  private:
   /// The blocks of one file in one span.

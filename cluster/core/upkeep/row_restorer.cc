@@ -25,7 +25,7 @@ void RowRestorer::tick() {
   const auto now_ms = core_.now.mono_ms;
   for (const auto& key : core_.take_damaged()) {
     if (core_.bug(PlantedBug::kScrubLooksAway) || waiting_.contains(key)) continue;
-    core_.counters.rows_damaged += found(key);
+    core_.count(&Counters::rows_damaged, found(key));
   }
   if (restoring_ && restoring_->deadline_ms <= now_ms) give_up();
   if (idle() && !waiting_.empty() && now_ms >= again_ms_) {
@@ -124,10 +124,10 @@ void RowRestorer::end() {
   batch.meta = core_.dots.erases(partition);
   sums_.doubt(ItemKind::kRow, partition);  // what the damaged bytes had added to them, nobody knows
   const auto origin = core_.new_id();
-  auto& count = is_lost ? core_.counters.rows_lost : core_.counters.rows_restored;
-  ++count;
-  core_.on_save_failure(origin, [this, &count, key = restored.key](const Error&) {
-    --count;
+  const auto counter = is_lost ? &Counters::rows_lost : &Counters::rows_restored;
+  core_.count(counter);
+  core_.on_save_failure(origin, [this, counter, key = restored.key](const Error&) {
+    core_.uncount(counter);
     waiting_.insert(key);
   });
   core_.save(origin, std::move(batch));

@@ -89,7 +89,7 @@ void Scrub::tick() {
     return;
   }
   if (partition_ < kPartitions || !rows_.idle()) return;
-  ++core_.counters.scrub_passes;
+  core_.count(&Counters::scrub_passes);
   // Blocks of removed files have gone meanwhile.
   std::erase_if(beyond_repair_, [this](const BlockKey& key) {
     const auto block = core_.store.get_block(key);
@@ -101,7 +101,7 @@ void Scrub::tick() {
 }
 
 void Scrub::look(const std::vector<Item>& rows) {
-  core_.counters.rows_scrubbed += rows.size();
+  core_.count(&Counters::rows_scrubbed, rows.size());
   for (const auto& item : rows) {
     if (item.oldest != Hlc{}) continue;
     auto key = parse_row_key(item.key);
@@ -109,19 +109,19 @@ void Scrub::look(const std::vector<Item>& rows) {
     if (!key) continue;
     const auto row = core_.store.get(*key);
     if (row || row.error().code != Errc::kCorrupt) continue;
-    ++core_.counters.rows_damaged;
+    core_.count(&Counters::rows_damaged);
     if (!core_.bug(PlantedBug::kScrubLooksAway)) rows_.found(std::move(*key));
   }
 }
 
 void Scrub::look(const BlockKey& key) {
-  ++core_.counters.blocks_scrubbed;
+  core_.count(&Counters::blocks_scrubbed);
   const auto block = core_.store.get_block(key);
   if (block || block.error().code != Errc::kCorrupt) {
     if (block) beyond_repair_.erase(key);
     return;
   }
-  ++core_.counters.blocks_damaged;
+  core_.count(&Counters::blocks_damaged);
   if (core_.bug(PlantedBug::kScrubLooksAway)) return;
   restoring_.emplace();
   restoring_->key = key;
@@ -154,9 +154,9 @@ bool Scrub::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) 
   }
   restoring_.reset();
   beyond_repair_.erase(key);
-  ++core_.counters.blocks_restored;
+  core_.count(&Counters::blocks_restored);
   const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this](const Error&) { --core_.counters.blocks_restored; });  // for the next pass
+  core_.on_save_failure(origin, [this](const Error&) { core_.uncount(&Counters::blocks_restored); });
   // Over what is there: the store compares that with the hash first.
   core_.save_block(origin, key, reply.bytes);
   return true;

@@ -46,11 +46,11 @@ void Surrender::erase(std::vector<Item> items) {
   }
   if (!batch.erase_rows.empty()) {
     const auto partition = queue_.front().partition;
-    (void)core_.dots.with_floor(partition, {});  // what is not here now may live
+    (void)core_.dots.with_floor(this, partition, {});  // what is not here now may live
     batch.meta = core_.dots.erases(partition);
   }
-  core_.counters.rows_surrendered += batch.erase_rows.size();
-  core_.counters.blocks_surrendered += batch.erase_blocks.size();
+  core_.count(&Counters::rows_surrendered, batch.erase_rows.size());
+  core_.count(&Counters::blocks_surrendered, batch.erase_blocks.size());
   const auto origin = core_.new_id();
   core_.on_save_failure(origin, [this](const Error&) {
     queue_.clear();

@@ -90,7 +90,7 @@ void TreeRefs::sweep_again(bool at_once) {
 
 void TreeRefs::listed(NodeId node, bool has_changed) {
   kept_.replaced.erase(node);
-  core_.needs_stamp += has_changed;
+  needs_stamp_ += has_changed;
   is_wanted_ = true;
 }
 
@@ -101,7 +101,7 @@ void TreeRefs::tick() {
     if (syncs_ || core_.now.mono_ms < next_ms_) return;
     const auto& book = core_.dots.contacts();
     const bool some_run_out = runs_out_at_ && *runs_out_at_ <= tick_at_;
-    core_.needs_stamp += some_run_out;
+    needs_stamp_ += some_run_out;
     if (!is_wanted_ && !some_run_out && saves_ == core_.row_saves() && book == swept_book_) return;
     sweep_ = Sweep{{}, core_.now.mono_ms, book.departures != swept_book_.departures, {}};
     is_wanted_ = false;
@@ -118,7 +118,7 @@ void TreeRefs::tick() {
   Batch batch;
   for (auto& ref : page->refs) sweep(std::move(ref), batch);
   is_wanted_ |= !batch.empty();  // the save may fail
-  core_.needs_stamp += !batch.empty();
+  needs_stamp_ += !batch.empty();
   core_.save(core_.new_id(), std::move(batch));
   if (!page->complete) return core_.tick_soon();
   end_sweep();
@@ -141,7 +141,7 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
   (is_named ? sweep_->kept.named : sweep_->kept.replaced).insert(keepers.begin(), keepers.end());
   if (is_named) sweep_->kept.named.insert(ref.named_by);
   // The reclaimer counts what is kept for members that are away.
-  if (!keepers.empty() && (has_changed || sweep_->has_departure)) core_.changed_files.add(ref.tree.file_id);
+  if (!keepers.empty() && (has_changed || sweep_->has_departure)) core_.note_changed_file(ref.tree.file_id);
   if (has_changed) batch.put_refs.push_back(std::move(ref));
 }
 

@@ -54,6 +54,8 @@ class TreeRefs {
   void listed(NodeId node, bool has_changed);
   /// Counts the sweeps that have ended.
   std::uint64_t sweeps() const { return sweeps_; }
+  /// See Pong::needs_stamp.
+  std::uint32_t needs_stamp() const { return needs_stamp_; }
   const Kept& kept() const { return kept_; }
 
  private:
@@ -78,6 +80,7 @@ class TreeRefs {
   std::uint64_t saves_ = 0;  // Core::row_saves when the last sweep began
   ContactBook swept_book_;   // the contacts at that time
   std::uint64_t sweeps_ = 0;
+  std::uint32_t needs_stamp_ = 1;
   Kept kept_;
   std::int64_t next_ms_ = 0;
   std::optional<std::uint64_t> asleep_at_;  // the age before the last sleep, until settled_ms_
