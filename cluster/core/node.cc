@@ -10,40 +10,6 @@
 
 namespace kinfs::cluster {
 
-NodeParts::NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed)
-    : core(std::move(config), store, seed),
-      horizon(core),
-      sums(core),
-      anti_entropy(core, sums, horizon),
-      outbox(core, saves),
-      replica(core, claims, gate),
-      replication(core, outbox, gate),
-      journal(core, saves),
-      puts(core, replication, claims, horizon, journal, saves,
-           [this](const Asker& asker, PutRequest r) { forwarder.put(asker, std::move(r)); }),
-      reads(core, horizon, leases),
-      blocks(core, replication,
-             {[this](const BlockKey& key) { return room.may_keep(key); },
-              [this](const BlockKey& key) { room.was_read(key); }}),
-      hints(core),
-      relay(core, outbox, gate),
-      reaper(core, sums, horizon),
-      scrub(core, horizon, sums),
-      contacts(core),
-      tree_refs(core, contacts),
-      inventory(core, contacts, tree_refs),
-      reclaimer(core, contacts, tree_refs),
-      room(core, anti_entropy, tree_refs),
-      membership(core, {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}),
-      bans(core, membership),
-      volumes(core),
-      heartbeat(core, membership, volumes, horizon, anti_entropy, levels, contacts, tree_refs),
-      transition(core, membership, anti_entropy, replication, reads, blocks, gate),
-      forwarder(core, [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }),
-      admission(core, membership, replication, reads, blocks, forwarder),
-      deferred(core, admission),
-      reservation(core) {}
-
 Node::Node(NodeConfig config, const Reader& store, std::uint64_t seed)
     : parts_(std::make_unique<NodeParts>(std::move(config), store, seed)) {}
 Node::~Node() = default;

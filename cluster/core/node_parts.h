@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "cluster/core/admission.h"
 #include "cluster/core/background_sync.h"
@@ -42,46 +43,52 @@
 namespace kinfs::cluster {
 
 struct NodeParts {
-  NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed);
+  NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed) : core(std::move(config), store, seed) {}
   NodeParts(const NodeParts&) = delete;
   NodeParts& operator=(const NodeParts&) = delete;
 
   Core core;
   LevelKeeper levels{core};
-  Horizon horizon;
-  PartitionSums sums;
-  AntiEntropy anti_entropy;
+  Horizon horizon{core};
+  PartitionSums sums{core};
+  AntiEntropy anti_entropy{core, sums, horizon};
   LeaseHolder leases{core, anti_entropy};
   ChangeFeed feed{core, leases};
   WriteGate gate{core, feed};
   Claims claims;
   SaveWatch saves;
-  Outbox outbox;
-  Replica replica;
-  Replication replication;
-  Journal journal;
-  PutCoordinator puts;
-  ReadCoordinator reads;
-  BlockCoordinator blocks;
-  HintReplay hints;
-  Relay relay;
-  Reaper reaper;
-  Scrub scrub;
-  Contacts contacts;
-  TreeRefs tree_refs;
-  Inventory inventory;
-  Reclaimer reclaimer;
-  Room room;
-  Membership membership;
-  BanKeeper bans;
-  VolumeTable volumes;
-  Heartbeat heartbeat;
-  Transition transition;
-  Forwarder forwarder;
+  Outbox outbox{core, saves};
+  Replica replica{core, claims, gate};
+  Replication replication{core, outbox, gate};
+  Journal journal{core, saves};
+  PutCoordinator puts{core, replication, claims, horizon, journal, saves, [this](const Asker& asker, PutRequest r) {
+                        forwarder.put(asker, std::move(r));
+                      }};
+  ReadCoordinator reads{core, horizon, leases};
+  BlockCoordinator blocks{core,
+                          replication,
+                          {[this](const BlockKey& key) { return room.may_keep(key); },
+                           [this](const BlockKey& key) { room.was_read(key); }}};
+  HintReplay hints{core};
+  Relay relay{core, outbox, gate};
+  Reaper reaper{core, sums, horizon};
+  Scrub scrub{core, horizon, sums};
+  Contacts contacts{core};
+  TreeRefs tree_refs{core, contacts};
+  Inventory inventory{core, contacts, tree_refs};
+  Reclaimer reclaimer{core, contacts, tree_refs};
+  Room room{core, anti_entropy, tree_refs};
+  Membership membership{core,
+                        {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};
+  BanKeeper bans{core, membership};
+  VolumeTable volumes{core};
+  Heartbeat heartbeat{core, membership, volumes, horizon, anti_entropy, levels, contacts, tree_refs};
+  Transition transition{core, membership, anti_entropy, replication, reads, blocks, gate};
+  Forwarder forwarder{core, [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }};
   ForwardsTaken forwards_taken;
-  Admission admission;
-  DeferredMessages deferred;
-  DotReservation reservation;
+  Admission admission{core, membership, replication, reads, blocks, forwarder};
+  DeferredMessages deferred{core, admission};
+  DotReservation reservation{core};
   BackgroundSync background_sync{core};
   LockVoter lock_voter{core};
   LockCoordinator locks{core, lock_voter};
