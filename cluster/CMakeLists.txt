@@ -6,7 +6,7 @@ add_library(kinfs_client INTERFACE)
 target_include_directories(kinfs_client INTERFACE ${client_ROOT})
 target_link_libraries(kinfs_client INTERFACE kinfs_storage)
 
-# The core: no I/O, no thread, no clock.
+# The core: no I/O, no thread, no clock. It logs only a save that it refuses (core/save_checks.h).
 add_library(kinfs_core STATIC
             core/admission.cc core/core.cc core/deferred_messages.cc core/dot_reservation.cc core/dot_source.cc
             core/node.cc core/request_client.cc core/routing.cc
@@ -23,9 +23,9 @@ add_library(kinfs_core STATIC
             core/leases/lease_holder.cc core/leases/write_gate.cc
             core/members/bans.cc core/members/level_keeper.cc core/block_sender.cc
             core/locks/lease_table.cc core/locks/lock_coordinator.cc core/locks/lock_voter.cc core/locks/tally.cc
-            core/reconcile.cc)
+            core/reconcile.cc core/save_checks.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
-target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt)
+target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)
 
 # Encodes messages. The simulator also sends its messages through this codec.
 add_library(kinfs_codec STATIC wire/codec.cc wire/codec_encode.cc wire/invitation.cc)

@@ -1,7 +1,10 @@
 #include "cluster/core/core.h"
 
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 
+#include "cluster/core/save_checks.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -126,8 +129,19 @@ TreeRef Core::reference_to(const BlockTree& tree, const RowKey& row) const {
   return ref;
 }
 
+/// No effect reaches the runner, so nothing else could report the refusal.
+void Core::refuse_save(std::uint64_t origin, Error error) {
+  constexpr std::int64_t kLogAgainMs = 1000;
+  if (now.mono_ms >= next_log_ms_) {
+    spdlog::error("cannot save: {}", error.text);
+    next_log_ms_ = now.mono_ms + kLogAgainMs;
+  }
+  refused_.emplace(origin, std::move(error));
+}
+
 void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer) {
-  if (batch.empty()) return;
+  if (batch.empty() || refused_.contains(origin)) return;
+  if (auto checked = check_save(*this, batch); !checked) return refuse_save(origin, std::move(checked).error());
   tick_soon();
   for (const auto& [key, row] : batch.rows) {
     note_change(key, writer);
@@ -152,7 +166,7 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
     changed_files_.add(key.file_id);
   }
   if (!unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
-  effects_.push_back({origin, Save{std::move(batch)}});
+  add_effect(origin, Save{std::move(batch)});
 }
 
 void Core::save_block(std::uint64_t origin, const BlockKey& key, const SharedBytes& bytes, std::uint64_t age_ms,
@@ -162,7 +176,7 @@ void Core::save_block(std::uint64_t origin, const BlockKey& key, const SharedByt
   // 0 would say that it is not known, and keep it for ever.
   const auto put_at = age_ms < this->age_ms() ? this->age_ms() - age_ms : 1;
   if (!unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
-  effects_.push_back({origin, SaveBlock{key, bytes, put_at, patch}});
+  add_effect(origin, SaveBlock{key, bytes, put_at, patch});
 }
 
 std::uint64_t Core::put_at(const BlockKey& key) const {
@@ -214,7 +228,7 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
     peers_.loaded(to, now);
     ttl_ms = std::max(ttl_ms, patience_ms(to));
   }
-  effects_.push_back({origin, Send{stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)})}});
+  add_effect(origin, Send{stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)})});
 }
 
 Message Core::stamped(Message message) {
@@ -231,7 +245,7 @@ void Core::answer(std::uint64_t origin, const Asker& asker, Answer answer) {
   }
   if (asker.tried_before) answer = leave_open(std::move(answer));
   if (asker.local) {
-    effects_.push_back({origin, Reply{asker.client, std::move(answer)}});
+    add_effect(origin, Reply{asker.client, std::move(answer)});
     return;
   }
   const auto ttl_ms = static_cast<std::uint32_t>(asker.deadline_ms - now.mono_ms);
@@ -241,7 +255,7 @@ void Core::answer(std::uint64_t origin, const Asker& asker, Answer answer) {
 void Core::after_sync(std::uint64_t origin, std::function<void()> then, std::int64_t until_ms) {
   const auto token = new_id();
   syncs_.emplace(token, AfterSync{origin, std::move(then), until_ms});
-  effects_.push_back({origin, Sync{token}});
+  add_effect(origin, Sync{token});
   unsynced_since_ms_.reset();
   if (bug(PlantedBug::kSyncBeforeDisk)) synced(token);
 }

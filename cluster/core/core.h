@@ -215,6 +215,7 @@ class Core {
   std::uint64_t last_id() const { return last_id_; }
 
   /// Saves `batch` as an effect of `origin`. Does nothing when it is empty. `writer`: the client whose put it is.
+  /// A batch that breaks an invariant (save_checks.h) is logged, and fails like one that the disk does not take.
   void save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer = std::nullopt);
   struct Change {
     RowKey key;
@@ -287,6 +288,12 @@ class Core {
   std::uint64_t age_ms() const { return dots.age_ms(); }
 
   // Node alone calls these.
+  /// Returns an origin whose save was refused, with the reason; empty: there is none. Its later effects were dropped,
+  /// and the caller reports it to save_failed() before take_effects().
+  std::map<std::uint64_t, Error>::node_type take_refusal() {
+    if (refused_.empty()) return {};
+    return refused_.extract(refused_.begin());
+  }
   std::vector<Effect> take_effects() { return std::exchange(effects_, {}); }
   /// Goes on from the record on disk. Returns the record of this start, which the caller saves.
   NodeMeta start(Only<Node>, const std::optional<NodeMeta>& stored);
@@ -304,6 +311,10 @@ class Core {
 
  private:
   TreeRef reference_to(const BlockTree& tree, const RowKey& row) const;
+  void refuse_save(std::uint64_t origin, Error error);
+  void add_effect(std::uint64_t origin, decltype(Effect::what) what) {
+    if (!refused_.contains(origin)) effects_.push_back({origin, std::move(what)});
+  }
 
   Time now_;
   Placement placement_;
@@ -318,6 +329,8 @@ class Core {
   bool is_short_of_room_ = false;
   bool has_followers_ = false;
   std::vector<Effect> effects_;
+  std::map<std::uint64_t, Error> refused_;  // by origin, until take_refusal()
+  std::int64_t next_log_ms_ = 0;
   std::map<RowKey, Row> saved_now_;
   std::vector<Change> changed_;
   mutable std::set<RowKey> damaged_;  // since take_damaged()

@@ -197,7 +197,11 @@ void Node::wake(Time now) {
 
 std::vector<Effect> Node::take_effects() {
   auto& core = parts_->core;
-  auto effects = core.take_effects();
+  const auto take = [&] {
+    while (const auto refused = core.take_refusal()) save_failed(refused.key(), refused.mapped(), core.now);
+    return core.take_effects();
+  };
+  auto effects = take();
   while (effects.empty()) {
     auto message = parts_->deferred.take();
     if (!message) break;
@@ -208,7 +212,7 @@ std::vector<Effect> Node::take_effects() {
     } else {
       refuse_layout(core, *message);
     }
-    effects = core.take_effects();
+    effects = take();
   }
   while (effects.empty()) {
     auto next = parts_->claims.next();
@@ -216,11 +220,11 @@ std::vector<Effect> Node::take_effects() {
     if (!next) break;
     core.begin_round(this, core.now);
     next();
-    effects = core.take_effects();
+    effects = take();
   }
   if (!effects.empty()) return effects;
   parts_->feed.go_on();
-  return core.take_effects();
+  return take();
 }
 
 // --- What others may ask of a node ---

@@ -22,7 +22,7 @@ inline constexpr std::int64_t kWallMs = 1'700'000'000'000;
 /// A disk that fails to read, or to write, where it is told to, and counts looks at its hints.
 class Disk : public MemStore {
  public:
-  std::optional<Errc> block_error;
+  std::optional<Errc> block_error, row_error;
   std::set<Bytes> corrupt;  // sort keys
   bool full = false;
   mutable int looks = 0;
@@ -39,6 +39,7 @@ class Disk : public MemStore {
     return MemStore::get_block(key);
   }
   Result<Row> get(const RowKey& key) const override {
+    if (row_error) return fail(*row_error, "as the test says");
     if (corrupt.contains(key.sort_key)) return fail(Errc::kCorrupt, "as the test says");
     return MemStore::get(key);
   }

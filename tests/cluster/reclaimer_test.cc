@@ -198,6 +198,23 @@ TEST_F(ReclaimerTest, AnOwnerThatIsToldKeepsWhatWasPutThereOfLate) {
   EXPECT_TRUE(is_here(young));
 }
 
+TEST_F(ReclaimerTest, AnOrderToEraseABlockThatARowHereNamesIsRefused) {
+  Bytes file;
+  const auto first_owner = [&] {
+    return node->owners(partition_of(VolumeId{2}, block_partition_key({VolumeId{2}, file, 0, {}}))).front();
+  };
+  for (int i = 0; file.empty() || first_owner() != NodeId{2}; ++i) file = "file" + std::to_string(i);
+  const auto named = put(file, "named");
+  const auto unused = put(file, "unused");
+  write(file, 0, named.hash);
+  play(9);
+  receive(NodeId{2}, 7, Reclaim{{VolumeId{2}, file, 0, {unused.hash, named.hash}}});
+  EXPECT_TRUE(is_here(named));
+  EXPECT_TRUE(is_here(unused));
+  receive(NodeId{2}, 8, Reclaim{{VolumeId{2}, file, 0, {unused.hash}}});
+  EXPECT_FALSE(is_here(unused));
+}
+
 TEST_F(ReclaimerTest, WhoKeepsThingsForAnotherTimeIsNotAnswered) {
   write("file", 0, sha256("root"));
   sent.clear();

@@ -221,7 +221,7 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
   for (const auto& put : request.rows) {
     if (!named.insert(put.sort_key).second) return fail(Errc::kInvalid, "a put names one row twice");
     const RowKey key{request.volume, request.partition_key, put.sort_key};
-    auto stored = core_.row(key);
+    auto stored = core_.row_for_round(key);
     if (!stored) return pass(std::move(stored));
     Row row = *stored;
     auto result = make_row(request.volume, partition_of(request.volume, request.partition_key), put, row);

@@ -24,7 +24,7 @@ Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partitio
   const auto floor = core.floor(partition_of(volume, partition_key));
   for (const auto& [sort_key, state] : states) {
     RowKey key{volume, partition_key, sort_key};
-    const auto stored = core.row(key);
+    const auto stored = core.row_for_round(key);
     if (!stored) {
       core.note_change(key);  // mounts must ask for it, and get it from the other owners
       return tl::unexpected(stored.error());

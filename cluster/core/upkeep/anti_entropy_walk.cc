@@ -262,7 +262,7 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
   auto key = parse_row_key(exchange->key);
   if (!key || reply.row.empty()) return true;
   if (auto* peer = peer_of(from)) peer->row_window.fetched(scan_weight(key->sort_key, reply.row));
-  auto stored = core_.row(*key);
+  auto stored = core_.row_for_round(*key);
   if (!stored) {
     leave_over(from, true, true);  // damaged here: an error, and not absent
     return true;

@@ -235,7 +235,7 @@ void Reaper::apply(const Reap& reap) {
   for (const auto& item : reap.items) {
     auto key = parse_row_key(item.key);
     if (!key || partition_of(key->volume, key->partition_key) != reap.partition) continue;
-    const auto row = core_.row(*key);
+    const auto row = core_.row_for_round(*key);
     if (!row || !row->is_grave() || row->latest() > reap.floor || item_digest(item.key, *row) != item.digest) continue;
     batch.erase_rows.push_back(std::move(*key));
   }
