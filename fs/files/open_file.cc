@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "fs/format/facts.h"
+#include "fs/merge/parts.h"
 
 namespace kinfs::fs {
 
@@ -29,14 +30,17 @@ void OpenFile::goes_to(const Entry& next) {
 }
 
 void OpenFile::take_attributes(const Entry& before, const Entry& now) {
+  const Entry own{.mode = entry.mode, .uid = entry.uid, .gid = entry.gid};
+  const bool has_other_bytes = (content && content->dirty()) || !has_same_content(entry, now);
   const auto take = [&](auto attribute) {
     if (entry.*attribute == before.*attribute) entry.*attribute = now.*attribute;
   };
   for (const auto attribute : {&Entry::mode, &Entry::uid, &Entry::gid}) take(attribute);
   for (const auto attribute : {&Entry::mtime_ns, &Entry::atime_ns}) take(attribute);
   take(&Entry::acl);
+  entry.mode &= ~06000U | set_id_bits_for(entry, own) | (has_other_bytes ? 0 : set_id_bits_for(entry, now));
   auto xattrs = now.xattrs;
-  if ((content && content->dirty()) || !has_same_content(entry, now)) xattrs.erase(kCapability);
+  if (has_other_bytes) xattrs.erase(kCapability);
   merge_xattrs(xattrs, &entry.xattrs);
 }
 

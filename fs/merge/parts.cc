@@ -1,5 +1,7 @@
 #include "fs/merge/parts.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <tuple>
 
@@ -26,7 +28,31 @@ const Part* last_to_change(std::vector<const Part*> parts, std::size_t attribute
   return last;
 }
 
+/// Takes the rights from `merged` that no order of the calls could have given it.
+void limit_rights(const std::vector<const Part*>& parts, Entry* merged) {
+  const auto& content = *parts.front();
+  const auto& own = content.entry;
+  std::uint32_t allowed = ~06000U;
+  bool has_new_owner = false;
+  for (const auto* part : parts) {
+    if (part->digest == content.digest) allowed |= set_id_bits_for(*merged, part->entry);
+    has_new_owner |= part->digest != content.digest && part->facts.is_same_file(content.facts) &&
+                     part->entry.uid != own.uid && merged->uid == own.uid;
+  }
+  // One user has replaced the file of another, whose chmod(2), chgrp or ACL was not meant for these bytes.
+  if (has_new_owner) {
+    merged->acl = own.acl;
+    allowed &= own.mode | ~066U;
+    if (merged->gid != own.gid) allowed &= (own.mode & 06) << 3 | ~060U;
+  }
+  merged->mode &= allowed;
+}
+
 }  // namespace
+
+std::uint32_t set_id_bits_for(const Entry& merged, const Entry& giver) {
+  return giver.mode & ((giver.uid == merged.uid ? S_ISUID : 0U) | (giver.gid == merged.gid ? S_ISGID : 0U));
+}
 
 bool has_seen_content(const Facts& newer, const Facts& older) {
   if (newer.is_from_undone(older)) return false;
@@ -45,6 +71,7 @@ Part merge_parts(const std::vector<const Part*>& parts) {
     out.facts.changed[attribute] = last->facts.changed[attribute];
   }
   set_attribute_values(values, &out.entry);
+  limit_rights(parts, &out.entry);
   auto& content = out.facts.content;
   for (const auto* part : parts) {
     if (part->version->event == out.version->event) continue;

@@ -20,8 +20,13 @@ struct Part {
 /// Whether the writer of `newer`, a version or a marker, had seen the content of `older`.
 bool has_seen_content(const Facts& newer, const Facts& older);
 
+/// Returns the set-id bits of `giver` that may hold for `merged`, which has the same bytes: those for the same owner or
+/// group.
+std::uint32_t set_id_bits_for(const Entry& merged, const Entry& giver);
+
 /// Returns the one version that `parts` stand for. The first has the content that counts. Each attribute has the value
 /// that it was given last, of the changes that not all have seen. The times are of versions with that content.
+/// The merge grants no set-id bit that no part had with these bytes, and opens no user's bytes by another user's mode.
 Part merge_parts(const std::vector<const Part*>& parts);
 
 }  // namespace kinfs::fs

@@ -53,6 +53,50 @@ TEST_F(Parts, EachAttributeHasTheValueThatItWasGivenLast) {
   }
 }
 
+TEST_F(Parts, ASetIdBitDoesNotPassToAnotherOwnerOrGroup) {
+  make_and_cut();
+  MUST(change(c, "f", {.mode = 06755}));
+  MUST(change(a, "f", {.uid = 0}));
+  heal();
+  all_have(02755);
+  MUST(change(a, "f", {.mode = 0755}));
+  later();
+  cut(c);
+  MUST(change(c, "f", {.mode = 06750}));
+  MUST(change(a, "f", {.gid = 0}));
+  heal();
+  all_have(04750);
+}
+
+TEST_F(Parts, ASetIdBitDoesNotPassToOtherBytes) {
+  make_and_cut();
+  MUST(c.write("f", "after"));
+  MUST(change(a, "f", {.mode = 06755}));
+  heal();
+  all_have(0755);
+  const auto file = c.open("f", kAppend);
+  MUST(c.write_at(*file, 5, "wards"));
+  MUST(change(a, "f", {.mode = 06750}));
+  later();
+  MUST(c.close(*file));
+  everywhere("f", "afterwards");
+  all_have(0750);
+}
+
+TEST_F(Parts, AChangeOfModeDoesNotOpenTheFileThatAnotherUserHasPutInItsPlace) {
+  make_and_cut();
+  c.caller.uid = 2000;
+  MUST(c.write("new", "secret"));
+  MUST(change(c, "new", {.mode = 0640}));
+  MUST(c.mv("new", "f"));
+  later();
+  MUST(change(a, "f", {.mode = 0666, .gid = 7}));
+  heal();
+  everywhere("f", "secret");
+  EXPECT_EQ(b.stat("f")->uid, 2000U);
+  all_have(0600);
+}
+
 TEST_F(Parts, TheTimeBelongsToTheContent) {
   make_and_cut();
   MUST(a.write("f", "after"));
