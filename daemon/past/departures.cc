@@ -76,7 +76,11 @@ std::optional<Departure> departure_of_file(const std::string& name, const Versio
   const auto entry = fs::decode_entry(old.value);
   if (!entry || name.starts_with(".kinfs-copy.")) return std::nullopt;
   const auto facts = fs::facts_of(old);
-  const auto heir = heir_of(facts, after);
+  auto heir = heir_of(facts, after);
+  // A directory that is renamed over another one continues its name, but not its files.
+  if (entry->type == fs::FileType::kDirectory && heir.fate == fs::Fate::kReplaced && !heir.version->tombstone &&
+      fs::decode_entry(heir.version->value).value_or(*entry).directory_id != entry->directory_id)
+    heir.fate = fs::Fate::kRemoved;
   const auto came_ns = fs::came_ns(old);
   const auto went_ns = std::max(came_ns + 1, heir.version != nullptr ? time_of_end(old, heir) : now_ns);
   const bool is_file = entry->type != fs::FileType::kDirectory && !entry->body;

@@ -56,6 +56,34 @@ std::vector<std::string> rows_for(const PastFolder& folder, const std::string& n
   return out;
 }
 
+/// One path shows the versions of a file, or those in a folder. If the row has had both, the one that the first of
+/// `names` would hide gets another name: no time leads to an orphan. `earlier` has the past versions, the last first.
+void add_hidden_names(const std::string& row, const std::vector<const PastVersion*>& earlier,
+                      std::vector<PastName>* names) {
+  const auto is_shared_folder = [](const Entry& one) {
+    return one.type == FileType::kDirectory && !is_local(one.directory_id);
+  };
+  const Entry first = names->front().shown.entry;
+  const auto add = [&](const PastVersion& record, const Entry& entry, const std::string& name) {
+    names->push_back({{name, false, entry, record.version, facts_of(record.version)}, &record});
+  };
+  std::string folder_name, file_name;
+  for (const auto* record : earlier) {
+    const bool is_orphan = record->fate == Fate::kOrphaned;
+    if (!is_orphan && (record->fate != Fate::kRemoved || !may_be_directory(record->version.value))) continue;
+    const auto entry = decode_entry(record->version.value);
+    if (!entry) continue;
+    const auto host = host_label(record->version.host);
+    if (is_orphan && first.type == FileType::kDirectory && file_name.empty()) {
+      file_name = sibling_name(row, host, "file");
+      add(*record, *entry, file_name);
+    } else if (is_shared_folder(*entry) && !is_shared_folder(first)) {
+      if (folder_name.empty()) folder_name = sibling_name(row, host, "folder");
+      add(*record, *entry, folder_name);
+    }
+  }
+}
+
 /// Returns what a view has of one row, the live names first.
 std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& folder, const std::string& row) {
   auto out = folder.names_at(row, view.time_ns);
@@ -74,15 +102,7 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
       out.push_back({{row, true, std::move(*entry), record->version, facts_of(record->version)}, record});
     }
   }
-  // A folder of that name would hide the file's versions, and no time leads to an orphan.
-  const auto orphan = std::ranges::find(earlier, Fate::kOrphaned, &PastVersion::fate);
-  if (view.kind == PastKind::kVersions && orphan != earlier.end() && !out.empty() &&
-      out.front().shown.entry.type == FileType::kDirectory) {
-    const auto& version = (*orphan)->version;
-    if (auto entry = decode_entry(version.value))
-      out.push_back(
-          {{sibling_name(row, host_label(version.host), "file"), false, std::move(*entry), version}, *orphan});
-  }
+  if (view.kind == PastKind::kVersions && !out.empty()) add_hidden_names(row, earlier, &out);
   return out;
 }
 
