@@ -187,16 +187,16 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
   const bool is_copy = good && !flags.write && edits_other_version(*file, caller);
   if (is_copy) shared_.rows.history().claim_name(file->at, file->name, caller);
-  if (good)
-    good = links_.open_by_name(*file, caller, flags.read && !flags.truncate && !is_copy).map([] { return Unit{}; });
+  // Some editors save without O_TRUNC. So an open for writing counts as a read only once the kernel asks for bytes.
+  const bool awaits_read = good && flags.write && !flags.truncate && (flags.read || !flags.append) &&
+                           file->size() > 0 && loader_.has_read_older(*file, caller);
+  const bool reads = flags.read && !flags.truncate && !is_copy;
+  if (good) good = links_.open_by_name(*file, caller, reads && !awaits_read).map([] { return Unit{}; });
   if (sighting_after(good) != nullptr) good = Unit{};
   // A truncation must not bring back a lock file that is known to be gone. The save of a document is an edit.
   if (good && file->size() == 0 && shared_.second_tries.sighting(caller.thread, node) != nullptr)
     co_await loader_.follow(file, /*has_lock=*/false);
-  // Some editors save by O_RDWR and ftruncate(2). So such an open counts as a read only once the kernel asks for bytes.
-  const bool reads = good && flags.read && !flags.truncate && !is_copy;
-  const bool awaits_read = reads && flags.write && file->size() > 0 && loader_.has_read_older(*file, caller);
-  if (reads && !awaits_read) loader_.remember_read(*file, caller);
+  if (good && reads && !awaits_read) loader_.remember_read(*file, caller);
   if (good && flags.truncate) good = co_await truncate(file, 0, 0, caller);
   if (!good) {
     use.reset();
@@ -281,6 +281,9 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
       size == 0 && !file->being_changed() && !file->is_locked_whole() && !loader_.rebase(*file, caller);
   if (file->is_locked_whole()) file->writers.has_seen(handle);
   const auto through = handles_.find(handle);
+  // A save may also write over the old text, and then cut off the rest.
+  const bool ends_save = through != handles_.end() && through->second.awaits_read && through->second.has_written;
+  if (ends_save && !file->draft.offered() && file->locked.empty()) loader_.rebase(*file, caller);
   const bool is_blind = through == handles_.end() || shared_.env.mono_ms() < through->second.blind_until_ms;
   const Use use(file);
   const Writing writing(file);

@@ -151,7 +151,11 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, cons
   if (auto seen = seen_by(id, now.name, state, now, caller); seen || !now.plain) return seen;
   for (const auto& [dot, link] : state.view.links) {
     const auto* open = last_open({link.place.first, link.place.second}, link.place.second, state.view, now, caller);
-    if (open == nullptr || !open->shown.facts.is_same_file(now.facts)) continue;
+    if (open == nullptr) continue;
+    if (!open->shown.facts.is_same_file(now.facts)) {  // a link to this file has taken the name
+      if (auto out = seen_elsewhere(*open, now); out.dots.empty()) return out;
+      continue;
+    }
     // What this mount has written since may stand on a save of another host.
     const auto is_known = [&](const Save& save) {
       return save.event.client == own_.client || save.event == open->shown.version.event ||

@@ -88,6 +88,53 @@ class Near(LabTest):
                 wait_until(lambda: text + b"afterwards" in map(read, glob.glob(versions)), 15, "the line is kept")
         self.assertEqual(sorted(glob.glob("*/*", root_dir=self.path(2))), ["1/log", "3/log"])
 
+    def test_lines_after_the_end_of_a_folder_are_in_its_history(self):
+        heirs = {"file": "rmdir $0; echo > $0", "link": "rmdir $0; ln -s file $0", "other": "mkdir new; mv -T new $0",
+                 "local": f"rmdir $0; {e2e.program('kinfs')} local $0"}
+        for folder, command in heirs.items():
+            os.mkdir(self.path(3, folder))
+            with self.subTest(command), open(self.path(3, folder, "log"), "ab", buffering=0) as log:
+                os.fsync(log.fileno())
+                self.arrive(3, 1)
+                must("sh", "-ec", f"rm $0/log; {command}", folder, cwd=self.path(1))
+                self.arrive(1, 3)
+                wait_until(lambda: e2e.run("cat", log.name).returncode != 0, 5, "the name has gone")
+                log.write(b"afterwards")
+                os.fsync(log.fileno())
+                versions = self.lab.at(2, ".kinfs", "versions", self.folder, folder + "*", "log", "*")
+                wait_until(lambda: b"afterwards" in map(read, glob.glob(versions)), 15, "the line is kept")
+
+    def test_each_way_to_save_keeps_what_the_editor_has_not_seen(self):
+        def in_place(path, flags, empties):
+            with open(os.open(path, flags), "wb", buffering=0) as file:
+                if empties:
+                    file.truncate()
+                file.write(b"mine")
+                file.truncate()
+
+        def by_rename(path):
+            write(path + ".new", "mine")
+            os.rename(path + ".new", path)
+
+        saves = (lambda path: in_place(path, os.O_RDWR, True), lambda path: in_place(path, os.O_RDWR, False),
+                 lambda path: in_place(path, os.O_WRONLY, False), lambda path: write(path, "mine"), by_rename)
+        edits = "printf theirs > f", "ln f g; printf theirs > g; rm g", "printf theirs > g; ln -f g f; rm g"
+        cases = {f"{i}-{j}": (edit, save) for i, edit in enumerate(edits) for j, save in enumerate(saves)}
+        for folder in cases:
+            os.mkdir(self.path(3, folder))
+            write(self.path(3, folder, "f"), "base")
+            self.assertEqual(read(self.path(3, folder, "f")), b"base")
+        self.arrive(3, 1)
+        for folder, (edit, _) in cases.items():
+            must("sh", "-ec", edit, cwd=self.path(1, folder))
+        self.arrive(1, 3)
+        for folder, (_, save) in cases.items():
+            with self.subTest(folder):
+                path = self.path(3, folder, "f")
+                wait_until(lambda: e2e.run("cat", path).stdout == b"theirs", 5, "the other version")
+                save(path)
+                self.hold_texts(folder, b"mine", b"theirs")
+
     def test_a_merge_beside_an_editor_is_not_overwritten(self):
         write(self.path(1, "f"), "1\n2\n3\n")
         self.arrive(1, 3)
