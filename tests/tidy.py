@@ -79,10 +79,9 @@ PARTS = {
     "storage/base": {"storage/base"},
     "storage/model": {"storage/model", "storage/base"},
     "daemon/base": {"daemon/base"},
-    "daemon/tree": {"daemon/tree", "daemon/base"},
+    "daemon/host": {"daemon/host", "daemon/base"},
     "daemon/join": {"daemon/join", "daemon/base"},
-    "daemon/past": {"daemon/past"},
-    "daemon/serve": {"daemon/serve", "daemon/past", "daemon/join", "daemon/tree", "daemon/base"},
+    "daemon/serve": {"daemon/serve", "daemon/host", "daemon/join", "daemon/base"},
     **{f"daemon/cli/{subject}": {f"daemon/cli/{subject}", "daemon/cli/common", "daemon/join", "daemon/base"}
        for subject in ("common", "setup", "state", "files", "kv", "lab", "help")},
     "daemon/web": {"daemon/web", "daemon/cli/common", "daemon/cli/files", "daemon/base"},

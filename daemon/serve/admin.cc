@@ -13,9 +13,9 @@
 #include "daemon/serve/attention.h"
 #include "daemon/serve/clocks.h"
 #include "daemon/serve/levels.h"
-#include "daemon/serve/runner.h"
+#include "daemon/host/runner.h"
 #include "daemon/serve/space.h"
-#include "daemon/tree/held_blocks.h"
+#include "daemon/host/tree/held_blocks.h"
 #include "fs/settle/finder.h"
 #include "storage/disk/damage.h"
 

@@ -46,9 +46,9 @@
 #include "daemon/join/reception.h"
 #include "daemon/serve/key_service.h"
 #include "daemon/serve/line.h"
-#include "daemon/serve/runner.h"
-#include "daemon/tree/pin_keeper.h"
-#include "daemon/tree/pins.h"
+#include "daemon/host/runner.h"
+#include "daemon/host/tree/pin_keeper.h"
+#include "daemon/host/tree/pins.h"
 #include "storage/disk/store.h"
 
 namespace kinfs::daemon {

@@ -9,8 +9,8 @@
 #include "cluster/net/event_loop.h"
 #include "daemon/base/config.h"
 #include "daemon/serve/kv/pace.h"
-#include "daemon/serve/kv/peer_calls.h"
-#include "daemon/tree/tree_care.h"
+#include "daemon/host/peer_calls.h"
+#include "daemon/host/tree/tree_care.h"
 
 namespace kinfs::daemon {
 

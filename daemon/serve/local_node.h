@@ -15,7 +15,7 @@
 #include "daemon/base/config.h"
 #include "daemon/serve/own_requests.h"
 #include "daemon/serve/run_file.h"
-#include "daemon/serve/runner.h"
+#include "daemon/host/runner.h"
 #include "fs/mount/system_env.h"
 
 namespace kinfs::daemon {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "cluster/net/event_loop.h"
-#include "daemon/tree/tree_care.h"
+#include "daemon/host/tree/tree_care.h"
 
 namespace kinfs::daemon {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "daemon/tree/tree_care.h"
+#include "daemon/host/tree/tree_care.h"
 #include "sim/mount.h"
 
 namespace kinfs::sim {

@@ -1,4 +1,4 @@
-// The menders of all simulated hosts (daemon/tree/tree_care.h).
+// The menders of all simulated hosts (daemon/host/tree/tree_care.h).
 //
 // Threading: none; everything happens in the events of the World.
 #pragma once

@@ -5,7 +5,7 @@
 
 #include "daemon/serve/http/key_call.h"
 #include "daemon/serve/http/server.h"
-#include "daemon/serve/kv/peer_calls.h"
+#include "daemon/host/peer_calls.h"
 #include "daemon/serve/kv/token_check.h"
 
 namespace kinfs::daemon {

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "daemon/serve/kv/node_calls.h"
-#include "daemon/serve/kv/peer_calls.h"
+#include "daemon/host/peer_calls.h"
 
 namespace kinfs::daemon {
 

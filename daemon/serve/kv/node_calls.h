@@ -3,7 +3,7 @@
 // Threading: the loop's thread.
 #pragma once
 
-#include "daemon/tree/tree_care.h"
+#include "daemon/host/tree/tree_care.h"
 
 namespace kinfs::daemon {
 

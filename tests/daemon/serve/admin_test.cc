@@ -2,7 +2,7 @@
 #include "daemon/serve/admin.h"
 
 #include "../../cluster/giving_fixture.h"
-#include "../tree/silent_access.h"
+#include "../host/tree/silent_access.h"
 #include "cluster/core/upkeep/tree_shape.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/state/status.h"

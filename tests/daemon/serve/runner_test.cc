@@ -1,5 +1,5 @@
 // The order of effects, what a failing disk does to it, and fsync in groups.
-#include "daemon/serve/runner.h"
+#include "daemon/host/runner.h"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,189 @@
+#include "daemon/host/past/departures.h"
+
+#include <algorithm>
+#include <array>
+
+#include "cluster/core/upkeep/tree_shape.h"
+#include "fs/format/facts.h"
+#include "storage/model/record_codec.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kTemporaryNs = 10 * fs::kSecondNs;
+constexpr std::int64_t kOneCommandNs = 20 * fs::kMillisecondNs;  // tar sets owner, mode and times within this
+constexpr std::int64_t kOneSaveNs = 100 * fs::kMillisecondNs;
+constexpr int kMostNodesCompared = 32;
+
+/// A short life alone says nothing: people also remove by mistake what they have just made.
+bool looks_temporary(std::string_view name) {
+  constexpr std::array kEnds{".lock", ".tmp",      ".part",        "~",           ".swp", ".swx", "-journal",
+                             "-shm",  ".dpkg-new", "___jb_old___", "___jb_tmp___"};
+  constexpr std::array kBeginnings{"tmp_", ".tmp", ".#", ".~lock.", ".goutputstream-"};
+  return name.find(".tmp.") != std::string_view::npos ||
+         std::ranges::any_of(kEnds, [&](const char* end) { return name.ends_with(end); }) ||
+         std::ranges::any_of(kBeginnings, [&](const char* beginning) { return name.starts_with(beginning); });
+}
+
+struct Heir {
+  const Version* version = nullptr;
+  fs::Facts facts;
+  fs::Fate fate = fs::Fate::kRemoved;
+};
+
+/// Returns the version of `after` that says best what has become of `old`.
+Heir heir_of(const fs::Facts& old, const Row& after) {
+  const auto weight = [](fs::Fate fate) { return fate == fs::Fate::kReplaced ? 2 : fate == fs::Fate::kMoved ? 1 : 0; };
+  Heir out{.fate = after.is_live() ? fs::Fate::kDiscarded : fs::Fate::kRemoved};
+  for (const auto& version : after.versions) {
+    if (fs::only_keeps_names(version)) continue;
+    Heir one{&version, fs::facts_of(version)};
+    if (!one.facts.descends_from(old.self)) continue;
+    if (version.tombstone && one.facts.place) one.fate = fs::Fate::kMoved;
+    if (version.tombstone ? one.facts.is_backup : one.facts.is_same_file(old)) one.fate = fs::Fate::kReplaced;
+    if (out.version == nullptr || weight(out.fate) < weight(one.fate)) out = std::move(one);
+  }
+  return out;
+}
+
+/// This host may have missed the versions between the two.
+std::int64_t time_of_end(const Version& old, const Heir& heir) {
+  const auto& recent = heir.facts.recent;
+  const auto own = std::ranges::find(recent, old.event, &fs::Save::event);
+  const auto heir_ns = fs::came_ns(*heir.version);
+  if (own == recent.end() || own == recent.begin()) return heir_ns;
+  return std::min(heir_ns, fs::came_ns({.hlc = std::prev(own)->hlc}));
+}
+
+bool is_step(const fs::Entry& entry, const Version& next, std::int64_t life_ns) {
+  // A shell empties the file and closes it once before its command writes.
+  if (entry.size == 0 && life_ns < kOneSaveNs) return true;
+  if (life_ns >= kOneCommandNs || next.tombstone) return false;
+  const auto then = fs::decode_entry(next.value);
+  return then && fs::has_same_content(entry, *then);
+}
+
+/// A restore, or the copy of an old file, must remain undoable.
+bool brings_older_back(const fs::Entry& entry, const Version& next) {
+  return !next.tombstone && fs::decode_entry(next.value)
+                                .map([&](const fs::Entry& then) { return then.mtime_ns < entry.mtime_ns; })
+                                .value_or(false);
+}
+
+/// `is_contested`: it goes together with a sibling, so the next version need not have any of its contents.
+std::optional<Departure> departure_of_file(const std::string& name, const Version& old, const Row& after,
+                                           bool is_contested, std::int64_t now_ns) {
+  const auto entry = fs::decode_entry(old.value);
+  if (!entry || name.starts_with(".kinfs-copy.")) return std::nullopt;
+  const auto facts = fs::facts_of(old);
+  auto heir = heir_of(facts, after);
+  // A directory that is renamed over another one continues its name, but not its files.
+  if (entry->type == fs::FileType::kDirectory && heir.fate == fs::Fate::kReplaced && !heir.version->tombstone &&
+      fs::decode_entry(heir.version->value).value_or(*entry).directory_id != entry->directory_id)
+    heir.fate = fs::Fate::kRemoved;
+  const auto came_ns = fs::came_ns(old);
+  const auto went_ns = std::max(came_ns + 1, heir.version != nullptr ? time_of_end(old, heir) : now_ns);
+  const bool is_file = entry->type != fs::FileType::kDirectory && !entry->body;
+  const bool is_own = is_file && heir.version != nullptr && heir.version->event.client == old.event.client;
+  const auto named_ns = std::min(came_ns, fs::came_ns({.hlc = name_made_of(old).value_or(old.hlc)}));
+  // A file that was moved to such a name may be the only one with its blocks.
+  const bool is_temporary =
+      looks_temporary(name) && went_ns - named_ns < kTemporaryNs && (facts.placed == Hlc{} || facts.is_backup);
+  const bool may_be_thinned = is_own && !is_contested && heir.fate == fs::Fate::kReplaced;
+  if ((is_own && is_temporary) || (may_be_thinned && is_step(*entry, *heir.version, went_ns - came_ns)))
+    return std::nullopt;
+  // Editors write a new file and rename it at once. All that it ever held goes on under the new name.
+  if (is_own && heir.fate == fs::Fate::kMoved && facts.origin == fs::Facts::Origin::kNew &&
+      went_ns - came_ns < kOneSaveNs)
+    return std::nullopt;
+  Departure out{{name, old, heir.fate, went_ns, entry->size, entry->uid}};
+  if (heir.fate != fs::Fate::kReplaced) note_end(after, &out.record);
+  out.may_be_thinned = may_be_thinned && !brings_older_back(*entry, *heir.version);
+  if (old.tree) out.tree_bytes = fs::used_bytes(entry->size, entry->holes);
+  if (heir.version != nullptr) out.next_tree = heir.fate == fs::Fate::kMoved ? old.tree : heir.version->tree;
+  if (heir.fate == fs::Fate::kMoved && entry->type != fs::FileType::kDirectory) out.moved_to = heir.facts.place;
+  return out;
+}
+
+}  // namespace
+
+std::vector<Departure> departures(const std::string& name, const Row& before, const Row& after, std::int64_t now_ns) {
+  std::vector<Departure> out;
+  const auto has = [](const Row& row, const Version& one) {
+    return std::ranges::count(row.versions, one.event, &Version::event) > 0;
+  };
+  const auto goes = [&](const Version& old) { return !old.tombstone && !has(after, old); };
+  const bool is_contested = std::ranges::count_if(before.versions, goes) > 1;
+  for (const auto& old : before.versions) {
+    if (!goes(old)) continue;
+    if (name.empty()) {  // the attributes of a directory
+      const auto next = std::ranges::find_if(after.versions, [&](const Version& one) { return !has(before, one); });
+      out.push_back({{name, old, fs::Fate::kReplaced, next == after.versions.end() ? now_ns : fs::came_ns(*next)}});
+    } else if (auto one = departure_of_file(name, old, after, is_contested, now_ns)) {
+      out.push_back(std::move(*one));
+    }
+  }
+  return out;
+}
+
+void note_end(const Row& after, fs::PastVersion* record) {
+  const auto old = fs::facts_of(record->version);
+  const auto heir = heir_of(old, after);
+  if (heir.version == nullptr) {  // a mender may have taken a late edit to its moved file
+    record->has_unknown_end = std::ranges::any_of(after.versions, [&](const Version& marker) {
+      return fs::moved_to(marker) && fs::facts_of(marker).is_same_file(old);
+    });
+    return;
+  }
+  const auto& next = heir.facts;
+  if (next.drops_link()) record->from = *next.unlinked;
+  if (heir.fate == fs::Fate::kMoved) record->from = *next.place;
+  if (heir.fate != fs::Fate::kRemoved) return;
+  // A file that takes the name brings its own rights.
+  const bool is_put_over = !heir.version->tombstone && !next.recent.empty() && next.recent[0].event == old.self.event;
+  const bool has_same_rights = std::equal(old.changed.begin(), &old.changed[fs::kModified], next.changed.begin());
+  // The marker of a sibling that was moved does not say where to.
+  record->has_unknown_end = (heir.version->tombstone && !next.is_removal) || !(is_put_over || has_same_rights);
+}
+
+bool is_plain_removal(const std::string& name, const Row& before, const Row& after) {
+  if (name.empty() || before.versions.size() != 1 || after.versions.size() != 1 || after.is_live()) return false;
+  const auto& old = before.versions.front();
+  return !old.tombstone && !old.tree && fs::came_ns(after.versions.front()) - fs::came_ns(old) >= kOneSaveNs &&
+         !looks_temporary(name);
+}
+
+bool is_quick_save(const Row& before, const Row& after) {
+  if (before.versions.size() != 1 || after.versions.size() != 1) return false;
+  const auto &old = before.versions.front(), &next = after.versions.front();
+  return !old.tree && !next.tombstone && old.event.client == next.event.client &&
+         fs::came_ns(next) - fs::came_ns(old) < fs::kSecondNs;
+}
+
+std::uint64_t bytes_only_in(const Reader& store, const BlockTree& tree, const std::optional<BlockTree>& other,
+                            std::uint64_t most) {
+  if (tree == other) return 0;
+  if (!other || other->file_id != tree.file_id || other->level != tree.level || tree.level == 0) return most;
+  std::uint64_t out = 0;
+  std::vector<std::pair<cluster::Subtree, Digest256>> left{{{tree.level, 0, tree.root}, other->root}};
+  for (int nodes = 0; !left.empty(); ++nodes) {
+    const auto [top, other_hash] = left.back();
+    left.pop_back();
+    const auto span = cluster::span_of(top.level, top.index);
+    const auto own = store.get_block({kVolumeHome, tree.file_id, span, top.hash});
+    const auto theirs = store.get_block({kVolumeHome, tree.file_id, span, other_hash});
+    if (!own || !theirs || nodes == kMostNodesCompared) return most;
+    out += (*own)->size();
+    const auto others = cluster::children(top, **theirs);
+    for (const auto& child : cluster::children(top, **own)) {
+      const auto same = std::ranges::lower_bound(others, child.index, {}, &cluster::Subtree::index);
+      const auto hash = same != others.end() && same->index == child.index ? same->hash : Digest256{};
+      if (hash == child.hash) continue;
+      if (child.level == 0) out += BlockTree::kLeafBytes;
+      if (child.level > 0) left.emplace_back(child, hash);
+    }
+  }
+  return std::min(out, most);
+}
+
+}  // namespace kinfs::daemon

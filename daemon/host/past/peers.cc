@@ -1,0 +1,146 @@
+#include "daemon/host/past/peers.h"
+
+#include <algorithm>
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::uint64_t kIdsOfOneStart = 1'000'000;  // ids that lie further apart are of different starts
+constexpr std::uint64_t kGiveWayBytes = 256 << 20;
+constexpr std::int64_t kGiveWayMs = 30'000;  // the blocks of one step are erased by then
+
+PastRoom room_in(const fs::PastQuestion& told) {
+  return {told.room_bytes, std::max(told.room_bytes, told.full_room_bytes)};
+}
+
+bool is_much_the_same(const PastRoom& a, const PastRoom& b) {
+  const auto is_close = [](std::uint64_t x, std::uint64_t y) { return std::max(x, y) - std::min(x, y) <= x / 16; };
+  return is_close(a.bytes, b.bytes) && is_close(a.full_bytes, b.full_bytes);
+}
+
+}  // namespace
+
+bool PastPeers::set(const std::vector<PastPeer>& peers, bool is_near) {
+  is_near_ = is_near;
+  auto before = std::exchange(others_, {});
+  bool has_news = false;
+  for (const auto& peer : peers) {
+    auto& other = others_[peer.id] = std::move(before[peer.id]);
+    if (peer.is_up && !other.peer.is_up) {
+      other.told.reset();
+      other.silent_until_ms = 0;
+      has_news = true;
+    }
+    if (peer.heard_ms != other.peer.heard_ms && is_near && peer.is_near) other.silent_until_ms = 0;
+    other.peer = peer;
+  }
+  return has_news;
+}
+
+std::vector<std::string> PastPeers::names() const {
+  std::vector<std::string> out;
+  for (const auto& [id, other] : others_) {
+    if (!other.peer.name.empty()) out.push_back(other.peer.name);
+  }
+  return out;
+}
+
+void PastPeers::ask(const fs::PastQuestion& question, std::int64_t now_ms, Reply reply) {
+  for (const auto& [id, other] : others_) {
+    if (other.peer.name == question.host && other.peer.is_up && now_ms >= other.silent_until_ms)
+      return send(id, question, now_ms, std::move(reply));
+  }
+  reply(fail(Errc::kUnavailable, question.host + " does not answer"));
+}
+
+void PastPeers::send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply) {
+  const auto& asked = asked_[++last_id_] = {to, fs::pack(question), now_ms, std::move(reply)};
+  send_(to, last_id_, asked.question);
+}
+
+bool PastPeers::awaits(NodeId from, std::uint64_t id) const {
+  const auto asked = asked_.find(id);
+  return asked != asked_.end() && asked->second.host == from;
+}
+
+void PastPeers::answered(NodeId from, std::uint64_t id, Result<Bytes> answer) {
+  if (awaits(from, id)) asked_.extract(id).mapped().reply(std::move(answer));
+}
+
+void PastPeers::tick(std::int64_t now_ms) {
+  for (auto& [id, asked] : asked_) {
+    if (asked.heard_ms || now_ms < asked.sent_ms + kRepeatMs) continue;
+    asked.heard_ms = others_[asked.host].peer.heard_ms;
+    asked.sent_ms = now_ms;
+    send_(asked.host, id, asked.question);
+  }
+  while (!asked_.empty() && now_ms >= asked_.begin()->second.sent_ms + kRepeatMs) {
+    const auto late = std::move(asked_.extract(asked_.begin()).mapped());
+    auto& other = others_[late.host];
+    const auto& peer = other.peer;
+    if (is_near_ && peer.is_near && peer.is_up && peer.heard_ms != late.heard_ms) {
+      late.reply(fail(Errc::kTimeout, peer.name + " is too slow to tell its history; try again, or stop kinfsd there"));
+    } else {
+      if (peer.is_up) other.silent_until_ms = now_ms + kRepeatMs;
+      late.reply(fail(Errc::kUnavailable, peer.name + " does not answer"));
+    }
+  }
+}
+
+void PastPeers::tell_room(const PastRoom& room, std::int64_t now_ms) {
+  for (auto& [id, other] : others_) {
+    if (!other.peer.is_up || now_ms < other.silent_until_ms || asked_.contains(other.told_id)) continue;
+    if (other.told && is_much_the_same(room, *other.told)) continue;
+    other.told = room;
+    send(id, room.as_question(), now_ms, [this, to = id, known_id = other.room_id](const Result<Bytes>& answer) {
+      auto& asked = others_[to];
+      const auto theirs = answer.and_then(fs::unpack<fs::PastQuestion>);
+      if (theirs && asked.room_id == known_id) asked.room = room_in(*theirs);
+      if (!answer && (answer.error().code == Errc::kUnavailable || answer.error().code == Errc::kTimeout))
+        asked.told.reset();
+    });
+    other.told_id = last_id_;
+  }
+}
+
+fs::PastQuestion PastPeers::swap_rooms(NodeId from, std::uint64_t id, const fs::PastQuestion& told,
+                                       const PastRoom& own) {
+  auto& other = others_[from];
+  if (id > other.room_id || other.room_id - id >= kIdsOfOneStart) {
+    other.room_id = id;
+    other.room = room_in(told);
+  }
+  if (other.told && !is_much_the_same(own, *other.told)) other.told.reset();  // the answer may arrive or not
+  return own.as_question();
+}
+
+std::uint64_t PastPeers::block_room(std::uint64_t past_bytes, std::uint64_t stored_bytes, std::int64_t now_ms) {
+  std::uint64_t least = UINT64_MAX, firm = UINT64_MAX;  // `firm` leaves out the disk with the least room
+  int near_hosts = is_near_ ? 1 : 0;
+  bool is_full = false;
+  for (const auto& [id, other] : others_) {
+    near_hosts += other.peer.is_near ? 1 : 0;
+    if (!other.peer.is_up || !other.peer.is_near) continue;
+    // A host of an older release only says when its disk is full.
+    const auto room = other.room.value_or(PastRoom{other.peer.is_full ? 0 : UINT64_MAX});
+    firm = std::min({firm, room.full_bytes, std::max(least, room.bytes)});
+    least = std::min(least, room.bytes);
+    is_full |= other.peer.is_full;
+  }
+  if (near_hosts < 3 || least >= firm || (least > 0 && least >= past_bytes)) {
+    shortage_.reset();
+    return least;
+  }
+  if (!shortage_) shortage_ = Shortage{past_bytes, stored_bytes, stored_bytes};
+  auto& [kept_bytes, first_stored, last_stored, next_step_ms] = *shortage_;
+  auto needed = stored_bytes - std::min(stored_bytes, std::max(first_stored, last_stored));
+  last_stored = stored_bytes;
+  if (is_full && now_ms >= next_step_ms) {
+    needed += kGiveWayBytes;
+    next_step_ms = now_ms + kGiveWayMs;
+  }
+  kept_bytes -= std::min(kept_bytes, needed);
+  return std::clamp(kept_bytes, least, firm);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,210 @@
+#include "daemon/host/past/table.h"
+
+#include "daemon/host/past/departures.h"
+#include "fs/past/fields.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr const char* kSumsKey = "s";
+constexpr const char* kCalendarKey = "t";
+constexpr ScanLimit kIndexedAtOnce{.bytes = 1 << 20, .rows = 256};
+constexpr std::size_t kAgeBytes = 120;  // of an entry by age, without the name
+
+Bytes with_stamp(Bytes key, std::uint64_t stamp) {
+  append_be64(key, stamp);
+  return key;
+}
+
+std::uint64_t stamp_in(ByteView key) { return key.size() < 8 ? 0 : read_be64(key, key.size() - 8); }
+
+Bytes directory_key(const fs::DirectoryId& id) { return Bytes("v").append(bytes_view(id)); }
+
+Bytes version_key(const fs::NamePlace& place, std::uint64_t stamp) {
+  return with_stamp(directory_key(place.first) + place.second + '\0', stamp);
+}
+
+TreeRef past_ref(const BlockTree& tree, std::uint64_t stamp, bool is_used) {
+  return {tree, {kVolumeHome, {}, {}}, with_stamp(Bytes(kPastHolder), stamp), is_used ? 0U : 1U};
+}
+
+}  // namespace
+
+PastTable::PastTable(Store& store) : store_(store) {
+  const auto found = store.past(kSumsKey, {}, {.rows = 1});
+  if (found && !found->empty()) sums_ = stored_ = fs::unpack<PastSums>(found->front().second).value_or(PastSums{});
+  for (last_appended_ = sums_.last_stamp;;) {
+    const auto page = store.past("j", with_stamp("j", last_appended_ + 1), {});
+    backlog_.entries += page ? page->size() : 1;
+    if (!page || page->empty()) break;
+    last_appended_ = stamp_in(page->back().first);
+  }
+}
+
+PastCalendar PastTable::calendar() const {
+  const auto found = store_.past(kCalendarKey, {}, {.rows = 1});
+  return fs::unpack<PastCalendar>(found && !found->empty() ? found->front().second : Bytes())
+      .value_or(PastCalendar(static_cast<std::int64_t>(last_appended_)));
+}
+
+Result<void> PastTable::save(const PastCalendar& calendar) {
+  Batch batch;
+  batch.put_past.emplace_back(kCalendarKey, fs::pack(calendar));
+  return store_.apply(batch);
+}
+
+Result<std::optional<fs::PastVersion>> PastTable::whole(ByteView value) const {
+  auto record = fs::unpack<fs::PastVersion>(value);
+  if (!record) return std::nullopt;
+  if (record->fate == fs::Fate::kTrace || !record->version.value.empty()) return std::move(*record);
+  auto found = store_.past(with_stamp("j", record->stamp), {}, {.rows = 1});
+  if (!found) return pass(std::move(found));
+  auto arrival = fs::unpack<PastArrival>(found->empty() ? ByteView() : found->front().second);
+  if (!arrival) return std::nullopt;
+  record->version = std::move(arrival->record.version);
+  // Release 0.3.0 has these facts only in the journal.
+  if (!arrival->moved_to.second.empty()) record->from = arrival->moved_to;
+  if (!arrival->markers.empty()) note_end({.versions = std::move(arrival->markers)}, &*record);
+  return std::move(*record);
+}
+
+Result<std::vector<fs::PastVersion>> PastTable::versions(const fs::NamePlace& place, std::uint64_t stamp,
+                                                         std::size_t most, std::vector<PastAge>* damaged) const {
+  const auto prefix = directory_key(place.first);
+  std::vector<fs::PastVersion> out;
+  for (auto from = version_key(place, stamp); out.empty();) {
+    auto entries = store_.past(prefix, from, {.rows = most});
+    if (!entries) return pass(std::move(entries));
+    if (entries->empty()) break;
+    for (const auto& [key, value] : *entries) {
+      auto record = whole(value);
+      if (!record) return pass(std::move(record));
+      if (*record) {
+        out.push_back(std::move(**record));
+      } else if (damaged != nullptr) {
+        damaged->push_back({{place.first, key.c_str() + prefix.size()}, stamp_in(key)});
+      }
+    }
+    from = entries->back().first + '\0';
+  }
+  return out;
+}
+
+Result<fs::PastVersion> PastTable::version(const fs::NamePlace& place, std::uint64_t stamp) const {
+  auto found = versions(place, stamp, 1);
+  if (!found) return pass(std::move(found));
+  if (found->empty() || found->front().stamp != stamp) return fail(Errc::kNotFound, "the version has left the history");
+  return std::move(found->front());
+}
+
+std::optional<PastAge> PastTable::age_from(std::uint64_t stamp) const {
+  for (auto from = with_stamp("a", stamp);;) {
+    const auto found = store_.past("a", from, {.rows = 1});
+    if (!found || found->empty()) return std::nullopt;
+    if (auto age = fs::unpack<PastAge>(found->front().second)) return std::move(*age);
+    from = found->front().first + '\0';
+  }
+}
+
+Result<std::uint64_t> PastTable::bytes_from(std::uint64_t stamp) const {
+  std::uint64_t out = 0;
+  for (auto from = with_stamp("a", stamp);;) {
+    auto page = store_.past("a", from, {});
+    if (!page) return pass(std::move(page));
+    if (page->empty()) return out;
+    for (const auto& [key, value] : *page) {
+      if (const auto age = fs::unpack<PastAge>(value)) out += age->record_bytes + age->block_bytes;
+    }
+    from = page->back().first + '\0';
+  }
+}
+
+std::uint64_t PastTable::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
+  auto& record = arrival.record;
+  record.stamp = last_appended_ = std::max(last_appended_ + 2, static_cast<std::uint64_t>(now_ns));
+  const auto& [key, value] = batch->put_past.emplace_back(with_stamp("j", record.stamp), fs::pack(arrival));
+  if (record.version.tree) batch->put_refs.push_back(past_ref(*record.version.tree, record.stamp, true));
+  ++backlog_.entries;
+  backlog_.bytes += value.size() + arrival.block_bytes;
+  backlog_.block_bytes += arrival.block_bytes;
+  return record.stamp;
+}
+
+Result<void> PastTable::index_some(const std::function<bool(PastArrival&)>& keeps) {
+  auto page = store_.past("j", with_stamp("j", sums_.last_stamp + 1), kIndexedAtOnce);
+  if (!page) return pass(std::move(page));
+  if (page->empty()) {
+    backlog_ = {};
+    return {};
+  }
+  Batch batch;
+  for (const auto& [key, value] : *page) {
+    sums_.last_stamp = stamp_in(key);
+    auto one = fs::unpack<PastArrival>(value);
+    if (!one || !keeps(*one)) {
+      batch.drop_past.push_back(key);
+      continue;
+    }
+    auto& record = one->record;
+    const fs::NamePlace place{one->directory, record.name};
+    record.version.value.clear();
+    record.version.tree.reset();
+    if (!one->moved_to.second.empty()) {
+      add({one->moved_to},
+          {one->moved_to.second,
+           record.version,
+           fs::Fate::kTrace,
+           record.went_ns,
+           0,
+           record.uid,
+           {},
+           place,
+           record.stamp - 1},
+          &batch);
+    }
+    add({.place = place,
+         .record_bytes = value.size(),
+         .block_bytes = one->block_bytes,
+         .may_be_thinned = one->may_be_thinned},
+        record, &batch);
+  }
+  return commit(batch);
+}
+
+void PastTable::add(PastAge age, const fs::PastVersion& record, Batch* batch) {
+  age.stamp = record.stamp;
+  age.came_ns = fs::came_ns(record.version);
+  age.went_ns = record.went_ns;
+  const auto& [key, value] = batch->put_past.emplace_back(version_key(age.place, age.stamp), fs::pack(record));
+  age.record_bytes += key.size() + value.size() + kAgeBytes + record.name.size();
+  batch->put_past.emplace_back(with_stamp("a", age.stamp), fs::pack(age));
+  ++sums_.versions;
+  sums_.record_bytes += age.record_bytes;
+  sums_.block_bytes += age.block_bytes;
+}
+
+/// The sums may be too low after a damaged database was rebuilt.
+void PastTable::drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch* batch) {
+  batch->drop_past.push_back(version_key(age.place, age.stamp));
+  batch->drop_past.push_back(with_stamp("a", age.stamp));
+  batch->drop_past.push_back(with_stamp("j", age.stamp));
+  if (tree) batch->put_refs.push_back(past_ref(*tree, age.stamp, false));
+  sums_.versions -= std::min<std::uint64_t>(sums_.versions, 1);
+  sums_.record_bytes -= std::min(sums_.record_bytes, age.record_bytes);
+  sums_.block_bytes -= std::min(sums_.block_bytes, age.block_bytes);
+}
+
+void PastTable::set_block_bytes(PastAge age, std::uint64_t bytes, Batch* batch) {
+  sums_.block_bytes += bytes - std::exchange(age.block_bytes, bytes);
+  batch->put_past.emplace_back(with_stamp("a", age.stamp), fs::pack(age));
+}
+
+Result<void> PastTable::commit(Batch& batch) {
+  batch.put_past.emplace_back(kSumsKey, fs::pack(sums_));
+  auto done = store_.apply(batch);
+  if (done) stored_ = sums_;
+  sums_ = stored_;
+  return done;
+}
+
+}  // namespace kinfs::daemon

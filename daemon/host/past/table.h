@@ -1,0 +1,111 @@
+// The table of this host's history. Its keys:
+//
+//   'j' stamp                    a PastArrival: the journal
+//   'v' directory name 0 stamp   a PastVersion; if it has no value, the journal has its Version
+//   'a' stamp                    its PastAge; so the oldest come first
+//   's'                          the PastSums
+//   't'                          the PastCalendar
+//
+// A stamp is the time at which this host took the version in, made unique. A write only appends to the journal, along
+// with the reference to the blocks. The entries after PastSums::last_stamp are the *backlog*: they get their other two
+// keys later, many in one batch with the sums. So a crash leaves all in step.
+//
+// Reads fail as those of Store do, and pass over entries that cannot be decoded.
+//
+// Threading: the thread of the node.
+#pragma once
+
+#include <functional>
+
+#include "daemon/host/past/calendar.h"
+#include "fs/past/records.h"
+#include "storage/disk/store.h"
+
+namespace kinfs::daemon {
+
+struct PastAge {
+  fs::NamePlace place;
+  std::uint64_t stamp = 0;
+  std::int64_t came_ns = 0, went_ns = 0;
+  std::uint64_t record_bytes = 0;
+  std::uint64_t block_bytes = 0;  // that no later version of the file has
+  bool may_be_thinned = false;
+  static auto fields(auto& v) {
+    return std::tie(v.place.first, v.place.second, v.stamp, v.came_ns, v.went_ns, v.record_bytes, v.block_bytes,
+                    v.may_be_thinned);
+  }
+};
+
+struct PastArrival {
+  fs::DirectoryId directory{};
+  fs::PastVersion record;
+  std::uint64_t block_bytes = 0;  // see PastAge
+  bool may_be_thinned = false;
+  fs::NamePlace moved_to;  // without a name: nowhere. The trace there gets the stamp before that of the record.
+  /// If there are any, they have taken the place of the version, and its fate is still to be read from them.
+  std::vector<Version> markers;
+  static auto fields(auto& v) {
+    return std::tie(v.directory, v.record, v.block_bytes, v.may_be_thinned, v.moved_to.first, v.moved_to.second,
+                    v.markers);
+  }
+};
+
+struct PastBacklog {
+  std::uint64_t entries = 0, bytes = 0, block_bytes = 0;  // appended since it was last empty
+};
+
+struct PastSums {
+  fs::HistoryLimits limits{30, fs::HistoryLimits::kTenthOfDisk};
+  std::uint64_t versions = 0, record_bytes = 0, block_bytes = 0;
+  std::uint64_t last_stamp = 0;
+  std::uint64_t hourly_until = 0, daily_until = 0;  // thinning has looked at all lower stamps
+  std::uint64_t bytes() const { return record_bytes + block_bytes; }
+  static auto fields(auto& v) {
+    return std::tie(v.limits, v.versions, v.record_bytes, v.block_bytes, v.last_stamp, v.hourly_until, v.daily_until);
+  }
+};
+
+class PastTable {
+ public:
+  explicit PastTable(Store& store);
+
+  /// With the changes that are not committed yet.
+  PastSums& sums() { return sums_; }
+  const PastSums& sums() const { return sums_; }
+  /// Returns up to `most` versions of the directory, from (place, stamp) on. Adds those that it passes over to
+  /// `damaged`.
+  Result<std::vector<fs::PastVersion>> versions(const fs::NamePlace& place, std::uint64_t stamp, std::size_t most,
+                                                std::vector<PastAge>* damaged = nullptr) const;
+  /// Fails with kNotFound.
+  Result<fs::PastVersion> version(const fs::NamePlace& place, std::uint64_t stamp) const;
+  /// Returns the first entry from `stamp` on; nullopt if there is none, or it cannot be read.
+  std::optional<PastAge> age_from(std::uint64_t stamp) const;
+  /// Reads all entries from `stamp` on, and returns their size.
+  Result<std::uint64_t> bytes_from(std::uint64_t stamp) const;
+
+  /// Gives the record its stamp, and returns that. The batch needs no commit().
+  std::uint64_t append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
+  const PastBacklog& backlog() const { return backlog_; }
+  /// Makes the next part of the backlog known to the other calls. `keeps` completes an entry, or has it dropped.
+  Result<void> index_some(const std::function<bool(PastArrival&)>& keeps);
+  PastCalendar calendar() const;
+  Result<void> save(const PastCalendar& calendar);
+  /// `tree`: that of the version.
+  void drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch* batch);
+  void set_block_bytes(PastAge age, std::uint64_t bytes, Batch* batch);
+  /// Applies the batch with the sums. After an error the sums are those of the last commit.
+  Result<void> commit(Batch& batch);
+
+ private:
+  /// Takes the place, the blocks, the flag and the bytes in the journal from `age`, and fills in the rest.
+  void add(PastAge age, const fs::PastVersion& record, Batch* batch);
+  /// Returns nullopt for a damaged entry.
+  Result<std::optional<fs::PastVersion>> whole(ByteView value) const;
+
+  Store& store_;
+  PastSums sums_, stored_;
+  PastBacklog backlog_;
+  std::uint64_t last_appended_ = 0;
+};
+
+}  // namespace kinfs::daemon

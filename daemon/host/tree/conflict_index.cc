@@ -1,0 +1,122 @@
+#include "daemon/host/tree/conflict_index.h"
+
+#include "fs/format/keys.h"
+#include "fs/format/links.h"
+#include "storage/model/record_codec.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kRowsOfStep = 250;
+constexpr std::size_t kMostContested = 20'000;
+
+struct IndexedRows : fs::SearchedRows {
+  explicit IndexedRows(const Reader& reader) : store(reader) {}
+  std::set<std::string> leads(const fs::DirectoryId& directory) override { return names[directory]; }
+  Row row(const fs::RowId& id) override {
+    auto stored = store.get({kVolumeHome, fs::partition_key(id.directory), fs::sort_key(id.name)});
+    has_failed |= !stored;
+    return std::move(stored).value_or(Row{});
+  }
+
+  const Reader& store;
+  std::map<fs::DirectoryId, std::set<std::string>> names;
+  bool has_failed = false;
+};
+
+}  // namespace
+
+void ConflictIndex::saved(const Batch& batch) {
+  for (const auto& [key, row] : batch.rows) note(key, row);
+  for (const auto& key : batch.erase_rows) note(key, {});
+}
+
+void ConflictIndex::note(const RowKey& key, const Row& row) {
+  unreadable_.erase(key);
+  const auto directory = key.volume == kVolumeHome ? fs::directory_of(key.partition_key) : std::nullopt;
+  if (!directory || fs::is_local(*directory)) return;
+  const fs::RowId at{*directory, std::string(fs::name_of(key.sort_key))};
+  if (key.sort_key.empty()) {
+    if (fs::find_xattr(fs::merge_attributes(row).xattrs, fs::kAutoMerge) == nullptr) {
+      merging_.erase(*directory);
+    } else {
+      merging_.insert(*directory);
+    }
+    ++changes_;  // other users may have asked, or have got rights
+  } else if (at.name.empty()) {
+    ++changes_;  // the directory may have moved
+  } else {
+    note_subdirectories(at, row);
+    if (fs::is_contested(row, at.name)) {
+      contested_.insert(at);
+      ++changes_;
+    } else {
+      contested_.erase(at);
+      if (at.name == fs::kBodyName) ++changes_;  // a sibling may point to it
+    }
+  }
+}
+
+void ConflictIndex::note_subdirectories(const fs::RowId& at, const Row& row) {
+  for (auto [child, end] = children_.equal_range(at); child != end; child = children_.erase(child)) {
+    auto parent = parents_.lower_bound(child->second);
+    while (parent->second != &child->first) ++parent;
+    parents_.erase(parent);
+  }
+  for (const auto& id : fs::subdirectories_in(row)) parents_.emplace(id, &children_.emplace(at, id)->first);
+}
+
+void ConflictIndex::build_some() {
+  while (!is_built() && store_.sum(ItemKind::kRow, next_partition_).items == 0) ++next_partition_, after_.clear();
+  if (is_built()) return;
+  const auto page = store_.items(ItemKind::kRow, next_partition_, after_, kRowsOfStep);
+  has_missed_pages_ |= !page;
+  after_ = page && !page->complete ? page->last : Bytes();
+  if (after_.empty()) ++next_partition_;
+  if (!page) return;
+  for (const auto& item : page->items) {
+    const auto key = parse_row_key(item.key);
+    if (!key || key->volume != kVolumeHome) continue;
+    if (const auto row = store_.get(*key)) {
+      note(*key, *row);
+    } else {
+      unreadable_.insert(*key);
+    }
+  }
+}
+
+std::vector<fs::NamePlace> ConflictIndex::names_of(const fs::DirectoryId& directory) const {
+  std::vector<fs::NamePlace> out;
+  for (auto [parent, end] = parents_.equal_range(directory); parent != end; ++parent)
+    out.emplace_back(parent->second->directory, parent->second->name);
+  return out;
+}
+
+Result<settle::Findings> ConflictIndex::find(const settle::Search& search) const {
+  if (!is_built()) return fail(Errc::kUnsupported, "the daemon has just started");
+  if (contested_.size() > kMostContested) return fail(Errc::kUnsupported, "there are too many conflicts");
+  IndexedRows rows(store_);
+  std::vector<fs::RowId> left;
+  for (const auto& at : contested_) {
+    if (at.name != fs::kBodyName) {
+      left.push_back(at);
+      continue;
+    }
+    for (const auto& [dot, link] : fs::view_of(rows.row(at), at.name).links)
+      left.push_back({link.place.first, link.place.second});
+  }
+  while (!left.empty()) {
+    const auto [names, is_new] = rows.names.try_emplace(left.back().directory);
+    names->second.insert(left.back().name);
+    left.pop_back();
+    if (!is_new) continue;
+    for (auto [parent, end] = parents_.equal_range(names->first); parent != end; ++parent)
+      left.push_back(*parent->second);
+  }
+  auto found = fs::find_conflicts(rows, search);
+  if (rows.has_failed || has_missed_pages_ || !unreadable_.empty())
+    return fail(Errc::kUnsupported, "this host has damaged rows");
+  return found;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,237 @@
+#include "daemon/host/tree/pin_keeper.h"
+
+#include <algorithm>
+#include <sstream>
+
+#include "fs/format/keys.h"
+#include "fs/format/links.h"
+#include "fs/format/tops.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kLooksAtOnce = 256;  // at rows or blocks
+constexpr std::size_t kMostFetches = 4;
+constexpr std::uint32_t kFetchMs = 15'000;
+constexpr std::int64_t kLeastRestMs = 200;  // after a pass
+constexpr std::int64_t kRestAfterErrorMs = 1000;
+constexpr std::int64_t kMostUnwalkedMs = 30'000;
+constexpr std::size_t kRowsPerRestMs = 10;
+
+bool leads_further(const Version& version) { return fs::may_be_directory(version.value) || fs::is_pointer(version); }
+
+}  // namespace
+
+void PinKeeper::pins_changed() {
+  is_due_ = has_new_paths_ = true;
+  progress_.obstacle.reset();
+  files_.reset();
+  tell_node();
+}
+
+void PinKeeper::tell_node() {
+  if (files_) files_->insert(saved_.begin(), saved_.end());
+  pin_(has_new_directory_ ? std::nullopt : files_);
+}
+
+void PinKeeper::saved(const Batch& batch) {
+  const auto matters = [](const Version& v) { return v.tree || v.tombstone || leads_further(v); };
+  const auto before = std::pair(saved_.size(), has_new_directory_);
+  for (const auto& [key, row] : batch.rows) {
+    // The last row of a move may lie in a directory that is not watched yet.
+    is_due_ |= pins_.awaits_move() &&
+               (key.sort_key == fs::place_key() || std::any_of(row.versions.begin(), row.versions.end(), matters));
+    if (key.volume != kVolumeHome || !watched_.contains(key.partition_key)) continue;
+    is_due_ |= key.sort_key == fs::place_key() || !progress_.not_found.empty() ||
+               std::any_of(row.versions.begin(), row.versions.end(), matters);
+    // The next pass may be far off. What it may find pinned must stay until then.
+    for (const auto& version : row.versions) {
+      if (version.tree) saved_.insert(version.tree->file_id);
+      has_new_directory_ |= leads_further(version);
+    }
+  }
+  if (before != std::pair(saved_.size(), has_new_directory_)) tell_node();
+}
+
+PinProgress PinKeeper::progress() const {
+  auto out = progress_;
+  const auto& node = *access_.node();
+  out.is_done = pins_.paths().empty() || !node.roams(node.self()) || (!is_due_ && !pass_);
+  out.files_missing = out.files - std::min(out.files, whole_.size());
+  if (pass_) out.bytes_to_come = pass_->bytes_to_come;
+  return out;
+}
+
+void PinKeeper::tick(std::int64_t now_ms) {
+  const bool has_rows = access_.node()->has_first_copy();
+  if (!has_rows) {  // a near host gives up the blocks that it does not own
+    whole_.clear();
+    is_due_ = has_new_paths_ = true;
+  }
+  // Nothing is evicted until a new directory has been walked, and fetching may take hours.
+  has_new_paths_ |= has_new_directory_ && pass_ && pass_->is_walked && now_ms >= pass_->walked_ms + kMostUnwalkedMs;
+  if (has_new_paths_ && pass_ && pass_->under_way != 0) return;
+  if (has_rows && (has_new_paths_ || (!pass_ && is_due_ && now_ms >= next_ms_))) begin();
+  if (!pass_ || !has_rows) return;
+  if (!pass_->is_walked) {
+    pass_->walked_ms = now_ms;
+    return walk();
+  }
+  fetch();
+  if (!pass_->blocks.empty() || pass_->under_way != 0) return;
+  progress_.obstacle = std::move(pass_->obstacle);
+  is_due_ |= progress_.obstacle.has_value();
+  if (!progress_.obstacle) ++progress_.passes;
+  next_ms_ = now_ms + (progress_.obstacle ? kRestAfterErrorMs : kLeastRestMs) +
+             static_cast<std::int64_t>(pass_->rows / kRowsPerRestMs);
+  pass_.reset();
+}
+
+// --- Which files are pinned ---
+
+void PinKeeper::begin() {
+  if (has_new_directory_) files_.reset();
+  is_due_ = has_new_paths_ = has_new_directory_ = false;
+  saved_.clear();  // files_ has them
+  pass_.emplace();
+  progress_.not_found.clear();
+  for (const auto& trail : pins_.follow(access_.store())) {
+    if (!find(trail.path)) progress_.not_found.insert(trail.path);
+    // The path leads nowhere until all rows of a move have arrived, and the files must stay meanwhile.
+    for (const auto& id : trail.folders) watch(id);
+    if (const auto id = trail.last()) take({.entry = {.type = fs::FileType::kDirectory, .directory_id = *id}});
+  }
+}
+
+/// Returns the directory's partition key.
+const Bytes& PinKeeper::watch(const fs::DirectoryId& directory) {
+  const auto& key = *pass_->watched.insert(fs::partition_key(directory)).first;
+  watched_.insert(key);
+  return key;
+}
+
+/// Takes what is at `path`, with its siblings. Returns whether there is anything.
+bool PinKeeper::find(const std::string& path) {
+  const auto place = fs::split_volume(path);
+  std::vector<fs::Shown> found(1);
+  found.front().entry.type = fs::FileType::kDirectory;
+  found.front().entry.directory_id = fs::top_of(place.volume);
+  std::istringstream names(place.below);
+  for (std::string name; std::getline(names, name, '/');) {
+    if (name.empty()) continue;
+    std::vector<std::string> rows{name};
+    if (const auto sibling = fs::parse_sibling_name(name)) rows.push_back(sibling->plain_name);
+    for (const auto& above : std::exchange(found, {})) {
+      if (above.entry.type != fs::FileType::kDirectory) continue;
+      const auto& key = watch(above.entry.directory_id);
+      for (const auto& plain : rows) {
+        const auto row = access_.store().get({kVolumeHome, key, fs::sort_key(plain)});
+        if (!row) pass_->obstacle = row.error();
+        for (auto& shown : fs::view_of(row.value_or(Row{}), plain).names) {
+          if (plain == name || shown.name == name) found.push_back(std::move(shown));
+        }
+      }
+    }
+  }
+  for (const auto& shown : found) take(shown);
+  return !found.empty();
+}
+
+void PinKeeper::take(const fs::Shown& shown) {
+  const auto& entry = shown.entry;
+  const auto below = entry.body.value_or(entry.directory_id);  // a linked file lies in a directory of its own
+  if (entry.type != fs::FileType::kDirectory && !entry.body) {
+    const auto tree = fs::tree_of(entry);
+    if (!tree || tree->root == cluster::kHole || !pass_->trees.emplace(*tree, 1).second) return;
+    if (!whole_.contains(*tree))
+      pass_->bytes_to_come += (entry.size + fs::kBlockBytes - 1) / fs::kBlockBytes * fs::kBlockBytes;
+  } else if (pass_->seen.insert(below).second) {
+    pass_->pages.emplace_back(below, Bytes());
+  }
+}
+
+void PinKeeper::walk() {
+  auto& pages = pass_->pages;
+  for (const auto end = pass_->rows + kLooksAtOnce; pass_->rows < end && !pages.empty(); ++pass_->rows) {
+    const auto [id, from] = std::move(pages.back());
+    pages.pop_back();
+    const auto& key = watch(id);
+    const auto page = access_.store().scan(kVolumeHome, key, from, {.rows = kLooksAtOnce});
+    if (!page) {
+      pass_->obstacle = page.error();
+      continue;
+    }
+    if (!page->complete) pages.emplace_back(id, page->rows.back().first + '\0');
+    pass_->rows += page->rows.size();
+    for (const auto& [sort_key, row] : page->rows) {
+      const auto name = fs::name_of(sort_key);
+      if (name.empty()) continue;
+      for (const auto& shown : fs::view_of(row, name).names) take(shown);
+    }
+  }
+  if (pages.empty()) end_walk();
+}
+
+void PinKeeper::end_walk() {
+  pass_->is_walked = true;
+  watched_ = std::move(pass_->watched);
+  std::erase_if(whole_, [this](const BlockTree& tree) { return !pass_->trees.contains(tree); });
+  std::set<Bytes> files;
+  for (const auto& [tree, missing] : pass_->trees) {
+    files.insert(tree.file_id);
+    if (!whole_.contains(tree)) pass_->blocks.push_back({&tree, {tree.level, 0, tree.root}});
+  }
+  progress_.files = pass_->trees.size();
+  // A directory that cannot be read may have any file.
+  files_ = pass_->obstacle ? std::nullopt : std::optional(std::move(files));
+  tell_node();
+}
+
+// --- Their blocks ---
+
+void PinKeeper::fetch() {
+  auto& blocks = pass_->blocks;
+  for (std::size_t looks = 0; looks < kLooksAtOnce && !blocks.empty() && pass_->under_way < kMostFetches; ++looks) {
+    const auto block = blocks.back();
+    blocks.pop_back();
+    const auto& top = block.top;
+    const BlockKey key{kVolumeHome, block.tree->file_id, cluster::span_of(top.level, top.index), top.hash};
+    if (top.level == 0 && access_.node()->has_block(key)) {
+      is_here(block);
+      continue;
+    }
+    ++pass_->under_way;
+    access_.request(cluster::GetBlockRequest{key}, kFetchMs,
+                    [this, block, key](const std::optional<cluster::Answer>& answer) { fetched(block, key, answer); });
+  }
+}
+
+void PinKeeper::fetched(const Block& block, const BlockKey& key, const std::optional<cluster::Answer>& answer) {
+  --pass_->under_way;
+  const auto* found = answer ? std::get_if<cluster::BlockFound>(&*answer) : nullptr;
+  if (found == nullptr) {
+    const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
+    pass_->obstacle = error != nullptr ? *error : Error{Errc::kTimeout, "no host has sent a block in time"};
+    if (pass_->obstacle->code == Errc::kCorrupt) {
+      pass_->obstacle->text = "a part of a pinned file is on no host; `kinfs scrub` names the file";
+    }
+    return;
+  }
+  if (!access_.node()->has_block(key)) {
+    pass_->obstacle = Error{Errc::kNoSpace, "the disk has no room for all that is pinned; free some, or unpin a path"};
+    return pass_->blocks.clear();
+  }
+  for (const auto& below : cluster::children(block.top, *found->bytes)) {
+    ++pass_->trees.at(*block.tree);
+    pass_->blocks.push_back({block.tree, below});
+  }
+  is_here(block);
+  if (!has_new_paths_) fetch();
+}
+
+void PinKeeper::is_here(const Block& block) {
+  if (block.top.level == 0) pass_->bytes_to_come -= std::min<std::uint64_t>(pass_->bytes_to_come, fs::kBlockBytes);
+  if (--pass_->trees.at(*block.tree) == 0) whole_.insert(*block.tree);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,95 @@
+// Keeps the contents of all files at and below the pinned paths on a roaming host.
+//
+// It works in passes. A pass walks the pinned directories in the own store, tells the node which files it must not
+// evict, and asks for their missing blocks, which the node then keeps. A large file or a directory that is saved in one
+// of these directories calls for another pass. Each pass first moves the pins to where their folders are now.
+//
+// Threading: the thread of the node.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cluster/core/upkeep/tree_shape.h"
+#include "daemon/host/tree/pins.h"
+#include "daemon/host/tree/tree_care.h"
+
+namespace kinfs::daemon {
+
+struct PinProgress {
+  bool is_done = true;              // all pinned contents are here
+  std::uint64_t passes = 0;         // that have ended with all they found here
+  std::size_t files = 0;            // large ones, as the last pass found them
+  std::size_t files_missing = 0;    // of these
+  std::uint64_t bytes_to_come = 0;  // of these; an estimate, which counts holes too
+  std::optional<Error> obstacle;    // of the last pass
+  std::set<std::string> not_found;  // pinned paths
+};
+
+class PinKeeper {
+ public:
+  /// `pin` is Node::pin.
+  PinKeeper(NodeAccess& access, Pins& pins, std::function<void(std::optional<std::set<Bytes>>)> pin)
+      : access_(access), pins_(pins), pin_(std::move(pin)) {}
+  /// Call it at the start, and when a pin was added or removed.
+  void pins_changed();
+  /// The store has taken `batch`.
+  void saved(const Batch& batch);
+  /// Does a few milliseconds of work.
+  void tick(std::int64_t now_ms);
+  PinProgress progress() const;
+  /// Whether no pass is under way, so that ticks may be rare.
+  bool idle() const { return !pass_; }
+
+ private:
+  struct Block {
+    const BlockTree* tree = nullptr;  // of Pass::trees
+    cluster::Subtree top;
+  };
+  struct Pass {
+    std::vector<std::pair<fs::DirectoryId, Bytes>> pages;  // to read, from that sort key on
+    std::set<fs::DirectoryId> seen;
+    std::set<Bytes> watched;  // replaces watched_ at the end of the walk
+    std::size_t rows = 0;
+    bool is_walked = false;
+    std::int64_t walked_ms = 0;
+    std::map<BlockTree, std::size_t> trees;  // with the number of their blocks that are not known to be here
+    std::vector<Block> blocks;               // to look for, the last first
+    std::uint64_t bytes_to_come = 0;
+    std::size_t under_way = 0;
+    std::optional<Error> obstacle;
+  };
+
+  void begin();
+  const Bytes& watch(const fs::DirectoryId& directory);
+  bool find(const std::string& path);
+  void take(const fs::Shown& shown);
+  void walk();
+  void end_walk();
+  void tell_node();
+  void fetch();
+  void fetched(const Block& block, const BlockKey& key, const std::optional<cluster::Answer>& answer);
+  void is_here(const Block& block);
+
+  NodeAccess& access_;
+  Pins& pins_;
+  const std::function<void(std::optional<std::set<Bytes>>)> pin_;
+  bool is_due_ = false;  // a pass
+  bool has_new_paths_ = false;
+  std::int64_t next_ms_ = 0;
+  std::optional<Pass> pass_;
+  std::set<Bytes> watched_;               // partition keys of the directories on the pinned paths, and below them
+  std::optional<std::set<Bytes>> files_;  // what the node was told last; nullopt: it evicts nothing
+  std::set<Bytes> saved_;                 // files that came into watched directories since the last pass began
+  bool has_new_directory_ = false;        // likewise
+  std::set<BlockTree> whole_;             // pinned, and here
+  PinProgress progress_;
+};
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,233 @@
+// Tests what a history keeps as weeks go by, and how times are read.
+#include "daemon/host/past/history.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <filesystem>
+
+#include "fs/format/keys.h"
+#include "fs/format/step.h"
+#include "fs/past/times.h"
+#include "storage/disk/rocks_store.h"
+
+namespace kinfs::daemon {
+namespace {
+
+using fs::kDayNs, fs::kHourNs, fs::kSecondNs;
+
+class HistoryTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_NE(::mkdtemp(path_.data()), nullptr);
+    store_ = RocksStore::open(path_).value();
+    restart();
+  }
+  void TearDown() override {
+    store_.reset();
+    std::filesystem::remove_all(path_);
+  }
+  void restart() { history_.emplace(*store_); }
+  /// Returns the next version, a minute later.
+  Version edit(const Version* parent) {
+    now_ns_ += 60 * kSecondNs;
+    ++sequence_;
+    const fs::Entry entry{.size = 10'000, .content = Bytes(10'000, static_cast<char>(sequence_))};
+    Version out{{NodeId{1}, sequence_}, {client_, 1, sequence_}, Hlc::from_ms(now_ns_ / 1'000'000), now_ns_};
+    out.value = fs::encode(entry);
+    const auto before = parent != nullptr ? fs::decode_entry(parent->value).value() : entry;
+    const auto past = parent != nullptr ? fs::facts_of(*parent) : fs::Facts{};
+    writer_.write({.parent = parent, .before = &before, .past = &past, .after = &entry}, kLatestLevel, &out);
+    return out;
+  }
+  void put(const std::vector<Version>& versions) {
+    Batch batch;
+    batch.rows.push_back({{kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("file")}, {}});
+    for (const auto& version : versions) add_version(batch.rows[0].second, version, version.dot);
+    ASSERT_TRUE(history_->apply(batch, now_ns_));
+  }
+  Version saves(Version last, int count) {
+    for (put({last}); count > 0; --count) put({last = edit(&last)});
+    return last;
+  }
+  using Sequences = std::vector<std::uint64_t>;
+  Sequences kept_after(std::int64_t time_ns) {
+    EXPECT_TRUE(history_->index());
+    for (; time_ns > kDayNs; time_ns -= kDayNs) history_->trim(now_ns_ += kDayNs);
+    now_ns_ += time_ns;
+    while (history_->trim(now_ns_)) continue;
+    Sequences out;
+    const auto& table = history_->table();
+    for (auto age = table.age_from(0); age; age = table.age_from(age->stamp + 1)) {
+      out.push_back(table.version(age->place, age->stamp).value().version.event.sequence);
+    }
+    return out;
+  }
+
+  std::vector<fs::PastVersion> listed() { return history_->versions({fs::root_directory(), ""}, 0, 100).value(); }
+  /// Overwrites the first entry of a kind.
+  void damage(const char* kind) {
+    Batch batch;
+    batch.put_past.emplace_back(store_->past(kind, {}, {}).value().at(0).first, "damaged");
+    ASSERT_TRUE(store_->apply(batch));
+  }
+
+  std::string path_ = testing::TempDir() + "kinfs-history-XXXXXX";
+  std::unique_ptr<Store> store_;
+  std::optional<History> history_;
+  fs::FactWriter writer_;
+  ClientId client_{1};
+  std::int64_t now_ns_ = 20'000 * kDayNs - kHourNs;
+  std::uint64_t sequence_ = 0;
+};
+
+TEST_F(HistoryTest, TheOwnSideOfASettledConflictIsNotThinnedOut) {
+  const auto base = edit(nullptr), own = edit(&base);
+  const auto own_client = std::exchange(client_, ClientId{77});
+  const auto other = edit(&base);
+  client_ = own_client;
+  put({own, other});
+  put({edit(&own)});
+  EXPECT_EQ(kept_after(20 * kDayNs), (Sequences{2, 3}));
+}
+
+TEST_F(HistoryTest, KeepsTheLastStateOfAFileWithoutAName) {
+  const auto key = fs::orphan_row(kVolumeHome, {fs::root_directory(), "log"});
+  for (int i = 0; i < 500; ++i) {
+    Batch batch;
+    batch.rows.assign(2, {key, {}});
+    auto version = edit(nullptr);
+    version.value = fs::encode(fs::Entry{.branch = fs::Branch{{client_, 1, i < 200 ? 1U : 2U}}});
+    add_version(batch.rows[0].second, version, version.dot);
+    ASSERT_TRUE(history_->apply(batch, now_ns_));
+  }
+  EXPECT_EQ(kept_after(20 * kDayNs), (Sequences{200, 500}));
+  EXPECT_EQ(listed().at(0).name, "log");
+}
+
+TEST_F(HistoryTest, ThinsOutAndKeepsTheLastVersion) {
+  saves(edit(nullptr), 149);
+  put({});
+  EXPECT_EQ(kept_after(2 * kHourNs), (Sequences{60, 120, 150}));
+  EXPECT_EQ(kept_after(29 * kDayNs), (Sequences{60, 150}));
+  EXPECT_EQ(kept_after(kDayNs), Sequences{});
+  EXPECT_EQ(history_->state().bytes, 0u);
+}
+
+TEST_F(HistoryTest, TheAncestorOutlastsACutOfWeeksAndItsConflict) {
+  const auto ancestor = edit(nullptr);
+  client_ = ClientId{2};
+  const auto ours = saves(ancestor, 40);
+  client_ = ClientId{1};
+  auto theirs = ancestor;
+  for (int i = 0; i < 40; ++i) theirs = edit(&theirs);
+  restart();
+  EXPECT_EQ(kept_after(25 * kDayNs), (Sequences{1, 40}));
+  put({ours, theirs});
+  EXPECT_EQ(kept_after(100 * kDayNs), Sequences{1});
+  EXPECT_EQ(kept_after(20 * kDayNs), Sequences{1});
+  put({ours});
+  EXPECT_EQ(kept_after(20 * kDayNs), Sequences{theirs.event.sequence});
+}
+
+TEST_F(HistoryTest, EachStateOfOneBatchCounts) {
+  const auto first = saves(edit(nullptr), 0);
+  const auto second = edit(&first);
+  Batch batch;
+  batch.rows.resize(2, {{kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("file")}, {}});
+  add_version(batch.rows[0].second, second, second.dot);
+  ASSERT_TRUE(history_->apply(batch, now_ns_));
+  EXPECT_EQ(kept_after(0), (Sequences{1, 2}));
+}
+
+TEST_F(HistoryTest, TheOldestGoFirst) {
+  ASSERT_TRUE(history_->set_limits({.room_mib = 1}));
+  const auto began_ns = now_ns_;
+  saves(edit(nullptr), 200);
+  const auto kept = kept_after(began_ns - now_ns_);  // nothing is old enough to be thinned out
+  ASSERT_GT(kept.size(), 80u);
+  EXPECT_EQ(kept.front(), 201 - kept.size());
+  EXPECT_LE(history_->state().bytes, 1u << 20);
+  ASSERT_TRUE(history_->set_limits({.days = 0}));
+  EXPECT_EQ(kept_after(0), Sequences{});
+}
+
+TEST_F(HistoryTest, AWriteOnlyAppendsAndARestartLosesNothing) {
+  const auto last = saves(edit(nullptr), 3);
+  EXPECT_EQ(store_->past("", {}, {})->size(), 3u);
+  restart();
+  now_ns_ -= kDayNs;
+  put({});
+  ASSERT_EQ(listed().size(), 4u);
+  EXPECT_EQ(listed().back().version, last);
+  EXPECT_EQ(kept_after(40 * kDayNs), Sequences{});
+  EXPECT_EQ(store_->past("j", {}, {})->size(), 0u);
+}
+
+TEST_F(HistoryTest, RecordsAndOrdersOfTheFirstFormatAreRead) {
+  const auto old = edit(nullptr);
+  const Bytes id(bytes_view(fs::root_directory()));
+  auto key = "v" + id + "file" + '\0';
+  append_be64(key, 7);
+  Batch batch;
+  batch.put_past.emplace_back(
+      key, fs::pack(fs::PastVersion{.name = "file", .version = old, .fate = fs::Fate::kRemoved, .stamp = 7}));
+  ASSERT_TRUE(store_->apply(batch));
+  EXPECT_EQ(listed().at(0).version, old);
+  history_->learn_order(CanonicalWriter().bytes(id).bytes("file").i64(0).i64(now_ns_).u64(1).u64(0).out());
+  EXPECT_TRUE(listed().empty());
+}
+
+TEST_F(HistoryTest, AClockThatJumpsCostsOneDay) {
+  saves(edit(nullptr), 1);
+  for (const int days : {400, -400, -19'000, 19'000, 400}) {
+    now_ns_ += days * kDayNs;
+    EXPECT_EQ(kept_after(0), Sequences{1}) << days;
+    restart();
+  }
+  EXPECT_EQ(kept_after(27 * kDayNs), Sequences{1});
+  EXPECT_EQ(kept_after(3 * kDayNs), Sequences{});
+}
+
+TEST_F(HistoryTest, TheAncestorOutlastsACutOfMonths) {
+  const auto ancestor = saves(edit(nullptr), 1);
+  history_->set_absent({NodeId{2}}, now_ns_ += kHourNs);
+  now_ns_ += kHourNs;
+  client_ = ClientId{2};
+  saves(ancestor, 40);
+  EXPECT_EQ(kept_after(50 * kDayNs), Sequences{2});
+  restart();
+  history_->set_absent({}, now_ns_);  // a short visit
+  history_->set_absent({NodeId{2}}, now_ns_ += kSecondNs);
+  EXPECT_EQ(kept_after(100 * kDayNs), Sequences{2});
+  history_->set_absent({}, now_ns_);
+  history_->set_absent({}, now_ns_ += kHourNs);
+  EXPECT_EQ(kept_after(32 * kDayNs), Sequences{});
+}
+
+TEST_F(HistoryTest, DamagedRecordsStopNothing) {
+  saves(edit(nullptr), 4);
+  damage("j");
+  ASSERT_EQ(listed().size(), 3u);
+  damage("v");
+  damage("a");
+  EXPECT_EQ(history_->versions({fs::root_directory(), ""}, 0, 1)->at(0).version.event.sequence, 3u);
+  history_->learn_order(fs::pack(fs::Forgetting{{fs::root_directory(), ""}, 0, now_ns_ - 1, true}));
+  EXPECT_TRUE(history_->obey_orders());
+  EXPECT_EQ(kept_after(0), Sequences{4});
+  EXPECT_EQ(store_->past("j", {}, {})->size(), 1u);
+}
+
+TEST(PastTimes, AreReadAsPeopleTypeThem) {
+  const auto now_ns = fs::parse_time("2026-03-01 12:00", 0).value();
+  EXPECT_EQ(fs::parse_time("2 hours ago", now_ns), now_ns - 2 * kHourNs);
+  EXPECT_EQ(fs::parse_time("Yesterday 18:00", now_ns), fs::parse_time("2026-02-28T18:00:00", 0));
+  EXPECT_EQ(fs::parse_time("1970-01-02T01:00:00.5+01:00", 0), kDayNs + kSecondNs / 2);
+  EXPECT_EQ(fs::parse_time(fs::exact_time(now_ns + 7), 0), now_ns + 7);
+  for (const auto* wrong : {"", "2 hours", "2026-02-30", "25:00", "9999999999 weeks ago", "@", "12"}) {
+    EXPECT_FALSE(fs::parse_time(wrong, now_ns)) << wrong;
+  }
+}
+
+}  // namespace
+}  // namespace kinfs::daemon

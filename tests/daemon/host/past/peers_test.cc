@@ -1,0 +1,119 @@
+// Tests the questions between daemons on a network that loses, delays and repeats messages, and the rule for the room.
+#include "daemon/host/past/peers.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <random>
+
+namespace kinfs::daemon {
+namespace {
+
+/// Two hosts that ask each other, and whose rooms keep changing. The network gets well after a minute.
+class PastNetwork {
+ public:
+  enum class Bug : std::uint8_t { kNone, kAnswerTakesLatestId, kOldRoomCounts };
+  PastNetwork(unsigned seed, Bug bug) : random_(seed), bug_(bug) {}
+
+  /// Returns whether each question ended once, in time and with its own answer, and both hosts know the other's room.
+  bool run() {
+    for (; now_ms_ < kBadMs + 30'000; now_ms_ += 100) {
+      while (!wire_.empty() && wire_.begin()->first <= now_ms_) wire_.extract(wire_.begin()).mapped()();
+      for (const unsigned host : {0U, 1U}) step(host);
+    }
+    for (const unsigned host : {0U, 1U})
+      is_right_ &= hosts_[host].idle() && hosts_[host].block_room(0, 0, now_ms_) == rooms_[1 - host].bytes;
+    return is_right_ && answers_ > 0 && answers_ < ends_.size() && std::ranges::count(ends_, 1) == std::ssize(ends_);
+  }
+
+ private:
+  static constexpr std::int64_t kBadMs = 60'000;
+
+  void step(unsigned host) {
+    hosts_[host].set({{NodeId{1 - host}, "other", true, true, false, now_ms_}}, true);
+    hosts_[host].tick(now_ms_);
+    if (now_ms_ < kBadMs && random_() % 10 == 0) rooms_[host].bytes = 1ULL << random_() % 40;
+    hosts_[host].tell_room(rooms_[host], now_ms_);
+    if (now_ms_ >= kBadMs) return;
+    const fs::PastQuestion question{.host = "other", .stamp = ends_.size()};
+    ends_.push_back(0);
+    hosts_[host].ask(question, now_ms_, [this, question, asked_ms = now_ms_](const Result<Bytes>& answer) {
+      ++ends_[question.stamp];
+      answers_ += answer.has_value();
+      is_right_ &= now_ms_ <= asked_ms + PastPeers::kAnswerMs;
+      is_right_ &= answer ? *answer == fs::pack(question) : answer.error().code == Errc::kTimeout;
+    });
+  }
+  void post(const std::function<void()>& arrive) {
+    const bool is_bad = now_ms_ < kBadMs;
+    for (auto copies = is_bad ? random_() % 4 : 1; copies > 0; --copies)
+      wire_.emplace(now_ms_ + (is_bad ? random_() % 8000 : 1), arrive);
+  }
+  void send(NodeId to, std::uint64_t id, const Bytes& bytes) {
+    const auto host = static_cast<unsigned>(to);
+    latest_ids_[host] = id;
+    post([=, this] {
+      const auto question = fs::unpack<fs::PastQuestion>(bytes).value();
+      auto answer = bytes;
+      if (question.verb == fs::PastQuestion::Verb::kRoom) {
+        answer = fs::pack(hosts_[host].swap_rooms(NodeId{1 - host}, bug_ == Bug::kOldRoomCounts ? now_ms_ : id,
+                                                  question, rooms_[host]));
+      }
+      post([=, this] {
+        hosts_[1 - host].answered(to, bug_ == Bug::kAnswerTakesLatestId ? latest_ids_[host] : id, answer);
+      });
+    });
+  }
+
+  std::mt19937 random_;
+  const Bug bug_;
+  std::int64_t now_ms_ = 0;
+  std::multimap<std::int64_t, std::function<void()>> wire_;
+  const PastPeers::Send send_ = std::bind_front(&PastNetwork::send, this);
+  std::array<PastPeers, 2> hosts_{PastPeers(0, send_), PastPeers(0, send_)};
+  std::array<PastRoom, 2> rooms_;
+  std::array<std::uint64_t, 2> latest_ids_{};
+  std::vector<int> ends_;
+  std::size_t answers_ = 0;
+  bool is_right_ = true;
+};
+
+constexpr unsigned kPastSeeds = 40;
+
+TEST(PastQuestions, SurviveLostLateAndRepeatedMessages) {
+  for (unsigned seed = 0; seed < kPastSeeds; ++seed)
+    EXPECT_TRUE(PastNetwork(seed, PastNetwork::Bug::kNone).run()) << seed;
+}
+
+TEST(PastQuestions, PlantedBugsAreFound) {
+  for (const auto bug : {PastNetwork::Bug::kAnswerTakesLatestId, PastNetwork::Bug::kOldRoomCounts}) {
+    unsigned seed = 0;
+    while (seed < kPastSeeds && PastNetwork(seed, bug).run()) ++seed;
+    EXPECT_LT(seed, kPastSeeds);
+  }
+}
+
+TEST(PastRooms, OneShortDiskTakesOnlyWhatLiveFilesNeed) {
+  constexpr std::uint64_t kMebi = 1 << 20;
+  PastPeers peers(0, {});
+  const auto room_mib = [&](std::uint64_t stored_mib) {
+    return peers.block_room(1000 * kMebi, stored_mib * kMebi, 0) / kMebi;
+  };
+  std::vector<PastPeer> others{{NodeId{1}, "a", true, true}, {NodeId{2}, "b", true, true}};
+  peers.set(others, true);
+  peers.swap_rooms(NodeId{1}, 1, PastRoom{0}.as_question(), {});
+  EXPECT_EQ(room_mib(5000), 1000u);
+  EXPECT_EQ(room_mib(5100), 900u);
+  EXPECT_EQ(room_mib(5000), 900u);
+  others[0].is_full = true;
+  peers.set(others, true);
+  EXPECT_EQ(room_mib(5000), 644u);
+  EXPECT_EQ(room_mib(5000), 644u);
+  peers.swap_rooms(NodeId{2}, 1, PastRoom{10 * kMebi}.as_question(), {});
+  EXPECT_EQ(room_mib(5000), 10u);
+  peers.swap_rooms(NodeId{1}, 2, PastRoom{0, kMebi}.as_question(), {});
+  EXPECT_EQ(room_mib(5000), 1u);
+}
+
+}  // namespace
+}  // namespace kinfs::daemon

@@ -1,0 +1,49 @@
+// Tests that each missing block of a tree is noticed, and that holes need no blocks.
+#include "daemon/host/tree/held_blocks.h"
+
+#include "../../../cluster/core_fixture.h"
+#include "cluster/core/upkeep/tree_shape.h"
+
+namespace kinfs::daemon {
+namespace {
+
+class HeldBlocksTest : public cluster::CoreTest {
+ protected:
+  HeldBlocksTest() { start(); }
+  /// Stores a block, and returns its hash as a node names it.
+  Bytes add(std::uint64_t span, const Bytes& bytes) {
+    blocks.push_back({kVolumeHome, "file", span, sha256(bytes)});
+    EXPECT_TRUE(disk.put_block(blocks.back(), share(bytes), 1));
+    return Bytes(bytes_view(blocks.back().hash));
+  }
+  bool has(const Subtree& subtree) {
+    const auto left = look_for_blocks(node.value(), disk, "file", subtree);
+    return left && std::all_of(left->begin(), left->end(), [this](const Subtree& below) { return has(below); });
+  }
+
+  std::vector<BlockKey> blocks;
+};
+
+TEST_F(HeldBlocksTest, ARootMayBeALeaf) {
+  EXPECT_FALSE(has({0, 0, sha256("leaf")}));
+  add(0, "leaf");
+  EXPECT_TRUE(has({0, 0, sha256("leaf")}));
+}
+
+TEST_F(HeldBlocksTest, EachBlockOfASparseFileCounts) {
+  const Bytes hole(bytes_view(cluster::kHole));
+  const auto first = add(0, hole + add(0, "second leaf"));
+  const auto third = add(2, add(2, "a leaf") + hole + add(2, "last leaf"));
+  add(0, first + hole + third);
+  const Subtree root{2, 0, blocks.back().hash};
+  for (const auto& block : blocks) {
+    EXPECT_TRUE(has(root));
+    const auto bytes = disk.get_block(block).value();
+    ASSERT_TRUE(disk.apply({.erase_blocks = {block}}));
+    EXPECT_FALSE(has(root)) << *bytes;
+    ASSERT_TRUE(disk.put_block(block, bytes, 1));
+  }
+}
+
+}  // namespace
+}  // namespace kinfs::daemon
