@@ -261,6 +261,24 @@ Result<TreeRefPage> MemStore::tree_refs(ByteView prefix, ByteView after, std::si
   return page;
 }
 
+Result<PastEntries> MemStore::past(ByteView prefix, ByteView from, ScanLimit limit) const {
+  const std::lock_guard lock(mutex_);
+  PastEntries out;
+  std::size_t bytes = 0;
+  for (auto it = past_.lower_bound(std::max(prefix, from)); it != past_.end() && it->first.starts_with(prefix); ++it) {
+    out.emplace_back(*it);
+    bytes += it->second.size();
+    if (out.size() >= limit.rows || bytes >= limit.bytes) break;
+  }
+  return out;
+}
+
+std::optional<Bytes> MemStore::set_past(const Bytes& key, const std::optional<Bytes>& value) {
+  auto before = past_.extract(key);
+  if (value) past_.emplace(key, *value);
+  return before ? std::optional(std::move(before.mapped())) : std::nullopt;
+}
+
 StoreUsage MemStore::usage() const {
   const std::lock_guard lock(mutex_);
   StoreUsage usage;
@@ -350,6 +368,8 @@ Result<void> MemStore::apply(const Batch& batch) {
   }
   for (const TreeRef& ref : batch.put_refs) set_ref(tree_ref_key(ref), ref);
   for (const TreeRef& ref : batch.drop_refs) set_ref(tree_ref_key(ref), std::nullopt);
+  for (const auto& [key, value] : batch.put_past) undo_.emplace_back(PastUndo{key, set_past(key, value)});
+  for (const auto& key : batch.drop_past) undo_.emplace_back(PastUndo{key, set_past(key, std::nullopt)});
   if (batch.meta) {
     undo_.emplace_back(MetaUndo{std::move(meta_)});
     meta_ = batch.meta;
@@ -439,6 +459,8 @@ void MemStore::take_back(Undo& undo) {
     } else {
       refs_.erase(ref->key);
     }
+  } else if (auto* entry = std::get_if<PastUndo>(&undo)) {
+    set_past(entry->key, entry->before);
   } else if (auto* sums = std::get_if<SumUndo>(&undo)) {
     sums_.set(sums->before);
   } else if (auto* hint = std::get_if<HintUndo<RowKey>>(&undo)) {
@@ -536,6 +558,7 @@ std::unique_ptr<MemStore> MemStore::copy() const {
   out->stats_ = stats_;
   out->blocks_ = blocks_;
   out->refs_ = refs_;
+  out->past_ = past_;
   out->sums_ = sums_;
   out->hints_ = hints_;
   out->block_hints_ = block_hints_;

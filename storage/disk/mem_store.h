@@ -39,6 +39,7 @@ class MemStore : public Store {
   LeafSums leaf_sums(ItemKind kind, std::uint16_t partition) const override;
   Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const override;
   StoreUsage usage() const override;
+  Result<PastEntries> past(ByteView prefix, ByteView from, ScanLimit limit) const override;
 
   Result<void> apply(const Batch& batch) override;
   SharedBytes patch_of(const BlockKey& key) const override;
@@ -122,16 +123,22 @@ class MemStore : public Store {
     Bytes key;
     std::optional<TreeRef> before;
   };
+  struct PastUndo {
+    Bytes key;
+    std::optional<Bytes> before;
+  };
   struct SumUndo {
     SumTrees::Leaves before;
   };
-  using Undo =
-      std::variant<RowUndo, StatUndo, MetaUndo, BlockUndo, RefUndo, SumUndo, HintUndo<RowKey>, HintUndo<BlockKey>>;
+  using Undo = std::variant<RowUndo, StatUndo, MetaUndo, BlockUndo, RefUndo, PastUndo, SumUndo, HintUndo<RowKey>,
+                            HintUndo<BlockKey>>;
 
   void put_row(const RowKey& key, const Row& row, SumChanges& sums);
   void erase_row(const RowKey& key, SumChanges& sums);
   void erase_block(const BlockKey& key, SumChanges& sums);
   void set_ref(const Bytes& key, const std::optional<TreeRef>& ref);
+  /// Returns the value before.
+  std::optional<Bytes> set_past(const Bytes& key, const std::optional<Bytes>& value);
   void set_sums(const SumChanges& changes);
   template <class Key>
   void set_hint(HintTable<Key>& table, NodeId target, const Key& key, std::uint64_t sequence);
@@ -145,6 +152,7 @@ class MemStore : public Store {
   std::map<PartitionKey, PartitionStat> stats_;
   std::map<BlockKey, Block> blocks_;
   std::map<Bytes, TreeRef> refs_;
+  std::map<Bytes, Bytes, std::less<>> past_;
   // Every key that was ever here, in the order of items().
   std::map<Bytes, RowKey> row_keys_;
   std::map<Bytes, BlockKey> block_keys_;

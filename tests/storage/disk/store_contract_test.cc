@@ -584,6 +584,18 @@ TEST_P(StoreContract, ReferencesToTreesAreFoundByFile) {
   EXPECT_EQ(std::count(left.begin(), left.end(), held), 1);
 }
 
+TEST_P(StoreContract, ThePastIsReadByPrefixInPages) {
+  Batch batch;
+  batch.put_past = {{"a", "0"}, {"b1", "1"}, {"b2", "2"}, {"b3", "3"}, {"b4", "4"}, {"c", "5"}};
+  apply(batch);
+  batch.put_past = {{"b1", "one"}};
+  batch.drop_past = {"b3"};
+  apply(batch);
+  reopen();
+  EXPECT_EQ(store().past("b", "", {.rows = 2}), (PastEntries{{"b1", "one"}, {"b2", "2"}}));
+  EXPECT_EQ(store().past("b", "b2", {}), (PastEntries{{"b2", "2"}, {"b4", "4"}}));
+}
+
 TEST_P(StoreContract, ADamagedBlockIsNeverServedAndCanBePutAgain) {
   const auto bytes = share(Bytes(5000, 'b'));
   const auto beside = share(Bytes(5000, 'c'));
