@@ -33,7 +33,7 @@ class LockRun {
     std::uint64_t doubts;  // MountClient::unsure_locks() at the request
     std::int64_t asked_us;
     std::uint64_t node;
-    bool holds = false;
+    bool is_granted = false, holds = false;
     int passes = 0;
     bool is_sure() const { return !mount->client().is_dead() && mount->client().unsure_locks() == doubts; }
   };
@@ -105,10 +105,12 @@ Task<Unit> LockRun::take_turn(SimMount* mount, SimMount::Open file, std::uint32_
   if (outcome == fs::LockOutcome::kLocked) {
     ++result_.answered;
     world_.trace(fmt::format("program {} of {} locks record {}", pid, mount->client().host(), record));
+    // A reader that joins another one of its mount asks no host, and is as sure as that one. One answer ends both calls,
+    // in any order.
+    tenure->is_granted = true;
+    if (!range.is_exclusive) co_await rest(world_, 0);
     for (const auto& other : tenures_) {
-      // A reader that joins another one of its mount asks no host, and is as sure as that one. Its
-      // call may end first.
-      const bool is_joined = !range.is_exclusive && other.mount == mount && other.range == range;
+      const bool is_joined = !range.is_exclusive && other.is_granted && other.mount == mount && other.range == range;
       if (is_joined) tenure->doubts = std::min(tenure->doubts, other.doubts);
     }
     check_grant(*tenure);
