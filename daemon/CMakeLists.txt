@@ -6,26 +6,25 @@ find_package(CLI11 REQUIRED)
 pkg_check_modules(SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
 pkg_check_modules(PROMETHEUS REQUIRED IMPORTED_TARGET prometheus-cpp-core zlib)
 
-# Beside the node of a host. The simulator runs it too.
-add_library(kinfs_care STATIC host/tree/tree_care.cc)
-target_include_directories(kinfs_care PUBLIC ${daemon_ROOT})
-target_link_libraries(kinfs_care PUBLIC kinfs_core kinfs_fs)
+# A host without I/O. The simulator runs it too.
+add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc host/peer_calls.cc host/runner.cc
+            host/past/service.cc host/past/peers.cc host/past/calendar.cc host/past/departures.cc host/past/history.cc
+            host/past/orphans.cc host/past/table.cc host/past/thinning.cc host/tree/auto_merger.cc
+            host/tree/conflict_care.cc host/tree/conflict_index.cc host/tree/local_holders.cc host/tree/tree_care.cc)
+target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
+target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
+                      PRIVATE spdlog::spdlog)
 
-add_library(kinfs_daemon STATIC serve/admin.cc serve/attention.cc serve/clocks.cc base/config.cc serve/daemon.cc
-            base/exit_code.cc host/tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/rebuild.cc serve/notify.cc
-            serve/own_requests.cc host/tree/pin_keeper.cc host/tree/pins.cc join/reception.cc serve/run_file.cc host/runner.cc
-            serve/space.cc serve/host_log.cc base/numbers.cc serve/levels.cc host/tree/folder_trail.cc
-            serve/local_node.cc host/tree/local_holders.cc)
+add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server.cc serve/local_node.cc
+            serve/loop_platform.cc host/tree/pin_keeper.cc serve/attention.cc serve/clocks.cc base/config.cc
+            base/exit_code.cc host/tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/rebuild.cc
+            serve/notify.cc host/tree/pins.cc join/reception.cc serve/run_file.cc serve/space.cc serve/host_log.cc
+            base/numbers.cc serve/levels.cc host/tree/folder_trail.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon
-  PUBLIC kinfs_care kinfs_cluster kinfs_past kinfs_settle kinfs_text fmt::fmt Threads::Threads
+  PUBLIC kinfs_host kinfs_cluster Threads::Threads
   PRIVATE spdlog::spdlog nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::SYSTEMD)
-target_sources(kinfs_daemon PRIVATE host/name_feed.cc)
-target_link_libraries(kinfs_daemon PRIVATE kinfs_watch)
-target_sources(kinfs_daemon PRIVATE host/tree/auto_merger.cc host/tree/conflict_care.cc host/tree/conflict_index.cc)
-target_sources(kinfs_daemon PRIVATE host/past/departures.cc host/past/history.cc host/past/service.cc host/past/table.cc host/past/thinning.cc
-               host/past/calendar.cc host/past/peers.cc host/past/orphans.cc)
-target_sources(kinfs_daemon PRIVATE serve/admins.cc serve/first_members.cc serve/line.cc serve/rate_limit.cc
+target_sources(kinfs_daemon PRIVATE serve/first_members.cc serve/line.cc serve/rate_limit.cc
                serve/metrics.cc)
 target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS PUBLIC kinfs_rocks_store)
 
@@ -38,7 +37,7 @@ pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS serve/http/openapi.yaml)
 file(READ serve/http/openapi.yaml openapi)
 file(CONFIGURE OUTPUT openapi.inc CONTENT "R\"openapi(@openapi@)openapi\"\n" @ONLY)
-add_library(kinfs_keys STATIC serve/kv/key_change.cc serve/kv/key_writer.cc host/peer_calls.cc
+add_library(kinfs_keys STATIC serve/kv/key_change.cc serve/kv/key_writer.cc
             serve/kv/row_events.cc serve/kv/token_check.cc serve/kv/pace.cc serve/http/sockets.cc serve/kv/key_list.cc
             serve/http/api.cc serve/http/key_call.cc serve/http/message.cc serve/http/server.cc serve/key_service.cc
             serve/http/contexts.cc)
@@ -46,7 +45,7 @@ set_target_properties(kinfs_keys PROPERTIES UNITY_BUILD_BATCH_SIZE 7)
 target_include_directories(kinfs_keys PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(kinfs_keys PRIVATE kinfs_daemon spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::MICROHTTPD)
 target_link_libraries(kinfs_daemon PUBLIC kinfs_values kinfs_keys)
-kinfs_precompile(core kinfs_care kinfs_daemon kinfs_values kinfs_keys)
+kinfs_precompile(core kinfs_host kinfs_daemon kinfs_values kinfs_keys)
 
 # All programs are built into one folder, because `kinfs` looks for kinfsd and mount.kinfs beside itself.
 add_executable(kinfsd kinfsd.cc)

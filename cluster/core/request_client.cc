@@ -1,30 +1,33 @@
 #include "cluster/core/request_client.h"
 
-#include <variant>
+#include <algorithm>
 
 namespace kinfs::cluster {
-namespace {
 
-template <class T>
-Result<T> part_of(Result<Answer> answer) {
-  if (!answer) return pass(std::move(answer));
-  if (auto* error = std::get_if<Error>(&*answer)) return tl::unexpected<Error>(std::move(*error));
-  if (auto* part = std::get_if<T>(&*answer)) return std::move(*part);
-  return fail(Errc::kInternal, "the answer does not fit the request");
+Bytes row_name(const PutRequest& put, const RowPut& row) {
+  Bytes name;
+  append_be32(name, static_cast<std::uint32_t>(put.volume));
+  append_be32(name, static_cast<std::uint32_t>(put.partition_key.size()));
+  return name + put.partition_key + row.sort_key;
 }
-
-}  // namespace
 
 // g++ 12 destroys an aggregate twice that is made inside a co_await expression. So each request has a name.
 
-void RequestClient::saw(const RowKey&, const Row& row) {
-  for (const auto& version : row.versions) clock_.observe(version.hlc, wall_ms());
+void RequestClient::saw(VolumeId, const Bytes&, const Bytes&, const Row& row) {
+  const auto now_ms = wall_ms();
+  for (const auto& version : row.versions) clock_.observe(version.hlc, now_ms);
+  // The next number has been used: this machine was put back to a snapshot, with its memory. A new event with that
+  // number would count as a retry, and be dropped.
+  if (!row.context.covers(EventId{id_, boot_, sequence_ + 1})) return;
+  boot_ = std::max(boot_ + 1, static_cast<std::uint64_t>(now_ms));
+  sequence_ = 0;
+  own_events_ = OwnEvents();
 }
 
 Task<Result<GetResult>> RequestClient::get(VolumeId volume, Bytes partition_key, Bytes sort_key) {
   Request request = GetRequest{volume, partition_key, sort_key};
   auto got = part_of<GetResult>(co_await ask(std::move(request)));
-  if (got) saw({volume, partition_key, sort_key}, got->row);
+  if (got) saw(volume, partition_key, sort_key, got->row);
   co_return got;
 }
 
@@ -32,22 +35,23 @@ Task<Result<ScanResult>> RequestClient::scan(VolumeId volume, Bytes partition_ke
   Request request = ScanRequest{volume, partition_key, std::move(from), limit};
   auto page = part_of<ScanResult>(co_await ask(std::move(request)));
   if (!page) co_return page;
-  for (const auto& [sort_key, row] : page->rows) saw({volume, partition_key, sort_key}, row);
+  for (const auto& [sort_key, row] : page->rows) saw(volume, partition_key, sort_key, row);
   co_return page;
 }
 
 Task<Result<PutResult>> RequestClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                            PutOptions options) {
-  for (auto& row : rows) {
+  PutRequest put{volume, partition_key, std::move(rows), options};
+  for (auto& row : put.rows) {
     row.previous.clear();
     for (const auto& version : row.add) {
-      row.previous.push_back(own_events_.previous(partition_key + row.sort_key, version.event, row.base.context));
+      row.previous.push_back(own_events_.previous(row_name(put, row), version.event, row.base.context));
     }
   }
-  Request request = PutRequest{volume, partition_key, std::move(rows), options};
+  Request request = std::move(put);
   auto done = part_of<PutResult>(co_await ask(std::move(request)));
   if (!done) co_return done;
-  for (const auto& [sort_key, row] : done->unseen) saw({volume, partition_key, sort_key}, row);
+  for (const auto& [sort_key, row] : done->unseen) saw(volume, partition_key, sort_key, row);
   co_return done;
 }
 
@@ -76,6 +80,13 @@ Task<Result<SharedBytes>> RequestClient::get_block(BlockKey key) {
   co_return found->bytes;
 }
 
+Task<Result<BlockPart>> RequestClient::get_range(BlockKey key, BlockRange range) {
+  Request request = GetBlockRequest{std::move(key), range};
+  auto found = part_of<BlockFound>(co_await ask(std::move(request)));
+  if (!found) co_return pass(std::move(found));
+  co_return BlockPart{std::move(found->bytes), found->is_range};
+}
+
 Task<Result<std::uint32_t>> RequestClient::hold_trees(VolumeId volume, std::vector<BlockTree> trees) {
   Request request = HoldTreesRequest{volume, std::move(trees)};
   auto held = part_of<TreesHeld>(co_await ask(std::move(request)));
@@ -94,7 +105,8 @@ Task<Result<Changes>> RequestClient::changes(std::uint64_t after, bool wants_lea
 }
 
 Task<Result<LockResult>> RequestClient::lock(Bytes, LockCall call) {
-  if (format_level() < FormatLevel::kComplete) co_return LockResult{};
+  // Below that level, the daemon may be of a release that does not know the request.
+  if (roams() || format_level() < FormatLevel::kComplete) co_return LockResult{};
   Request request = std::move(call);
   co_return part_of<LockResult>(co_await ask(std::move(request)));
 }

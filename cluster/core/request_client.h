@@ -1,5 +1,5 @@
-// The Client interface over the requests that a node takes. Derived classes say how a request gets to a node: the
-// simulator's mounts send them, and the daemon hands its own to the node in its process.
+// The Client interface over the requests that a node takes. Derived classes say how a request gets to a node: mounts
+// and commands use a socket, simulated mounts the simulator, and the daemon hands its own to the node in its process.
 //
 // Threading: see Client.
 #pragma once
@@ -16,10 +16,13 @@
 
 namespace kinfs::cluster {
 
+/// Names the row in `put`. The same row has the same name in other puts.
+Bytes row_name(const PutRequest& put, const RowPut& row);
+
 class RequestClient : public Client {
  public:
-  /// `id`: no other client has it, nor had it before.
-  RequestClient(ClientId id, std::string host) : id_(id), host_(std::move(host)) {}
+  /// No other client has `id`. `boot` is greater at each start of this one.
+  RequestClient(ClientId id, std::string host, std::uint64_t boot = 1) : id_(id), host_(std::move(host)), boot_(boot) {}
 
   Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) override;
   Task<Result<ScanResult>> scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) override;
@@ -29,27 +32,40 @@ class RequestClient : public Client {
   Task<Result<Unit>> put_patched(BlockKey key, SharedBytes bytes, SharedBytes patch, PutOptions options) override;
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
+  Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
 
-  EventId next_event() override { return {id_, 1, ++sequence_}; }
+  /// For a client whose identity was lent: call it before the first put. `previous` is the last event of that client of
+  /// which nothing is known; later ones were on other rows.
+  void vouch_from(std::uint64_t previous) { own_events_ = OwnEvents(previous); }
+  EventId next_event() override { return {id_, boot_, ++sequence_}; }
   Hlc next_hlc() override { return clock_.next(wall_ms()); }
   const std::string& host() const override { return host_; }
 
  protected:
-  /// Returns the answer to `request`. An Error among the answers becomes the error of the result.
-  virtual Task<Result<Answer>> ask(Request request) = 0;
+  /// Returns the answer to `request`; an Error if none comes.
+  virtual Task<Answer> ask(Request request) = 0;
+  /// Returns the answer as a T, or its error.
+  template <class T>
+  static Result<T> part_of(Answer answer) {
+    if (auto* part = std::get_if<T>(&answer)) return std::move(*part);
+    if (auto* error = std::get_if<Error>(&answer)) return tl::unexpected(std::move(*error));
+    return fail(Errc::kInternal, "kinfsd answered with something that was not asked for");
+  }
+  HlcClock& clock() { return clock_; }
   virtual std::int64_t wall_ms() = 0;
   /// An answer shows `row`. The clock of this client moves past those of its versions.
-  virtual void saw(const RowKey& key, const Row& row);
+  virtual void saw(VolumeId volume, const Bytes& partition_key, const Bytes& sort_key, const Row& row);
 
  private:
   const ClientId id_;
   const std::string host_;
   HlcClock clock_;
   OwnEvents own_events_;
+  std::uint64_t boot_;
   std::uint64_t sequence_ = 0;
 };
 

@@ -2,16 +2,10 @@
 
 #include <algorithm>
 
+#include "cluster/core/request_client.h"
 #include "cluster/wire/codec.h"
 
 namespace kinfs::cluster {
-
-Bytes row_name(const PutRequest& put, const RowPut& row) {
-  Bytes name;
-  append_be32(name, static_cast<std::uint32_t>(put.volume));
-  append_be32(name, static_cast<std::uint32_t>(put.partition_key.size()));
-  return name + put.partition_key + row.sort_key;
-}
 
 std::vector<Bytes> row_names(const Request& request) {
   std::vector<Bytes> names;

@@ -35,8 +35,6 @@ struct Call {
   Promise<Answer> promise;
 };
 
-/// Names the row in `put`. The same row has the same name in other puts.
-Bytes row_name(const PutRequest& put, const RowPut& row);
 /// The rows of a put, each once; none for other requests.
 std::vector<Bytes> row_names(const Request& request);
 

@@ -156,8 +156,6 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
     promise.set(Error{Errc::kCancelled, "the client was closed"});
     return promise;
   }
-  // Also of those that are refused here: what comes later on that row must not vouch for them.
-  if (auto* put = std::get_if<PutRequest>(&request)) vouch(*put);
   if (calls_.size() >= kMostCalls) {
     promise.set(Error{Errc::kBusy, fmt::format("{} requests of this program wait for kinfsd already", kMostCalls)});
     return promise;
@@ -197,15 +195,6 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
     flush();
   }
   return promise;
-}
-
-void SocketClient::Impl::vouch(PutRequest& put) {
-  for (auto& row : put.rows) {
-    row.previous.clear();
-    for (const auto& version : row.add) {
-      row.previous.push_back(own_events_.previous(row_name(put, row), version.event, row.base.context));
-    }
-  }
 }
 
 void SocketClient::Impl::count(const Request& request) {
@@ -338,142 +327,47 @@ void SocketClient::Impl::expire() {
   if (!timer_armed_ && !calls_.empty()) arm();
 }
 
-void SocketClient::Impl::observe(const Row& row) {
-  const auto wall_ms = EventLoop::wall_ms();
-  for (const auto& version : row.versions) clock_.observe(version.hlc, wall_ms);
-  // The next number has been used: this machine was put back to a snapshot, with its memory. A new event with that
-  // number would count as a retry, and be dropped.
-  if (!row.context.covers(EventId{options_.client, options_.boot, sequence_ + 1})) return;
-  options_.boot = std::max(options_.boot + 1, static_cast<std::uint64_t>(wall_ms));
-  sequence_ = 0;
-  own_events_ = OwnEvents();
-}
-
-void SocketClient::Impl::observe(const Answer& answer) {
-  if (const auto* get = std::get_if<GetResult>(&answer)) observe(get->row);
-  if (const auto* scan = std::get_if<ScanResult>(&answer)) {
-    for (const auto& [key, row] : scan->rows) observe(row);
-  }
-  if (const auto* put = std::get_if<PutResult>(&answer)) {
-    for (const auto& [key, row] : put->unseen) observe(row);
-  }
-}
-
 // --- The interface ---
 
-template <class T>
-Task<Result<T>> SocketClient::Impl::ask(Request request) {
-  const auto promise = call(std::move(request));
-  Answer answer = co_await promise;
-  if (auto* value = std::get_if<T>(&answer)) co_return std::move(*value);
-  if (auto* error = std::get_if<Error>(&answer)) co_return tl::unexpected(std::move(*error));
-  co_return fail(Errc::kInternal, "kinfsd answered with something that was not asked for");
-}
-
-SocketClient::SocketClient(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+SocketClient::SocketClient(SocketClientOptions options, std::mutex& strand)
+    : RequestClient(options.client, options.host, options.boot),
+      impl_(std::make_unique<Impl>(std::move(options), strand, clock())) {}
 SocketClient::~SocketClient() = default;
 
 Result<std::unique_ptr<SocketClient>> SocketClient::connect(SocketClientOptions options, std::mutex& strand) {
-  auto impl = std::make_unique<Impl>(std::move(options), strand);
-  if (auto started = impl->start(); !started) return pass(std::move(started));
-  return std::unique_ptr<SocketClient>(new SocketClient(std::move(impl)));
+  std::unique_ptr<SocketClient> client(new SocketClient(std::move(options), strand));
+  if (auto started = client->impl_->start(); !started) return pass(std::move(started));
+  return client;
 }
 
-Task<Result<GetResult>> SocketClient::get(VolumeId volume, Bytes partition_key, Bytes sort_key) {
-  return impl_->ask<GetResult>(GetRequest{volume, std::move(partition_key), std::move(sort_key)});
+Task<Answer> SocketClient::ask(Request request) {
+  const auto promise = impl_->call(std::move(request));
+  co_return co_await promise;
 }
-
-Task<Result<ScanResult>> SocketClient::scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) {
-  return impl_->ask<ScanResult>(ScanRequest{volume, std::move(partition_key), std::move(from), limit});
-}
-
-Task<Result<PutResult>> SocketClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
-                                          PutOptions options) {
-  return impl_->ask<PutResult>(PutRequest{volume, std::move(partition_key), std::move(rows), options});
-}
-
-Task<Result<Unit>> SocketClient::put_block(BlockKey key, SharedBytes bytes, PutOptions options) {
-  return put_patched(std::move(key), std::move(bytes), nullptr, options);
-}
-
-Task<Result<Unit>> SocketClient::put_patched(BlockKey key, SharedBytes bytes, SharedBytes patch, PutOptions options) {
-  Request request = PutBlockRequest{std::move(key), std::move(bytes), options, std::move(patch)};
-  auto task = impl_->ask<BlockStored>(std::move(request));
-  const auto stored = co_await task;
-  if (!stored) co_return tl::unexpected(stored.error());
-  co_return Unit{};
-}
-
-Task<Result<bool>> SocketClient::sync_blocks(BlockSet blocks) {
-  Request request = SyncBlocksRequest{std::move(blocks)};
-  auto task = impl_->ask<BlocksSynced>(std::move(request));
-  const auto synced = co_await task;
-  if (!synced) co_return tl::unexpected(synced.error());
-  co_return synced->all;
-}
-
-Task<Result<SharedBytes>> SocketClient::get_block(BlockKey key) {
-  Request request = GetBlockRequest{std::move(key)};
-  auto task = impl_->ask<BlockFound>(std::move(request));
-  auto found = co_await task;
-  if (!found) co_return tl::unexpected(std::move(found).error());
-  co_return std::move(found->bytes);
-}
-
-Task<Result<BlockPart>> SocketClient::get_range(BlockKey key, BlockRange range) {
-  Request request = GetBlockRequest{std::move(key), range};
-  auto task = impl_->ask<BlockFound>(std::move(request));
-  auto found = co_await task;
-  if (!found) co_return tl::unexpected(std::move(found).error());
-  co_return BlockPart{std::move(found->bytes), found->is_range};
-}
-
-Task<Result<std::uint32_t>> SocketClient::hold_trees(VolumeId volume, std::vector<BlockTree> trees) {
-  Request request = HoldTreesRequest{volume, std::move(trees)};
-  auto task = impl_->ask<TreesHeld>(std::move(request));
-  const auto held = co_await task;
-  if (!held) co_return tl::unexpected(held.error());
-  co_return held->for_ms;
-}
-
-Task<Result<StoreUsage>> SocketClient::usage() { return impl_->ask<StoreUsage>(UsageRequest{}); }
 
 Task<Result<Changes>> SocketClient::changes(std::uint64_t after, bool wants_lease) {
   if (!impl_->tells_changes_) co_return Changes{};
-  Request request = ChangesRequest{impl_->options_.client, after, wants_lease};
-  auto task = impl_->ask<Changes>(std::move(request));
-  co_return co_await task;
-}
-
-Task<Result<LockResult>> SocketClient::lock(Bytes, LockCall call) {
-  // Below that level, the daemon may be of a release that does not know the question.
-  if (impl_->roams_ || format_level() < FormatLevel::kComplete) co_return LockResult{};
-  Request request = std::move(call);
-  auto task = impl_->ask<LockResult>(std::move(request));
-  co_return co_await task;
+  co_return co_await RequestClient::changes(after, wants_lease);
 }
 
 Task<Result<void>> SocketClient::change_member(ChangeMemberRequest change) {
   Request request = std::move(change);
-  auto task = impl_->ask<Admitted>(std::move(request));
-  auto answer = co_await task;
+  auto answer = part_of<Admitted>(co_await ask(std::move(request)));
   if (!answer) co_return pass(std::move(answer));
   co_return Result<void>();
 }
 
 Task<Result<Volumes>> SocketClient::volumes(VolumesRequest what) {
   Request request = std::move(what);
-  auto task = impl_->ask<VolumesAre>(std::move(request));
-  auto answer = co_await task;
-  if (!answer) co_return tl::unexpected(std::move(answer).error());
+  auto answer = part_of<VolumesAre>(co_await ask(std::move(request)));
+  if (!answer) co_return pass(std::move(answer));
   co_return std::move(answer->volumes);
 }
 
 Task<Result<std::string>> SocketClient::admin(std::string command, std::vector<std::string> arguments) {
   Request request = AdminRequest{std::move(command), std::move(arguments)};
-  auto task = impl_->ask<AdminAnswer>(std::move(request));
-  auto answer = co_await task;
-  if (!answer) co_return tl::unexpected(std::move(answer).error());
+  auto answer = part_of<AdminAnswer>(co_await ask(std::move(request)));
+  if (!answer) co_return pass(std::move(answer));
   co_return std::move(answer->json);
 }
 
@@ -483,12 +377,8 @@ Result<void> SocketClient::watch(int fd, std::function<bool()> readable) {
 
 void SocketClient::unwatch() { impl_->unwatch(); }
 
-void SocketClient::vouch_from(std::uint64_t previous) { impl_->own_events_ = OwnEvents(previous); }
-
-EventId SocketClient::next_event() { return {impl_->options_.client, impl_->options_.boot, ++impl_->sequence_}; }
-Hlc SocketClient::next_hlc() { return impl_->clock_.next(EventLoop::wall_ms()); }
+std::int64_t SocketClient::wall_ms() { return EventLoop::wall_ms(); }
 FormatLevel SocketClient::format_level() const { return impl_->level_; }
-const std::string& SocketClient::host() const { return impl_->options_.host; }
 
 bool SocketClient::roams() const { return impl_->roams_; }
 std::uint64_t SocketClient::detours() const { return impl_->detours_; }

@@ -24,8 +24,7 @@
 #include <optional>
 #include <string>
 
-#include "client/client.h"
-#include "cluster/core/message.h"
+#include "cluster/core/request_client.h"
 
 namespace kinfs::cluster {
 
@@ -40,26 +39,14 @@ struct SocketClientOptions {
   std::function<void(const std::string& words)> notice;
 };
 
-class SocketClient : public Client {
+class SocketClient : public RequestClient {
  public:
   /// Fails with kUnavailable when there is no daemon at the path now, and with kInvalid when there cannot be one.
   static Result<std::unique_ptr<SocketClient>> connect(SocketClientOptions options, std::mutex& strand);
   /// Ends all open calls with kCancelled. The caller must not hold the strand.
   ~SocketClient() override;
 
-  Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) override;
-  Task<Result<ScanResult>> scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) override;
-  Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
-                              PutOptions options) override;
-  Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) override;
-  Task<Result<Unit>> put_patched(BlockKey key, SharedBytes bytes, SharedBytes patch, PutOptions options) override;
-  Task<Result<bool>> sync_blocks(BlockSet blocks) override;
-  Task<Result<SharedBytes>> get_block(BlockKey key) override;
-  Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;
-  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
-  Task<Result<StoreUsage>> usage() override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
-  Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   /// Sends an AdminRequest to the own daemon.
   Task<Result<std::string>> admin(std::string command, std::vector<std::string> arguments);
   /// Goes to the own daemon alone.
@@ -74,15 +61,9 @@ class SocketClient : public Client {
   /// Returns when `readable` does not run, and will not be called again. The caller must not hold the strand.
   void unwatch();
 
-  /// For a client whose identity was lent: call it before the first put. `previous` is the last event of that client of
-  /// which nothing is known; later ones were on other rows.
-  void vouch_from(std::uint64_t previous);
   bool roams() const override;
   std::uint64_t detours() const override;
-  EventId next_event() override;
-  Hlc next_hlc() override;
   FormatLevel format_level() const override;
-  const std::string& host() const override;
 
   /// Requests sent to a daemon since start, by kind.
   struct Counters {
@@ -95,7 +76,10 @@ class SocketClient : public Client {
 
  private:
   struct Impl;
-  explicit SocketClient(std::unique_ptr<Impl> impl);
+  SocketClient(SocketClientOptions options, std::mutex& strand);
+  Task<Answer> ask(Request request) override;
+  std::int64_t wall_ms() override;
+
   std::unique_ptr<Impl> impl_;
 };
 

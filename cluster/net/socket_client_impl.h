@@ -20,8 +20,6 @@
 #include <thread>
 #include <vector>
 
-#include "cluster/core/hlc_clock.h"
-#include "cluster/core/own_events.h"
 #include "cluster/net/call_table.h"
 #include "cluster/net/elsewhere.h"
 #include "cluster/net/frame_stream.h"
@@ -30,7 +28,8 @@
 namespace kinfs::cluster {
 
 struct SocketClient::Impl {
-  Impl(SocketClientOptions options, std::mutex& strand) : options_(std::move(options)), strand_(strand) {}
+  Impl(SocketClientOptions options, std::mutex& strand, HlcClock& clock)
+      : options_(std::move(options)), strand_(strand), clock_(clock) {}
   ~Impl();
   Result<void> start();
 
@@ -38,15 +37,11 @@ struct SocketClient::Impl {
   void unwatch();
 
   Promise<Answer> call(Request request);
-  template <class T>
-  Task<Result<T>> ask(Request request);
 
   SocketClientOptions options_;
   std::mutex& strand_;
-  HlcClock clock_;
+  HlcClock& clock_;
   FormatLevel level_ = {};
-  OwnEvents own_events_;
-  std::uint64_t sequence_ = 0;
   std::atomic<bool> roams_{false};  // the own host, as its daemon said last
   std::atomic<bool> tells_changes_{false};  // else the daemon may be of a release that does not know the question
   std::atomic<std::uint64_t> detours_{0};
@@ -61,7 +56,6 @@ struct SocketClient::Impl {
   enum : std::uint64_t { kWakeEvent, kTimerEvent, kSocketEvent, kTrialEvent, kLineEvent, kMonitorEvent, kWatchedEvent };
 
   void count(const Request& request);
-  void vouch(PutRequest& put);
   void send(Call& call);
   void send_all();
   void flush();
@@ -74,8 +68,6 @@ struct SocketClient::Impl {
   void expire();
   void arm();
   bool only_follows() const;
-  void observe(const Answer& answer);
-  void observe(const Row& row);
 
   // The I/O thread.
   void run();

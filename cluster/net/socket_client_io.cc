@@ -276,7 +276,6 @@ void SocketClient::Impl::complete(std::vector<Received<ClientFrame>> frames) {
     // One that is far ahead of our clock is not taken over; the daemon that sent it reports it.
     clock_.observe(frame.hlc, wall_ms);
     level_ = std::max(level_, frame.level);
-    observe(answer);
     auto* call = calls_.find(frame.id);
     if (call != nullptr && ask_again(*call, answer)) continue;
     auto* error = std::get_if<Error>(&answer);

@@ -3,7 +3,7 @@
 // A node at rest probes seldom (cluster/core/rest.h), so it may take a host for up that died a while ago. A command
 // wakes the node, and is served once each peer has answered or is suspected: after one round trip if all is well.
 //
-// Threading: the loop's thread.
+// Threading: the thread of the host.
 #pragma once
 
 #include <cstdint>

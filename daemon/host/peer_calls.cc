@@ -1,52 +1,49 @@
 #include "daemon/host/peer_calls.h"
 
-#include "cluster/net/awake_clock.h"
-
 namespace kinfs::daemon {
 
-Task<Result<std::string>> PeerCalls::ask(NodeId host, cluster::AdminRequest command, std::uint32_t patience_ms) {
-  if (is_closed_) co_return fail(Errc::kCancelled, "the daemon is stopping");
-  // These ids grow across starts, and lie far below those of the node.
-  last_id_ = std::max(last_id_ + 1, node_.hlc().value >> 12);
-  const Promise<cluster::Answer> answered;
-  asked_[{host, last_id_}] = {cluster::awake_ms() + patience_ms, answered};
-  send_(node_.message_to(host, last_id_, patience_ms, cluster::Forward{std::move(command)}));
-  auto answer = co_await answered;
-  if (auto* said = std::get_if<cluster::AdminAnswer>(&answer)) co_return std::move(said->json);
-  const auto* error = std::get_if<Error>(&answer);
-  if (error == nullptr || error->code == Errc::kUnsupported) {
-    co_return fail(Errc::kUnsupported, node_.name_of(host) + " runs an older release; upgrade it");
-  }
-  co_return tl::unexpected(*error);
+void PeerCalls::call(NodeId host, cluster::AdminRequest command, std::uint32_t timeout_ms, Done done) {
+  if (is_closed_) return done(std::nullopt);
+  const auto id = ++last_id_;
+  const auto& sent = calls_[{host, id}] = {std::move(command), timeout_ms, now_ms_(), std::move(done)};
+  send_(host, id, timeout_ms, sent.command);
 }
 
-bool PeerCalls::receive(const cluster::Message& message) {
-  if (const auto* reply = std::get_if<cluster::ForwardReply>(&message.body)) {
-    const auto asked = asked_.extract({message.from, message.id});
-    if (asked) asked.mapped().answered.set(reply->answer);
-    return !asked.empty();
-  }
-  const auto* forward = std::get_if<cluster::Forward>(&message.body);
-  const auto* command = forward != nullptr ? std::get_if<cluster::AdminRequest>(&forward->request) : nullptr;
-  if (command == nullptr || !node_.shows_to(message.from) || node_.is_banned(message.from)) return false;
-  auto answer = serve_(*command);
-  if (!answer) return false;
-  send_(node_.message_to(message.from, message.id, message.ttl_ms, cluster::ForwardReply{std::move(*answer)}));
-  return true;
+bool PeerCalls::answered(NodeId from, std::uint64_t id, const cluster::Answer& answer) {
+  const auto ended = calls_.extract({from, id});
+  if (ended) ended.mapped().done(to_result(answer));
+  return !ended.empty();
 }
 
 void PeerCalls::tick() {
-  for (auto it = asked_.begin(); it != asked_.end();) {
-    const auto one = it++;
-    if (!is_closed_ && cluster::awake_ms() < one->second.until_ms) continue;
-    const auto late = asked_.extract(one);
-    late.mapped().answered.set(Error{Errc::kUnavailable, node_.name_of(late.key().first) + " does not answer"});
+  const auto now_ms = now_ms_();
+  for (auto next = calls_.begin(); next != calls_.end();) {
+    const auto one = next++;
+    auto& call = one->second;
+    if (now_ms < call.sent_ms + call.timeout_ms / 2) continue;
+    call.sent_ms = now_ms;
+    if (std::exchange(call.is_repeated, true)) {
+      calls_.extract(one).mapped().done(std::nullopt);
+    } else {
+      send_(one->first.first, one->first.second, call.timeout_ms, call.command);
+    }
   }
 }
 
 void PeerCalls::close() {
   is_closed_ = true;
-  tick();
+  while (!calls_.empty()) calls_.extract(calls_.begin()).mapped().done(std::nullopt);
+}
+
+Task<Result<Bytes>> ask_peer(PeerCalls& calls, const cluster::Node& node, NodeId host, cluster::AdminRequest command,
+                             std::uint32_t timeout_ms) {
+  const Promise<std::optional<Result<Bytes>>> ended;
+  calls.call(host, std::move(command), timeout_ms, [ended](auto result) { ended.set(std::move(result)); });
+  auto result = co_await ended;
+  if (!result) co_return fail(Errc::kUnavailable, node.name_of(host) + " does not answer");
+  if (!*result && result->error().code == Errc::kUnsupported)
+    co_return fail(Errc::kUnsupported, node.name_of(host) + " runs an older release; upgrade it");
+  co_return std::move(*result);
 }
 
 }  // namespace kinfs::daemon

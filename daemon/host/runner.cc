@@ -3,10 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <memory>
 #include <utility>
-
-#include "cluster/net/awake_clock.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -15,53 +12,8 @@ constexpr std::int64_t kSyncAgainMs = 1000;
 
 }  // namespace
 
-SyncThread::SyncThread(cluster::EventLoop& loop, Store& store,
-                       std::function<void(std::vector<std::uint64_t>, Result<void>)> done)
-    : loop_(loop), store_(store), done_(std::move(done)), thread_([this] { run(); }) {
-  loop_.before_wait([this, guard = std::weak_ptr<bool>(alive_)] { return !guard.expired() && hand_over(); });
-}
-
-SyncThread::~SyncThread() {
-  {
-    const std::lock_guard lock(mutex_);
-    stop_ = true;
-  }
-  wake_.notify_one();
-  thread_.join();
-}
-
-void SyncThread::ask(std::uint64_t token) { asked_.push_back(token); }
-
-/// Hands all tokens of this round to the thread at once. Otherwise saves that belong together, such as a block and
-/// its node, would each wait for their own sync.
-bool SyncThread::hand_over() {
-  if (asked_.empty()) return false;
-  {
-    const std::lock_guard lock(mutex_);
-    waiting_.insert(waiting_.end(), asked_.begin(), asked_.end());
-  }
-  asked_.clear();
-  wake_.notify_one();
-  return false;
-}
-
-void SyncThread::run() {
-  std::unique_lock lock(mutex_);
-  while (true) {
-    wake_.wait(lock, [this] { return stop_ || !waiting_.empty(); });
-    if (stop_) return;
-    auto tokens = std::exchange(waiting_, {});
-    lock.unlock();
-    auto outcome = store_.sync();
-    loop_.post([this, tokens = std::move(tokens), outcome = std::move(outcome)]() mutable {
-      done_(std::move(tokens), std::move(outcome));
-    });
-    lock.lock();
-  }
-}
-
-std::vector<SaveFailure> carry_out(std::vector<cluster::Effect> effects, Store& store, const Outputs& outputs,
-                                   const std::function<void(std::uint64_t)>& ask_sync) {
+std::vector<SaveFailure> carry_out(std::vector<cluster::Effect> effects, Store& store, Platform& platform,
+                                   const Outputs& outputs) {
   std::vector<SaveFailure> failures;
   const auto failed = [&](std::uint64_t origin) {
     return std::any_of(failures.begin(), failures.end(), [&](const auto& f) { return f.origin == origin; });
@@ -77,43 +29,37 @@ std::vector<SaveFailure> carry_out(std::vector<cluster::Effect> effects, Store& 
             "has a bug",
             corrected.front().first.partition);
       }
-      saved = outputs.apply ? outputs.apply(save->batch) : store.apply(save->batch);
-      if (saved && outputs.saved) outputs.saved(save->batch);
+      saved = outputs.apply(save->batch);
     } else if (auto* block = std::get_if<cluster::SaveBlock>(&effect.what)) {
       saved = store.put_either(block->key, block->bytes, block->patch, block->put_at);
     } else if (auto* sync = std::get_if<cluster::Sync>(&effect.what)) {
-      ask_sync(sync->token);
+      platform.sync(sync->token);
     } else if (auto* send = std::get_if<cluster::Send>(&effect.what)) {
-      outputs.send(send->message);
+      platform.send(send->message);
     } else if (auto* reply = std::get_if<cluster::Reply>(&effect.what)) {
       outputs.reply(reply->client, std::move(reply->answer));
     } else if (auto* are = std::get_if<cluster::MembersAre>(&effect.what)) {
-      outputs.members(are->members);
+      platform.set_members(are->members);
     }
     if (!saved) failures.push_back({effect.origin, saved.error()});
   }
   return failures;
 }
 
-Runner::Runner(cluster::EventLoop& loop, cluster::Node& node, Store& store, Outputs outputs)
-    : node_(node),
-      store_(store),
-      outputs_(std::move(outputs)),
-      sync_(loop, store, [this](auto tokens, auto outcome) { on_synced(std::move(tokens), std::move(outcome)); }) {}
-
-cluster::Time Runner::now() {
-  const auto awake = cluster::awake_time();
-  return {awake.ms, cluster::EventLoop::wall_ms(), awake.slept_ms};
-}
-
 Result<void> Runner::start() {
   if (auto started = node_.start(now()); !started) return started;
+  auto effects = node_.take_effects();
   std::vector<std::uint64_t> tokens;
-  auto failures = carry_out(node_.take_effects(), store_, outputs_, [&](std::uint64_t t) { tokens.push_back(t); });
+  std::erase_if(effects, [&tokens](const cluster::Effect& effect) {
+    const auto* sync = std::get_if<cluster::Sync>(&effect.what);
+    if (sync != nullptr) tokens.push_back(sync->token);
+    return sync != nullptr;
+  });
+  auto failures = carry_out(std::move(effects), store_, platform_, outputs_);
   if (!failures.empty()) return tl::unexpected(std::move(failures.front().error));
   // Wait for this sync here: nothing can go on before the reservation is on disk.
-  if (auto synced = store_.sync(); !synced) return synced;
-  on_synced(std::move(tokens), {});
+  if (auto done = store_.sync(); !done) return done;
+  synced(std::move(tokens), {});
   return {};
 }
 
@@ -131,9 +77,9 @@ void Runner::request(std::uint64_t client, cluster::Request request, std::uint32
 
 void Runner::tick() {
   if (broken_) return;
-  if (!put_off_.empty() && cluster::EventLoop::mono_ms() - put_off_ms_ >= kSyncAgainMs) {
+  if (!put_off_.empty() && now().mono_ms - put_off_ms_ >= kSyncAgainMs) {
     std::erase_if(put_off_, [this](auto token) { return !node_.awaits_sync(token, now()); });
-    for (const auto token : std::exchange(put_off_, {})) sync_.ask(token);
+    for (const auto token : std::exchange(put_off_, {})) platform_.sync(token);
   }
   node_.tick(now());
   drain();
@@ -143,7 +89,7 @@ void Runner::drain() {
   // The core may answer a failed save with further saves. This loop ends, because each round has fewer origins than
   // the one before.
   for (auto effects = node_.take_effects(); !effects.empty(); effects = node_.take_effects()) {
-    auto failures = carry_out(std::move(effects), store_, outputs_, [this](std::uint64_t token) { sync_.ask(token); });
+    auto failures = carry_out(std::move(effects), store_, platform_, outputs_);
     for (auto& failure : failures) {
       ++failed_saves_.all;
       const auto at = now().mono_ms;
@@ -160,7 +106,7 @@ void Runner::drain() {
   }
 }
 
-void Runner::on_synced(std::vector<std::uint64_t> tokens, Result<void> outcome) {
+void Runner::synced(std::vector<std::uint64_t> tokens, Result<void> outcome) {
   if (broken_) return;
   const bool is_put_off = !outcome && outcome.error().code == Errc::kBusy;
   if (is_put_off && !was_put_off_) {
@@ -168,13 +114,13 @@ void Runner::on_synced(std::vector<std::uint64_t> tokens, Result<void> outcome) 
   }
   was_put_off_ = is_put_off;
   if (is_put_off) {
-    if (put_off_.empty()) put_off_ms_ = cluster::EventLoop::mono_ms();
+    if (put_off_.empty()) put_off_ms_ = now().mono_ms;
     put_off_.insert(put_off_.end(), tokens.begin(), tokens.end());
     return;
   }
   if (!outcome) {
     broken_ = true;
-    outputs_.fatal(outcome.error());
+    platform_.fail(outcome.error());
     return;
   }
   for (const auto token : tokens) {

@@ -10,12 +10,12 @@
 #include <nlohmann/json.hpp>
 
 #include "cluster/net/introduction.h"
+#include "daemon/host/tree/held_blocks.h"
 #include "daemon/serve/attention.h"
 #include "daemon/serve/clocks.h"
 #include "daemon/serve/levels.h"
-#include "daemon/host/runner.h"
+#include "daemon/serve/loop_platform.h"
 #include "daemon/serve/space.h"
-#include "daemon/host/tree/held_blocks.h"
 #include "fs/settle/finder.h"
 #include "storage/disk/damage.h"
 
@@ -324,42 +324,43 @@ Admin::Admin(const Config& config, cluster::Node& node, const Store& store, Pins
       reception_(reception),
       key_service_(key_service),
       identities_(std::move(run)),
-      started_ms_(Runner::now().mono_ms) {}
+      started_ms_(machine_time().mono_ms) {}
 
-cluster::Answer Admin::answer(const cluster::AdminRequest& request) {
-  const auto run = [&]() -> Result<std::string> {
-    const auto& c = request.command;
-    if (c == "status") return status();
-    if (c == fs::kPublicStatusCommand) return status().map(without_paths);
-    if (c == "ring") return ring(request.arguments);
-    if (c == "counters") return counters();
-    if (c == "scrub") return scrub();
-    if (c == "forget-lost") return node_.forget_lost(), std::string("{}");
-    if (c == "pin" || c == "unpin") return pin(request.arguments, c == "pin");
-    if (c == "catch-up") return catch_up(request.arguments);
-    if (c == "has-blocks") return has_blocks(request.arguments);
-    if (c == "cut") return set_cut(request.arguments);
-    if (c == "line" && transport_.line != nullptr) {
-      if (request.arguments.empty()) return status();
-      return transport_.line->set(request.arguments).and_then([this] { return status(); });
-    }
-    if (c == "heal") return set_cut({});
-    if (c == cluster::kIntroductionCommand) return others();
-    if (c == "invite") return invite(request.arguments);
-    if (c == "invitations") return invitations();
-    if (c == "withdraw") return withdraw(request.arguments);
-    if (c == cluster::kReadyCommand) return cluster::encode_ready(reach().reads);
-    if (c == "identity") return identity(request.arguments);
-    if (c == "identity-done") return identity_done(request.arguments);
-    return fail(Errc::kUnsupported, fmt::format("this kinfsd knows no command {:?}; is it older than kinfs?", c));
+std::vector<Command> Admin::commands() {
+  using enum Access;
+  const auto by = [this](auto method) { return answer_with(std::bind_front(method, this)); };
+  const auto plain = [](auto run) { return answer_with([run](const Arguments&) { return run(); }); };
+  return {
+      {"status", kUsers, plain([this] { return status(); })},
+      {fs::kPublicStatusCommand, kUsers, plain([this] { return status().map(without_paths); })},
+      {"ring", kUsers, by(&Admin::ring)},
+      {"counters", kUsers, plain([this] { return counters(); })},
+      {"scrub", kUsers, plain([this] { return scrub(); })},
+      {"forget-lost", kUsers, plain([this] { return node_.forget_lost(), std::string("{}"); })},
+      {"pin", kUsers, answer_with([this](const Arguments& arguments) { return pin(arguments, true); })},
+      {"unpin", kUsers, answer_with([this](const Arguments& arguments) { return pin(arguments, false); })},
+      {"catch-up", kUsers, by(&Admin::catch_up)},
+      {"has-blocks", kUsers, by(&Admin::has_blocks)},
+      {"cut", kUsers, by(&Admin::set_cut)},
+      {"heal", kUsers, plain([this] { return set_cut({}); })},
+      {"line", kUsers, by(&Admin::set_line)},
+      {cluster::kIntroductionCommand, kUsers, plain([this] { return others(); }), Command::When::kAtOnce},
+      {cluster::kReadyCommand, kClients, plain([this] { return cluster::encode_ready(reach().reads); })},
+      {"invite", kAdmins, by(&Admin::invite)},
+      {"invitations", kUsers, plain([this] { return invitations(); })},
+      {"withdraw", kAdmins, by(&Admin::withdraw)},
+      {"identity", kUsers, by(&Admin::identity)},
+      {"identity-done", kUsers, by(&Admin::identity_done)},
   };
-  auto done = run();
-  if (!done) return std::move(done).error();
-  return cluster::AdminAnswer{std::move(*done)};
+}
+
+Result<std::string> Admin::set_line(const std::vector<std::string>& arguments) {
+  if (arguments.empty()) return status();
+  return transport_.line->set(arguments).and_then([this] { return status(); });
 }
 
 Result<std::string> Admin::status() const {
-  const auto now = Runner::now();
+  const auto now = machine_time();
   const auto& c = node_.counters();
   const auto usage = store_.usage();
   std::uint64_t hints = node_.only_here();
@@ -556,7 +557,7 @@ Result<std::string> Admin::pin(const std::vector<std::string>& arguments, bool o
 }
 
 Result<std::string> Admin::catch_up(const std::vector<std::string>& arguments) {
-  const auto now_ms = Runner::now().mono_ms;
+  const auto now_ms = machine_time().mono_ms;
   auto since_ms = now_ms;
   if (!arguments.empty() && (!parse_number(arguments[0], since_ms) || since_ms > now_ms)) {
     return fail(Errc::kInvalid, "catch-up takes the time that its first answer has named");
@@ -613,7 +614,7 @@ Result<std::string> Admin::set_cut(const std::vector<std::string>& names) {
 }
 
 Admin::Reach Admin::reach() const {
-  const auto now_ms = Runner::now().mono_ms;
+  const auto now_ms = machine_time().mono_ms;
   std::uint32_t absent = 0;
   bool settled = now_ms - started_ms_ >= kSettleMs;
   for (const auto& peer : node_.peers()) {
@@ -679,7 +680,7 @@ Result<std::string> Admin::withdraw(const std::vector<std::string>& arguments) {
 
 Result<std::string> Admin::identity(const std::vector<std::string>& arguments) {
   if (arguments.size() != 1) return fail(Errc::kInvalid, "identity takes the name of a row");
-  auto lent = identities_.lend(arguments[0], Runner::now().mono_ms);
+  auto lent = identities_.lend(arguments[0], machine_time().mono_ms);
   if (!lent) return pass<IdentityPool::Lent>(std::move(lent));
   return text_of(Json{{"client", static_cast<std::uint64_t>(lent->event.client)},
                       {"boot", lent->event.boot},

@@ -43,12 +43,12 @@
 #include "cluster/core/node.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
-#include "daemon/join/reception.h"
-#include "daemon/serve/key_service.h"
-#include "daemon/serve/line.h"
 #include "daemon/host/runner.h"
 #include "daemon/host/tree/pin_keeper.h"
 #include "daemon/host/tree/pins.h"
+#include "daemon/join/reception.h"
+#include "daemon/serve/key_service.h"
+#include "daemon/serve/line.h"
 #include "storage/disk/store.h"
 
 namespace kinfs::daemon {
@@ -108,18 +108,18 @@ struct CutSwitch {
   Line* line = nullptr;
 };
 
-class Admin {
+class Admin : public Service {
  public:
   /// `reception` is null where the configuration lists the hosts.
   Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
         CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
         Reception::Invite invite, Reception* reception = nullptr, const KeyService* key_service = nullptr);
 
-  /// Returns an AdminAnswer, or an Error with a text for the user.
-  cluster::Answer answer(const cluster::AdminRequest& request);
+  std::vector<Command> commands() override;
+  Result<std::string> status() const;
 
  private:
-  Result<std::string> status() const;
+  Result<std::string> set_line(const std::vector<std::string>& arguments);
   Result<std::string> ring(const std::vector<std::string>& arguments) const;
   Result<std::string> counters() const;
   Result<std::string> scrub();

@@ -19,37 +19,30 @@
 #include <map>
 #include <optional>
 #include <random>
-#include <unordered_map>
 
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/introduction.h"
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
-#include "daemon/join/key_file.h"
-#include "daemon/join/reception.h"
-#include "daemon/host/past/service.h"
-#include "daemon/serve/admin.h"
-#include "daemon/serve/admins.h"
-#include "daemon/serve/first_members.h"
-#include "daemon/host/fresh_answers.h"
-#include "daemon/serve/host_log.h"
-#include "daemon/serve/key_service.h"
-#include "daemon/serve/levels.h"
-#include "daemon/serve/local_node.h"
-#include "daemon/serve/metrics.h"
-#include "daemon/host/name_feed.h"
-#include "daemon/serve/notify.h"
-#include "daemon/serve/own_requests.h"
-#include "daemon/serve/rebuild.h"
-#include "daemon/serve/run_file.h"
-#include "daemon/host/runner.h"
-#include "daemon/host/tree/ancestors.h"
+#include "daemon/host/host.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/local_holders.h"
 #include "daemon/host/tree/pin_keeper.h"
 #include "daemon/host/tree/pins.h"
-#include "daemon/host/tree/tree_care.h"
-#include "fs/mount/system_env.h"
+#include "daemon/join/key_file.h"
+#include "daemon/join/reception.h"
+#include "daemon/serve/admin.h"
+#include "daemon/serve/feed_server.h"
+#include "daemon/serve/first_members.h"
+#include "daemon/serve/host_log.h"
+#include "daemon/serve/key_service.h"
+#include "daemon/serve/levels.h"
+#include "daemon/serve/local_node.h"
+#include "daemon/serve/loop_platform.h"
+#include "daemon/serve/metrics.h"
+#include "daemon/serve/notify.h"
+#include "daemon/serve/rebuild.h"
+#include "daemon/serve/run_file.h"
 #include "storage/base/printable_log.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
@@ -66,8 +59,6 @@ constexpr std::int64_t kStopPatienceMs = 2000;  // for requests under way when t
 constexpr std::uint32_t kRestAfterMs = 15'000;
 constexpr std::int64_t kLookAtPeersMs = 250;
 constexpr std::int64_t kNoteRunMs = 1000;
-constexpr std::int64_t kSweepMs = 1000;
-constexpr std::int64_t kCareMs = 50;
 constexpr std::int64_t kLookForDamageMs = 1000;
 constexpr std::int64_t kRebuildAgainMs = 600'000;
 constexpr std::int64_t kReopenAgainMs = 10'000;  // a disk that fails for good must not cause constant restarts
@@ -108,42 +99,31 @@ struct Daemon::Impl {
   NodeId self{};
   EventLoop loop;
   std::unique_ptr<Store> store;
-  std::optional<History> history;
   std::optional<RunFile> run_file;
   std::optional<Line> line;
   std::unique_ptr<cluster::ZmqTransport> transport;
-  std::unique_ptr<cluster::Node> node;
-  std::unique_ptr<Runner> runner;
-  fs::SystemEnv env;
-  std::unique_ptr<OwnRequests> own_requests;
-  std::unique_ptr<TreeCare> tree_care;
-  std::optional<PastService> past;
-  std::optional<KeyService> key_service;
-  std::unique_ptr<ConflictCare> conflict_care;
-  std::unique_ptr<LocalHolders> local_holders;
+  std::optional<Pins> pins;
+  std::optional<LoopPlatform> platform;
+  std::optional<Host> host;
+  cluster::Node* node = nullptr;  // these five are parts of the host
+  KeyService* key_service = nullptr;
+  PinKeeper* pin_keeper = nullptr;
+  LocalHolders* local_holders = nullptr;
+  Admin* admin = nullptr;
   std::unique_ptr<LocalNode> local;                             // null until it is needed
   std::optional<std::pair<Error, std::int64_t>> local_failure;  // why it could not be opened, and when
-  std::optional<Pins> pins;
-  std::unique_ptr<PinKeeper> pin_keeper;
   std::unique_ptr<Reception> reception;
   std::optional<HostLog> host_log;
-  std::unique_ptr<Admin> admin;
   std::unique_ptr<cluster::UnixServer> server;
-  std::optional<NameFeed> name_feed;
   std::optional<Metrics> metrics;
   int signals = -1;
 
-  enum class Way { kUnixSocket, kOtherHost, kGuest, kOwn };
-  struct Waiting {
-    Way way;
+  /// The sender of a request. Caller::kUser stands for any user of the Unix socket.
+  struct Asker {
+    Caller way;
     std::uint64_t connection;
     std::uint64_t id;
-    std::int64_t until_ms;
-    std::optional<Metrics::Begun> begun = {};
   };
-  std::uint64_t last_client = 0;
-  std::unordered_map<std::uint64_t, Waiting> waiting;
-  FreshAnswers fresh_answers;
   std::map<NodeId, bool> was_up;
   std::string said_of_level;  // in the log
   std::optional<std::int64_t> stopping_since;
@@ -158,26 +138,25 @@ struct Daemon::Impl {
   }
 
   Result<void> open_all();
-  void start_node(std::vector<Member> members, Bytes last_run);
-  void start_care();
+  cluster::NodeConfig node_config(std::vector<Member> members, Bytes last_run) const;
+  void make_host(cluster::NodeConfig core);
+  void add_services();
   void start_metrics();
   void start_local_holders();
   Result<void> open_local();
-  void ask_local(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms);
   Result<Bytes> look_at_last_run();
   Result<void> open_store();
   Result<void> end_founding();
   Result<void> serve(const cluster::KeyPair& keys);
-  void on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request, std::uint32_t ttl_ms);
-  void on_fresh_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
-                        std::uint32_t ttl_ms);
+  void on_request(Caller way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
+                  std::uint32_t ttl_ms);
+  void ask_local(const Asker& asker, cluster::Request request, std::uint32_t ttl_ms);
+  Caller caller_of(const Asker& asker, const cluster::Request& request) const;
+  void reply(const Asker& to, cluster::Answer answer);
+  void hang_up(const Asker& asker);
   std::int64_t quiet_ms() const;
-  void ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms);
-  void reply(const Waiting& to, cluster::Answer answer);
-  void hang_up(const Waiting& asker);
-  void on_reply(std::uint64_t client, cluster::Answer answer);
   void on_signal();
-  void sweep();
+  void begin_to_stop();
   void look_at_peers();
   void enforce_bans();
   std::string state_in_words() const;
@@ -194,17 +173,16 @@ Result<void> Daemon::Impl::open_all() {
   announce(*members, *keys);
   self = cluster::node_id_of(keys->public_key);
   if (auto opened = open_store(); !opened) return opened;
-  history.emplace(*store);
   auto pinned = Pins::open(config.data_dir);
   if (!pinned) return pass(std::move(pinned));
   pins = std::move(*pinned);
   const auto receive = [this](cluster::Message m) {
     host_log->heard(m.from, EventLoop::mono_ms());
-    if (!past->receive(m) && !key_service->receive(m)) runner->receive(std::move(m));
+    host->receive(std::move(m));
   };
   line.emplace(config.data_dir, Line::Ends{[this](const cluster::Message& m) { transport->send(m); }, receive,
                                            [this](NodeId peer) { return node->roams(self) || node->roams(peer); },
-                                           [this] { node->wake(Runner::now()); }});
+                                           [this] { node->wake(machine_time()); }});
   auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys}, *members,
                                              [this](cluster::Message m) { line->receive(std::move(m)); });
   if (!dialled) return pass(std::move(dialled));
@@ -212,15 +190,15 @@ Result<void> Daemon::Impl::open_all() {
   transport->set_cut(ids_of(*members, config.cut));
   auto last_run = look_at_last_run();
   if (!last_run) return pass(std::move(last_run));
-  start_node(std::move(*members), std::move(*last_run));
-  if (auto started = runner->start(); !started) {
+  make_host(node_config(std::move(*members), std::move(*last_run)));
+  if (auto started = host->start(); !started) {
     return fail(started.error().code, fmt::format("{}: {}", config.data_dir, started.error().text));
   }
   run_file->note(store->written());
   host_log.emplace(*node, [](bool is_warning, const std::string& words) {
     spdlog::log(is_warning ? spdlog::level::warn : spdlog::level::info, "{}", words);
   });
-  start_care();
+  add_services();
   start_local_holders();
   if (auto ended = end_founding(); !ended) return ended;
   return serve(*keys);
@@ -269,7 +247,7 @@ Result<void> Daemon::Impl::open_store() {
                           config.data_dir, config.cluster_id));
 }
 
-/// Call when the runner's first saves are on disk. This host then belongs to a cluster, and must not found another.
+/// Call when the node's first saves are on disk. This host then belongs to a cluster, and must not found another.
 Result<void> Daemon::Impl::end_founding() {
   const auto file = founding_file(config);
   if (::unlink(file.c_str()) == 0) return sync_folder_of(file);
@@ -282,29 +260,25 @@ Result<void> Daemon::Impl::end_founding() {
 
 Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   const auto hlc = [this] { return node->hlc(); };
+  const auto by = [this](Caller way) { return std::bind_front(&Impl::on_request, this, way); };
   cluster::UnixServerLimits limits;
-  limits.least_level = [this](FormatLevel reads) { return node->meet_client(reads, Runner::now()); };
+  limits.least_level = [this](FormatLevel reads) { return node->meet_client(reads, machine_time()); };
   if (config.by_invitation) {
     auto own = node->members();
     std::erase_if(own, [&](const Member& m) { return m.node != self; });
-    auto opened = Reception::open(
-        config, own.front(), *transport,
-        [this](auto connection, auto id, auto request, auto ttl_ms) {
-          ask({Way::kGuest, connection, id, cluster::awake_ms() + ttl_ms}, std::move(request), ttl_ms);
-        },
-        hlc, limits.least_level);
+    auto opened = Reception::open(config, own.front(), *transport, by(Caller::kGuest), hlc, limits.least_level);
     if (!opened) return pass(std::move(opened));
     reception = std::move(*opened);
   }
   enforce_bans();
-  admin = std::make_unique<Admin>(
+  admin = &host->add<Admin>(
       config, *node, *store, *pins, *pin_keeper,
       CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
                 [this]() -> const std::set<NodeId>& { return transport->cut(); },
                 [this]() -> const cluster::TransportCounters& { return transport->counters(); },
                 [this]() -> const cluster::UnixServerCounters& { return transport->client_counters(); },
                 [this]() -> const cluster::UnixServerCounters& { return server->counters(); }, &*line},
-      keys, run_file->name(), [this] { return runner->failed_saves(); },
+      keys, run_file->name(), [this] { return host->failed_saves(); },
       [this](std::uint64_t seconds) -> Result<Reception::Invited> {
         if (reception) return reception->invite(seconds);
         // The text does not advise to add the host to the configuration: new hosts are empty, and if they are the
@@ -316,25 +290,20 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
                 "join, copy the files to another place, stop kinfsd, move {} away, and run `kinfs init`",
                 config.data_dir));
       },
-      reception.get(), &*key_service);
-  const auto by = [this](Way way) {
-    return [this, way](auto connection, auto id, auto request, auto ttl_ms) {
-      on_fresh_request(way, connection, id, std::move(request), ttl_ms);
-    };
-  };
-  auto listening = cluster::UnixServer::open(loop, config.socket, by(Way::kUnixSocket), hlc, limits);
+      reception.get(), key_service);
+  auto listening = cluster::UnixServer::open(loop, config.socket, by(Caller::kUser), hlc, limits);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
-  name_feed.emplace(loop, *store, config.socket);
-  transport->serve(cluster::Visitor::kClient, by(Way::kOtherHost), hlc, limits);
-  transport->when_lines_change([this] { node->wake(Runner::now()); });
+  host->add<FeedServer>(loop, host->feed(), config.socket);
+  transport->serve(cluster::Visitor::kClient, by(Caller::kRemoteClient), hlc, limits);
+  transport->when_lines_change([this] { node->wake(machine_time()); });
   const auto crowded = [this] { return node->crowded(); };
   server->when_crowded(crowded);
   transport->when_crowded(cluster::Visitor::kClient, crowded);
   return {};
 }
 
-void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
+cluster::NodeConfig Daemon::Impl::node_config(std::vector<Member> members, Bytes last_run) const {
   cluster::NodeConfig core;
   core.self = self;
   core.cluster_id = Bytes(bytes_view(md5(config.cluster_id)));
@@ -361,34 +330,30 @@ void Daemon::Impl::start_node(std::vector<Member> members, Bytes last_run) {
   core.rest_after_ms = kRestAfterMs;
   core.run = run_file->name();
   core.last_run = std::move(last_run);
-  node = std::make_unique<cluster::Node>(std::move(core), *store, random_seed());
-  runner = std::make_unique<Runner>(
-      loop, *node, *store,
-      Outputs{[this](const cluster::Message& m) { line->send(m); },
-              [this](std::uint64_t client, cluster::Answer answer) { on_reply(client, std::move(answer)); },
-              [this](const std::vector<Member>& all) {
-                enforce_bans();
-                transport->set_members(all);
-              },
-              [this](const Error& error) {
-                run_file->forget();  // the kernel may have dropped the pages that it could not write
-                fatal = error;
-                loop.stop();
-              },
-              [this](const Batch& batch) {
-                if (tree_care) tree_care->saved(batch);
-                if (conflict_care) conflict_care->saved(batch);
-                if (local_holders) local_holders->saved(batch);
-                if (pin_keeper) pin_keeper->saved(batch);
-                if (key_service) key_service->saved(batch);
-                if (name_feed) name_feed->saved();
-              },
-              [this](Batch& batch) {
-                if (!name_feed) return history->apply(batch, env.wall_ns());
-                name_feed->saving(batch);
-                return history->apply(batch, env.wall_ns(),
-                                      [this](const auto&... change) { name_feed->note(change...); });
-              }});
+  return core;
+}
+
+void Daemon::Impl::make_host(cluster::NodeConfig core) {
+  LoopPlatform::Ends ends;
+  ends.fail = [this](const Error& error) {
+    run_file->forget();  // the kernel may have dropped the pages that it could not write
+    fatal = error;
+    loop.stop();
+  };
+  ends.synced = [this](auto tokens, auto outcome) { host->synced(std::move(tokens), std::move(outcome)); };
+  ends.send = [this](const cluster::Message& message) { line->send(message); };
+  ends.set_members = [this](const std::vector<Member>& all) {
+    enforce_bans();
+    transport->set_members(all);
+  };
+  platform.emplace(loop, *store, std::move(ends));
+  CanonicalWriter w;
+  w.bytes("kinfs tree care").bytes(run_file->name());
+  const ClientId client{read_be64(bytes_view(md5(w.out())))};
+  host.emplace(
+      HostConfig{std::move(core), random_seed(), HostConfig::Services::kAll, client, config.name, config.socket},
+      *store, *platform);
+  node = &host->node();
 }
 
 void Daemon::Impl::enforce_bans() {
@@ -397,32 +362,18 @@ void Daemon::Impl::enforce_bans() {
   if (reception) reception->set_bans(bans.size());
 }
 
-void Daemon::Impl::start_care() {
-  own_requests = std::make_unique<OwnRequests>(
-      loop, *node, *store, [this](std::uint64_t number, cluster::Request request, std::uint32_t ttl_ms) {
-        ask({Way::kOwn, 0, number, cluster::awake_ms() + ttl_ms}, std::move(request), ttl_ms);
-      });
-  CanonicalWriter w;
-  w.bytes("kinfs tree care").bytes(run_file->name());
-  const ClientId client{read_be64(bytes_view(md5(w.out())))};
-  tree_care = std::make_unique<TreeCare>(*own_requests, env, client, config.name);
-  tree_care->started();
-  const auto send = [this](const cluster::Message& m) { line->send(m); };
-  past.emplace(*history, *node, *tree_care, env, send, [this](auto id) { return conflict_care->index().names_of(id); });
-  key_service.emplace(loop, *own_requests, config, run_file->name(), send);
-  conflict_care = std::make_unique<ConflictCare>(*own_requests, *tree_care, env,
-                                                 ancestors_from_history(*own_requests, *tree_care, env));
-  pin_keeper = std::make_unique<PinKeeper>(*own_requests, *pins, [this](auto files) { node->pin(std::move(files)); });
+/// Adds the services that need sockets or files of this daemon.
+void Daemon::Impl::add_services() {
+  key_service = &host->add<KeyService>(loop, *host, host->peers(), config, run_file->name());
+  pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
   pin_keeper->pins_changed();
 }
 
 void Daemon::Impl::start_metrics() {
   if (config.metrics_listen.empty()) return;
-  metrics.emplace(loop, config.metrics_listen,
-                  Metrics::Sources{[this] {
-                                     return admin->answer({"status", {}});
-                                   },
-                                   [this] { return conflict_care->count(); }});
+  metrics.emplace(
+      loop, config.metrics_listen,
+      Metrics::Sources{[this] { return to_answer(admin->status()); }, [this] { return host->conflicts().count(); }});
   metrics->listen();
   loop.every(kReopenAgainMs, [this] { metrics->listen(); });
 }
@@ -433,12 +384,13 @@ void Daemon::Impl::start_local_holders() {
     if (auto opened = open_local(); !opened) return pass(std::move(opened));
     return &local->store();
   };
-  const auto is_gone = [this](NodeId host) {
+  const auto is_gone = [this](NodeId member) {
     const auto& roles = node->layouts().head().roles;
-    const auto role = roles.find(host);
+    const auto role = roles.find(member);
     return role != roles.end() && role->second.part != Role::Part::kMember;
   };
-  local_holders = std::make_unique<LocalHolders>(*tree_care, env, LocalHolders::Host{self, local_store, is_gone});
+  local_holders =
+      &host->add<LocalHolders>(host->client(), platform->env(), LocalHolders::Host{self, local_store, is_gone});
   // A store that exists is opened before any request waits. If that fails, the shared files are still served.
   if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();
 }
@@ -463,138 +415,64 @@ Result<void> Daemon::Impl::open_local() {
   return {};
 }
 
-void Daemon::Impl::ask_local(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms) {
-  if (asker.way != Way::kUnixSocket)
+void Daemon::Impl::ask_local(const Asker& asker, cluster::Request request, std::uint32_t ttl_ms) {
+  if (asker.way != Caller::kUser)
     return reply(asker, Error{Errc::kRefused, "local folders are served to their own host only"});
-  if (stopping_since) return hang_up(asker);
   if (const auto opened = open_local(); !opened) return reply(asker, opened.error());
-  local->request(std::move(request), ttl_ms,
-                 [this, asker](cluster::Answer answer) { reply(asker, std::move(answer)); });
+  local->request(std::move(request), ttl_ms, std::bind_front(&Impl::reply, this, asker));
 }
 
-void Daemon::Impl::on_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
+/// Finding the user takes a system call, so it is left out for the requests of mounts.
+Caller Daemon::Impl::caller_of(const Asker& asker, const cluster::Request& request) const {
+  if (asker.way != Caller::kUser || rule_of(request, nullptr).access == Access::kClients) return asker.way;
+  const auto user = server->user_of(asker.connection);
+  return !config.only_owner_admits || user == uid_t{0} || user == ::geteuid() ? Caller::kAdmin : Caller::kUser;
+}
+
+void Daemon::Impl::on_request(Caller way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
                               std::uint32_t ttl_ms) {
-  const Waiting asker{way, connection, id, cluster::awake_ms() + ttl_ms};
-  if (way == Way::kOtherHost && !node->shows_to(transport->visitor_of(cluster::Visitor::kClient, connection))) {
-    host_log->heard(transport->visitor_of(cluster::Visitor::kClient, connection), EventLoop::mono_ms());
-    return reply(asker, Error{Errc::kRefused, "that host is no longer a member of this cluster"});
+  const Asker asker{way, connection, id};
+  if (way == Caller::kRemoteClient) {
+    if (const auto from = transport->visitor_of(cluster::Visitor::kClient, connection); !node->shows_to(from)) {
+      host_log->heard(from, EventLoop::mono_ms());
+      return reply(asker, Error{Errc::kRefused, "that host is no longer a member of this cluster"});
+    }
+    if (line->is_paused()) return hang_up(asker);
   }
-  if (way == Way::kOtherHost && line->is_paused()) return hang_up(asker);
+  // The client then asks the next daemon, or another host's.
+  if (stopping_since) return hang_up(asker);
   if (is_for_local_volume(request)) return ask_local(asker, std::move(request), ttl_ms);
-  if (std::holds_alternative<cluster::AdmitRequest>(request)) {
-    return reply(asker, Error{Errc::kRefused, "a host joins by an invitation: kinfs invite here, kinfs join there"});
-  }
-  if (std::holds_alternative<cluster::ChangeMemberRequest>(request) && way != Way::kUnixSocket) {
-    return reply(asker, Error{Errc::kRefused, fmt::format("{} accepts changes of members on its own socket only, {}",
-                                                          config.name, config.socket)});
-  }
+  const auto caller = caller_of(asker, request);
   const auto* change = std::get_if<cluster::ChangeMemberRequest>(&request);
-  if (change != nullptr && change->change == cluster::ChangeMemberRequest::Change::kLeave &&
+  if (caller == Caller::kAdmin && change != nullptr && change->change == cluster::ChangeMemberRequest::Change::kLeave &&
       local_holders->holds_any()) {
     return reply(asker, Error{Errc::kRefused,
                               "this host has files in local folders, and no other host has a copy of them. Mount it, "
                               "and remove them or move them elsewhere first; `kinfs local --list` shows the folders"});
   }
-  const auto* volumes = std::get_if<cluster::VolumesRequest>(&request);
-  if (volumes != nullptr && volumes->change != cluster::VolumesRequest::Change::kNone && way != Way::kUnixSocket) {
-    return reply(asker, Error{Errc::kRefused, fmt::format("{} accepts changes of volumes on its own socket only, {}",
-                                                          config.name, config.socket)});
-  }
-  const auto* command = std::get_if<cluster::AdminRequest>(&request);
-  if (command == nullptr || stopping_since) return ask(asker, std::move(request), ttl_ms);
-  const auto answered = [this, asker](cluster::Answer answer) { reply(asker, std::move(answer)); };
-  if (way == Way::kUnixSocket && key_service->ask(*command, answered)) return;
-  if (way == Way::kUnixSocket || command->command == cluster::kReadyCommand) {
-    return reply(asker, admin->answer(*command));
-  }
-  reply(asker,
-        Error{Errc::kRefused, fmt::format("{} takes commands on its own socket only, {}", config.name, config.socket)});
-}
-
-/// Commands go by who is up, so they wait until the node knows that. Mounts ask for introductions by themselves.
-void Daemon::Impl::on_fresh_request(Way way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
-                                    std::uint32_t ttl_ms) {
-  const auto* command = std::get_if<cluster::AdminRequest>(&request);
-  if (command != nullptr && command->command == fs::kConflictsCommand && way == Way::kUnixSocket) {
-    return server->reply(connection, id, conflict_care->answer(*command));
-  }
-  if (PastService::is_question(request) && way == Way::kUnixSocket)
-    return ask({way, connection, id, 0}, std::move(request), ttl_ms);
-  if (way == Way::kUnixSocket && is_for_admins(request)) {
-    if (auto may = check_admin(config, server->user_of(connection)); !may)
-      return server->reply(connection, id, may.error());
-  }
-  const bool waits = command != nullptr ? command->command != cluster::kIntroductionCommand
-                                        : std::holds_alternative<cluster::ChangeMemberRequest>(request);
-  if (!waits || way != Way::kUnixSocket) return on_request(way, connection, id, std::move(request), ttl_ms);
-  fresh_answers.ask(*node, Runner::now(), ttl_ms, [this, way, connection, id, request = std::move(request), ttl_ms] {
-    on_request(way, connection, id, request, ttl_ms);
+  const auto begun = metrics ? Metrics::begin(request) : std::nullopt;
+  host->serve(caller, std::move(request), ttl_ms, [this, asker, begun](cluster::Answer answer) {
+    if (begun) metrics->end(*begun, answer);
+    reply(asker, std::move(answer));
   });
 }
 
 /// Returns for how long the loop needs no timer.
 std::int64_t Daemon::Impl::quiet_ms() const {
-  if (stopping_since || !fresh_answers.idle() || !pin_keeper->idle() || !line->idle()) return 0;
-  if (local_holders->is_busy() || (local && local->is_busy())) return 0;
-  const auto for_node_ms = node->next_tick_ms() - cluster::awake_ms();
-  const bool is_idle =
-      tree_care->idle() && name_feed->idle() && conflict_care->idle() && past->idle() && key_service->idle();
-  return is_idle ? for_node_ms : std::min(for_node_ms, kCareMs);
+  if (stopping_since || !line->idle() || (local && local->is_busy())) return 0;
+  return host->next_tick_ms() - cluster::awake_ms();
 }
 
-void Daemon::Impl::ask(const Waiting& asker, cluster::Request request, std::uint32_t ttl_ms) {
-  // The daemon stops, so hang up. The client then asks the next daemon, or another host's.
-  if (stopping_since) return hang_up(asker);
-  if (PastService::is_question(request) && asker.way != Way::kGuest) {
-    return past->ask(request, [this, asker](cluster::Answer answer) { reply(asker, std::move(answer)); });
-  }
-  const auto client = ++last_client;
-  auto& noted = waiting[client] = asker;
-  if (metrics && asker.way != Way::kOwn) noted.begun = Metrics::begin(request);
-  runner->request(client, std::move(request), ttl_ms);
+void Daemon::Impl::hang_up(const Asker& asker) {
+  if (asker.way == Caller::kUser) return server->hang_up(asker.connection);
+  const auto visitor = asker.way == Caller::kGuest ? cluster::Visitor::kGuest : cluster::Visitor::kClient;
+  transport->hang_up(visitor, asker.connection);
 }
 
-void Daemon::Impl::hang_up(const Waiting& asker) {
-  switch (asker.way) {
-    case Way::kUnixSocket:
-      return server->hang_up(asker.connection);
-    case Way::kOtherHost:
-      return transport->hang_up(cluster::Visitor::kClient, asker.connection);
-    case Way::kGuest:
-      return transport->hang_up(cluster::Visitor::kGuest, asker.connection);
-    case Way::kOwn:
-      return own_requests->answer(asker.id, Error{Errc::kCancelled, "the daemon is stopping"});
-  }
-}
-
-void Daemon::Impl::reply(const Waiting& to, cluster::Answer answer) {
-  if (to.begun) metrics->end(*to.begun, answer);
-  switch (to.way) {
-    case Way::kUnixSocket:
-      return server->reply(to.connection, to.id, std::move(answer));
-    case Way::kOtherHost:
-      return transport->reply(cluster::Visitor::kClient, to.connection, to.id, std::move(answer));
-    case Way::kGuest:
-      return reception->reply(to.connection, to.id, std::move(answer));
-    case Way::kOwn:
-      return own_requests->answer(to.id, std::move(answer));
-  }
-}
-
-void Daemon::Impl::on_reply(std::uint64_t client, cluster::Answer answer) {
-  const auto asker = waiting.extract(client);
-  if (!asker.empty()) reply(asker.mapped(), std::move(answer));
-}
-
-/// Answers requests whose time is over. The core drops these without an answer, but the servers of the sockets
-/// still count them as under way.
-void Daemon::Impl::sweep() {
-  const auto now = cluster::awake_ms();
-  std::vector<std::uint64_t> late;
-  for (const auto& [client, w] : waiting) {
-    if (w.until_ms < now) late.push_back(client);
-  }
-  for (const auto client : late) on_reply(client, Error{Errc::kTimeout, "no answer in time; the outcome is unknown"});
+void Daemon::Impl::reply(const Asker& to, cluster::Answer answer) {
+  if (to.way == Caller::kUser) return server->reply(to.connection, to.id, std::move(answer));
+  if (to.way == Caller::kGuest) return reception->reply(to.connection, to.id, std::move(answer));
+  transport->reply(cluster::Visitor::kClient, to.connection, to.id, std::move(answer));
 }
 
 /// Returns the text for `systemctl status`.
@@ -626,13 +504,18 @@ void Daemon::Impl::on_signal() {
   spdlog::info("{} received: stopping", info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
   is_to_be_rebuilt = false;
   if (stopping_since) return loop.stop();
-  stopping_since = EventLoop::mono_ms();
+  begin_to_stop();
   notify_stopping();
+}
+
+void Daemon::Impl::begin_to_stop() {
+  stopping_since = EventLoop::mono_ms();
+  host->stop();
 }
 
 void Daemon::Impl::stop_when_idle() {
   if (!stopping_since) return;
-  if (waiting.empty() || EventLoop::mono_ms() - *stopping_since > kStopPatienceMs) loop.stop();
+  if (!host->has_requests() || EventLoop::mono_ms() - *stopping_since > kStopPatienceMs) loop.stop();
 }
 
 /// Restarts the daemon when its database is damaged or takes no writes. This must not wait long, because RocksDB
@@ -662,7 +545,7 @@ void Daemon::Impl::look_for_damage() {
 
 void Daemon::Impl::begin_anew() {
   is_to_be_rebuilt = true;
-  stopping_since = EventLoop::mono_ms();
+  begin_to_stop();
 }
 
 Daemon::Daemon(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -693,20 +576,11 @@ Result<void> Daemon::run() {
   if (d.signals < 0) return fail(Errc::kIo, fmt::format("signalfd: {}", std::strerror(errno)));
   if (auto ok = d.loop.add(d.signals, EPOLLIN, [&d](std::uint32_t) { d.on_signal(); }); !ok) return ok;
   d.loop.rest_by([&d] { return d.quiet_ms(); });
-  d.loop.every(Runner::kTickMs, [&d] {
+  d.loop.every(Host::kTickMs, [&d] {
     d.line->tick();
-    d.runner->tick();
+    d.host->tick();
     if (d.local) d.local->tick();
-    d.fresh_answers.tick(*d.node, Runner::now());
-    if (!d.stopping_since) d.pin_keeper->tick(EventLoop::mono_ms());
     d.stop_when_idle();
-  });
-  d.loop.every(kSweepMs, [&d] { d.sweep(); });
-  d.loop.every(kCareMs, [&d] {
-    if (!d.stopping_since) d.tree_care->tick();
-    if (!d.stopping_since) d.conflict_care->tick();
-    if (!d.stopping_since) d.past->tick();
-    if (!d.stopping_since) d.local_holders->tick();
   });
   d.loop.every(kLookAtPeersMs, [&d] { d.look_at_peers(); });
   d.loop.every(kNoteRunMs, [&d] { d.run_file->note(d.store->written()); });
@@ -723,8 +597,7 @@ Result<void> Daemon::run() {
   d.start_metrics();
   notify_ready(d.state_in_words());
   d.loop.run();
-  d.own_requests->close();
-  d.key_service->close();
+  d.host->close();
   if (const auto closed = d.local ? d.local->close() : Result<void>(); !closed && !d.fatal) d.fatal = closed.error();
   if (d.fatal && !d.is_to_be_rebuilt) {
     return fail(Errc::kIo, fmt::format("{} cannot be synced any more: {}. Nothing that was confirmed is lost; look at "

@@ -8,23 +8,14 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::int64_t kListenAgainMs = 10'000, kKeysTickMs = 10;
-
-cluster::Answer answer_with(Result<std::string> text) {
-  if (!text) return std::move(text).error();
-  return cluster::AdminAnswer{std::move(*text)};
-}
+constexpr std::int64_t kListenAgainMs = 10'000;
 
 }  // namespace
 
-KeyService::KeyService(cluster::EventLoop& loop, NodeAccess& access, const Config& config, ByteView run,
-                       PeerCalls::Send send)
-    : access_(access),
-      url_(http_url_of(config)),
-      peers_(*access.node(), std::move(send), [this](const auto& command) { return serve_peer(command); }) {
-  loop.every(kKeysTickMs, [this] { peers_.tick(); });
+KeyService::KeyService(cluster::EventLoop& loop, NodeAccess& access, PeerCalls& peers, const Config& config,
+                       ByteView run)
+    : access_(access), url_(http_url_of(config)), peers_(peers) {
   if (url_.empty()) return;
-  loop.every(kKeysTickMs, [this] { pace_.tick(); });
   CanonicalWriter name;
   name.bytes("kinfs http").bytes(run);
   api_ = std::make_unique<HttpApi>(access, peers_, pace_, config, ClientId{read_be64(bytes_view(md5(name.out())))});
@@ -48,18 +39,17 @@ void KeyService::saved(const Batch& batch) {
   if (api_) api_->saved(batch);
 }
 
-bool KeyService::ask(const cluster::AdminRequest& command, std::function<void(cluster::Answer)> reply) {
-  if (command.command != kKeysCommand) return false;
-  spawn(list_keys(access_, peers_, command),
-        [reply = std::move(reply)](Result<std::string> page) { reply(answer_with(std::move(page))); });
-  return true;
+std::vector<Command> KeyService::commands() {
+  // Another program may have the port, and must get no tokens.
+  const auto url = [this](const Arguments&) { return trouble_.empty() ? url_ : ""; };
+  return {{kKeysCommand, Access::kUsersAndPeers, std::bind_front(&KeyService::list, this)},
+          {kHttpUrlCommand, Access::kUsersAndPeers, answer_with(url)}};
 }
 
-std::optional<cluster::Answer> KeyService::serve_peer(const cluster::AdminRequest& command) {
-  if (command.command == kKeysCommand) return answer_with(list_own_keys(access_, command.arguments));
-  // Another program may have the port, and must get no tokens.
-  if (command.command == kHttpUrlCommand) return answer_with(trouble_.empty() ? url_ : "");
-  return std::nullopt;
+void KeyService::list(const Call& call, const Reply& reply) {
+  if (call.caller == Caller::kPeer) return reply(to_answer(list_own_keys(access_, call.arguments)));
+  spawn(list_keys(access_, peers_, {std::string(kKeysCommand), call.arguments}),
+        [reply](Result<std::string> page) { reply(to_answer(std::move(page))); });
 }
 
 }  // namespace kinfs::daemon

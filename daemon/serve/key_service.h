@@ -8,34 +8,28 @@
 
 #include "cluster/net/event_loop.h"
 #include "daemon/base/config.h"
-#include "daemon/serve/kv/pace.h"
 #include "daemon/host/peer_calls.h"
-#include "daemon/host/tree/tree_care.h"
+#include "daemon/serve/kv/pace.h"
 
 namespace kinfs::daemon {
 
 class HttpApi;
 class HttpServer;
 
-class KeyService {
+class KeyService : public Service {
  public:
-  /// `run`: see RunFile::name. `access` must end all requests before this object goes. If HTTP cannot be served, the
-  /// files still are: the service logs the reason, and tries again every ten seconds.
-  KeyService(cluster::EventLoop& loop, NodeAccess& access, const Config& config, ByteView run, PeerCalls::Send send);
-  ~KeyService();
+  /// `run`: see RunFile::name. If HTTP cannot be served, the files still are: the service logs the reason, and tries
+  /// again every ten seconds.
+  KeyService(cluster::EventLoop& loop, NodeAccess& access, PeerCalls& peers, const Config& config, ByteView run);
+  ~KeyService() override;
 
-  /// Returns whether `command` is one of this service. Then `reply` is called once.
-  bool ask(const cluster::AdminRequest& command, std::function<void(cluster::Answer)> reply);
-  /// Returns whether the message was for this service.
-  bool receive(const cluster::Message& message) { return peers_.receive(message); }
-  /// The store has taken `batch`.
-  void saved(const Batch& batch);
-  /// Ends the calls that wait. Call it after `access` has ended its requests.
-  void close() {
-    peers_.close();
-    pace_.close();
-  }
-  bool idle() const { return peers_.idle() && pace_.idle(); }
+  std::vector<Command> commands() override;
+  void saved(const Batch& batch) override;
+  void tick() override { pace_.tick(); }
+  std::int64_t tick_ms() const override { return 10; }
+  bool idle() const override { return pace_.idle(); }
+  void close() override { pace_.close(); }
+
   /// Empty if HTTP is turned off.
   const std::string& url() const { return url_; }
   /// The reason why HTTP is not served although it is turned on; else empty.
@@ -43,12 +37,12 @@ class KeyService {
 
  private:
   void listen();
-  std::optional<cluster::Answer> serve_peer(const cluster::AdminRequest& command);
+  void list(const Call& call, const Reply& reply);
 
   NodeAccess& access_;
   const std::string url_;
-  PeerCalls peers_;
-  KeyPace pace_{*access_.node()};
+  PeerCalls& peers_;
+  KeyPace pace_{access_.node()};
   std::unique_ptr<HttpApi> api_;
   std::unique_ptr<HttpServer> server_;
   std::string trouble_;

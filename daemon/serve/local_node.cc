@@ -14,8 +14,17 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::uint32_t kLocalRestAfterMs = 2'000;
-constexpr std::int64_t kLocalSweepMs = 1'000;
+constexpr std::int64_t kLocalNoteMs = 1'000;
 constexpr std::int64_t kLocalBusyMs = 500;  // a node that wants its next tick sooner is in the middle of some work
+
+class SaveHook : public Service {
+ public:
+  explicit SaveHook(std::function<void(const Batch&)> hook) : hook_(std::move(hook)) {}
+  void saved(const Batch& batch) override { hook_(batch); }
+
+ private:
+  const std::function<void(const Batch&)> hook_;
+};
 
 /// The ids are the same on each host, so the store stays usable when its host gets a new key.
 cluster::NodeConfig lone_member(const Config& config) {
@@ -54,66 +63,41 @@ Result<void> LocalNode::start(cluster::EventLoop& loop, const Config& config, Ho
     if (auto lost = store_->forget_lost_blocks(); !lost) return pass(std::move(lost));
   }
   const auto of_this_run = read_be64(bytes_view(md5(run_file_.name())));
-  node_ = std::make_unique<cluster::Node>(std::move(core), *store_, of_this_run);
-  Outputs outputs;
-  outputs.send = [](const cluster::Message&) {};
-  outputs.members = [](const std::vector<Member>&) {};
-  outputs.reply = [this](std::uint64_t number, cluster::Answer given) { answer(number, std::move(given)); };
-  outputs.fatal = [this, fatal = std::move(hooks.fatal)](const Error& error) {
+  LoopPlatform::Ends ends;
+  ends.fail = [this, fatal = std::move(hooks.fatal)](const Error& error) {
     run_file_.forget();
     fatal(error);
   };
-  outputs.saved = [this, saved = std::move(hooks.saved)](const Batch& batch) {
-    if (tree_care_) tree_care_->saved(batch);
-    saved(batch);
-  };
-  runner_ = std::make_unique<Runner>(loop, *node_, *store_, std::move(outputs));
-  if (auto started = runner_->start(); !started) return started;
+  ends.synced = [this](auto tokens, auto outcome) { host_->synced(std::move(tokens), std::move(outcome)); };
+  platform_.emplace(loop, *store_, std::move(ends));
+  host_.emplace(
+      HostConfig{std::move(core), of_this_run, HostConfig::Services::kMenders, ClientId{of_this_run}, config.name},
+      *store_, *platform_);
+  if (auto started = host_->start(); !started) return started;
+  host_->add<SaveHook>(std::move(hooks.saved));
   run_file_.note(store_->written());
-  own_requests_ = std::make_unique<OwnRequests>(
-      loop, *node_, *store_, [this](std::uint64_t number, cluster::Request own, std::uint32_t ttl_ms) {
-        request(std::move(own), ttl_ms,
-                [this, number](cluster::Answer given) { own_requests_->answer(number, std::move(given)); });
-      });
-  tree_care_ = std::make_unique<TreeCare>(*own_requests_, env_, ClientId{of_this_run}, config.name);
-  tree_care_->started();
   return {};
 }
 
-void LocalNode::request(cluster::Request request, std::uint32_t ttl_ms, std::function<void(cluster::Answer)> answered) {
+void LocalNode::request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
   // To this node the local files are volume home, the one whose blocks and removals a node looks after.
   if (auto* volume = volume_in(request)) *volume = kVolumeHome;
-  askers_[++last_asker_] = {std::move(answered), cluster::awake_ms() + ttl_ms};
-  runner_->request(last_asker_, std::move(request), ttl_ms);
-}
-
-void LocalNode::answer(std::uint64_t number, cluster::Answer answer) {
-  if (const auto asker = askers_.extract(number)) asker.mapped().answered(std::move(answer));
+  host_->serve(Caller::kUser, std::move(request), ttl_ms, std::move(reply));
 }
 
 void LocalNode::tick() {
   ticked_ms_ = cluster::awake_ms();
-  runner_->tick();
-  tree_care_->tick();
-  if (ticked_ms_ - swept_ms_ >= kLocalSweepMs) sweep(ticked_ms_);
-}
-
-void LocalNode::sweep(std::int64_t now_ms) {
-  swept_ms_ = now_ms;
+  host_->tick();
+  if (ticked_ms_ - noted_ms_ < kLocalNoteMs) return;
+  noted_ms_ = ticked_ms_;
   run_file_.note(store_->written());
-  // The node drops late requests without an answer.
-  while (!askers_.empty() && askers_.begin()->second.until_ms < now_ms) {
-    answer(askers_.begin()->first, Error{Errc::kTimeout, "no answer in time; the outcome is unknown"});
-  }
   if (!noted_damage(path_).empty() && !std::exchange(has_logged_damage_, true)) log_without_copy(path_);
 }
 
-bool LocalNode::is_busy() const {
-  return !askers_.empty() || !tree_care_->idle() || node_->next_tick_ms() - ticked_ms_ < kLocalBusyMs;
-}
+bool LocalNode::is_busy() const { return host_->has_requests() || host_->next_tick_ms() - ticked_ms_ < kLocalBusyMs; }
 
 Result<void> LocalNode::close() {
-  own_requests_->close();
+  host_->close();
   auto synced = store_->sync();
   if (!synced) run_file_.forget();
   run_file_.note(store_->written());

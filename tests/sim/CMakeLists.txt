@@ -1,13 +1,13 @@
 kinfs_layer_root(sim tests/sim)
 add_library(kinfs_simulation STATIC
-            world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc tree_menders.cc
+            world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc process.cc
             file_workload.cc branch_checker.cc document_workload.cc
             writer_workload.cc
             theft_checker.cc world_disks.cc upgrader.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
-            lease_workload.cc mutex_workload.cc inbox_workload.cc)
+            lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc)
 target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
-target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_care fmt::fmt)
+target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host fmt::fmt PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
 target_link_libraries(kinfs-sim PRIVATE kinfs_simulation kinfs_malloc Threads::Threads)
 target_compile_options(kinfs-sim PRIVATE ${KINFS_RUN_ONCE})  # its work is in the library
@@ -108,9 +108,9 @@ set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_
 add_test(NAME sim_locks COMMAND kinfs-sim --locks --seeds 1..100)
 add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..800
          --bug forget-leases,forget-lock-owners,lock-by-one-vote,jump-lock-queue,skip-renewals,take-unseen)
-add_test(NAME sim_inbox COMMAND kinfs-sim --inbox --seeds 1..100)
-add_test(NAME sim_inbox_find_bugs COMMAND kinfs-sim --inbox --find --seeds 1..100
-         --bug drop-orphans,close-early,forget-reads)
+add_test(NAME sim_all COMMAND kinfs-sim --all --seeds 1..100)
+add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1..100
+         --bug drop-orphans,close-early,forget-reads,trust-past-rights)
 add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
 add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
          --bug drop-other-links,leave-late-edits,forget-xattrs)
@@ -144,7 +144,7 @@ foreach(seed 30859 36158 38664)
   add_test(NAME sim_coordinator_dies_${seed} COMMAND kinfs-sim --leases --seeds ${seed}..${seed})
 endforeach()
 keep_seeds(locks 104869 105533 106528 106948 500692)
-set_tests_properties(sim_inbox sim_inbox_find_bugs sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs
+set_tests_properties(sim_all sim_all_find_bugs sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs
                      PROPERTIES TIMEOUT 600 PROCESSORS 8)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario

@@ -9,7 +9,6 @@
 
 #include "fs/format/keys.h"
 #include "sim/day_model.h"
-#include "sim/tree_menders.h"
 #include "sim/upgrader.h"
 
 namespace kinfs::sim {
@@ -25,7 +24,7 @@ constexpr std::int64_t kStaleUs = 1'100'000;  // until a mount asks again
 class Days {
  public:
   Days(World& world, const RunOptions& options)
-      : world_(world), menders_(world, options.bug), mounts_(kDayHosts), upgrader_(world, mounts_, options) {
+      : world_(world), mounts_(kDayHosts), upgrader_(world, mounts_, options) {
     for (std::size_t host = 0; host < kDayHosts; ++host) mount(host);
   }
   void run();
@@ -67,7 +66,6 @@ class Days {
   void evening();
 
   World& world_;
-  const TreeMenders menders_;
   std::vector<std::unique_ptr<SimMount>> mounts_, dead_;
   Upgrader upgrader_;
   Listing files_;         // as all hosts must show them
@@ -146,7 +144,7 @@ Listing Days::list() {
 
 void Days::settle() {
   world_.heal();
-  const auto is_settled = [this] { return world_.idle() && menders_.idle(); };
+  const auto is_settled = [this] { return world_.idle() && world_.services_idle(); };
   for (int quiet = 0, looks = 0; quiet < 2; ++looks) {
     if (looks == 600) return void(world_.complaints.insert("the hosts do not settle after a day"));
     wait(kStaleUs);
@@ -283,6 +281,7 @@ void Days::run() {
 
 RunResult with_days(RunResult result, const RunOptions& options) {
   WorldOptions w;
+  w.has_files = true;
   w.seed = options.seed;
   w.hosts = kDayHosts;
   w.bug = options.bug;

@@ -12,7 +12,6 @@
 #include "cluster/core/upkeep/tree_shape.h"
 #include "fs/merge/siblings.h"
 #include "sim/mount.h"
-#include "sim/tree_menders.h"
 #include "sim/upgrader.h"
 
 namespace kinfs::sim {
@@ -403,6 +402,7 @@ RunResult run_documents(const RunOptions& options) {
   std::mt19937_64 dice(options.seed * 0x9E3779B97F4A7C15ULL);
   const auto chance = [&] { return std::uniform_real_distribution<double>(0, 1)(dice); };
   WorldOptions w;
+  w.has_files = true;
   w.seed = options.seed;
   w.hosts = 3 + (chance() < 0.4 ? dice() % 3 : 0);
   w.bug = options.bug;
@@ -425,7 +425,6 @@ RunResult run_documents(const RunOptions& options) {
   World world(w);
   RunResult result;
   result.hosts = w.hosts;
-  const TreeMenders menders(world, options.bug);
   Office office(world, result);
   office.make_documents();
   office.work_until(world.now_us() + world.between(4 * kReclaimAfterUs, 7 * kReclaimAfterUs));

@@ -27,9 +27,18 @@ void Enemy::cut_off(std::size_t host) {
   world_.after(lasting(), [this] { world_.heal(); });
 }
 
+bool Enemy::may_strike_with(double dice) const {
+  if (dice < 0.40) return kinds_.cuts;
+  if (dice < 0.76) return kinds_.crashes;
+  if (dice < 0.86) return kinds_.pauses;
+  return dice < 0.93 ? kinds_.full_disks : kinds_.most_clock_error_ms != 0;
+}
+
 void Enemy::strike() {
   const auto host = some_host();
-  const auto dice = world_.chance();
+  auto dice = world_.chance();
+  for (int tries = 0; tries < 20 && !may_strike_with(dice); ++tries) dice = world_.chance();
+  if (!may_strike_with(dice)) return;
   if (dice < 0.25) return cut_off(host);
   if (dice < 0.40) {
     const auto other = any_host();
@@ -63,12 +72,14 @@ void Enemy::strike() {
   // Not together: a host that lost its disk and its clock would use its old numbers again.
   if (world_.disk_faults()) return lose_disk(host);
   ++world_.faults.clock_jumps;
-  world_.set_clock(host, world_.between(-7'200'000, 7'200'000));
+  world_.set_clock(host, world_.between(-kinds_.most_clock_error_ms, kinds_.most_clock_error_ms));
 }
 
 void Enemy::crash(std::size_t host, bool power_cut) {
   if (!may_harm(host)) return;
-  world_.crash(host, power_cut && cuts_power_);
+  const bool loses_power = power_cut && cuts_power_ && world_.up(host);
+  world_.crash(host, loses_power);
+  if (loses_power && on_power_cut) on_power_cut(host);
   world_.after(world_.between(50'000, 5'000'000), [this, host] { world_.restart(host); });
 }
 

@@ -15,12 +15,20 @@ class Enemy {
   void run_until(std::int64_t end_us);
   /// From now on it harms only roaming hosts and their lines.
   void spare_near_hosts() { spares_near_hosts_ = true; }
+  struct Kinds {
+    bool cuts = true, crashes = true, pauses = true, full_disks = true;
+    std::int64_t most_clock_error_ms = 7'200'000;  // 0: it sets no clock
+  };
+  void limit_to(Kinds kinds) { kinds_ = kinds; }
+  /// Is told after a host has lost its power; may be empty.
+  std::function<void(std::size_t host)> on_power_cut;
   /// Cuts a host off from all others for a while.
   void cut_off() { cut_off(some_host()); }
 
  private:
   void next();
   void strike();
+  bool may_strike_with(double dice) const;
   void cut_off(std::size_t host);
   void crash(std::size_t host, bool power_cut);
   void lose_rows(std::size_t host);
@@ -32,6 +40,7 @@ class Enemy {
 
   World& world_;
   const bool cuts_power_;
+  Kinds kinds_;
   bool spares_near_hosts_ = false;
   std::int64_t end_us_ = 0;
 };

@@ -17,7 +17,6 @@
 #include "sim/enemy.h"
 #include "sim/ledger.h"
 #include "sim/mount.h"
-#include "sim/tree_menders.h"
 #include "sim/upgrader.h"
 
 namespace kinfs::sim {
@@ -339,8 +338,7 @@ std::string in_words(const std::map<Bytes, Bytes>& files) {
 }
 
 /// Ends every fault, and compares what the mounts show.
-void judge(World& world, const Ledger& ledger, const TreeMenders& menders,
-           std::vector<std::unique_ptr<SimMount>>& mounts, RunResult& result) {
+void judge(World& world, const Ledger& ledger, std::vector<std::unique_ptr<SimMount>>& mounts, RunResult& result) {
   for (const auto& [name, winners] : ledger.winners()) {
     if (winners > 1) result.violations.push_back(fmt::format("{} programs have made {}", winners, name));
   }
@@ -350,7 +348,7 @@ void judge(World& world, const Ledger& ledger, const TreeMenders& menders,
   }
   for (auto& mount : mounts) spawn(mount->files().publish_all());
   world.run_until(world.now_us() + 5'000'000);
-  if (!world.run_until([&] { return menders.idle(); }, 600'000'000)) {
+  if (!world.run_until([&] { return world.services_idle(); }, 600'000'000)) {
     result.violations.push_back("mending has no end");
   }
   world.run_until(world.now_us() + 2'000'000);
@@ -394,6 +392,7 @@ std::pair<WorldOptions, bool> plan_of(const RunOptions& options) {
   std::mt19937_64 dice(options.seed * 0x9E3779B97F4A7C15ull);
   const auto chance = [&] { return std::uniform_real_distribution<double>(0, 1)(dice); };
   WorldOptions w;
+  w.has_files = true;
   w.seed = options.seed;
   w.hosts = 3 + (chance() < 0.3 ? dice() % 3 : 0);
   w.bug = options.bug;
@@ -428,7 +427,6 @@ RunResult run_files(const RunOptions& options) {
   Ledger ledger(w.hosts);
   const std::int64_t variants = world.chance() < 0.3 ? 1 : 4;
   const auto load_us = world.between(kLeastLoadUs, kMostLoadUs);
-  const TreeMenders menders(world, options.bug);
   std::vector<std::unique_ptr<SimMount>> mounts(w.hosts);
   const auto new_mount = [&](std::size_t host, std::size_t number) {
     return std::make_unique<SimMount>(
@@ -465,7 +463,7 @@ RunResult run_files(const RunOptions& options) {
                        120'000'000)) {
     result.violations.push_back("a system call has no end");
   }
-  judge(world, ledger, menders, mounts, result);
+  judge(world, ledger, mounts, result);
   upgrader.wait_for_level();
   for (auto& mount : mounts) mount->unmount();
   if (some_roam) world.run_until(world.now_us() + 1'100'000);

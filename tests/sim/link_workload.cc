@@ -9,7 +9,6 @@
 #include "sim/enemy.h"
 #include "sim/ledger.h"
 #include "sim/mount.h"
-#include "sim/tree_menders.h"
 
 namespace kinfs::sim {
 namespace {
@@ -57,7 +56,6 @@ class LinkRun {
   std::optional<T> wait_for(Task<Result<T>> task);
 
   World& world_;
-  TreeMenders menders_{world_, world_.bug()};
   std::vector<std::unique_ptr<SimMount>> mounts_;
   std::array<File, kFiles> files_;
   std::array<Lines, kLinkHosts> shown_;  // by host
@@ -240,7 +238,7 @@ std::uint64_t LinkRun::run() {
   if (!world_.run_until([&] { return done == kLinkHosts; }, 120'000'000)) world_.complaints.insert("a call has no end");
   world_.calm();
   for (int round = 0; round < 2; ++round) {
-    if (!world_.run_until([&] { return world_.idle() && menders_.idle(); }, 600'000'000)) {
+    if (!world_.run_until([&] { return world_.idle() && world_.services_idle(); }, 600'000'000)) {
       world_.complaints.insert("mending of links has no end");
     }
     world_.run_until(world_.now_us() + 6'000'000);
@@ -259,7 +257,8 @@ std::uint64_t LinkRun::run() {
 }  // namespace
 
 RunResult run_links(const RunOptions& options) {
-  return run_with_mounts(options, kLinkHosts, [](World& world) { return LinkRun(world).run(); });
+  return run_in_world(world_with_mounts(options, kLinkHosts),
+                      [](World& world, RunResult* result) { result->operations = LinkRun(world).run(); });
 }
 
 }  // namespace kinfs::sim

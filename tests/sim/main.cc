@@ -18,10 +18,11 @@
 #include "sim/day_workload.h"
 #include "sim/document_workload.h"
 #include "sim/file_workload.h"
-#include "sim/inbox_workload.h"
 #include "sim/lease_workload.h"
 #include "sim/link_workload.h"
 #include "sim/lock_workload.h"
+#include "sim/mixed_workload.h"
+#include "sim/mount_bugs.h"
 #include "sim/mutex_workload.h"
 #include "sim/scenario.h"
 #include "sim/workload.h"
@@ -141,6 +142,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"drop-other-links", PlantedBug::kDropOtherLinks},
     {"forget-xattrs", PlantedBug::kForgetXattrs},
     {"forget-modes", PlantedBug::kForgetModes},
+    {"trust-past-rights", kTrustPastRights},
     {"reuse-events", PlantedBug::kReuseEvents},
 };
 
@@ -154,7 +156,7 @@ const std::string& name_of(PlantedBug bug) {
 }
 
 RunResult run(const RunOptions& options) {
-  if (options.inbox) return run_inbox(options);
+  if (options.all) return run_mixed(options);
   if (options.links) return run_links(options);
   if (options.locks) return run_locks(options);
   if (options.leases) return run_leases(options);
@@ -236,7 +238,11 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
-  if (options.links || options.inbox) {
+  if (options.all) {
+    fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
+    return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
+  }
+  if (options.links) {
     fmt::print("{:.1f} changes were tried per seed; 40 are the least\n", totals.mean(totals.operations));
     return totals.seeds >= 20 && totals.mean(totals.operations) < 40 ? 1 : 0;
   }
@@ -318,7 +324,7 @@ int main(int argc, char** argv) {
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
   app.add_flag("--days", options.days, "with --files: only the last part of each run, two days apart")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
-  app.add_flag("--inbox", options.inbox, "programs write to files that others remove")->excludes(files);
+  app.add_flag("--all", options.all, "each seed draws a mix of features and faults")->excludes(files);
   app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_flag("--leases", options.leases, "programs look at each change of other mounts at once")->excludes(files);

@@ -37,12 +37,12 @@ std::size_t MountClient::host_to_ask(std::size_t attempt) const {
 
 void MountClient::meet(std::size_t host) { level_ = std::max(level_, world_.meet_client(host, reads_)); }
 
-Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
+Task<cluster::Answer> MountClient::ask(cluster::Request request) {
   const auto until_us = world_.now_us() + kPatienceUs;
   const bool follows = std::holds_alternative<cluster::ChangesRequest>(request);
   bool tried_before = false;
   for (std::size_t attempt = 0;; ++attempt) {
-    if (is_dead_) co_return fail(Errc::kTimeout, "the mount has ended");
+    if (is_dead_) co_return Error{Errc::kTimeout, "the mount has ended"};
     const auto wait_us = std::min(kSilenceUs, until_us - world_.now_us());
     const Promise<std::optional<cluster::Answer>> answered;
     const auto asked = follows && !roams() ? host_ : host_to_ask(attempt);
@@ -53,13 +53,13 @@ Task<Result<cluster::Answer>> MountClient::ask(cluster::Request request) {
     detours_ += answer && asked != host_ ? 1 : 0;
     unsure_reads_ += answer && is_unsure_read(*answer) ? 1 : 0;
     const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
-    if (error != nullptr && error->code != Errc::kBusy) co_return fail(error->code, error->text);
+    if (error != nullptr && error->code != Errc::kBusy) co_return *error;
     if (answer && error == nullptr) {
       if (tried_before) co_return cluster::leave_open(std::move(*answer));
       co_return std::move(*answer);
     }
     tried_before |= !answer;
-    if (world_.now_us() + 2 * kPauseUs > until_us) co_return fail(Errc::kTimeout, "no host answers");
+    if (world_.now_us() + 2 * kPauseUs > until_us) co_return Error{Errc::kTimeout, "no host answers"};
     // A mount may find its restarted daemon late, and miss changes meanwhile.
     const auto most_us = std::min(kReconnectUs, until_us - world_.now_us() - kPauseUs);
     co_await rest(world_, follows ? world_.between(kPauseUs, most_us) : kPauseUs);

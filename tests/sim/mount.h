@@ -77,11 +77,11 @@ class MountClient : public cluster::RequestClient {
 
  private:
   /// Fails with kTimeout if no host answers within the time that a system call waits.
-  Task<Result<cluster::Answer>> ask(cluster::Request request) override;
+  Task<cluster::Answer> ask(cluster::Request request) override;
   std::int64_t wall_ms() override { return world_.wall_ms(host_); }
-  void saw(const RowKey& key, const Row& row) override {
-    RequestClient::saw(key, row);
-    shows_(key, row);
+  void saw(VolumeId volume, const Bytes& partition_key, const Bytes& sort_key, const Row& row) override {
+    RequestClient::saw(volume, partition_key, sort_key, row);
+    shows_({volume, partition_key, sort_key}, row);
   }
   std::size_t host_to_ask(std::size_t attempt) const;
 

@@ -12,6 +12,10 @@
 
 namespace kinfs::sim {
 
+/// The history leaves all checks of rights to the kernel. Only the simulator knows this bug, so the core has no name
+/// for it.
+inline constexpr auto kTrustPastRights = cluster::PlantedBug{1000};
+
 class MountBugs {
  public:
   /// A row to put afterwards, with its partition key. Its versions need new events.

@@ -5,7 +5,6 @@
 #include <memory>
 
 #include "sim/mount.h"
-#include "sim/tree_menders.h"
 
 namespace kinfs::sim {
 namespace {
@@ -59,6 +58,7 @@ Task<Unit> MutexRun::take_turns(SimMount* mount) {
 
 RunResult run_mutex(const RunOptions& options) {
   WorldOptions w;
+  w.has_files = true;
   w.seed = options.seed;
   w.hosts = std::array<std::size_t, 5>{3, 2, 3, 4, 5}[options.seed % 5];
   w.bug = options.bug;
@@ -70,7 +70,6 @@ RunResult run_mutex(const RunOptions& options) {
   MutexRun run(w);
   auto& world = run.world;
   std::vector<std::unique_ptr<SimMount>> mounts;
-  const TreeMenders menders(world, options.bug);
   std::size_t ended = 0;
   for (std::size_t host = 0; host < world.hosts(); ++host) {
     mounts.push_back(std::make_unique<SimMount>(world, host, [](const RowKey&, const Row&) {}));

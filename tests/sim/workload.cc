@@ -609,9 +609,9 @@ std::string RunResult::census() const {
       f.emptied_disks, f.restored_disks, f.lost_messages, f.repeated_messages, f.late_messages);
 }
 
-RunResult run_with_mounts(const RunOptions& options, std::size_t hosts,
-                          const std::function<std::uint64_t(World&)>& work) {
+WorldOptions world_with_mounts(const RunOptions& options, std::size_t hosts) {
   WorldOptions w;
+  w.has_files = true;
   w.seed = options.seed;
   w.hosts = hosts;
   w.bug = options.bug;
@@ -622,10 +622,14 @@ RunResult run_with_mounts(const RunOptions& options, std::size_t hosts,
   w.compare_interval_ms = 4000;
   w.loss = options.seed % 3 == 0 ? 0.02 : 0;
   w.roaming = options.roaming || options.seed % 2 == 0 ? 1 : 0;
-  World world(w);
+  return w;
+}
+
+RunResult run_in_world(const WorldOptions& options, const std::function<void(World&, RunResult*)>& work) {
+  World world(options);
   RunResult result;
-  result.hosts = w.hosts;
-  result.operations = work(world);
+  result.hosts = options.hosts;
+  work(world, &result);
   result.faults = world.faults;
   result.counters = world.counters();
   result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());

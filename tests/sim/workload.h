@@ -22,7 +22,7 @@ struct RunOptions {
   bool files = false;    // see file_workload.h
   bool power = false;    // with files: see document_workload.h
   bool days = false;     // with files: only day_workload.h
-  bool inbox = false;    // see inbox_workload.h
+  bool all = false;      // see mixed_workload.h
   bool links = false;    // see link_workload.h
   bool locks = false;    // see lock_workload.h
   bool leases = false;   // see lease_workload.h
@@ -47,9 +47,9 @@ struct RunResult {
 };
 
 RunResult run_seed(const RunOptions& options);
-/// Runs `work` in a world at the latest format level, in which a host may roam. `work` returns its number of
-/// operations.
-RunResult run_with_mounts(const RunOptions& options, std::size_t hosts,
-                          const std::function<std::uint64_t(World&)>& work);
+/// Returns a world with files at the latest format level, in which a host may roam.
+WorldOptions world_with_mounts(const RunOptions& options, std::size_t hosts);
+/// Runs `work` in a new world, and adds that world's faults and complaints to the result.
+RunResult run_in_world(const WorldOptions& options, const std::function<void(World&, RunResult*)>& work);
 
 }  // namespace kinfs::sim

@@ -7,12 +7,15 @@
 
 #include "cluster/core/members/layout.h"
 #include "cluster/wire/codec.h"
+#include "sim/process.h"
 
 namespace kinfs::sim {
 namespace {
 
 constexpr std::int64_t kTickUs = 20'000;
 constexpr std::int64_t kStartWallMs = 1'700'000'000'000;
+constexpr std::int64_t kStartAgainUs = 200'000;  // after a start has failed, as by systemd
+constexpr std::uint64_t kFirstServiceClient = 2000;
 const Bytes kClusterId(16, 'c');
 
 NodeId node_id(std::size_t host) { return NodeId{host + 1}; }
@@ -59,6 +62,12 @@ World::World(WorldOptions options) : options_(options), random_(options.seed), h
   for (std::size_t h = 0; h < hosts_.size() && options_.always_leased; ++h) want_lease(h, 0);
 }
 
+World::~World() {
+  for (auto& host : hosts_) host.process.reset();
+}
+
+daemon::Host& World::daemon_of(std::size_t host) { return hosts_[host].process->host(); }
+
 void World::want_lease(std::size_t host, std::uint64_t heard) {
   request(host, cluster::ChangesRequest{ClientId{999'999}, heard, true}, 3000, [this, host](const auto& answer) {
     const auto* changes = answer ? std::get_if<Changes>(&*answer) : nullptr;
@@ -82,7 +91,7 @@ LayoutRecord World::only_layout() const {
 
 bool World::roams(std::size_t host) const {
   if (!options_.joins) return host >= hosts_.size() - options_.roaming;
-  const auto* node = up(host) ? hosts_[host].node.get() : any_member();
+  const auto* node = up(host) ? hosts_[host].node : any_member();
   if (node == nullptr) return false;
   return layout_of(node->layouts().head())->roams(node_id(host)) ||
          layout_of(node->layouts().reading(node_id(host)))->roams(node_id(host));
@@ -103,7 +112,7 @@ std::shared_ptr<const cluster::Layout> World::layout_of(const LayoutRecord& reco
 
 const cluster::Node* World::any_member() const {
   for (std::size_t h = 0; h < hosts_.size(); ++h) {
-    const auto* node = hosts_[h].node.get();
+    const auto* node = hosts_[h].node;
     if (node != nullptr && node->knows_members() && node->layouts().is_member(node_id(h))) return node;
   }
   return nullptr;
@@ -227,8 +236,11 @@ void World::request(std::size_t host, cluster::Request request, std::uint32_t tt
   if (!frame) return;
   const auto sent = std::make_shared<cluster::ClientFrame>(std::move(*frame));
   after(between(20, 100), [this, host, sent] {
-    input(host, [sent](cluster::Node& node, cluster::Time now) {
-      node.request(sent->id, std::get<cluster::Request>(std::move(sent->body)), sent->ttl_ms, now);
+    input(host, [this, host, sent](daemon::Host& asked) {
+      auto& what = std::get<cluster::Request>(sent->body);
+      const bool is_guest = std::holds_alternative<cluster::AdmitRequest>(what);
+      asked.serve(is_guest ? daemon::Caller::kGuest : daemon::Caller::kAdmin, std::move(what), sent->ttl_ms,
+                  std::bind_front(&World::reply, this, host, sent->id));
     });
   });
 }
@@ -258,18 +270,18 @@ void World::answer(std::uint64_t client, std::optional<cluster::Answer> with) {
   if (found) found.mapped().answer(std::move(with));
 }
 
-void World::input(std::size_t host, std::function<void(cluster::Node&, cluster::Time)> what) {
+void World::input(std::size_t host, const std::function<void(daemon::Host&)>& what) {
   auto& h = hosts_[host];
   if (!up(host)) return;
   if (h.paused) {
-    h.waiting.push_back([this, host, epoch = h.epoch, what = std::move(what)] {
+    h.waiting.push_back([this, host, epoch = h.epoch, what] {
       if (hosts_[host].epoch == epoch) input(host, what);
     });
     return;
   }
-  what(*h.node, time_of(h));
+  what(h.process->host());
   look_at_layouts(host);
-  carry_out(host);
+  bury_if_dead(host);
 }
 
 void World::look_at_layouts(std::size_t host) {
@@ -290,60 +302,22 @@ void World::look_at_layouts(std::size_t host) {
 }
 
 // A crash may come between any two effects: what was saved stays saved, what was not sent is never sent.
-void World::carry_out(std::size_t host) {
-  std::set<std::uint64_t> failed;
-  while (up(host)) {
-    const auto effects = hosts_[host].node->take_effects();
-    if (effects.empty()) return;
-    for (const auto& effect : effects) {
-      if (options_.crash_in_effects > 0 && chance() < options_.crash_in_effects) {
-        crash(host, chance() < 0.5);
-        after(between(50'000, 3'000'000), [this, host] { restart(host); });
-        return;
-      }
-      if (failed.contains(effect.origin)) continue;
-      if (!save(host, effect)) {
-        failed.insert(effect.origin);
-        continue;
-      }
-      if (const auto* sync = std::get_if<cluster::Sync>(&effect.what)) {
-        after(between(200, 4000), [this, host, token = sync->token, epoch = hosts_[host].epoch] {
-          if (hosts_[host].epoch != epoch || !up(host)) return;
-          (void)hosts_[host].store->sync();
-          input(host, [token](cluster::Node& node, cluster::Time now) { node.synced(token, now); });
-        });
-      } else if (const auto* out = std::get_if<cluster::Send>(&effect.what)) {
-        send(out->message);
-      } else if (const auto* reply = std::get_if<cluster::Reply>(&effect.what)) {
-        auto given = reply->answer;
-        if (roams(host)) say_degraded(given);
-        auto frame = over_the_wire(cluster::ClientFrame{reply->client, 0, hosts_[host].node->hlc(), std::move(given)});
-        if (!frame) continue;
-        const auto sent = std::make_shared<cluster::ClientFrame>(std::move(*frame));
-        after(between(20, 100), [this, host, epoch = hosts_[host].epoch, sent] {
-          if (hosts_[host].epoch == epoch) answer(sent->id, std::get<cluster::Answer>(std::move(sent->body)));
-        });
-      }
-    }
-  }
+void World::bury_if_dead(std::size_t host) {
+  if (!hosts_[host].process->is_dead()) return;
+  crash(host, chance() < 0.5);
+  after(between(50'000, 3'000'000), [this, host] { restart(host); });
 }
 
-bool World::save(std::size_t host, const cluster::Effect& effect) {
-  auto& h = hosts_[host];
-  Result<void> done;
-  if (const auto* save = std::get_if<cluster::Save>(&effect.what)) {
-    done = h.full ? Result<void>(fail(Errc::kNoSpace, "simulated: no space left")) : h.store->apply(save->batch);
-    if (tracing()) {
-      const auto what = describe(save->batch);
-      if (!what.empty()) trace(fmt::format("host{} {}{}", host + 1, done ? "saves" : "has no room for", what));
-    }
-    if (done && observer_ != nullptr) observer_->saved(host, save->batch);
-  } else if (const auto* block = std::get_if<cluster::SaveBlock>(&effect.what)) {
-    done = h.full ? Result<void>(fail(Errc::kNoSpace, "simulated: no space left"))
-                  : h.store->put_either(block->key, block->bytes, block->patch, block->put_at);
-  }
-  if (!done) h.node->save_failed(effect.origin, done.error(), time_of(h));
-  return done.has_value();
+void World::reply(std::size_t host, std::uint64_t client, cluster::Answer given) {
+  auto* process = hosts_[host].process.get();
+  if (process == nullptr || !process->survives()) return;
+  if (roams(host)) say_degraded(given);
+  auto frame = over_the_wire(cluster::ClientFrame{client, 0, node(host).hlc(), std::move(given)});
+  if (!frame) return;
+  const auto sent = std::make_shared<cluster::ClientFrame>(std::move(*frame));
+  after(between(20, 100), [this, host, epoch = hosts_[host].epoch, sent] {
+    if (hosts_[host].epoch == epoch) answer(sent->id, std::get<cluster::Answer>(std::move(sent->body)));
+  });
 }
 
 void World::send(const cluster::Message& message) {
@@ -390,9 +364,10 @@ void World::deliver(std::size_t to, cluster::Message message, std::int64_t delay
     if (is_cut(host_of(sent->from), to)) return;
     // As the transport does: a request past its deadline is dropped.
     if (now_us_ - sent_us > std::int64_t{sent->ttl_ms} * 1000) return;
-    input(to, [this, sent, known, from = sent->from](cluster::Node& node, cluster::Time now) {
+    input(to, [this, sent, known, from = sent->from](daemon::Host& receiver) {
+      const auto& node = receiver.node();
       const auto taken = node.counters().messages_in;
-      node.receive(std::move(*sent), now);
+      receiver.receive(std::move(*sent));
       if (node.counters().messages_in != taken) thefts.took(from, node.self(), known);
     });
   });
@@ -400,15 +375,15 @@ void World::deliver(std::size_t to, cluster::Message message, std::int64_t delay
 
 void World::tick(std::size_t host, std::uint64_t epoch) {
   if (hosts_[host].epoch != epoch) return;
-  if (!hosts_[host].paused && up(host) && time_of(hosts_[host]).mono_ms >= node(host).next_tick_ms()) {
+  if (!hosts_[host].paused && up(host) && time_of(hosts_[host]).mono_ms >= daemon_of(host).next_tick_ms()) {
     ++ticks;
-    input(host, [](cluster::Node& node, cluster::Time now) { node.tick(now); });
+    input(host, [](daemon::Host& ticked) { ticked.tick(); });
   }
   after(kTickUs, [this, host, epoch] { tick(host, epoch); });
 }
 
 void World::wake(std::size_t host) {
-  input(host, [](cluster::Node& node, cluster::Time now) { node.wake(now); });
+  input(host, [this, host](daemon::Host& woken) { woken.node().wake(time_of(hosts_[host])); });
 }
 
 bool World::catch_up(std::size_t host, std::int64_t since_us) {
@@ -429,7 +404,8 @@ void World::crash(std::size_t host, bool power_cut) {
   auto& h = hosts_[host];
   if (!up(host)) return;
   add(dead_counters_, h.node->counters());
-  h.node.reset();
+  h.process.reset();
+  h.node = nullptr;
   ++h.epoch;
   h.waiting.clear();
   h.paused = false;
@@ -461,13 +437,25 @@ void World::restart(std::size_t host) {
   auto& h = hosts_[host];
   if (up(host) || !h.joined) return;
   if (tracing()) trace(fmt::format("host{} starts", host + 1));
-  h.node = std::make_unique<cluster::Node>(config_of(host), *h.store, random_());
+  using Services = daemon::HostConfig::Services;
+  const ClientId client{kFirstServiceClient + host + 10'000 * h.epoch};
+  h.process = std::make_unique<Process>(
+      *this, host,
+      daemon::HostConfig{config_of(host), random_(), options_.has_files ? Services::kAll : Services::kNone, client,
+                         members_[host].name});
+  h.node = &daemon_of(host).node();
   ++h.epoch;
   thefts.started(node_id(host), h.store->meta()->value_or(NodeMeta{}).bans);
-  const auto started = h.node->start(time_of(h));
-  if (!started) std::abort();  // the world gives each host its own disk
-  carry_out(host);
-  if (up(host)) tick(host, h.epoch);
+  const auto started = daemon_of(host).start();
+  if (h.process->is_dead()) return bury_if_dead(host);
+  if (!started) {
+    if (started.error().code != Errc::kNoSpace) std::abort();  // the world gives each host its own disk
+    h.process.reset();
+    h.node = nullptr;
+    return after(kStartAgainUs, [this, host] { restart(host); });
+  }
+  if (on_start) on_start(daemon_of(host));
+  tick(host, h.epoch);
 }
 
 void World::upgrade(std::size_t host) {
@@ -616,6 +604,10 @@ bool World::idle() const {
     return std::all_of(peers.begin(), peers.end(),
                        [this](const auto& p) { return !p.suspected && p.hints == 0 && where_it_is(p.member); });
   });
+}
+
+bool World::services_idle() const {
+  return std::ranges::all_of(hosts_, [](const Host& h) { return !h.process || h.process->host().idle(); });
 }
 
 bool World::where_it_is(const Member& member) const {

@@ -1,4 +1,5 @@
-// A whole cluster in one thread and one clock: the real core on simulated disks and a simulated network.
+// A whole cluster in one thread and one clock: real hosts (daemon/host/host.h) on simulated disks and a simulated
+// network.
 //
 // Everything that happens is drawn from one seed, in one order: the same seed gives the same run, to the last
 // message. The world injects faults; it judges nothing (see history.h).
@@ -20,6 +21,10 @@
 #include "cluster/core/node.h"
 #include "sim/theft_checker.h"
 #include "storage/disk/mem_store.h"
+
+namespace kinfs::daemon {
+class Host;
+}
 
 namespace kinfs::sim {
 
@@ -55,6 +60,8 @@ struct WorldOptions {
   bool leases = false;                      // see NodeConfig
   bool always_leased = false;               // each host has a mount that does nothing but want a lease
   std::int64_t drift_percent = 0;           // by which each steady clock is fast or slow
+  bool has_files = false;                   // hosts run their services
+  bool keeps_history = false;               // else the history finds no room on the disks
   bool trace = false;
 };
 
@@ -90,6 +97,9 @@ class World {
   };
 
   explicit World(WorldOptions options);
+  ~World();
+  World(const World&) = delete;
+  World& operator=(const World&) = delete;
 
   std::int64_t now_us() const { return now_us_; }
   std::mt19937_64& random() { return random_; }
@@ -111,6 +121,8 @@ class World {
   bool up(std::size_t host) const { return hosts_[host].node != nullptr; }
   const MemStore& store(std::size_t host) const { return *hosts_[host].store; }
   const cluster::Node& node(std::size_t host) const { return *hosts_[host].node; }
+  /// The host must be up. Only the world may give it an input.
+  daemon::Host& daemon_of(std::size_t host);
   /// The hosts that are to have the rows or the blocks of a partition key, owners first. Where hosts join and leave: as
   /// the first host that is up says.
   std::vector<std::size_t> keepers(ItemKind kind, VolumeId volume, const Bytes& partition_key) const;
@@ -235,8 +247,14 @@ class World {
   /// Ends every fault: all links, hosts, disks and clocks as they should be, and no more lost messages.
   void calm();
   bool idle() const;
+  /// Whether no service of a running host has work to do.
+  bool services_idle() const;
   /// In words, for traces.
   std::string why_not_idle() const;
+
+  /// These are told of each batch that a host saves, and of each host that has started; they may be empty.
+  std::function<void(std::size_t host, const Batch& batch)> on_save;
+  std::function<void(daemon::Host& host)> on_start;
 
   Faults faults;
   std::uint64_t ticks = 0;  // of all nodes
@@ -250,10 +268,12 @@ class World {
   bool tracing() const { return options_.trace; }
 
  private:
+  class Process;
   struct Host {
     std::unique_ptr<MemStore> store = std::make_unique<MemStore>();
     std::unique_ptr<MemStore> backup;
-    std::unique_ptr<cluster::Node> node;
+    std::unique_ptr<Process> process;
+    cluster::Node* node = nullptr;  // of the process
     std::uint64_t epoch = 0;   // of what was started: events of a former life are dropped
     std::uint64_t losses = 0;  // of tails and disks; the node is told of them
     bool joined = true;
@@ -287,10 +307,10 @@ class World {
   cluster::Time time_of(const Host& host) const;
   bool step();
   std::optional<RowKey> some_row_of(std::size_t host);
-  void input(std::size_t host, std::function<void(cluster::Node&, cluster::Time)> what);
+  void input(std::size_t host, const std::function<void(daemon::Host&)>& what);
   void look_at_layouts(std::size_t host);
-  void carry_out(std::size_t host);
-  bool save(std::size_t host, const cluster::Effect& effect);
+  void bury_if_dead(std::size_t host);
+  void reply(std::size_t host, std::uint64_t client, cluster::Answer given);
   void send(const cluster::Message& message);
   void deliver(std::size_t to, cluster::Message message, std::int64_t delay_us);
   void answer(std::uint64_t client, std::optional<cluster::Answer> answer);

@@ -13,7 +13,6 @@
 #include "fs/format/keys.h"
 #include "sim/enemy.h"
 #include "sim/mount.h"
-#include "sim/tree_menders.h"
 #include "sim/upgrader.h"
 
 namespace kinfs::sim {
@@ -149,8 +148,7 @@ Task<Result<Bytes>> all_texts(SimMount& mount) {
 }
 
 /// Ends every fault, and returns what is missing of `saved`, in words.
-std::vector<std::string> find_overwritten(World& world, const TreeMenders& menders,
-                                          const std::vector<std::unique_ptr<Desk>>& desks,
+std::vector<std::string> find_overwritten(World& world, const std::vector<std::unique_ptr<Desk>>& desks,
                                           const std::vector<Bytes>& saved) {
   world.calm();
   const auto have_ended = [&] { return std::ranges::all_of(desks, [](const auto& desk) { return desk->done(); }); };
@@ -158,7 +156,7 @@ std::vector<std::string> find_overwritten(World& world, const TreeMenders& mende
   world.run_until([&] { return world.idle(); }, 60'000'000);
   for (const auto& desk : desks) spawn(desk->mount().files().publish_all());
   world.run_until(world.now_us() + 5'000'000);
-  world.run_until([&] { return menders.idle(); }, 600'000'000);
+  world.run_until([&] { return world.services_idle(); }, 600'000'000);
   world.run_until(world.now_us() + 2'000'000);
   const auto texts = std::make_shared<std::optional<Result<Bytes>>>();
   spawn(all_texts(desks.front()->mount()), [texts](Result<Bytes> all) { *texts = std::move(all); });
@@ -176,6 +174,7 @@ std::vector<std::string> find_overwritten(World& world, const TreeMenders& mende
 
 RunResult with_writers(RunResult result, const RunOptions& options) {
   WorldOptions w;
+  w.has_files = true;
   w.seed = options.seed;
   w.hosts = 3;
   w.bug = options.bug;
@@ -186,7 +185,6 @@ RunResult with_writers(RunResult result, const RunOptions& options) {
   w.compare_interval_ms = 4000;
   w.roaming = options.roaming ? 1 : 0;
   World world(w);
-  const TreeMenders menders(world, options.bug);
   std::vector<Bytes> saved;
   std::vector<std::unique_ptr<Desk>> desks;
   desks.reserve(w.hosts);
@@ -196,7 +194,7 @@ RunResult with_writers(RunResult result, const RunOptions& options) {
   Enemy enemy(world, /*cuts_power=*/false);
   if (options.seed % 2 == 0) enemy.run_until(kWritingUs);  // hosts overwrite each other without any fault too
   world.run_until(kWritingUs);
-  for (auto& loss : find_overwritten(world, menders, desks, saved)) result.violations.push_back(std::move(loss));
+  for (auto& loss : find_overwritten(world, desks, saved)) result.violations.push_back(std::move(loss));
   for (const auto& desk : desks) desk->mount().unmount();
   world.run_until(world.now_us() + 1'100'000);
   result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());

@@ -54,52 +54,33 @@ void PastPeers::ask(const fs::PastQuestion& question, std::int64_t now_ms, Reply
 }
 
 void PastPeers::send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply) {
-  const auto& asked = asked_[++last_id_] = {to, fs::pack(question), now_ms, std::move(reply)};
-  send_(to, last_id_, asked.question);
-}
-
-bool PastPeers::awaits(NodeId from, std::uint64_t id) const {
-  const auto asked = asked_.find(id);
-  return asked != asked_.end() && asked->second.host == from;
-}
-
-void PastPeers::answered(NodeId from, std::uint64_t id, Result<Bytes> answer) {
-  if (awaits(from, id)) asked_.extract(id).mapped().reply(std::move(answer));
-}
-
-void PastPeers::tick(std::int64_t now_ms) {
-  for (auto& [id, asked] : asked_) {
-    if (asked.heard_ms || now_ms < asked.sent_ms + kRepeatMs) continue;
-    asked.heard_ms = others_[asked.host].peer.heard_ms;
-    asked.sent_ms = now_ms;
-    send_(asked.host, id, asked.question);
-  }
-  while (!asked_.empty() && now_ms >= asked_.begin()->second.sent_ms + kRepeatMs) {
-    const auto late = std::move(asked_.extract(asked_.begin()).mapped());
-    auto& other = others_[late.host];
+  auto done = [this, to, asked_ms = now_ms, reply = std::move(reply)](std::optional<Result<Bytes>> answer) {
+    if (answer) return reply(std::move(*answer));
+    auto& other = others_[to];
     const auto& peer = other.peer;
-    if (is_near_ && peer.is_near && peer.is_up && peer.heard_ms != late.heard_ms) {
-      late.reply(fail(Errc::kTimeout, peer.name + " is too slow to tell its history; try again, or stop kinfsd there"));
-    } else {
-      if (peer.is_up) other.silent_until_ms = now_ms + kRepeatMs;
-      late.reply(fail(Errc::kUnavailable, peer.name + " does not answer"));
-    }
-  }
+    if (is_near_ && peer.is_near && peer.is_up && peer.heard_ms >= asked_ms + kRepeatMs)
+      return reply(
+          fail(Errc::kTimeout, peer.name + " is too slow to tell its history; try again, or stop kinfsd there"));
+    if (peer.is_up) other.silent_until_ms = asked_ms + kAnswerMs + kRepeatMs;
+    reply(fail(Errc::kUnavailable, peer.name + " does not answer"));
+  };
+  calls_.call(to, {fs::kPastCommand, {fs::pack(question)}}, kAnswerMs, std::move(done));
 }
 
 void PastPeers::tell_room(const PastRoom& room, std::int64_t now_ms) {
   for (auto& [id, other] : others_) {
-    if (!other.peer.is_up || now_ms < other.silent_until_ms || asked_.contains(other.told_id)) continue;
+    if (!other.peer.is_up || now_ms < other.silent_until_ms || other.is_being_told) continue;
     if (other.told && is_much_the_same(room, *other.told)) continue;
     other.told = room;
+    other.is_being_told = true;
     send(id, room.as_question(), now_ms, [this, to = id, known_id = other.room_id](const Result<Bytes>& answer) {
       auto& asked = others_[to];
+      asked.is_being_told = false;
       const auto theirs = answer.and_then(fs::unpack<fs::PastQuestion>);
       if (theirs && asked.room_id == known_id) asked.room = room_in(*theirs);
       if (!answer && (answer.error().code == Errc::kUnavailable || answer.error().code == Errc::kTimeout))
         asked.told.reset();
     });
-    other.told_id = last_id_;
   }
 }
 

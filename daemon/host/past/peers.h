@@ -1,10 +1,11 @@
-// The other hosts, as the history sees them: the questions that they have not answered yet, and the room that they give
-// to the blocks of the past. Messages may be lost, late or repeated. Does no I/O, and has no clock.
+// The other hosts, as the history sees them: which of them answer its questions, and the room that they give to the
+// blocks of the past. Does no I/O, and has no clock.
 #pragma once
 
 #include <functional>
 #include <map>
 
+#include "daemon/host/peer_calls.h"
 #include "fs/past/records.h"
 
 namespace kinfs::daemon {
@@ -23,16 +24,15 @@ struct PastPeer {
   bool is_up = false;
   bool is_near = false;
   bool is_full = false;       // its disk takes no more blocks
-  std::int64_t heard_ms = 0;  // changes with each of its messages
+  std::int64_t heard_ms = 0;  // of its last message, by the clock of `now_ms`
 };
 
 class PastPeers {
  public:
   static constexpr std::int64_t kRepeatMs = 3000;
   static constexpr std::int64_t kAnswerMs = 2 * kRepeatMs;  // less than a mount waits
-  using Send = std::function<void(NodeId to, std::uint64_t id, const Bytes& question)>;
   using Reply = std::function<void(Result<Bytes>)>;
-  PastPeers(std::uint64_t last_id, Send send) : send_(std::move(send)), last_id_(last_id) {}
+  explicit PastPeers(PeerCalls& calls) : calls_(calls) {}
 
   /// Sets all other members, and whether this host is near. Returns whether one has come back.
   bool set(const std::vector<PastPeer>& peers, bool is_near);
@@ -40,12 +40,6 @@ class PastPeers {
   /// Calls `reply` once, perhaps at once. A host that is away gives kUnavailable. Between near hosts, one that sends
   /// other messages but no answer gives kTimeout.
   void ask(const fs::PastQuestion& question, std::int64_t now_ms, Reply reply);
-  bool awaits(NodeId from, std::uint64_t id) const;
-  /// Ignores an answer that is not awaited.
-  void answered(NodeId from, std::uint64_t id, Result<Bytes> answer);
-  /// Repeats questions, and gives up on them.
-  void tick(std::int64_t now_ms);
-  bool idle() const { return asked_.empty(); }
 
   /// Tells this host's room to the hosts in reach that do not know it.
   void tell_room(const PastRoom& room, std::int64_t now_ms);
@@ -58,20 +52,13 @@ class PastPeers {
   bool is_one_short() const { return shortage_.has_value(); }
 
  private:
-  struct Asked {
-    NodeId host{};
-    Bytes question;
-    std::int64_t sent_ms = 0;
-    Reply reply;
-    std::optional<std::int64_t> heard_ms;  // of the host, when the question was repeated
-  };
   struct Other {
     PastPeer peer;
     std::int64_t silent_until_ms = 0;
     std::optional<PastRoom> told;  // of this host
     std::optional<PastRoom> room;
     std::uint64_t room_id = 0;  // of its question that told the room last
-    std::uint64_t told_id = 0;  // the same of this host
+    bool is_being_told = false;
   };
   struct Shortage {
     std::uint64_t kept_bytes = 0;
@@ -80,9 +67,7 @@ class PastPeers {
   };
   void send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply);
 
-  const Send send_;
-  std::uint64_t last_id_;
-  std::map<std::uint64_t, Asked> asked_;
+  PeerCalls& calls_;
   std::map<NodeId, Other> others_;
   bool is_near_ = false;
   std::optional<Shortage> shortage_;

@@ -13,58 +13,27 @@ constexpr std::int64_t kPastLookMs = 250;
 constexpr std::size_t kPastPage = 256;
 constexpr std::size_t kHostsWithAllRows = 8;
 
-Result<fs::PastQuestion> question_in(const cluster::Request& request) {
-  return fs::unpack<fs::PastQuestion>(std::get<cluster::AdminRequest>(request).arguments.front());
-}
-
-cluster::Answer as_answer(Result<Bytes> result) {
-  if (!result) return result.error();
-  return cluster::AdminAnswer{std::move(*result)};
-}
-
-Result<Bytes> as_result(const cluster::Answer& answer) {
-  if (const auto* said = std::get_if<cluster::AdminAnswer>(&answer)) return said->json;
-  if (const auto* error = std::get_if<Error>(&answer)) return tl::unexpected(*error);
-  return fail(Errc::kInvalid, "a host has given an unknown answer about its history");
-}
-
 }  // namespace
 
-bool PastService::is_question(const cluster::Request& request) {
-  const auto* command = std::get_if<cluster::AdminRequest>(&request);
-  return command != nullptr && command->command == fs::kPastCommand && command->arguments.size() == 1;
+std::vector<Command> PastService::commands() {
+  const auto handler = std::bind_front(&PastService::serve, this);
+  return {{fs::kPastCommand, Access::kUsersAndPeers, handler, Command::When::kAtOnce}};
 }
 
-void PastService::ask(const cluster::Request& request, const Reply& reply) {
-  const auto question = question_in(request);
+void PastService::serve(const Call& call, const Reply& reply) {
+  if (call.arguments.size() != 1) return reply(Error{Errc::kInvalid, "past takes one question"});
+  const auto question = fs::unpack<fs::PastQuestion>(call.arguments.front());
   if (!question) return reply(question.error());
-  if (question->host.empty()) return reply(as_answer(answer(*question)));
+  if (call.caller == Caller::kPeer) return reply(to_answer(answer_peer(call, *question)));
+  if (question->host.empty()) return reply(to_answer(answer(*question)));
   if (!may_send()) return reply(Error{Errc::kUnavailable, "other hosts are asked only from format level 2 on"});
-  peers_.ask(*question, env_.mono_ms(), [reply](Result<Bytes> result) { reply(as_answer(std::move(result))); });
+  peers_.ask(*question, env_.mono_ms(), [reply](Result<Bytes> result) { reply(to_answer(std::move(result))); });
 }
 
-void PastService::send(NodeId to, std::uint64_t id, const Bytes& question) {
-  send_(node_.message_to(to, id, PastPeers::kAnswerMs,
-                         cluster::Forward{cluster::AdminRequest{fs::kPastCommand, {question}}}));
-}
-
-bool PastService::receive(const cluster::Message& message) {
-  if (const auto* reply = std::get_if<cluster::ForwardReply>(&message.body)) {
-    if (!peers_.awaits(message.from, message.id)) return false;
-    peers_.answered(message.from, message.id, as_result(reply->answer));
-    return true;
-  }
-  const auto* forward = std::get_if<cluster::Forward>(&message.body);
-  if (forward == nullptr || !is_question(forward->request)) return false;
-  const auto question = question_in(forward->request);
-  if (!question || question->limits.changes() || !node_.shows_to(message.from) || node_.is_banned(message.from))
-    return true;
-  auto result = question->verb == PastVerb::kRoom
-                    ? fs::pack(peers_.swap_rooms(message.from, message.id, *question, room_for_others()))
-                    : answer(*question);
-  send_(node_.message_to(message.from, message.id, PastPeers::kAnswerMs,
-                         cluster::ForwardReply{as_answer(std::move(result))}));
-  return true;
+Result<Bytes> PastService::answer_peer(const Call& call, const fs::PastQuestion& question) {
+  if (question.limits.changes()) return fail(Errc::kRefused, "each host sets the limits of its own history");
+  if (question.verb != PastVerb::kRoom) return answer(question);
+  return fs::pack(peers_.swap_rooms(call.peer, call.id, question, room_for_others()));
 }
 
 Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
@@ -96,7 +65,7 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       return history_.obey_orders().map([] { return Bytes(); });
     case PastVerb::kNames: {
       std::vector<fs::DirectoryName> names;
-      for (auto& place : names_of_(question.place.first)) names.push_back({std::move(place)});
+      for (auto& place : index_.names_of(question.place.first)) names.push_back({std::move(place)});
       return fs::pack(names);
     }
     default:
@@ -144,7 +113,6 @@ void PastService::look_at_others() {
 
 void PastService::tick() {
   const auto now_ms = env_.mono_ms();
-  peers_.tick(now_ms);
   if (!is_trimming_ && now_ms < next_ms_) return;
   next_ms_ = now_ms + kPastLookMs;
   is_trimming_ = history_.trim(env_.wall_ns());

@@ -5,42 +5,31 @@
 // Threading: the thread of the node.
 #pragma once
 
-#include <functional>
-
 #include "cluster/client/client.h"
 #include "cluster/core/node.h"
 #include "daemon/host/past/history.h"
 #include "daemon/host/past/peers.h"
+#include "daemon/host/tree/conflict_index.h"
 #include "fs/rows/env.h"
 
 namespace kinfs::daemon {
 
-class PastService {
+class PastService : public Service {
  public:
-  using Send = std::function<void(const cluster::Message&)>;
-  using Reply = std::function<void(cluster::Answer)>;
-  using NamesOf = std::function<std::vector<fs::NamePlace>(const fs::DirectoryId&)>;
-  PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, Send send, NamesOf names_of)
-      : history_(history),
-        node_(node),
-        client_(client),
-        env_(env),
-        send_(std::move(send)),
-        names_of_(std::move(names_of)) {}
+  PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
+              const ConflictIndex& index)
+      : history_(history), node_(node), client_(client), env_(env), index_(index), peers_(calls) {}
 
-  static bool is_question(const cluster::Request& request);
-  /// Takes such a request of this host. Calls `reply` once, perhaps later; see PastPeers::ask.
-  void ask(const cluster::Request& request, const Reply& reply);
-  /// Returns false if the message is for the node.
-  bool receive(const cluster::Message& message);
-  /// Call it several times a second, unless idle().
-  void tick();
-  bool idle() const { return peers_.idle() && !is_trimming_; }
+  /// fs::kPastCommand; see PastPeers::ask for a question to another host.
+  std::vector<Command> commands() override;
+  void tick() override;
+  bool idle() const override { return !is_trimming_; }
 
  private:
+  void serve(const Call& call, const Reply& reply);
+  Result<Bytes> answer_peer(const Call& call, const fs::PastQuestion& question);
   Result<Bytes> answer(const fs::PastQuestion& question);
   Task<Result<Bytes>> fetch_orders();
-  void send(NodeId to, std::uint64_t id, const Bytes& question);
   void look_at_others();
   bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }
   PastRoom room_for_others() const;
@@ -49,10 +38,8 @@ class PastService {
   cluster::Node& node_;
   Client& client_;
   fs::Env& env_;
-  const Send send_;
-  const NamesOf names_of_;
-  // The highest bit keeps these ids apart from the node's.
-  PastPeers peers_{static_cast<std::uint64_t>(env_.wall_ns()) | 1ULL << 63, std::bind_front(&PastService::send, this)};
+  const ConflictIndex& index_;
+  PastPeers peers_;
   std::int64_t next_ms_ = 0;
   bool is_trimming_ = false;
   bool may_lack_orders_ = false;

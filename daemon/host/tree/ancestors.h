@@ -3,23 +3,18 @@
 // Threading: the thread of the node.
 #pragma once
 
+#include "daemon/host/service.h"
 #include "daemon/host/tree/auto_merger.h"
-#include "daemon/host/tree/tree_care.h"
 #include "fs/past/reader.h"
 
 namespace kinfs::daemon {
 
 inline Task<Result<Bytes>> ask_own_history(NodeAccess* access, Bytes question) {
   constexpr std::uint32_t kAnswerMs = 10'000;
-  const Promise<std::optional<cluster::Answer>> answered;
   cluster::AdminRequest request{fs::kPastCommand, {}};
   request.arguments.push_back(std::move(question));
-  access->request(std::move(request), kAnswerMs,
-                  [answered](std::optional<cluster::Answer> answer) { answered.set(std::move(answer)); });
-  auto answer = co_await answered;
-  if (!answer) co_return fail(Errc::kTimeout, "no answer in time");
-  if (const auto* error = std::get_if<Error>(&*answer)) co_return tl::unexpected(*error);
-  co_return std::move(std::get<cluster::AdminAnswer>(*answer).json);
+  auto asking = access->ask(std::move(request), kAnswerMs);
+  co_return to_result(co_await asking);
 }
 
 /// `access` must answer fs::kPastCommand as the daemon's socket does.

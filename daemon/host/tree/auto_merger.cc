@@ -11,8 +11,7 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::chrono::milliseconds kQuickComparison{2};  // most take less, and need not wait for the next tick
-
+/// `texts` are the first version, and then each other one after its ancestor.
 Result<Bytes> merge_cleanly(std::vector<Bytes> texts) {
   auto out = std::move(texts.front());
   for (std::size_t i = 1; i < texts.size(); i += 2) {
@@ -24,23 +23,6 @@ Result<Bytes> merge_cleanly(std::vector<Bytes> texts) {
 }
 
 }  // namespace
-
-void AutoMerger::tick() {
-  rows_.tick();
-  if (!idle() && comparing_.wait_for(std::chrono::seconds(0)) == std::future_status::ready)
-    std::exchange(compared_, {}).set({});
-}
-
-Task<Result<Bytes>> AutoMerger::compare(std::vector<Bytes> texts) {
-  try {
-    comparing_ = std::async(std::launch::async, merge_cleanly, std::move(texts));
-  } catch (const std::system_error& error) {
-    co_return fail(Errc::kBusy, std::string("cannot start a thread: ") + error.what());
-  }
-  const auto compared = compared_;
-  if (comparing_.wait_for(kQuickComparison) != std::future_status::ready) co_await compared;
-  co_return comparing_.get();
-}
 
 Task<bool> AutoMerger::merge_all(settle::Findings found) {
   auto before = std::exchange(tried_, {});
@@ -99,7 +81,8 @@ Task<Result<Unit>> AutoMerger::merge(settle::File file, Tried* tried) {
     texts.push_back(std::move(*read));
   }
   ++tried->comparisons;
-  auto text = co_await compare(std::move(texts));
+  auto comparing = compute_([all = std::move(texts)] { return merge_cleanly(all); });
+  auto text = co_await comparing;
   if (!text) co_return pass(std::move(text));
   co_return co_await decider_.decide(*contest, 0, std::move(*text));
 }

@@ -25,7 +25,7 @@ void ConflictCare::build_for(std::int64_t duration_ms) {
 }
 
 bool ConflictCare::has_all_rows() const {
-  const auto& node = *access_.node();
+  const auto& node = access_.node();
   if (!node.knows_members() || node.incomplete() != 0) return false;
   if (node.roams(node.self())) return node.has_first_copy();
   return std::ranges::all_of(node.layouts().active(), [&](const LayoutRecord* layout) {
@@ -38,16 +38,21 @@ bool ConflictCare::has_all_rows() const {
   });
 }
 
-cluster::Answer ConflictCare::answer(const cluster::AdminRequest& request) {
+std::vector<Command> ConflictCare::commands() {
+  const auto handler = answer_with(std::bind_front(&ConflictCare::answer, this));
+  return {{fs::kConflictsCommand, Access::kUsers, handler, Command::When::kAtOnce}};
+}
+
+Result<Bytes> ConflictCare::answer(const Arguments& arguments) {
   settle::Search search;
-  if (request.arguments.size() != 1 || !search.ParseFromString(request.arguments.front())) {
-    return Error{Errc::kInvalid, "conflicts takes one search"};
+  if (arguments.size() != 1 || !search.ParseFromString(arguments.front())) {
+    return fail(Errc::kInvalid, "conflicts takes one search");
   }
-  if (!has_all_rows()) return Error{Errc::kUnsupported, "this host does not have all names"};
+  if (!has_all_rows()) return fail(Errc::kUnsupported, "this host does not have all names");
   build_for(kBuildForAnswerMs);
   auto found = index_.find(search);
-  if (!found) return std::move(found).error();
-  const auto& node = *access_.node();
+  if (!found) return pass(std::move(found));
+  const auto& node = access_.node();
   std::uint32_t absent = 0;
   for (const auto& peer : node.peers()) {
     // The mount of a roaming host shows the own copy, whatever the others have.
@@ -56,8 +61,8 @@ cluster::Answer ConflictCare::answer(const cluster::AdminRequest& request) {
     if (!peer.suspected && peer.owes_us.value_or(0) != 0) found->set_is_behind(true);
   }
   found->set_is_degraded(absent > node.quorum().n - node.quorum().r);
-  if (found->ByteSizeLong() > kMostFindingsBytes) return Error{Errc::kUnsupported, "there are too many conflicts"};
-  return cluster::AdminAnswer{found->SerializeAsString()};
+  if (found->ByteSizeLong() > kMostFindingsBytes) return fail(Errc::kUnsupported, "there are too many conflicts");
+  return found->SerializeAsString();
 }
 
 Result<settle::Findings> ConflictCare::find_all() const {
@@ -88,7 +93,7 @@ void ConflictCare::tick() {
   if (is_merging_ || !index_.is_built()) return;
   const auto now_ms = env_.mono_ms();
   if (!due_ms_ && has_news()) {
-    const auto& node = *access_.node();
+    const auto& node = access_.node();
     const auto is_earlier = [&](const auto& peer) { return !peer.suspected && peer.member.node < node.self(); };
     due_ms_ = now_ms + kMergeTurnMs * (1 + std::ranges::count_if(node.peers(), is_earlier)) +
               kPausePerSearchTime * search_ms_;

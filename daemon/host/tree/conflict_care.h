@@ -3,29 +3,33 @@
 // Threading: the thread of the node.
 #pragma once
 
+#include "daemon/host/service.h"
 #include "daemon/host/tree/auto_merger.h"
 #include "daemon/host/tree/conflict_index.h"
-#include "daemon/host/tree/tree_care.h"
 
 namespace kinfs::daemon {
 
-class ConflictCare {
+class ConflictCare : public Service {
  public:
-  ConflictCare(NodeAccess& access, Client& client, fs::Env& env, AutoMerger::FindAncestor ancestor)
-      : access_(access), env_(env), index_(access.store()), merger_(client, env, std::move(ancestor)) {}
+  ConflictCare(NodeAccess& access, Client& client, fs::Env& env, AutoMerger::FindAncestor ancestor,
+               AutoMerger::Compute compute)
+      : access_(access),
+        env_(env),
+        index_(access.store()),
+        merger_(client, env, std::move(ancestor), std::move(compute)) {}
 
-  /// The store has taken `batch`.
-  void saved(const Batch& batch) { index_.saved(batch); }
-  /// Call it several times a second unless idle(), and else now and then.
-  void tick();
-  bool idle() const { return index_.is_built() && !due_ms_ && !has_news() && merger_.idle(); }
+  /// fs::kConflictsCommand fails with kUnsupported if the asker must read the tree instead.
+  std::vector<Command> commands() override;
+  void saved(const Batch& batch) override { index_.saved(batch); }
+  void tick() override;
+  bool idle() const override { return index_.is_built() && !due_ms_ && !has_news() && !is_merging_; }
+
   const ConflictIndex& index() const { return index_; }
-  /// Answers fs::kConflictsCommand. Fails with kUnsupported if the asker must read the tree instead.
-  cluster::Answer answer(const cluster::AdminRequest& request);
   /// Counts the conflicts of all volumes; nullopt if this host cannot tell. Very many are only estimated.
   std::optional<std::size_t> count() const;
 
  private:
+  Result<Bytes> answer(const Arguments& arguments);
   bool has_news() const { return index_.may_have_merges() && index_.changes() != seen_changes_; }
   void build_for(std::int64_t duration_ms);
   bool has_all_rows() const;

@@ -41,9 +41,9 @@ void LocalHolders::saved(const Batch& batch) {
   for (const auto& [key, row] : batch.rows) note(key);
 }
 
-bool LocalHolders::is_busy() const {
+bool LocalHolders::idle() const {
   const auto is_soon = [this](const auto& due) { return due.second <= env_.mono_ms() + kReportAfterMs; };
-  return next_partition_ < kPartitions || std::any_of(due_ms_.begin(), due_ms_.end(), is_soon);
+  return next_partition_ == kPartitions && std::none_of(due_ms_.begin(), due_ms_.end(), is_soon);
 }
 
 bool LocalHolders::holds_any() {

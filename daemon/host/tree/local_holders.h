@@ -5,7 +5,7 @@
 // has removed comes back, with the folders above it, while another host has files in it, and goes once none has. No
 // file is lost with its folder, and none takes up space where no path leads.
 //
-// Threading: the loop's thread.
+// Threading: the thread of the host.
 #pragma once
 
 #include <cstdint>
@@ -13,11 +13,12 @@
 #include <map>
 #include <set>
 
+#include "daemon/host/service.h"
 #include "fs/rows/row_client.h"
 
 namespace kinfs::daemon {
 
-class LocalHolders {
+class LocalHolders : public Service {
  public:
   struct Host {
     NodeId self{};
@@ -30,13 +31,12 @@ class LocalHolders {
       : env_(env), host_(std::move(host)), rows_(ring, env, kVolumeHome) {}
 
   /// One of the two stores has taken `batch`.
-  void saved(const Batch& batch);
+  void saved(const Batch& batch) override;
   /// Goes through the local store, a page at each tick(). Call it after a start: the last run may have ended between a
   /// save and its report.
   void look_through() { next_partition_ = 0; }
-  /// Call it several times a second while is_busy(), else about once a second.
-  void tick();
-  bool is_busy() const;
+  void tick() override;
+  bool idle() const override;
   /// Whether this host has something in any local folder. Ends a look_through() first, which may take seconds.
   bool holds_any();
 

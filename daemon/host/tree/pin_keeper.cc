@@ -55,15 +55,16 @@ void PinKeeper::saved(const Batch& batch) {
 
 PinProgress PinKeeper::progress() const {
   auto out = progress_;
-  const auto& node = *access_.node();
+  const auto& node = access_.node();
   out.is_done = pins_.paths().empty() || !node.roams(node.self()) || (!is_due_ && !pass_);
   out.files_missing = out.files - std::min(out.files, whole_.size());
   if (pass_) out.bytes_to_come = pass_->bytes_to_come;
   return out;
 }
 
-void PinKeeper::tick(std::int64_t now_ms) {
-  const bool has_rows = access_.node()->has_first_copy();
+void PinKeeper::tick() {
+  const auto now_ms = env_.mono_ms();
+  const bool has_rows = access_.node().has_first_copy();
   if (!has_rows) {  // a near host gives up the blocks that it does not own
     whole_.clear();
     is_due_ = has_new_paths_ = true;
@@ -196,28 +197,28 @@ void PinKeeper::fetch() {
     blocks.pop_back();
     const auto& top = block.top;
     const BlockKey key{kVolumeHome, block.tree->file_id, cluster::span_of(top.level, top.index), top.hash};
-    if (top.level == 0 && access_.node()->has_block(key)) {
+    if (top.level == 0 && access_.node().has_block(key)) {
       is_here(block);
       continue;
     }
     ++pass_->under_way;
     access_.request(cluster::GetBlockRequest{key}, kFetchMs,
-                    [this, block, key](const std::optional<cluster::Answer>& answer) { fetched(block, key, answer); });
+                    [this, block, key](const cluster::Answer& answer) { fetched(block, key, answer); });
   }
 }
 
-void PinKeeper::fetched(const Block& block, const BlockKey& key, const std::optional<cluster::Answer>& answer) {
+void PinKeeper::fetched(const Block& block, const BlockKey& key, const cluster::Answer& answer) {
   --pass_->under_way;
-  const auto* found = answer ? std::get_if<cluster::BlockFound>(&*answer) : nullptr;
+  const auto* found = std::get_if<cluster::BlockFound>(&answer);
   if (found == nullptr) {
-    const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
+    const auto* error = std::get_if<Error>(&answer);
     pass_->obstacle = error != nullptr ? *error : Error{Errc::kTimeout, "no host has sent a block in time"};
     if (pass_->obstacle->code == Errc::kCorrupt) {
       pass_->obstacle->text = "a part of a pinned file is on no host; `kinfs scrub` names the file";
     }
     return;
   }
-  if (!access_.node()->has_block(key)) {
+  if (!access_.node().has_block(key)) {
     pass_->obstacle = Error{Errc::kNoSpace, "the disk has no room for all that is pinned; free some, or unpin a path"};
     return pass_->blocks.clear();
   }

@@ -17,8 +17,10 @@
 #include <vector>
 
 #include "cluster/core/upkeep/tree_shape.h"
+#include "daemon/host/service.h"
 #include "daemon/host/tree/pins.h"
-#include "daemon/host/tree/tree_care.h"
+#include "fs/merge/siblings.h"
+#include "fs/rows/env.h"
 
 namespace kinfs::daemon {
 
@@ -32,20 +34,20 @@ struct PinProgress {
   std::set<std::string> not_found;  // pinned paths
 };
 
-class PinKeeper {
+class PinKeeper : public Service {
  public:
   /// `pin` is Node::pin.
-  PinKeeper(NodeAccess& access, Pins& pins, std::function<void(std::optional<std::set<Bytes>>)> pin)
-      : access_(access), pins_(pins), pin_(std::move(pin)) {}
+  PinKeeper(NodeAccess& access, fs::Env& env, Pins& pins, std::function<void(std::optional<std::set<Bytes>>)> pin)
+      : access_(access), env_(env), pins_(pins), pin_(std::move(pin)) {}
   /// Call it at the start, and when a pin was added or removed.
   void pins_changed();
-  /// The store has taken `batch`.
-  void saved(const Batch& batch);
+  void saved(const Batch& batch) override;
   /// Does a few milliseconds of work.
-  void tick(std::int64_t now_ms);
+  void tick() override;
+  std::int64_t tick_ms() const override { return 10; }
   PinProgress progress() const;
   /// Whether no pass is under way, so that ticks may be rare.
-  bool idle() const { return !pass_; }
+  bool idle() const override { return !pass_; }
 
  private:
   struct Block {
@@ -74,10 +76,11 @@ class PinKeeper {
   void end_walk();
   void tell_node();
   void fetch();
-  void fetched(const Block& block, const BlockKey& key, const std::optional<cluster::Answer>& answer);
+  void fetched(const Block& block, const BlockKey& key, const cluster::Answer& answer);
   void is_here(const Block& block);
 
   NodeAccess& access_;
+  fs::Env& env_;
   Pins& pins_;
   const std::function<void(std::optional<std::set<Bytes>>)> pin_;
   bool is_due_ = false;  // a pass

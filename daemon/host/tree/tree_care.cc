@@ -6,17 +6,31 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::uint32_t kPatienceMs = 5'000;
 constexpr std::int64_t kLookMs = 1'000;  // at who answers
+
+fs::LeftOut left_out_by(cluster::PlantedBug bug) {
+  using enum cluster::PlantedBug;
+  if (bug == kLeaveLateFiles) return fs::LeftOut::kBringBack;
+  if (bug == kLeaveLoops) return fs::LeftOut::kLoops;
+  if (bug == kLeaveLateEdits) return fs::LeftOut::kLateFiles;
+  return bug == kLeaveOldNames ? fs::LeftOut::kNames : fs::LeftOut::kNothing;
+}
 
 }  // namespace
 
+TreeCare::TreeCare(NodeAccess& access, fs::Env& env, ClientId id, std::string host, cluster::PlantedBug bug)
+    : RequestClient(id, std::move(host)),
+      access_(access),
+      env_(env),
+      mender_(*this, env, kVolumeHome, *this, left_out_by(bug)) {
+  mender_.look_through();
+}
+
 void TreeCare::tick() {
-  if (access_.node() == nullptr) return;
   if (const auto now_ms = env_.mono_ms(); now_ms - looked_ms_ >= kLookMs) {
     looked_ms_ = now_ms;
     silent_.clear();
-    for (const auto& peer : access_.node()->peers()) {
+    for (const auto& peer : access_.node().peers()) {
       if (peer.suspected) silent_.insert(peer.member.node);
     }
   }
@@ -24,18 +38,16 @@ void TreeCare::tick() {
 }
 
 std::optional<std::size_t> TreeCare::turn(std::uint16_t partition) {
-  const auto* node = access_.node();
-  if (node == nullptr) return std::nullopt;
-  const auto owners = node->owners(partition);
-  const auto self = std::find(owners.begin(), owners.end(), node->self());
+  const auto owners = access_.node().owners(partition);
+  const auto self = std::find(owners.begin(), owners.end(), access_.node().self());
   if (self == owners.end()) return std::nullopt;
   return static_cast<std::size_t>(
       std::count_if(owners.begin(), self, [this](NodeId owner) { return !silent_.contains(owner); }));
 }
 
 bool TreeCare::has(std::uint16_t partition) {
-  return asking_others_ == 0 && turn(partition) && access_.node()->incomplete() == 0 &&
-         !access_.node()->layouts().changing();
+  return asking_others_ == 0 && turn(partition) && access_.node().incomplete() == 0 &&
+         !access_.node().layouts().changing();
 }
 
 Task<Result<GetResult>> TreeCare::get(VolumeId volume, Bytes partition_key, Bytes sort_key) {
@@ -45,7 +57,7 @@ Task<Result<GetResult>> TreeCare::get(VolumeId volume, Bytes partition_key, Byte
   const RowKey key{volume, std::move(partition_key), std::move(sort_key)};
   auto row = store().get(key);
   if (!row) co_return pass(std::move(row));
-  saw(key, *row);
+  saw(volume, key.partition_key, key.sort_key, *row);
   GetResult out;
   out.row = std::move(*row);
   co_return out;
@@ -62,15 +74,6 @@ Task<Result<ScanResult>> TreeCare::scan(VolumeId volume, Bytes partition_key, By
   out.rows = std::move(page->rows);
   out.complete = page->complete;
   co_return out;
-}
-
-Task<Result<cluster::Answer>> TreeCare::ask(cluster::Request request) {
-  const Promise<std::optional<cluster::Answer>> answered;
-  access_.request(std::move(request), kPatienceMs,
-                  [answered](std::optional<cluster::Answer> answer) { answered.set(std::move(answer)); });
-  auto answer = co_await answered;
-  if (!answer) co_return fail(Errc::kTimeout, "no answer in time");
-  co_return std::move(*answer);
 }
 
 }  // namespace kinfs::daemon

@@ -114,7 +114,7 @@ std::string HttpApi::layout_name() const { return fmt::format("{}-{:x}", node_.l
 Task<Unit> HttpApi::learn_url(NodeId host, std::map<NodeId, std::string>& urls) {
   constexpr std::uint32_t kUrlMs = 500;
   cluster::AdminRequest command{std::string(kHttpUrlCommand), {}};
-  auto url = co_await peers_.ask(host, std::move(command), kUrlMs);
+  auto url = co_await ask_peer(peers_, node_, host, std::move(command), kUrlMs);
   if (url) urls[host] = std::move(*url);
   co_return Unit{};
 }

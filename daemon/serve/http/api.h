@@ -3,9 +3,9 @@
 // Threading: the loop's thread.
 #pragma once
 
+#include "daemon/host/peer_calls.h"
 #include "daemon/serve/http/key_call.h"
 #include "daemon/serve/http/server.h"
-#include "daemon/host/peer_calls.h"
 #include "daemon/serve/kv/token_check.h"
 
 namespace kinfs::daemon {
@@ -20,7 +20,7 @@ class HttpApi : public HttpHandler {
   /// `client`: see RowEvents. `access`, `peers` and `pace` must end all calls before this object goes.
   HttpApi(NodeAccess& access, PeerCalls& peers, KeyPace& pace, const Config& config, ClientId client)
       : access_(access),
-        node_(*access.node()),
+        node_(access.node()),
         peers_(peers),
         pace_(pace),
         tokens_(access),

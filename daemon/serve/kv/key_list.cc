@@ -64,7 +64,7 @@ Result<void> list_some(const Reader& store, Listing& list) {
 Result<std::string> list_own_keys(NodeAccess& access, const std::vector<std::string>& arguments) {
   auto list = listing_of(arguments);
   if (!list) return pass(std::move(list));
-  while (list->partition < kPartitions && list->work < kListWork && access.node()->has_rows(list->partition)) {
+  while (list->partition < kPartitions && list->work < kListWork && access.node().has_rows(list->partition)) {
     if (auto done = list_some(access.store(), *list); !done) return pass(std::move(done));
   }
   if (list->work == 0) return fail(Errc::kUnavailable, "some keys are on no host in reach; see `kinfs status`");
@@ -78,13 +78,13 @@ Task<Result<std::string>> list_keys(NodeAccess& access, PeerCalls& peers, cluste
   constexpr std::uint32_t kOwnerMs = 3000;
   auto page = list_own_keys(access, command.arguments);
   const auto list = listing_of(command.arguments);
-  if (page || !list || !access.node()->knows_members()) co_return page;
-  const auto owners = access.node()->owners(list->partition);
-  const auto others = access.node()->peers();
+  if (page || !list || !access.node().knows_members()) co_return page;
+  const auto owners = access.node().owners(list->partition);
+  const auto others = access.node().peers();
   for (const auto& peer : others) {
     const auto host = peer.member.node;
-    if (page || peer.suspected || host == access.node()->self() || std::ranges::count(owners, host) == 0) continue;
-    page = co_await peers.ask(host, command, kOwnerMs);
+    if (page || peer.suspected || host == access.node().self() || std::ranges::count(owners, host) == 0) continue;
+    page = co_await ask_peer(peers, access.node(), host, command, kOwnerMs);
   }
   co_return page;
 }

@@ -8,8 +8,8 @@
 // Threading: the loop's thread.
 #pragma once
 
-#include "daemon/serve/kv/node_calls.h"
 #include "daemon/host/peer_calls.h"
+#include "daemon/serve/kv/node_calls.h"
 
 namespace kinfs::daemon {
 

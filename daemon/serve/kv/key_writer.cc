@@ -78,7 +78,7 @@ Task<Unit> KeyWriter::drain(RowKey key) {
 }
 
 Task<Result<KeyWriter::Base>> KeyWriter::read(const Group& group) {
-  const auto& node = *access_.node();
+  const auto& node = access_.node();
   const std::tuple era(node.layout(), node.layouts().changing(), node.counters().rows_damaged);
   if (std::exchange(era_, era) != era) events_.doubt_all();
   const auto& first = group.changes.front();
@@ -124,7 +124,7 @@ void KeyWriter::note_outcome(const Group& group, const Base& base, const EventId
   const auto& first = group.changes.front();
   bool is_sure = done && !done->perhaps_put;
   if (!base.is_own_copy) {
-    is_sure = is_sure && !done->degraded && (first.quorums.w == 0 || first.quorums.w >= access_.node()->quorum().w);
+    is_sure = is_sure && !done->degraded && (first.quorums.w == 0 || first.quorums.w >= access_.node().quorum().w);
   } else if (has_condition(first)) {  // another host may have coordinated it
     is_sure = is_sure && access_.store().get(group.key).value_or(Row{}).context.covers(last);
   }
@@ -135,7 +135,7 @@ Task<KeyWriter::Outcome> KeyWriter::put(const Group& group, Base& base) {
   const auto& first = group.changes.front();
   std::vector<KeyWritten> written(group.changes.size(), {{}, base.is_degraded});
   const Author author{events_.next(group.key, base.row, base.is_whole, written.size()), host_,
-                      access_.node()->time_ms()};
+                      access_.node().time_ms()};
   auto row = pace_.charge([&] { return put_for(group.type, base.row, group.changes, author); });
   if (!row) co_return pass(std::move(row));
   if (row->add.empty() && row->base.empty()) {

@@ -3,21 +3,16 @@
 // Threading: the loop's thread.
 #pragma once
 
-#include "daemon/host/tree/tree_care.h"
+#include "daemon/host/service.h"
 
 namespace kinfs::daemon {
 
 /// Returns the answer to `request`, which must be a T or an Error. Fails with kTimeout after five seconds.
 template <class T>
 Task<Result<T>> ask_node(NodeAccess& access, cluster::Request request) {
-  constexpr std::uint32_t kPatienceMs = 5000;
-  const Promise<std::optional<cluster::Answer>> answered;
-  access.request(std::move(request), kPatienceMs,
-                 [answered](std::optional<cluster::Answer> answer) { answered.set(std::move(answer)); });
-  auto answer = co_await answered;
-  if (!answer) co_return fail(Errc::kTimeout, "no answer in time; the outcome is unknown");
-  if (auto* error = std::get_if<Error>(&*answer)) co_return tl::unexpected(std::move(*error));
-  if (auto* wanted = std::get_if<T>(&*answer)) co_return std::move(*wanted);
+  auto answer = co_await access.ask(std::move(request));
+  if (auto* error = std::get_if<Error>(&answer)) co_return tl::unexpected(std::move(*error));
+  if (auto* wanted = std::get_if<T>(&answer)) co_return std::move(*wanted);
   co_return fail(Errc::kInternal, "the answer does not fit the request");
 }
 

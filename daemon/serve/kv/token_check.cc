@@ -31,7 +31,7 @@ Task<Result<std::shared_ptr<const AccessToken>>> TokenCheck::check(std::string t
   auto known = known_.find(*id);
   if (known == known_.end() || cluster::EventLoop::mono_ms() - known->second.read_ms >= kTrustMs) {
     auto done = co_await read(*id);
-    for (const auto& ban : access_.node()->bans()) {
+    for (const auto& ban : access_.node().bans()) {
       const auto stolen = fmt::format("{:016x}", static_cast<std::uint64_t>(ban.node));
       std::erase_if(known_, [&](const auto& entry) { return entry.second.token->issuer == stolen; });
     }

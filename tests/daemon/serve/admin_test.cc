@@ -23,8 +23,16 @@ class AdminTest : public cluster::GivingTest {
                   [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
         cluster::make_key_pair(), "run", [] { return FailedSaves{}; }, Reception::Invite{});
   }
+  cluster::Answer call(const cluster::AdminRequest& request) {
+    cluster::Answer out = Error{Errc::kUnsupported, request.command};
+    for (const auto& command : admin->commands()) {
+      if (command.name == request.command)
+        command.handler({request.arguments}, [&](const auto& given) { out = given; });
+    }
+    return out;
+  }
   Json task() {
-    const auto answer = admin->answer({"status", {}});
+    const auto answer = call({"status", {}});
     return Json::parse(std::get<cluster::AdminAnswer>(answer).json).at("tasks").at(0);
   }
 
@@ -34,7 +42,7 @@ class AdminTest : public cluster::GivingTest {
   const cluster::UnixServerCounters clients{};
   SilentAccess access;
   Pins pins = Pins::open("/nonexistent").value();
-  PinKeeper pin_keeper{access, pins, [](const auto&) {}};
+  PinKeeper pin_keeper{access, access, pins, [](const auto&) {}};
   std::optional<Admin> admin;
 };
 
@@ -46,9 +54,7 @@ TEST_F(AdminTest, ATaskSaysWhatKeepsItFromItsEnd) {
 }
 
 TEST_F(AdminTest, CatchingUpNamesADamagedDisk) {
-  const auto ask = [this] {
-    return Json::parse(std::get<cluster::AdminAnswer>(admin.value().answer({"catch-up", {"0"}})).json);
-  };
+  const auto ask = [this] { return Json::parse(std::get<cluster::AdminAnswer>(call({"catch-up", {"0"}})).json); };
   EXPECT_FALSE(ask().contains("obstacle"));
   cannot_list = Error{Errc::kCorrupt, "a table is damaged"};
   play();
@@ -56,9 +62,17 @@ TEST_F(AdminTest, CatchingUpNamesADamagedDisk) {
   EXPECT_EQ(obstacle_of(ask()), "host2 says: a table is damaged");
 }
 
+TEST_F(AdminTest, OtherHostsMayOnlyAskWhetherThisOneIsReady) {
+  for (const auto& command : admin->commands()) {
+    EXPECT_EQ(may_call(command.access, Caller::kRemoteClient), command.name == "ready") << command.name;
+    EXPECT_EQ(may_call(command.access, Caller::kUser), command.name != "invite" && command.name != "withdraw");
+    EXPECT_FALSE(may_call(command.access, Caller::kPeer) || may_call(command.access, Caller::kGuest)) << command.name;
+  }
+}
+
 TEST_F(AdminTest, ARequestWithoutItsArgumentsIsRefused) {
   for (const std::string command : {"identity", "identity-done", "has-blocks"}) {
-    const auto answer = admin->answer({command, {}});
+    const auto answer = call({command, {}});
     const auto* error = std::get_if<Error>(&answer);
     ASSERT_NE(error, nullptr) << command;
     EXPECT_EQ(error->code, Errc::kInvalid) << error->text;
@@ -67,7 +81,7 @@ TEST_F(AdminTest, ARequestWithoutItsArgumentsIsRefused) {
 
 TEST_F(AdminTest, HasBlocksNamesTheSubtreesThatAreLeft) {
   const auto ask = [this](const Json& arguments) {
-    const auto answer = admin->answer({"has-blocks", arguments.get<std::vector<std::string>>()});
+    const auto answer = call({"has-blocks", arguments.get<std::vector<std::string>>()});
     const auto* found = std::get_if<cluster::AdminAnswer>(&answer);
     return found != nullptr ? Json::parse(found->json) : Json();
   };

@@ -11,6 +11,8 @@
 #include <set>
 #include <thread>
 
+#include "daemon/serve/loop_platform.h"
+
 namespace kinfs::daemon {
 namespace {
 
@@ -89,16 +91,27 @@ Effect reply(std::uint64_t origin, std::uint64_t client) {
   return {origin, cluster::Reply{client, cluster::BlockStored{}}};
 }
 
+/// Writes sends and syncs into the log of its store.
+class LoggingPlatform : public LoopPlatform {
+ public:
+  LoggingPlatform(cluster::EventLoop& loop, FakeStore& store) : LoopPlatform(loop, store, {}), log_(store.log) {}
+  void send(const cluster::Message& m) override { log_.push_back("send " + std::to_string(m.id)); }
+  void sync(std::uint64_t token) override { log_.push_back("sync " + std::to_string(token)); }
+
+ private:
+  std::vector<std::string>& log_;
+};
+
 class CarryOut : public testing::Test {
  protected:
+  cluster::EventLoop loop;
   FakeStore store;
+  LoggingPlatform platform{loop, store};
   Outputs outputs{
-      [this](const cluster::Message& m) { store.log.push_back("send " + std::to_string(m.id)); },
-      [this](std::uint64_t client, cluster::Answer) { store.log.push_back("reply " + std::to_string(client)); },
-      [](const std::vector<Member>&) {}, [](const Error&) {}};
+      [this](const Batch& batch) { return store.apply(batch); },
+      [this](std::uint64_t client, const cluster::Answer&) { store.log.push_back("reply " + std::to_string(client)); }};
   std::vector<SaveFailure> run(std::vector<Effect> effects) {
-    return carry_out(std::move(effects), store, outputs,
-                     [this](std::uint64_t token) { store.log.push_back("sync " + std::to_string(token)); });
+    return carry_out(std::move(effects), store, platform, outputs);
   }
   using Log = std::vector<std::string>;
 };
@@ -219,18 +232,21 @@ class OneNode : public testing::Test {
   std::map<std::uint64_t, cluster::Answer> answers;
   std::optional<Error> fatal;
   std::promise<void> ended;
+  std::optional<LoopPlatform> platform;
   std::optional<Runner> runner;
 
   void SetUp() override {
+    LoopPlatform::Ends ends;
+    ends.fail = [this](const Error& error) {
+      fatal = error;
+      ended.set_value();
+    };
+    ends.synced = [this](auto tokens, auto outcome) { runner->synced(std::move(tokens), std::move(outcome)); };
+    platform.emplace(loop.loop, store, std::move(ends));
     runner.emplace(
-        loop.loop, node, store,
-        Outputs{[](const cluster::Message&) {},
-                [this](std::uint64_t client, cluster::Answer answer) { answers[client] = std::move(answer); },
-                [](const std::vector<Member>&) {},
-                [this](const Error& error) {
-                  fatal = error;
-                  ended.set_value();
-                }});
+        node, store, *platform,
+        Outputs{[this](const Batch& batch) { return store.apply(batch); },
+                [this](std::uint64_t client, cluster::Answer given) { answers[client] = std::move(given); }});
     ASSERT_TRUE(runner->start());
     store.log.clear();
   }
@@ -295,7 +311,7 @@ TEST_F(OneNode, ASyncThatIsPutOffIsAskedForAgain) {
   };
   put(1, "a", /*sync=*/true);
   std::promise<void> confirmed;
-  loop.loop.every(Runner::kTickMs, [&, told = false]() mutable {
+  loop.loop.every(10, [&, told = false]() mutable {
     runner->tick();
     if (answers.count(1) == 0 || told) return;
     told = true;

@@ -22,7 +22,7 @@ class PastNetwork {
       for (const unsigned host : {0U, 1U}) step(host);
     }
     for (const unsigned host : {0U, 1U})
-      is_right_ &= hosts_[host].idle() && hosts_[host].block_room(0, 0, now_ms_) == rooms_[1 - host].bytes;
+      is_right_ &= calls_[host].idle() && hosts_[host].block_room(0, 0, now_ms_) == rooms_[1 - host].bytes;
     return is_right_ && answers_ > 0 && answers_ < ends_.size() && std::ranges::count(ends_, 1) == std::ssize(ends_);
   }
 
@@ -31,7 +31,7 @@ class PastNetwork {
 
   void step(unsigned host) {
     hosts_[host].set({{NodeId{1 - host}, "other", true, true, false, now_ms_}}, true);
-    hosts_[host].tick(now_ms_);
+    calls_[host].tick();
     if (now_ms_ < kBadMs && random_() % 10 == 0) rooms_[host].bytes = 1ULL << random_() % 40;
     hosts_[host].tell_room(rooms_[host], now_ms_);
     if (now_ms_ >= kBadMs) return;
@@ -49,7 +49,8 @@ class PastNetwork {
     for (auto copies = is_bad ? random_() % 4 : 1; copies > 0; --copies)
       wire_.emplace(now_ms_ + (is_bad ? random_() % 8000 : 1), arrive);
   }
-  void send(NodeId to, std::uint64_t id, const Bytes& bytes) {
+  void send(NodeId to, std::uint64_t id, std::uint32_t /*ttl_ms*/, const cluster::AdminRequest& command) {
+    const auto bytes = command.arguments.front();
     const auto host = static_cast<unsigned>(to);
     latest_ids_[host] = id;
     post([=, this] {
@@ -60,7 +61,8 @@ class PastNetwork {
                                                   question, rooms_[host]));
       }
       post([=, this] {
-        hosts_[1 - host].answered(to, bug_ == Bug::kAnswerTakesLatestId ? latest_ids_[host] : id, answer);
+        calls_[1 - host].answered(to, bug_ == Bug::kAnswerTakesLatestId ? latest_ids_[host] : id,
+                                  cluster::AdminAnswer{answer});
       });
     });
   }
@@ -69,8 +71,10 @@ class PastNetwork {
   const Bug bug_;
   std::int64_t now_ms_ = 0;
   std::multimap<std::int64_t, std::function<void()>> wire_;
-  const PastPeers::Send send_ = std::bind_front(&PastNetwork::send, this);
-  std::array<PastPeers, 2> hosts_{PastPeers(0, send_), PastPeers(0, send_)};
+  const PeerCalls::Send send_ = std::bind_front(&PastNetwork::send, this);
+  const std::function<std::int64_t()> clock_ = [this] { return now_ms_; };
+  std::array<PeerCalls, 2> calls_{PeerCalls(0, clock_, send_), PeerCalls(0, clock_, send_)};
+  std::array<PastPeers, 2> hosts_{PastPeers(calls_[0]), PastPeers(calls_[1])};
   std::array<PastRoom, 2> rooms_;
   std::array<std::uint64_t, 2> latest_ids_{};
   std::vector<int> ends_;
@@ -95,7 +99,8 @@ TEST(PastQuestions, PlantedBugsAreFound) {
 
 TEST(PastRooms, OneShortDiskTakesOnlyWhatLiveFilesNeed) {
   constexpr std::uint64_t kMebi = 1 << 20;
-  PastPeers peers(0, {});
+  PeerCalls calls(0, {}, {});
+  PastPeers peers(calls);
   const auto room_mib = [&](std::uint64_t stored_mib) {
     return peers.block_room(1000 * kMebi, stored_mib * kMebi, 0) / kMebi;
   };

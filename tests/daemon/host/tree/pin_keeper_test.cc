@@ -55,7 +55,10 @@ class PinKeeperTest : public cluster::CoreTest {
     return {kVolumeHome, Bytes(bytes_view(id)), 0, sha256(name)};
   }
   void work_for(int ticks) {
-    for (; ticks > 0; --ticks) keeper.tick(now.mono_ms += 2000);
+    for (; ticks > 0; --ticks) {
+      access.now_ms += 2000;
+      keeper.tick();
+    }
   }
   bool may_evict(const BlockKey& block) const { return pinned && !pinned->contains(block.file_id); }
 
@@ -63,7 +66,7 @@ class PinKeeperTest : public cluster::CoreTest {
   std::optional<std::set<Bytes>> pinned;
   std::string folder = testing::TempDir() + "pins-" + std::to_string(::getpid());
   Pins pins = Pins::open(folder).value();
-  PinKeeper keeper{access, pins, [this](auto files) { pinned = std::move(files); }};
+  PinKeeper keeper{access, access, pins, [this](auto files) { pinned = std::move(files); }};
   fs::DirectoryId work{};
 };
 

@@ -1,19 +1,20 @@
 // The surroundings of a node that answers no request, unless a test sets an answer.
 #pragma once
 
-#include "daemon/host/tree/tree_care.h"
+#include "daemon/host/service.h"
+#include "fs/mount/system_env.h"
 
 namespace kinfs::daemon {
 
-struct SilentAccess : NodeAccess {
+struct SilentAccess : NodeAccess, fs::SystemEnv {
   const cluster::Node* of = nullptr;
   const Reader* disk = nullptr;
-  std::optional<cluster::Answer> answer;  // to each request
-  const cluster::Node* node() override { return of; }
-  const Reader& store() override { return *disk; }
-  void request(cluster::Request, std::uint32_t, std::function<void(std::optional<cluster::Answer>)> answered) override {
-    answered(answer);
-  }
+  cluster::Answer answer = Error{Errc::kTimeout, "no answer in time"};  // to each request
+  std::int64_t now_ms = 0;
+  const cluster::Node& node() const override { return *of; }
+  const Reader& store() const override { return *disk; }
+  void request(cluster::Request, std::uint32_t, Reply reply) override { reply(answer); }
+  std::int64_t mono_us() override { return now_ms * 1000; }
 };
 
 }  // namespace kinfs::daemon

@@ -1,0 +1,197 @@
+#include "daemon/host/host.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "daemon/host/name_feed.h"
+#include "daemon/host/past/service.h"
+#include "daemon/host/tree/ancestors.h"
+#include "daemon/host/tree/conflict_care.h"
+#include "daemon/host/tree/tree_care.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kSweepMs = 1000;
+
+Error no_answer() { return {Errc::kTimeout, "no answer in time; the outcome is unknown"}; }
+
+}  // namespace
+
+Host::Host(HostConfig config, Store& store, Platform& platform)
+    : config_(std::move(config)),
+      store_(store),
+      platform_(platform),
+      node_(config_.node, store, config_.seed),
+      history_(config_.services == HostConfig::Services::kAll ? std::make_unique<History>(store) : nullptr),
+      runner_(node_, store, platform, {std::bind_front(&Host::apply, this), std::bind_front(&Host::answer, this)}) {}
+
+Host::~Host() {
+  while (!services_.empty()) services_.pop_back();
+}
+
+Result<void> Host::start() {
+  return runner_.start().map([this] { add_services(); });
+}
+
+void Host::add_services() {
+  auto& env = platform_.env();
+  const auto send = [this](NodeId to, std::uint64_t id, std::uint32_t ttl_ms, const cluster::AdminRequest& command) {
+    platform_.send(node_.message_to(to, id, ttl_ms, cluster::Forward{command}));
+  };
+  const auto now_ms = [this] { return platform_.now().mono_ms; };
+  // These ids grow across starts. They lie far below those of the node, because a daemon that does not know a command
+  // notes its id among those of forwarded puts, and would take all lower ones for repeats.
+  peers_ = &add<PeerCalls>(node_.hlc().value >> 12, now_ms, send);
+  if (config_.services == HostConfig::Services::kNone) return;
+  client_ = &add<TreeCare>(*this, env, config_.client, config_.name, config_.node.bug);
+  if (config_.services == HostConfig::Services::kMenders) return;
+  const auto compare = std::bind_front(&Host::compute, this);
+  conflicts_ = &add<ConflictCare>(*this, *client_, env, ancestors_from_history(*this, *client_, env), compare);
+  add<PastService>(*history_, node_, *client_, env, *peers_, conflicts_->index());
+  feed_ = &add<NameFeed>(store_, env);
+}
+
+Service& Host::adopt(std::unique_ptr<Service> service) {
+  for (const auto& command : service->commands()) commands_.emplace(command.name, command);
+  services_.push_back({std::move(service)});
+  return *services_.back().service;
+}
+
+const Command* Host::command_of(const cluster::Request& request) const {
+  const auto* asked = std::get_if<cluster::AdminRequest>(&request);
+  const auto row = asked != nullptr ? commands_.find(asked->command) : commands_.end();
+  return row != commands_.end() ? &row->second : nullptr;
+}
+
+void Host::serve(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
+  const auto rule = rule_of(request, command_of(request));
+  if (!may_call(rule.access, caller)) return reply(refusal_of(rule, caller, config_.name, config_.socket));
+  if (rule.when == Command::When::kAtOnce || caller == Caller::kRemoteClient)
+    return dispatch(caller, std::move(request), ttl_ms, std::move(reply));
+  fresh_answers_.ask(node_, platform_.now(), ttl_ms,
+                     std::bind_front(&Host::dispatch, this, caller, std::move(request), ttl_ms, std::move(reply)));
+}
+
+void Host::dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
+  auto* asked = std::get_if<cluster::AdminRequest>(&request);
+  if (asked == nullptr) {
+    const auto number = ++last_number_;
+    waiting_[number] = {std::move(reply), platform_.now().mono_ms + ttl_ms};
+    return runner_.request(number, std::move(request), ttl_ms);
+  }
+  if (const auto* command = command_of(request)) return command->handler({std::move(asked->arguments), caller}, reply);
+  reply(Error{Errc::kUnsupported,
+              fmt::format("this kinfsd knows no command {:?}; is it older than kinfs?", asked->command)});
+}
+
+void Host::answer(std::uint64_t number, cluster::Answer answer) {
+  if (const auto asker = waiting_.extract(number)) asker.mapped().reply(std::move(answer));
+}
+
+void Host::receive(cluster::Message message) {
+  const auto* reply = std::get_if<cluster::ForwardReply>(&message.body);
+  if (reply != nullptr && peers_->answered(message.from, message.id, reply->answer)) return;
+  if (!serve_peer(message)) runner_.receive(std::move(message));
+}
+
+/// Returns false if the message is for the node, which refuses all commands.
+bool Host::serve_peer(const cluster::Message& message) {
+  const auto* forward = std::get_if<cluster::Forward>(&message.body);
+  const auto* command = forward != nullptr ? command_of(forward->request) : nullptr;
+  if (command == nullptr || !may_call(command->access, Caller::kPeer)) return false;
+  if (!node_.shows_to(message.from) || node_.is_banned(message.from)) return true;
+  const Call call{std::get<cluster::AdminRequest>(forward->request).arguments, Caller::kPeer, message.from, message.id};
+  command->handler(call, [this, to = message.from, id = message.id, ttl_ms = message.ttl_ms](cluster::Answer given) {
+    platform_.send(node_.message_to(to, id, ttl_ms, cluster::ForwardReply{std::move(given)}));
+  });
+  return true;
+}
+
+void Host::synced(std::vector<std::uint64_t> tokens, Result<void> outcome) {
+  runner_.synced(std::move(tokens), std::move(outcome));
+}
+
+Result<void> Host::apply(Batch& batch) {
+  for (const auto& one : services_) one.service->saving(batch);
+  const auto changing = [this](const RowKey& key, const Row& before, const Row& after) {
+    for (const auto& one : services_) one.service->changing(key, before, after);
+  };
+  auto done = history_ ? history_->apply(batch, platform_.env().wall_ns(), changing) : store_.apply(batch);
+  if (!done) return done;
+  for (const auto& one : services_) one.service->saved(batch);
+  return {};
+}
+
+void Host::request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
+  if (is_closed_) return reply(no_answer());
+  const auto number = ++last_number_;
+  own_.emplace(number, std::move(reply));
+  // The service hears the answer in the next round, because the node may be in the middle of its effects.
+  const auto post = [this, number](cluster::Answer given) {
+    const auto shared = std::make_shared<cluster::Answer>(std::move(given));
+    platform_.post([this, number, shared] { end_own(number, std::move(*shared)); });
+  };
+  if (is_stopping_) return post(Error{Errc::kCancelled, "the daemon is stopping"});
+  serve(Caller::kAdmin, std::move(request), ttl_ms, post);
+}
+
+Task<Result<Bytes>> Host::compute(Platform::Work work) {
+  if (is_closed_) co_return tl::unexpected(no_answer());
+  const Promise<cluster::Answer> computed;
+  const auto number = ++last_number_;
+  own_.emplace(number, [computed](cluster::Answer given) { computed.set(std::move(given)); });
+  platform_.compute(std::move(work),
+                    [this, number](Result<Bytes> done) { end_own(number, to_answer(std::move(done))); });
+  co_return to_result(co_await computed);
+}
+
+void Host::end_own(std::uint64_t number, cluster::Answer answer) {
+  if (const auto asker = own_.extract(number)) asker.mapped()(std::move(answer));
+}
+
+void Host::tick() {
+  runner_.tick();
+  const auto now = platform_.now();
+  fresh_answers_.tick(node_, now);
+  if (now.mono_ms >= sweep_ms_) end_late_requests(now.mono_ms);
+  for (auto& [service, due_ms] : services_) {
+    if (is_stopping_ || now.mono_ms < due_ms) continue;
+    // Ticks come up to kTickMs apart, so the one nearest to the due time counts.
+    due_ms = now.mono_ms + service->tick_ms() - kTickMs / 2;
+    service->tick();
+  }
+}
+
+/// The node drops late requests without an answer.
+void Host::end_late_requests(std::int64_t now_ms) {
+  sweep_ms_ = now_ms + kSweepMs;
+  std::vector<std::uint64_t> late;
+  for (const auto& [number, asker] : waiting_) {
+    if (asker.until_ms < now_ms) late.push_back(number);
+  }
+  std::ranges::sort(late);
+  for (const auto number : late) answer(number, no_answer());
+}
+
+std::int64_t Host::next_tick_ms() const {
+  if (!fresh_answers_.idle()) return 0;
+  auto next_ms = node_.next_tick_ms();
+  for (const auto& [service, due_ms] : services_) {
+    if (due_ms < next_ms && !service->idle()) next_ms = due_ms;
+  }
+  return next_ms;
+}
+
+bool Host::idle() const {
+  return std::ranges::all_of(services_, [](const Running& one) { return one.service->idle(); });
+}
+
+void Host::close() {
+  is_closed_ = true;
+  while (!own_.empty()) end_own(own_.begin()->first, no_answer());
+  for (const auto& one : services_) one.service->close();
+}
+
+}  // namespace kinfs::daemon

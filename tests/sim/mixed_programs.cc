@@ -1,0 +1,187 @@
+#include "sim/mixed_programs.h"
+
+#include <fmt/format.h>
+
+#include "fs/settle/auto_merge.h"
+#include "fs/settle/service.h"
+#include "sim/reach.h"
+
+namespace kinfs::sim {
+namespace {
+
+constexpr auto kUser = Programs::kOwner;
+constexpr fs::Caller kScanner{kUser, kUser, 1}, kSweeper{kUser, kUser, 2}, kEditor{kUser, kUser, 3},
+    kDiarist{kUser, kUser, 4};
+constexpr std::size_t kPaddingBytes = 17 << 10;  // more than a row holds
+
+std::string paragraph_of(std::size_t host) { return fmt::format("paragraph {}:", host + 1); }
+
+}  // namespace
+
+Bytes Programs::new_line(const char* kind) { return fmt::format("<{} {}>", kind, ++steps_); }
+
+void Programs::tell(SimMount& mount, const std::string& what) {
+  if (world_.tracing()) world_.trace(fmt::format("a program on {} {}", mount.client().host(), what));
+}
+
+Result<Unit> Programs::set_up(SimMount& mount, bool merges) {
+  auto& files = mount.files();
+  Bytes plan;
+  for (std::size_t host = 0; host < world_.hosts(); ++host) plan += paragraph_of(host) + "\none\ntwo\nthree\n";
+  Result<Unit> done;
+  const auto run = [&](auto task) {
+    if (done) done = run_to_end(world_, std::move(task)).map([](const auto&) { return Unit{}; });
+  };
+  run(files.setattr(fs::kRootNode, {.mode = 0755, .uid = kUser, .gid = kUser}, 0, {}));
+  run(mount.save(fs::kRootNode, "plan", plan, kDiarist));
+  run(mount.save(fs::kRootNode, "notes", "notes", kDiarist));
+  run(mount.mkdir(fs::kRootNode, "archive", kDiarist));
+  run(mount.mkdir(fs::kRootNode, "diary", kDiarist));
+  if (merges) run(files.setxattr(fs::kRootNode, {fs::kAutoMerge, "1"}, kDiarist));
+  run(files.fsync_directory(fs::kRootNode));
+  return done;
+}
+
+Task<Unit> Programs::scan(SimMount& mount) {
+  auto& files = mount.files();
+  const auto name = last_scans_[mount.client().home()] = fmt::format("scan{}", ++steps_);
+  auto& noted = promises_.scans[name];
+  noted.mount = &mount;
+  const fs::OpenFlags flags{.write = true, .append = world_.chance() < 0.5};
+  const auto made = co_await files.create(fs::kRootNode, name, 0644, flags, kScanner);
+  if (!made) co_return Unit{};
+  const auto handle = made->opened.handle;
+  std::uint64_t size = 0;
+  for (auto left = world_.between(1, 6); left > 0; --left) {
+    const auto line = new_line("scanned");
+    const Bytes padding(habits_.large_files && world_.chance() < 0.2 ? kPaddingBytes : 0, '.');
+    const auto bytes = line + padding + (left == 1 ? kEndOfScan : "");
+    const auto written = co_await files.write(handle, size, bytes, flags.append);
+    size += written.value_or(0);
+    const auto synced = co_await files.fsync(handle);
+    tell(mount, fmt::format("writes {} to {}{}", line, name, written && synced ? "" : ", and fails"));
+    if (written && synced) promises_.confirmed.push_back(line);
+    co_await rest(world_, world_.between(1'000, 1'200'000));
+  }
+  noted.is_written = false;
+  (void)co_await files.flush(handle);
+  files.release(handle);
+  tell(mount, "closes " + name);
+  co_return Unit{};
+}
+
+Task<Unit> Programs::sweep(SimMount& mount) {
+  auto& files = mount.files();
+  const auto step = world_.between(1, std::ssize(last_scans_) - 1);
+  const auto name = last_scans_[(mount.client().home() + step) % last_scans_.size()];
+  const std::string archive = "archive";
+  const auto folder = co_await mount.find(fs::kRootNode, archive, kSweeper);
+  if (name.empty() || folder.value_or(0) == 0) co_return Unit{};
+  const auto other = fmt::format("other{}", ++steps_);
+  const fs::RenameFlags flags;
+  const auto dice = world_.between(0, habits_.links ? 7 : 5);
+  constexpr std::array kDeeds{"removes", "replaces", "renames",          "moves", "changes the mode of",
+                              "reads",   "links",    "links and unlinks"};
+  tell(mount, fmt::format("{} {} ({})", kDeeds.at(dice), name, other));
+  promises_.scans.at(name).is_replaced |= dice == 1 || dice >= 6;
+  if (dice == 0) (void)co_await files.unlink(fs::kRootNode, name, kSweeper);
+  if (dice == 1) (void)co_await mount.save(fs::kRootNode, other, other, kSweeper);
+  if (dice == 1) (void)co_await files.rename(fs::kRootNode, other, fs::kRootNode, name, flags, kSweeper);
+  if (dice == 2) (void)co_await files.rename(fs::kRootNode, name, fs::kRootNode, other, flags, kSweeper);
+  if (dice == 3) (void)co_await files.rename(fs::kRootNode, name, *folder, other, flags, kSweeper);
+  if (dice == 4) (void)co_await mount.chmod(fs::kRootNode, name, 0664, kSweeper);
+  if (dice == 5) (void)co_await mount.read(fs::kRootNode, name, kSweeper);
+  if (dice < 6) co_return Unit{};
+  const auto node = co_await mount.find(fs::kRootNode, name, kSweeper);
+  if (node.value_or(0) != 0) (void)co_await files.link(*node, *folder, other, kSweeper);
+  if (dice == 7) (void)co_await files.unlink(*folder, other, kSweeper);
+  co_return Unit{};
+}
+
+Task<Unit> Programs::edit(SimMount& mount) {
+  const std::string plan = "plan", notes = "notes", temporary = fmt::format("new{}", ++steps_);
+  const auto paragraph = paragraph_of(mount.client().home());
+  auto text = co_await mount.read(fs::kRootNode, plan, kEditor);
+  for (auto saves = world_.between(1, 2); text && saves > 0; --saves) {
+    (void)co_await mount.read(fs::kRootNode, notes, kEditor);
+    co_await rest(world_, world_.between(1'000, 1'500'000));
+    const auto line = new_line("typed");
+    const auto at = text->find(paragraph);
+    text->insert(at == Bytes::npos ? 0 : at + paragraph.size(), line);
+    const auto name = world_.chance() < 0.5 ? plan : temporary;
+    const auto has_name = co_await mount.save(fs::kRootNode, name, *text, kEditor);
+    auto done = has_name.map([](bool) { return Unit{}; });
+    const fs::RenameFlags flags;
+    if (done && name != plan)
+      done = co_await mount.files().rename(fs::kRootNode, name, fs::kRootNode, plan, flags, kEditor);
+    tell(mount, fmt::format("saves {} as {}{}", line, name, done ? "" : ", and fails"));
+    if (!done || habits_.needs_fsync) continue;
+    promises_.confirmed.push_back(line);
+    promises_.edited.push_back(line);
+  }
+  co_return Unit{};
+}
+
+Task<Unit> Programs::resolve(SimMount& mount) {
+  auto& files = mount.files();
+  fs::SettleService service(files.shared(), files.open_files(),
+                            std::bind_front(ask_daemon, std::ref(world_), mount.client().home()));
+  const auto user = user_with(kUser);
+  settle::Request request;
+  request.mutable_search();
+  const auto found = co_await service.answer(fs::kRootNode, request, user, false);
+  if (!found || found->findings().conflicts().empty()) co_return Unit{};
+  const auto& all = found->findings().conflicts();
+  const auto& file = all.at(static_cast<int>(world_.between(0, all.size() - 1))).files(0);
+  const auto kept = file.siblings(static_cast<int>(world_.between(0, file.siblings_size() - 1))).name();
+  co_await rest(world_, world_.between(0, 300'000));
+  *request.mutable_decision()->mutable_file() = file;
+  request.mutable_decision()->set_keep(kept);
+  const auto done = co_await service.answer(fs::kRootNode, request, user, false);
+  ++steps_;
+  tell(mount, fmt::format("keeps {}{}", kept, done ? "" : ", and fails: " + done.error().text));
+  co_return Unit{};
+}
+
+Task<Result<Unit>> Programs::set_diary_mode(SimMount& mount, std::uint32_t mode) {
+  tell(mount, fmt::format("sets the mode of diary to {:o}", mode));
+  return mount.chmod(fs::kRootNode, "diary", mode, kDiarist);
+}
+
+Task<Unit> Programs::keep_diary(SimMount& mount) {
+  const std::string diary = "diary", note = "note", secret = fmt::format("secret{}", steps_ % 2);
+  const auto folder = co_await mount.find(fs::kRootNode, diary, kDiarist);
+  if (folder.value_or(0) == 0 || std::exchange(has_diary_failed_, true)) co_return Unit{};
+  const auto noted = promises_.notes.emplace_back(new_line("noted"));
+  const auto has_note = co_await mount.save(*folder, note, noted, kDiarist);
+  if (!has_note) co_return Unit{};
+  const auto is_closed = co_await set_diary_mode(mount, 0700);
+  if (!is_closed) co_return Unit{};
+  for (auto left = world_.between(1, 2); left > 0; --left) {
+    co_await rest(world_, world_.between(0, 1'200'000));
+    const auto line = promises_.secrets.emplace_back(new_line("secret"));
+    tell(mount, fmt::format("writes {} to {}", line, secret));
+    const auto is_saved = co_await mount.save(*folder, secret, line, kDiarist);
+    if (!is_saved) co_return Unit{};
+  }
+  co_await rest(world_, world_.between(0, 1'200'000));
+  const fs::Change touch{.mtime_ns = world_.wall_ms(mount.client().home()) * 1'000'000};
+  if (world_.chance() < 0.5) (void)co_await mount.files().setattr(*folder, touch, 0, kDiarist);
+  const auto is_removed = co_await mount.files().unlink(*folder, secret, kDiarist);
+  if (!is_removed) co_return Unit{};
+  const auto is_open = co_await set_diary_mode(mount, 0755);
+  has_diary_failed_ = !is_open;
+  co_return Unit{};
+}
+
+Result<Unit> Programs::close_diary(SimMount& mount) { return run_to_end(world_, set_diary_mode(mount, 0700)); }
+
+void Programs::watch(const fs::NameChange& change) {
+  using enum fs::NameChange::Kind;
+  const auto scan = promises_.scans.find(change.name);
+  if (scan == promises_.scans.end() || change.is_open || (change.kind != kMade && change.kind != kWritten)) return;
+  if (scan->second.is_written && !scan->second.is_replaced && !scan->second.mount->client().is_dead())
+    world_.complaints.insert("a watcher hears of the close of " + change.name + ", and its program writes on");
+}
+
+}  // namespace kinfs::sim

@@ -1,0 +1,77 @@
+// The programs of mixed_workload.h, and the model in which they note what they were promised.
+//
+// Threading: none; everything happens in the events of the World.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "fs/watch/name_change.h"
+#include "sim/mount.h"
+
+namespace kinfs::sim {
+
+/// Each line is unique, and looks like "<scanned 17>".
+struct Promises {
+  struct Scan {
+    SimMount* mount = nullptr;
+    bool is_written = true;    // its program has not come to the close yet
+    bool is_replaced = false;  // a program has put another file or a hard link under its name, or has tried to
+  };
+  std::map<std::string, Scan> scans;  // by name
+  std::vector<Bytes> confirmed;
+  std::vector<Bytes> edited;   // saved by editors
+  std::vector<Bytes> secrets;  // written into a closed folder
+  std::vector<Bytes> notes;    // written into that folder while it was open
+};
+
+class Programs {
+ public:
+  struct Habits {
+    bool links = false;        // the sweeper also makes hard links
+    bool large_files = false;  // some scans have blocks
+    bool needs_fsync = false;  // power cuts may take what only close(2) has confirmed
+  };
+  static constexpr std::uint32_t kOwner = 1000, kStranger = 1001;
+  static constexpr const char* kEndOfScan = "<end>";
+  using Program = Task<Unit> (Programs::*)(SimMount& mount);
+
+  Programs(World& world, Habits habits) : world_(world), habits_(habits) {}
+  /// Makes the folders and the document. With `merges`, the daemons merge the document's clean conflicts.
+  Result<Unit> set_up(SimMount& mount, bool merges);
+
+  // Each program does one piece of work, and gives up at an error.
+  /// Writes a file line by line, with pauses and fsync.
+  Task<Unit> scan(SimMount& mount);
+  /// Removes, replaces, moves or links the last scan of another host.
+  Task<Unit> sweep(SimMount& mount);
+  /// Adds to its host's paragraph of the document, and reads more meanwhile than its mount may remember.
+  Task<Unit> edit(SimMount& mount);
+  /// Keeps one version of a conflict.
+  Task<Unit> resolve(SimMount& mount);
+  /// Closes a folder, keeps a secret there for a while, and opens it again. Only one mount may run it.
+  Task<Unit> keep_diary(SimMount& mount);
+  /// Closes that folder for good.
+  Result<Unit> close_diary(SimMount& mount);
+  /// Checks what the feed of names tells a mount. For a linked file, the mount itself looks whether it is open.
+  void watch(const fs::NameChange& change);
+
+  const Promises& promises() const { return promises_; }
+  std::uint64_t steps() const { return steps_; }
+
+ private:
+  Bytes new_line(const char* kind);
+  Task<Result<Unit>> set_diary_mode(SimMount& mount, std::uint32_t mode);
+  void tell(SimMount& mount, const std::string& what);
+
+  World& world_;
+  const Habits habits_;
+  Promises promises_;
+  std::vector<std::string> last_scans_ = std::vector<std::string>(world_.hosts());
+  std::uint64_t steps_ = 0;
+  bool has_diary_failed_ = false;  // nobody knows its mode then
+};
+
+}  // namespace kinfs::sim

@@ -1,0 +1,288 @@
+#include "sim/mixed_workload.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bitset>
+
+#include "daemon/host/host.h"
+#include "daemon/host/name_feed.h"
+#include "fs/format/keys.h"
+#include "sim/enemy.h"
+#include "sim/mixed_programs.h"
+#include "sim/reach.h"
+
+namespace kinfs::sim {
+namespace {
+
+/// The features and faults of one seed.
+class Mix {
+ public:
+  enum Part : std::uint8_t {
+    kScans,
+    kSweeps,
+    kEdits,
+    kMerges,
+    kResolves,
+    kDiary,
+    kLinks,
+    kLargeFiles,
+    kLeases,
+    kRoaming,
+    kUpkeep,
+    kJoins,
+    kCuts,
+    kCrashes,
+    kPowerCuts,
+    kPauses,
+    kFullDisks,
+    kWrongClocks,
+    kClockJumps,
+    kBadNetwork,
+    kParts
+  };
+  explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
+    if (!parts_[kEdits] && !parts_[kDiary]) parts_.set(kScans);
+  }
+  bool operator[](Part part) const { return parts_[part]; }
+  std::string in_words() const {
+    constexpr std::array<const char*, kParts> kNames{
+        "scans",       "sweeps", "edits",      "merges",       "resolves",    "diary",      "links",
+        "large files", "leases", "roaming",    "upkeep",       "joins",       "cuts",       "crashes",
+        "power cuts",  "pauses", "full disks", "wrong clocks", "clock jumps", "bad network"};
+    std::string out = "this run has";
+    for (std::size_t part = 0; part < kParts; ++part) out += parts_[part] ? fmt::format(" [{}]", kNames[part]) : "";
+    return out;
+  }
+
+ private:
+  std::bitset<kParts> parts_;
+};
+
+bool is_in(const Texts& texts, const Bytes& line) {
+  return std::ranges::any_of(texts, [&](const auto& file) { return file.second.find(line) != Bytes::npos; });
+}
+
+class MixedRun {
+ public:
+  MixedRun(World& world, Mix mix)
+      : world_(world), mix_(mix), programs_(world, {mix[Mix::kLinks], mix[Mix::kLargeFiles], mix[Mix::kPowerCuts]}) {}
+  void run(RunResult* result);
+
+ private:
+  static constexpr std::int64_t kWorkUs = 8'000'000, kMostClockErrorMs = 25 * 60'000L;
+  static constexpr std::size_t kDiaryHost = 2;  // the one that may roam
+
+  SimMount& new_mount(std::size_t host);
+  bool set_up();
+  void admit(std::size_t host);
+  void start_programs(SimMount& mount);
+  Task<Unit> repeat(Programs::Program program, SimMount& mount);
+  void watch(daemon::Host& host);
+  void saved(const Batch& batch);
+  void work();
+  void settle();
+  void judge_lines(RunResult* result);
+  void judge_privacy(const std::vector<Bytes>& lines, const char* when);
+  Texts must(Result<Texts> texts);
+
+  World& world_;
+  const Mix mix_;
+  Programs programs_;
+  std::vector<std::unique_ptr<SimMount>> mounts_;  // the dead ones too
+  std::vector<SimMount*> current_ = std::vector<SimMount*>(world_.hosts());
+  std::set<Bytes> closed_;  // small contents that some host has stored as closed
+  std::size_t running_ = 0;
+  std::int64_t began_ms_ = 0, end_us_ = 0;
+};
+
+SimMount& MixedRun::new_mount(std::size_t host) {
+  auto& mount = *mounts_.emplace_back(std::make_unique<SimMount>(
+      world_, host, [](const RowKey&, const Row&) {}, mounts_.size()));
+  const auto bound = [this] { return static_cast<std::size_t>(world_.chance() < 0.5 ? 0 : 1 << 20); };
+  mount.files().shared().rows.history().set_limits({bound(), bound()});
+  return mount;
+}
+
+void MixedRun::admit(std::size_t host) {
+  const bool roams = mix_[Mix::kRoaming] && host == kDiaryHost;
+  world_.request(0, cluster::AdmitRequest{world_.member(host), roams}, 5000, [this, host](const auto& answer) {
+    const auto* admitted = answer ? std::get_if<cluster::Admitted>(&*answer) : nullptr;
+    if (admitted != nullptr) return world_.join(host, admitted->members);
+    world_.after(500'000, [this, host] { admit(host); });
+  });
+}
+
+bool MixedRun::set_up() {
+  constexpr std::int64_t kSetUpUs = 120'000'000;
+  for (std::size_t host = 0; host <= kDiaryHost; ++host) {
+    if (!world_.joined(host)) admit(host);
+    const auto is_in_cluster = [&] { return world_.up(host) && world_.node(host).knows_members(); };
+    if (!world_.run_until([&] { return is_in_cluster() && !world_.node(host).layouts().changing(); }, kSetUpUs))
+      return false;
+  }
+  for (std::size_t host = 0; host <= kDiaryHost; ++host) current_[host] = &new_mount(host);
+  const auto has_level = [](const auto& mount) { return mount->client().level() == kLatestLevel; };
+  if (!world_.run_until([&] { return std::ranges::all_of(mounts_, has_level); }, kSetUpUs)) return false;
+  if (!programs_.set_up(*current_.front(), mix_[Mix::kMerges])) return false;
+  world_.run_until(world_.now_us() + 4'000'000);
+  return true;
+}
+
+Task<Unit> MixedRun::repeat(Programs::Program program, SimMount& mount) {
+  while (world_.now_us() < end_us_ && !mount.client().is_dead()) {
+    co_await rest(world_, world_.between(1'000, 900'000));
+    // As a real mount does, it serves no program before it has met its daemon.
+    if (mount.client().level() == kLatestLevel) co_await (programs_.*program)(mount);
+  }
+  co_return Unit{};
+}
+
+void MixedRun::start_programs(SimMount& mount) {
+  const auto start = [&](bool is_wanted, Programs::Program program) {
+    running_ += is_wanted ? 1 : 0;
+    if (is_wanted) spawn(repeat(program, mount), [this](Unit) { --running_; });
+  };
+  start(mix_[Mix::kScans], &Programs::scan);
+  start(mix_[Mix::kSweeps], &Programs::sweep);
+  start(mix_[Mix::kEdits], &Programs::edit);
+  start(mix_[Mix::kResolves], &Programs::resolve);
+  // A power cut may take the removal of a secret, and spare the opening of its folder.
+  start(mix_[Mix::kDiary] && !mix_[Mix::kPowerCuts] && mount.client().home() == kDiaryHost, &Programs::keep_diary);
+}
+
+void MixedRun::watch(daemon::Host& host) {
+  host.feed().connect(0, [this](const std::vector<fs::NameChange>& changes) {
+    for (const auto& change : changes) programs_.watch(change);
+    return true;
+  });
+  host.feed().follow(0, {});
+}
+
+void MixedRun::saved(const Batch& batch) {
+  for (const auto& [key, row] : batch.rows) {
+    if (key.volume != kVolumeHome || fs::name_of(key.sort_key).empty()) continue;
+    for (const auto& version : row.versions) {
+      if (!version.tombstone && !fs::facts_of(version).writer)
+        closed_.insert(fs::decode_entry(version.value).value_or(fs::Entry{}).content);
+    }
+  }
+}
+
+void MixedRun::work() {
+  end_us_ = world_.now_us() + kWorkUs;
+  for (std::size_t host = 0; host < world_.hosts(); ++host) {
+    if (mix_[Mix::kWrongClocks]) world_.set_clock(host, world_.between(-kMostClockErrorMs, kMostClockErrorMs));
+    if (world_.up(host)) watch(world_.daemon_of(host));
+    if (current_[host] != nullptr) start_programs(*current_[host]);
+    if (!world_.joined(host)) world_.after(world_.between(0, kWorkUs), [this, host] { admit(host); });
+  }
+  began_ms_ = world_.wall_ms(kDiaryHost);
+  world_.on_start = std::bind_front(&MixedRun::watch, this);
+  world_.on_save = [this](std::size_t, const Batch& batch) { saved(batch); };
+  Enemy enemy(world_, mix_[Mix::kPowerCuts]);
+  enemy.limit_to({mix_[Mix::kCuts], mix_[Mix::kCrashes] || mix_[Mix::kPowerCuts], mix_[Mix::kPauses],
+                  mix_[Mix::kFullDisks], mix_[Mix::kClockJumps] ? kMostClockErrorMs : 0});
+  enemy.on_power_cut = [this](std::size_t host) {
+    if (current_[host] == nullptr) return;
+    current_[host]->die();
+    current_[host] = &new_mount(host);
+    start_programs(*current_[host]);
+  };
+  enemy.run_until(end_us_);
+  world_.run_until(end_us_);
+  world_.calm();
+  if (!world_.run_until([this] { return running_ == 0; }, 120'000'000)) world_.complaints.insert("a call has no end");
+  for (int round = 0; round < 2; ++round) settle();
+}
+
+void MixedRun::settle() {
+  world_.run_until(world_.now_us() + 6'000'000);
+  if (!world_.run_until([this] { return world_.idle() && world_.services_idle(); }, 600'000'000))
+    world_.complaints.insert("the hosts do not come to rest:" + world_.why_not_idle());
+}
+
+Texts MixedRun::must(Result<Texts> texts) {
+  if (!texts) world_.complaints.insert("in the end, the judge cannot read " + texts.error().text);
+  return texts.value_or(Texts{});
+}
+
+void MixedRun::judge_lines(RunResult* result) {
+  const auto& promised = programs_.promises();
+  auto& mount = new_mount(0);
+  world_.run_until(world_.now_us() + 500'000);
+  const auto files = must(read_files(world_, mount, 0)), history = must(read_history(world_, mount, 0, {"versions"}));
+  if (!world_.complaints.empty()) return;
+  result->lines = promised.confirmed.size();
+  for (const auto& line : promised.confirmed) {
+    if (!is_in(files, line) && !is_in(history, line))
+      world_.complaints.insert(line + " was confirmed, and is neither in a file nor in the history");
+  }
+  for (const auto& line : promised.edited) {
+    if (!mix_[Mix::kResolves] && !is_in(files, line)) world_.complaints.insert(line + " was overwritten unseen");
+  }
+  for (const auto& [name, scan] : promised.scans) {
+    const auto file = files.find("/" + name);
+    if (file == files.end() || !file->second.ends_with(Programs::kEndOfScan) || scan.mount->client().is_dead())
+      continue;
+    if (file->second.find('.') == Bytes::npos && !closed_.contains(file->second))
+      world_.complaints.insert("the close of " + name + " is never told");
+  }
+}
+
+void MixedRun::judge_privacy(const std::vector<Bytes>& lines, const char* when) {
+  if (lines.empty()) return;
+  std::vector<std::string> views{"versions", "removed"};
+  for (int looks = 0; looks < 4; ++looks)
+    views.push_back(fmt::format("at/@{}", (began_ms_ + world_.between(0, kWorkUs / 1000)) / 1000));
+  auto& mount = new_mount(0);
+  world_.run_until(world_.now_us() + 500'000);
+  const auto files = must(read_files(world_, mount, Programs::kStranger));
+  for (const auto& [path, text] : must(read_history(world_, mount, Programs::kStranger, views))) {
+    if (std::ranges::count(lines, text) != 0 && !is_in(files, text))
+      world_.complaints.insert(fmt::format("another user reads {} in .kinfs/{} {}", text, path, when));
+  }
+}
+
+void MixedRun::run(RunResult* result) {
+  world_.trace(mix_.in_words());
+  if (set_up()) {
+    work();
+    judge_lines(result);
+    const auto& promised = programs_.promises();
+    judge_privacy(promised.secrets, "with all hosts in reach");
+    if (!promised.notes.empty() && world_.chance() < 0.5) {
+      if (!programs_.close_diary(*current_[kDiaryHost])) world_.complaints.insert("the diary cannot be closed");
+      settle();
+      judge_privacy(promised.notes, "after its folder was closed");
+    } else if (!promised.secrets.empty()) {
+      world_.isolate(kDiaryHost);
+      world_.run_until(world_.now_us() + 3'000'000);
+      judge_privacy(promised.secrets, "while its writer's host is away");
+    }
+  } else {
+    world_.complaints.insert("the hosts cannot be set up");
+  }
+  result->operations = programs_.steps();
+  world_.on_save = nullptr;
+  for (auto& mount : mounts_) mount->die();
+  world_.run_until(world_.now_us() + 4'000'000);
+}
+
+}  // namespace
+
+RunResult run_mixed(const RunOptions& options) {
+  const Mix mix(options.seed);
+  auto w = world_with_mounts(options, mix[Mix::kJoins] ? 4 : 3);
+  w.keeps_history = true;
+  w.joins = mix[Mix::kJoins];
+  w.leases = mix[Mix::kLeases] && !options.no_leases;
+  w.roaming = mix[Mix::kRoaming] ? 1 : 0;
+  w.loss = w.late = w.repeat = mix[Mix::kBadNetwork] ? 0.02 : 0;
+  w.sync_after_ms = cluster::NodeConfig().sync_after_ms;
+  w.reap_after_ms = mix[Mix::kUpkeep] ? 2000 : 0;
+  w.reclaim_after_ms = mix[Mix::kUpkeep] ? 12'000 : 0;
+  return run_in_world(w, [mix](World& world, RunResult* result) { MixedRun(world, mix).run(result); });
+}
+
+}  // namespace kinfs::sim

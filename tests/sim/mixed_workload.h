@@ -1,0 +1,20 @@
+// Runs a random half of the features against a random half of the faults ("swarm testing", Groce et al. 2012). The
+// programs are those of mixed_programs.h. The judge reads files and history as users do (reach.h). It must hold that:
+//  - each confirmed line is in a file, a sibling or the history;
+//  - each line that an editor has saved is in the document or in a sibling, unless a person has resolved a conflict;
+//  - another user reads no line in the history that was never open to that user, or whose folder is closed now;
+//  - no watcher hears of the close of a scan that its program still writes, and each whole scan that has kept its name
+//    has had a version that says that it is closed.
+//
+// Clocks are wrong by less than half an hour. The history goes by its host's wall clock when it thins out versions
+// that are an hour old, so a larger jump makes it drop versions early.
+#pragma once
+
+#include "sim/workload.h"
+
+namespace kinfs::sim {
+
+/// The same options give the same run.
+RunResult run_mixed(const RunOptions& options);
+
+}  // namespace kinfs::sim

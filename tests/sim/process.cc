@@ -1,0 +1,78 @@
+#include "sim/process.h"
+
+#include <fmt/format.h>
+#include <spdlog/spdlog.h>
+
+namespace kinfs::sim {
+namespace {
+
+// Thousands of simulated daemons would fill the terminal with their logs.
+[[maybe_unused]] const bool kIsLogOff = (spdlog::set_level(spdlog::level::off), true);
+
+}  // namespace
+
+World::Process::~Process() {
+  is_dead_ = true;
+  host_.close();
+}
+
+bool World::Process::survives() {
+  const auto risk = world_.options_.crash_in_effects;
+  is_dead_ = is_dead_ || (risk > 0 && world_.chance() < risk);
+  return !is_dead_;
+}
+
+void World::Process::later(std::int64_t delay_us, std::function<void()> what) {
+  if (is_dead_) return;
+  world_.after(delay_us,
+               [&world = world_, index = index_, epoch = world_.hosts_[index_].epoch, what = std::move(what)] {
+                 if (world.hosts_[index].epoch == epoch) world.input(index, [what](daemon::Host&) { what(); });
+               });
+}
+
+void World::Process::send(const cluster::Message& message) {
+  if (survives()) world_.send(message);
+}
+
+void World::Process::sync(std::uint64_t token) {
+  if (survives()) later(world_.between(200, 4000), [this, token] { host_.synced({token}, disk_.sync()); });
+}
+
+void World::Process::compute(Work work, std::function<void(Result<Bytes>)> done) {
+  later(world_.between(100, 200'000), [work = std::move(work), done = std::move(done)] { done(work()); });
+}
+
+Result<void> World::Process::may_write() {
+  if (!survives()) return kinfs::fail(Errc::kIo, "simulated: the process has died");
+  if (world_.hosts_[index_].full) return kinfs::fail(Errc::kNoSpace, "simulated: no space left");
+  return {};
+}
+
+Result<void> World::Process::apply(const Batch& batch) {
+  auto done = may_write().and_then([&] { return disk_.apply(batch); });
+  if (const auto what = world_.tracing() && !is_dead_ ? describe(batch) : ""; !what.empty())
+    world_.trace(fmt::format("host{} {}{}", index_ + 1, done ? "saves" : "has no room for", what));
+  if (done && world_.observer_ != nullptr) world_.observer_->saved(index_, batch);
+  if (done && world_.on_save) world_.on_save(index_, batch);
+  return done;
+}
+
+Result<void> World::Process::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) {
+  return may_write().and_then([&] { return disk_.put_block(key, bytes, put_at); });
+}
+
+Result<void> World::Process::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) {
+  return may_write().and_then([&] { return disk_.put_patch(key, patch, put_at); });
+}
+
+Result<void> World::Process::sync() {
+  return survives() ? disk_.sync() : kinfs::fail(Errc::kIo, "simulated: the process has died");
+}
+
+StoreUsage World::Process::usage() const {
+  auto out = disk_.usage();
+  if (world_.options_.keeps_history) out.total_bytes = out.free_bytes = std::uint64_t{1} << 40;
+  return out;
+}
+
+}  // namespace kinfs::sim
