@@ -105,8 +105,8 @@ Task<Unit> LockRun::take_turn(SimMount* mount, SimMount::Open file, std::uint32_
   if (outcome == fs::LockOutcome::kLocked) {
     ++result_.answered;
     world_.trace(fmt::format("program {} of {} locks record {}", pid, mount->client().host(), record));
-    // A reader that joins another one of its mount asks no host, and is as sure as that one. One answer ends both calls,
-    // in any order.
+    // A reader that joins another one of its mount asks no host, and is as sure as that one. One answer ends both
+    // calls, in any order.
     tenure->is_granted = true;
     if (!range.is_exclusive) co_await rest(world_, 0);
     for (const auto& other : tenures_) {
