@@ -88,7 +88,7 @@ struct BlockPart {
 
 inline constexpr std::size_t kMaxChangedRows = 4096;  // of one answer
 
-/// The rows of volume home that others have changed on this host (cluster/core/rows/change_feed.h).
+/// The rows of volume home that others have changed on this host (cluster/core/leases/change_feed.h).
 struct Changes {
   std::uint64_t number = 0;  // of the last change; 0: the client cannot follow now, and must ask for each row
   bool everything = false;   // any row may have changed

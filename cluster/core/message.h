@@ -240,7 +240,7 @@ struct WriteBlock {
   bool sync = false;
   std::vector<NodeId> hint_for;
   std::uint64_t age_ms = 0;  // time since the block was put, as far as the sender knows (reclaimer.h)
-  SharedBytes patch = nullptr;  // travels in place of `bytes` (rows/block_sender.h)
+  SharedBytes patch = nullptr;  // travels in place of `bytes` (block_sender.h)
   const SharedBytes& payload() const { return patch ? patch : bytes; }
 };
 struct WriteBlockReply {};

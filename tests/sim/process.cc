@@ -1,15 +1,40 @@
 #include "sim/process.h"
 
 #include <fmt/format.h>
+#include <spdlog/details/null_mutex.h>
+#include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 
 namespace kinfs::sim {
 namespace {
 
-// Thousands of simulated daemons would fill the terminal with their logs.
-[[maybe_unused]] const bool kIsLogOff = (spdlog::set_level(spdlog::level::off), true);
+thread_local World* logging_world = nullptr;
+
+/// Takes the log of all simulated daemons. A check of the product that has failed is a finding; the rest is dropped.
+class ComplaintSink : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
+  void sink_it_(const spdlog::details::log_msg& line) override {
+    const std::string words(line.payload.data(), line.payload.size());
+    if (logging_world != nullptr && words.find("a bug in kinfs") != std::string::npos)
+      logging_world->complaints.insert(words);
+  }
+  void flush_() override {}
+};
+
+void send_log_to(World* world) {
+  static std::once_flag once;
+  std::call_once(once, [] {
+    spdlog::set_default_logger(std::make_shared<spdlog::logger>("simulator", std::make_shared<ComplaintSink>()));
+    spdlog::set_level(spdlog::level::err);
+  });
+  logging_world = world;
+}
 
 }  // namespace
+
+World::Process::Process(World& world, std::size_t index, daemon::HostConfig config)
+    : world_(world), index_(index), disk_(*world.hosts_[index].store), host_(std::move(config), *this, *this) {
+  send_log_to(&world);
+}
 
 World::Process::~Process() {
   is_dead_ = true;

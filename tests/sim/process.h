@@ -14,8 +14,7 @@ namespace kinfs::sim {
 
 class World::Process : private daemon::Platform, private Store {
  public:
-  Process(World& world, std::size_t index, daemon::HostConfig config)
-      : world_(world), index_(index), disk_(*world.hosts_[index].store), host_(std::move(config), *this, *this) {}
+  Process(World& world, std::size_t index, daemon::HostConfig config);
   ~Process() override;
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;

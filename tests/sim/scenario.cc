@@ -184,6 +184,7 @@ Result<void> Scenario::line(const Words& w) {
 Result<void> Scenario::judge() const {
   if (history_ == nullptr) return {};
   if (!world_->malformed.empty()) return bad("the decoder refused what a node sent: " + world_->malformed.front());
+  if (!world_->complaints.empty()) return bad(*world_->complaints.begin());
   if (history_->violations().empty()) return {};
   return bad("a checker found that " + history_->violations().front());
 }

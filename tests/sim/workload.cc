@@ -585,6 +585,7 @@ RunResult run_seed(const RunOptions& options) {
                   60'000'000);
   recover(world, history, [&] { return !joiners || joiners->idle(); });
   result.violations = history.violations();
+  result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());
   result.faults = world.faults;
   result.counters = world.counters();
   result.true_siblings = history.true_siblings;
