@@ -27,23 +27,23 @@ void Attributes::count_names(const RowState* row, Attr* attr) const {
 
 Attr Attributes::of(const OpenFile& file) const {
   Attr attr;
-  attr.node = file.node;
-  attr.type = file.entry.type;
-  attr.mode = file.entry.mode;
-  attr.uid = file.entry.uid;
-  attr.gid = file.entry.gid;
+  attr.node = file.node();
+  attr.type = file.entry().type;
+  attr.mode = file.entry().mode;
+  attr.uid = file.entry().uid;
+  attr.gid = file.entry().gid;
   attr.links = file.attached() ? 1 : 0;
   attr.size = file.size();
-  attr.mtime_ns = file.entry.mtime_ns;
-  attr.ctime_ns = file.ctime_ns;
-  attr.atime_ns = file.entry.atime_ns != 0 ? file.entry.atime_ns : file.entry.mtime_ns;
-  attr.valid_ms = file.base && file.base->view.has_siblings() ? 0 : FreshnessRules::kKernelMs;
-  if (loader_.may_catch_up(file)) attr.valid_ms = valid_ms(file.base.get());
-  if (file.shown && !file.unpublished()) attr.version = file.shown->version.event;
-  attr.holes = file.content ? file.content->holes() : 0;
-  attr.device = file.entry.device;
-  const auto now = is_body(file.at) ? shared_.rows.known(file.at) : nullptr;
-  if (file.attached()) count_names(now ? now.get() : file.base.get(), &attr);
+  attr.mtime_ns = file.entry().mtime_ns;
+  attr.ctime_ns = file.ctime_ns();
+  attr.atime_ns = file.entry().atime_ns != 0 ? file.entry().atime_ns : file.entry().mtime_ns;
+  attr.valid_ms = file.base() && file.base()->view.has_siblings() ? 0 : FreshnessRules::kKernelMs;
+  if (loader_.may_catch_up(file)) attr.valid_ms = valid_ms(file.base().get());
+  if (file.shown() && !file.unpublished()) attr.version = file.shown()->version.event;
+  attr.holes = file.content()->holes();
+  attr.device = file.entry().device;
+  const auto now = is_body(file.at()) ? shared_.rows.known(file.at()) : nullptr;
+  if (file.attached()) count_names(now ? now.get() : file.base().get(), &attr);
   return attr;
 }
 

@@ -31,7 +31,7 @@ Task<Result<Unit>> BlockHolder::hold_open() {
   const auto from_ms = shared_.env.mono_ms();
   std::vector<FilePtr> files;
   for (const auto& [node, file] : files_.all()) {
-    if (file->entry.type == FileType::kRegular) files.push_back(file);
+    if (file->entry().type == FileType::kRegular) files.push_back(file);
   }
   while (!files.empty()) {
     std::vector<std::pair<FilePtr, std::optional<TreeRoot>>> held;
@@ -42,14 +42,14 @@ Task<Result<Unit>> BlockHolder::hold_open() {
     for (; !files.empty() && trees.size() + 2 <= kMaxTreesHeld; files.pop_back()) {
       const auto& file = files.back();
       // No row has a file without a name, so only holding its sealed tree keeps its new blocks.
-      if (!file->attached() && file->content->dirty()) {
+      if (!file->attached() && file->content()->dirty()) {
         const Use use(file);
-        const auto guard = co_await file->writing.lock();
-        (void)co_await files_.seal(file, SyncedBlocks::kNone);  // after an error, the next round tries again
+        const auto guard = co_await file->lock_content();
+        (void)co_await file->seal(SyncedBlocks::kNone);  // after an error, the next round tries again
       }
-      add(file->entry);
-      if (file->draft.offered()) add(file->draft.offered()->entry);
-      held.emplace_back(file, file->entry.root);
+      add(file->entry());
+      if (file->draft().offered()) add(file->draft().offered()->entry);
+      held.emplace_back(file, file->entry().root);
     }
     if (trees.empty() && held_for_ms_) continue;
     const auto for_ms = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));
@@ -57,8 +57,8 @@ Task<Result<Unit>> BlockHolder::hold_open() {
     held_for_ms_ = *for_ms;
     for (const auto& [file, root] : held) {
       // After a gap, blocks may be gone, and holding does not bring them back: see keep().
-      const bool unbroken = *for_ms == 0 || from_ms - file->blocks_ms <= *for_ms / 2;
-      if (unbroken && file->entry.root == root) file->blocks_ms = std::max(file->blocks_ms, from_ms);
+      const bool unbroken = *for_ms == 0 || from_ms - file->blocks_ms() <= *for_ms / 2;
+      if (unbroken && file->entry().root == root) file->confirm_blocks(from_ms);
     }
   }
   co_return Unit{};
@@ -67,27 +67,27 @@ Task<Result<Unit>> BlockHolder::hold_open() {
 Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
   const auto now_ms = shared_.env.mono_ms();
   const std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);
-  if (!entry.root || for_ms == 0 || now_ms - file->blocks_ms <= for_ms / 2) co_return Unit{};
+  if (!entry.root || for_ms == 0 || now_ms - file->blocks_ms() <= for_ms / 2) co_return Unit{};
   FileContent whole(shared_.client, shared_.blocks, shared_.volume, entry);
   // The version that was opened keeps its own blocks while the row has it. A roaming host may not have them.
   RowPtr row;
   if (shared_.rows.follows()) {
-    const auto now = co_await shared_.rows.row(file->at, Freshness::kNow);
+    const auto now = co_await shared_.rows.row(file->at(), Freshness::kNow);
     row = now.value_or(nullptr);
   }
-  const auto* base = row && file->shown ? shown_with(*row, file->shown->version.event) : nullptr;
+  const auto* base = row && file->shown() ? shown_with(*row, file->shown()->version.event) : nullptr;
   const auto* live = base != nullptr && base->entry.file_id == entry.file_id ? &base->entry : nullptr;
   auto put = co_await whole.put_again(live);
-  if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown &&
-      file->draft.fit() != Draft::Fit::kAnywhere) {
+  if (!put && put.error().code == Errc::kUnavailable && live == nullptr && file->shown() &&
+      file->draft().fit() != Draft::Fit::kAnywhere) {
     // The hosts that are out of reach keep what this host needed. So waiting for the unchanged blocks saves none of
     // them, and puts the changes at risk. Some may be gone if this process alone was stopped:
     // see "Known gaps" in man/internals/upkeep.md.
-    const Entry opened = file->shown->entry;
+    const Entry opened = file->shown()->entry;
     FileContent changed(shared_.client, shared_.blocks, shared_.volume, entry);
     if (opened.file_id == entry.file_id) put = co_await changed.put_again(&opened);
   }
-  if (put) file->blocks_ms = now_ms;
+  if (put) file->confirm_blocks(now_ms);
   co_return put;
 }
 

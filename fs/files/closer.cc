@@ -13,13 +13,13 @@ constexpr int kMostCloseRounds = 16;  // each follows a move, or a change by ano
 }  // namespace
 
 void Closer::look_at(const OpenFile& file) {
-  if (!file.attached() || !file.shown || file.unpublished() || file.writers.is_writing()) return;
-  const auto& facts = file.shown->facts;
+  if (!file.attached() || !file.shown() || file.unpublished() || file.writers().is_writing()) return;
+  const auto& facts = file.shown()->facts;
   if (facts.writer != shared_.rows.own_client()) return;
-  const Closed closed{file.at, file.entry.file_id};
-  const Owed owed{facts, content_digest(file.shown->entry), shared_.env.mono_ms()};
+  const Closed closed{file.at(), file.entry().file_id};
+  const Owed owed{facts, content_digest(file.shown()->entry), shared_.env.mono_ms()};
   // Editors sync a file, close it and rename it. The rename tells of the close, which saves a put.
-  if (!file.synced && under_way_.size() < kMostClosesAtOnce) return begin(closed, owed);
+  if (!file.is_synced() && under_way_.size() < kMostClosesAtOnce) return begin(closed, owed);
   owed_[closed] = owed;
 }
 
@@ -70,7 +70,7 @@ Task<Result<Unit>> Closer::tell(Closed file, Owed owed) {
   };
   const auto is_open = [&](const Shown& one) { return is_own(one) && content_digest(one.entry) == owed.content; };
   const auto is_in_use = [&](const FilePtr& one) {
-    return one->entry.file_id == file.second && (one->being_changed() || one->writers.is_writing());
+    return one->entry().file_id == file.second && (one->being_changed() || one->writers().is_writing());
   };
   for (int round = 0; round < kMostCloseRounds; ++round) {
     const auto lock = co_await shared_.rows.lock(at);
@@ -112,8 +112,8 @@ Task<Result<bool>> Closer::put_closed(RowId at, RowPtr row, Shown open) {
   if (!put) co_return pass(std::move(put));
   if (put->empty()) co_return false;
   for (const auto& file : files_.at(at)) {
-    if (!put->front() || !file->shown || file->shown->version.event != open.version.event) continue;
-    if (file->stand_on(*put->front(), event, open.entry)) file->base = put->front();
+    if (!put->front() || !file->shown() || file->shown()->version.event != open.version.event) continue;
+    file->stand_on(put->front(), event, open.entry);
   }
   for (const auto* known : shared_.inodes.files_at(at)) {
     auto& inode = *shared_.inodes.find(known->node);

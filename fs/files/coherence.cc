@@ -45,10 +45,11 @@ bool has_lost_to(const Shown& own, const Shown& winner, const Row& row) {
 /// Whether the creator of `file` could surely have opened `other` instead.
 bool may_stand_for(const Entry& other, const OpenFile& file) {
   if (other.type != FileType::kRegular || other.unreadable || other.body) return false;
-  if (!other.acl.empty()) return file.entry.uid == 0 || (other.uid == file.entry.uid && (other.mode & 0600) == 0600);
-  const std::uint32_t wanted = file.writers.empty() ? 04 : 06;
-  const auto rights = other.uid == file.entry.uid ? other.mode >> 6 : other.mode >> 3 & other.mode;
-  return file.entry.uid == 0 || (rights & wanted) == wanted;
+  if (!other.acl.empty())
+    return file.entry().uid == 0 || (other.uid == file.entry().uid && (other.mode & 0600) == 0600);
+  const std::uint32_t wanted = file.writers().empty() ? 04 : 06;
+  const auto rights = other.uid == file.entry().uid ? other.mode >> 6 : other.mode >> 3 & other.mode;
+  return file.entry().uid == 0 || (rights & wanted) == wanted;
 }
 
 /// Blocks and clocks are no locks.
@@ -61,10 +62,10 @@ bool is_named_lock(const std::string& name) {
 
 Task<Result<Unit>> Coherence::claim_name(FilePtr file, bool for_lock) {
   if (shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return Unit{};
-  const RowId at = file->at;
+  const RowId at = file->at();
   const auto is_untouched = [&] {
-    return file->created() && file->at == at && (for_lock ? file->size() == 0 : file->draft.changes() == 1) &&
-           file->writes == 0 && file->base && file->draft.state() == Draft::State::kChanged;
+    return file->created() && file->at() == at && (for_lock ? file->size() == 0 : file->draft().changes() == 1) &&
+           !file->is_being_written() && file->base() && file->draft().state() == Draft::State::kChanged;
   };
   // The close of another descriptor may be claiming the name just now, and may lose.
   if (!is_untouched() && !(for_lock && file->created() && file->size() == 0)) co_return Unit{};
@@ -86,21 +87,13 @@ Task<Result<Unit>> Coherence::claim_name(FilePtr file, bool for_lock) {
     if (!row) co_return pass(std::move(row));
     const auto* other = (*row)->view.find(at.name);
     if (other == nullptr) {
-      file->base = *row;
-      file->dots = superseded_by_write((*row)->view, nullptr);
+      file->stand_on_free_name(*row);
       continue;
     }
     if (!is_untouched() || !may_stand_for(other->entry, *file) || (!for_lock && other->entry.size != 0)) break;
-    become(*file, *row, *other);
+    file->become(*row, *other);
   }
   co_return Unit{};
-}
-
-void Coherence::become(OpenFile& file, const RowPtr& row, const Shown& other) {
-  file.draft = Draft();
-  adopt(file, shared_.client, shared_.blocks, shared_.volume, row, other);
-  shared_.inodes.move(file.node,
-                      Place{FileType::kRegular, other.entry.file_id, file.at, other.name, other.version.event});
 }
 
 /// Reads the row until the loser of a race has taken its file back. Files that were made apart stay, as one.
@@ -116,7 +109,7 @@ Task<Result<RowPtr>> Coherence::read_after_race(RowId at) {
 Task<Result<Unit>> Coherence::before_locking(FilePtr file) {
   auto done = co_await claim_name(file, /*for_lock=*/true);
   if (!done || shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return done;
-  const RowId at = file->at;
+  const RowId at = file->at();
   for (bool yields = true; may_have_lost(*file, at);) {
     auto has_joined = co_await join_winner(file, at, yields);
     if (!has_joined) co_return pass(std::move(has_joined));
@@ -129,8 +122,9 @@ Task<Result<Unit>> Coherence::before_locking(FilePtr file) {
 }
 
 bool Coherence::may_have_lost(const OpenFile& file, const RowId& at) const {
-  return file.attached() && file.at == at && file.shown && is_just_made(file.shown->facts) && !file.being_changed() &&
-         file.locked.empty() && file.shown->version.event.client != shared_.client.next_event().client;
+  return file.attached() && file.at() == at && file.shown() && is_just_made(file.shown()->facts) &&
+         !file.being_changed() && file.locked().empty() &&
+         file.shown()->version.event.client != shared_.client.next_event().client;
 }
 
 Task<Result<bool>> Coherence::join_winner(FilePtr file, RowId at, bool yields) {
@@ -144,8 +138,8 @@ Task<Result<bool>> Coherence::join_winner(FilePtr file, RowId at, bool yields) {
     if (yields && shows_race(**row, shared_.client.next_hlc())) co_return false;
     const auto* now = (*row)->view.plain();
     if (now == nullptr || !may_have_lost(*file, at) || now->entry.unreadable) break;
-    if (now->entry.file_id != file->entry.file_id && !has_lost_to(*file->shown, *now, (*row)->row)) break;
-    become(*file, *row, *now);
+    if (now->entry.file_id != file->entry().file_id && !has_lost_to(*file->shown(), *now, (*row)->row)) break;
+    file->become(*row, *now);
     if (shared_.is_read_only || !may_have_lost(*file, at)) break;
     // Once a quorum has a version that continues the file, no other maker can win.
     const auto dots = superseded_by_write((*row)->view, now);
@@ -161,28 +155,25 @@ Task<Result<bool>> Coherence::join_winner(FilePtr file, RowId at, bool yields) {
 }
 
 Task<Result<bool>> Coherence::read_anew(FilePtr file) {
-  const RowId at = file->at;
+  const RowId at = file->at();
   auto row = co_await read_after_race(at);
   if (!row) co_return pass(std::move(row));
-  if (!file->attached() || !file->shown) co_return true;
-  if (file->being_changed() || file->at != at) co_return false;
-  const auto* now = numbers_.shown_of(**row, at, file->node);
+  if (!file->attached() || !file->shown()) co_return true;
+  if (file->being_changed() || file->at() != at) co_return false;
+  const auto* now = numbers_.shown_of(**row, at, file->node());
   if (now == nullptr) {
     // Programs that remove their lock file check next whether the name still leads to the file that they have locked.
-    StaleName name{shared_.inodes.node_of(at.directory), file->name};
+    StaleName name{shared_.inodes.node_of(at.directory), file->name()};
     co_await loader_.follow(file, /*has_lock=*/false);
     if (kernel_ != nullptr) co_await kernel_->drop_name(std::move(name));
-    co_return file->at == at;
+    co_return file->at() == at;
   }
-  if (now->entry.unreadable) co_return fail(Errc::kFormat, file->name + " has a version that this host cannot read");
-  const auto base = file->shown->version.event;
+  if (now->entry.unreadable) co_return fail(Errc::kFormat, file->name() + " has a version that this host cannot read");
+  const auto base = file->shown()->version.event;
   const bool may_move = co_await keeps_locked_bytes(shared_, file, now->entry);
-  if (!file->attached() || file->being_changed() || file->at != at || file->shown->version.event != base)
+  if (!file->attached() || file->being_changed() || file->at() != at || file->shown()->version.event != base)
     co_return false;
-  if (may_move && !file->shown->facts.descends_from(now->facts.self)) {
-    adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *now);
-    file->blocks_ms = shared_.env.mono_ms();
-  }
+  if (may_move && !file->shown()->facts.descends_from(now->facts.self)) file->adopt(*row, *now);
   co_return true;
 }
 
@@ -190,7 +181,7 @@ Task<bool> Coherence::has_open_log(RowId database) {
   const auto found = co_await names_of(shared_.rows, database);
   if (!found) co_return false;
   const bool has_other_linked = std::ranges::any_of(files_.all(), [&](const auto& one) {
-    return is_body(one.second->at) && one.second->at != database && !one.second->writers.empty();
+    return is_body(one.second->at()) && one.second->at() != database && !one.second->writers().empty();
   });
   for (const auto& name : *found) {
     const RowId log{name.directory, name.name + "-wal"};
@@ -219,14 +210,14 @@ Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
     if (!is_current) co_return pass(std::move(is_current));
     if (*is_current) break;
   }
-  const auto* inode = shared_.inodes.find(file->node);
-  if (inode == nullptr || !file->shown || inode->cached == file->shown->version.event) co_return Unit{};
-  const auto event = file->shown->version.event;
-  if (kernel_ != nullptr) co_await kernel_->drop_pages(file->node);
-  if (auto* known = shared_.inodes.find(file->node)) known->cached = known->sized = event;
+  const auto* inode = shared_.inodes.find(file->node());
+  if (inode == nullptr || !file->shown() || inode->cached == file->shown()->version.event) co_return Unit{};
+  const auto event = file->shown()->version.event;
+  if (kernel_ != nullptr) co_await kernel_->drop_pages(file->node());
+  if (auto* known = shared_.inodes.find(file->node())) known->cached = known->sized = event;
   // SQLite decides by stat(2) of these whether the last holder has left the database half changed.
   static constexpr std::array kCompanions{"-journal", "-wal"};
-  auto names = co_await names_of(shared_.rows, file->at);
+  auto names = co_await names_of(shared_.rows, file->at());
   if (!names) co_return pass(std::move(names));
   for (const auto& name : *names) {
     for (const auto* suffix : kCompanions) {
@@ -244,7 +235,7 @@ Task<Result<Unit>> Coherence::before_release(FilePtr file, bool with_maps) {
   Result<Unit> done = Unit{};
   {
     const Use use(file);
-    if (with_maps && kernel_ != nullptr && file->writers.keep_base()) co_await kernel_->drop_pages(file->node);
+    if (with_maps && kernel_ != nullptr && file->writers().keep_base()) co_await kernel_->drop_pages(file->node());
     if (file->unpublished()) done = co_await publisher_.publish(file, false);
   }
   files_.drop_if_idle(file);

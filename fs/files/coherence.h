@@ -48,7 +48,6 @@ class Coherence {
   bool may_have_lost(const OpenFile& file, const RowId& at) const;
   /// Takes the lock of the row. Returns false if it `yields` to a race that is undecided.
   Task<Result<bool>> join_winner(FilePtr file, RowId at, bool yields);
-  void become(OpenFile& file, const RowPtr& row, const Shown& other);
   Task<Unit> forget_row(RowId at);
 
   Shared& shared_;

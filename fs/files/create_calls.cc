@@ -35,7 +35,7 @@ Task<Result<Created>> Filesystem::open_existing(std::string name, Located locate
   if (flags.exclusive) co_return fail(Errc::kExists, name + " exists");
   if (located.type() == FileType::kDirectory) co_return fail(Errc::kIsDirectory, name + " is a directory");
   // The kernel found no such name, so it has checked no permission. It does when it looks again.
-  const auto& other = located.file ? located.file->entry : located.shown->entry;
+  const auto& other = located.file ? located.file->entry() : located.shown->entry;
   const bool is_allowed = is_surely_allowed(other, flags, caller);
   if (other.type != FileType::kRegular || (!is_allowed && !may_open))
     co_return fail(Errc::kNotFound, name + " has been made meanwhile");
@@ -51,19 +51,14 @@ Task<Result<Created>> Filesystem::open_new(Located located, Entry entry, OpenFla
   entry.mtime_ns = shared_.env.wall_ns();
   entry.file_id = file_id(shared_.client.next_event(), at.directory);
   const auto file = files_.add(numbers_.number_for_new(at, entry.file_id), at);
-  file->name = at.name;
-  file->base = located.row;
-  file->dots = superseded_by_write(located.row->view, nullptr);
-  file->content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, entry);
-  file->entry = std::move(entry);
-  file->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
+  file->create(located.row, std::move(entry));
   Located here;
   here.at = at;
-  here.row = file->base;
+  here.row = file->base();
   here.file = file;
-  ++file->handles;  // keeps the file until its handle exists
+  std::optional<Use> use(file);  // keeps the file until its handle exists
   auto there = co_await lookup_.found(at.name, std::move(here));
-  --file->handles;
+  use.reset();
   if (!there) co_return pass(std::move(there));
   Created out;
   out.found = *there;

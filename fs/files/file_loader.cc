@@ -18,14 +18,14 @@ constexpr std::int64_t kQuietMs = 2'000;         // since its last read: no prog
 /// Whether `row` proves that the version of `file` was removed, or that another file was renamed over it. A version
 /// that was only merged with this one, or that follows a backup, proves nothing.
 bool is_unlinked(const RowState& row, const OpenFile& file) {
-  const auto& own = file.shown->facts.self;
+  const auto& own = file.shown()->facts.self;
   const auto removes = [&](const Version& version) {
     const auto facts = facts_of(version);
     return facts.is_removal && row.view.links.empty() && facts.set_aside <= own.hlc && facts.descends_from(own);
   };
   const auto replaces = [&](const Shown& shown) {
     const auto& past = shown.facts.recent;
-    return shown.entry.file_id != file.entry.file_id && shown.facts.set_aside <= own.hlc &&
+    return shown.entry.file_id != file.entry().file_id && shown.facts.set_aside <= own.hlc &&
            std::any_of(past.begin(), past.end(), [&](const Save& save) { return save.event == own.event; });
   };
   return std::any_of(row.row.versions.begin(), row.row.versions.end(), removes) ||
@@ -41,29 +41,19 @@ RowId last_name(const RowId& at, const RowState& row) {
 
 /// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes.
 bool has_same_bytes(const OpenFile& file, const Shown& shown) {
-  return !shown.entry.unreadable && shown.entry.file_id == file.entry.file_id &&
-         content_digest(shown.entry) == content_digest(file.shown->entry);
+  return !shown.entry.unreadable && shown.entry.file_id == file.entry().file_id &&
+         content_digest(shown.entry) == content_digest(file.shown()->entry);
 }
 
 /// Whether `state` is later than the one that `file` is based on. A read may miss what was written a moment ago.
 bool is_later(const RowState& state, const OpenFile& file) {
-  return !file.base || file.base->row.context.compare(state.row.context) == std::partial_ordering::less;
-}
-
-/// Bases `file` on another version of the same bytes. It gets the attributes of that one, but for those that were
-/// changed here and are not published.
-void go_on_with(OpenFile& file, const RowPtr& state, const Shown& shown) {
-  file.take_attributes(file.shown->entry, shown.entry);
-  if (!file.unpublished()) file.ctime_ns = shown.version.time_ns;
-  file.base = state;
-  file.shown = shown;
-  file.dots = superseded_by_write(state->view, &shown);
+  return !file.base() || file.base()->row.context.compare(state.row.context) == std::partial_ordering::less;
 }
 
 /// Returns the directory in which `file` may be since it left `row`: that of its body if it has got a second name.
 DirectoryId where_to_look(const RowId& at, const RowState& row, const OpenFile& file) {
   for (const auto& trail : row.view.trails) {
-    if (trail.facts.place->second == kBodyName && trail.facts.is_same_file(file.shown->facts))
+    if (trail.facts.place->second == kBodyName && trail.facts.is_same_file(file.shown()->facts))
       return trail.facts.place->first;
   }
   return at.directory;
@@ -91,15 +81,15 @@ Task<Result<FilePtr>> FileLoader::load(std::uint64_t node, Freshness fresh, std:
   const auto* shown = numbers_.shown_of(**row, at, node);
   if (const auto there = files_.find(node)) {
     // Another open was faster, and may have read an older state.
-    const bool is_older = there->attached() && !there->being_changed() && there->at == at && there->base &&
-                          there->base->row.context.compare((*row)->row.context) == std::partial_ordering::less;
-    if (is_older && shown != nullptr && !shown->entry.unreadable) go_to(*there, *row, *shown);
+    const bool is_older = there->attached() && !there->being_changed() && there->at() == at && there->base() &&
+                          there->base()->row.context.compare((*row)->row.context) == std::partial_ordering::less;
+    if (is_older && shown != nullptr && !shown->entry.unreadable) there->go_to(*row, *shown);
     co_return there;
   }
   if (shown == nullptr) co_return fail(Errc::kNotFound, name + " is no longer there");
   if (auto good = check_readable(*shown); !good) co_return pass(std::move(good));
   auto file = files_.add(node, at);
-  adopt(*file, shared_.client, shared_.blocks, shared_.volume, *row, *shown);
+  file->adopt(*row, *shown);
   co_return file;
 }
 
@@ -109,90 +99,74 @@ Result<FilePtr> FileLoader::load_sighted(const SecondTries::Sighting& sighting) 
   if (auto good = sighting.shown ? check_readable(*sighting.shown) : Result<void>(); !good)
     return pass(std::move(good));
   auto file = files_.add(node, sighting.at);
-  adopt(*file, shared_.client, shared_.blocks, shared_.volume, sighting.row,
-        sighting.shown.value_or(Shown{.name = sighting.at.name, .entry = sighting.entry}));
+  file->adopt(sighting.row, sighting.shown.value_or(Shown{.name = sighting.at.name, .entry = sighting.entry}));
   // follow() finds out what another host has done to the file. This mount has removed one whose node is not bound.
   const Use use(file);
   if (!sighting.shown || !shared_.inodes.find(node)->bound) files_.orphan(file, sighting.at);
   return file;
 }
 
-/// Brings a file without unpublished changes as near to `shown` as its writers allow.
-void FileLoader::go_to(OpenFile& file, const RowPtr& row, const Shown& shown) {
-  if (!file.shown || !file.writers.keep_base() || has_same_content(file.shown->entry, shown.entry)) {
-    adopt(file, shared_.client, shared_.blocks, shared_.volume, row, shown);
-    file.blocks_ms = shared_.env.mono_ms();
-    return;
-  }
-  if (!file.stays_behind(shown)) return;
-  for (const auto right : {&Entry::mode, &Entry::uid, &Entry::gid}) {
-    file.entry.*right = file.shown->entry.*right = shown.entry.*right;
-  }
-  file.entry.acl = file.shown->entry.acl = shown.entry.acl;
-}
-
 const Shown* FileLoader::newer_than(const OpenFile& file, const RowState& row) const {
-  const auto* now = numbers_.shown_of(row, file.at, file.node);
+  const auto* now = numbers_.shown_of(row, file.at(), file.node());
   return now != nullptr && file.stays_behind(*now) ? now : nullptr;
 }
 
 void FileLoader::drop_other_pages(const OpenFile& file) {
-  auto* inode = shared_.inodes.find(file.node);
+  auto* inode = shared_.inodes.find(file.node());
   if (inode == nullptr || inode->cached == EventId{}) return;
-  if (file.shown && inode->cached == file.shown->version.event) return;
+  if (file.shown() && inode->cached == file.shown()->version.event) return;
   inode->cached = EventId{};
-  shared_.stale_pages.push_back(file.node);
+  shared_.stale_pages.push_back(file.node());
 }
 
 /// Returns the name by which programs know `file`. The row may show its version under another name now.
 const std::string& FileLoader::name_told(const OpenFile& file) const {
-  const auto* inode = shared_.inodes.find(file.node);
-  return inode != nullptr && inode->bound && inode->at == file.at ? inode->name : file.name;
+  const auto* inode = shared_.inodes.find(file.node());
+  return inode != nullptr && inode->bound && inode->at == file.at() ? inode->name : file.name();
 }
 
 /// `file` must have a version and a base.
 std::optional<ReadHistory::Seen> FileLoader::seen_by(const OpenFile& file, const Caller& caller) {
   auto& history = shared_.rows.history();
-  return is_body(file.at) ? history.seen_in_body(file.at, *file.base, *file.shown, caller)
-                          : history.seen_by(file.at, name_told(file), *file.base, *file.shown, caller);
+  return is_body(file.at()) ? history.seen_in_body(file.at(), *file.base(), *file.shown(), caller)
+                            : history.seen_by(file.at(), name_told(file), *file.base(), *file.shown(), caller);
 }
 
 bool FileLoader::has_read_older(const OpenFile& file, const Caller& caller) {
-  const auto seen = file.shown && file.base ? seen_by(file, caller) : std::nullopt;
-  return seen && !has_same_content(seen->shown.entry, file.shown->entry);
+  const auto seen = file.shown() && file.base() ? seen_by(file, caller) : std::nullopt;
+  return seen && !has_same_content(seen->shown.entry, file.shown()->entry);
 }
 
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {
-  if (!file.shown || !file.base) return true;  // the process may have read it
+  if (!file.shown() || !file.base()) return true;  // the process may have read it
   const auto seen = seen_by(file, caller);
   if (!seen) return false;
-  if (seen->shown.name == file.shown->name && seen->dots.size() == file.shown->dots.size()) return true;
-  file.dots = seen->dots;
-  file.shown = seen->shown;
+  if (seen->shown.name == file.shown()->name && seen->dots.size() == file.shown()->dots.size()) return true;
+  file.go_back_to(*seen);
   return true;
 }
 
 Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
-  const RowId at = file->at;
+  const RowId at = file->at();
   auto row = co_await shared_.rows.row(at, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
-  const auto guard = co_await file->writing.lock();
-  const auto* now = numbers_.shown_of(**row, at, file->node);
+  const auto guard = co_await file->lock_content();
+  const auto* now = numbers_.shown_of(**row, at, file->node());
   if (now == nullptr || now->entry.unreadable || !file->fits_anywhere()) co_return false;
   // A save that took long was made apart from the others.
-  const bool is_late = shared_.env.mono_ms() - file->draft.since_ms() > kOverlapMs;
-  const bool appends = file->draft.fit() == Draft::Fit::kAtTheEnd;
+  const bool is_late = shared_.env.mono_ms() - file->draft().since_ms() > kOverlapMs;
+  const bool appends = file->draft().fit() == Draft::Fit::kAtTheEnd;
   std::shared_ptr<FileContent> content;
-  if (file->draft.fit() == Draft::Fit::kInLockedRanges) {
+  if (file->draft().fit() == Draft::Fit::kInLockedRanges) {
     content = co_await with_patches(shared_, file, now->entry);
     if (!content) co_return false;
   } else if (is_late && !appends) {
     co_return false;
   }
   if (appends) {
-    const auto size = file->content->size() - file->draft.appended_from();
+    const auto size = file->content()->size() - file->draft().appended_from();
     if (size > kMostAppended || file->stays_behind(*now)) co_return false;
-    auto added = co_await file->content->read(file->draft.appended_from(), size);
+    auto added = co_await file->content()->read(file->draft().appended_from(), size);
     if (!added) co_return pass(std::move(added));
     content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, now->entry);
     const auto end = content->size();
@@ -201,42 +175,28 @@ Task<Result<bool>> FileLoader::go_on_top(FilePtr file) {
     if (!written && (written.error().code == Errc::kUnavailable || written.error().code == Errc::kCorrupt))
       co_return false;
     if (!written) co_return pass(std::move(written));
-    file->draft.fits_at_the_end(end);
   }
-  if (content) {
-    file->goes_to(now->entry);
-    // If only attributes have changed, nothing is sealed.
-    file->entry.file_id = now->entry.file_id;  // the blocks lie under it
-    file->entry.size = now->entry.size;
-    file->entry.content = now->entry.content;
-    file->entry.root = now->entry.root;
-    file->entry.holes = now->entry.holes;
-    file->entry.blocks_synced = now->entry.blocks_synced;
-    file->content = std::move(content);
-    files_.count_written(*file);
-    shared_.stale_pages.push_back(file->node);
-  }
-  go_on_with(*file, *row, *now);
+  file->go_on_top(*row, *now, std::move(content));
   co_return true;
 }
 
 Task<Result<Unit>> FileLoader::refresh(FilePtr file, Freshness fresh, std::uint32_t thread) {
   if (!file->attached() || file->being_changed()) co_return Unit{};
-  const RowId at = file->at;
+  const RowId at = file->at();
   auto row = co_await shared_.rows.row(at, fresh, thread);
   if (!row) co_return pass(std::move(row));
-  if (!file->attached() || file->being_changed() || file->at != at) co_return Unit{};
-  const auto* shown = numbers_.shown_of(**row, at, file->node);
-  if (shown == nullptr) co_return fail(Errc::kNotFound, file->name + " is no longer there");
+  if (!file->attached() || file->being_changed() || file->at() != at) co_return Unit{};
+  const auto* shown = numbers_.shown_of(**row, at, file->node());
+  if (shown == nullptr) co_return fail(Errc::kNotFound, file->name() + " is no longer there");
   if (auto good = check_readable(*shown); !good) co_return pass(std::move(good));
-  go_to(*file, *row, *shown);
+  file->go_to(*row, *shown);
   co_return Unit{};
 }
 
 bool FileLoader::may_catch_up(const OpenFile& file) const {
   // A program that has the file open for writing may write on top of what it has read.
-  return file.attached() && !file.created() && !file.being_changed() && file.writers.empty() &&
-         shared_.env.mono_ms() >= std::max(file.used_ms + kQuietMs, alone_until_ms_);
+  return file.attached() && !file.created() && !file.being_changed() && file.writers().empty() &&
+         shared_.env.mono_ms() >= std::max(file.used_ms() + kQuietMs, alone_until_ms_);
 }
 
 Task<Unit> FileLoader::catch_up(FilePtr file) {
@@ -246,23 +206,18 @@ Task<Unit> FileLoader::catch_up(FilePtr file) {
     drop_other_pages(*file);
   } else if (done.error().code != Errc::kNotFound) {
     alone_until_ms_ = shared_.env.mono_ms() + kAloneMs;
-  } else if (const auto row = shared_.rows.known(file->at);
-             row && where_to_look(file->at, *row, *file) != file->at.directory) {
+  } else if (const auto row = shared_.rows.known(file->at());
+             row && where_to_look(file->at(), *row, *file) != file->at().directory) {
     co_await follow(file, /*has_lock=*/false);
   }
   co_return Unit{};
 }
 
 Task<Result<Unit>> FileLoader::know_base(FilePtr file) {
-  if (file->base) co_return Unit{};
-  auto row = co_await shared_.rows.row(file->at, Freshness::kNow);
+  if (file->base()) co_return Unit{};
+  auto row = co_await shared_.rows.row(file->at(), Freshness::kNow);
   if (!row) co_return pass(std::move(row));
-  if (file->base) co_return Unit{};  // an open() was faster
-  file->base = *row;
-  file->dots.clear();
-  if (file->shown && file->stand_on(**row, file->shown->version.event, file->shown->entry)) {
-    files_.shown_as(file, file->shown->name);
-  }
+  if (!file->base()) file->regain_base(*row);  // else an open() was faster
   co_return Unit{};
 }
 
@@ -284,48 +239,46 @@ Task<std::optional<FileLoader::Moved>> FileLoader::find_moved(DirectoryId direct
 }
 
 Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
-  const RowId at = file->at;
+  const RowId at = file->at();
   // A put with an unknown outcome is repeated as it was.
   const auto may = [&] {
-    return file->attached() && !file->created() && file->at == at && !file->draft.offered() &&
+    return file->attached() && !file->created() && file->at() == at && !file->draft().offered() &&
            (has_lock || !file->being_changed());
   };
   if (!may() || shared_.env.mono_ms() < alone_until_ms_) co_return Unit{};
   const auto row = co_await shared_.rows.row(at, Freshness::kRecent);
   if (!row) alone_until_ms_ = shared_.env.mono_ms() + kAloneMs;
   if (!row || !may()) co_return Unit{};
-  if (const auto* now = numbers_.shown_of(**row, at, file->node); now != nullptr) {
-    if (shared_.rows.is_confirmed(**row)) file->may_be_outdated = false;
-    const bool is_other = now->version.event != file->shown->version.event;
-    if (is_other && is_later(**row, *file) && has_same_bytes(*file, *now)) go_on_with(*file, *row, *now);
+  if (const auto* now = numbers_.shown_of(**row, at, file->node()); now != nullptr) {
+    if (shared_.rows.is_confirmed(**row)) file->confirm_name();
+    const bool is_other = now->version.event != file->shown()->version.event;
+    if (is_other && is_later(**row, *file) && has_same_bytes(*file, *now)) file->go_on_with(*row, *now);
     co_return Unit{};
   }
-  if (shown_with(**row, file->shown->version.event) != nullptr) co_return Unit{};
-  const StaleName old{shared_.inodes.node_of(at.directory), file->name};
+  if (shown_with(**row, file->shown()->version.event) != nullptr) co_return Unit{};
+  const StaleName old{shared_.inodes.node_of(at.directory), file->name()};
   if (is_unlinked(**row, *file)) {
-    if (file->being_changed() || file->may_be_outdated) co_return Unit{};  // the edit wins
+    if (file->being_changed() || file->may_be_outdated()) co_return Unit{};  // the edit wins
     files_.orphan(file, last_name(at, **row));
     shared_.stale_names.push_back(old);
     co_return Unit{};
   }
-  const auto moved = co_await find_moved(where_to_look(at, **row, *file), file->entry.file_id);
+  const auto moved = co_await find_moved(where_to_look(at, **row, *file), file->entry().file_id);
   if (!moved || moved->at == at || !may()) co_return Unit{};
   files_.move(file, moved->at, moved->shown.name);
-  file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name
-  shared_.inodes.move(file->node, Place{file->entry.type, file->entry.file_id, moved->at, moved->shown.name,
-                                        moved->shown.version.event});
+  shared_.inodes.move(file->node(), Place{file->entry().type, file->entry().file_id, moved->at, moved->shown.name,
+                                          moved->shown.version.event});
   shared_.stale_names.push_back(old);
   if (has_same_bytes(*file, moved->shown)) {
-    go_on_with(*file, moved->row, moved->shown);
+    file->go_on_with(moved->row, moved->shown);
   } else {  // it was changed since: what is written here becomes a sibling
-    file->base = moved->row;
-    file->dots.clear();
+    file->stand_beside(moved->row);
   }
   co_return Unit{};
 }
 
 void FileLoader::remember_read(const OpenFile& file, const Caller& caller) {
-  if (file.shown) shared_.rows.history().opened(file.at, name_told(file), *file.shown, caller);
+  if (file.shown()) shared_.rows.history().opened(file.at(), name_told(file), *file.shown(), caller);
 }
 
 }  // namespace kinfs::fs

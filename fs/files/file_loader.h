@@ -38,7 +38,7 @@ class FileLoader {
   Task<Unit> follow(FilePtr file, bool has_lock);
   /// Makes the kernel drop its pages if they belong to another version than `file` does.
   void drop_other_pages(const OpenFile& file);
-  /// Fetches file->base if the last put found versions that this mount does not know.
+  /// Fetches OpenFile::base if the last put found versions that this mount does not know.
   Task<Result<Unit>> know_base(FilePtr file);
 
   /// Notes that `caller` reads the file from now on: see ReadHistory.
@@ -61,7 +61,6 @@ class FileLoader {
     Shown shown;
   };
   Task<std::optional<Moved>> find_moved(DirectoryId directory, FileId file);
-  void go_to(OpenFile& file, const RowPtr& row, const Shown& shown);
   std::optional<ReadHistory::Seen> seen_by(const OpenFile& file, const Caller& caller);
   const std::string& name_told(const OpenFile& file) const;
 

@@ -63,7 +63,7 @@ Task<Result<Attr>> Filesystem::getattr(std::uint64_t node, std::uint32_t thread)
   follower_.use();
   if (const auto open = files_.find(node)) {
     co_await loader_.catch_up(open);
-    if (is_body(open->at)) (void)co_await shared_.rows.row(open->at, Freshness::kRecent);  // for st_nlink
+    if (is_body(open->at())) (void)co_await shared_.rows.row(open->at(), Freshness::kRecent);  // for st_nlink
   }
   if (const auto open = files_.find(node)) co_return attributes_.of(*open);
   auto inode = shared_.inode_of(node);
@@ -97,7 +97,7 @@ void Filesystem::tick() {
   next_follow_ms_ = now_ms + kFollowMs;
   std::vector<FilePtr> files;
   for (const auto& [node, file] : files_.all()) {
-    if (!file->writers.empty()) files.push_back(file);
+    if (!file->writers().empty()) files.push_back(file);
   }
   for (const auto& file : files) spawn(loader_.follow(file, /*has_lock=*/false), [](Unit&&) {});
 }
@@ -113,36 +113,31 @@ std::optional<Error> Filesystem::take_loss(std::uint64_t handle) {
   if (it == handles_.end()) return std::nullopt;
   auto& [number, mine] = *it;
   const bool has_lost = mine.has_lost();
-  mine.losses = mine.file->draft.losses().size();
-  return has_lost ? mine.file->draft.lost() : std::nullopt;
+  mine.losses = mine.file->draft().losses().size();
+  return has_lost ? mine.file->draft().lost() : std::nullopt;
 }
 
 /// Notes that the file was changed through `handle`.
 void Filesystem::changed(std::uint64_t handle) {
   const auto it = handles_.find(handle);
   if (it == handles_.end()) return;
-  if (!it->second.has_lost()) it->second.losses = it->second.file->draft.losses().size();  // others have lost something
-  it->second.last = it->second.file->draft.changes();
+  if (!it->second.has_lost())
+    it->second.losses = it->second.file->draft().losses().size();  // others have lost something
+  it->second.last = it->second.file->draft().changes();
 }
 
 Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags, const Caller& caller) {
   shared_.second_tries.end(caller.thread);
   Opened out;
   out.handle = next_handle_++;
-  handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->draft.losses().size()});
+  handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->draft().losses().size()});
   if (flags.truncate) changed(out.handle);
-  ++file->handles;
-  if (flags.write && !forgets_writers_) file->writers.add(out.handle, flags.append, flags.truncate || flags.has_made);
-  if (flags.write) {
-    const auto row = shared_.rows.known(file->at);
-    file->may_be_outdated = !row || !shared_.rows.is_confirmed(*row);
-  }
-  file->used_ms = shared_.env.mono_ms();
+  file->open(out.handle, flags, /*is_writer=*/flags.write && !forgets_writers_);
   handles_[out.handle].opener = caller.thread;
-  handles_[out.handle].opened_ms = file->used_ms;
-  if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms + kBlindMs;
-  if (auto* inode = shared_.inodes.find(file->node); inode != nullptr && file->shown) {
-    const auto event = file->shown->version.event;
+  handles_[out.handle].opened_ms = file->used_ms();
+  if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms() + kBlindMs;
+  if (auto* inode = shared_.inodes.find(file->node()); inode != nullptr && file->shown()) {
+    const auto event = file->shown()->version.event;
     out.keep_cache = inode->cached == event;
     out.other_size = inode->sized != event;
     inode->sized = event;
@@ -155,9 +150,9 @@ Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags, cons
 
 /// Notes that the kernel has used `handle`, and so has dropped the pages of other versions.
 void Filesystem::handle_used(std::uint64_t handle, const OpenFile& file) {
-  auto* inode = shared_.inodes.find(file.node);
-  if (inode == nullptr || inode->cached != EventId{} || !file.shown) return;
-  const auto event = file.shown->version.event;
+  auto* inode = shared_.inodes.find(file.node());
+  if (inode == nullptr || inode->cached != EventId{} || !file.shown()) return;
+  const auto event = file.shown()->version.event;
   if (handles_[handle].opened == event) inode->cached = event;
 }
 
@@ -166,8 +161,8 @@ void Filesystem::handle_used(std::uint64_t handle, const OpenFile& file) {
 bool Filesystem::edits_other_version(const OpenFile& file, const Caller& caller) {
   return std::ranges::any_of(editors_, [&](const auto& one) {
     const auto& [own, process] = one.second;
-    return own->at == file.at && own.get() != &file && locks_.has_any(own->node) && file.name == file.at.name &&
-           shared_.env.process_of(caller.thread) == process;
+    return own->at() == file.at() && own.get() != &file && locks_.has_any(own->node()) &&
+           file.name() == file.at().name && shared_.env.process_of(caller.thread) == process;
   });
 }
 
@@ -183,10 +178,10 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   const FilePtr file = *loaded;
   auto use = std::make_unique<Use>(file);
   Result<Unit> good = Unit{};
-  if (file->entry.type != FileType::kRegular) good = fail(Errc::kInvalid, file->name + " is no regular file");
+  if (file->entry().type != FileType::kRegular) good = fail(Errc::kInvalid, file->name() + " is no regular file");
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
   const bool is_copy = good && !flags.write && edits_other_version(*file, caller);
-  if (is_copy) shared_.rows.history().claim_name(file->at, file->name, caller);
+  if (is_copy) shared_.rows.history().claim_name(file->at(), file->name(), caller);
   // Some editors save without O_TRUNC. So an open for writing counts as a read only once the kernel asks for bytes.
   const bool awaits_read = good && flags.write && !flags.truncate && (flags.read || !flags.append) &&
                            file->size() > 0 && loader_.has_read_older(*file, caller);
@@ -215,11 +210,11 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
 Task<Result<Bytes>> Filesystem::read(std::uint64_t handle, std::uint64_t offset, std::size_t size) {
   auto file = file_of_handle(handle);
   if (!file) co_return pass(std::move(file));
-  (*file)->used_ms = shared_.env.mono_ms();
+  (*file)->note_read();
   handle_used(handle, **file);
   if (auto& own = handles_.at(handle); std::exchange(own.awaits_read, false))
     loader_.remember_read(**file, {.thread = own.opener});
-  const auto content = (*file)->content;
+  const auto content = (*file)->content();
   co_return co_await content->read(offset, size);
 }
 
@@ -231,11 +226,11 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   const Use use(file);
   // The kernel has put the bytes into its pages already.
   const auto refuse = [&](const Error& why) {
-    shared_.drop_pages(file->node);
+    shared_.drop_pages(file->node());
     return tl::unexpected<Error>(why);
   };
   if (auto room = publisher_.check_backlog(); !room) co_return refuse(room.error());
-  if (handles_.at(handle).has_lost()) co_return refuse(*file->draft.lost());  // it would write beside the hole
+  if (handles_.at(handle).has_lost()) co_return refuse(*file->draft().lost());  // it would write beside the hole
   handles_.at(handle).has_written = true;
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
@@ -252,26 +247,14 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
                                                       Bytes data, bool append, Caller caller) {
   const Writing writing(file);
   const auto size = data.size();
-  auto guard = co_await file->writing.lock();
-  const bool is_patch = !append && locks_.guards_part(file->node, offset, size);
-  if (is_patch || file->is_locked_whole()) file->writers.has_seen(handle);
-  file->writers.change(handle, append);
-  if (append && offset != file->content->size()) {
-    offset = file->content->size();
-    shared_.stale_pages.push_back(file->node);  // the kernel has cached these bytes at the end that it knew
-  }
-  if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
-  if (!append) file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
-  if (!is_patch) file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
-  auto done = co_await file->content->write(offset, std::move(data));
-  files_.count_written(*file);
+  auto guard = co_await file->lock_content();
+  auto how = append ? OpenFile::Write::kAppend : OpenFile::Write::kInPlace;
+  if (!append && locks_.guards_part(file->node(), offset, size)) how = OpenFile::Write::kPatch;
+  auto done = co_await file->write(handle, offset, std::move(data), how);
   if (!done) co_return pass(std::move(done));
-  if (is_patch) file->draft.patch(offset, size);
-  if (append && !file->unpublished()) file->draft.fits_at_the_end(offset);
-  modified(*file);
   clear_set_id(*file, caller);
   guard.release();
-  if (files_.written_bytes() > kMaxWrittenBytes) co_await publisher_.limit_written();
+  if (shared_.written_bytes > kMaxWrittenBytes) co_await publisher_.limit_written();
   co_return size;
 }
 
@@ -279,34 +262,18 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
   const bool is_unread =
       size == 0 && !file->being_changed() && !file->is_locked_whole() && !loader_.rebase(*file, caller);
-  if (file->is_locked_whole()) file->writers.has_seen(handle);
+  if (file->is_locked_whole()) file->note_seen(handle);
   const auto through = handles_.find(handle);
   // A save may also write over the old text, and then cut off the rest.
   const bool ends_save = through != handles_.end() && through->second.awaits_read && through->second.has_written;
-  if (ends_save && !file->draft.offered() && file->locked.empty()) loader_.rebase(*file, caller);
+  if (ends_save && !file->draft().offered() && file->locked().empty()) loader_.rebase(*file, caller);
   const bool is_blind = through == handles_.end() || shared_.env.mono_ms() < through->second.blind_until_ms;
   const Use use(file);
   const Writing writing(file);
-  const auto guard = co_await file->writing.lock();
-  if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
-  file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
-  file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
-  file->writers.change(handle, /*appends=*/false);
-  auto done = co_await file->content->truncate(size);
-  files_.count_written(*file);
-  if (!done) co_return pass(std::move(done));
-  // While another handle keeps the file on its version, no program of this mount can look at a newer one.
-  if (is_unread && is_blind && !file->writers.keep_base(handle)) file->draft.fits_anywhere();
-  modified(*file);
-  clear_set_id(*file, caller);
-  co_return Unit{};
-}
-
-void Filesystem::modified(OpenFile& file) {
-  file.entry.mtime_ns = shared_.env.wall_ns();
-  file.touch(shared_.env.mono_ms(), file.entry.mtime_ns);
-  if (find_xattr(file.entry.xattrs, kCapability) == nullptr) return;
-  set_xattr(kCapability, {std::nullopt, shared_.client.next_hlc()}, &file.entry.xattrs);
+  const auto guard = co_await file->lock_content();
+  auto done = co_await file->truncate(handle, size, is_unread && is_blind);
+  if (done) clear_set_id(*file, caller);
+  co_return done;
 }
 
 /// As in Linux, a member of the file's group keeps a set-group-id bit while the group may not execute the file.
@@ -317,10 +284,10 @@ std::uint32_t Filesystem::mode_after(const Entry& entry, const Caller& caller) c
 }
 
 void Filesystem::clear_set_id(OpenFile& file, const Caller& caller) {
-  const auto mode = mode_after(file.entry, caller);
-  if (std::exchange(file.entry.mode, mode) == mode) return;
-  file.touch(shared_.env.mono_ms(), shared_.env.wall_ns());
-  follower_.drop_attributes(file.node);
+  const auto mode = mode_after(file.entry(), caller);
+  if (mode == file.entry().mode) return;
+  file.change_attributes({.mode = mode});
+  follower_.drop_attributes(file.node());
 }
 
 Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, Caller caller) {
@@ -332,15 +299,8 @@ Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, 
   Result<Unit> done = Unit{};
   if (range.zeroes && range.from < file->size()) {
     const Writing writing(file);
-    const auto guard = co_await file->writing.lock();
-    if (!file->content->dirty()) file->unsealed_ms = shared_.env.mono_ms();
-    file->draft.no_longer_fits(Draft::Fit::kAtTheEnd);
-    file->draft.no_longer_fits(Draft::Fit::kInLockedRanges);
-    file->writers.change(handle, /*appends=*/false);
-    done = co_await file->content->punch(range.from, range.to);
-    if (!done) shared_.drop_pages(file->node);
-    files_.count_written(*file);
-    modified(*file);
+    const auto guard = co_await file->lock_content();
+    done = co_await file->punch(handle, range.from, range.to);
     clear_set_id(*file, caller);
   }
   if (done && !range.keeps_size && range.to > file->size()) done = co_await truncate(file, range.to, handle, caller);
@@ -353,8 +313,8 @@ Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, 
 Task<Result<std::optional<std::uint64_t>>> Filesystem::seek(std::uint64_t handle, std::uint64_t from, bool data) {
   auto file = file_of_handle(handle);
   if (!file) co_return pass(std::move(file));
-  const auto guard = co_await (*file)->writing.lock();
-  const auto content = (*file)->content;
+  const auto guard = co_await (*file)->lock_content();
+  const auto content = (*file)->content();
   if (from >= content->size()) co_return std::nullopt;
   auto at = co_await content->seek(from, data);
   if (!at) co_return pass(std::move(at));
@@ -362,23 +322,22 @@ Task<Result<std::optional<std::uint64_t>>> Filesystem::seek(std::uint64_t handle
 }
 
 Task<Result<Unit>> Filesystem::change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller) {
-  if (const auto mode = mode_after(file->entry, caller); mode != file->entry.mode) {
+  if (const auto mode = mode_after(file->entry(), caller); mode != file->entry().mode) {
     change.mode = change.mode.value_or(mode);
   }
-  if (!change.size && file->attached() && !file->being_changed() && file->writers.keep_base()) {
+  if (!change.size && file->attached() && !file->being_changed() && file->writers().keep_base()) {
     auto is_done = co_await publisher_.change_newer(file, change);
     if (!is_done) co_return pass(std::move(is_done));
     if (*is_done) co_return Unit{};
   }
   const bool was_clean = !file->being_changed();
   if (change.size) {
-    if (file->entry.type != FileType::kRegular) co_return fail(Errc::kInvalid, file->name + " is no regular file");
+    if (file->entry().type != FileType::kRegular) co_return fail(Errc::kInvalid, file->name() + " is no regular file");
     auto done = co_await truncate(file, *change.size, handle, caller);
     if (!done) co_return done;
   }
-  file->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
+  file->change_attributes(change);
   changed(handle);
-  set_attributes(change, &file->entry);
   // If the file has other unpublished changes, this one is put with them. Otherwise it is put at once.
   if ((was_clean && handle == 0) || syncs_data_) co_return co_await publisher_.publish(file, syncs_data_);
   co_return Unit{};
@@ -401,7 +360,7 @@ Task<Result<Attr>> Filesystem::setattr(std::uint64_t node, Change change, std::u
   if (done) done = co_await change_file(file, change, handle, caller);
   const auto attr = attributes_.of(*file);
   use.reset();
-  if (!done && file->handles == 0 && was_clean && !file->publishing) {
+  if (!done && !file->is_used() && was_clean && !file->is_publishing()) {
     files_.drop(file);  // the caller gets the error, so no retry is needed
   } else {
     files_.drop_if_idle(file);
@@ -421,7 +380,7 @@ Task<Result<Attr>> Filesystem::drop_set_id(std::uint64_t node, Caller caller,
   if (acts_for(attr->uid)) co_return co_await setattr(node, none, 0, caller);
   const auto open = files_.find(node);
   if (attr->type == FileType::kDirectory || mode_after(rights, caller) == rights.mode ||
-      (open && !open->writers.empty()))
+      (open && !open->writers().empty()))
     co_return attr;
   co_return fail(Errc::kNotPermitted, "only the owner may take the set-id bits from a file without writing to it");
 }
@@ -431,8 +390,8 @@ Task<Result<std::string>> Filesystem::readlink(std::uint64_t node) {
   if (!loaded) co_return pass(std::move(loaded));
   const FilePtr file = *loaded;
   files_.drop_if_idle(file);
-  if (file->entry.type != FileType::kSymlink) co_return fail(Errc::kInvalid, file->name + " is no symbolic link");
-  co_return file->entry.content;
+  if (file->entry().type != FileType::kSymlink) co_return fail(Errc::kInvalid, file->name() + " is no symbolic link");
+  co_return file->entry().content;
 }
 
 /// The kernel says only afterwards whether a close was that of the last descriptor, and telling that takes another put.
@@ -449,11 +408,11 @@ Task<Result<Unit>> Filesystem::flush(std::uint64_t handle, std::uint32_t thread)
   // A program that only reads does not wait for the changes of others.
   if (handles_.at(handle).only_reads()) co_return Unit{};
   const FilePtr file = *found;
-  if (is_last_close(handles_.at(handle), thread)) file->writers.close(handle);
+  if (is_last_close(handles_.at(handle), thread)) file->note_last_close(handle);
   handles_.at(handle).was_flushed = true;
   if (auto lost = take_loss(handle)) co_return tl::unexpected<Error>(*lost);
   if (!file->unpublished()) {
-    if (auto deferred = std::exchange(file->deferred, std::nullopt)) co_return tl::unexpected<Error>(*deferred);
+    if (auto deferred = file->take_deferred()) co_return tl::unexpected<Error>(*deferred);
     co_return Unit{};
   }
   const Use use(file);
@@ -495,12 +454,11 @@ void Filesystem::release(std::uint64_t handle) {
   if (it == handles_.end()) return;
   const FilePtr file = it->second.file;
   const bool only_read = it->second.only_reads();
-  file->writers.remove(handle);
+  file->release(handle);
   handles_.erase(it);
   editors_.erase(handle);
   if (!only_read) closer_.look_at(*file);
-  --file->handles;
-  if (file->unpublished() && !file->publishing && (!only_read || file->handles == 0)) {
+  if (file->unpublished() && !file->is_publishing() && (!only_read || !file->is_used())) {
     publisher_.publish_later(file);
   } else {
     files_.drop_if_idle(file);

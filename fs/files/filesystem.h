@@ -159,7 +159,7 @@ class Filesystem {
   /// See Publisher::publish_all.
   Task<Result<Unit>> publish_all();
   /// Bytes of all files that are written and not sent; about kMaxWrittenBytes at most.
-  std::size_t written_bytes() const { return files_.written_bytes(); }
+  std::size_t written_bytes() const { return shared_.written_bytes; }
   /// Names of files that have unpublished changes, for the log.
   std::vector<std::string> unpublished() const { return publisher_.unpublished(); }
   /// See Publisher::take_given_up.
@@ -185,8 +185,8 @@ class Filesystem {
     FilePtr file;
     bool changes = false;    // the handle has changed the file, though not open for writing
     EventId opened{};        // the version at the open
-    std::size_t losses = 0;  // of OpenFile::losses, how many are settled with the program
-    std::uint64_t last = 0;  // OpenFile::changes after the last change through the handle
+    std::size_t losses = 0;  // of Draft::losses, how many are settled with the program
+    std::uint64_t last = 0;  // Draft::changes after the last change through the handle
     /// Until then, the program cannot have read the file, and means to replace whatever it is by a truncation.
     std::int64_t blind_until_ms = 0;
     std::uint32_t opener = 0;  // the thread
@@ -194,7 +194,7 @@ class Filesystem {
     bool has_written = false, was_flushed = false;
     bool awaits_read = false;  // ReadHistory is to hear of the first one
     bool only_reads() const { return !write && !changes; }
-    bool has_lost() const { return losses < file->draft.losses().size() && last > file->draft.losses()[losses]; }
+    bool has_lost() const { return losses < file->draft().losses().size() && last > file->draft().losses()[losses]; }
   };
   Result<FilePtr> file_of_handle(std::uint64_t handle);
   void changed(std::uint64_t handle);
@@ -202,8 +202,6 @@ class Filesystem {
   std::optional<Error> take_loss(std::uint64_t handle);
   struct Extended;
   Task<Result<Extended>> extended(std::uint64_t node, std::uint32_t thread = 0);
-  /// Notes that the content of `file` has changed.
-  void modified(OpenFile& file);
   std::uint32_t mode_after(const Entry& entry, const Caller& caller) const;
   void clear_set_id(OpenFile& file, const Caller& caller);
   Opened open_handle(const FilePtr& file, const OpenFlags& flags, const Caller& caller);

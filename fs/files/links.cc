@@ -103,15 +103,16 @@ Task<Result<Found>> Links::put_link(std::uint64_t node, RowId to, Caller caller)
 }
 
 Result<void> Links::open_by_name(const OpenFile& file, const Caller& caller, bool reads) {
-  auto* inode = shared_.inodes.find(file.node);
+  auto* inode = shared_.inodes.find(file.node());
   if (inode == nullptr || !inode->reached_by || inode->reached_by->first != caller.thread) return {};
   const auto link = std::exchange(inode->reached_by, std::nullopt)->second;
-  const auto body = shared_.rows.known(file.at);
+  const auto body = shared_.rows.known(file.at());
   if (!body) return {};
   for (const auto& [dot, one] : body->view.links) {
     if (one.id != link) continue;
     const auto& [directory, name] = one.place;
-    if (reads && file.shown->plain) shared_.rows.history().opened({directory, name}, name, *file.shown, caller, true);
+    if (reads && file.shown()->plain)
+      shared_.rows.history().opened({directory, name}, name, *file.shown(), caller, true);
     return {};
   }
   return fail(Errc::kNotFound, "the name leads to another file now");
@@ -201,7 +202,7 @@ Task<Result<bool>> Links::drop(Unlinked gone, std::optional<Caller> saver, std::
   if (const auto body = shared_.rows.known(at); body && body->view.plain() != nullptr && !gone.seen) {
     const auto& now = *body->view.plain();
     const auto read = saver ? shared_.rows.history().seen_in_body(at, *body, now, *saver) : std::nullopt;
-    gone.seen = file && file->stays_behind(now) ? *file->shown : read ? read->shown : now;
+    gone.seen = file && file->stays_behind(now) ? *file->shown() : read ? read->shown : now;
   }
   const auto before = shared_.rows.known(at);
   auto was_last = co_await drop_link(shared_.rows, gone);

@@ -101,9 +101,9 @@ void Listings::number_page(Handle& handle, const DirectoryPage& page, const Bodi
   }
   const auto lowest = from & ~kOrdinalMask;
   for (const auto& file : files_.created_in(handle.directory)) {
-    const auto hash = name_hash(file->at.name);
+    const auto hash = name_hash(file->at().name);
     if (hash < lowest || hash > handle.page_to) continue;
-    names.push_back(Name{file->name, hash, file->at, nullptr, file->name, file->node});
+    names.push_back(Name{file->name(), hash, file->at(), nullptr, file->name(), file->node()});
   }
   // A link comes before its siblings. So `rm -r` takes only the name, and leaves the conflict to the other names.
   std::sort(names.begin(), names.end(), [](const Name& a, const Name& b) {
@@ -162,7 +162,7 @@ Task<Result<Unit>> Listings::fill_page(std::uint64_t number, std::uint64_t cooki
     append_be64(from, cookie & ~kOrdinalMask);
   }
   std::vector<RowId> created;
-  for (const auto& file : files_.created_in(directory)) created.push_back(file->at);
+  for (const auto& file : files_.created_in(directory)) created.push_back(file->at());
   auto page = co_await shared_.rows.list(directory, from, began);
   if (!page) co_return pass(std::move(page));
   co_await add_published(std::move(created), std::move(from), &*page);

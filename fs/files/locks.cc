@@ -33,18 +33,18 @@ void Locks::resume(const std::map<std::uint64_t, Bytes>& kept, Keep keep) {
 }
 
 Locks::Locked Locks::locked(const FilePtr& file) {
-  auto& out = files_[file->node];
+  auto& out = files_[file->node()];
   if (!out) {
     out = std::make_shared<LockedFile>();
-    out->node = file->node;
-    out->file_id = file->entry.file_id;
+    out->node = file->node();
+    out->file_id = file->entry().file_id;
     // SQLite locks NAME-shm several times for each query, to guard memory that other hosts cannot see anyway.
-    const auto names = file->base ? names_of(file->at, file->base->view) : std::vector{file->at};
+    const auto names = file->base() ? names_of(file->at(), file->base()->view) : std::vector{file->at()};
     if (std::ranges::none_of(names, [](const RowId& at) { return at.name.ends_with("-shm"); }))
       out->holder = read_be64(bytes_view(file_id(shared_.client.next_event()))) | 1;
   }
   out->file = file;
-  out->directory = file->at.directory;
+  out->directory = file->at().directory;
   return out;
 }
 
@@ -107,7 +107,7 @@ Task<Unit> Locks::end_reservation(Locked locked) {
 Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
   // SQLite leaves its commits in the log if it sees another user of the database. A user on another host shares no
   // memory with it, does not know these commits, and would remove the log.
-  const bool has_log = co_await coherence_.has_open_log(locked->file->at);
+  const bool has_log = co_await coherence_.has_open_log(locked->file->at());
   if (has_log) co_return LockVerdict::kNotShared;
   if (locked->is_reserved && is_sure(*locked) && locked->leased.size() < kMaxLockRanges / 4) {
     if (std::ranges::count(locked->leased, wish.range) == 0) locked->leased.push_back(wish.range);
@@ -117,7 +117,7 @@ Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
   const FilePtr file = locked->file;
   const bool is_first = locked->leased.empty();
   for (;;) {
-    if (is_first) locked->file_id = file->entry.file_id;
+    if (is_first) locked->file_id = file->entry().file_id;
     if (is_first) locked->renewed_ms = shared_.env.mono_ms();
     auto result = co_await call(locked, LockVerb::kTake, wish);
     if (!result) co_return pass(std::move(result));
@@ -128,7 +128,7 @@ Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
     if (++locked->takes == kTakesToReserve && is_sure(*locked)) co_await reserve(locked);
     auto read = co_await coherence_.after_locking(file);
     // Two hosts may have made equal files apart, which now show as one, under the id of the other.
-    const bool has_other_id = is_first && locked->file_id != file->entry.file_id;
+    const bool has_other_id = is_first && locked->file_id != file->entry().file_id;
     // A program that frees space may need a lock. The file stays on its version then.
     if (read ? !has_other_id : verdict == LockVerdict::kAlone || read.error().code == Errc::kNoSpace) co_return verdict;
     locked->leased.pop_back();
@@ -201,14 +201,14 @@ Task<Result<LockOutcome>> Locks::lock(LockRequestPtr request) {
     co_await unlock(one->node, wish.owner, wish.range);
   // The other half is left for unlocks, which may split a range.
   if (one->table.all().size() + one->requests.size() >= kMaxLockRanges / 2) {
-    co_return fail(Errc::kTooLarge, (*file)->name + " has too many locks");
+    co_return fail(Errc::kTooLarge, (*file)->name() + " has too many locks");
   }
   request->ticket_ = shared_.client.next_hlc().value;
   one->requests.push_back(request);
   auto outcome = co_await contend(one, request);
   std::erase(one->requests, request);
   if (outcome == LockOutcome::kLocked) {
-    if (one->lease != Lease::kNone) (*file)->writers.has_seen(wish.handle);
+    if (one->lease != Lease::kNone) (*file)->note_seen(wish.handle);
     co_await changed(one, Released::kNothing);
   } else if (request->has_asked_) {
     // Some owners may have granted the range, or keep a place in their queue.
@@ -263,7 +263,7 @@ Task<Unit> Locks::narrow(Locked locked) {
 
 Task<Unit> Locks::changed(Locked locked, Released released) {
   if (locked->file)
-    locked->file->locked = locked->lease == Lease::kNone ? std::vector<LockRange>() : locked->table.ranges();
+    locked->file->note_locks(locked->lease == Lease::kNone ? std::vector<LockRange>() : locked->table.ranges());
   if (keep_) keep_(locked->node, encode_locks(*locked));
   locked->owed = std::max(locked->owed, released);
   if (locked->owed == Released::kNothing) co_return Unit{};

@@ -45,7 +45,7 @@ Task<Result<Located>> Lookup::locate(DirectoryId directory, std::string name, Fr
   Located out;
   out.at = RowId{directory, name};
   if (auto only_here = files_.named(out.at, name); only_here && only_here->created()) {
-    out.row = only_here->base;
+    out.row = only_here->base();
     out.file = std::move(only_here);
     co_return out;
   }
@@ -174,8 +174,8 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
     out.attr = attributes_.of(*located.file);
     out.valid_ms = std::max<std::uint32_t>(FreshnessRules::kKernelMs, attributes_.valid_ms(located.row.get()));
     const auto& file = *located.file;
-    const Place place{file.entry.type, file.entry.file_id, located.at, name, EventId{}};
-    auto& inode = shared_.inodes.remember(file.node, place);
+    const Place place{file.entry().type, file.entry().file_id, located.at, name, EventId{}};
+    auto& inode = shared_.inodes.remember(file.node(), place);
     inode.attributes = told_of(out.attr);
     shared_.kernel_keeps(inode, out.valid_ms);
     co_return out;
@@ -271,7 +271,7 @@ Task<Result<Found>> Lookup::ask(DirectoryId directory, std::string name, Caller 
     out->valid_ms = out->attr.valid_ms = 0;  // the next system call must look for itself
     const auto shown = located->shown != nullptr ? std::optional(*located->shown) : std::nullopt;
     shared_.second_tries.found(
-        caller.thread, {out->attr, located->at, located->row, shown, shown ? shown->entry : located->file->entry});
+        caller.thread, {out->attr, located->at, located->row, shown, shown ? shown->entry : located->file->entry()});
   }
   if (auto* inode = out && link ? shared_.inodes.find(out->attr.node) : nullptr)
     inode->reached_by = {caller.thread, *link};

@@ -25,7 +25,7 @@ struct Located {
   bool exists() const { return shown != nullptr || file != nullptr; }
   /// Whether this mount shows an older version than `shown`: see OpenFile::stays_behind.
   bool is_unseen() const { return shown != nullptr && file != nullptr && file->stays_behind(*shown); }
-  FileType type() const { return shown != nullptr ? shown->entry.type : file->entry.type; }
+  FileType type() const { return shown != nullptr ? shown->entry.type : file->entry().type; }
 };
 
 class Lookup {

@@ -229,9 +229,9 @@ Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, 
   auto first = co_await lookup_.locate_told(directory, name);
   if (!first) co_return pass(std::move(first));
   const auto lock = co_await shared_.rows.lock(first->at);
-  const bool has_pending = first->file && first->file->at == first->at && first->file->draft.offered();
-  if (has_pending && first->file->draft.state() == Draft::State::kOffered) {
-    first->file->draft.withdraw();  // it was refused: files can be removed on a full disk
+  const bool has_pending = first->file && first->file->at() == first->at && first->file->draft().offered();
+  if (has_pending && first->file->draft().state() == Draft::State::kOffered) {
+    first->file->withdraw_put();  // it was refused: files can be removed on a full disk
   } else if (has_pending) {
     auto settled = co_await publisher_.put_pending(first->file, false);
     if (!settled) co_return pass(std::move(settled));
@@ -293,7 +293,7 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
   shared_.note_unlinked(*what.row, what.shown->dots);
   // The name may be that of a snapshot, while a program goes on with the log under another one.
   const auto linked = files_.named(row_of_file(what.at, what.row->view), kBodyName);
-  if (!linked || linked->writers.empty()) co_await publisher_.log_ends(what.at);
+  if (!linked || linked->writers().empty()) co_await publisher_.log_ends(what.at);
   co_return true;
 }
 

@@ -10,9 +10,9 @@ namespace kinfs::fs {
 std::vector<Standing> NodeNumbers::standing_at(const RowId& at) const {
   std::vector<Standing> out;
   for (const auto& file : files_.at(at)) {
-    out.push_back({file->node, file->entry.file_id, file->shown ? file->shown->version.event : EventId{},
-                   file->draft.offered() ? file->draft.offered()->change.put.add.front().event : EventId{},
-                   file->name});
+    out.push_back({file->node(), file->entry().file_id, file->shown() ? file->shown()->version.event : EventId{},
+                   file->draft().offered() ? file->draft().offered()->change.put.add.front().event : EventId{},
+                   file->name()});
   }
   for (const auto* inode : shared_.inodes.files_at(at)) {
     if (!files_.find(inode->node)) out.push_back({inode->node, inode->id, inode->event, EventId{}, inode->name});

@@ -33,8 +33,6 @@ class OpenFiles {
   FilePtr add(std::uint64_t node, const RowId& at);
   /// Notes that the file has moved to another name.
   void move(const FilePtr& file, const RowId& at, const std::string& name);
-  /// Notes that the row shows the file's version under another name than it was written under.
-  void shown_as(const FilePtr& file, const std::string& name);
   /// Notes that the file's name is gone: only its handles lead to it from now on.
   void detach(const FilePtr& file);
   /// Does the same, and what programs write from now on goes to the history of `name` (fs/format/orphans.h). That is
@@ -44,20 +42,12 @@ class OpenFiles {
   /// Drops a file that has no handle and nothing to publish.
   void drop_if_idle(const FilePtr& file);
 
-  /// Counts the file's unsent bytes. Call it after each change of the content.
-  void count_written(OpenFile& file);
-  /// Bytes of all files that are written and not sent.
-  std::size_t written_bytes() const { return written_bytes_; }
-  /// Sends the written data and enters the result into file->entry (FileContent::seal). The caller holds `writing`.
-  Task<Result<Unit>> seal(FilePtr file, SyncedBlocks synced);
-
  private:
   void unlist(const FilePtr& file);
 
   Shared& shared_;
   std::unordered_map<std::uint64_t, FilePtr> files_;
   std::multimap<RowId, FilePtr> attached_;  // the files that have a name, by row
-  std::size_t written_bytes_ = 0;           // the sum of OpenFile::written_bytes
 };
 
 }  // namespace kinfs::fs

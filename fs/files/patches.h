@@ -10,7 +10,7 @@
 namespace kinfs::fs {
 
 /// Returns the content of `newer` with the Draft::patches of `file`. Returns null if `newer` has changed some of these
-/// bytes too, or a block cannot be read: both versions must stay then. The caller holds file->writing.
+/// bytes too, or a block cannot be read: both versions must stay then. The caller holds the lock of the content.
 Task<std::shared_ptr<FileContent>> with_patches(Shared& shared, FilePtr file, Entry newer);
 
 /// Whether `newer` leaves alone all that programs have locked of `file`. They rely on these bytes, and a roaming host

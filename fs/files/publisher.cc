@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "fs/files/name_lease.h"
-#include "fs/format/facts.h"
 #include "fs/rows/orphan_rows.h"
 #include "fs/rows/put_checks.h"
 
@@ -15,17 +14,9 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::int64_t kPublishMs = 4'000;         // tick() puts changes that are this old
-constexpr std::int64_t kRetryMs = 1'000;           // after a put of tick() failed
 constexpr std::size_t kMostPutsAtOnce = 1000;      // of background puts and publish_all()
 constexpr std::size_t kClosedFileBytes = 4 << 10;  // memory of a closed file without its content
-constexpr std::int64_t kLoggedMs = 1'000;          // a busy log leaves the puts of its database to tick()
 constexpr std::string_view kLogSuffix = "-wal";
-
-/// Whether a put that failed with `code` can never succeed. After any other error the put may have taken effect on
-/// some host. It is then repeated with the same event, because a new event would conflict with it.
-bool refused_for_good(Errc code) {
-  return code == Errc::kInvalid || code == Errc::kTooLarge || code == Errc::kNameTooLong || code == Errc::kInternal;
-}
 
 /// Whether a put that failed with `code` has taken effect nowhere.
 bool refused_this_time(Errc code) {
@@ -34,23 +25,12 @@ bool refused_this_time(Errc code) {
 
 }  // namespace
 
-void set_attributes(const Change& change, Entry* entry) {
-  if (change.mode) entry->mode = *change.mode;
-  if (change.uid) entry->uid = *change.uid;
-  if (change.gid) entry->gid = *change.gid;
-  if (change.mtime_ns) entry->mtime_ns = *change.mtime_ns;
-  if (change.acl) entry->acl = *change.acl;
-  for (const auto& [name, xattr] : change.xattrs) set_xattr(name, xattr, &entry->xattrs);
-  // 0 means that nobody has set it.
-  if (change.atime_ns) entry->atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
-}
-
 /// Returns null if `log` is not the name of a log, or no program here may write to its database.
 Task<Result<FilePtr>> Publisher::database_of(RowId log) {
   if (!log.name.ends_with(kLogSuffix) || log.name == kLogSuffix) co_return FilePtr();
   const auto written_at = [this](const RowId& at) {
     const auto all = files_.at(at);
-    const auto found = std::ranges::find_if(all, [](const FilePtr& file) { return file->writers.keep_base(); });
+    const auto found = std::ranges::find_if(all, [](const FilePtr& file) { return file->writers().keep_base(); });
     return found != all.end() ? *found : nullptr;
   };
   const RowId name{log.directory, log.name.substr(0, log.name.size() - kLogSuffix.size())};
@@ -63,15 +43,13 @@ Task<Result<FilePtr>> Publisher::database_of(RowId log) {
 Task<Unit> Publisher::log_ends(RowId at) {
   const auto found = co_await database_of(std::move(at));
   const auto database = found.value_or(nullptr);
-  if (!database || !std::exchange(database->logged_ms, std::nullopt)) co_return Unit{};
-  database->touch(shared_.env.mono_ms(), shared_.env.wall_ns());
-  if (!database->publishing) publish_later(database);
+  if (database && database->end_log() && !database->is_publishing()) publish_later(database);
   co_return Unit{};
 }
 
 /// If `file` is a log, puts a version of its database before its changes are put. The caller holds no lock of a row.
 Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
-  auto names = co_await names_of(shared_.rows, file->at);
+  auto names = co_await names_of(shared_.rows, file->at());
   if (!names) co_return pass(std::move(names));
   std::erase_if(*names, [](const RowId& name) { return !name.name.ends_with(kLogSuffix); });
   for (const auto& name : *names) {
@@ -80,10 +58,7 @@ Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
     const auto& database = *found;
     if (!database || database == file) continue;
     if (file->size() == 0) co_return co_await log_ends(name);
-    const auto now_ms = shared_.env.mono_ms();
-    database->touch(now_ms, shared_.env.wall_ns());
-    if (database->logged_ms && now_ms - *database->logged_ms < kLoggedMs) continue;
-    database->logged_ms = now_ms;
+    if (!database->change_log()) continue;
     const Use use(database);
     (void)co_await publish(database, false);  // after an error, tick() tries again
   }
@@ -91,29 +66,25 @@ Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
 }
 
 Task<Result<Unit>> Publisher::publish(FilePtr file, bool sync) {
-  if (file->attached() && file->unpublished() && (file->at.name.ends_with(kLogSuffix) || is_body(file->at))) {
+  if (file->attached() && file->unpublished() && (file->at().name.ends_with(kLogSuffix) || is_body(file->at()))) {
     auto logged = co_await log_changes(file);
     if (!logged) co_return logged;
   }
   for (;;) {
-    const RowId at = file->at;
+    const RowId at = file->at();
     const auto lock = co_await shared_.rows.lock(at);
-    if (file->at != at) continue;  // the file was moved during the wait
+    if (file->at() != at) continue;  // the file was moved during the wait
     co_await loader_.follow(file, /*has_lock=*/true);
-    if (file->at != at) continue;  // another host has moved it
+    if (file->at() != at) continue;  // another host has moved it
     co_return co_await publish_locked(file, sync);
   }
 }
 
 void Publisher::publish_later(const FilePtr& file) {
-  file->publishing = true;
+  file->begin_background_put();
   spawn(publish(file, false), [this, file](Result<Unit>&& done) {
-    file->publishing = false;
-    if (!done) {
-      put_error_ = done.error();
-      if (!refused_for_good(done.error().code)) file->deferred = done.error();
-      file->retry_ms = shared_.env.mono_ms() + kRetryMs;
-    }
+    file->end_background_put(done);
+    if (!done) put_error_ = done.error();
     files_.drop_if_idle(file);
   });
 }
@@ -121,68 +92,66 @@ void Publisher::publish_later(const FilePtr& file) {
 Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
   if (!file->attached()) co_return co_await publish_orphan(file, sync);
   std::optional<NameLease> turn;
-  if (file->unpublished() && file->shown && file->draft.fit() == Draft::Fit::kInLockedRanges) {
-    auto taken = co_await turn.emplace(shared_, file->at).take();
+  if (file->unpublished() && file->shown() && file->draft().fit() == Draft::Fit::kInLockedRanges) {
+    auto taken = co_await turn.emplace(shared_, file->at()).take();
     if (!taken) co_return taken;
     // After an error of these two, the put finds out what others have written.
-    const auto row = co_await shared_.rows.row(file->at, Freshness::kNow);
-    if (row && !file->draft.offered() && shown_with(**row, file->shown->version.event) == nullptr) {
+    const auto row = co_await shared_.rows.row(file->at(), Freshness::kNow);
+    if (row && !file->draft().offered() && shown_with(**row, file->shown()->version.event) == nullptr) {
       (void)co_await loader_.go_on_top(file);
     }
   }
-  if (file->draft.offered()) {
-    auto kept = co_await holder_.keep(file, file->draft.offered()->entry);
+  if (file->draft().offered()) {
+    auto kept = co_await holder_.keep(file, file->draft().offered()->entry);
     if (!kept) co_return pass(std::move(kept));
     auto done = co_await put_pending(file, sync);
     if (!done) co_return pass(std::move(done));
   }
-  while (file->draft.state() == Draft::State::kChanged) {
+  while (file->draft().state() == Draft::State::kChanged) {
     auto done = co_await put_file(file, sync);
     if (!done) co_return pass(std::move(done));
     if (*done) break;
   }
   // Syncs a version that this mount or another has put without fsync. Repeats that if an open() moves the file to a
   // newer version meanwhile.
-  while (sync && !file->synced && file->draft.state() == Draft::State::kPublished) {
+  while (sync && !file->is_synced() && file->draft().state() == Draft::State::kPublished) {
     auto done = co_await sync_published(file);
     if (!done) co_return pass(std::move(done));
   }
-  file->deferred.reset();
+  file->take_deferred();
   co_return Unit{};
 }
 
 Task<Result<Unit>> Publisher::publish_orphan(FilePtr file, bool sync) {
-  if (!file->draft.orphaned() || (!file->unpublished() && (!sync || file->synced))) co_return Unit{};
-  auto guard = co_await file->writing.lock();
-  const auto changes = file->draft.changes();
+  const bool has_work = file->unpublished() || (sync && !file->is_synced());
+  if (file->state() != OpenFile::State::kOrphaned || !has_work) co_return Unit{};
+  auto guard = co_await file->lock_content();
+  const auto changes = file->draft().changes();
   // This state takes the place of the last one, so a power cut must not leave it without its blocks.
-  auto done = co_await files_.seal(file, sync ? SyncedBlocks::kAll : holder_.synced_before_put(true));
-  const Entry entry = file->entry;
+  auto done = co_await file->seal(sync ? SyncedBlocks::kAll : holder_.synced_before_put(true));
+  const Entry entry = file->entry();
   guard.release();
   if (done) done = co_await holder_.keep(file, entry);
-  const auto key = orphan_row(shared_.volume, file->draft.orphaned()->name);
-  if (done) done = co_await put_orphan(shared_.rows, key, file->draft.orphaned()->id, entry, sync);
+  const auto key = orphan_row(shared_.volume, file->draft().orphaned()->name);
+  if (done) done = co_await put_orphan(shared_.rows, key, file->draft().orphaned()->id, entry, sync);
   if (!done && refused_for_good(done.error().code)) {
-    file->draft.give_up(done.error());
-    if (file->writers.empty()) given_up_.push_back(file->name + ": " + done.error().text);
+    file->give_up_orphan(done.error());
+    note_given_up(*file, done.error());
   }
-  if (!done) co_return done;
-  file->draft.confirm_orphan(changes, shared_.env.mono_ms());
-  file->synced = sync;
-  file->deferred.reset();
+  if (done) file->confirm_orphan(changes, sync);
   co_return done;
 }
 
 Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
-  const auto content = file->content;
-  if (file->entry.type == FileType::kRegular) {
-    const auto guard = co_await file->writing.lock();
+  const auto content = file->content();
+  if (file->entry().type == FileType::kRegular) {
+    const auto guard = co_await file->lock_content();
     // If a write came first, this also seals its data for the next put.
-    if (file->content == content) {
-      auto sealed = co_await files_.seal(file, SyncedBlocks::kAll);
+    if (file->content() == content) {
+      auto sealed = co_await file->seal(SyncedBlocks::kAll);
       if (!sealed) co_return pass(std::move(sealed));
     } else {
-      Entry entry = file->entry;
+      Entry entry = file->entry();
       auto sealed = co_await content->seal(entry, true);
       if (!sealed) co_return pass(std::move(sealed));
     }
@@ -191,10 +160,10 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
   if (!known) co_return pass(std::move(known));
   // Puts the unchanged row again: this changes nothing, and the answer comes once the row is on disk.
   std::vector<RowChange> rows;
-  rows.push_back(shared_.rows.row_put(file->base, file->at.name, std::vector<Dot>(), std::nullopt));
-  auto done = co_await shared_.rows.put(file->at.directory, std::move(rows), true);
+  rows.push_back(shared_.rows.row_put(file->base(), file->at().name, std::vector<Dot>(), std::nullopt));
+  auto done = co_await shared_.rows.put(file->at().directory, std::move(rows), true);
   if (!done) co_return pass(std::move(done));
-  if (file->content == content) file->synced = true;
+  file->confirm_sync(content);
   co_return Unit{};
 }
 
@@ -206,40 +175,37 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   std::int64_t ctime_ns = 0;
   bool is_open = false;
   {
-    const auto guard = co_await file->writing.lock();
-    changes = file->draft.changes();
-    ctime_ns = file->ctime_ns;
-    is_open = file->writers.is_writing();
-    entry = file->entry;
-    const bool has_had_file = file->shown || !file->base || !file->base->row.empty();
+    const auto guard = co_await file->lock_content();
+    changes = file->draft().changes();
+    ctime_ns = file->ctime_ns();
+    is_open = file->writers().is_writing();
+    entry = file->entry();
+    const bool has_had_file = file->shown() || !file->base() || !file->base()->row.empty();
     const auto synced = sync ? SyncedBlocks::kAll : holder_.synced_before_put(has_had_file);
-    if (entry.type == FileType::kRegular && (sync || file->content->dirty())) {
-      auto sealed = co_await files_.seal(file, synced);
+    if (entry.type == FileType::kRegular && (sync || file->content()->dirty())) {
+      auto sealed = co_await file->seal(synced);
       if (!sealed) co_return pass(std::move(sealed));
-      entry = file->entry;
+      entry = file->entry();
     }
   }
   auto kept = co_await holder_.keep(file, entry);
   if (!kept) co_return pass(std::move(kept));
   if (!file->attached()) co_return true;
-  if (auto older = file->writers.take_older_base()) {
-    file->shown = std::move(older);
-    file->dots.clear();
-  }
-  const auto* shown = file->shown ? &*file->shown : nullptr;
-  entry = entry_on_top(std::move(entry), &file->base->view, shown);
+  file->go_back_for_writers();
+  const auto* shown = file->shown() ? &*file->shown() : nullptr;
+  entry = entry_on_top(std::move(entry), &file->base()->view, shown);
   // The database keeps the plain name when its log ends: SQLite writes nothing back to a file that has moved.
   if (entry.branch && shown->plain && shown->facts.is_logged) entry.branch->hlc = shared_.client.next_hlc();
-  auto version = shared_.rows.version(file->base, file->dots, shown, entry,
-                                      {.is_logged = file->logged_ms.has_value(), .is_open = is_open});
+  auto version = shared_.rows.version(file->base(), file->dots(), shown, entry,
+                                      {.is_logged = file->is_logged(), .is_open = is_open});
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
   auto change =
-      shared_.rows.keeping_names(shared_.rows.row_put(file->base, file->at.name, file->dots, std::move(version)));
-  auto offered = file->draft.offer({std::move(change), std::move(entry), changes});
-  if (!offered) co_return tl::unexpected<Error>(shared_.rows.refuse(file->name, offered.error()));
-  if (const auto good = check_save(file->draft.offered()->change); !good) {
-    const auto error = shared_.rows.refuse(file->name, good.error());
-    give_up(file, error);
+      shared_.rows.keeping_names(shared_.rows.row_put(file->base(), file->at().name, file->dots(), std::move(version)));
+  auto offered = file->offer({std::move(change), std::move(entry), changes});
+  if (!offered) co_return tl::unexpected<Error>(shared_.rows.refuse(file->name(), offered.error()));
+  if (const auto good = check_save(file->draft().offered()->change); !good) {
+    const auto error = shared_.rows.refuse(file->name(), good.error());
+    if (file->give_up(error)) note_given_up(*file, error);
     co_return tl::unexpected<Error>(error);
   }
   co_return co_await put_pending(file, sync, exclusive);
@@ -247,40 +213,35 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
 
 Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusive) {
   std::vector<RowChange> rows;
-  rows.push_back(file->draft.offered()->change);
-  const RowClient::Exclusive how{sync, file->draft.state() == Draft::State::kInDoubt};
+  rows.push_back(file->draft().offered()->change);
+  const RowClient::Exclusive how{sync, file->draft().state() == Draft::State::kInDoubt};
   exclusive |= file->fits_anywhere();
-  auto put = exclusive ? shared_.rows.put_over_known(file->at.directory, std::move(rows), how)
-                       : shared_.rows.put(file->at.directory, std::move(rows), sync);
+  auto put = exclusive ? shared_.rows.put_over_known(file->at().directory, std::move(rows), how)
+                       : shared_.rows.put(file->at().directory, std::move(rows), sync);
   auto done = co_await put;
   if (done && done->empty()) {
-    file->draft.withdraw();
+    file->withdraw_put();
     auto is_on_top = co_await loader_.go_on_top(file);
     if (!is_on_top) co_return pass(std::move(is_on_top));
-    if (!*is_on_top) file->draft.no_longer_fits(file->draft.fit());  // it becomes a sibling
+    if (!*is_on_top) file->give_up_fit();
     co_return false;
   }
   if (!done) {
-    if (!refused_this_time(done.error().code)) file->draft.doubt();
-    // The program hears of the error. Later, this must not replace what others save.
-    file->draft.no_longer_fits(Draft::Fit::kAnywhere);
-    if (refused_for_good(done.error().code)) give_up(file, done.error());
+    file->fail_put(/*is_in_doubt=*/!refused_this_time(done.error().code));
+    if (refused_for_good(done.error().code) && file->give_up(done.error())) note_given_up(*file, done.error());
     co_return pass(std::move(done));
   }
-  const auto offer = file->draft.confirm(shared_.env.mono_ms(), file->writes > 0);
-  // The first attempt may have sealed and put it without fsync.
-  file->synced = sync && (!offer.entry.root || offer.entry.blocks_synced);
-  published(file, done->front(), offer.entry, offer.change.put.add.front());
+  file->confirm_put(done->front(), sync);
   closer_.look_at(*file);
   co_return true;
 }
 
 Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
-  const RowId at = file->at;
+  const RowId at = file->at();
   const auto lock = co_await shared_.rows.lock(at);
   auto row = co_await shared_.rows.row(at, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
-  if (!file->attached() || file->being_changed() || file->at != at) co_return false;
+  if (!file->attached() || file->being_changed() || file->at() != at) co_return false;
   const auto* newer = loader_.newer_than(*file, **row);
   if (newer == nullptr || newer->entry.unreadable) co_return false;
   if (find_xattr(change.xattrs, kCapability) != nullptr) co_return false;  // it is meant for the bytes that are open
@@ -290,58 +251,13 @@ Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
   auto put = shared_.rows.row_put(*row, at.name, dots, shared_.rows.version(*row, dots, newer, entry));
   auto done = co_await shared_.rows.put_row(at.directory, shared_.rows.keeping_names(std::move(put)));
   if (!done) co_return pass(std::move(done));
-  set_attributes(change, &file->entry);
-  set_attributes(change, &file->shown->entry);
+  file->mirror_attributes(change);
   co_return true;
 }
 
-/// Drops the changes of a put that was refused for good. The caller tells the program. From then on the file is what
-/// its row has, as on all hosts, and the next save goes on top of that.
-void Publisher::give_up(const FilePtr& file, const Error& why) {
-  const bool was_in_doubt = file->draft.state() == Draft::State::kInDoubt;
-  // Later changes are put, with these.
-  if (file->draft.withdraw().changes != file->draft.changes() || file->writes > 0) return;
-  file->draft.give_up(why);
-  if (file->writers.empty()) given_up_.push_back(file->name + ": " + why.text);
-  if (was_in_doubt) file->base = nullptr;       // some host may have the version all the same
-  if (!file->shown) return;                     // a new file, which is gone once it is closed
-  file->entry = file->shown->entry;
-  file->ctime_ns = file->shown->version.time_ns;
-  if (file->content) {
-    file->content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, file->entry);
-    files_.count_written(*file);
-  }
-  file->synced = false;
-  shared_.drop_pages(file->node);
-}
-
-void Publisher::published(const FilePtr& file, const RowPtr& state, const Entry& entry, const Version& version) {
-  file->blocks_ms = shared_.env.mono_ms();
-  file->may_be_outdated = false;  // a removal of this version comes after the open
-  // The kernel's pages belong to the new version if they belonged to the one before it.
-  const auto before = file->shown ? file->shown->version.event : EventId{};
-  if (auto* inode = shared_.inodes.find(file->node); inode != nullptr) {
-    for (auto* kept : {&inode->cached, &inode->sized}) {
-      if (*kept != version.event) *kept = *kept == before ? version.event : EventId{};
-    }
-  }
-  file->base = state;
-  if (state && file->stand_on(*state, version.event, entry)) {
-    files_.shown_as(file, file->shown->name);
-    return;
-  }
-  // The row has versions that this mount does not know, or a newer one has superseded this version. So it is
-  // unknown whether the name still shows this version.
-  shared_.stale_names.push_back({shared_.inodes.node_of(file->at.directory), file->name});
-  file->base = nullptr;
-  if (!file->shown) file->shown.emplace();
-  file->shown->name = file->name;
-  file->shown->entry = entry;
-  file->shown->version = version;
-  file->shown->facts = facts_of(version);
-  file->shown->branch = entry.branch ? *entry.branch : Branch{version.event, version.hlc, version.host, {}, false};
-  file->shown->dots.clear();
-  file->dots.clear();
+/// A program that still writes the file hears of the loss by its next call.
+void Publisher::note_given_up(const OpenFile& file, const Error& why) {
+  if (file.writers().empty()) given_up_.push_back(file.name() + ": " + why.text);
 }
 
 Task<Result<Unit>> Publisher::publish_all() {
@@ -367,7 +283,7 @@ Task<Result<Unit>> Publisher::publish_all() {
 std::vector<std::string> Publisher::unpublished() const {
   auto names = shared_.rows.undoer().owed();
   for (const auto& [node, file] : files_.all()) {
-    if (file->unpublished()) names.push_back(file->name);
+    if (file->unpublished()) names.push_back(file->name());
   }
   return names;
 }
@@ -375,8 +291,8 @@ std::vector<std::string> Publisher::unpublished() const {
 void Publisher::count_backlog() {
   backlog_ = 0;
   for (const auto& [node, file] : files_.all()) {
-    if (file->handles != 0 || !file->unpublished()) continue;
-    backlog_ += kClosedFileBytes + (file->content ? file->content->held_bytes() : 0);
+    if (file->is_used() || !file->unpublished()) continue;
+    backlog_ += kClosedFileBytes + file->content()->held_bytes();
   }
 }
 
@@ -387,19 +303,18 @@ Result<void> Publisher::check_backlog() const {
 }
 
 Task<Unit> Publisher::limit_written() {
-  while (files_.written_bytes() > kMaxWrittenBytes) {
+  while (shared_.written_bytes > kMaxWrittenBytes) {
     // The file with the most unsent data goes first: small pieces would be sent again and again as they grow.
     FilePtr most;
     for (const auto& [node, file] : files_.all()) {
-      if (!most || file->written_bytes > most->written_bytes) most = file;
+      if (!most || file->written_bytes() > most->written_bytes()) most = file;
     }
-    if (!most || most->written_bytes == 0) break;
+    if (!most || most->written_bytes() == 0) break;
     const Use use(most);
-    const auto guard = co_await most->writing.lock();
-    const auto before = files_.written_bytes();
-    (void)co_await most->content->send_written();  // publishing the file returns the error
-    files_.count_written(*most);
-    if (files_.written_bytes() >= before) break;
+    const auto guard = co_await most->lock_content();
+    const auto before = shared_.written_bytes;
+    (void)co_await most->send_written();  // publishing the file returns the error
+    if (shared_.written_bytes >= before) break;
   }
   co_return Unit{};
 }
@@ -410,10 +325,10 @@ void Publisher::tick() {
   std::vector<FilePtr> idle;
   std::size_t under_way = 0;
   for (const auto& [node, file] : files_.all()) {
-    under_way += file->publishing;
-    if (file->handles == 0 && !file->publishing && !file->unpublished()) idle.push_back(file);
-    if (!file->publishing && file->unpublished() && file->draft.since_ms() + kPublishMs <= now_ms &&
-        file->retry_ms <= now_ms) {
+    under_way += file->is_publishing();
+    if (file->is_idle()) idle.push_back(file);
+    if (!file->is_publishing() && file->unpublished() && file->draft().since_ms() + kPublishMs <= now_ms &&
+        file->retry_ms() <= now_ms) {
       due.push_back(file);
     }
   }
@@ -422,7 +337,7 @@ void Publisher::tick() {
   count_backlog();
   // A full ring may leave tens of thousands of files to put. All at once, they would crowd out other calls.
   std::sort(due.begin(), due.end(), [](const FilePtr& a, const FilePtr& b) {
-    return std::pair(a->retry_ms, a->draft.since_ms()) < std::pair(b->retry_ms, b->draft.since_ms());
+    return std::pair(a->retry_ms(), a->draft().since_ms()) < std::pair(b->retry_ms(), b->draft().since_ms());
   });
   due.resize(std::min(due.size(), kMostPutsAtOnce - std::min(kMostPutsAtOnce, under_way)));
   for (const auto& file : due) publish_later(file);

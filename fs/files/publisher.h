@@ -26,9 +26,6 @@ inline constexpr std::size_t kMaxWrittenBytes = 64 << 20;  // written and not se
 // Bytes in memory of closed files that could not be put. Above this limit, writes fail until these files are put.
 inline constexpr std::size_t kMaxBacklogBytes = 256 << 20;
 
-/// Sets the attributes of `change` in `entry`, but not its size.
-void set_attributes(const Change& change, Entry* entry);
-
 class Publisher {
  public:
   Publisher(Shared& shared, OpenFiles& files, FileLoader& loader, BlockHolder& holder, Closer& closer)
@@ -48,9 +45,6 @@ class Publisher {
   /// Changes the attributes of the newer version that `file` stays behind, and leaves the file on its own. A version
   /// of the old bytes would be a sibling. Returns false and does nothing if the file is not behind.
   Task<Result<bool>> change_newer(FilePtr file, Change change);
-  /// Notes that `version` of `entry` has been put for `file`. `state` is the row's state after the put, or null if
-  /// that is unknown.
-  void published(const FilePtr& file, const RowPtr& state, const Entry& entry, const Version& version);
   Closer& closer() { return closer_; }
   /// Notes that the file at row `at` is removed or empty. If it was the write-ahead log of a database that is open
   /// here, a new version of the database says so.
@@ -78,7 +72,7 @@ class Publisher {
   Task<Result<Unit>> publish_orphan(FilePtr file, bool sync);
   Task<Result<Unit>> sync_published(FilePtr file);
   Task<Result<bool>> put_file(FilePtr file, bool sync, bool exclusive = false);
-  void give_up(const FilePtr& file, const Error& why);
+  void note_given_up(const OpenFile& file, const Error& why);
   void count_backlog();
 
   Shared& shared_;

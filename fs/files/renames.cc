@@ -74,16 +74,16 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
     RowLocks::Lock second;
     if (high != low) second = co_await shared_.rows.lock(high);
     // The rows may have changed while this call waited for their locks.
-    if (source->file && source->file->at != source->at) continue;
+    if (source->file && source->file->at() != source->at) continue;
     if (source->file && source->file->unpublished()) {
       auto done = co_await publisher_.publish_locked(source->file, false);
       if (!done) co_return pass(std::move(done));
     }
-    if (target->file && target->file->attached() && target->file->at != target->at) continue;
+    if (target->file && target->file->attached() && target->file->at() != target->at) continue;
     if (flags.exchange && target->file && target->file->unpublished()) {
       auto done = co_await publisher_.publish_locked(target->file, false);
       if (!done) co_return pass(std::move(done));
-    } else if (target->file && target->file->attached() && target->file->draft.offered()) {
+    } else if (target->file && target->file->attached() && target->file->draft().offered()) {
       auto done = co_await publisher_.put_pending(target->file, false);
       if (!done) co_return pass(std::move(done));
     }
@@ -370,8 +370,9 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
     // As with O_TRUNC, a version that arrived after the saving process opened the name becomes a sibling.
     seen = shared_.rows.history().seen_by(ends.to.at, ends.new_name, *ends.to.row, *to, caller);
     const auto& open = ends.to.file;
-    if (open && open->is_locked_whole() && open->shown && has_same_content(open->shown->entry, to->entry)) seen.reset();
-    if (ends.to.is_unseen()) seen = ReadHistory::Seen{*ends.to.file->shown, {}};
+    if (open && open->is_locked_whole() && open->shown() && has_same_content(open->shown()->entry, to->entry))
+      seen.reset();
+    if (ends.to.is_unseen()) seen = ReadHistory::Seen{*ends.to.file->shown(), {}};
     if (seen && seen->claims_name) seen->shown.branch.hlc = Hlc{to->branch.hlc.value + 1};
     if (seen && (seen->shown.name != to->name || seen->dots.size() < to->dots.size())) {
       dots = seen->dots;
@@ -390,7 +391,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
             .begins_file = entry.body || (to == nullptr ? !from->plain : !is_save(*from, *to, shared_.client)),
             .is_logged = ends.linking && from->facts.is_logged,
             .is_backup = ends.makes_backup(),
-            .is_open = ends.from.file && ends.from.file->writers.is_writing()};
+            .is_open = ends.from.file && ends.from.file->writers().is_writing()};
   if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};
   const auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry, std::move(step));
   ends.keeps_identity = to == nullptr && facts_of(version).is_same_file(from->facts);
@@ -446,22 +447,8 @@ void Renames::moved(const Ends& ends, const RowPtr& state, const Version& versio
   }
   publisher_.closer().moved({ends.from.at, ends.from.shown->entry.file_id}, {ends.to.at, entry.file_id}, version);
   if (!file) return;
-  // The moved version may be newer than the open one, or may have got an id of its own.
-  const bool other_bytes = file->entry.file_id != entry.file_id || !file->shown ||
-                           file->shown->version.event != ends.from.shown->version.event;
-  const bool clean = !file->being_changed() && !file->stays_behind(*ends.from.shown);
   files_.move(file, ends.to.at, ends.new_name);
-  file->draft.no_longer_fits(Draft::Fit::kAnywhere);  // the program did not overwrite what is under this name
-  file->synced = false;
-  if (other_bytes && clean) file->goes_to(entry);
-  if (!other_bytes || clean) publisher_.published(file, state, entry, version);
-  if (other_bytes && clean) {
-    file->entry = entry;
-    file->content = std::make_shared<FileContent>(shared_.client, shared_.blocks, shared_.volume, entry);
-  } else if (other_bytes) {
-    file->base = state;  // what was or will be written to the older bytes becomes a sibling of the moved version
-    file->dots.clear();
-  }
+  file->follow_rename(*ends.from.shown, state, entry, version);
 }
 
 }  // namespace kinfs::fs

@@ -50,6 +50,7 @@ struct Shared {
   bool is_read_only = false;  // the kernel refuses changes, but passes locks on
   RowClient rows;
   BlockCache blocks{kBlockCacheBytes};
+  std::size_t written_bytes = 0;  // of all open files: written and not sent
   InodeTable inodes;
   SecondTries second_tries{env};
   std::vector<std::uint64_t> stale_pages;  // nodes whose pages the kernel must drop

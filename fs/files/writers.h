@@ -25,6 +25,7 @@ class Writers {
   }
   void remove(std::uint64_t handle) { writers_.erase(handle); }
   bool empty() const { return writers_.empty(); }
+  std::size_t size() const { return writers_.size(); }
 
   /// Whether a handle other than `but` may write in place. Then the file must not get the bytes of another host.
   bool keep_base(std::uint64_t but = 0) const;

@@ -28,7 +28,7 @@ struct Filesystem::Extended {
 /// Answers from the version that getattr() shows.
 Task<Result<Filesystem::Extended>> Filesystem::extended(std::uint64_t node, std::uint32_t thread) {
   if (const auto open = files_.find(node)) co_await loader_.catch_up(open);
-  if (const auto open = files_.find(node)) co_return Extended(open->entry);
+  if (const auto open = files_.find(node)) co_return Extended(open->entry());
   auto inode = shared_.inode_of(node);
   if (!inode) co_return pass(std::move(inode));
   if ((*inode)->directory()) {
@@ -39,7 +39,7 @@ Task<Result<Filesystem::Extended>> Filesystem::extended(std::uint64_t node, std:
   const RowId at = (*inode)->at;
   auto row = co_await shared_.rows.row(at, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
-  if (const auto open = files_.find(node)) co_return Extended(open->entry);
+  if (const auto open = files_.find(node)) co_return Extended(open->entry());
   const auto* shown = numbers_.shown_of(**row, at, node);
   if (shown != nullptr) co_return Extended(shown->entry);
   if (const auto* sighting = shared_.last_sighting(node, thread)) co_return Extended(sighting->entry);

@@ -25,7 +25,7 @@ class Env {
   virtual std::optional<ProcessId> process_of(std::uint32_t thread) = 0;
   /// False if that cannot be told.
   virtual bool has_ended(const ProcessId& process) = 0;
-  /// Tells people that a write was refused because of a fault in kinfs.
+  /// Tells people of a fault in kinfs: a broken invariant.
   virtual void report(const std::string& words) = 0;
 };
 

@@ -52,7 +52,7 @@ Task<Result<Unit>> SettleService::decide(DirectoryId directory, settle::Decision
   if (!contest) co_return pass(std::move(contest));
   auto allowed = folder.check_decision(contest->row->view, decision.has_text());
   if (!allowed) co_return pass(std::move(allowed));
-  const auto is_written = [](const FilePtr& file) { return file->being_changed() || !file->writers.empty(); };
+  const auto is_written = [](const FilePtr& file) { return file->being_changed() || !file->writers().empty(); };
   std::vector<RowId> rows(1, contest->at);
   for (const auto& link : contest->links) rows.push_back(link.body);
   if (std::ranges::any_of(rows, [&](const RowId& at) { return std::ranges::any_of(files_.at(at), is_written); })) {

@@ -126,7 +126,7 @@ std::optional<Stage::Spot> Stage::find_spot(const RowId& at, const std::string& 
   const auto now = shown != nullptr ? filesystem_.numbers_.node_for(at, *row, *shown) : 0;
   spot.is_watched = watched.has(now);
   for (const auto* inode : inodes_.files_at(at)) {
-    const bool is_own = own && own->node == inode->node && own->unpublished();
+    const bool is_own = own && own->node() == inode->node && own->unpublished();
     if (inode->name != name || inode->node == now || is_own || !watched.has(inode->node)) continue;
     if (spot.replaced == 0 || inode->node == spot.told) spot.replaced = inode->node;
   }

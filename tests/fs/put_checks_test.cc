@@ -80,5 +80,33 @@ TEST_F(BrokenPut, WhileAnotherOneIsInDoubt) {
   EXPECT_EQ(draft.state(), Draft::State::kChanged);
 }
 
+TEST_F(BrokenPut, AnOpenFileReportsItsFirstWrongState) {
+  const auto& row = change.before;
+  const auto& shown = *row->view.plain();
+  const auto reports = [&](const std::string& words, const std::function<void(OpenFile&)>& mistake) {
+    OpenFile file(a.fs.shared(), 99, {root_directory(), "f"});
+    file.adopt(row, shown);
+    file.change_attributes({.mode = 0600});
+    EXPECT_EQ(file.state(), OpenFile::State::kNamed);
+    EXPECT_TRUE(a.env.reports.empty());
+    mistake(file);
+    file.change_attributes({.mode = 0640});
+    const auto said = std::exchange(a.env.reports, {});
+    ASSERT_EQ(said.size(), 1U) << words;
+    EXPECT_NE(said.front().find(words), std::string::npos) << said.front();
+  };
+  reports("replaces its changes", [&](OpenFile& file) { file.adopt(row, shown); });
+  reports("of another state", [&](OpenFile& file) { file.go_back_to({shown, {Dot{}}}); });
+  reports("without the lock", [&](OpenFile& file) { MUST(cluster.wait(file.truncate(0, 0, false))); });
+  reports("for another name", [&](OpenFile& file) {
+    MUST(file.offer({change, {}, file.draft().changes()}));
+    file.move_to({root_directory(), "g"}, "g");
+  });
+  reports("without a handle", [&](OpenFile& file) {
+    file.open(1, {.write = true}, /*is_writer=*/true);
+    file.release(2);
+  });
+}
+
 }  // namespace
 }  // namespace kinfs::fs::test
