@@ -37,6 +37,8 @@ BANNED_CXX = {
     "sprintf": (r"\bv?sprintf\s*\(", EVERYWHERE, "fmt::format"),
     "rand": (r"(?<![\w.>])(?:std::)?s?rand\s*\(", EVERYWHERE, "<random>, seeded by the caller"),
     "detach": (r"(?:\.|->)detach\s*\(\s*\)", EVERYWHERE, "a thread that its owner joins"),
+    "put": (r"\bclient(_|\(\))?(\.|->)put\s*\(",
+            lambda path: path.startswith("fs/") and path != "fs/rows/put_checks.cc", "put_checked() or RowClient"),
     "using-namespace": (r"\busing\s+namespace\s+std\b", EVERYWHERE, "std:: where it is used"),
 }
 BANNED_SCRIPT = {
@@ -491,6 +493,7 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("sprintf", "storage/a.cc", 'void g(char* a) { sprintf(a, "x"); }\n'),
     ("rand", "storage/a.cc", "int g() { return rand(); }\n"),
     ("detach", "storage/a.cc", "void g(T t) { t.detach(); }\n"),
+    ("put", "fs/format/k.cc", "void g(T client) { client.put(); }\n"),
     ("using-namespace", "storage/a.cc", "using namespace std;\n"),
     ("sleep", "tests/b_test.cc", "void g() { std::this_thread::sleep_for(t); }\n"),
     ("sleep", "tests/e2e/t.py", "time.sleep(1)\n"),

@@ -215,7 +215,7 @@ class Filesystem {
   Task<Result<Unit>> change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller);
 
   Shared shared_;
-  RowSync row_sync_{shared_.client, shared_.volume, shared_.rows};
+  RowSync row_sync_{shared_.rows};
   OpenFiles files_{shared_};
   NodeNumbers numbers_{shared_, files_};
   FileLoader loader_{shared_, files_, numbers_};

@@ -202,11 +202,11 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   auto change =
       shared_.rows.keeping_names(shared_.rows.row_put(file->base(), file->at().name, file->dots(), std::move(version)));
   auto offered = file->offer({std::move(change), std::move(entry), changes});
-  if (!offered) co_return tl::unexpected<Error>(shared_.rows.refuse(file->name(), offered.error()));
+  if (!offered) co_return refuse_put(shared_.env, file->name(), offered.error());
   if (const auto good = check_save(file->draft().offered()->change); !good) {
-    const auto error = shared_.rows.refuse(file->name(), good.error());
-    if (file->give_up(error)) note_given_up(*file, error);
-    co_return tl::unexpected<Error>(error);
+    const auto refused = refuse_put(shared_.env, file->name(), good.error());
+    if (file->give_up(refused.value())) note_given_up(*file, refused.value());
+    co_return refused;
   }
   co_return co_await put_pending(file, sync, exclusive);
 }

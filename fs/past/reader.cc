@@ -6,6 +6,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/rows/put_checks.h"
 
 namespace kinfs::fs {
 namespace {
@@ -314,16 +315,16 @@ Task<Result<Unit>> PastReader::forget(std::vector<Forgetting> orders) {
   std::map<Bytes, Forgetting> left;
   for (const auto& order : orders) left.emplace(pack(order), order);
   while (!left.empty()) {
-    std::vector<RowPut> rows;
+    std::vector<RowChange> rows;
     PastQuestion question{PastQuestion::Verb::kForget};
     for (std::size_t bytes = 0; !left.empty() && rows.size() < kOrdersPerPut && bytes < kOrderBytesPerPut;
          left.erase(left.begin())) {
       bytes += left.begin()->first.size();
       question.orders.push_back(left.begin()->second);
-      rows.push_back({left.begin()->first});
-      rows.back().add.push_back({{}, client_.next_event(), client_.next_hlc(), env_.wall_ns(), client_.host()});
+      rows.emplace_back().put.sort_key = left.begin()->first;
+      rows.back().put.add.push_back({{}, client_.next_event(), client_.next_hlc(), env_.wall_ns(), client_.host()});
     }
-    auto putting = client_.put(kVolumeHome, kForgottenPartition, std::move(rows), {.sync = true});
+    auto putting = put_checked(client_, env_, kVolumeHome, kForgottenPartition, rows, {.sync = true});
     auto done = co_await putting;
     if (!done) co_return pass(std::move(done));
     // The rows may take a while, and in a large cluster they go to their owners alone.

@@ -1,21 +1,13 @@
 #include "fs/rows/orphan_rows.h"
 
-#include "fs/rows/put_checks.h"
-
 namespace kinfs::fs {
 namespace {
 
 Task<Result<Unit>> put_beside(RowClient& rows, RowKey key, Row base, Version version, bool sync) {
-  RowChange change;
-  change.put.sort_key = key.sort_key;
-  change.put.base = std::move(base);
-  change.put.add.push_back(std::move(version));
-  if (const auto good = check_put(change); !good)
-    co_return tl::unexpected<Error>(rows.refuse(orphaned_name(key)->second, good.error()));
-  std::vector<RowPut> puts;
-  puts.push_back(std::move(change.put));
+  std::vector<RowChange> changes(1);
+  changes.front().put = {std::move(key.sort_key), std::move(base), {std::move(version)}};
   const PutOptions options{.sync = sync};
-  const auto done = co_await rows.client().put(key.volume, key.partition_key, std::move(puts), options);
+  const auto done = co_await rows.send(std::move(key.partition_key), changes, options);
   co_return done.map([](const PutResult&) { return Unit{}; });
 }
 

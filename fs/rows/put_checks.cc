@@ -1,7 +1,11 @@
 #include "fs/rows/put_checks.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
+
+#include "fs/format/keys.h"
 
 namespace kinfs::fs {
 namespace {
@@ -21,13 +25,13 @@ Result<void> check_view(const RowState& state) {
   return {};
 }
 
-Result<void> check_version(const Version& version) {
+Result<void> check_version(const Version& version, bool is_entry) {
   if (!version.facts.empty()) {
     const auto facts = decode_facts(version);
     if (!facts) return fail(Errc::kInternal, facts.error().text);
     if (facts->has_seen(facts->self)) return fail(Errc::kInternal, "a version is its own ancestor");
   }
-  if (version.tombstone) return {};
+  if (version.tombstone || !is_entry) return {};
   // An entry that cannot be read is moved as it is.
   const auto entry = decode_entry(version.value);
   if (entry && tree_of(*entry) != version.tree) return fail(Errc::kInternal, "a version would not keep its blocks");
@@ -42,7 +46,7 @@ Result<void> check_put(const RowChange& change) {
     if (!base.context.covers(version.dot)) return fail(Errc::kInternal, "a version lies outside of its row's context");
   }
   for (const auto& version : change.put.add) {
-    if (auto good = check_version(version); !good) return good;
+    if (auto good = check_version(version, !name_of(change.put.sort_key).empty()); !good) return good;
   }
   return change.before ? check_view(*change.before) : Result<void>();
 }
@@ -56,6 +60,26 @@ Result<void> check_save(const RowChange& change) {
     return fail(Errc::kInternal, "a save would discard a sibling");
   }
   return {};
+}
+
+tl::unexpected<Error> refuse_put(Env& env, std::string_view name, const Error& broken) {
+  const auto text = fmt::format(
+      "a change of {} is refused, and the stored file stays as it is: {}. This is a fault in "
+      "kinfs; please report it",
+      name.empty() ? "a directory" : fmt::format("{:?}", name), broken.text);
+  env.report(text);
+  return fail(Errc::kInternal, text);
+}
+
+Task<Result<PutResult>> put_checked(Client& client, Env& env, VolumeId volume, Bytes partition,
+                                    const std::vector<RowChange>& rows, PutOptions options) {
+  std::vector<RowPut> puts;
+  puts.reserve(rows.size());
+  for (const auto& row : rows) {
+    if (const auto good = check_put(row); !good) co_return refuse_put(env, name_of(row.put.sort_key), good.error());
+    puts.push_back(row.put);
+  }
+  co_return co_await client.put(volume, std::move(partition), std::move(puts), options);
 }
 
 }  // namespace kinfs::fs

@@ -1,7 +1,5 @@
 #include "fs/rows/row_client.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <iterator>
 #include <memory>
@@ -290,26 +288,15 @@ Task<Result<std::vector<RowPtr>>> RowClient::put_over_known(DirectoryId id, std:
   co_return std::move(done->states);
 }
 
-Error RowClient::refuse(std::string_view name, const Error& broken) {
-  Error out{Errc::kInternal, fmt::format("a change of {:?} is refused, and the stored file stays as it is: {}. This is "
-                                         "a fault in kinfs; please report it",
-                                         name, broken.text)};
-  env_.report(out.text);
-  return out;
+Task<Result<PutResult>> RowClient::send(Bytes partition, const std::vector<RowChange>& rows, PutOptions options) {
+  return put_checked(client_, env_, volume_, std::move(partition), rows, options);
 }
 
 Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::vector<RowChange>& rows,
                                                     PutOptions options) {
   options.sync |= syncs_always_;
   const auto sent = fresh_.now();
-  std::vector<RowPut> puts;
-  puts.reserve(rows.size());
-  for (const auto& row : rows) {
-    if (const auto good = check_put(row); !good)
-      co_return tl::unexpected<Error>(refuse(name_of(row.put.sort_key), good.error()));
-    puts.push_back(row.put);
-  }
-  auto done = co_await client_.put(volume_, partition_key(id), std::move(puts), options);
+  auto done = co_await send(partition_key(id), rows, options);
   ++puts_;
   put_into_[DirectoryHash()(id) % put_into_.size()] = fresh_.now();
   if (!done) {
@@ -372,15 +359,14 @@ RowPtr RowClient::after_put(const DirectoryId& id, const RowPut& put, const PutR
 Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryAttributes attributes, Version version,
                                             std::optional<std::uint32_t> made_by) {
   const auto sent = fresh_.now();
-  RowPut put;
+  std::vector<RowChange> rows(1);
+  auto& put = rows.front().put;
   put.base = std::move(base);
   put.add.push_back(std::move(version));
-  std::vector<RowPut> rows;
-  rows.push_back(put);
   PutOptions options;
   options.sync = syncs_always_;
   options.exclusive = put.base.empty();
-  auto done = co_await client_.put(volume_, partition_key(id), std::move(rows), options);
+  auto done = co_await send(partition_key(id), rows, options);
   if (!done) {
     cache_.forget(id);
     co_return pass(std::move(done));
@@ -428,14 +414,13 @@ Task<Result<bool>> RowClient::put_place(DirectoryId id, PlaceState before, Direc
   std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
   auto next = version(shown, dots, nullptr, encode(place), false, {.kind = Step::Kind::kNoName});
-  RowPut put;
+  std::vector<RowChange> rows(1);
+  auto& put = rows.front().put;
   put.sort_key = place_key();
   put.base = superseding(shown->row, dots);
   put.add.push_back(std::move(next));
-  std::vector<RowPut> rows;
-  rows.push_back(std::move(put));
   options.sync = syncs_always_;
-  auto done = co_await client_.put(volume_, partition_key(id), std::move(rows), options);
+  auto done = co_await send(partition_key(id), rows, options);
   if (!done) co_return pass(std::move(done));
   co_return done->unseen.empty();
 }

@@ -134,8 +134,8 @@ class RowClient {
   /// `step` says more about a move.
   RowChange removal(const RowPtr& shown, const std::string& name, const Shown& what, const std::optional<RowId>& to,
                     Step step = {});
-  /// Reports that a write to `name` breaks an invariant (put_checks.h), and returns the error for its caller.
-  Error refuse(std::string_view name, const Error& broken);
+  /// As put_checked(): notes nothing in memory. For rows that no name shows, and for puts that change nothing.
+  Task<Result<PutResult>> send(Bytes partition, const std::vector<RowChange>& rows, PutOptions options);
   /// With `always`, every put returns once it is on disk at W.
   void sync_always(bool always) { syncs_always_ = always; }
 

@@ -12,44 +12,45 @@ constexpr std::size_t kRowsToFetch = 16;  // beyond that a scan is cheaper
 }  // namespace
 
 /// Rows as they are, once more: that changes nothing, and is answered when W replicas have them on disk.
-Task<Result<Unit>> RowSync::put_again(DirectoryId id, std::vector<RowPut> rows) {
+Task<Result<Unit>> RowSync::put_again(DirectoryId id, const std::vector<RowChange>& rows) {
   if (rows.empty()) co_return Unit{};
   PutOptions options;
   options.sync = true;
-  auto done = co_await client_.put(volume_, partition_key(id), std::move(rows), options);
+  auto done = co_await rows_.send(partition_key(id), rows, options);
   if (!done) co_return pass(std::move(done));
   co_return Unit{};
 }
 
 Task<Result<Unit>> RowSync::sync_rows(DirectoryId id, std::set<std::string> names) {
-  std::vector<RowPut> rows;
+  std::vector<RowChange> rows;
   for (const auto& name : names) {
     if (name.empty()) {
       auto own = co_await rows_.directory(id, Freshness::kRecent);
       if (!own) co_return pass(std::move(own));
-      rows.push_back(RowPut{Bytes(), own->row, {}, {}});
+      rows.push_back({RowPut{Bytes(), own->row, {}, {}}, nullptr});
       continue;
     }
     RowId row_id{id, name};
     auto state = co_await rows_.row(std::move(row_id), Freshness::kRecent);
     if (!state) co_return pass(std::move(state));
-    rows.push_back(rows_.row_put(*state, name, {}, std::nullopt).put);
+    rows.push_back(rows_.row_put(*state, name, {}, std::nullopt));
   }
-  co_return co_await put_again(id, std::move(rows));
+  co_return co_await put_again(id, rows);
 }
 
 Task<Result<Unit>> RowSync::sync_all(DirectoryId id) {
   const auto losses = rows_.unsynced().losses();
   auto own = co_await rows_.directory(id, Freshness::kNow);
   if (!own) co_return pass(std::move(own));
-  std::vector<RowPut> rows;
-  rows.push_back(RowPut{Bytes(), own->row, {}, {}});
+  std::vector<RowChange> rows;
+  rows.push_back({RowPut{Bytes(), own->row, {}, {}}, nullptr});
   Bytes from;
   for (bool more = true; more;) {
     auto page = co_await rows_.scan(id, std::move(from), Moment{});
     if (!page) co_return pass(std::move(page));
-    for (const auto& [name, state] : page->rows) rows.push_back(rows_.row_put(state, name, {}, std::nullopt).put);
-    auto put = co_await put_again(id, std::exchange(rows, {}));
+    for (const auto& [name, state] : page->rows) rows.push_back(rows_.row_put(state, name, {}, std::nullopt));
+    auto put = co_await put_again(id, rows);
+    rows.clear();
     if (!put) co_return pass(std::move(put));
     more = !page->complete;
     from = std::move(page->next);

@@ -13,18 +13,16 @@ namespace kinfs::fs {
 
 class RowSync {
  public:
-  RowSync(Client& client, VolumeId volume, RowClient& rows) : client_(client), volume_(volume), rows_(rows) {}
+  explicit RowSync(RowClient& rows) : rows_(rows) {}
 
   /// All that this mount has put into the directory without fsync is on disk at W when this returns.
   Task<Result<Unit>> sync(DirectoryId id);
 
  private:
-  Task<Result<Unit>> put_again(DirectoryId id, std::vector<RowPut> rows);
+  Task<Result<Unit>> put_again(DirectoryId id, const std::vector<RowChange>& rows);
   Task<Result<Unit>> sync_rows(DirectoryId id, std::set<std::string> names);
   Task<Result<Unit>> sync_all(DirectoryId id);
 
-  Client& client_;
-  const VolumeId volume_;
   RowClient& rows_;
 };
 

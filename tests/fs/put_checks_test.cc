@@ -20,9 +20,10 @@ class BrokenPut : public Hosts {
     MUST(check_put(change));
     MUST(check_save(change));
   }
-  void is_refused(const std::string& words) {
+  void is_refused(const std::string& words) { is_refused(rows.put_row(root_directory(), change), words); }
+  void is_refused(Task<Result<Unit>> put, const std::string& words) {
     const auto before = cluster.rows(0);
-    REFUSED(cluster.wait(rows.put_row(root_directory(), change)), Errc::kInternal);
+    REFUSED(cluster.wait(std::move(put)), Errc::kInternal);
     EXPECT_EQ(cluster.rows(0), before);
     const auto reports = std::exchange(a.env.reports, {});
     ASSERT_EQ(reports.size(), 1U);
@@ -41,6 +42,13 @@ TEST_F(BrokenPut, WithoutItsBlocks) {
 TEST_F(BrokenPut, WithoutAContext) {
   change.put.base.context = {};
   is_refused("outside of its row's context");
+}
+
+TEST_F(BrokenPut, OfTheOwnRowsOfADirectory) {
+  Row broken = change.put.base;
+  broken.context = {};
+  auto version = rows.version(nullptr, {}, nullptr, encode(DirectoryAttributes{}), false);
+  is_refused(rows.put_directory(root_directory(), broken, {}, std::move(version), std::nullopt), "a directory");
 }
 
 TEST_F(BrokenPut, ThatIsItsOwnAncestor) {
