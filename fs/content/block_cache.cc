@@ -9,35 +9,10 @@ std::size_t BlockCache::HashOfDigest::operator()(const Digest256& d) const {
   return static_cast<std::size_t>(read_be64(bytes_view(d)));
 }
 
-SharedBytes BlockCache::Recent::find(const Digest256& hash) {
-  const auto it = index_.find(hash);
-  if (it == index_.end()) return nullptr;
-  slots_.splice(slots_.begin(), slots_, it->second);
-  return it->second->bytes;
-}
-
-void BlockCache::Recent::insert(const Digest256& hash, SharedBytes bytes) {
-  if (bytes == nullptr || bytes->size() > limit_bytes_ || index_.contains(hash)) return;
-  bytes_ += bytes->size();
-  slots_.push_front({hash, std::move(bytes)});
-  index_[hash] = slots_.begin();
-  while (bytes_ > limit_bytes_) {
-    bytes_ -= slots_.back().bytes->size();
-    index_.erase(slots_.back().hash);
-    slots_.pop_back();
-  }
-}
-
-void BlockCache::Recent::forget(const Digest256& hash) {
-  const auto entry = index_.extract(hash);
-  if (!entry) return;
-  bytes_ -= entry.mapped()->bytes->size();
-  slots_.erase(entry.mapped());
-}
-
 SharedBytes BlockCache::find(const Digest256& hash) {
-  auto bytes = kept_.find(hash);
-  return bytes != nullptr ? bytes : streamed_.find(hash);
+  const auto* bytes = kept_.use(hash);
+  if (bytes == nullptr) bytes = streamed_.use(hash);
+  return bytes != nullptr ? *bytes : nullptr;
 }
 
 Task<Result<SharedBytes>> BlockCache::get_block(Client& client, BlockKey key) {
@@ -51,7 +26,12 @@ Task<Result<SharedBytes>> BlockCache::get_block(Client& client, BlockKey key) {
 }
 
 void BlockCache::insert(const Digest256& hash, SharedBytes bytes, BlockUse use) {
-  (use == BlockUse::kStreamed ? streamed_ : kept_).insert(hash, std::move(bytes));
+  auto& blocks = use == BlockUse::kStreamed ? streamed_ : kept_;
+  const auto most_bytes = use == BlockUse::kStreamed ? limit_bytes_ / 4 : limit_bytes_;
+  if (bytes == nullptr || bytes->size() > most_bytes || blocks.find(hash) != nullptr) return;
+  const auto size = bytes->size();
+  blocks.put(hash, std::move(bytes), size);
+  while (blocks.bytes() > most_bytes) blocks.erase(blocks.oldest().key);
 }
 
 }  // namespace kinfs::fs

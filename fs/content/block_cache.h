@@ -5,12 +5,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <list>
-#include <unordered_map>
 
 #include "client/client.h"
 #include "client/task.h"
 #include "storage/base/bytes.h"
+#include "storage/base/lru_map.h"
 
 namespace kinfs::fs {
 
@@ -25,11 +24,11 @@ enum class BlockUse : std::uint8_t { kKept, kStreamed };
 /// for the first time, a page fault for each 4 KiB: the first 64 MiB written to a mount took a third longer.
 class BlockCache {
  public:
-  explicit BlockCache(std::size_t limit_bytes) : kept_(limit_bytes), streamed_(limit_bytes / 4) {}
+  explicit BlockCache(std::size_t limit_bytes) : limit_bytes_(limit_bytes) {}
   SharedBytes find(const Digest256& hash);
   void insert(const Digest256& hash, SharedBytes bytes, BlockUse use);
   /// Drops a block that a write has replaced, so that the next one can use its memory.
-  void forget(const Digest256& hash) { kept_.forget(hash); }
+  void forget(const Digest256& hash) { kept_.erase(hash); }
   std::size_t bytes() const { return kept_.bytes() + streamed_.bytes(); }
   /// As Client::get_block; does not use the cache. On a thin line a block may wait for others longer than one call
   /// lasts. So a call that times out is repeated, some times, as long as other blocks arrive.
@@ -41,26 +40,9 @@ class BlockCache {
   struct HashOfDigest {
     std::size_t operator()(const Digest256& d) const;
   };
-  class Recent {
-   public:
-    explicit Recent(std::size_t limit_bytes) : limit_bytes_(limit_bytes) {}
-    SharedBytes find(const Digest256& hash);
-    void insert(const Digest256& hash, SharedBytes bytes);
-    void forget(const Digest256& hash);
-    std::size_t bytes() const { return bytes_; }
 
-   private:
-    struct Slot {
-      Digest256 hash;
-      SharedBytes bytes;
-    };
-    std::size_t limit_bytes_;
-    std::size_t bytes_ = 0;
-    std::list<Slot> slots_;
-    std::unordered_map<Digest256, std::list<Slot>::iterator, HashOfDigest> index_;
-  };
-
-  Recent kept_, streamed_;
+  std::size_t limit_bytes_;  // of kept_
+  LruMap<Digest256, SharedBytes, HashOfDigest> kept_, streamed_;
   std::uint64_t arrived_ = 0;  // through get_block
 };
 

@@ -37,35 +37,33 @@ void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& 
 
 void ReadHistory::claim_name(const RowId& id, const std::string& name, const Caller& caller) {
   const auto open = opens_.find({id, name, env_.process_of(caller.thread).value_or(ProcessId{})});
-  if (open != opens_.end()) open->second->claims_name = true;
+  if (open != opens_.end()) open->second.claims_name = true;
 }
 
 const ReadHistory::Open& ReadHistory::add(const ProcessId& id, Open open) {
   OpenKey key{open.at, open.name, id};
-  if (const auto earlier = opens_.find(key); earlier != opens_.end()) remove(id, earlier->second);
+  if (const auto earlier = opens_.find(key); earlier != opens_.end()) remove(earlier);
   const auto [found, is_new] = processes_.try_emplace(id);
   auto& process = found->second;
   if (is_new) process.since_ms = env_.mono_ms();
-  while (process.recent_bytes > limits_.recent) shrink(id);
-  process.recent_bytes += open.bytes();
-  opens_.emplace(std::move(key), process.recent.insert(process.recent.end(), std::move(open)));
-  return process.recent.back();
+  while (process.recent.bytes() > limits_.recent) shrink(id);
+  const auto added = opens_.emplace(std::move(key), std::move(open)).first;
+  process.recent.put(&added->second, added, added->second.bytes());
+  return added->second;
 }
 
-void ReadHistory::remove(const ProcessId& id, std::list<Open>::iterator open) {
-  auto& process = processes_.at(id);
-  opens_.erase({open->at, open->name, id});
-  process.recent_bytes -= open->bytes();
-  process.recent.erase(open);
+void ReadHistory::remove(Opens::iterator open) {
+  processes_.at(std::get<ProcessId>(open->first)).recent.erase(&open->second);
+  opens_.erase(open);
 }
 
 /// Returns false if the process has nothing to give up.
 bool ReadHistory::shrink(const ProcessId& id) {
   auto& process = processes_.at(id);
   if (process.recent.empty()) return process.older.shrink();
-  const auto oldest = process.recent.begin();
+  const auto* oldest = process.recent.oldest().key;
   process.older.add({oldest->at.directory, oldest->name}, oldest->shown.facts, oldest->saved, own_);
-  remove(id, oldest);
+  remove(process.recent.oldest().value);
   if (process.older.bytes() > limits_.older) process.older.shrink();
   return true;
 }
@@ -73,7 +71,7 @@ bool ReadHistory::shrink(const ProcessId& id) {
 void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& result) {
   if (!put.add.empty()) own_ = {put.add.front().event.client, put.add.front().event.boot};
   const auto first = opens_.lower_bound({id, "", {}});
-  const auto last = std::find_if(first, opens_.end(), [&](const auto& one) { return one.second->at != id; });
+  const auto last = std::find_if(first, opens_.end(), [&](const auto& one) { return one.second.at != id; });
   if (first == last) return;
   for (std::size_t i = 0; i < result.added.size(); ++i) {
     if (result.added[i] == Dot{}) continue;  // a retry of what has been superseded since
@@ -87,7 +85,7 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
              std::ranges::any_of(facts.content, [&](const Save& save) { return save.event.client == own_.client; });
     };
     for (auto it = first; it != last; ++it) {
-      auto& open = *it->second;
+      auto& open = it->second;
       // A change of mode, say, may stand on what another host has saved since.
       const bool upon = facts.origin != Facts::Origin::kContinued || open.knows(facts.recent.front().event) ||
                         (open.removed && takes_plain_name(added) && has_known_bytes(open));
@@ -126,7 +124,7 @@ const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::stri
                                                 const Shown& now, const Caller& caller) {
   const auto process = caller.thread == 0 ? std::nullopt : env_.process_of(caller.thread);
   if (!process) return nullptr;
-  if (const auto recent = opens_.find({id, name, *process}); recent != opens_.end()) return &*recent->second;
+  if (const auto recent = opens_.find({id, name, *process}); recent != opens_.end()) return &recent->second;
   const auto known = processes_.find(*process);
   auto base =
       known != processes_.end() ? known->second.older.base_for({id.directory, name}, view, now, own_) : std::nullopt;
@@ -210,7 +208,7 @@ void ReadHistory::tick() {
     // Most processes end young.
     if (is_due) process.next_check_ms = now_ms + std::min(now_ms - process.since_ms, kMostCheckPauseMs);
     const bool has_ended = is_due && env_.has_ended(id);
-    while (has_ended && !process.recent.empty()) remove(id, process.recent.begin());
+    while (has_ended && !process.recent.empty()) remove(process.recent.oldest().value);
     it = has_ended ? processes_.erase(it) : std::next(it);
   }
   while (is_full && bytes() > limits_.all) {

@@ -10,7 +10,6 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
 #include <map>
 #include <optional>
 #include <string>
@@ -21,6 +20,7 @@
 #include "fs/rows/env.h"
 #include "fs/rows/older_reads.h"
 #include "fs/rows/row_state.h"
+#include "storage/base/lru_map.h"
 
 namespace kinfs::fs {
 
@@ -78,17 +78,17 @@ class ReadHistory {
     bool knows(const Dot& dot) const;
     bool knows(const EventId& event) const;
   };
+  using OpenKey = std::tuple<RowId, std::string, ProcessId>;
+  using Opens = std::map<OpenKey, Open>;
   struct Process {
-    std::list<Open> recent;  // the latest last
-    std::size_t recent_bytes = 0;
+    LruMap<const Open*, Opens::iterator> recent;
     OlderReads older;
     std::int64_t since_ms = 0, next_check_ms = 0;
-    std::size_t bytes() const { return recent_bytes + older.bytes(); }
+    std::size_t bytes() const { return recent.bytes() + older.bytes(); }
   };
-  using OpenKey = std::tuple<RowId, std::string, ProcessId>;
 
   const Open& add(const ProcessId& id, Open open);
-  void remove(const ProcessId& id, std::list<Open>::iterator open);
+  void remove(Opens::iterator open);
   bool shrink(const ProcessId& id);
   const Open* last_open(const RowId& id, const std::string& name, const View& view, const Shown& now,
                         const Caller& caller);
@@ -100,7 +100,7 @@ class ReadHistory {
   std::string host_;
   ClientBoot own_;  // of this mount, once it has put something
   std::map<ProcessId, Process> processes_;
-  std::map<OpenKey, std::list<Open>::iterator> opens_;
+  Opens opens_;
 };
 
 }  // namespace kinfs::fs

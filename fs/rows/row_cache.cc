@@ -35,8 +35,8 @@ std::size_t DirectoryHash::operator()(const DirectoryId& id) const {
 }
 
 RowPtr RowCache::find(const RowId& id) const {
-  const auto it = rows_.find(id);
-  return it == rows_.end() ? nullptr : it->second.state;
+  const auto* slot = rows_.find(id);
+  return slot == nullptr ? nullptr : slot->state;
 }
 
 const DirectoryState* RowCache::find(const DirectoryId& id) const {
@@ -58,7 +58,7 @@ RowPtr RowCache::absent(const RowId& id, Freshness fresh, std::uint32_t thread) 
     return state;
   }
   const auto* directory = find(id.directory);
-  if (directory == nullptr || !directory->complete || rows_.contains(id)) return nullptr;
+  if (directory == nullptr || !directory->complete || rows_.find(id) != nullptr) return nullptr;
   if (fresh != Freshness::kRecent && !is_just_made(id.directory, thread)) return nullptr;
   if (!fresh_.is_recent(*directory->complete)) return nullptr;
   auto state = std::make_shared<RowState>();
@@ -68,7 +68,8 @@ RowPtr RowCache::absent(const RowId& id, Freshness fresh, std::uint32_t thread) 
 
 RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   auto state = std::make_shared<RowState>();
-  auto& [key, kept] = *rows_.try_emplace(id).first;
+  const auto* known = rows_.find(id);
+  Slot kept = known != nullptr ? *known : Slot{.heard = kLongAgo};
   auto& slot = kept.state;
   state->is_followed = !source.is_foreign && can_follow(id.directory, source.as_of);
   if (follows_ && !row.empty()) names_.add(id);
@@ -76,13 +77,9 @@ RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
     // An old state may have a version whose tombstone the owners have forgotten since.
     const bool counts = (slot->is_followed && trust_.holds()) || FreshnessRules::is_recent(kept.asked, source.as_of);
     state->is_followed |= std::exchange(slot->is_followed, false) && counts;
-    order_.splice(order_.end(), order_, kept.at);
     state->row = !counts || slot->row == row ? std::move(row) : merge(slot->row, row);
-    bytes_ -= bytes_of(*slot);
   } else {
     state->row = std::move(row);
-    kept.heard = kLongAgo;
-    kept.at = order_.insert(order_.end(), &key);
   }
   kept.asked = std::max(kept.asked, source.as_of);
   state->as_of = kept.asked > kept.heard ? kept.asked : kLongAgo;
@@ -91,7 +88,7 @@ RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   state->asked_us = source.asked_us;
   state->view = view_of(state->row, id.name, client_.host());
   slot = state;
-  bytes_ += bytes_of(*state);
+  rows_.put(id, std::move(kept), bytes_of(*state));
   return state;
 }
 
@@ -154,12 +151,8 @@ void RowCache::outdate(Slot& slot) {
 
 void RowCache::evict(const RowId& id) {
   doubt_absence(id.directory);  // also if the row was not here because it was absent: it may be there now
-  const auto it = rows_.find(id);
-  if (it == rows_.end()) return;
-  it->second.state->is_followed = false;
-  bytes_ -= bytes_of(*it->second.state);
-  order_.erase(it->second.at);
-  rows_.erase(it);
+  if (const auto* slot = rows_.find(id)) slot->state->is_followed = false;
+  rows_.erase(id);
 }
 
 void RowCache::forget(const RowId& id) {
@@ -173,14 +166,14 @@ void RowCache::forget(const DirectoryId& id) {
 }
 
 void RowCache::make_room() {
-  while (bytes_ > kMaxCachedBytes || rows_.size() > kMaxCachedRows) evict(*order_.front());
+  while (rows_.bytes() > kMaxCachedBytes || rows_.size() > kMaxCachedRows) evict(rows_.oldest().key);
 }
 
 void RowCache::tick() {
   const auto now = fresh_.now();
   const auto is_old = [now](const Known& state) { return !FreshnessRules::is_recent(state.as_of, now); };
-  while (!follows_ && !order_.empty() && !FreshnessRules::is_recent(rows_.at(*order_.front()).asked, now))
-    evict(*order_.front());
+  while (!follows_ && !rows_.empty() && !FreshnessRules::is_recent(rows_.oldest().value.asked, now))
+    evict(rows_.oldest().key);
   make_room();
   names_.make_room();
   if (directories_.size() > kMaxDirectories)
@@ -199,7 +192,7 @@ bool RowCache::can_follow(const DirectoryId& id, Moment sent) const {
 void RowCache::follow(bool on) {
   follows_ = on;
   names_ = {};
-  for (auto& [id, slot] : rows_) outdate(slot);
+  for (auto& row : rows_) outdate(row.value);
   for (const auto& [id, directory] : directories_) heard_of({id, ""});
   touched_.fill(fresh_.now());
 }
@@ -207,7 +200,7 @@ void RowCache::follow(bool on) {
 void RowCache::heard_of(const RowId& id) {
   if (!id.name.empty()) names_.add(id);
   doubt_absence(id.directory);
-  if (const auto it = rows_.find(id); it != rows_.end()) outdate(it->second);
+  if (auto* slot = rows_.find(id)) outdate(*slot);
   // The attributes stay: the kernel has checked permissions with them, and a new file gets its group from them.
   if (const auto d = directories_.find(id.directory); d != directories_.end()) {
     static_cast<Known&>(d->second) = Known{kLongAgo};

@@ -12,7 +12,6 @@
 
 #include <array>
 #include <cstdint>
-#include <list>
 #include <optional>
 #include <unordered_map>
 #include <utility>
@@ -20,6 +19,7 @@
 #include "fs/rows/name_index.h"
 #include "fs/rows/row_state.h"
 #include "fs/rows/trust.h"
+#include "storage/base/lru_map.h"
 
 namespace kinfs::fs {
 
@@ -90,9 +90,8 @@ class RowCache {
  private:
   struct Slot {
     RowPtr state;
-    std::list<const RowId*>::iterator at;  // in order_
-    Moment asked;                          // for the latest answer in `state`
-    Moment heard;                          // of the last change
+    Moment asked;  // for the latest answer in `state`
+    Moment heard;  // of the last change
   };
   void touch(const DirectoryId& id);
   void outdate(Slot& slot);
@@ -102,9 +101,7 @@ class RowCache {
   const Client& client_;
   FreshnessRules fresh_;
   const Trust& trust_;
-  std::unordered_map<RowId, Slot, RowHash> rows_;
-  std::list<const RowId*> order_;  // the keys of rows_, as they were stored
-  std::size_t bytes_ = 0;          // of the rows' values
+  LruMap<RowId, Slot, RowHash> rows_;  // only store() counts as a use
   std::unordered_map<DirectoryId, DirectoryState, DirectoryHash> directories_;
   bool follows_ = false;
   std::array<Moment, 1024> touched_{};  // by the hash of a directory: when a change in it was heard of last
