@@ -18,8 +18,6 @@ Lane::Lane(int fd, const Bytes& key, bool has_dialled)
   seal({}, {});
 }
 
-Lane::~Lane() { ::close(fd_); }
-
 void Lane::seal(ByteView header, ByteView payload) {
   Bytes lengths;
   append_be32(lengths, static_cast<std::uint32_t>(header.size()));
@@ -38,7 +36,7 @@ bool Lane::send(ByteView header, ByteView payload) {
 
 void Lane::flush() {
   if (is_broken_ || is_flushed()) return;
-  const auto n = ::send(fd_, &out_[written_], out_.size() - written_, MSG_NOSIGNAL);
+  const auto n = ::send(fd_.get(), &out_[written_], out_.size() - written_, MSG_NOSIGNAL);
   if (n >= 0) written_ += static_cast<std::size_t>(n);
   is_full_ = !is_flushed();
   is_broken_ = n < 0 && errno != EAGAIN && errno != EINTR;
@@ -58,7 +56,7 @@ bool Lane::fill(bool may_read) {
   }
   if (filled_ == size || !may_read) return filled_ == size;
   parts.back() = {buffer_.data(), buffer_.size()};
-  const auto n = ::readv(fd_, parts.data(), parts.size());
+  const auto n = ::readv(fd_.get(), parts.data(), parts.size());
   is_broken_ = n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
   const auto all = filled_ + static_cast<std::size_t>(std::max<ssize_t>(n, 0));
   filled_ = std::min(all, size);

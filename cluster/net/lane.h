@@ -11,6 +11,7 @@
 
 #include "cluster/net/frame_stream.h"
 #include "cluster/net/lane_cipher.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::cluster {
 
@@ -20,11 +21,8 @@ class Lane {
 
   /// Takes over `fd`, which may still be connecting. The first flush() sends the proof.
   Lane(int fd, const Bytes& key, bool has_dialled);
-  ~Lane();
-  Lane(const Lane&) = delete;
-  Lane& operator=(const Lane&) = delete;
 
-  int descriptor() const { return fd_; }
+  int descriptor() const { return fd_.get(); }
   /// Whether the other end has proven itself, and nothing has gone wrong since.
   bool stands() const { return is_proven_ && !is_broken_; }
   /// Whether the socket has failed or ended, or brought bytes that do not open.
@@ -50,7 +48,7 @@ class Lane {
   void seal(ByteView header, ByteView payload);
   bool fill(bool may_read);
 
-  const int fd_;
+  const Descriptor fd_;
   LaneCipher sealer_, opener_;
   bool is_proven_ = false, is_broken_ = false, is_full_ = false, is_drained_ = false;
   Bytes out_;

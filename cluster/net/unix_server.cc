@@ -21,6 +21,7 @@
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/frame_stream.h"
 #include "cluster/net/unix_path.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -79,9 +80,8 @@ Result<int> listen_on(const std::string& path) {
 struct UnixServer::Impl {
   struct Connection {
     Connection(std::uint64_t number, int socket) : id(number), fd(socket), reader(socket), writer(socket) {}
-    ~Connection() { ::close(fd); }
     std::uint64_t id;
-    int fd;
+    Descriptor fd;
     FrameReader reader;
     FrameWriter writer;
     QueueDelay delay;
@@ -121,7 +121,7 @@ struct UnixServer::Impl {
       : loop(l), path(std::move(p)), on_request(std::move(r)), hlc(std::move(h)), limits(lim) {}
 
   ~Impl() {
-    for (auto& [id, c] : connections) loop.remove(c->fd);
+    for (auto& [id, c] : connections) loop.remove(c->fd.get());
     if (listen_fd < 0) return;
     loop.remove(listen_fd);
     ::close(listen_fd);
@@ -214,7 +214,7 @@ struct UnixServer::Impl {
     const std::uint32_t wanted = (c.held_back ? 0u : EPOLLIN) | (c.writer.empty() ? 0u : EPOLLOUT);
     if (wanted == c.events) return;
     c.events = wanted;
-    loop.modify(c.fd, wanted);
+    loop.modify(c.fd.get(), wanted);
   }
 
   void on_events(std::uint64_t id, std::uint32_t events) {
@@ -393,7 +393,7 @@ struct UnixServer::Impl {
       auto& c = *connections.at(id);
       all_waiting -= c.waiting;
       held_back.erase(id);
-      loop.remove(c.fd);
+      loop.remove(c.fd.get());
       connections.erase(id);
     }
     return again || !dirty.empty();
@@ -423,7 +423,7 @@ std::optional<uid_t> UnixServer::user_of(std::uint64_t connection) const {
   const auto* c = impl_->find(connection);
   ucred peer{};
   socklen_t size = sizeof peer;
-  if (c == nullptr || ::getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return std::nullopt;
+  if (c == nullptr || ::getsockopt(c->fd.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return std::nullopt;
   return peer.uid;
 }
 void UnixServer::when_crowded(std::function<bool()> crowded) { impl_->crowded = std::move(crowded); }

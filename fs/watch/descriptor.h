@@ -1,29 +1,8 @@
-// Owns a file descriptor.
+// The name under which the feed of names and the page know Descriptor.
 #pragma once
 
-#include <unistd.h>
-
-#include <utility>
+#include "storage/base/descriptor.h"
 
 namespace kinfs::fs {
-
-class Descriptor {
- public:
-  /// `fd` may be the -1 of a call that has failed.
-  explicit Descriptor(int fd = -1) : fd_(fd) {}
-  Descriptor(Descriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
-  Descriptor& operator=(Descriptor&& other) noexcept {
-    std::swap(fd_, other.fd_);
-    return *this;
-  }
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  int get() const { return fd_; }
-  explicit operator bool() const { return fd_ >= 0; }
-
- private:
-  int fd_;
-};
-
+using kinfs::Descriptor;
 }  // namespace kinfs::fs

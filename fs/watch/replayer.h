@@ -17,7 +17,7 @@
 #include <cstdint>
 #include <string>
 
-#include "fs/watch/descriptor.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::fs {
 

@@ -76,18 +76,6 @@ std::string position_line(std::uint32_t segment, std::uint64_t offset) {
 
 }  // namespace
 
-class BlockFiles::File {
- public:
-  explicit File(int fd) : fd_(fd) {}
-  ~File() { ::close(fd_); }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
-  int fd() const { return fd_; }
-
- private:
-  const int fd_;
-};
-
 BlockFiles::~BlockFiles() = default;
 
 std::string BlockFiles::path_of(std::uint32_t segment) const {
@@ -118,7 +106,7 @@ bool BlockFiles::write_mark(bool with_sync) {
   if (!synced_) return false;
   const int fd = ::open(mark_path().c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return false;
-  const File file(fd);
+  const Descriptor file(fd);
   const auto [segment, offset] = *synced_;
   if (write_fully(fd, segment_line(segment) + position_line(segment, offset), 0) != 0) return false;
   if (with_sync && ::fdatasync(fd) != 0) return false;
@@ -155,7 +143,7 @@ Result<void> BlockFiles::find_segments() {
   return {};
 }
 
-Result<std::shared_ptr<BlockFiles::File>> BlockFiles::file_of(std::uint32_t segment) const {
+Result<std::shared_ptr<Descriptor>> BlockFiles::file_of(std::uint32_t segment) const {
   {
     const std::lock_guard lock(mutex_);
     if (const auto it = files_.find(segment); it != files_.end()) return it->second;
@@ -164,7 +152,7 @@ Result<std::shared_ptr<BlockFiles::File>> BlockFiles::file_of(std::uint32_t segm
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC);
   if (fd < 0 && errno == ENOENT) return fail(Errc::kCorrupt, path + " is missing: its blocks are lost here");
   if (fd < 0) return file_error("cannot open", path, errno);
-  auto file = std::make_shared<File>(fd);
+  auto file = std::make_shared<Descriptor>(fd);
   Bytes header(kHeader.size(), '\0');
   const ssize_t n = read_fully(fd, header, 0);
   if (n < 0) return file_error("cannot read", path, static_cast<int>(-n));
@@ -179,18 +167,18 @@ Result<std::shared_ptr<BlockFiles::File>> BlockFiles::file_of(std::uint32_t segm
 }
 
 /// Called with mutex_ held. A file that is dropped from the cache stays open for its present users.
-void BlockFiles::keep_open(std::uint32_t segment, const std::shared_ptr<File>& file) const {
+void BlockFiles::keep_open(std::uint32_t segment, const std::shared_ptr<Descriptor>& file) const {
   if (files_.size() >= kMaxOpenFiles) {
     files_.erase(files_.begin()->first == current_ ? std::next(files_.begin()) : files_.begin());
   }
   files_[segment] = file;
 }
 
-Result<std::shared_ptr<BlockFiles::File>> BlockFiles::start_segment(std::uint32_t segment) {
+Result<std::shared_ptr<Descriptor>> BlockFiles::start_segment(std::uint32_t segment) {
   const std::string path = path_of(segment);
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return file_error("cannot create", path, errno);
-  auto file = std::make_shared<File>(fd);
+  auto file = std::make_shared<Descriptor>(fd);
   if (const int error = write_fully(fd, kHeader, 0); error != 0) return file_error("cannot write", path, error);
   // Sync the file before its name: else a power cut may leave a header of zeros, which would be refused.
   if (::fdatasync(fd) != 0) return file_error("cannot sync", path, errno);
@@ -207,7 +195,7 @@ Result<std::shared_ptr<BlockFiles::File>> BlockFiles::start_segment(std::uint32_
   return file;
 }
 
-Result<std::shared_ptr<BlockFiles::File>> BlockFiles::file_to_append(std::size_t bytes) {
+Result<std::shared_ptr<Descriptor>> BlockFiles::file_to_append(std::size_t bytes) {
   std::uint32_t segment = 0;
   std::uint64_t size = 0;
   {
@@ -228,9 +216,9 @@ Result<BlockLocation> BlockFiles::append(ByteView bytes) {
     at.segment = current_;
     at.offset = sizes_[current_];
   }
-  if (const int error = write_fully((*file)->fd(), bytes, at.offset); error != 0) {
+  if (const int error = write_fully((*file)->get(), bytes, at.offset); error != 0) {
     // Frees the part that reached the disk. If that fails too, the next block overwrites it.
-    if (::ftruncate((*file)->fd(), static_cast<off_t>(at.offset)) != 0) errno = 0;
+    if (::ftruncate((*file)->get(), static_cast<off_t>(at.offset)) != 0) errno = 0;
     return file_error("cannot write a block to", path_of(at.segment), error);
   }
   begin_writing(**file, at);
@@ -241,12 +229,12 @@ Result<BlockLocation> BlockFiles::append(ByteView bytes) {
 }
 
 /// Starts writing full stretches to the disk early, so that a sync finds little left to do.
-void BlockFiles::begin_writing(const File& file, const BlockLocation& at) {
+void BlockFiles::begin_writing(const Descriptor& file, const BlockLocation& at) {
   const auto stretch = (at.offset + at.length) / kStretchBytes;
   if (stretch == at.offset / kStretchBytes) return;
   const auto from = static_cast<off_t>((stretch - 1) * kStretchBytes);
   // Only a hint: sync() finds write errors.
-  (void)::sync_file_range(file.fd(), from, kStretchBytes, SYNC_FILE_RANGE_WRITE);
+  (void)::sync_file_range(file.get(), from, kStretchBytes, SYNC_FILE_RANGE_WRITE);
 }
 
 bool BlockFiles::appended(const BlockLocation& at) const {
@@ -273,7 +261,7 @@ void BlockFiles::doubt_cache() {
     }
   }
   for (const auto segment : segments) {
-    if (auto file = file_of(segment)) (void)::posix_fadvise((*file)->fd(), 0, 0, POSIX_FADV_DONTNEED);
+    if (auto file = file_of(segment)) (void)::posix_fadvise((*file)->get(), 0, 0, POSIX_FADV_DONTNEED);
   }
 }
 
@@ -294,7 +282,7 @@ Result<Bytes> BlockFiles::read_unchecked(const BlockLocation& at, const Digest25
   auto file = file_of(at.segment);
   if (!file) return pass(std::move(file));
   Bytes bytes(range.length, '\0');
-  const ssize_t n = read_fully((*file)->fd(), bytes, at.offset + range.offset);
+  const ssize_t n = read_fully((*file)->get(), bytes, at.offset + range.offset);
   if (n == -EIO) {  // an unreadable sector counts as changed bytes, and is restored in the same way
     return fail(Errc::kCorrupt, fmt::format("block {} at {} of {} cannot be read: another replica has it",
                                             to_hex(bytes_view(hash)), at.offset, path_of(at.segment)));
@@ -327,7 +315,7 @@ bool BlockFiles::sync_mark() {
 
 /// Called with sync_mutex_ held. Returns the end of what is synced.
 Result<BlockFiles::Position> BlockFiles::sync_segments() {
-  std::map<std::uint32_t, std::shared_ptr<File>> dirty;
+  std::map<std::uint32_t, std::shared_ptr<Descriptor>> dirty;
   Position end;  // nothing is appended below it any more
   {
     const std::lock_guard lock(mutex_);
@@ -342,7 +330,7 @@ Result<BlockFiles::Position> BlockFiles::sync_segments() {
       if (!opened && (opened.error().code == Errc::kCorrupt || opened.error().code == Errc::kFormat)) continue;
       if (opened) file = std::move(*opened);
     }
-    if (file != nullptr && ::fdatasync(file->fd()) == 0) continue;
+    if (file != nullptr && ::fdatasync(file->get()) == 0) continue;
     auto failure = file_error("cannot sync", path_of(segment), file != nullptr ? errno : EIO);
     failure.value().text += "; nothing more is confirmed as synced until the daemon is started again";
     const std::lock_guard lock(mutex_);
@@ -368,7 +356,7 @@ void BlockFiles::free(const BlockLocation& at) {
   from = (from + kFsBlockBytes - 1) / kFsBlockBytes * kFsBlockBytes;
   to = to / kFsBlockBytes * kFsBlockBytes;
   if (from >= to) return;
-  (void)::fallocate((*file)->fd(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
+  (void)::fallocate((*file)->get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
                     static_cast<off_t>(to - from));
 }
 

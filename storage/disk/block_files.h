@@ -31,6 +31,7 @@
 #include <vector>
 
 #include "storage/base/bytes.h"
+#include "storage/base/descriptor.h"
 #include "storage/base/interval_set.h"
 #include "storage/base/result.h"
 #include "storage/model/record_codec.h"
@@ -83,7 +84,6 @@ class BlockFiles {
   std::uint64_t bytes() const;
 
  private:
-  class File;
   using Position = std::pair<std::uint32_t, std::uint64_t>;  // segment and offset
 
   BlockFiles(std::string directory, std::uint64_t segment_bytes)
@@ -95,20 +95,20 @@ class BlockFiles {
   bool write_mark(bool with_sync);
   Result<Position> sync_segments();
   Result<void> find_segments();
-  Result<std::shared_ptr<File>> file_of(std::uint32_t segment) const;
-  Result<std::shared_ptr<File>> start_segment(std::uint32_t segment);
-  Result<std::shared_ptr<File>> file_to_append(std::size_t bytes);
-  static void begin_writing(const File& file, const BlockLocation& at);
+  Result<std::shared_ptr<Descriptor>> file_of(std::uint32_t segment) const;
+  Result<std::shared_ptr<Descriptor>> start_segment(std::uint32_t segment);
+  Result<std::shared_ptr<Descriptor>> file_to_append(std::size_t bytes);
+  static void begin_writing(const Descriptor& file, const BlockLocation& at);
 
-  void keep_open(std::uint32_t segment, const std::shared_ptr<File>& file) const;
+  void keep_open(std::uint32_t segment, const std::shared_ptr<Descriptor>& file) const;
 
   const std::string directory_;
   const std::uint64_t segment_bytes_;
   std::mutex sync_mutex_;     // held during a sync, so that a second one waits for the files of the first
   mutable std::mutex mutex_;  // guards all below; taken after sync_mutex_; never held during I/O on blocks
   std::map<std::uint32_t, std::uint64_t> sizes_;
-  mutable std::map<std::uint32_t, std::shared_ptr<File>> files_;  // a bounded cache of open files
-  std::map<std::uint32_t, std::shared_ptr<File>> dirty_;          // not synced; null: of an earlier process
+  mutable std::map<std::uint32_t, std::shared_ptr<Descriptor>> files_;  // a bounded cache of open files
+  std::map<std::uint32_t, std::shared_ptr<Descriptor>> dirty_;          // not synced; null: of an earlier process
   IntervalSet<std::uint32_t> freed_;                              // freed by this object: (offset, end] of each segment
   std::uint64_t freed_bytes_ = 0;                                 // includes the holes of earlier processes
   std::uint32_t doubt_from_ = 0;                                  // the segment that SYNCED named at the open

@@ -83,19 +83,6 @@ Result<std::string> foreign_entry(const std::string& path) {
   return std::string();
 }
 
-DataDirectory::DataDirectory(DataDirectory&& other) noexcept
-    : path_(std::move(other.path_)),
-      version_(other.version_),
-      oldest_(other.oldest_),
-      newest_(other.newest_),
-      lock_fd_(std::exchange(other.lock_fd_, -1)),
-      fresh_(other.fresh_),
-      older_(other.older_) {}
-
-DataDirectory::~DataDirectory() {
-  if (lock_fd_ >= 0) ::close(lock_fd_);
-}
-
 Result<DataDirectory> DataDirectory::claim(const std::string& path, int format_version, int oldest_format,
                                            int newest_format) {
   std::error_code error;
@@ -128,12 +115,12 @@ Result<DataDirectory> DataDirectory::claim(const std::string& path, int format_v
 
 Result<void> DataDirectory::lock() {
   const std::string path = path_ + "/LOCK";
-  lock_fd_ = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-  if (lock_fd_ < 0) return errno_error("cannot open", path, errno);
-  if (::flock(lock_fd_, LOCK_EX | LOCK_NB) != 0) {
+  lock_ = Descriptor(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!lock_) return errno_error("cannot open", path, errno);
+  if (::flock(lock_.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return errno_error("cannot lock", path, errno);
     char pid[32] = {};
-    if (::pread(lock_fd_, pid, sizeof pid - 1, 0) <= 0) pid[0] = '\0';
+    if (::pread(lock_.get(), pid, sizeof pid - 1, 0) <= 0) pid[0] = '\0';
     std::string_view digits(pid);
     digits = digits.substr(0, digits.find_first_not_of("0123456789"));
     return fail(Errc::kRefused, fmt::format("{} is in use{}: stop that daemon first, or name another directory", path_,
@@ -141,9 +128,9 @@ Result<void> DataDirectory::lock() {
   }
   // Only for the message above: a full disk must not keep the store from being opened.
   const std::string pid = fmt::format("{}\n", ::getpid());
-  if (::pwrite(lock_fd_, pid.data(), pid.size(), 0) == static_cast<ssize_t>(pid.size())) {
-    return ::ftruncate(lock_fd_, static_cast<off_t>(pid.size())) == 0 ? Result<void>{}
-                                                                      : errno_error("cannot write", path, errno);
+  if (::pwrite(lock_.get(), pid.data(), pid.size(), 0) == static_cast<ssize_t>(pid.size())) {
+    return ::ftruncate(lock_.get(), static_cast<off_t>(pid.size())) == 0 ? Result<void>{}
+                                                                         : errno_error("cannot write", path, errno);
   }
   return {};
 }

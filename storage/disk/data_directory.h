@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "storage/base/descriptor.h"
 #include "storage/base/result.h"
 
 namespace kinfs {
@@ -30,9 +31,6 @@ class DataDirectory {
   /// Locks the directory and checks its format. A foreign directory stays as it was, to the byte. A directory of an
   /// older format, down to `oldest_format`, gets the new format at commit(). A later one, up to `newest_format`, stays.
   static Result<DataDirectory> claim(const std::string& path, int format_version, int oldest_format, int newest_format);
-  DataDirectory(DataDirectory&& other) noexcept;
-  DataDirectory& operator=(DataDirectory&&) = delete;
-  ~DataDirectory();
 
   /// Whether the directory is new and commit() has not been called: the contents are incomplete, and may be made
   /// anew.
@@ -51,7 +49,7 @@ class DataDirectory {
 
   std::string path_;
   int version_, oldest_, newest_;
-  int lock_fd_ = -1;
+  Descriptor lock_;
   bool fresh_ = false, older_ = false;
 };
 

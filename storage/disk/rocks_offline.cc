@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "storage/base/descriptor.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/rocks_hooks.h"
 #include "storage/disk/rocks_options.h"
@@ -48,7 +49,6 @@ class RocksOffline : public OfflineStore {
   explicit RocksOffline(std::string path) : path_(std::move(path)) {}
   ~RocksOffline() override {
     for (auto* family : families_) db_->DestroyColumnFamilyHandle(family);
-    if (lock_ >= 0) ::close(lock_);
   }
   Result<void> start();
 
@@ -69,15 +69,15 @@ class RocksOffline : public OfflineStore {
   Result<Bytes> read(Family family, ByteView key) const;
 
   const std::string path_;
-  int lock_ = -1;
+  Descriptor lock_;
   bool has_lost_writes_ = false;
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> families_;  // up to kMeta, then the default one
 };
 
 Result<void> RocksOffline::start() {
-  lock_ = ::open((path_ + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
-  if (lock_ >= 0 && ::flock(lock_, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  lock_ = Descriptor(::open((path_ + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC));
+  if (lock_ && ::flock(lock_.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
     return fail(Errc::kBusy, path_ + " is in use; stop kinfsd first, or copy the files from a mount instead");
   }
   const auto database = path_ + "/db";

@@ -19,10 +19,6 @@ tl::unexpected<Error> failure_at(const char* verb, const std::string& path) {
   return fail(code, fmt::format("cannot {} {}: {}", verb, printable(path), std::strerror(error)));
 }
 
-OpenPath::~OpenPath() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
 Result<OpenPath> OpenPath::folder(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return failure_at("open", path);
@@ -30,7 +26,7 @@ Result<OpenPath> OpenPath::folder(const std::string& path) {
 }
 
 Result<OpenPath> OpenPath::open(const std::string& name, int flags) const {
-  const int fd = ::openat(fd_, name.c_str(), flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
+  const int fd = ::openat(fd_.get(), name.c_str(), flags | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
   if (fd < 0) return failure_at("open", path_of(name));
   return OpenPath(fd, path_of(name));
 }
@@ -39,14 +35,14 @@ Result<OpenPath> OpenPath::open_folder(const std::string& name) const { return o
 
 Result<struct stat> OpenPath::status(const std::string& name) const {
   struct stat st {};
-  if (::fstatat(fd_, name.c_str(), &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0)
+  if (::fstatat(fd(), name.c_str(), &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0)
     return failure_at("look at", path_of(name));
   return st;
 }
 
 Result<std::vector<std::string>> OpenPath::names() const {
   dirent** entries = nullptr;
-  const int count = ::scandirat(fd_, ".", &entries, nullptr, nullptr);
+  const int count = ::scandirat(fd(), ".", &entries, nullptr, nullptr);
   if (count < 0) return failure_at("list", path_);
   std::vector<std::string> out;
   for (int i = 0; i < count; ++i) {

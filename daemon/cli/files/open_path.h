@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/base/descriptor.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -17,10 +18,8 @@ class OpenPath {
  public:
   /// Follows symbolic links.
   static Result<OpenPath> folder(const std::string& path);
-  OpenPath(OpenPath&& other) noexcept : fd_(std::exchange(other.fd_, -1)), path_(std::move(other.path_)) {}
-  ~OpenPath();
 
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
   const std::string& path() const { return path_; }
   std::string path_of(const std::string& name) const { return path_ + (path_.ends_with('/') ? "" : "/") + name; }
   /// A file that this call creates is private.
@@ -33,7 +32,7 @@ class OpenPath {
 
  private:
   OpenPath(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
-  int fd_;
+  Descriptor fd_;
   std::string path_;
 };
 

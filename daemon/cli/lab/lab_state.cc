@@ -91,22 +91,6 @@ bool is_free(std::uint16_t port) {
 
 }  // namespace
 
-LabState::LabState(LabState&& o) noexcept
-    : directory(std::move(o.directory)),
-      made_directory(o.made_directory),
-      metrics_port(o.metrics_port),
-      http_port(o.http_port),
-      cluster_id(std::move(o.cluster_id)),
-      lists_hosts(o.lists_hosts),
-      hosts(std::move(o.hosts)),
-      cut(std::move(o.cut)),
-      folder_(std::move(o.folder_)),
-      lock_(std::exchange(o.lock_, -1)) {}
-
-LabState::~LabState() {
-  if (lock_ >= 0) ::close(lock_);
-}
-
 std::vector<std::string> LabState::all() {
   std::vector<std::string> out;
   std::error_code error;
@@ -256,11 +240,7 @@ Result<void> LabState::write_config(const LabHost& host) const {
 }
 
 PortLock::PortLock() : fd_(::open(kHome, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
-  if (fd_ >= 0) ::flock(fd_, LOCK_EX);
-}
-
-PortLock::~PortLock() {
-  if (fd_ >= 0) ::close(fd_);
+  if (fd_) ::flock(fd_.get(), LOCK_EX);
 }
 
 Result<std::vector<std::uint16_t>> free_ports(std::size_t count) {

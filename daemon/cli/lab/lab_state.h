@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "daemon/cli/common/process.h"
+#include "storage/base/descriptor.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -38,10 +39,6 @@ class LabState {
   static Result<LabState> create(const std::string& directory);
   /// The directories of all labs of this user.
   static std::vector<std::string> all();
-
-  LabState(LabState&& other) noexcept;
-  LabState& operator=(LabState&&) = delete;
-  ~LabState();
 
   Result<void> save() const;
   /// Deletes the folder, and with it the lab.
@@ -74,7 +71,7 @@ class LabState {
   Result<void> load();
 
   std::string folder_;
-  int lock_ = -1;
+  Descriptor lock_;
 };
 
 /// Held from the choice of ports until lab.json lists them, so that two labs that start at once take different
@@ -82,12 +79,9 @@ class LabState {
 class PortLock {
  public:
   PortLock();
-  ~PortLock();
-  PortLock(const PortLock&) = delete;
-  PortLock& operator=(const PortLock&) = delete;
 
  private:
-  int fd_;
+  Descriptor fd_;
 };
 
 /// Returns `count` ports on 127.0.0.1 that no program listens on and no other lab owns.
