@@ -17,11 +17,11 @@ namespace {
 
 constexpr std::size_t kMostFeedMounts = 64;
 
-Result<fs::Descriptor> listen_for_mounts(const std::string& path) {
+Result<Descriptor> listen_for_mounts(const std::string& path) {
   const auto address = cluster::unix_address(path);
   if (!address) return tl::unexpected(address.error());
   if (struct stat old{}; ::lstat(path.c_str(), &old) == 0 && S_ISSOCK(old.st_mode)) ::unlink(path.c_str());
-  fs::Descriptor out(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  Descriptor out(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!out || ::bind(out.get(), reinterpret_cast<const sockaddr*>(&*address), sizeof *address) != 0 ||
       ::chmod(path.c_str(), 0660) != 0 || ::listen(out.get(), kMostFeedMounts) != 0) {
     return fail(Errc::kIo, std::strerror(errno));
@@ -56,7 +56,7 @@ void FeedServer::tick() {
 }
 
 void FeedServer::accept() {
-  fs::Descriptor socket(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+  Descriptor socket(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
   is_full_ = !socket && errno != EAGAIN;
   if (is_full_) loop_.modify(listener_.get(), 0);
   if (!socket || mounts_.size() >= kMostFeedMounts) return;

@@ -9,7 +9,7 @@
 
 #include "cluster/net/event_loop.h"
 #include "daemon/host/name_feed.h"
-#include "fs/watch/descriptor.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
 
@@ -31,9 +31,9 @@ class FeedServer : public Service {
   cluster::EventLoop& loop_;
   NameFeed& feed_;
   const std::string path_;
-  fs::Descriptor listener_;
+  Descriptor listener_;
   bool is_full_ = false;  // no descriptor was left for a mount
-  std::map<int, fs::Descriptor> mounts_;
+  std::map<int, Descriptor> mounts_;
 };
 
 }  // namespace kinfs::daemon

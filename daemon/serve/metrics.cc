@@ -141,7 +141,7 @@ struct Metrics::Server {
   HttpResponse answer(const BlockingRequest& request);
   Families own_metrics() const;
 
-  const fs::Descriptor listener;
+  const Descriptor listener;
   const Values& values;
   std::atomic<std::uint64_t> sent_bytes{0};
   prometheus::Summary took_us{prometheus::Summary::Quantiles{{0.5, 0.05}, {0.9, 0.01}, {0.99, 0.001}}};

@@ -90,7 +90,7 @@ Result<void> serve_http(int port, const WebHandler& handler, const std::function
     return fail(Errc::kRefused, fmt::format("cannot listen on port {} of {}: {}; choose another one with --port", port,
                                             kLoopback, listening.error().text));
   }
-  const fs::Descriptor listener(*listening);
+  const Descriptor listener(*listening);
   sockaddr_in address{};
   socklen_t size = sizeof address;
   if (::getsockname(listener.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0)

@@ -6,7 +6,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
-#include "fs/watch/descriptor.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -36,7 +36,7 @@ std::optional<uid_t> peer_user(int fd) {
               .idiag_dst = {own.sin_addr.s_addr},
               .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}}};
   NetlinkMessage<inet_diag_msg> response{};
-  const fs::Descriptor kernel(::socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
+  const Descriptor kernel(::socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
   if (::send(kernel.get(), &request, sizeof request, 0) < 0 ||
       ::recv(kernel.get(), &response, sizeof response, MSG_DONTWAIT) != sizeof response ||
       response.head.nlmsg_type != SOCK_DIAG_BY_FAMILY) {

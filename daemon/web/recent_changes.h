@@ -33,7 +33,7 @@ class RecentChanges {
   bool wait(int fd, int timeout_ms) const;
 
   const ShownTree tree_;
-  const fs::Descriptor end_;
+  const Descriptor end_;
   mutable std::mutex mutex_;  // guards the next three
   std::deque<Change> changes_;
   std::uint64_t serial_ = 0;

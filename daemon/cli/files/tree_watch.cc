@@ -28,7 +28,7 @@ tl::unexpected<Error> inotify_limit(const std::string& path, const char* limit) 
 
 Result<TreeWatch> TreeWatch::open(const std::string& top, bool is_recursive) {
   TreeWatch out;
-  out.inotify_ = fs::Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
+  out.inotify_ = Descriptor(::inotify_init1(IN_CLOEXEC | IN_NONBLOCK));
   if (!out.inotify_) return inotify_limit(top, "max_user_instances");
   struct stat found {};
   if (::stat(top.c_str(), &found) != 0) return failure_at("watch", top);

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "fs/watch/descriptor.h"
+#include "storage/base/descriptor.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -39,7 +39,7 @@ class TreeWatch {
   void move_folders(const std::string& from, const std::string& to);
   void note(TreeEvent::Kind kind, const std::string& path);
 
-  fs::Descriptor inotify_;
+  Descriptor inotify_;
   std::string top_;
   dev_t device_ = 0;
   bool is_recursive_ = true;

@@ -143,7 +143,7 @@ class MountWatch {
   }
 
  private:
-  fs::Descriptor table_{::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC)};
+  Descriptor table_{::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC)};
   std::optional<fs::Mounted> mount_;
 };
 

@@ -404,7 +404,7 @@ Result<void> serve_on_threads(int listener, const BlockingService& service) {
                        MHD_OPTION_CONNECTION_TIMEOUT, service.send_timeout_s, MHD_OPTION_END),
       MHD_stop_daemon);
   if (!library) return fail(Errc::kIo, "libmicrohttpd does not start; the process may lack memory or descriptors");
-  return accept_heads(listener, service.limits, [&](fs::Descriptor socket, std::optional<std::string_view> head) {
+  return accept_heads(listener, service.limits, [&](Descriptor socket, std::optional<std::string_view> head) {
     std::optional<HttpResponse> refused;
     if (!head) refused = HttpResponse{431, "The request is too large.\n", kPlainTextType};
     if (head && service.screen) refused = service.screen(socket.get(), *head);

@@ -16,7 +16,7 @@ namespace kinfs::daemon {
 namespace {
 
 struct Arrival {
-  fs::Descriptor socket;  // none once the connection is closed or passed on
+  Descriptor socket;  // none once the connection is closed or passed on
   std::int64_t until_ms = 0;
   ssize_t seen_bytes = 0;
 };
@@ -28,7 +28,7 @@ void peek_at_head(Arrival& arrival, std::size_t most_bytes, const HeadHandler& h
   std::string head(most_bytes, '\0');
   const auto bytes = ::recv(arrival.socket.get(), head.data(), head.size(), MSG_PEEK);
   if (bytes <= std::exchange(arrival.seen_bytes, bytes)) {  // the client has closed its side
-    arrival.socket = fs::Descriptor();
+    arrival.socket = Descriptor();
     return;
   }
   head.resize(static_cast<std::size_t>(bytes));
@@ -60,7 +60,7 @@ Result<void> accept_heads(int listener, const HeadLimits& limits, const HeadHand
     const auto now_ms = cluster::EventLoop::mono_ms();
     std::erase_if(arrivals, [&](const Arrival& arrival) { return !arrival.socket || arrival.until_ms <= now_ms; });
     if (polled[0].revents == 0) continue;
-    fs::Descriptor socket(::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    Descriptor socket(::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     pauses = !socket;  // without a free descriptor, the loop would spin
     if (socket) arrivals.push_back({std::move(socket), now_ms + limits.timeout_ms});
   }

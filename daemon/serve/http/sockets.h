@@ -7,7 +7,7 @@
 #include <string>
 
 #include "cluster/net/event_loop.h"
-#include "fs/watch/descriptor.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
 
@@ -20,7 +20,7 @@ struct HeadLimits {
   std::int64_t timeout_ms = 0;  // from the connect to the end of the headers
 };
 /// Gets a connection whose bytes are all still unread, and its head; nullopt if the head is too large.
-using HeadHandler = std::function<void(fs::Descriptor socket, std::optional<std::string_view> head)>;
+using HeadHandler = std::function<void(Descriptor socket, std::optional<std::string_view> head)>;
 
 /// Accepts connections, and passes each one on when the head of its request has come. Closes those that are too slow.
 /// Blocks until another thread calls shutdown(2) on `listener`. Fails with kIo if poll(2) does.
