@@ -30,7 +30,7 @@ bool lies_in_any(const std::string& path, const std::vector<std::string>& folder
 }
 
 /// Returns the errno of access(2) for the user as whom kinfsd runs, or 0.
-int daemon_access(const std::string& path, int mode, const std::optional<Service>& service) {
+int daemon_access(const std::string& path, int mode, const std::optional<SystemdService>& service) {
   const auto ask = [&] { return ::access(path.c_str(), mode) == 0 ? 0 : errno; };
   const auto* user = service && ::geteuid() == 0 ? ::getpwnam(service->user.c_str()) : nullptr;
   if (user == nullptr) return ask();
@@ -54,7 +54,7 @@ struct NeededPlace {
 };
 
 /// Returns why kinfsd cannot use the place, and what helps; empty if it can.
-std::string obstacle_at(const NeededPlace& place, const std::optional<Service>& service) {
+std::string obstacle_at(const NeededPlace& place, const std::optional<SystemdService>& service) {
   const auto& path = place.path;
   if (service && path == service->granted) {
     auto why = obstacle_at(place, std::nullopt);
@@ -133,8 +133,8 @@ std::string obstacle_to_mounting(const std::string& directory, bool imports) {
 
 }  // namespace
 
-Service service_of(const std::string& shown) {
-  Service out;
+SystemdService service_of(const std::string& shown) {
+  SystemdService out;
   std::istringstream lines(shown);
   for (std::string key, value; std::getline(lines, key);) {
     const auto equals = key.find('=');
@@ -158,7 +158,7 @@ Service service_of(const std::string& shown) {
   return out;
 }
 
-Result<void> check_places(const Config& config, const std::optional<Service>& service, const std::string& file) {
+Result<void> check_places(const Config& config, const std::optional<SystemdService>& service, const std::string& file) {
   std::vector<NeededPlace> places = {{"node.data_dir", config.data_dir, W_OK | X_OK, true},
                                      {"node.socket", folder_above(config.socket), W_OK | X_OK, false},
                                      {"node.key_file", folder_above(config.key_file), X_OK, true}};
@@ -173,7 +173,7 @@ Result<void> check_places(const Config& config, const std::optional<Service>& se
   return {};
 }
 
-Result<void> check_port(const Config& config, const std::optional<Service>& service, const std::string& file) {
+Result<void> check_port(const Config& config, const std::optional<SystemdService>& service, const std::string& file) {
   const auto address = parse_address(config.listen);
   if (!address) return tl::unexpected(address.error());
   const auto& [host, port] = *address;

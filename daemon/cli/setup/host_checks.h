@@ -13,7 +13,7 @@
 namespace kinfs::daemon {
 
 /// The limits under which systemd runs kinfsd. The defaults are those of packaging/systemd/kinfsd.service.
-struct Service {
+struct SystemdService {
   std::string user = "kinfs";
   bool is_read_only = true;  // all but `own` and `writable`
   bool hides_homes = true;
@@ -22,13 +22,13 @@ struct Service {
   std::string granted;  // a data directory that the command will give to the service
 };
 /// Reads the output of `systemctl show`, which includes the changes of an administrator.
-Service service_of(const std::string& shown);
+SystemdService service_of(const std::string& shown);
 
 /// Checks that kinfsd can use its data directory, socket, key file and log. `service` is nullopt if this user runs it.
 /// `file` is the configuration's path, for the text.
-Result<void> check_places(const Config& config, const std::optional<Service>& service, const std::string& file);
+Result<void> check_places(const Config& config, const std::optional<SystemdService>& service, const std::string& file);
 /// Checks that kinfsd can listen at node.listen.
-Result<void> check_port(const Config& config, const std::optional<Service>& service, const std::string& file);
+Result<void> check_port(const Config& config, const std::optional<SystemdService>& service, const std::string& file);
 /// Checks that `directory`, an absolute path, is empty or can be made, and that this machine can mount there.
 /// With `imports`, it may have files.
 Result<void> check_mount_point(const std::string& directory, const Config& config, const std::string& file,

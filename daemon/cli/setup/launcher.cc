@@ -113,7 +113,7 @@ Result<std::string> Launcher::systemctl(std::vector<std::string> words) const {
   return said;
 }
 
-std::optional<Service> Launcher::service(const std::string& granted) const {
+std::optional<SystemdService> Launcher::service(const std::string& granted) const {
   if (kind_ != Kind::kSystem) return std::nullopt;
   auto out = service_of(systemctl({"show", kDaemonUnit}).value_or(""));
   out.granted = granted;

@@ -35,7 +35,7 @@ class Launcher {
   /// Returns the command with which a person starts the daemon.
   std::string start_command() const;
   /// Returns the limits of the system service, as they are after use_data_dir(`granted`); nullopt for other kinds.
-  std::optional<Service> service(const std::string& granted) const;
+  std::optional<SystemdService> service(const std::string& granted) const;
 
   /// Gives `path` to the user of the system service, even if kinfsd is started in another way now.
   static Result<void> give_to_daemon(const std::string& path);

@@ -26,8 +26,7 @@ class AdminTest : public cluster::GivingTest {
   cluster::Answer call(const cluster::AdminRequest& request) {
     cluster::Answer out = Error{Errc::kUnsupported, request.command};
     for (const auto& command : admin->commands()) {
-      if (command.name == request.command)
-        command.handler({request.arguments}, [&](const auto& given) { out = given; });
+      if (command.name == request.command) command.handler({request.arguments}, [&](const auto& said) { out = said; });
     }
     return out;
   }

@@ -8,6 +8,7 @@
 #include "../../../cluster/core_fixture.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/format/place.h"
 #include "silent_access.h"
 
 namespace kinfs::daemon {
