@@ -22,6 +22,10 @@ bool is_guarded_since(std::int64_t went_ns, std::int64_t since_ns) {
   return went_ns != kNeverNs && went_ns <= since_ns;
 }
 
+bool is_late(const PastVersion& record, const PastNode::Layer& layer) {
+  return came_ns(record.version) > layer.removed_ns && record.was_in_row();
+}
+
 void show_rights(const DirectoryAttributes& attributes, Entry* entry) {
   entry->mode = attributes.mode;
   entry->uid = attributes.uid;
@@ -39,7 +43,7 @@ PastNode file_node(std::string name, Entry entry, const PastVersion& record, con
 
 PastNode version_node(std::string name, const LineVersion& version, const PastNode::Layer& layer) {
   auto out = file_node(std::move(name), *decode_entry(version.record.version.value), version.record, version.directory);
-  out.is_guarded = is_guarded_since(version.left_ns, layer.since_ns);
+  out.is_guarded = is_guarded_since(version.left_ns, layer.since_ns) || is_late(version.record, layer);
   out.source = {layer.id, version.last, {version.directory, version.record.name}, version.record.version};
   return out;
 }
@@ -103,6 +107,13 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
     }
   }
   if (view.kind == PastKind::kVersions && !out.empty()) add_hidden_names(row, earlier, &out);
+  // A directory that one host has moved and another has removed may leave nothing but moves. See subfolder().
+  for (const auto* record : earlier) {
+    const auto& version = record->version;
+    if (view.kind != PastKind::kVersions || record->fate != Fate::kMoved || !may_be_directory(version.value)) continue;
+    if (auto entry = decode_entry(version.value); entry && entry->type == FileType::kDirectory)
+      out.push_back({{row, true, std::move(*entry), version, facts_of(version)}, record});
+  }
   return out;
 }
 
@@ -240,6 +251,7 @@ Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::ve
     node.is_body_live = body && !body->names_at(kBodyName, kNeverNs).empty();
     const auto since_ns = std::max(first.layer.since_ns, entry.body ? came_ns(first.record->version) : 0);
     node.is_guarded = is_guarded_since(std::min(went_ns, file.record->went_ns), std::min(since_ns, parent.time_ns));
+    node.is_guarded |= is_late(*first.record, first.layer) || is_late(*file.record, first.layer);
     node.is_guarded |=
         body && file.record->fate != Fate::kLive && file.record->version.hlc < body->linked_at(first.record->version);
     const NamePlace row{entry.body.value_or(first.layer.id), file.record->name};
@@ -256,6 +268,7 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
   if (is_local(first.shown.entry.directory_id)) co_return PastNodes();
   PastNode out{.kind = parent.kind, .name = first.shown.name, .time_ns = parent.time_ns};
   out.is_guarded = is_guarded_since(first.record->went_ns, std::min(first.layer.since_ns, parent.time_ns));
+  out.is_guarded |= is_late(*first.record, first.layer);
   out.source = {first.layer.id, last_moment(*first.record, *first.record)};
   out.way = parent.way;
   DirectoryAttributes shown;
@@ -265,6 +278,10 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
     if (std::ranges::count(out.layers, id, &PastNode::Layer::id) != 0) continue;
     auto folder = co_await reader_.folder(id, least_ns);
     if (!folder) co_return pass(std::move(folder));
+    const auto& place = (*folder)->place();
+    const bool has_moved_on = place.now() != nullptr && !place.is_at(one.layer.id, one.record->name);
+    if (parent.kind == PastKind::kVersions && one.record->fate == Fate::kMoved && (has_moved_on || !place.life.removed))
+      continue;
     const bool is_removed = parent.kind != PastKind::kAt && one.record->fate != Fate::kLive;
     const auto rights = (*folder)->rights_at(is_removed ? one.record->went_ns - 1 : parent.time_ns);
     if (out.layers.empty()) {
@@ -277,10 +294,13 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
     out.way = std::make_shared<PastWay>(PastWay{id, {one.layer.id, one.record->name}, out.way});
     const auto placed_ns = came_ns({.hlc = one.shown.facts.placed}) + kMillisecondNs;
     const auto since_ns = std::max({one.layer.since_ns, rights.since_ns, placed_ns});
-    const auto until_ns = std::min(one.layer.until_ns, is_removed ? one.record->went_ns : kNeverNs);
-    out.layers.push_back({id, has_same_rights(shown, rights.attributes) ? since_ns : kNeverNs, until_ns});
+    const auto removed_ns = is_removed ? one.record->went_ns : kNeverNs;
+    // No other path leads to the versions of a directory that has ended here, so no clock may hide them.
+    out.layers.push_back({id, has_same_rights(shown, rights.attributes) ? since_ns : kNeverNs,
+                          std::min(one.layer.until_ns, has_moved_on ? removed_ns : kNeverNs),
+                          std::min(one.layer.removed_ns, removed_ns)});
   }
-  co_return PastNodes(1, out);
+  co_return PastNodes(out.layers.empty() ? 0 : 1, out);
 }
 
 Task<Result<PastNodes>> PastViews::of_line(const PastNode& parent, const std::string& name, std::int64_t least_ns) {

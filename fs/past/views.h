@@ -41,7 +41,10 @@ struct PastNode {
   struct Layer {
     DirectoryId id{};
     std::int64_t since_ns = 0;         // versions that had gone until then are guarded
-    std::int64_t until_ns = kNeverNs;  // it was removed then, and may have come back elsewhere: later ones are left out
+    std::int64_t until_ns = kNeverNs;  // it was removed then, and has come back elsewhere: later ones are left out
+    /// It was removed then. Versions seem to come later if their writer was cut off, or had another clock. These are
+    /// guarded.
+    std::int64_t removed_ns = kNeverNs;
   };
   Kind kind = Kind::kTop;
   std::string name;

@@ -42,13 +42,23 @@ Result<Unit> Programs::set_up(SimMount& mount, bool merges) {
   return done;
 }
 
+Task<std::uint64_t> Programs::folder_of(SimMount& mount, const Promises::Scan& scan, fs::Caller caller) {
+  if (scan.folder.empty()) co_return fs::kRootNode;
+  const auto found = co_await mount.find(fs::kRootNode, scan.folder, caller);
+  co_return found.value_or(0);
+}
+
 Task<Unit> Programs::scan(SimMount& mount) {
   auto& files = mount.files();
   const auto name = last_scans_[mount.client().home()] = fmt::format("scan{}", ++steps_);
   auto& noted = promises_.scans[name];
   noted.mount = &mount;
+  if (world_.chance() < 0.5) noted.folder = fmt::format("box{}", steps_);
+  if (!noted.folder.empty()) (void)co_await mount.mkdir(fs::kRootNode, noted.folder, kScanner);
+  const auto home = co_await folder_of(mount, noted, kScanner);
+  if (home == 0) co_return Unit{};
   const fs::OpenFlags flags{.write = true, .append = world_.chance() < 0.5};
-  const auto made = co_await files.create(fs::kRootNode, name, 0644, flags, kScanner);
+  const auto made = co_await files.create(home, name, 0644, flags, kScanner);
   if (!made) co_return Unit{};
   const auto handle = made->opened.handle;
   std::uint64_t size = 0;
@@ -77,22 +87,31 @@ Task<Unit> Programs::sweep(SimMount& mount) {
   const std::string archive = "archive";
   const auto folder = co_await mount.find(fs::kRootNode, archive, kSweeper);
   if (name.empty() || folder.value_or(0) == 0) co_return Unit{};
+  auto& noted = promises_.scans.at(name);
+  const auto home = co_await folder_of(mount, noted, kSweeper);
+  if (home == 0) co_return Unit{};
   const auto other = fmt::format("other{}", ++steps_);
   const fs::RenameFlags flags;
   const auto dice = world_.between(0, habits_.links ? 7 : 5);
   constexpr std::array kDeeds{"removes", "replaces", "renames",          "moves", "changes the mode of",
                               "reads",   "links",    "links and unlinks"};
   tell(mount, fmt::format("{} {} ({})", kDeeds.at(dice), name, other));
-  promises_.scans.at(name).is_replaced |= dice == 1 || dice >= 6;
-  if (dice == 0) (void)co_await files.unlink(fs::kRootNode, name, kSweeper);
-  if (dice == 1) (void)co_await mount.save(fs::kRootNode, other, other, kSweeper);
-  if (dice == 1) (void)co_await files.rename(fs::kRootNode, other, fs::kRootNode, name, flags, kSweeper);
-  if (dice == 2) (void)co_await files.rename(fs::kRootNode, name, fs::kRootNode, other, flags, kSweeper);
-  if (dice == 3) (void)co_await files.rename(fs::kRootNode, name, *folder, other, flags, kSweeper);
-  if (dice == 4) (void)co_await mount.chmod(fs::kRootNode, name, 0664, kSweeper);
-  if (dice == 5) (void)co_await mount.read(fs::kRootNode, name, kSweeper);
+  noted.is_replaced |= dice == 1 || dice >= 6;
+  if (dice == 0) (void)co_await files.unlink(home, name, kSweeper);
+  if (dice == 1) (void)co_await mount.save(home, other, other, kSweeper);
+  if (dice == 1) (void)co_await files.rename(home, other, home, name, flags, kSweeper);
+  if (dice == 2) (void)co_await files.rename(home, name, home, other, flags, kSweeper);
+  if (dice == 3) (void)co_await files.rename(home, name, *folder, other, flags, kSweeper);
+  if (dice == 4) (void)co_await mount.chmod(home, name, 0664, kSweeper);
+  if (dice == 5) (void)co_await mount.read(home, name, kSweeper);
+  if (!noted.folder.empty() && world_.chance() < 0.7) {
+    const bool moves = world_.chance() < 0.2;
+    tell(mount, fmt::format("{} {}", moves ? "moves" : "removes", noted.folder));
+    if (moves) (void)co_await files.rename(fs::kRootNode, noted.folder, *folder, noted.folder, flags, kSweeper);
+    if (!moves) (void)co_await files.rmdir(fs::kRootNode, noted.folder);
+  }
   if (dice < 6) co_return Unit{};
-  const auto node = co_await mount.find(fs::kRootNode, name, kSweeper);
+  const auto node = co_await mount.find(home, name, kSweeper);
   if (node.value_or(0) != 0) (void)co_await files.link(*node, *folder, other, kSweeper);
   if (dice == 7) (void)co_await files.unlink(*folder, other, kSweeper);
   co_return Unit{};

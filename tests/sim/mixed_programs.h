@@ -17,6 +17,7 @@ namespace kinfs::sim {
 struct Promises {
   struct Scan {
     SimMount* mount = nullptr;
+    std::string folder;        // that its program has made for it; empty: it lies in the top directory
     bool is_written = true;    // its program has not come to the close yet
     bool is_replaced = false;  // a program has put another file or a hard link under its name, or has tried to
   };
@@ -45,7 +46,7 @@ class Programs {
   // Each program does one piece of work, and gives up at an error.
   /// Writes a file line by line, with pauses and fsync.
   Task<Unit> scan(SimMount& mount);
-  /// Removes, replaces, moves or links the last scan of another host.
+  /// Removes, replaces, moves or links the last scan of another host, and then perhaps removes or moves its folder.
   Task<Unit> sweep(SimMount& mount);
   /// Adds to its host's paragraph of the document, and reads more meanwhile than its mount may remember.
   Task<Unit> edit(SimMount& mount);
@@ -63,6 +64,8 @@ class Programs {
 
  private:
   Bytes new_line(const char* kind);
+  /// Returns the node of the folder of a scan; 0 if it is not there.
+  Task<std::uint64_t> folder_of(SimMount& mount, const Promises::Scan& scan, fs::Caller caller);
   Task<Result<Unit>> set_diary_mode(SimMount& mount, std::uint32_t mode);
   void tell(SimMount& mount, const std::string& what);
 
