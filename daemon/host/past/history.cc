@@ -86,7 +86,8 @@ void History::take_row(const fs::NamePlace& place, const Row& before, const Row&
                        Batch* batch) {
   const auto& [directory, name] = place;
   const auto now_ns = time_at(wall_ns);
-  if (is_quick_save(before, after) && pace_of(place).is_spent(now_ns)) return;
+  // The rights of other users rest on each version of a directory's attributes.
+  if (!name.empty() && is_quick_save(before, after) && pace_of(place).is_spent(now_ns)) return;
   if (is_plain_removal(name, before, after) && !has_orders(place)) {
     PastArrival arrival{directory, {name, before.versions.front(), fs::Fate::kRemoved, wall_ns}};
     arrival.markers = after.versions;
@@ -95,8 +96,10 @@ void History::take_row(const fs::NamePlace& place, const Row& before, const Row&
   for (auto& one : departures(name, before, after, wall_ns)) take_in(directory, std::move(one), now_ns, batch);
 }
 
+/// Saves put busy_until_ns at most a second beyond the burst. If it lies further ahead, the clock was set back.
 bool History::Pace::is_spent(std::int64_t now_ns) const {
-  return busy_until_ns > now_ns + kBurstVersions * fs::kSecondNs;
+  const auto beyond_ns = busy_until_ns - now_ns - kBurstVersions * fs::kSecondNs;
+  return beyond_ns > 0 && beyond_ns <= fs::kSecondNs;
 }
 
 History::Pace& History::pace_of(const fs::NamePlace& place) {
