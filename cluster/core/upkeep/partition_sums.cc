@@ -5,7 +5,7 @@
 namespace kinfs::cluster {
 namespace {
 
-constexpr std::int64_t kPauseMs = 100;  // between two pages: one or two percent of a processor
+constexpr std::int64_t kPagePauseMs = 100;  // between two pages: one or two percent of a processor
 constexpr std::int64_t kFirstLookMs = 60'000;
 constexpr std::size_t kPlacesAtOnce = 16;  // where they hold little
 
@@ -96,10 +96,10 @@ void PartitionSums::tick() {
   if (!doubted_.empty()) {
     const auto place = *doubted_.begin();
     if (look(place.first, place.second).value_or(true)) doubted_.erase(place);
-    next_ms_ = now_ms + kPauseMs;
+    next_ms_ = now_ms + kPagePauseMs;
   } else if (core_.config.scrub_interval_ms != 0 && now_ms >= next_pass_ms_) {
     look_at_next();
-    next_ms_ = now_ms + kPauseMs;
+    next_ms_ = now_ms + kPagePauseMs;
   }
 }
 
