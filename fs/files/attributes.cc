@@ -112,7 +112,7 @@ Task<bool> Attributes::is_removed(std::uint64_t node) {
   const auto* inode = shared_.inodes.find(node);
   if (inode == nullptr || node == kRootNode) co_return false;
   if (!inode->bound) co_return true;
-  const Place known = *inode;
+  const Place known = static_cast<const Place&>(*inode);
   const auto* own = shared_.rows.known(known.id);
   if (own == nullptr || shared_.rows.subdirectories().links(known.id, *own, shared_.rows.fresh().now()) != 2U)
     co_return false;

@@ -69,7 +69,7 @@ Task<Result<Bytes>> PackedRefs::text_of(Entry entry) {
 }
 
 /// The new version supersedes `removal`, which may be null. So a person can discard it for good.
-Task<Result<Unit>> PackedRefs::put_tip(RowId at, RowPtr row, const Version* removal, const Shown& packed,
+Task<Result<Unit>> PackedRefs::put_tip(const RowId& at, const RowPtr& row, const Version* removal, const Shown& packed,
                                        std::string tip) {
   Entry entry;
   set_attribute_values(attributes_of(packed.entry), &entry);

@@ -33,7 +33,8 @@ class PackedRefs {
 
  private:
   Task<Result<Bytes>> text_of(Entry entry);
-  Task<Result<Unit>> put_tip(RowId at, RowPtr row, const Version* removal, const Shown& packed, std::string tip);
+  Task<Result<Unit>> put_tip(const RowId& at, const RowPtr& row, const Version* removal, const Shown& packed,
+                             std::string tip);
 
   RowClient& rows_;
   const VolumeId volume_;
