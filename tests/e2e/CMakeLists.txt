@@ -85,7 +85,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(roaming 20 sanitize PROCESSORS 2)
   kinfs_e2e(following 20 sanitize)
   kinfs_e2e(laptop 100 PROCESSORS 2)
-  kinfs_e2e(small_writes 30 PROCESSORS 2)
+  kinfs_e2e(small_writes 30 ALONE)  # a slow run sends more batches, and each has its cost
   kinfs_e2e(thin_line 120)
   kinfs_e2e(metered 90)
   kinfs_e2e(metrics 60)
