@@ -128,6 +128,9 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   const RowId own_row{id, ""};
   const auto lock = co_await shared_.rows.lock(own_row);
   auto state = co_await shared_.rows.directory(id, Freshness::kRecent);
+  // An opening must have seen what another host has closed a moment ago, or the directory would stay closed.
+  if (state && change.mode && !shared_.rows.is_current(*state) && !shared_.client.roams())
+    state = co_await shared_.rows.directory(id, Freshness::kNow);
   if (!state) co_return pass(std::move(state));
   auto shown = std::make_shared<RowState>();
   shown->row = state->row;
@@ -142,6 +145,8 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
                    "the attributes of a directory were set by a later version of kinfs: upgrade this host");
   }
   if (node == kRootNode && attributes.owner_set == Hlc{}) attributes.uid = top_uid_, attributes.gid = top_gid_;
+  if (change.mode && shared_.client.format_level() >= FormatLevel::kWriters)
+    note_earlier_mode(attributes.mode_set, &attributes);
   if (change.mode) attributes.mode = *change.mode;
   if (change.mode) attributes.mode_set = version.hlc;
   if (change.uid) attributes.uid = *change.uid;

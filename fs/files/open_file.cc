@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "fs/format/acl.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 #include "fs/merge/parts.h"
@@ -73,7 +74,7 @@ void OpenFile::leave_bytes_for(const Entry& next) {
 
 /// Takes the attributes of `now`, but for those that were changed here since `before`.
 void OpenFile::take_attributes(const Entry& before, const Entry& now) {
-  const Entry own{.mode = entry_.mode, .uid = entry_.uid, .gid = entry_.gid};
+  const Entry own{.mode = entry_.mode, .uid = entry_.uid, .gid = entry_.gid, .acl = entry_.acl};
   const bool has_other_bytes = content_->dirty() || !has_same_content(entry_, now);
   const auto take = [&](auto attribute) {
     if (entry_.*attribute == before.*attribute) entry_.*attribute = now.*attribute;
@@ -81,6 +82,9 @@ void OpenFile::take_attributes(const Entry& before, const Entry& now) {
   for (const auto attribute : {&Entry::mode, &Entry::uid, &Entry::gid}) take(attribute);
   for (const auto attribute : {&Entry::mtime_ns, &Entry::atime_ns}) take(attribute);
   take(&Entry::acl);
+  for (const auto* side : {&own, &now}) {
+    if (side->mode != before.mode || side->acl != before.acl) keep_closed(&entry_, *side);
+  }
   entry_.mode &= ~06000U | set_id_bits_for(entry_, own) | (has_other_bytes ? 0 : set_id_bits_for(entry_, now));
   auto xattrs = now.xattrs;
   if (has_other_bytes) xattrs.erase(kCapability);

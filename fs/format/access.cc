@@ -17,6 +17,7 @@ constexpr std::uint32_t kMayList = 05;  // read and search
 constexpr std::uint32_t kMayWrite = 02;
 constexpr std::uint32_t kStickyBit = 01000;
 constexpr std::uint32_t kNotOwners = 077;
+constexpr std::size_t kMostEarlierModes = 32;
 constexpr std::uint32_t kAnyOwner = 0xffffffff;  // no user has this number
 
 /// What a directory allows, without the differences that give nobody a right. Its owner can take any right.
@@ -118,6 +119,31 @@ void note_replaced(const Row& row, Version* version) {
     if (facts->seen.size() < kMostRuns) facts->seen.push_back({replaced.event, replaced.event.sequence, replaced.hlc});
   }
   version->facts = encode(*facts);
+}
+
+void note_earlier_mode(Hlc clock, DirectoryAttributes* attributes) {
+  auto& modes = attributes->earlier_modes;
+  modes.insert(clock);
+  while (modes.size() > kMostEarlierModes) modes.erase(modes.begin());
+}
+
+void honour_closings(const Row& row, DirectoryAttributes* merged) {
+  if (row.versions.size() < 2 || merged->earlier_modes.empty()) return;
+  const auto seen = merged->earlier_modes;
+  for (const auto& version : row.versions) {
+    const auto other = decode_attributes(version.value);
+    // Without earlier modes, it has the mode of its mkdir(2), which keep_private() looks after.
+    if (!other || version.tombstone || other->earlier_modes.empty()) continue;
+    // Its mode may be the result of such a merge.
+    auto changes = other->earlier_modes;
+    if (seen.size() >= kMostEarlierModes) changes.erase(changes.begin(), changes.lower_bound(*seen.begin()));
+    changes.insert(other->mode_set);
+    const bool has_same_clock = other->mode_set == merged->mode_set;
+    if (!has_same_clock && std::ranges::includes(seen, changes)) continue;
+    keep_closed(merged, *other);
+    changes.erase(merged->mode_set);
+    for (const auto clock : changes) note_earlier_mode(clock, merged);
+  }
 }
 
 void keep_private(const Row& row, DirectoryAttributes* merged) {

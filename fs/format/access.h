@@ -41,6 +41,11 @@ std::vector<EventId> makings_of(const Row& row);
 /// Makes `version` name the versions of `row`, a directory's own row, as seen. The history then knows that the
 /// directory had no other rights between them. Does nothing below format level 1.
 void note_replaced(const Row& row, Version* version);
+/// Adds `clock` to DirectoryAttributes::earlier_modes, and forgets the oldest ones.
+void note_earlier_mode(Hlc clock, DirectoryAttributes* attributes);
+/// Applies keep_closed() to `merged`, which has the latest mode of `row`, for each mode that this one had not seen. A
+/// mode that it has forgotten counts as unseen.
+void honour_closings(const Row& row, DirectoryAttributes* merged);
 /// Gives `merged` the owner and mode of the private versions of `row`, if its versions stem from different calls of
 /// mkdir(2). Of several private ones it gets the rights that all give; if their owners differ, it belongs to root.
 void keep_private(const Row& row, DirectoryAttributes* merged);

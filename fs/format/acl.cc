@@ -3,6 +3,7 @@
 #include <linux/posix_acl.h>
 
 #include <array>
+#include <map>
 #include <optional>
 
 namespace kinfs::fs {
@@ -24,6 +25,36 @@ std::optional<std::array<std::size_t, 3>> mirrored(ByteView acl) {
   if (others == 0 || group == 0 || owner == 0) return std::nullopt;
   return std::array{others, group, owner};
 }
+
+/// The entries of an ACL by tag and number, which is their order.
+using AclEntries = std::map<std::pair<char, std::uint32_t>, std::uint32_t>;
+constexpr std::uint32_t kNoId = ~0U;
+
+/// Returns what the file's group and the named users and groups may do, after the mask.
+AclEntries group_class_of(const Rights& rights) {
+  const auto mask = rights.mode >> 3 & 07;
+  AclEntries out{{{ACL_GROUP_OBJ, kNoId}, mask}};
+  for (auto at = kHeader.size(); at + kEntryBytes <= rights.acl.size(); at += kEntryBytes) {
+    const auto byte = [&](std::size_t i) -> std::uint32_t { return static_cast<std::uint8_t>(rights.acl[at + i]); };
+    const char tag = rights.acl[at];
+    const auto id = tag == ACL_GROUP_OBJ ? kNoId : byte(4) | byte(5) << 8 | byte(6) << 16 | byte(7) << 24;
+    if (tag == ACL_USER || tag == ACL_GROUP_OBJ || tag == ACL_GROUP) out[{tag, id}] = byte(kPermissionsAt) & mask;
+  }
+  return out;
+}
+
+Bytes acl_with(AclEntries group_class, std::uint32_t mode) {
+  for (const char tag : {ACL_USER_OBJ, ACL_MASK, ACL_OTHER}) group_class[{tag, kNoId}] = 0;
+  Bytes out(kHeader);
+  for (const auto& [who, permissions] : group_class) {
+    out += {who.first, 0, static_cast<char>(permissions), 0};
+    for (int shift = 0; shift < 32; shift += 8) out += static_cast<char>(who.second >> shift);
+  }
+  return acl_of({mode, out});
+}
+
+/// Returns the permissions that a concurrent change may give to those who have `permissions`.
+std::uint32_t most_beside(std::uint32_t permissions) { return (permissions & ACL_READ) != 0 ? 07 : permissions & 07; }
 
 }  // namespace
 
@@ -58,6 +89,22 @@ Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask
   Rights out{~umask & 0777, {}};
   if (default_acl != nullptr) out = rights_of(*default_acl).value_or(out);
   out.mode = mode & (out.mode | 07000);
+  return out;
+}
+
+Rights keep_closed(const Rights& later, const Rights& other) {
+  Rights out{later.mode & (07700 | most_beside(other.mode >> 3) << 3 | most_beside(other.mode)), later.acl};
+  const auto before = group_class_of(out), limits = group_class_of(other);
+  auto entries = before;
+  // A user whom `other` does not name may count as one of the file's group there, or as one of the others.
+  const bool is_public = (other.mode & limits.at({ACL_GROUP_OBJ, kNoId}) & ACL_READ) != 0;
+  std::erase_if(entries, [&](const auto& one) {
+    return !is_public && !limits.contains(one.first) && (one.second & ACL_READ) != 0;
+  });
+  for (const auto& [who, permissions] : limits) {
+    if ((permissions & ACL_READ) == 0) entries[who] &= permissions;
+  }
+  if (entries != before) out.acl = acl_with(std::move(entries), out.mode);
   return out;
 }
 

@@ -23,5 +23,16 @@ Bytes acl_of(const Rights& rights);
 bool has_full_group(ByteView acl);
 /// Returns the rights of a file that is made with `mode`. `default_acl` is that of its directory, or null.
 Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask);
+/// Merges two concurrent changes of rights. Returns `later`, but all except the owner whom `other` does not let read
+/// get no more than it gives them. chmod(2) sets all bits at once, so `chmod +x` would else undo a `chmod 600`.
+Rights keep_closed(const Rights& later, const Rights& other);
+/// Does the same to the fields `mode` and `acl` of a file or a directory. Returns whether it has changed them.
+template <class T>
+bool keep_closed(T* later, const T& other) {
+  auto [mode, acl] = keep_closed({later->mode, later->acl}, {other.mode, other.acl});
+  std::swap(mode, later->mode);
+  std::swap(acl, later->acl);
+  return mode != later->mode || acl != later->acl;
+}
 
 }  // namespace kinfs::fs

@@ -95,6 +95,7 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
                           read_xattrs(in.xattrs()),
                           in.atime_ns()};
   out.of_later_release |= !out.local_rules.read(in);
+  for (const auto clock : in.earlier_modes()) out.earlier_modes.insert(Hlc{clock});
   return out;
 }
 
@@ -268,6 +269,7 @@ Bytes encode(const DirectoryAttributes& attributes) {
   write_xattrs(attributes.xattrs, out.mutable_xattrs());
   out.set_atime_ns(attributes.atime_ns);
   attributes.local_rules.write(out);
+  for (const auto clock : attributes.earlier_modes) out.add_earlier_modes(clock.value);
   return serialize(out);
 }
 
@@ -301,6 +303,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
       out.acl = a->acl;
       out.mode = a->mode;
       out.mode_set = a->mode_set;
+      out.earlier_modes = a->earlier_modes;
     }
     if (take(owner, a->owner_set, v)) {
       out.uid = a->uid;
@@ -312,6 +315,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
       out.mtime_set = a->mtime_set;
     }
   }
+  honour_closings(row, &out);
   keep_private(row, &out);
   return out;
 }

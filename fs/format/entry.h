@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -121,6 +122,7 @@ struct DirectoryAttributes {
   Xattrs xattrs;
   std::int64_t atime_ns = 0;  // as set by utimes, by the latest version; 0: never
   LocalRules local_rules = {};
+  std::set<Hlc> earlier_modes = {};  // the last values of `mode_set` that this mode has seen; empty below level 3
   bool operator==(const DirectoryAttributes&) const = default;
 };
 

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "fs/format/acl.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -26,6 +28,18 @@ const Part* last_to_change(std::vector<const Part*> parts, std::size_t attribute
     latest = *change;
   }
   return last;
+}
+
+/// Applies keep_closed() for each change of the mode that the last one had not seen.
+void honour_closings(const std::vector<const Part*>& parts, Part* merged) {
+  const auto* last = last_to_change(parts, kMode);
+  for (const auto* part : parts) {
+    const auto& change = part->facts.changed[kMode];
+    if (!change || change == last->facts.changed[kMode] || last->facts.has_seen(*change)) continue;
+    if (part->digest != merged->digest && !part->facts.is_same_file(merged->facts)) continue;
+    // A further chmod on the side of `last` must meet this change again.
+    if (keep_closed(&merged->entry, part->entry)) merged->facts.changed[kMode] = change;
+  }
 }
 
 /// Takes the rights from `merged` that no order of the calls could have given it.
@@ -71,6 +85,7 @@ Part merge_parts(const std::vector<const Part*>& parts) {
     out.facts.changed[attribute] = last->facts.changed[attribute];
   }
   set_attribute_values(values, &out.entry);
+  honour_closings(parts, &out);
   limit_rights(parts, &out.entry);
   auto& content = out.facts.content;
   for (const auto* part : parts) {

@@ -27,6 +27,7 @@ std::uint32_t set_id_bits_for(const Entry& merged, const Entry& giver);
 /// Returns the one version that `parts` stand for. The first has the content that counts. Each attribute has the value
 /// that it was given last, of the changes that not all have seen. The times are of versions with that content.
 /// The merge grants no set-id bit that no part had with these bytes, and opens no user's bytes by another user's mode.
+/// No change of the mode undoes a closing that it had not seen: see keep_closed().
 Part merge_parts(const std::vector<const Part*>& parts);
 
 }  // namespace kinfs::fs

@@ -1,4 +1,7 @@
 // Content and attributes of a file merge apart.
+#include <linux/posix_acl.h>
+
+#include "fs/format/acl.h"
 #include "mount_fixture.h"
 
 namespace kinfs::fs::test {
@@ -51,6 +54,53 @@ TEST_F(Parts, EachAttributeHasTheValueThatItWasGivenLast) {
     EXPECT_EQ(attr->uid, 8u);
     EXPECT_EQ(attr->mtime_ns, 5);
   }
+}
+
+TEST_F(Parts, ALaterChangeOfModeDoesNotOpenWhatWasClosedApart) {
+  make_and_cut();
+  MUST(change(c, "f", {.mode = 0600}));
+  MUST(c.write("f", "secret"));
+  later();
+  MUST(change(a, "f", {.mode = 0755}));
+  heal();
+  everywhere("f", "secret");
+  all_have(0700);
+  MUST(change(a, "f", {.mode = 0644}));
+  later();
+  all_have(0644);
+}
+
+TEST_F(Parts, ADirectoryStaysClosedUntilAChangeThatHasSeenItsClosing) {
+  cluster.level = kLatestLevel;
+  MUST(a.mkdir("f"));
+  for (std::uint32_t i = 0; i < 100; ++i) MUST(change(a, "f", {.mode = i % 2 == 0 ? 0700 : 0755}));
+  later();
+  cut(c);
+  MUST(change(c, "f", {.mode = 0700}));
+  MUST(change(c, "f", {.mtime_ns = 5}));
+  later();
+  MUST(change(a, "f", {.mode = 02775}));
+  heal();
+  all_have(02700);
+  cut(c);
+  MUST(change(a, "f", {.mode = 0750}));
+  later();
+  MUST(change(c, "f", {.mtime_ns = 6}));
+  heal();
+  all_have(0750);
+}
+
+TEST(ClosedRights, AnAclLetsNobodyInWhomAConcurrentOneHasShutOut) {
+  const auto with = [](char others, const std::map<char, char>& users) {
+    const auto entry = [](char tag, char may) { return Bytes{tag, 0, may, 0} + Bytes(4, '\xff'); };
+    auto acl = Bytes{2, 0, 0, 0} + entry(ACL_USER_OBJ, 6);
+    for (const auto& [user, may] : users) acl += {ACL_USER, 0, may, 0, user, 0, 0, 0};
+    return *rights_of(acl + entry(ACL_GROUP_OBJ, 4) + entry(ACL_MASK, 6) + entry(ACL_OTHER, others));
+  };
+  EXPECT_EQ(keep_closed(with(0, {{1, 6}, {2, 6}}), with(0, {{2, 4}})).acl, with(0, {{2, 6}}).acl);
+  EXPECT_EQ(keep_closed(with(4, {{2, 6}}), with(4, {{1, 0}})).acl, with(4, {{1, 0}, {2, 6}}).acl);
+  EXPECT_EQ(keep_closed(with(4, {{2, 6}}), {0755}).acl, with(4, {{2, 6}}).acl);
+  EXPECT_EQ(keep_closed(with(4, {{2, 6}}), {0600}).mode, 0600U);
 }
 
 TEST_F(Parts, ASetIdBitDoesNotPassToAnotherOwnerOrGroup) {

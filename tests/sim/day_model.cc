@@ -33,7 +33,11 @@ void expect_file(const ModelFile& a, const ModelFile& b, std::map<std::string, E
     for (const auto* side : {&a, &b}) (*out)[side->seen.text] = {{path}, side->seen.mode};
     return;
   }
-  (*out)[(a.edited != 0 ? a : b).seen.text] = {{path}, (a.chmodded > b.chmodded ? a : b).seen.mode};
+  const auto& earlier = a.chmodded > b.chmodded ? b : a;
+  auto mode = (&earlier == &a ? b : a).seen.mode;
+  if (earlier.chmodded != 0 && (earlier.seen.mode & 040) == 0) mode &= earlier.seen.mode | ~070U;
+  if (earlier.chmodded != 0 && (earlier.seen.mode & 004) == 0) mode &= earlier.seen.mode | ~007U;
+  (*out)[(a.edited != 0 ? a : b).seen.text] = {{path}, mode};
 }
 
 std::string end_of(const std::string& text) {
