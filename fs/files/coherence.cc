@@ -184,7 +184,7 @@ Task<bool> Coherence::has_open_log(RowId database) {
     return is_body(one.second->at()) && one.second->at() != database && !one.second->writers().empty();
   });
   for (const auto& name : *found) {
-    const RowId log{name.directory, name.name + "-wal"};
+    const auto log = log_beside(name);
     if (!files_.at(log).empty()) co_return true;
     if (!has_other_linked) continue;
     const auto row = co_await shared_.rows.row(log, Freshness::kRecent);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <string_view>
 #include <tuple>
 #include <utility>
 
@@ -16,7 +15,6 @@ namespace {
 constexpr std::int64_t kPublishMs = 4'000;         // tick() puts changes that are this old
 constexpr std::size_t kMostPutsAtOnce = 1000;      // of background puts and publish_all()
 constexpr std::size_t kClosedFileBytes = 4 << 10;  // memory of a closed file without its content
-constexpr std::string_view kLogSuffix = "-wal";
 
 /// Whether a put that failed with `code` has taken effect nowhere.
 bool refused_this_time(Errc code) {
@@ -27,17 +25,17 @@ bool refused_this_time(Errc code) {
 
 /// Returns null if `log` is not the name of a log, or no program here may write to its database.
 Task<Result<FilePtr>> Publisher::database_of(RowId log) {
-  if (!log.name.ends_with(kLogSuffix) || log.name == kLogSuffix) co_return FilePtr();
+  const auto name = database_beside(log);
+  if (!name) co_return FilePtr();
   const auto written_at = [this](const RowId& at) {
     const auto all = files_.at(at);
     const auto found = std::ranges::find_if(all, [](const FilePtr& file) { return file->writers().keep_base(); });
     return found != all.end() ? *found : nullptr;
   };
-  const RowId name{log.directory, log.name.substr(0, log.name.size() - kLogSuffix.size())};
-  if (auto database = written_at(name)) co_return database;
-  auto row = co_await shared_.rows.row(name, Freshness::kRecent);
+  if (auto database = written_at(*name)) co_return database;
+  auto row = co_await shared_.rows.row(*name, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
-  co_return written_at(row_of_file(name, (*row)->view));
+  co_return written_at(row_of_file(*name, (*row)->view));
 }
 
 Task<Unit> Publisher::log_ends(RowId at) {
@@ -51,7 +49,7 @@ Task<Unit> Publisher::log_ends(RowId at) {
 Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
   auto names = co_await names_of(shared_.rows, file->at());
   if (!names) co_return pass(std::move(names));
-  std::erase_if(*names, [](const RowId& name) { return !name.name.ends_with(kLogSuffix); });
+  std::erase_if(*names, [](const RowId& name) { return !database_beside(name); });
   for (const auto& name : *names) {
     auto found = co_await database_of(name);
     if (!found) co_return pass(std::move(found));
@@ -66,7 +64,7 @@ Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
 }
 
 Task<Result<Unit>> Publisher::publish(FilePtr file, bool sync) {
-  if (file->attached() && file->unpublished() && (file->at().name.ends_with(kLogSuffix) || is_body(file->at()))) {
+  if (file->attached() && file->unpublished() && (database_beside(file->at()) || is_body(file->at()))) {
     auto logged = co_await log_changes(file);
     if (!logged) co_return logged;
   }

@@ -44,8 +44,7 @@ bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker)
 /// The commits in a log that has not moved need their database beside them. It follows its move when the log ends.
 Task<Result<bool>> stays_with_log(RowClient& rows, RowId database, bool is_logged) {
   if (!is_logged) co_return false;
-  database.name += "-wal";
-  const auto log = co_await rows.row(database, Freshness::kNow);
+  const auto log = co_await rows.row(log_beside(database), Freshness::kNow);
   co_return log.map([](const RowPtr& row) { return row->view.trails.empty(); });
 }
 

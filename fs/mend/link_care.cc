@@ -48,11 +48,39 @@ Task<bool> LinkCare::look(RowId at, RowPtr row) {
   bool is_done = true;
   for (const auto& directory : bodies) {
     const RowId body{directory, kBodyName};
-    const auto done = co_await look_at_body(body);
+    auto done = co_await return_to_log(body, at);
+    if (done) done = co_await look_at_body(body);
     if (done) noticed_.erase(body);
     is_done &= done.has_value();
   }
   co_return is_done;
+}
+
+/// The commits in a log need their database beside them. So they win over the removal of that name on another host,
+/// although the database has other names. `left` is a name that it has had, or the body.
+Task<Result<Unit>> LinkCare::return_to_log(RowId body, RowId left) {
+  auto row = co_await rows_.row(body, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  const auto& view = (*row)->view;
+  const auto* database = view.plain();
+  if (database == nullptr || !database->facts.is_logged || view.unlinks.empty()) co_return Unit{};
+  auto names = names_of(body, view);
+  const auto present = names.size();
+  if (!is_body(left)) names.push_back(left);
+  for (const auto& dot : view.unlinks) {
+    const auto& marker = *(*row)->row.find(dot);
+    const auto facts = facts_of(marker);
+    if (marker.host == database->version.host || has_seen_content(facts, database->facts)) co_return Unit{};
+    names.push_back({facts.unlinked->first, facts.unlinked->second});
+  }
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    auto log = co_await rows_.row(log_beside(names[i]), Freshness::kNow);
+    if (!log) co_return pass(std::move(log));
+    if ((*log)->view.names.empty()) continue;
+    if (i < present || !(*log)->view.trails.empty()) break;  // it has its log, or that is about to follow it
+    co_return co_await give_name(body, names[i]);
+  }
+  co_return Unit{};
 }
 
 Task<Result<LinkCare::Survey>> LinkCare::survey(RowPtr body) {

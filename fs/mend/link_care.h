@@ -39,6 +39,7 @@ class LinkCare {
   };
 
   Task<Result<Unit>> look_at_body(RowId at);
+  Task<Result<Unit>> return_to_log(RowId body, RowId left);
   Task<Result<Survey>> survey(RowPtr body);
   Task<Result<Unit>> confirm(RowId at, RowPtr row);
   Task<Result<Unit>> put_name(RowId body, RowPtr row, Link link);

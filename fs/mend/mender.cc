@@ -96,6 +96,7 @@ void Mender::saved(const Batch& batch) {
     if (is_of_interest(*id)) look_at(*id, turn());
     const RowId at{*id, std::string(name)};
     if (LateFiles::may_concern(row)) look_at_file(at, turn());
+    if (const auto database = database_beside(at); database && row.is_live()) look_at_file(*database, turn());
     auto named = taken_back(at, row);
     const auto names = directories_in(row);
     tell_units(at, row, names);

@@ -26,6 +26,11 @@ RowId row_of_file(const RowId& name, const View& view) {
   return plain != nullptr && plain->entry.body ? body_of(plain->entry) : name;
 }
 
+std::optional<RowId> database_beside(const RowId& name) {
+  if (!name.name.ends_with("-wal") || name.name == "-wal") return std::nullopt;
+  return RowId{name.directory, name.name.substr(0, name.name.rfind('-'))};
+}
+
 std::vector<Unlinked> pointers_among(const Row& row, const std::vector<Dot>& dots) {
   std::vector<Unlinked> out;
   for (const auto& dot : dots) {

@@ -22,6 +22,11 @@ Task<Result<std::vector<RowId>>> names_of(RowClient& rows, RowId at);
 /// by its name needs this: a file stays in its body once it has had a second name.
 RowId row_of_file(const RowId& name, const View& view);
 
+/// Returns the name of the write-ahead log beside the database `name`.
+inline RowId log_beside(const RowId& name) { return {name.directory, name.name + "-wal"}; }
+/// Does the opposite. Returns nullopt if `name` is not that of a log.
+std::optional<RowId> database_beside(const RowId& name);
+
 /// Whether a put that has failed with `code` has taken effect nowhere. No read fails in this way.
 inline bool is_refusal(Errc code) { return code == Errc::kNoSpace || code == Errc::kTooLarge; }
 

@@ -168,8 +168,9 @@ class Units(LabTest):
         self.expect(chosen)
         self.assertEqual(self.rows(), [LAPTOP, LAPTOP])
 
-    def commit_while(self, command):
+    def commit_while(self, command, before=":"):
         self.sql(DESKTOP, "create table t(x); pragma journal_mode=wal")
+        must("sh", "-ec", before, cwd=self.path(DESKTOP))
         with self.apart():
             self.sql(LAPTOP, "insert into t values('laptop')")
             chosen = self.files(LAPTOP, "a.db")
@@ -182,6 +183,17 @@ class Units(LabTest):
         chosen = self.commit_while("ln a.db snapshot")
         self.expect({**chosen, "snapshot": chosen["a.db"]})
         self.assertEqual(self.rows(), ["laptop"])
+
+    def check_that_the_name_comes_back(self, command, before=":"):
+        chosen = self.commit_while(command, before)
+        self.expect({**chosen, "b.db": chosen["a.db"]})
+        self.assertEqual(self.rows(), ["laptop"])
+
+    def test_a_log_keeps_the_name_that_was_linked_and_removed(self):
+        self.check_that_the_name_comes_back("ln a.db b.db; rm a.db")
+
+    def test_a_log_keeps_the_name_of_a_linked_database_that_was_moved(self):
+        self.check_that_the_name_comes_back("mv a.db b.db; rm snapshot", before="ln a.db snapshot")
 
     def test_a_database_follows_its_move_when_its_log_ends(self):
         self.expect(self.commit_while("mv a.db b.db"), 0)
