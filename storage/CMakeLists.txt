@@ -18,8 +18,4 @@ add_library(kinfs_rocks_store STATIC disk/manifest_mark.cc disk/rocks_items.cc d
             disk/rocks_refs.cc disk/rocks_hints.cc disk/rocks_patches.cc disk/rocks_offline.cc)
 target_link_libraries(kinfs_rocks_store PUBLIC kinfs_storage PRIVATE rocksdb xxhash Threads::Threads)
 
-# The store in memory. Only tests and the simulator link it.
-add_library(kinfs_mem_store STATIC EXCLUDE_FROM_ALL disk/mem_store.cc)
-target_link_libraries(kinfs_mem_store PUBLIC kinfs_storage)
-
-kinfs_precompile(core kinfs_storage kinfs_rocks_store kinfs_mem_store)
+kinfs_precompile(core kinfs_storage kinfs_rocks_store)

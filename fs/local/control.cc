@@ -8,7 +8,7 @@
 #include <cstring>
 #include <utility>
 
-#include "fs/files/write_proof.h"
+#include "fs/control/write_proof.h"
 
 namespace kinfs::fs {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "fs/files/write_proof.h"
+#include "fs/control/write_proof.h"
 #include "fs/mount/process_groups.h"
 
 namespace kinfs::fs {

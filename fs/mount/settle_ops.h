@@ -1,4 +1,4 @@
-// Translates the requests of fs/settle/channel.h and fs/settle/auto_merge.h. Private to fs/mount.
+// Translates the requests of fs/control/channel.h and fs/settle/auto_merge.h. Private to fs/mount.
 #pragma once
 
 #include "fs/mount/fuse_call.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "fs/files/write_proof.h"
+#include "fs/control/write_proof.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/format/step.h"

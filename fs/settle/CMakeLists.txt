@@ -1,5 +1,5 @@
 # Finds and settles conflicts, for mounts, daemons and commands.
-add_library(kinfs_settle STATIC auto_merge.cc channel.cc decision.cc finder.cc permission.cc ring_search.cc
+add_library(kinfs_settle STATIC auto_merge.cc ../control/channel.cc decision.cc finder.cc permission.cc ring_search.cc
             service.cc)
 target_link_libraries(kinfs_settle PUBLIC kinfs_fs fmt::fmt protobuf::libprotobuf)
 kinfs_proto(kinfs_settle fs/settle settle)

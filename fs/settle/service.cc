@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "fs/files/write_proof.h"
+#include "fs/control/write_proof.h"
 #include "fs/format/keys.h"
 #include "fs/settle/permission.h"
 

@@ -4,8 +4,8 @@
 // Threading: inside the strand.
 #pragma once
 
+#include "fs/control/channel.h"
 #include "fs/files/open_files.h"
-#include "fs/settle/channel.h"
 #include "fs/settle/decision.h"
 #include "fs/settle/ring_search.h"
 

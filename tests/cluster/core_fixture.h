@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "cluster/core/node.h"
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 
 namespace kinfs::cluster {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "mount_fixture.h"
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 
 namespace kinfs::fs::test {
 namespace {

@@ -7,7 +7,7 @@
 #include "fs/mend/mender.h"
 #include "fs/merge/lock_files.h"
 #include "mount_fixture.h"
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 
 namespace kinfs::fs::test {
 namespace {

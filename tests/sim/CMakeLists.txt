@@ -1,4 +1,9 @@
 kinfs_layer_root(sim tests/sim)
+# The store in memory, which unit tests use too.
+add_library(kinfs_mem_store STATIC mem_store.cc)
+target_include_directories(kinfs_mem_store PUBLIC ${sim_ROOT})
+target_link_libraries(kinfs_mem_store PUBLIC kinfs_storage)
+
 add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc process.cc
             file_workload.cc branch_checker.cc document_workload.cc
@@ -6,12 +11,11 @@ add_library(kinfs_simulation STATIC
             theft_checker.cc world_disks.cc upgrader.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc)
-target_include_directories(kinfs_simulation PUBLIC ${sim_ROOT})
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host fmt::fmt PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
 target_link_libraries(kinfs-sim PRIVATE kinfs_simulation kinfs_malloc Threads::Threads)
 target_compile_options(kinfs-sim PRIVATE ${KINFS_RUN_ONCE})  # its work is in the library
-kinfs_precompile(core kinfs_simulation)
+kinfs_precompile(core kinfs_mem_store kinfs_simulation)
 kinfs_precompile(command kinfs-sim)
 set_target_properties(kinfs-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 

@@ -19,8 +19,8 @@
 
 #include "cluster/core/members/layout.h"
 #include "cluster/core/node.h"
+#include "sim/mem_store.h"
 #include "sim/theft_checker.h"
-#include "storage/disk/mem_store.h"
 
 namespace kinfs::daemon {
 class Host;

@@ -10,7 +10,7 @@
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
-#include "fs/files/write_proof.h"
+#include "fs/control/write_proof.h"
 #include "fs/past/fields.h"
 
 namespace kinfs::daemon {

@@ -12,8 +12,8 @@
 #include "daemon/base/config.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
+#include "fs/control/channel.h"
 #include "fs/mount/mount_note.h"
-#include "fs/settle/channel.h"
 #include "storage/base/user_paths.h"
 
 namespace kinfs::daemon {

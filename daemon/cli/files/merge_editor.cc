@@ -9,7 +9,7 @@
 
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/files/open_path.h"
-#include "fs/settle/channel.h"
+#include "fs/control/channel.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {

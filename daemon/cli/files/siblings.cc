@@ -8,7 +8,7 @@
 #include <set>
 
 #include "daemon/cli/files/open_path.h"
-#include "fs/settle/channel.h"
+#include "fs/control/channel.h"
 
 namespace kinfs::daemon {
 

@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "fs/mount/system_env.h"
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 
 namespace kinfs::daemon {
 namespace {

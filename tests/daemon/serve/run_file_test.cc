@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -1,5 +1,5 @@
 // The disk that MemStore pretends to be.
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 
 #include <gtest/gtest.h>
 

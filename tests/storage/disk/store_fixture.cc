@@ -8,7 +8,7 @@
 #include <fstream>
 #include <iterator>
 
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 #include "storage/disk/rocks_store.h"
 
 namespace kinfs::test {

@@ -1,12 +1,12 @@
 // A piece is a letter, a length of 8 bytes, and so many bytes.
-#include "fs/settle/channel.h"
+#include "fs/control/channel.h"
 
 #include <sys/ioctl.h>
 
 #include <cerrno>
 #include <cstring>
 
-#include "fs/files/write_proof.h"
+#include "fs/control/write_proof.h"
 
 namespace kinfs::fs {
 namespace {

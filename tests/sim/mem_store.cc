@@ -1,6 +1,6 @@
 // See mem_store.h. Every change to a table goes through one of the few functions that also note how to take it
 // back; apply() and put_block() then close the group.
-#include "storage/disk/mem_store.h"
+#include "sim/mem_store.h"
 
 #include <algorithm>
 #include <set>
