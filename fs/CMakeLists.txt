@@ -13,7 +13,7 @@ add_library(kinfs_fs STATIC format/entry.cc format/file_time.cc format/keys.cc f
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc files/coherence.cc locks/kept_locks.cc
             locks/lock_table.cc files/locks.cc files/patches.cc files/writers.cc format/access.cc mount/mount_note.cc
             format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc format/tops.cc)
-target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/control.cc local/routing_client.cc
+target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/routing_client.cc
                mount/id_map.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
@@ -24,12 +24,16 @@ add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc pas
             past/records.cc past/access_check.cc past/present.cc)
 target_link_libraries(kinfs_past PUBLIC kinfs_settle)
 
+# The calls of commands to a mount.
+add_library(kinfs_control STATIC control/channel.cc control/older_calls.cc control/service.cc)
+target_link_libraries(kinfs_control PUBLIC kinfs_past)
+
 # The mount: connects the file system to the kernel.
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/fuse_server.cc mount/raw_requests.cc
-            mount/xattr_ops.cc mount/lock_ops.cc mount/notice_thread.cc)
-target_sources(kinfs_fuse PRIVATE mount/past_ops.cc)
-target_link_libraries(kinfs_fuse PUBLIC kinfs_past PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
+            mount/xattr_ops.cc mount/lock_ops.cc mount/notice_thread.cc mount/past_ops.cc mount/caller_rights.cc
+            mount/control_ops.cc)
+target_link_libraries(kinfs_fuse PUBLIC kinfs_control PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
 add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc
                mount/mount_options.cc)
@@ -42,4 +46,4 @@ target_sources(kinfs_fs PRIVATE merge/lock_files.cc mend/unit_choice.cc mend/uni
 target_sources(mount.kinfs PRIVATE mount/replay_gate.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_watch kinfs_malloc)
 
-kinfs_precompile(core kinfs_fs kinfs_past kinfs_fuse mount.kinfs)
+kinfs_precompile(core kinfs_fs kinfs_past kinfs_control kinfs_fuse mount.kinfs)

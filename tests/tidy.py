@@ -78,6 +78,7 @@ PARTS = {
     "fs/local": {"fs/local", "fs/files", "fs/format"},
     "fs/settle": {"fs/settle", "fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
     "fs/past": {"fs/past", "fs/settle", "fs/files", "fs/rows", "fs/content", "fs/merge", "fs/format"},
+    "fs/control": {"fs/control", "fs/past", "fs/settle", "fs/files", "fs/format"},
     "storage/base": {"storage/base"},
     "storage/model": {"storage/model", "storage/base"},
     "daemon/base": {"daemon/base"},

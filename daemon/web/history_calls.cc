@@ -97,12 +97,14 @@ Result<Json> history_size(const ShownTree& tree, const WebRequest& /*request*/) 
 Result<Json> browse_history(const ShownTree& tree, const WebRequest& request) {
   auto path = tree.past(request);
   if (!path) return pass(std::move(path));
-  auto hosts = ask_past(path->mount / fs::kPastFolder, {.calls_hosts = true});
+  settle::HistoryCall call;
+  call.set_calls_hosts(true);
+  auto hosts = ask_past(path->mount / fs::kPastFolder, call);
   if (!hosts) return pass(std::move(hosts));
   const bool is_file =
       request["at"].empty() && ::lgetxattr(path->in("versions").c_str(), fs::kVersionXattr, nullptr, 0) == 0;
   auto out = is_file ? file_history(*path) : folder_history(tree, *path, request);
-  if (out) (*out)["unheard"] = hosts->unheard;
+  if (out) (*out)["unheard"] = hosts->told.unheard();
   return out;
 }
 

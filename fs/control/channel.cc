@@ -6,7 +6,9 @@
 #include <cerrno>
 #include <cstring>
 
+#include "fs/control/older_calls.h"
 #include "fs/control/write_proof.h"
+#include "fs/past/control.h"
 
 namespace kinfs::fs {
 namespace {
@@ -15,7 +17,7 @@ constexpr std::size_t kPieceBytes = 16'000;  // the number of an ioctl has 14 bi
 constexpr std::size_t kHeadBytes = 9;
 constexpr std::size_t kLoadBytes = kPieceBytes - kHeadBytes;
 constexpr std::size_t kMostBytesOfUser = 2 * kMostTextBytes;
-constexpr unsigned kSettleCommand = _IOC(_IOC_READ | _IOC_WRITE, 'k', 0xC7, kPieceBytes);
+constexpr unsigned kControlCommand = _IOC(_IOC_READ | _IOC_WRITE, 'k', 0xC7, kPieceBytes);
 constexpr char kMorePieces = '+', kLastPiece = '.', kAskForPiece = '?';
 
 Bytes first_piece(ByteView message) {
@@ -28,10 +30,7 @@ Bytes first_piece(ByteView message) {
 ByteView load_of(ByteView piece) { return piece.substr(kHeadBytes, read_be64(piece, 1)); }
 
 Result<Bytes> send_piece(int directory, Bytes piece) {
-  piece.resize(kPieceBytes);
-  if (::ioctl(directory, kSettleCommand, piece.data()) == 0) return piece;
-  if (errno != ENOTTY && errno != ENOSYS) return fail(Errc::kRefused, std::strerror(errno));
-  return fail(Errc::kUnsupported, "the mount runs an older release; unmount it and mount it again");
+  return send_ioctl(directory, kControlCommand, std::move(piece));
 }
 
 constexpr std::pair<Errc, settle::Answer::Failure> kFailures[] = {{Errc::kUnavailable, settle::Answer::UNAVAILABLE},
@@ -49,12 +48,7 @@ settle::Answer answer_of(const Error& error) {
   return out;
 }
 
-}  // namespace
-
-Result<settle::Answer> call_mount(int directory, const settle::Request& request) {
-  if (request.has_decision()) {
-    if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
-  }
+Result<settle::Answer> call_in_pieces(int directory, const settle::Request& request) {
   const auto asked = request.SerializeAsString();
   auto piece = send_piece(directory, first_piece(asked));
   for (auto at = kLoadBytes; piece && at < asked.size(); at += kLoadBytes) {
@@ -74,9 +68,32 @@ Result<settle::Answer> call_mount(int directory, const settle::Request& request)
   return fail(Errc::kRefused, answer.text());
 }
 
-bool is_settle_call(unsigned command, std::size_t bytes) { return command == kSettleCommand && bytes == kPieceBytes; }
+}  // namespace
 
-Bytes SettleChannel::next_piece(std::uint64_t handle) {
+bool changes_anything(const settle::Request& request) {
+  const auto& history = request.history();
+  return request.has_decision() || request.has_rule() || history.forgets() || limits_of(history).changes();
+}
+
+Result<Bytes> send_ioctl(int directory, unsigned command, Bytes bytes) {
+  bytes.resize(_IOC_SIZE(command));
+  if (::ioctl(directory, command, bytes.data()) == 0) return bytes;
+  if (errno != ENOTTY && errno != ENOSYS) return fail(Errc::kRefused, std::strerror(errno));
+  return fail(Errc::kUnsupported, std::string("this folder is not in a mount of kinfs, or ") + kOlderMount);
+}
+
+Result<settle::Answer> call_mount(int directory, const settle::Request& request) {
+  if (changes_anything(request)) {
+    if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
+  }
+  auto answer = call_in_pieces(directory, request);
+  if (answer || answer.error().code != Errc::kUnsupported) return answer;
+  return call_older_mount(directory, request);
+}
+
+bool is_control_call(unsigned command, std::size_t bytes) { return command == kControlCommand && bytes == kPieceBytes; }
+
+Bytes ControlChannel::next_piece(std::uint64_t handle) {
   auto& transfer = transfers_[handle];
   auto piece = first_piece(ByteView(transfer.answer).substr(transfer.sent));
   transfer.sent += kLoadBytes;
@@ -84,7 +101,7 @@ Bytes SettleChannel::next_piece(std::uint64_t handle) {
   return piece;
 }
 
-Task<Result<Bytes>> SettleChannel::exchange(std::uint64_t handle, std::uint32_t uid, Bytes piece, Serve serve) {
+Task<Result<Bytes>> ControlChannel::exchange(std::uint64_t handle, std::uint32_t uid, Bytes piece, Serve serve) {
   // A descriptor may have been passed on to another user.
   if (transfers_[handle].uid != uid) transfers_[handle] = Transfer{uid};
   if (piece.front() == kAskForPiece) co_return next_piece(handle);

@@ -150,7 +150,7 @@ class Filesystem {
   LocalFolders& local_folders() { return local_folders_; }
 
   // --- the whole ---
-  /// These two are for the requests of commands (fs/settle/service.h).
+  /// These two are for the requests of commands (fs/control/service.h).
   Shared& shared() { return shared_; }
   const OpenFiles& open_files() const { return files_; }
   Task<Result<StoreUsage>> statfs();

@@ -10,9 +10,4 @@ namespace kinfs::fs {
 
 settle::User user_of(fuse_req_t req);
 
-/// Makes `ops` take the proofs of fs/control/write_proof.h. Call it when `ops` has all other callbacks.
-void add_write_proofs(fuse_lowlevel_ops* ops);
-/// Whether the caller has given such a proof for this open directory.
-bool has_write_proof(fuse_req_t req, fuse_ino_t node, std::uint64_t handle);
-
 }  // namespace kinfs::fs

@@ -13,11 +13,9 @@
 
 #include "fs/format/entry.h"
 #include "fs/format/file_time.h"
-#include "fs/local/control.h"
 #include "fs/mount/caller_rights.h"
 #include "fs/mount/connection.h"
 #include "fs/mount/fuse_call.h"
-#include "fs/mount/settle_ops.h"
 #include "fs/settle/permission.h"
 
 namespace kinfs::fs {
@@ -389,7 +387,6 @@ void op_readdirplus(fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, 
 }
 
 void op_releasedir(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
-  end_settle_call(req, fi->fh);
   auto& server = server_of(req);
   {
     const std::lock_guard lock(server.strand);
@@ -419,20 +416,6 @@ void op_statfs(fuse_req_t req, fuse_ino_t) {
                       st.f_namemax = kMaxNameBytes;
                       fuse_reply_statfs(r, &st);
                     });
-}
-
-void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info* fi, unsigned flags,
-              const void* in, std::size_t size, std::size_t) {
-  const ByteView bytes(static_cast<const char*>(in), size);
-  if ((flags & FUSE_IOCTL_DIR) != 0 && serve_settle_call(req, node, command, fi->fh, bytes)) return;
-  if (!is_local_control(command, size)) return (void)fuse_reply_err(req, ENOTTY);
-  const bool is_read_only = !has_write_proof(req, node, fi->fh);
-  const auto acts_for = acts_for_owner(req);
-  const Bytes request(bytes);
-  run(
-      req, kIoctl, About::kNodeChange,
-      [&](Filesystem& fs) { return answer_local_control(fs.local_folders(), node, request, is_read_only, acts_for); },
-      [](Server&, fuse_req_t r, const Bytes& answer) { fuse_reply_ioctl(r, 0, answer.data(), answer.size()); });
 }
 
 }  // namespace
@@ -474,7 +457,6 @@ fuse_lowlevel_ops operations() {
   ops.fallocate = op_fallocate;
   ops.lseek = op_lseek;
   add_xattr_operations(&ops);
-  ops.ioctl = op_ioctl;
   return ops;
 }
 

@@ -25,7 +25,7 @@
 
 namespace kinfs::fs {
 
-class SettleService;
+class ControlService;
 class PastTree;
 
 struct FuseOptions {
@@ -39,7 +39,7 @@ struct FuseOptions {
   bool debug = false;
   /// Sees each request first, and returns whether it has answered it on the descriptor; see ReplayGate. May be empty.
   std::function<bool(std::span<char>, int)> gate;
-  SettleService* settle = nullptr;
+  ControlService* control = nullptr;
 };
 
 class FuseServer {

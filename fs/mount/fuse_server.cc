@@ -7,8 +7,8 @@
 #include <cstdlib>
 #include <future>
 
-#include "fs/mount/caller_rights.h"
 #include "fs/mount/connection.h"
+#include "fs/mount/control_ops.h"
 #include "fs/mount/fuse_call.h"
 #include "fs/mount/mount_table.h"
 #include "fs/mount/past_ops.h"
@@ -40,7 +40,7 @@ Result<fuse_session*> new_session(Server& server) {
   auto ops = operations();
   ops.init = op_init;
   if (server.options.past != nullptr) add_past_operations(&ops);
-  add_write_proofs(&ops);
+  if (server.options.control != nullptr) add_control_operations(&ops);
   auto* session = fuse_session_new(&args, &ops, sizeof ops, &server);
   fuse_opt_free_args(&args);
   if (session == nullptr) return fail(Errc::kInvalid, "the mount options are not understood: " + list);

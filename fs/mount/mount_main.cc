@@ -35,6 +35,7 @@
 #include <vector>
 
 #include "cluster/net/socket_client.h"
+#include "fs/control/service.h"
 #include "fs/files/filesystem.h"
 #include "fs/format/tops.h"
 #include "fs/local/routing_client.h"
@@ -50,7 +51,6 @@
 #include "fs/mount/replay_gate.h"
 #include "fs/mount/system_env.h"
 #include "fs/past/tree.h"
-#include "fs/settle/service.h"
 #include "fs/watch/relay.h"
 #include "storage/base/heap.h"
 #include "storage/base/lost_note.h"
@@ -185,7 +185,7 @@ struct Mount {
   SystemEnv env;
   std::unique_ptr<DirectoryLog> directories;
   std::unique_ptr<Filesystem> filesystem;
-  std::optional<SettleService> settle;
+  std::optional<ControlService> control;
   std::optional<PastTree> past;
   std::unique_ptr<FuseServer> server;
   const Replayer* replayer = nullptr;
@@ -300,8 +300,7 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   fuse.past = &*mount.past;
   fuse.debug = options.debug;
   fuse.gate = ReplayGate{*mount.replayer, mount.stage.emplace(*mount.filesystem), mount.strand, options.ids};
-  fuse.settle = &mount.settle.emplace(mount.filesystem->shared(), mount.filesystem->open_files(),
-                                      std::bind_front(ask_own_daemon, &mount));
+  fuse.control = &mount.control.emplace(*mount.filesystem, &*mount.past, std::bind_front(ask_own_daemon, &mount));
   mount.directories = std::make_unique<DirectoryLog>(shift.directories);
   std::map<std::uint64_t, Bytes> locks;
   const bool continues = shift.connection >= 0;

@@ -8,7 +8,8 @@
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/mount/caller_rights.h"
-#include "fs/past/requests.h"
+#include "fs/past/control.h"
+#include "fs/past/tree.h"
 
 namespace kinfs::fs {
 namespace {
@@ -162,17 +163,6 @@ void past_listxattr(fuse_req_t req, fuse_ino_t number, std::size_t size) {
   });
 }
 
-void past_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void*, fuse_file_info* fi, unsigned, const void* in,
-                std::size_t size, std::size_t) {
-  if (command != kPastControl || size != kPastControlBytes) return (void)fuse_reply_err(req, ENOTTY);
-  const bool is_read_only = !has_write_proof(req, node, fi->fh);
-  const Bytes request(static_cast<const char*>(in), size);
-  run_interruptible(
-      req, kIoctl, About::kNode,
-      [&](Filesystem&) { return answer_past_request(past_of(req), node, request, user_of(req), is_read_only); },
-      [](Server&, fuse_req_t r, const Bytes& answer) { fuse_reply_ioctl(r, 0, answer.data(), answer.size()); });
-}
-
 /// Nothing here ever changes, so each lock is granted, and none is in the way.
 void past_getlk(fuse_req_t req, fuse_ino_t, fuse_file_info*, struct flock* range) {
   range->l_type = F_UNLCK;
@@ -215,7 +205,6 @@ void add_past_operations(fuse_lowlevel_ops* ops) {
   divert<&Ops::readdirplus, &past_readdir<true>>(ops);
   divert<&Ops::getxattr, past_getxattr>(ops);
   divert<&Ops::listxattr, past_listxattr>(ops);
-  divert<&Ops::ioctl, past_ioctl>(ops);
   divert<&Ops::getlk, past_getlk>(ops);
   ops->lookup = [](fuse_req_t req, fuse_ino_t parent, const char* name) {
     if (names_past(parent, name)) return look_up_past_top(req);

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <climits>
 
+#include "fs/mount/control_ops.h"
 #include "fs/mount/fuse_call.h"
-#include "fs/mount/settle_ops.h"
 
 namespace kinfs::fs {
 namespace {

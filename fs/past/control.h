@@ -1,10 +1,10 @@
-// How the commands about the history speak with a mount: an ioctl(2) on a folder below .kinfs/, and one extended
-// attribute that is in no listing.
+// What the commands about the history exchange with a mount: calls at a folder below .kinfs/ (fs/control/channel.h),
+// and one extended attribute that is in no listing.
 #pragma once
 
-#include <sys/ioctl.h>
-
+#include "fs/past/fields.h"
 #include "fs/past/records.h"
+#include "fs/settle/settle.pb.h"
 
 namespace kinfs::fs {
 
@@ -26,33 +26,17 @@ struct VersionNote {
   }
 };
 
-inline constexpr std::size_t kPastControlBytes = 8192;
-inline constexpr unsigned kPastControl = _IOC(_IOC_READ | _IOC_WRITE, 'k', 0xC2, kPastControlBytes);
+/// Returns the call that sets `limits`.
+inline settle::HistoryCall call_to_set(const HistoryLimits& limits) {
+  settle::HistoryCall out;
+  out.set_days(limits.days);
+  out.set_room_mib(limits.room_mib);
+  return out;
+}
 
-/// After any request, the mount reads the history anew.
-struct PastRequest {
-  HistoryLimits limits;
-  bool forgets = false;       // the versions below this folder of .kinfs/versions/
-  std::int64_t since_ns = 0;  // see HistoryState::recent_bytes
-  bool calls_hosts = false;   // to find out which of them answer
-  std::uint64_t mark = 0;     // see PastAnswer::unheard
-  bool changes() const { return forgets || limits.changes(); }
-  static auto fields(auto& v) { return std::tie(v.limits, v.forgets, v.since_ns, v.calls_hosts, v.mark); }
-};
-
-struct PastAnswer {
-  std::string refusal;    // empty: it is done
-  bool may_pass = false;  // hosts did not answer
-  HistoryState state;
-  std::uint64_t forgotten = 0;
-  bool has_others = false;  // versions of other users stay
-  /// The hosts whose history the mount could not read since the answer that had PastRequest::mark; for a mark of 0,
-  /// during this request.
-  std::vector<std::string> unheard;
-  std::uint64_t mark = 0;
-  static auto fields(auto& v) {
-    return std::tie(v.refusal, v.may_pass, v.state, v.forgotten, v.has_others, v.unheard, v.mark);
-  }
-};
+/// Returns the limits that `call` sets.
+inline HistoryLimits limits_of(const settle::HistoryCall& call) {
+  return call.has_days() && call.has_room_mib() ? HistoryLimits{call.days(), call.room_mib()} : HistoryLimits{};
+}
 
 }  // namespace kinfs::fs

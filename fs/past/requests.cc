@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "fs/control/write_proof.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/format/step.h"
@@ -12,7 +11,6 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::size_t kRunsPerOrder = 500;
-constexpr std::size_t kMostUnheard = 15;  // these names fit into an answer
 
 /// Whether an editor has used the row `name` for its backups or swap files of `file`.
 bool has_copies_of(const std::string& file, const std::string& name, const PastFolder::Versions& versions) {
@@ -24,7 +22,7 @@ bool has_copies_of(const std::string& file, const std::string& name, const PastF
 /// versions. The time at which a version came would not do: a live sibling may be older than a past version.
 class Forgetter {
  public:
-  Forgetter(PastTree& tree, Viewer viewer, PastAnswer* answer)
+  Forgetter(PastTree& tree, Viewer viewer, settle::History* answer)
       : reader_(tree.reader()), viewer_(std::move(viewer)), now_ns_(tree.env().wall_ns()), answer_(answer) {}
 
   Task<Result<Unit>> run(PastNode node) {
@@ -38,7 +36,7 @@ class Forgetter {
       if (!taken) co_return taken;
     }
     for (const auto& [directory, runs] : runs_) order_runs(directory, runs);
-    answer_->forgotten = forgotten_.size();
+    answer_->set_forgotten(forgotten_.size());
     co_return co_await reader_.forget(std::move(orders_));
   }
 
@@ -88,7 +86,7 @@ class Forgetter {
       forgotten_.insert(record.version.event);
       cover(directory, own);
     } else {
-      answer_->has_others = true;
+      answer_->set_has_others(true);
     }
     // An earlier name may have belonged to other files before, which count as ancestors too.
     if (NamePlace(directory, record.name) != asked && record.name != kBodyName) return;
@@ -118,7 +116,7 @@ class Forgetter {
   PastReader& reader_;
   const Viewer viewer_;
   const std::int64_t now_ns_;
-  PastAnswer* const answer_;
+  settle::History* const answer_;
   std::vector<NamePlace> left_;
   std::vector<Forgetting> orders_;
   std::map<DirectoryId, Runs> runs_;
@@ -126,9 +124,16 @@ class Forgetter {
   std::set<EventId> forgotten_;
 };
 
-Task<Result<Unit>> carry_out_past(PastTree& tree, PastNode node, PastRequest request, Viewer viewer,
-                                  PastAnswer* answer) {
-  if (request.limits.changes()) {
+}  // namespace
+
+Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t node, settle::HistoryCall call,
+                                                  Viewer viewer) {
+  auto folder = tree.node(node).map([](const PastNode* known) { return *known; });
+  if (!folder) co_return pass(std::move(folder));
+  tree.reader().refresh();
+  const auto mark = call.mark() != 0 ? call.mark() : tree.reader().mark();
+  settle::History out;
+  if (limits_of(call).changes()) {
     auto top = co_await tree.views().top(PastNode::Kind::kVersions, std::string(), kNeverNs);
     if (!top) co_return pass(std::move(top));
     if (!acts_as(viewer, top->entry.uid)) {
@@ -137,47 +142,24 @@ Task<Result<Unit>> carry_out_past(PastTree& tree, PastNode node, PastRequest req
           "the limits hold for all users, so only root and the owner of the mounted folder may set them; use sudo");
     }
   }
-  if (request.forgets) {
-    if (node.kind != PastNode::Kind::kVersions && node.kind != PastNode::Kind::kLine) {
-      co_return fail(Errc::kInvalid, node.name + " has no versions");
+  if (call.forgets()) {
+    if (folder->kind != PastNode::Kind::kVersions && folder->kind != PastNode::Kind::kLine) {
+      co_return fail(Errc::kInvalid, folder->name + " has no versions");
     }
-    Forgetter forgetter(tree, viewer, answer);
-    auto done = co_await forgetter.run(node);
-    if (!done) co_return done;
+    Forgetter forgetter(tree, viewer, &out);
+    auto done = co_await forgetter.run(*folder);
+    if (!done) co_return pass(std::move(done));
   }
-  if (request.calls_hosts) {
+  if (call.calls_hosts()) {
     auto called = co_await tree.reader().call_hosts();
-    if (!called) co_return called;
+    if (!called) co_return pass(std::move(called));
   }
-  auto state = co_await tree.reader().state(request.limits, request.since_ns);
+  auto state = co_await tree.reader().state(limits_of(call), call.since_ns());
   if (!state) co_return pass(std::move(state));
-  answer->state = *state;
-  co_return Unit{};
-}
-
-}  // namespace
-
-Task<Result<Bytes>> answer_past_request(PastTree& tree, std::uint64_t node, Bytes request, Viewer viewer,
-                                        bool is_read_only) {
-  const auto asked = unpack<PastRequest>(request);
-  if (!asked) co_return fail(Errc::kInvalid, "an unknown request");
-  auto known = tree.node(node);
-  if (!known) co_return pass(std::move(known));
-  tree.reader().refresh();
-  const auto mark = asked->mark != 0 ? asked->mark : tree.reader().mark();
-  PastAnswer answer;
-  Result<Unit> done = fail(Errc::kRefused, kNoWriteProof);
-  if (!is_read_only || !asked->changes()) {
-    done = co_await carry_out_past(tree, **known, *asked, viewer, &answer);
-  }
-  if (!done) {
-    answer.refusal = done.error().text.substr(0, kPastControlBytes / 4);
-    answer.may_pass = done.error().code == Errc::kUnavailable || done.error().code == Errc::kTimeout;
-  }
-  answer.unheard = tree.reader().unheard(mark);
-  answer.unheard.resize(std::min(answer.unheard.size(), kMostUnheard));
-  answer.mark = tree.reader().mark();
-  co_return pack(answer);
+  out.set_state(pack(*state));
+  for (const auto& host : tree.reader().unheard(mark)) out.add_unheard(host);
+  out.set_mark(tree.reader().mark());
+  co_return out;
 }
 
 }  // namespace kinfs::fs

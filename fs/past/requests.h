@@ -6,9 +6,9 @@
 
 namespace kinfs::fs {
 
-/// Returns the packed PastAnswer, which also carries a refusal. Users forget only versions that they own. Only root
-/// and the owner of the top directory set limits. Fails with kInvalid if `request` is malformed.
-Task<Result<Bytes>> answer_past_request(PastTree& tree, std::uint64_t node, Bytes request, Viewer viewer,
-                                        bool is_read_only);
+/// Users forget only versions that they own. Only root and the owner of the top directory set limits: for others, that
+/// fails with kAccess.
+Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t node, settle::HistoryCall call,
+                                                  Viewer viewer);
 
 }  // namespace kinfs::fs

@@ -1,12 +1,9 @@
 # Finds and settles conflicts, for mounts, daemons and commands.
-add_library(kinfs_settle STATIC auto_merge.cc ../control/channel.cc decision.cc finder.cc permission.cc ring_search.cc
-            service.cc)
+add_library(kinfs_settle STATIC auto_merge.cc decision.cc finder.cc permission.cc ring_search.cc)
 target_link_libraries(kinfs_settle PUBLIC kinfs_fs fmt::fmt protobuf::libprotobuf)
 kinfs_proto(kinfs_settle fs/settle settle)
 target_include_directories(kinfs_settle SYSTEM PUBLIC ${CMAKE_BINARY_DIR}/gen)
 kinfs_precompile(core kinfs_settle)
-target_sources(kinfs_fuse PRIVATE ../mount/caller_rights.cc ../mount/settle_ops.cc)
-target_link_libraries(kinfs_fuse PUBLIC kinfs_settle)
 
 # A library of its own, so that mounts do not load libgit2.
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)

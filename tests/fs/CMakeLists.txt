@@ -32,7 +32,7 @@ target_link_libraries(watch_test PRIVATE kinfs_watch GTest::gtest GTest::gtest_m
 gtest_discover_tests(watch_test PROPERTIES TIMEOUT 120)
 
 add_executable(local_test fake_client.cc id_map_test.cc local_folders_test.cc)
-target_link_libraries(local_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
+target_link_libraries(local_test PRIVATE kinfs_control GTest::gtest GTest::gtest_main)
 gtest_discover_tests(local_test PROPERTIES TIMEOUT 120)
 
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.

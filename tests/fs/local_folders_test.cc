@@ -1,5 +1,5 @@
 // The ids and the rules of local folders, and the volume to which each request goes.
-#include "fs/local/control.h"
+#include "fs/control/older_calls.h"
 #include "fs/local/routing_client.h"
 #include "mount_fixture.h"
 #include "storage/model/local_volume.h"
@@ -81,8 +81,7 @@ TEST_F(Local, ARuleNeedsTheOwnerAGoodNameAndTheLevel) {
 
 TEST_F(Local, MalformedControlsAreRefused) {
   for (const auto& bad : {Bytes(), Bytes(99, '+'), Bytes("+\0\0", 3), Bytes("x\0Rd\0\0", 6)}) {
-    REFUSED(cluster.wait(answer_local_control(a.fs.local_folders(), kRootNode, bad, false, [](auto) { return true; })),
-            Errc::kInvalid);
+    REFUSED(cluster.wait(answer_older_call(bad, nullptr)), Errc::kInvalid);
   }
 }
 

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "fs/control/service.h"
 #include "fs/settle/auto_merge.h"
-#include "fs/settle/service.h"
 #include "sim/reach.h"
 
 namespace kinfs::sim {
@@ -143,8 +143,7 @@ Task<Unit> Programs::edit(SimMount& mount) {
 
 Task<Unit> Programs::resolve(SimMount& mount) {
   auto& files = mount.files();
-  fs::SettleService service(files.shared(), files.open_files(),
-                            std::bind_front(ask_daemon, std::ref(world_), mount.client().home()));
+  fs::ControlService service(files, nullptr, std::bind_front(ask_daemon, std::ref(world_), mount.client().home()));
   const auto user = user_with(kUser);
   settle::Request request;
   request.mutable_search();

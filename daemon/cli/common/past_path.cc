@@ -1,17 +1,13 @@
 #include "daemon/cli/common/past_path.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <sys/ioctl.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 #include <cstring>
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
-#include "fs/control/write_proof.h"
-#include "fs/past/fields.h"
 
 namespace kinfs::daemon {
 
@@ -41,41 +37,38 @@ Result<PastPath> past_path(const std::string& path) {
   return out;
 }
 
-Result<fs::PastAnswer> ask_past(const std::string& folder, const fs::PastRequest& request) {
-  auto buffer = fs::pack(request);
-  buffer.resize(fs::kPastControlBytes);
-  const int fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  auto proven = request.changes() && fd >= 0 ? fs::prove_writable(fd) : Result<void>();
-  const int error = fd < 0 || ::ioctl(fd, fs::kPastControl, buffer.data()) != 0 ? errno : 0;
-  if (fd >= 0) ::close(fd);
-  if (!proven) return pass(std::move(proven));
-  if (error != 0) {
-    return fail(error == ENOENT ? Errc::kNotFound : Errc::kRefused,
-                fmt::format("cannot read {}: {}", printable(folder), std::strerror(error)));
-  }
-  auto answer = fs::unpack<fs::PastAnswer>(buffer);
-  if (answer && !answer->refusal.empty())
-    return fail(answer->may_pass ? Errc::kUnavailable : Errc::kRefused, answer->refusal);
-  return answer;
+Result<PastAnswer> ask_past(const std::string& folder, const settle::HistoryCall& call) {
+  settle::Request request;
+  *request.mutable_history() = call;
+  auto answer = call_mount_at(folder, request);
+  if (!answer) return pass(std::move(answer));
+  const auto& told = answer->history();
+  return fs::unpack<fs::HistoryState>(told.state()).map([&](const auto& state) { return PastAnswer{state, told}; });
 }
 
-Result<fs::PastAnswer> begin_reading(const PastPath& path, std::int64_t since_ns) {
-  auto answer = ask_past(path.mount / fs::kPastFolder, {.since_ns = since_ns, .calls_hosts = true});
-  if (answer && !answer->unheard.empty()) {
+Result<PastAnswer> begin_reading(const PastPath& path, std::int64_t since_ns) {
+  settle::HistoryCall call;
+  call.set_since_ns(since_ns);
+  call.set_calls_hosts(true);
+  auto answer = ask_past(path.mount / fs::kPastFolder, call);
+  if (answer && !answer->told.unheard().empty()) {
     complain(printable(fmt::format("no answer from {}, so versions that are kept only there are left out",
-                                   fmt::join(answer->unheard, ", "))));
+                                   fmt::join(answer->told.unheard(), ", "))));
   }
   return answer;
 }
 
-int end_reading(const PastPath& path, const fs::PastAnswer& first, int exit_code) {
-  auto last = ask_past(path.mount / fs::kPastFolder, {.mark = first.mark});
+int end_reading(const PastPath& path, const PastAnswer& first, int exit_code) {
+  settle::HistoryCall call;
+  call.set_mark(first.told.mark());
+  const auto last = ask_past(path.mount / fs::kPastFolder, call);
   if (!last) return give_up(last.error());
-  for (const auto& host : first.unheard) std::erase(last->unheard, host);
-  if (last->unheard.empty()) return exit_code;
+  std::vector unheard(last->told.unheard().begin(), last->told.unheard().end());
+  for (const auto& host : first.told.unheard()) std::erase(unheard, host);
+  if (unheard.empty()) return exit_code;
   return give_up(
       {Errc::kUnavailable, printable(fmt::format("{} stopped answering, so files may be missing; run this again",
-                                                 fmt::join(last->unheard, ", ")))});
+                                                 fmt::join(unheard, ", ")))});
 }
 
 std::optional<fs::VersionNote> version_note(const std::string& path) {

@@ -17,15 +17,20 @@ struct PastPath {
   }
 };
 
+struct PastAnswer {
+  fs::HistoryState state;
+  settle::History told;
+};
+
 /// `path` need not exist, and a symbolic link at its end is not followed. Fails with kRefused outside of mounts, and
 /// with kUnsupported if the mount shows no history.
 Result<PastPath> past_path(const std::string& path);
 /// Makes a request at a folder below .kinfs. Fails with kNotFound if there is no such folder.
-Result<fs::PastAnswer> ask_past(const std::string& folder, const fs::PastRequest& request);
+Result<PastAnswer> ask_past(const std::string& folder, const settle::HistoryCall& call);
 /// Makes the first request of a command that reads the history, and names the hosts that are away on stderr.
-Result<fs::PastAnswer> begin_reading(const PastPath& path, std::int64_t since_ns = 0);
+Result<PastAnswer> begin_reading(const PastPath& path, std::int64_t since_ns = 0);
 /// Returns `exit_code`, unless more hosts have dropped out since that `first` answer.
-int end_reading(const PastPath& path, const fs::PastAnswer& first, int exit_code);
+int end_reading(const PastPath& path, const PastAnswer& first, int exit_code);
 /// Returns the note of a file below .kinfs.
 std::optional<fs::VersionNote> version_note(const std::string& path);
 

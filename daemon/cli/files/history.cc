@@ -85,7 +85,7 @@ int history(const HistoryOptions& options, const std::string& socket_option) {
   const auto given = options.path.empty() ? usual_mount(socket_option) : options.path;
   if (!given) return give_up({Errc::kUnavailable, "no mount of kinfs was found; mount it, or give a path in one"});
   const auto answer = past_path(*given).and_then(
-      [&](const PastPath& path) { return ask_past(path.mount / fs::kPastFolder, {options.limits}); });
+      [&](const PastPath& path) { return ask_past(path.mount / fs::kPastFolder, fs::call_to_set(options.limits)); });
   if (!answer) return give_up(answer.error());
   const auto& state = answer->state;
   if (options.json) {
@@ -133,14 +133,16 @@ int log_versions(const HistoryOptions& options) {
 int forget(const HistoryOptions& options) {
   const auto path = past_path(options.path);
   if (!path) return give_up(path.error());
-  const auto answer = ask_past(path->in("versions"), {.forgets = true});
+  settle::HistoryCall call;
+  call.set_forgets(true);
+  const auto answer = ask_past(path->in("versions"), call);
   if (!answer) return answer.error().code == Errc::kNotFound ? has_no_past(options.path) : give_up(answer.error());
-  fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n", answer->forgotten,
-             answer->forgotten == 1 ? "" : "s", pasteable(options.path));
+  fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n",
+             answer->told.forgotten(), answer->told.forgotten() == 1 ? "" : "s", pasteable(options.path));
   if (std::error_code ignored; std::filesystem::exists(path->live(), ignored)) {
     fmt::print("Its present content stays. If that has the secret too, change or remove it, and run this again.\n");
   }
-  if (!answer->has_others) return kExitDone;
+  if (!answer->told.has_others()) return kExitDone;
   return give_up({Errc::kAccess, "versions that belong to other users stay; their owners or root can forget them"});
 }
 

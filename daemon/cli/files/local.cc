@@ -15,25 +15,35 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/tree_move.h"
-#include "fs/local/control.h"
+#include "fs/control/channel.h"
+#include "fs/format/local_rules.h"
 
 namespace kinfs::daemon {
 namespace {
 
-using FolderKind = fs::LocalFolders::Kind;
-
-template <class T>
-Result<T> with_path(const std::string& path, Result<T> result) {
-  if (!result) result.error().text = fmt::format("{}: {}", printable(path), result.error().text);
-  return result;
+Result<settle::Folder> ask_about(const OpenPath& folder, const std::string& path, const settle::Request& request) {
+  const auto answer = fs::call_mount(folder.fd(), request);
+  if (!answer) return fail(answer.error().code, fmt::format("{}: {}", printable(path), answer.error().text));
+  return answer->folder();
 }
 
-Result<fs::LocalFolders::Description> description_of(const OpenPath& folder) {
-  return with_path(folder.path(), fs::describe_folder(folder.fd()));
+Result<settle::Folder> description_of(const OpenPath& folder) {
+  settle::Request request;
+  request.set_describe(true);
+  return ask_about(folder, folder.path(), request);
 }
 
-bool has_rule(const fs::LocalFolders::Description& folder, const fs::LocalRule& rule) {
-  return std::find(folder.rules.begin(), folder.rules.end(), rule) != folder.rules.end();
+Result<void> set_local_rule(const OpenPath& folder, const std::string& path, const fs::LocalRule& rule, bool holds) {
+  settle::Request request;
+  request.mutable_rule()->set_name(rule.name);
+  request.mutable_rule()->set_at_any_depth(rule.at_any_depth);
+  request.mutable_rule()->set_is_withdrawn(!holds);
+  return ask_about(folder, path, request).map([](const auto&) {});
+}
+
+bool has_rule(const settle::Folder& folder, const fs::LocalRule& wanted) {
+  const auto is_it = [&](const auto& one) { return wanted == fs::LocalRule{one.name(), one.at_any_depth()}; };
+  return std::any_of(folder.rules().begin(), folder.rules().end(), is_it);
 }
 
 /// Follows symbolic links. The path need not be there.
@@ -49,21 +59,23 @@ Result<std::string> path_in_mount(const std::string& given) {
 
 // --- listing ---
 
-void print_description(const OpenPath& folder, const fs::LocalFolders::Description& about, bool json) {
-  if (about.kind != FolderKind::kShared) {
-    const bool is_top = about.kind == FolderKind::kTop;
+void print_description(const OpenPath& folder, const settle::Folder& about, bool json) {
+  if (about.is_local()) {
+    const bool is_top = about.is_top();
     if (json)
-      return print_json({{"path", folder.path()}, {"kind", is_top ? "folder" : "inside"}, {"hosts", about.holders}});
-    const auto contents = about.holders.empty() ? "empty" : fmt::format("files on {}", fmt::join(about.holders, ", "));
+      return print_json({{"path", folder.path()}, {"kind", is_top ? "folder" : "inside"}, {"hosts", about.holders()}});
+    const auto contents =
+        about.holders().empty() ? "empty" : fmt::format("files on {}", fmt::join(about.holders(), ", "));
     return fmt::print("{} ({})\n", printable(folder.path()), is_top ? printable(contents) : "inside a local folder");
   }
-  for (const auto& rule : about.rules) {
-    if (rule.at_any_depth) {
-      if (json) print_json({{"path", folder.path()}, {"kind", "rule"}, {"name", rule.name}});
-      if (!json) fmt::print("{} (each new folder named {} below it)\n", printable(folder.path()), printable(rule.name));
-    } else if (!folder.status(rule.name)) {
-      if (json) print_json({{"path", folder.path_of(rule.name)}, {"kind", "absent"}});
-      if (!json) fmt::print("{} (not there now)\n", printable(folder.path_of(rule.name)));
+  for (const auto& rule : about.rules()) {
+    if (rule.at_any_depth()) {
+      if (json) print_json({{"path", folder.path()}, {"kind", "rule"}, {"name", rule.name()}});
+      if (!json)
+        fmt::print("{} (each new folder named {} below it)\n", printable(folder.path()), printable(rule.name()));
+    } else if (!folder.status(rule.name())) {
+      if (json) print_json({{"path", folder.path_of(rule.name())}, {"kind", "absent"}});
+      if (!json) fmt::print("{} (not there now)\n", printable(folder.path_of(rule.name())));
     }
   }
 }
@@ -73,7 +85,7 @@ int list_below(const Result<OpenPath>& folder, bool json) {
   const auto about = folder.and_then(description_of);
   if (!about) return give_up(about.error());
   print_description(*folder, *about, json);
-  if (about->kind != FolderKind::kShared) return kExitDone;
+  if (about->is_local()) return kExitDone;
   const auto names = folder->names();
   const auto own = folder->status();
   if (!names || !own) return give_up(names ? own.error() : names.error());
@@ -108,7 +120,7 @@ int change_rules(const std::string& path, const LocalOptions& options) {
       return give_up({Errc::kNotFound, fmt::format("{} has no rule for {}; `kinfs local --list` shows the rules",
                                                    printable(path), printable(name))});
     }
-    const auto done = with_path(path, fs::set_local_rule(folder->fd(), {name, true}, !options.undo));
+    const auto done = set_local_rule(*folder, path, {name, true}, !options.undo);
     if (!done) return give_up(done.error());
     fmt::print("New folders named {} below {} are {}. To change one that exists, run: kinfs local {}FOLDER\n",
                printable(name), printable(path), options.undo ? "shared" : "local", options.undo ? "--undo " : "");
@@ -131,9 +143,7 @@ class SideChange {
  private:
   enum class State { kAbsent, kOldSide, kNewSide };
   Result<State> state_of(const std::string& name) const;
-  Result<void> set_rule(bool holds) const {
-    return with_path(path_, fs::set_local_rule(parent_.fd(), {name_, false}, holds));
-  }
+  Result<void> set_rule(bool holds) const { return set_local_rule(parent_, path_, {name_, false}, holds); }
   Result<void> check_owner(const std::string& name) const;
   Result<void> set_aside(bool had_rule) const;
   Result<void> make_local_like(const OpenPath& old) const;
@@ -147,7 +157,7 @@ class SideChange {
 
 Result<SideChange::State> SideChange::state_of(const std::string& name) const {
   auto about = parent_.open_folder(name).and_then(description_of);
-  if (about) return (about->kind != FolderKind::kShared) == to_local_ ? State::kNewSide : State::kOldSide;
+  if (about) return about->is_local() == to_local_ ? State::kNewSide : State::kOldSide;
   if (about.error().code == Errc::kNotFound) return State::kAbsent;
   return pass(std::move(about));
 }
@@ -225,7 +235,7 @@ Result<int> SideChange::move_over(const OpenPath& old) const {
 Result<int> SideChange::run() const {
   auto above = description_of(parent_);
   if (!above) return pass(std::move(above));
-  if (above->kind != FolderKind::kShared) {
+  if (above->is_local()) {
     return fail(Errc::kRefused,
                 fmt::format("{} lies in a local folder, and is local with it; `kinfs local --list` names that folder",
                             printable(path_)));
@@ -237,7 +247,7 @@ Result<int> SideChange::run() const {
   if (*old != State::kAbsent && (*now == State::kOldSide || *old == State::kNewSide)) {
     return fail(Errc::kExists, fmt::format("{} is in the way; rename it", printable(parent_.path_of(old_name_))));
   }
-  if (above->hides_owners && (*now == State::kOldSide || *old != State::kAbsent)) {
+  if (above->hides_owners() && (*now == State::kOldSide || *old != State::kAbsent)) {
     return fail(Errc::kRefused, fmt::format("the mount option uid= or gid= hides the owners in {}, so a copy would "
                                             "lose them; use a mount without it, or remove the folder first",
                                             printable(path_)));

@@ -5,11 +5,10 @@
 
 namespace kinfs::fs {
 
-/// Answers an ioctl on a directory. Returns false, and does nothing, if the ioctl is of another kind.
-bool serve_settle_call(fuse_req_t req, fuse_ino_t node, unsigned command, std::uint64_t handle, ByteView in);
+/// Makes `ops` take the calls of commands, and their proofs (fs/control/write_proof.h). Call it when `ops` has all
+/// other callbacks, and only for a server with a ControlService.
+void add_control_operations(fuse_lowlevel_ops* ops);
 /// Answers a setxattr with XATTR_REPLACE. Returns false, and does nothing, unless `name` is kAutoMergeForCaller.
 bool serve_auto_merge(fuse_req_t req, fuse_ino_t node, std::string_view name);
-/// Drops what is left of a call when its directory is closed. Call it without the strand.
-void end_settle_call(fuse_req_t req, std::uint64_t handle);
 
 }  // namespace kinfs::fs

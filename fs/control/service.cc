@@ -1,18 +1,35 @@
-#include "fs/settle/service.h"
+#include "fs/control/service.h"
 
 #include <algorithm>
 
 #include "fs/control/write_proof.h"
 #include "fs/format/keys.h"
+#include "fs/past/requests.h"
 #include "fs/settle/permission.h"
 
 namespace kinfs::fs {
+namespace {
 
-Task<Result<settle::Answer>> SettleService::answer(std::uint64_t node, settle::Request request, settle::User user,
-                                                   bool is_read_only) {
+/// The channel's other failures have their meaning only for conflicts.
+auto as_refusal(const Error& error) { return fail(may_pass(error) ? Errc::kUnavailable : Errc::kRefused, error.text); }
+
+}  // namespace
+
+Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::Request request, settle::User user,
+                                                    bool is_read_only) {
+  if (is_read_only && changes_anything(request)) co_return fail(Errc::kRefused, kNoWriteProof);
+  if (request.has_history() != ((node & kPastBit) != 0))
+    co_return fail(Errc::kUnsupported, "this folder takes no such request");
+  if (request.has_describe() || request.has_rule()) co_return co_await answer_local(node, request, user);
+  settle::Answer out;
+  if (request.has_history()) {
+    auto history = co_await answer_history_call(*past_, node, request.history(), user);
+    if (!history) co_return as_refusal(history.error());
+    *out.mutable_history() = std::move(*history);
+    co_return out;
+  }
   const auto directory = shared_.directory_of(node);
   if (!directory) co_return fail(Errc::kRefused, "this folder is not in the shared directory");
-  settle::Answer out;
   if (request.has_search()) {
     auto search = request.search();
     search.set_directory(partition_key(*directory));
@@ -21,7 +38,6 @@ Task<Result<settle::Answer>> SettleService::answer(std::uint64_t node, settle::R
     if (!found) co_return pass(std::move(found));
     *out.mutable_findings() = std::move(*found);
   } else if (request.has_decision()) {
-    if (is_read_only) co_return fail(Errc::kRefused, kNoWriteProof);
     auto done = co_await decide(*directory, std::move(*request.mutable_decision()), user);
     if (!done) co_return pass(std::move(done));
   } else if (request.has_status() || request.has_catch_up_since()) {
@@ -31,12 +47,37 @@ Task<Result<settle::Answer>> SettleService::answer(std::uint64_t node, settle::R
     if (!text) co_return pass(std::move(text));
     out.set_text(std::move(*text));
   } else {
-    co_return fail(Errc::kUnsupported, "the mount runs an older release; unmount it and mount it again");
+    co_return fail(Errc::kUnsupported, kOlderMount);
   }
   co_return out;
 }
 
-Task<Result<Unit>> SettleService::decide(DirectoryId directory, settle::Decision decision, settle::User user) {
+Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, settle::Request request,
+                                                          settle::User user) {
+  settle::Answer out;
+  if (request.has_rule()) {
+    const LocalRule rule{request.rule().name(), request.rule().at_any_depth()};
+    const LocalFolders::ActsFor acts_for = std::bind_front(acts_as, user);
+    const auto done = co_await files_.local_folders().set_rule(node, rule, !request.rule().is_withdrawn(), acts_for);
+    if (!done) co_return as_refusal(done.error());
+    co_return out;
+  }
+  const auto about = co_await files_.local_folders().describe(node);
+  if (!about) co_return as_refusal(about.error());
+  auto& folder = *out.mutable_folder();
+  folder.set_is_local(about->kind != LocalFolders::Kind::kShared);
+  folder.set_is_top(about->kind == LocalFolders::Kind::kTop);
+  folder.set_hides_owners(about->hides_owners);
+  folder.mutable_holders()->Add(about->holders.begin(), about->holders.end());
+  for (const auto& rule : about->rules) {
+    auto& told = *folder.add_rules();
+    told.set_name(rule.name);
+    told.set_at_any_depth(rule.at_any_depth);
+  }
+  co_return out;
+}
+
+Task<Result<Unit>> ControlService::decide(DirectoryId directory, settle::Decision decision, settle::User user) {
   const auto& plain = decision.file().plain();
   const auto& siblings = decision.file().siblings();
   const auto kept =
@@ -55,7 +96,8 @@ Task<Result<Unit>> SettleService::decide(DirectoryId directory, settle::Decision
   const auto is_written = [](const FilePtr& file) { return file->being_changed() || !file->writers().empty(); };
   std::vector<RowId> rows(1, contest->at);
   for (const auto& link : contest->links) rows.push_back(link.body);
-  if (std::ranges::any_of(rows, [&](const RowId& at) { return std::ranges::any_of(files_.at(at), is_written); })) {
+  if (std::ranges::any_of(
+          rows, [&](const RowId& at) { return std::ranges::any_of(files_.open_files().at(at), is_written); })) {
     co_return fail(Errc::kBusy, "a program has it open for writing; close that first");
   }
   if (decision.only_checks()) co_return Unit{};

@@ -1,0 +1,38 @@
+// Answers all that commands ask a mount. The kernel has only checked that the caller could open the directory, so all
+// other permissions are checked from here.
+//
+// Threading: inside the strand.
+#pragma once
+
+#include "fs/control/channel.h"
+#include "fs/files/filesystem.h"
+#include "fs/past/tree.h"
+#include "fs/settle/decision.h"
+#include "fs/settle/ring_search.h"
+
+namespace kinfs::fs {
+
+class ControlService {
+ public:
+  /// `past` is null if the mount shows no history.
+  ControlService(Filesystem& files, PastTree* past, AskDaemon daemon)
+      : files_(files), past_(past), daemon_(std::move(daemon)) {}
+
+  ControlChannel& channel() { return channel_; }
+  /// `node` is the directory that the request came through.
+  Task<Result<settle::Answer>> answer(std::uint64_t node, settle::Request request, settle::User user,
+                                      bool is_read_only);
+
+ private:
+  Task<Result<settle::Answer>> answer_local(std::uint64_t node, settle::Request request, settle::User user);
+  Task<Result<Unit>> decide(DirectoryId directory, settle::Decision decision, settle::User user);
+
+  Filesystem& files_;
+  Shared& shared_ = files_.shared();
+  PastTree* const past_;
+  AskDaemon daemon_;
+  ControlChannel channel_;
+  Decider decider_{shared_.client, shared_.env, shared_.rows, shared_.blocks};
+};
+
+}  // namespace kinfs::fs
