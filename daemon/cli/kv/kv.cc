@@ -5,14 +5,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
-#include <chrono>
 #include <cstring>
-#include <tuple>
 
-#include "cluster/core/hlc_clock.h"
 #include "daemon/cli/common/volume_lookup.h"
-#include "daemon/cli/kv/writes.h"
 #include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
@@ -120,37 +115,31 @@ std::string changed_words(const std::string& key) {
   return fmt::format("{} was changed meanwhile: see it with `kinfs get --all`", printable(key));
 }
 
-/// Returns the base of a put: the row without the versions that the user was shown, according to the options.
-Result<Row> base_of(const KvOptions& options, const Place& place, const Row& now) {
-  if (!options.context) return superseding(now, dots_to_supersede(now, options.all || place.lww()));
-  auto token = decode_token(*options.context, place.row);
-  if (!token) return pass(std::move(token));
-  return base_under(now, *token);
-}
-
 /// With --if-unchanged: what to tell the user if `now` is not what `get` showed; empty if it is. `exists`: `get` shows
 /// a value now.
-std::string change_in(const KvOptions& options, const Place& place, const Row& now, bool exists) {
+std::string change_in(const KvOptions& options, const std::optional<ContextToken>& token, const Row& now, bool exists) {
   if (!options.if_unchanged) return {};
-  if (!options.context) return exists ? fmt::format("there is a key {} already", printable(options.key)) : "";
-  const auto token = decode_token(*options.context, place.row);
-  return token && is_unchanged(now, *token) ? "" : changed_words(options.key);
+  if (!token) return exists ? fmt::format("there is a key {} already", printable(options.key)) : "";
+  return is_unchanged(now, *token) ? "" : changed_words(options.key);
 }
 
 int write(const KvOptions& options, bool remove) {
   auto place = place_of(options);
   if (!place) return give_up(place.error());
+  std::optional<ContextToken> token;
   if (options.context) {
-    if (auto token = decode_token(*options.context, place->row); !token) {
-      complain("--context: " + token.error().text);
+    auto given = decode_token(*options.context, place->row);
+    if (!given) {
+      complain("--context: " + given.error().text);
       return kExitUsage;
     }
+    token = std::move(*given);
   }
-  Bytes value;
+  KeyChange change{.verb = remove ? KeyChange::Verb::kRemove : KeyChange::Verb::kPut};
   if (!remove) {
     auto read = options.value ? Result<Bytes>(*options.value) : read_stdin();
     if (!read) return give_up(read.error());
-    value = std::move(*read);
+    change.bytes = std::move(*read);
   }
   auto& session = place->session;
   auto begun = session.begin(place->row);
@@ -161,19 +150,15 @@ int write(const KvOptions& options, bool remove) {
     complain(fmt::format("there is no key {}", printable(options.key)));
     return kExitAttention;
   }
-  if (const auto change = change_in(options, *place, now, !groups.empty()); !change.empty()) {
-    complain(change);
+  if (const auto words = change_in(options, token, now, !groups.empty()); !words.empty()) {
+    complain(words);
     return kExitAttention;
   }
-  auto base = base_of(options, *place, now);
-  if (!base) return give_up(base.error());
-  auto version = new_version(begun->by, now);
-  version.tombstone = remove;
-  if (!groups.empty()) version.lineage = extend_lineage(*groups[0][0], Bytes(bytes_view(sha256(groups[0][0]->value))));
-  version.value = std::move(value);
-  PutOptions how;
-  how.exclusive = options.if_unchanged;
-  const auto live = put_row(session, place->row, std::move(*base), std::move(version), how);
+  change.shown = token ? shown_by(*token) : ShownValues{dots_to_supersede(now, options.all)};
+  auto put = put_for(place->volume.type, *begun, change);
+  if (!put) return give_up(put.error());
+  const auto live = put_row(session, place->row, std::move(put->base), std::move(put->add.front()),
+                            {.exclusive = options.if_unchanged});
   if (!live && live.error().code == Errc::kExists) {
     complain(changed_words(options.key));
     return kExitAttention;
@@ -190,11 +175,10 @@ int write(const KvOptions& options, bool remove) {
 
 }  // namespace
 
-Row base_under(const Row& row, const ContextToken& token) {
-  const Row base = superseding(row, token.shown);
+ShownValues shown_by(const ContextToken& token) {
   // If the user was shown every live version, the put may supersede the whole context. This also covers replicas
   // that lag behind. Otherwise the context would cover versions that nobody chose to drop.
-  return token.all ? merge(base, Row{token.context, {}}) : base;
+  return {token.shown, token.all ? token.context : CausalContext()};
 }
 
 bool is_unchanged(const Row& row, const ContextToken& token) {

@@ -12,6 +12,7 @@
 
 #include "daemon/base/context_token.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/kv/writes.h"
 #include "storage/base/result.h"
 #include "storage/model/version.h"
 
@@ -34,8 +35,8 @@ int kv_get(const KvOptions& options);
 int kv_put(const KvOptions& options);
 int kv_del(const KvOptions& options);
 
-/// Returns the base of a put with --context: the current row without the versions that the token records.
-Row base_under(const Row& row, const ContextToken& token);
+/// Returns the values that a put with --context replaces.
+ShownValues shown_by(const ContextToken& token);
 /// Whether the row is as it was when the token was made.
 bool is_unchanged(const Row& row, const ContextToken& token);
 

@@ -10,7 +10,6 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/writes.h"
-#include "daemon/serve/kv/key_change.h"  // tidy: allow part, commands and HTTP make the same puts
 #include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
@@ -87,8 +86,7 @@ Result<void> write(Found& found, const KeyChange& change) {
     if (change.verb == KeyChange::Verb::kErase) {
       if (auto there = check_member(found, change.bytes); !there) return there;
     }
-    const auto& [by, got] = found.begun;
-    auto put = put_for(found.type, got.row, {&change, 1}, {{by.event, by.previous}, by.host, by.time_ms});
+    auto put = put_for(found.type, found.begun, change);
     if (!put) return pass(std::move(put));
     if (put->add.empty()) return {};  // another writer has removed the key meanwhile
     const auto done = put_row(found.session, found.row, std::move(put->base), std::move(put->add.front()));

@@ -56,6 +56,10 @@ TEST(Shown, LiveBeatsRemovedAndEqualBytesAreOne) {
   EXPECT_EQ(dots_to_supersede(row, false).size(), 3u);
 }
 
+Row base_under(const Row& row, const ContextToken& token) {
+  return put_for(crdt::Type::kSiblings, {.got = {row}}, {.bytes = "mine", .shown = shown_by(token)})->base;
+}
+
 TEST(Supersede, OnlyWhatWasPrinted) {
   const auto row = siblings();
   EXPECT_EQ(dots_to_supersede(row, false), std::vector<Dot>{dot(2)});
