@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/net/awake_clock.h"
+#include "daemon/host/lone_member.h"
 #include "daemon/serve/rebuild.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/rocks_store.h"
@@ -13,7 +14,6 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::uint32_t kLocalRestAfterMs = 2'000;
 constexpr std::int64_t kLocalNoteMs = 1'000;
 constexpr std::int64_t kLocalBusyMs = 500;  // a node that wants its next tick sooner is in the middle of some work
 
@@ -25,19 +25,6 @@ class SaveHook : public Service {
  private:
   const std::function<void(const Batch&)> hook_;
 };
-
-/// The ids are the same on each host, so the store stays usable when its host gets a new key.
-cluster::NodeConfig lone_member(const Config& config) {
-  cluster::NodeConfig core;
-  core.self = NodeId{1};
-  core.cluster_id = Bytes(bytes_view(md5("kinfs local folders")));
-  core.members.push_back({core.self, "local", "", Bytes(32, '\0')});
-  core.quorum = {1, 1, 1};
-  core.reads = kLatestLevel;
-  core.reclaim_after_ms = config.reclaim_after_s * 1000;
-  core.rest_after_ms = kLocalRestAfterMs;
-  return core;
-}
 
 }  // namespace
 
@@ -56,7 +43,7 @@ Result<void> LocalNode::start(cluster::EventLoop& loop, const Config& config, Ho
   store_ = std::move(*opened);
   if (auto synced = sync_folder_of(path_); !synced) return synced;
   look_at_log(path_);
-  auto core = lone_member(config);
+  auto core = lone_member(config.reclaim_after_s * 1000);
   core.run = run_file_.name();
   core.last_run = run_file_.believed(*store_);
   if (core.last_run.empty()) {

@@ -10,7 +10,8 @@ add_library(kinfs_simulation STATIC
             writer_workload.cc
             theft_checker.cc world_disks.cc upgrader.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
-            lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc)
+            lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
+            mixed_rivals.cc local_host.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
 target_link_libraries(kinfs-sim PRIVATE kinfs_simulation kinfs_malloc Threads::Threads)
@@ -112,9 +113,12 @@ set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_
 add_test(NAME sim_locks COMMAND kinfs-sim --locks --seeds 1..100)
 add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..800
          --bug forget-leases,forget-lock-owners,lock-by-one-vote,jump-lock-queue,skip-renewals,take-unseen)
-add_test(NAME sim_all COMMAND kinfs-sim --all --seeds 1..100)
-add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1..100
-         --bug drop-orphans,close-early,forget-reads,trust-past-rights)
+add_test(NAME sim_all COMMAND kinfs-sim --all --seeds 1001..1100)
+set(all_bugs drop-orphans close-early forget-reads trust-past-rights miss-linked-logs trust-clocks share-local-folders
+             forget-closings)
+string(REPLACE ";" "," all_bugs "${all_bugs}")
+add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1001..2000
+         --bug ${all_bugs})
 add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
 add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
          --bug drop-other-links,leave-late-edits,forget-xattrs)

@@ -143,6 +143,10 @@ const std::map<std::string, PlantedBug> kBugs{
     {"forget-xattrs", PlantedBug::kForgetXattrs},
     {"forget-modes", PlantedBug::kForgetModes},
     {"trust-past-rights", kTrustPastRights},
+    {"miss-linked-logs", kMissLinkedLogs},
+    {"trust-clocks", kTrustClocks},
+    {"share-local-folders", kShareLocalFolders},
+    {"forget-closings", kForgetClosings},
     {"reuse-events", PlantedBug::kReuseEvents},
 };
 

@@ -155,6 +155,7 @@ Task<Unit> Programs::resolve(SimMount& mount) {
   co_await rest(world_, world_.between(0, 300'000));
   *request.mutable_decision()->mutable_file() = file;
   request.mutable_decision()->set_keep(kept);
+  if (file.plain().starts_with("catalogue")) has_parted_log_ = true, promises_.logged_database.reset();
   const auto done = co_await service.answer(fs::kRootNode, request, user, false);
   ++steps_;
   tell(mount, fmt::format("keeps {}{}", kept, done ? "" : ", and fails: " + done.error().text));

@@ -26,6 +26,10 @@ struct Promises {
   std::vector<Bytes> edited;   // saved by editors
   std::vector<Bytes> secrets;  // written into a closed folder
   std::vector<Bytes> notes;    // written into that folder while it was open
+  std::map<Bytes, std::size_t> built;  // synced in the local folder, each with its host
+  /// The database on which a log with a commit was begun; none once a person has parted the two knowingly.
+  std::optional<Bytes> logged_database;
+  std::vector<Bytes> locked_away;  // written behind a mode that no chmod(2) has opened knowingly
 };
 
 class Programs {
@@ -37,6 +41,7 @@ class Programs {
   };
   static constexpr std::uint32_t kOwner = 1000, kStranger = 1001;
   static constexpr const char* kEndOfScan = "<end>";
+  static constexpr std::size_t kKeeperHost = 2;  // the one that may roam
   using Program = Task<Unit> (Programs::*)(SimMount& mount);
 
   Programs(World& world, Habits habits) : world_(world), habits_(habits) {}
@@ -54,7 +59,23 @@ class Programs {
   Task<Unit> resolve(SimMount& mount);
   /// Closes a folder, keeps a secret there for a while, and opens it again. Only one mount may run it.
   Task<Unit> keep_diary(SimMount& mount);
-  /// Closes that folder for good.
+  /// Adds a line to a file under a lock.
+  Task<Unit> tally(SimMount& mount);
+  /// Writes a file into a local folder.
+  Task<Unit> build(SimMount& mount);
+  /// Commits to the log of a database, and ends without a checkpoint. Runs once, on kKeeperHost.
+  Task<Unit> keep_catalogue(SimMount& mount);
+  /// Edits, links or moves that database, unless its mount knows of the log.
+  Task<Unit> visit_catalogue(SimMount& mount);
+  /// Closes a file or its folder, and writes a secret there. Runs once, on kKeeperHost.
+  Task<Unit> lock_away(SimMount& mount);
+  /// Changes other bits of these modes, unless its mount knows of the closing.
+  Task<Unit> tidy_modes(SimMount& mount);
+  /// Makes the files of these six programs.
+  Result<Unit> set_up_rivals(SimMount& mount);
+  /// The mount of `host` was given `row`.
+  void shows(std::size_t host, const RowKey& key, const Row& row);
+  /// Closes the diary's folder for good.
   Result<Unit> close_diary(SimMount& mount);
   /// Checks what the feed of names tells a mount. For a linked file, the mount itself looks whether it is open.
   void watch(const fs::NameChange& change);
@@ -67,6 +88,9 @@ class Programs {
   /// Returns the node of the folder of a scan; 0 if it is not there.
   Task<std::uint64_t> folder_of(SimMount& mount, const Promises::Scan& scan, fs::Caller caller);
   Task<Result<Unit>> set_diary_mode(SimMount& mount, std::uint32_t mode);
+  /// Writes a new line at `offset`, and syncs it. Returns whether it was confirmed.
+  Task<bool> commit(SimMount& mount, std::uint64_t handle, std::uint64_t offset, const char* kind);
+  Task<Unit> relink_catalogue(SimMount& mount, std::uint64_t node);
   void tell(SimMount& mount, const std::string& what);
 
   World& world_;
@@ -75,6 +99,9 @@ class Programs {
   std::vector<std::string> last_scans_ = std::vector<std::string>(world_.hosts());
   std::uint64_t steps_ = 0;
   bool has_diary_failed_ = false;  // nobody knows its mode then
+  bool has_begun_log_ = false, has_parted_log_ = false, has_closed_ = false, has_opened_ = false;
+  std::set<std::size_t> knows_log_, knows_closing_;  // hosts
+  std::map<SimMount*, std::uint64_t> lock_holders_;  // each with its unsure_locks() at the request
 };
 
 }  // namespace kinfs::sim

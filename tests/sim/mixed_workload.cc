@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <bitset>
+#include <deque>
 
 #include "daemon/host/host.h"
 #include "daemon/host/name_feed.h"
 #include "fs/format/keys.h"
 #include "sim/enemy.h"
+#include "sim/local_host.h"
 #include "sim/mixed_programs.h"
 #include "sim/reach.h"
 
@@ -39,23 +41,31 @@ class Mix {
     kWrongClocks,
     kClockJumps,
     kBadNetwork,
+    kLocks,
+    kDatabase,
+    kLocalFolders,
+    kModes,
     kParts
   };
   explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
     if (!parts_[kEdits] && !parts_[kDiary]) parts_.set(kScans);
+    if (seed < kFirstWithRivals) parts_ &= (1U << kLocks) - 1;
   }
+  bool has_rivals() const { return (parts_ >> kLocks).any(); }
   bool operator[](Part part) const { return parts_[part]; }
   std::string in_words() const {
     constexpr std::array<const char*, kParts> kNames{
-        "scans",       "sweeps", "edits",      "merges",       "resolves",    "diary",      "links",
-        "large files", "leases", "roaming",    "upkeep",       "joins",       "cuts",       "crashes",
-        "power cuts",  "pauses", "full disks", "wrong clocks", "clock jumps", "bad network"};
+        "scans",       "sweeps",      "edits",      "merges",   "resolves",      "diary",
+        "links",       "large files", "leases",     "roaming",  "upkeep",        "joins",
+        "cuts",        "crashes",     "power cuts", "pauses",   "full disks",    "wrong clocks",
+        "clock jumps", "bad network", "locks",      "database", "local folders", "modes"};
     std::string out = "this run has";
     for (std::size_t part = 0; part < kParts; ++part) out += parts_[part] ? fmt::format(" [{}]", kNames[part]) : "";
     return out;
   }
 
  private:
+  static constexpr std::uint64_t kFirstWithRivals = 1000;  // some lower seeds replay faults, and must stay as they are
   std::bitset<kParts> parts_;
 };
 
@@ -66,12 +76,14 @@ bool is_in(const Texts& texts, const Bytes& line) {
 class MixedRun {
  public:
   MixedRun(World& world, Mix mix)
-      : world_(world), mix_(mix), programs_(world, {mix[Mix::kLinks], mix[Mix::kLargeFiles], mix[Mix::kPowerCuts]}) {}
+      : world_(world), mix_(mix), programs_(world, {mix[Mix::kLinks], mix[Mix::kLargeFiles], mix[Mix::kPowerCuts]}) {
+    for (std::size_t host = 0; host < world.hosts(); ++host) locals_.emplace_back(world, host);
+  }
   void run(RunResult* result);
 
  private:
   static constexpr std::int64_t kWorkUs = 8'000'000, kMostClockErrorMs = 25 * 60'000L;
-  static constexpr std::size_t kDiaryHost = 2;  // the one that may roam
+  static constexpr std::size_t kDiaryHost = Programs::kKeeperHost;
 
   SimMount& new_mount(std::size_t host);
   bool set_up();
@@ -83,12 +95,14 @@ class MixedRun {
   void work();
   void settle();
   void judge_lines(RunResult* result);
+  void judge_rivals(const Texts& files);
   void judge_privacy(const std::vector<Bytes>& lines, const char* when);
   Texts must(Result<Texts> texts);
 
   World& world_;
   const Mix mix_;
   Programs programs_;
+  std::deque<LocalHost> locals_;
   std::vector<std::unique_ptr<SimMount>> mounts_;  // the dead ones too
   std::vector<SimMount*> current_ = std::vector<SimMount*>(world_.hosts());
   std::set<Bytes> closed_;  // small contents that some host has stored as closed
@@ -97,8 +111,9 @@ class MixedRun {
 };
 
 SimMount& MixedRun::new_mount(std::size_t host) {
-  auto& mount = *mounts_.emplace_back(std::make_unique<SimMount>(
-      world_, host, [](const RowKey&, const Row&) {}, mounts_.size()));
+  auto& mount = *mounts_.emplace_back(
+      std::make_unique<SimMount>(world_, host, std::bind_front(&Programs::shows, &programs_, host), mounts_.size()));
+  mount.client().use(locals_[host]);
   const auto bound = [this] { return static_cast<std::size_t>(world_.chance() < 0.5 ? 0 : 1 << 20); };
   mount.files().shared().rows.history().set_limits({bound(), bound()});
   return mount;
@@ -125,6 +140,7 @@ bool MixedRun::set_up() {
   const auto has_level = [](const auto& mount) { return mount->client().level() == kLatestLevel; };
   if (!world_.run_until([&] { return std::ranges::all_of(mounts_, has_level); }, kSetUpUs)) return false;
   if (!programs_.set_up(*current_.front(), mix_[Mix::kMerges])) return false;
+  if (mix_.has_rivals() && !programs_.set_up_rivals(*current_.front())) return false;
   world_.run_until(world_.now_us() + 4'000'000);
   return true;
 }
@@ -149,6 +165,11 @@ void MixedRun::start_programs(SimMount& mount) {
   start(mix_[Mix::kResolves], &Programs::resolve);
   // A power cut may take the removal of a secret, and spare the opening of its folder.
   start(mix_[Mix::kDiary] && !mix_[Mix::kPowerCuts] && mount.client().home() == kDiaryHost, &Programs::keep_diary);
+  const bool is_keeper = mount.client().home() == Programs::kKeeperHost;
+  start(mix_[Mix::kLocks], &Programs::tally);
+  start(mix_[Mix::kLocalFolders], &Programs::build);
+  start(mix_[Mix::kDatabase], is_keeper ? &Programs::keep_catalogue : &Programs::visit_catalogue);
+  start(mix_[Mix::kModes] && !mix_[Mix::kPowerCuts], is_keeper ? &Programs::lock_away : &Programs::tidy_modes);
 }
 
 void MixedRun::watch(daemon::Host& host) {
@@ -163,6 +184,7 @@ void MixedRun::saved(const Batch& batch) {
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != kVolumeHome || fs::name_of(key.sort_key).empty()) continue;
     for (const auto& version : row.versions) {
+      if (version.value.find("<built ") != Bytes::npos) world_.complaints.insert("a local file reaches the cluster");
       if (!version.tombstone && !fs::facts_of(version).writer)
         closed_.insert(fs::decode_entry(version.value).value_or(fs::Entry{}).content);
     }
@@ -178,7 +200,12 @@ void MixedRun::work() {
     if (!world_.joined(host)) world_.after(world_.between(0, kWorkUs), [this, host] { admit(host); });
   }
   began_ms_ = world_.wall_ms(kDiaryHost);
-  world_.on_start = std::bind_front(&MixedRun::watch, this);
+  world_.on_start = [this](daemon::Host& started) {
+    watch(started);
+    for (std::size_t host = 0; host < world_.hosts(); ++host) {
+      if (world_.member(host).node == started.node().self()) locals_[host].end(/*loses_power=*/false);
+    }
+  };
   world_.on_save = [this](std::size_t, const Batch& batch) { saved(batch); };
   Enemy enemy(world_, mix_[Mix::kPowerCuts]);
   enemy.limit_to({mix_[Mix::kCuts], mix_[Mix::kCrashes] || mix_[Mix::kPowerCuts], mix_[Mix::kPauses],
@@ -186,6 +213,7 @@ void MixedRun::work() {
   enemy.on_power_cut = [this](std::size_t host) {
     if (current_[host] == nullptr) return;
     current_[host]->die();
+    locals_[host].end(/*loses_power=*/true);
     current_[host] = &new_mount(host);
     start_programs(*current_[host]);
   };
@@ -228,6 +256,25 @@ void MixedRun::judge_lines(RunResult* result) {
     if (file->second.find('.') == Bytes::npos && !closed_.contains(file->second))
       world_.complaints.insert("the close of " + name + " is never told");
   }
+  judge_rivals(files);
+}
+
+void MixedRun::judge_rivals(const Texts& files) {
+  const auto& promised = programs_.promises();
+  const auto database = files.find("/catalogue.db");
+  if (promised.logged_database && (database == files.end() || database->second != promised.logged_database))
+    world_.complaints.insert("a log is not beside the database on which it was begun");
+  for (std::size_t host = 0; host <= kDiaryHost && !promised.built.empty(); ++host) {
+    const auto own = must(read_files(world_, *current_[host], 0));
+    for (const auto& [line, builder] : promised.built) {
+      if (is_in(own, line) != (builder == host)) world_.complaints.insert(line + " is not on its own host alone");
+    }
+  }
+  for (const auto& line : promised.locked_away) {
+    if (is_in(must(read_files(world_, *current_[0], Programs::kStranger)), line))
+      world_.complaints.insert("another user reads " + line);
+  }
+  judge_privacy(promised.locked_away, "after a concurrent chmod");
 }
 
 void MixedRun::judge_privacy(const std::vector<Bytes>& lines, const char* when) {

@@ -3,6 +3,10 @@
 //  - each confirmed line is in a file, a sibling or the history;
 //  - each line that an editor has saved is in the document or in a sibling, unless a person has resolved a conflict;
 //  - another user reads no line in the history that was never open to that user, or whose folder is closed now;
+//  - another user reads no line behind a closed mode, whatever a host that has not seen the closing does to the mode;
+//  - two hosts with a majority never hold one lock, and a line written under the lock is overwritten by no other;
+//  - a log lies beside the version of its database on which it was begun;
+//  - a line in a local folder is on its own host, and reaches no other;
 //  - no watcher hears of the close of a scan that its program still writes, and each whole scan that has kept its name
 //    has had a version that says that it is closed.
 //

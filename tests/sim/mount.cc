@@ -6,6 +6,9 @@
 #include <optional>
 #include <variant>
 
+#include "sim/local_host.h"
+#include "storage/model/local_volume.h"
+
 namespace kinfs::sim {
 namespace {
 
@@ -40,14 +43,17 @@ void MountClient::meet(std::size_t host) { level_ = std::max(level_, world_.meet
 Task<cluster::Answer> MountClient::ask(cluster::Request request) {
   const auto until_us = world_.now_us() + kPatienceUs;
   const bool follows = std::holds_alternative<cluster::ChangesRequest>(request);
+  if (world_.bug() == kShareLocalFolders && is_for_local_volume(request)) *volume_in(request) = kVolumeHome;
+  const bool is_local = is_for_local_volume(request);
   bool tried_before = false;
   for (std::size_t attempt = 0;; ++attempt) {
     if (is_dead_) co_return Error{Errc::kTimeout, "the mount has ended"};
     const auto wait_us = std::min(kSilenceUs, until_us - world_.now_us());
     const Promise<std::optional<cluster::Answer>> answered;
-    const auto asked = follows && !roams() ? host_ : host_to_ask(attempt);
-    world_.request(asked, request, static_cast<std::uint32_t>(wait_us / 1000),
-                   [answered](std::optional<cluster::Answer> answer) { answered.set(std::move(answer)); });
+    const auto reply = [answered](std::optional<cluster::Answer> answer) { answered.set(std::move(answer)); };
+    const auto asked = is_local || (follows && !roams()) ? host_ : host_to_ask(attempt);
+    if (is_local) spawn(local_->ask(request), reply);
+    if (!is_local) world_.request(asked, request, static_cast<std::uint32_t>(wait_us / 1000), reply);
     auto answer = co_await answered;
     if (answer && !is_dead_) meet(asked);
     detours_ += answer && asked != host_ ? 1 : 0;
@@ -70,6 +76,7 @@ Task<Result<PutResult>> MountClient::put(VolumeId volume, Bytes partition_key, s
                                          PutOptions options) {
   const auto meant = rows;
   const auto extra = bugs_.spoil(partition_key, &rows);
+  bugs_.judge_by_clock(wall_ms(), &rows);
   auto done = co_await RequestClient::put(volume, partition_key, std::move(rows), options);
   unsure_puts_ += !done || done->degraded;
   for (std::size_t i = 0; done && i < done->rows.size(); ++i) {
@@ -113,7 +120,7 @@ SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows, std
       client_(world, host, ClientId{1000 + host + (world.bug() == PlantedBug::kReuseEvents ? 0 : 10'000 * number)},
               std::move(shows)),
       env_(world, host),
-      files_(client_, env_, kVolumeHome) {
+      files_(routes_, env_, kVolumeHome) {
   tick();
 }
 

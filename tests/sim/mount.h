@@ -11,11 +11,14 @@
 
 #include "cluster/core/request_client.h"
 #include "fs/files/filesystem.h"
+#include "fs/local/routing_client.h"
 #include "fs/rows/env.h"
 #include "sim/mount_bugs.h"
 #include "sim/world.h"
 
 namespace kinfs::sim {
+
+class LocalHost;
 
 inline constexpr std::int64_t kReconnectUs = 3'000'000;  // at most, until a mount follows its restarted daemon again
 
@@ -61,6 +64,8 @@ class MountClient : public cluster::RequestClient {
   void upgrade() { reads_ = kLatestLevel; }
   FormatLevel reads() const { return reads_; }
   std::size_t home() const { return host_; }
+  /// Call it before a program uses a local folder.
+  void use(LocalHost& local) { local_ = &local; }
   /// Asks for no more changes.
   void unmount() { is_unmounted_ = true; }
   /// Sends nothing any more: all calls fail.
@@ -81,6 +86,7 @@ class MountClient : public cluster::RequestClient {
   std::int64_t wall_ms() override { return world_.wall_ms(host_); }
   void saw(VolumeId volume, const Bytes& partition_key, const Bytes& sort_key, const Row& row) override {
     RequestClient::saw(volume, partition_key, sort_key, row);
+    bugs_.saw(sort_key, row);
     shows_({volume, partition_key, sort_key}, row);
   }
   std::size_t host_to_ask(std::size_t attempt) const;
@@ -88,6 +94,7 @@ class MountClient : public cluster::RequestClient {
   World& world_;
   std::size_t host_;
   Shows shows_;
+  LocalHost* local_ = nullptr;
   MountBugs bugs_{world_.bug()};
   FormatLevel reads_, level_ = {};
   std::uint64_t unsure_puts_ = 0, unsure_locks_ = 0, unsure_reads_ = 0, detours_ = 0;
@@ -153,6 +160,7 @@ class SimMount {
 
   World& world_;
   MountClient client_;
+  fs::RoutingClient routes_{client_, [] { return false; }};
   MountEnv env_;
   fs::Filesystem files_;
 };

@@ -2,6 +2,7 @@
 
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
+#include "fs/format/links.h"
 
 namespace kinfs::sim {
 
@@ -31,12 +32,22 @@ std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std
   std::optional<Extra> extra;
   if (bug_ == PlantedBug::kNone) return extra;
   for (auto& put : *rows) {
+    if (bug_ == kForgetClosings && put.sort_key.empty() && !put.add.empty()) {
+      auto attributes = fs::decode_attributes(put.add.front().value).value();
+      attributes.earlier_modes.clear();
+      put.add.front().value = fs::encode(attributes);
+    }
     if (fs::name_of(put.sort_key).empty() || put.add.empty()) continue;
     if (bug_ == PlantedBug::kDropSiblings) put.base.versions.clear();
     auto& version = put.add.front();
     if (bug_ == PlantedBug::kDropOrphans && !fs::directory_of(partition_key)) version.value = fs::encode(fs::Entry{});
     if (bug_ == PlantedBug::kDropOtherLinks && fs::facts_of(version).unlinked) {
       std::erase_if(put.base.versions, [](const Version& other) { return other.tombstone; });
+    }
+    if (bug_ == kMissLinkedLogs && fs::name_of(put.sort_key) == fs::kBodyName && fs::facts_of(version).is_logged) {
+      auto facts = fs::facts_of(version);
+      facts.is_logged = false;
+      version.facts = fs::encode(facts);
     }
     if (!version.tombstone) {
       spoil_file(&version);
@@ -56,6 +67,21 @@ std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std
     }
   }
   return extra;
+}
+
+void MountBugs::saw(const Bytes& sort_key, const Row& row) {
+  if (bug_ != kTrustClocks) return;
+  for (const auto& version : row.versions) {
+    if (version.tombstone) ended_ms_[sort_key] = version.time_ns / 1'000'000;
+  }
+}
+
+void MountBugs::judge_by_clock(std::int64_t wall_ms, std::vector<RowPut>* rows) {
+  if (bug_ != kTrustClocks) return;
+  for (auto& put : *rows) {
+    if (ended_ms_[put.sort_key] > wall_ms && !put.add.empty() && !put.add.front().tombstone)
+      put.add.front().value = fs::encode(fs::Entry{});
+  }
 }
 
 bool MountBugs::denies(const std::vector<RowPut>& rows) const {

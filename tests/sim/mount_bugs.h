@@ -12,9 +12,17 @@
 
 namespace kinfs::sim {
 
-/// The history leaves all checks of rights to the kernel. Only the simulator knows this bug, so the core has no name
-/// for it.
+// Only the simulator knows these bugs, so the core has no names for them.
+/// The history leaves all checks of rights to the kernel.
 inline constexpr auto kTrustPastRights = cluster::PlantedBug{1000};
+/// A change of a log is no edit of its database if that has had a hard link.
+inline constexpr auto kMissLinkedLogs = cluster::PlantedBug{1001};
+/// A write goes nowhere if, by the clocks of the two hosts, its file is removed or moved only after it.
+inline constexpr auto kTrustClocks = cluster::PlantedBug{1002};
+/// The contents of local folders go to the cluster.
+inline constexpr auto kShareLocalFolders = cluster::PlantedBug{1003};
+/// A directory does not record which of its modes a chmod(2) has seen.
+inline constexpr auto kForgetClosings = cluster::PlantedBug{1004};
 
 class MountBugs {
  public:
@@ -25,6 +33,9 @@ class MountBugs {
   std::optional<Extra> spoil(const Bytes& partition_key, std::vector<RowPut>* rows);
   /// Whether this put is reported as refused, although it was done.
   bool denies(const std::vector<RowPut>& rows) const;
+  /// These two are for kTrustClocks.
+  void saw(const Bytes& sort_key, const Row& row);
+  void judge_by_clock(std::int64_t wall_ms, std::vector<RowPut>* rows);
 
  private:
   void spoil_file(Version* version) const;
@@ -32,6 +43,7 @@ class MountBugs {
   const cluster::PlantedBug bug_;
   std::map<Bytes, Version> last_;  // by sort key: the last version of a file that this mount has put
   std::map<Bytes, Extra> moved_;   // by the sort key of the old name: the put that discards the moved file
+  std::map<Bytes, std::int64_t> ended_ms_;  // by sort key: the time of its last marker
 };
 
 }  // namespace kinfs::sim
