@@ -100,8 +100,7 @@ Task<Result<Unit>> Closer::tell(Closed file, Owed owed) {
 Task<Result<bool>> Closer::put_closed(RowId at, RowPtr row, Shown open) {
   auto& rows = shared_.rows;
   const auto dots = superseded_by_write(row->view, &open);
-  auto version = rows.version(row, dots, &open, entry_on_top(open.entry, &row->view, &open),
-                              {.is_logged = open.facts.is_logged, .is_open = false});
+  auto version = rows.version(row, dots, &open, entry_on_top(open.entry, &row->view, &open), {.is_open = false});
   // A close is no later edit, neither among siblings nor in the history.
   version.hlc = Hlc{row->row.latest().value + 1};
   version.time_ns = open.version.time_ns;

@@ -39,8 +39,12 @@ RowId last_name(const RowId& at, const RowState& row) {
   return {place.first, place.second};
 }
 
-/// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes.
+/// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes. A commit
+/// to its log is an edit.
 bool has_same_bytes(const OpenFile& file, const Shown& shown) {
+  const auto& own = file.shown()->facts;
+  if (shown.facts.is_logged && shown.facts.logged_by() != own.self && !own.has_seen(shown.facts.logged_by()))
+    return false;
   return !shown.entry.unreadable && shown.entry.file_id == file.entry().file_id &&
          content_digest(shown.entry) == content_digest(file.shown()->entry);
 }

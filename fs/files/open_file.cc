@@ -108,6 +108,7 @@ void OpenFile::take_version(const RowPtr& row, const Shown& now) {
   entry_ = now.entry;
   ctime_ns_ = now.version.time_ns;
   if (!same_bytes) reset_content();
+  if (is_logged_ == false) is_logged_.reset();
   stand_on_shown(row, now);
 }
 
@@ -360,13 +361,14 @@ void OpenFile::mirror_attributes(const Change& change) {
 bool OpenFile::change_log() {
   const auto now_ms = shared_.env.mono_ms();
   touch(shared_.env.wall_ns());
-  if (logged_ms_ && now_ms - *logged_ms_ < kLoggedMs) return false;
+  if (std::exchange(is_logged_, true) == true && now_ms - logged_ms_ < kLoggedMs) return false;
   logged_ms_ = now_ms;
   return true;
 }
 
 bool OpenFile::end_log() {
-  if (!std::exchange(logged_ms_, std::nullopt)) return false;
+  if (is_logged_ != true) return false;
+  is_logged_ = false;
   touch(shared_.env.wall_ns());
   return true;
 }

@@ -79,7 +79,7 @@ class OpenFile {
   bool is_idle() const { return !is_used() && !is_publishing_ && !unpublished(); }
   bool is_synced() const { return is_synced_; }  // the published version is known to be on disk
   /// Whether this mount has commits in the log of the file, which is a database.
-  bool is_logged() const { return logged_ms_.has_value(); }
+  std::optional<bool> is_logged() const { return is_logged_; }
   /// The file may have lost its name before the last open for writing, unknown to this host. That program means the
   /// name, so its writes count as an edit. A quorum's answer or an own version ends the doubt; no clock does.
   bool may_be_outdated() const { return may_be_outdated_; }
@@ -213,7 +213,8 @@ class OpenFile {
   std::size_t handles_ = 0, writes_ = 0, written_bytes_ = 0;
   std::int64_t blocks_ms_, ctime_ns_ = 0, used_ms_ = 0, retry_ms_ = 0;
   std::int64_t unsealed_ms_ = 0;           // when the first write since the last seal began: its blocks may be as old
-  std::optional<std::int64_t> logged_ms_;  // when change_log() last returned true
+  std::optional<bool> is_logged_;          // none: no program here has changed or ended a log of this version
+  std::int64_t logged_ms_ = 0;             // when change_log() last returned true
   bool is_synced_ = false, is_publishing_ = false, may_be_outdated_ = false;
   mutable bool has_reported_ = false;
 };

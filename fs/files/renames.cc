@@ -389,7 +389,6 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
             .moved = &from->facts,
             .later_than = from->version.hlc,
             .begins_file = entry.body || (to == nullptr ? !from->plain : !is_save(*from, *to, shared_.client)),
-            .is_logged = ends.linking && from->facts.is_logged,
             .is_backup = ends.makes_backup(),
             .is_open = ends.from.file && ends.from.file->writers().is_writing()};
   if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};

@@ -129,6 +129,7 @@ Bytes encode(const Facts& facts) {
   out.set_is_removal(facts.is_removal);
   out.set_outlasts_name(facts.outlasts_name);
   out.set_is_logged(facts.is_logged);
+  if (facts.logged) write_save(*facts.logged, own, *out.mutable_logged());
   out.set_is_blank(facts.is_blank);
   out.set_is_backup(facts.is_backup);
   out.set_set_aside(facts.set_aside.value);
@@ -166,6 +167,7 @@ Result<Facts> decode_facts(const Version& version) {
   out.is_removal = in.is_removal();
   out.outlasts_name = in.outlasts_name();
   out.is_logged = in.is_logged();
+  if (in.has_logged()) out.logged = read_save(in.logged(), own);
   out.is_blank = in.is_blank();
   out.is_backup = in.is_backup();
   out.set_aside = Hlc{in.set_aside()};

@@ -60,6 +60,7 @@ struct Facts {
   /// Commits lie in the write-ahead log beside this database. They fit these bytes alone, so the version counts as an
   /// edit, and has the first claim to the name.
   bool is_logged = false;
+  std::optional<Save> logged;  // the ancestor that told of these commits, if it is not this version
   bool is_blank = false;   // the file was made empty under this name, and never written to
   bool is_backup = false;  // an editor has set the file aside, or this marker says so: see is_backup_name()
   Hlc set_aside;           // when an ancestor was last set aside; 0: never
@@ -77,6 +78,7 @@ struct Facts {
   std::optional<NamePlace> unlinked;
 
   Hlc went_at() const { return went.value_or(self.hlc); }
+  Save logged_by() const { return logged.value_or(self); }
   /// Whether this is the marker that a removed link leaves in its body.
   bool drops_link() const;
   /// Whether `save` is an ancestor.

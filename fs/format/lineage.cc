@@ -165,7 +165,7 @@ std::vector<Ancestor> write_lineage(const Step& step, Hlc hlc) {
   if (step.kind == Step::Kind::kRemoval) out.front().root.clear();
   if (step.went) say(kWent, *step.went, &out);
   if (step.place) say_place(*step.place, &out);
-  if (step.is_logged) say(kLogged, hlc, &out);
+  if (step.is_logged == true) say(kLogged, hlc, &out);
   for (const auto& save : step.undone) insert_at(0, {save.event, save.hlc, Bytes(kUndone)}, &out);
   return out;
 }

@@ -105,6 +105,15 @@ std::optional<ClientId> writer_after(const Step& step, ClientId own) {
   return step.is_open == false && source->writer == own ? std::nullopt : source->writer;
 }
 
+/// A link, a close or a change of attributes neither ends the log of a database nor adds a commit to it.
+std::optional<Save> log_kept_by(const Step& step) {
+  if (step.is_logged.has_value() || step.marker != nullptr || step.parent == nullptr || step.after == nullptr)
+    return std::nullopt;
+  if (step.merged == nullptr && !has_same_content(*step.before, *step.after)) return std::nullopt;
+  const auto& source = step.merged != nullptr ? *step.merged : *step.past;
+  return source.is_logged ? std::optional(source.logged_by()) : std::nullopt;
+}
+
 std::optional<Hlc> name_made_before(const Step& step) {
   if (step.kind == Step::Kind::kNoName) return Hlc{};
   if (step.kind != Step::Kind::kWrite || step.parent == nullptr || step.after == nullptr) return std::nullopt;
@@ -166,7 +175,8 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.went = step.went;
   facts.is_removal = step.kind == Step::Kind::kRemoval;
   facts.outlasts_name = step.outlasts_name;
-  facts.is_logged = step.is_logged && facts.origin == Facts::Origin::kContinued;
+  if (level >= FormatLevel::kWriters) facts.logged = log_kept_by(step);
+  facts.is_logged = facts.logged || (step.is_logged == true && facts.origin == Facts::Origin::kContinued);
   facts.is_backup |= step.is_backup;
   if (level >= FormatLevel::kWriters) facts.writer = writer_after(step, version->event.client);
   version->facts = encode(facts);

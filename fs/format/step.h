@@ -38,7 +38,7 @@ struct Step {
   std::optional<Hlc> placed, went;
   std::optional<NamePlace> place, unlinked;
   bool outlasts_name = false;
-  bool is_logged = false;
+  std::optional<bool> is_logged = {};  // none: as before, if the bytes stay
   bool is_backup = false;
   /// Whether a program of this mount is still writing the file; nullopt: as before. See Facts::writer.
   std::optional<bool> is_open;

@@ -232,7 +232,7 @@ Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) 
   Entry entry = file.entry;
   entry.branch.reset();
   entry.generation = there->view.generation;
-  auto version = rows_.version(there, {}, &file, entry, {.placed = end.clock, .is_logged = file.facts.is_logged});
+  auto version = rows_.version(there, {}, &file, entry, {.placed = end.clock});
   version.host = file.version.host;
   version.time_ns = file.version.time_ns;
   // See what the row would show.
@@ -253,9 +253,7 @@ Task<Result<std::vector<LateFiles::Copy>>> LateFiles::copy(Shown file, End end) 
     }
     Entry joined = shown->entry;
     joined.branch = view.has_siblings() ? joined.branch : std::nullopt;
-    auto next = rows_.version(
-        there, dots, before, joined,
-        {.merged = &shown->facts, .placed = end.clock, .is_logged = file.facts.is_logged || before->facts.is_logged});
+    auto next = rows_.version(there, dots, before, joined, {.merged = &shown->facts, .placed = end.clock});
     next.host = shown->version.host;
     next.time_ns = shown->version.time_ns;
     version = std::move(next);

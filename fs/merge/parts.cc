@@ -71,7 +71,19 @@ std::uint32_t set_id_bits_for(const Entry& merged, const Entry& giver) {
 bool has_seen_content(const Facts& newer, const Facts& older) {
   if (newer.is_from_undone(older)) return false;
   const auto is_seen = [&](const Save& save) { return newer.descends_from(save); };
-  return is_seen(older.self) || (!older.is_logged && std::any_of(older.content.begin(), older.content.end(), is_seen));
+  return is_seen(older.self) ||
+         (older.is_logged ? is_seen(older.logged_by()) : std::ranges::any_of(older.content, is_seen));
+}
+
+const Part* with_log(const std::vector<const Part*>& parts) {
+  const auto found = std::ranges::find_if(parts, [&](const Part* part) {
+    const auto goes_on = [&](const Part* other) {
+      const auto commit = part->facts.logged_by();
+      return other->facts.has_seen(commit) && other->facts.logged != commit;
+    };
+    return part->facts.is_logged && part->digest == parts.front()->digest && std::ranges::none_of(parts, goes_on);
+  });
+  return found == parts.end() ? nullptr : *found;
 }
 
 Part merge_parts(const std::vector<const Part*>& parts) {
@@ -87,6 +99,9 @@ Part merge_parts(const std::vector<const Part*>& parts) {
   set_attribute_values(values, &out.entry);
   honour_closings(parts, &out);
   limit_rights(parts, &out.entry);
+  const auto* logged = with_log(parts);
+  out.facts.is_logged = logged != nullptr;
+  out.facts.logged = logged != nullptr ? std::optional(logged->facts.logged_by()) : std::nullopt;
   auto& content = out.facts.content;
   for (const auto* part : parts) {
     if (part->version->event == out.version->event) continue;

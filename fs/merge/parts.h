@@ -24,6 +24,10 @@ bool has_seen_content(const Facts& newer, const Facts& older);
 /// group.
 std::uint32_t set_id_bits_for(const Entry& merged, const Entry& giver);
 
+/// Returns a part with the bytes of the first one whose log no other part has ended or continued; null if there is
+/// none.
+const Part* with_log(const std::vector<const Part*>& parts);
+
 /// Returns the one version that `parts` stand for. The first has the content that counts. Each attribute has the value
 /// that it was given last, of the changes that not all have seen. The times are of versions with that content.
 /// The merge grants no set-id bit that no part had with these bytes, and opens no user's bytes by another user's mode.

@@ -134,10 +134,12 @@ std::vector<Group> make_groups(const std::vector<Part>& live) {
 bool is_part_of(const Group& older, const Group& newer) {
   if (!older.has_parts() || newer.latest().entry.unreadable) return false;
   const auto replaces = [&](const Group& a, const Group& b) {
-    return std::any_of(a.members.begin(), a.members.end(), [&](const Part* member) {
+    const auto is_seen = [&](const Part* member) {
       return std::any_of(b.members.begin(), b.members.end(),
                          [&](const Part* other) { return has_seen_content(other->facts, member->facts); });
-    });
+    };
+    const auto* logged = with_log(a.members);
+    return logged != nullptr ? is_seen(logged) : std::ranges::any_of(a.members, is_seen);
   };
   return replaces(older, newer) && !replaces(newer, older);
 }
@@ -355,9 +357,7 @@ bool beats(const Group& a, const Group& b) {
     return a.latest().entry.directory_id < b.latest().entry.directory_id;
   }
   // The log has a plain name, and a database program would apply it to any version that it finds there.
-  const auto has_log = [](const Group& g) {
-    return std::any_of(g.members.begin(), g.members.end(), [](const Part* m) { return m->facts.is_logged; });
-  };
+  const auto has_log = [](const Group& g) { return with_log(g.members) != nullptr; };
   if (has_log(a) != has_log(b)) return has_log(a);
   return rank(b.branch) < rank(a.branch);
 }

@@ -53,8 +53,7 @@ RowChange with_link(RowClient& rows, const RowPtr& body, const Entry& pointer, c
   const auto& file = view.names.front();
   const auto dots = superseded_by_write(view, &file);
   const auto entry = entry_on_top(file.entry, &view, &file);
-  auto change =
-      rows.row_put(body, kBodyName, dots, rows.version(body, dots, &file, entry, {.is_logged = file.facts.is_logged}));
+  auto change = rows.row_put(body, kBodyName, dots, rows.version(body, dots, &file, entry));
   change.put.add.push_back(link_for(rows, pointer, at));
   return rows.keeping_names(std::move(change));
 }

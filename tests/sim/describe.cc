@@ -36,6 +36,7 @@ std::string files_of(const RowKey& key, const Row& row) {
     const auto facts = fs::facts_of(version);
     out += fmt::format(" {}{}", version.tombstone ? "-" : "", event(version.event));
     if (!facts.recent.empty()) out += "<" + event(facts.recent.front().event);
+    if (facts.is_logged) out += "(log)";
     if (facts.place) out += ">" + facts.place->second;
   }
   return out + "}";

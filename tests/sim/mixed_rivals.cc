@@ -42,7 +42,8 @@ Result<Unit> Programs::set_up_rivals(SimMount& mount) {
 void Programs::shows(std::size_t host, const RowKey& key, const Row& row) {
   for (const auto& version : row.versions) {
     if (version.tombstone) continue;
-    if (version.host == world_.member(kKeeperHost).name && version.value.find(kDatabaseHead) != Bytes::npos)
+    const bool is_keepers = version.host == world_.member(kKeeperHost).name;
+    if (version.value.find(kDatabaseHead) != Bytes::npos && (is_keepers || fs::facts_of(version).is_logged))
       knows_log_.insert(host);
     if (!has_closed_ || (!key.sort_key.empty() && fs::name_of(key.sort_key) != kLetter)) continue;
     const auto mode = key.sort_key.empty() ? fs::decode_attributes(version.value).map(&fs::DirectoryAttributes::mode)

@@ -111,7 +111,8 @@ Task<Result<LockResult>> MountClient::lock(Bytes partition_key, LockCall call) {
   world_.after(kLockLeaseMs * 1000 / 2, [this, has_ended] { unsure_locks_ += !*has_ended; });
   auto result = co_await RequestClient::lock(std::move(partition_key), std::move(call));
   *has_ended = true;
-  unsure_locks_ += !result || result->verdict == LockResult::Verdict::kAlone;
+  unsure_locks_ +=
+      !result || result->verdict == LockResult::Verdict::kAlone || result->verdict == LockResult::Verdict::kNotShared;
   co_return result;
 }
 

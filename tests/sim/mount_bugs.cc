@@ -47,6 +47,7 @@ std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std
     if (bug_ == kMissLinkedLogs && fs::name_of(put.sort_key) == fs::kBodyName && fs::facts_of(version).is_logged) {
       auto facts = fs::facts_of(version);
       facts.is_logged = false;
+      facts.logged.reset();
       version.facts = fs::encode(facts);
     }
     if (!version.tombstone) {
