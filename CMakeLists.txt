@@ -11,6 +11,8 @@ endif()
 
 option(KINFS_TESTS "build the tests and the benchmarks" ON)
 set(KINFS_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize takes them: address,undefined or thread")
+option(KINFS_ALL_CHECKS "keep the checks of the sanitizers that make the build slow" OFF)
+option(KINFS_FUZZ "instrument all code for tests/fuzz; only kinfs-fuzz can be linked then" OFF)
 
 find_program(CCACHE ccache)
 if(CCACHE)
@@ -37,12 +39,18 @@ if(KINFS_SANITIZE)
   # start a third slower.
   add_link_options(-no-pie)
   if(KINFS_SANITIZE MATCHES "address")
+    # Checks that are inlined would make the build much longer.
+    add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
+  endif()
+  if(KINFS_SANITIZE MATCHES "address" AND NOT KINFS_ALL_CHECKS)
     # The address sanitizer finds these errors too, and the checks take a fifth of the build time.
     add_compile_options(-fno-sanitize=null,object-size,vptr)
-    # Two more checks of each pointer, and checks that are inlined, would make the build half as long again.
-    add_compile_options(-fno-sanitize=alignment,pointer-overflow
-                        $<$<CXX_COMPILER_ID:GNU>:--param=asan-instrumentation-with-call-threshold=0>)
+    # These two check each pointer, which also takes long to compile.
+    add_compile_options(-fno-sanitize=alignment,pointer-overflow)
   endif()
+endif()
+if(KINFS_FUZZ)
+  add_compile_options(-fsanitize-coverage=trace-pc,trace-cmp)
 endif()
 
 find_package(PkgConfig REQUIRED)

@@ -3,6 +3,7 @@
 #   sim       simulated clusters
 #   daemon    the programs, without mounts
 #   e2e       real mounts
+#   fuzz      libFuzzer, in the build of tests/run --fuzz
 #   text      manual, scripts, packages, style
 # Further labels say when a test runs:
 #   long      only by tests/run --long
@@ -18,7 +19,7 @@ endif()
 find_package(GTest REQUIRED)
 include(GoogleTest)
 
-set(TEST_FOLDERS storage net cluster sim fs daemon e2e bench packaging)
+set(TEST_FOLDERS storage net cluster sim fs daemon e2e bench fuzz packaging)
 set(THREADED_TESTS net_test failover_test store-test daemon_test library_calls)
 
 # Builds exactly the programs and unit tests that tests/run --sanitize and --tsan run.
@@ -69,7 +70,7 @@ foreach(folder ${TEST_FOLDERS})
     foreach(target IN LISTS targets)
       get_target_property(type ${target} TYPE)
       # Simulations and benchmarks are not unit tests, and are optimized.
-      if(type STREQUAL EXECUTABLE AND NOT target MATCHES "bench|sim|fake|flood")
+      if(type STREQUAL EXECUTABLE AND NOT target MATCHES "bench|sim|fake|flood|fuzz")
         target_compile_options(${target} PRIVATE ${KINFS_TEST})
         if(NOT folder STREQUAL e2e)  # those see only the public library
           target_link_libraries(${target} PRIVATE kinfs_mem_store)
