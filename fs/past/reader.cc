@@ -33,6 +33,14 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
     return !row.file || row.file->is_same_file(facts_of(one.version));
   };
   const auto linked = row.pointer ? folder.linked_at(row.pointer->version) : Hlc{};
+  // No other path leads to the versions of a linked file that has ended under this name, so no clock may hide them.
+  const auto lives = [](const auto& one) { return one.second.fate == Fate::kLive; };
+  const auto ends_here = [&](const auto& one) {
+    const auto& [event, record] = one;
+    return record.fate == Fate::kRemoved && (record.from.second.empty() || record.from.second == row.pointer->name);
+  };
+  const bool is_last_name =
+      row.pointer && std::ranges::none_of(versions, lives) && std::ranges::any_of(versions, ends_here);
   auto began_ns = kNeverNs;
   for (const auto& [event, record] : versions) {
     if (came_ns(record.version) < began_ns && is_of_file(record)) began_ns = came_ns(record.version);
@@ -41,7 +49,8 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
     const auto came = came_ns(record.version);
     // An editor saves by renaming another file over this one.
     const bool is_save = record.fate == Fate::kTrace && came > began_ns;
-    if ((came > row.until_ns && record.fate != Fate::kOrphaned) || !(is_save || is_of_file(record))) continue;
+    const bool seems_later = came > row.until_ns && record.fate != Fate::kOrphaned;
+    if ((seems_later && !is_last_name) || !(is_save || is_of_file(record))) continue;
     if (!seen.emplace(row.place, event).second) continue;
     if (record.fate == Fate::kTrace) {
       rows.push_back(
@@ -57,7 +66,7 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
                       {},
                       record});
     } else {
-      const bool had_name = record.went_ns > row.named_ns && record.version.hlc >= linked;
+      const bool had_name = !seems_later && record.went_ns > row.named_ns && record.version.hlc >= linked;
       out.push_back({row.place.first, record, had_name ? std::min(record.went_ns, row.until_ns) : 0,
                      last_moment(record, row.pointer ? *row.pointer : record)});
     }

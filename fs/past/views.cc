@@ -238,7 +238,12 @@ Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::ve
   const auto time_ns = std::min({parent.time_ns, went_ns - 1, first.layer.until_ns});
   if (entry.body) files = co_await linked(first.shown, time_ns, least_ns, &body);
   if (!files) co_return pass(std::move(files));
-  for (const auto& file : *files) {
+  // By the clocks of its writers, a linked file may have had no version when it lost the name.
+  const bool is_untimely = files->empty() && parent.kind == PastKind::kVersions;
+  if (is_untimely) files = body->names_at(kBodyName, kNeverNs);
+  if (is_untimely && files->empty()) files = body->removed(kBodyName);
+  for (auto& file : *files) {
+    if (is_untimely) file.shown.name = linked_name(file.shown, first.shown.name);
     auto node = file_node(file.shown.name, file.shown.entry, *file.record, entry.body.value_or(first.layer.id));
     if (parent.kind == PastKind::kVersions) {
       node = {
@@ -251,7 +256,7 @@ Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::ve
     node.is_body_live = body && !body->names_at(kBodyName, kNeverNs).empty();
     const auto since_ns = std::max(first.layer.since_ns, entry.body ? came_ns(first.record->version) : 0);
     node.is_guarded = is_guarded_since(std::min(went_ns, file.record->went_ns), std::min(since_ns, parent.time_ns));
-    node.is_guarded |= is_late(*first.record, first.layer) || is_late(*file.record, first.layer);
+    node.is_guarded |= is_untimely || is_late(*first.record, first.layer) || is_late(*file.record, first.layer);
     node.is_guarded |=
         body && file.record->fate != Fate::kLive && file.record->version.hlc < body->linked_at(first.record->version);
     const NamePlace row{entry.body.value_or(first.layer.id), file.record->name};
