@@ -146,7 +146,7 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   }
   if (node == kRootNode && attributes.owner_set == Hlc{}) attributes.uid = top_uid_, attributes.gid = top_gid_;
   if (change.mode && shared_.client.format_level() >= FormatLevel::kWriters)
-    note_earlier_mode(attributes.mode_set, &attributes);
+    note_earlier_mode(state->attributes, &attributes);
   if (change.mode) attributes.mode = *change.mode;
   if (change.mode) attributes.mode_set = version.hlc;
   if (change.uid) attributes.uid = *change.uid;

@@ -66,6 +66,15 @@ void narrow(DirectoryAttributes* out, const DirectoryAttributes& other) {
   out->gid = std::min(out->gid, other.gid);
 }
 
+/// Names a change of the mode; later ones sort last. Concurrent changes have equal clocks if some clock was ahead.
+Bytes mode_stamp(const DirectoryAttributes& attributes) {
+  Bytes out;
+  append_be64(out, attributes.mode_set.value);
+  append_be32(out, attributes.mode);
+  if (!attributes.acl.empty()) out += bytes_view(md5(attributes.acl));
+  return out;
+}
+
 DirectoryId id_by_name(const NewDirectory& made, std::string_view name, std::uint64_t generation) {
   const auto id = directory_id(made.parent, name, generation);
   return made.is_local_top ? as_local_top(id) : id;
@@ -121,9 +130,9 @@ void note_replaced(const Row& row, Version* version) {
   version->facts = encode(*facts);
 }
 
-void note_earlier_mode(Hlc clock, DirectoryAttributes* attributes) {
+void note_earlier_mode(const DirectoryAttributes& earlier, DirectoryAttributes* attributes) {
   auto& modes = attributes->earlier_modes;
-  modes.insert(clock);
+  modes.insert(mode_stamp(earlier));
   while (modes.size() > kMostEarlierModes) modes.erase(modes.begin());
 }
 
@@ -134,15 +143,8 @@ void honour_closings(const Row& row, DirectoryAttributes* merged) {
     const auto other = decode_attributes(version.value);
     // Without earlier modes, it has the mode of its mkdir(2), which keep_private() looks after.
     if (!other || version.tombstone || other->earlier_modes.empty()) continue;
-    // Its mode may be the result of such a merge.
-    auto changes = other->earlier_modes;
-    if (seen.size() >= kMostEarlierModes) changes.erase(changes.begin(), changes.lower_bound(*seen.begin()));
-    changes.insert(other->mode_set);
-    const bool has_same_clock = other->mode_set == merged->mode_set;
-    if (!has_same_clock && std::ranges::includes(seen, changes)) continue;
-    keep_closed(merged, *other);
-    changes.erase(merged->mode_set);
-    for (const auto clock : changes) note_earlier_mode(clock, merged);
+    if (!seen.contains(mode_stamp(*other))) keep_closed(merged, *other);
+    note_earlier_mode(*other, merged);
   }
 }
 

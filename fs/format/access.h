@@ -41,8 +41,8 @@ std::vector<EventId> makings_of(const Row& row);
 /// Makes `version` name the versions of `row`, a directory's own row, as seen. The history then knows that the
 /// directory had no other rights between them. Does nothing below format level 1.
 void note_replaced(const Row& row, Version* version);
-/// Adds `clock` to DirectoryAttributes::earlier_modes, and forgets the oldest ones.
-void note_earlier_mode(Hlc clock, DirectoryAttributes* attributes);
+/// Notes in `attributes` that their mode has seen the mode and ACL of `earlier`, and forgets the oldest such notes.
+void note_earlier_mode(const DirectoryAttributes& earlier, DirectoryAttributes* attributes);
 /// Applies keep_closed() to `merged`, which has the latest mode of `row`, for each mode that this one had not seen. A
 /// mode that it has forgotten counts as unseen.
 void honour_closings(const Row& row, DirectoryAttributes* merged);

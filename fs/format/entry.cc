@@ -95,7 +95,7 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
                           read_xattrs(in.xattrs()),
                           in.atime_ns()};
   out.of_later_release |= !out.local_rules.read(in);
-  for (const auto clock : in.earlier_modes()) out.earlier_modes.insert(Hlc{clock});
+  out.earlier_modes.insert(in.earlier_modes().begin(), in.earlier_modes().end());
   return out;
 }
 
@@ -269,7 +269,7 @@ Bytes encode(const DirectoryAttributes& attributes) {
   write_xattrs(attributes.xattrs, out.mutable_xattrs());
   out.set_atime_ns(attributes.atime_ns);
   attributes.local_rules.write(out);
-  for (const auto clock : attributes.earlier_modes) out.add_earlier_modes(clock.value);
+  for (const auto& mode : attributes.earlier_modes) out.add_earlier_modes(mode);
   return serialize(out);
 }
 

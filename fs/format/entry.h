@@ -122,7 +122,7 @@ struct DirectoryAttributes {
   Xattrs xattrs;
   std::int64_t atime_ns = 0;  // as set by utimes, by the latest version; 0: never
   LocalRules local_rules = {};
-  std::set<Hlc> earlier_modes = {};  // the last values of `mode_set` that this mode has seen; empty below level 3
+  std::set<Bytes> earlier_modes = {};  // see note_earlier_mode(); empty below level 3
   bool operator==(const DirectoryAttributes&) const = default;
 };
 
