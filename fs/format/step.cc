@@ -176,7 +176,7 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.is_removal = step.kind == Step::Kind::kRemoval;
   facts.outlasts_name = step.outlasts_name;
   if (level >= FormatLevel::kWriters) facts.logged = log_kept_by(step);
-  facts.is_logged = facts.logged || (step.is_logged == true && facts.origin == Facts::Origin::kContinued);
+  facts.is_logged = facts.logged || step.is_logged == true;
   facts.is_backup |= step.is_backup;
   if (level >= FormatLevel::kWriters) facts.writer = writer_after(step, version->event.client);
   version->facts = encode(facts);

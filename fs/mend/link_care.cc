@@ -34,6 +34,18 @@ bool has_had_pointer(const Row& name, const EventId& link) {
   });
 }
 
+/// Whether the database in `body`, whose last commit is in `log`, is to get the plain name of the row `name`.
+bool lacks_database(const RowState& name, const RowState& log, const RowId& body, const Save& commit, bool is_linked) {
+  if (!log.view.trails.empty()) return false;  // the log is about to follow a move
+  const auto* plain = name.view.plain();
+  if (plain == nullptr) return !is_linked;  // else a program is removing the name just now
+  const auto leads_there = [&](const Shown& one) { return one.entry.body == body.directory && !one.left; };
+  if (leads_there(*plain) || plain->facts.is_logged || plain->entry.type == FileType::kDirectory) return false;
+  // Of two databases with a log, only one may claim the name.
+  return log.view.plain()->version.event.client == commit.event.client &&
+         (!is_linked || std::ranges::any_of(name.view.names, leads_there));
+}
+
 }  // namespace
 
 Task<bool> LinkCare::look(RowId at, RowPtr row) {
@@ -56,29 +68,31 @@ Task<bool> LinkCare::look(RowId at, RowPtr row) {
   co_return is_done;
 }
 
-/// The commits in a log need their database beside them. So they win over the removal of that name on another host,
-/// although the database has other names. `left` is a name that it has had, or the body.
+/// The commits in a log need their database beside them. So it gets that name back if a mount that knew nothing of them
+/// has removed or taken it, although the database has other names. `left` is a name that it has had, or the body.
 Task<Result<Unit>> LinkCare::return_to_log(RowId body, RowId left) {
   auto row = co_await rows_.row(body, Freshness::kNow);
   if (!row) co_return pass(std::move(row));
-  const auto& view = (*row)->view;
-  const auto* database = view.plain();
-  if (database == nullptr || !database->facts.is_logged || view.unlinks.empty()) co_return Unit{};
-  auto names = names_of(body, view);
+  const auto* database = (*row)->view.plain();
+  if (database == nullptr || !database->facts.is_logged) co_return Unit{};
+  const auto commit = database->facts.logged_by();
+  auto names = names_of(body, (*row)->view);
   const auto present = names.size();
-  if (!is_body(left)) names.push_back(left);
-  for (const auto& dot : view.unlinks) {
-    const auto& marker = *(*row)->row.find(dot);
-    const auto facts = facts_of(marker);
-    if (marker.host == database->version.host || has_seen_content(facts, database->facts)) co_return Unit{};
+  for (const auto& dot : (*row)->view.unlinks) {
+    const auto facts = facts_of(*(*row)->row.find(dot));
+    if (facts.self.event.client == commit.event.client || facts.descends_from(commit)) continue;
     names.push_back({facts.unlinked->first, facts.unlinked->second});
+    if (!is_body(left)) names.push_back(left);
   }
   for (std::size_t i = 0; i < names.size(); ++i) {
     auto log = co_await rows_.row(log_beside(names[i]), Freshness::kNow);
     if (!log) co_return pass(std::move(log));
-    if ((*log)->view.names.empty()) continue;
-    if (i < present || !(*log)->view.trails.empty()) break;  // it has its log, or that is about to follow it
-    co_return co_await give_name(body, names[i]);
+    if ((*log)->view.plain() == nullptr) continue;
+    auto name = co_await rows_.row(names[i], Freshness::kNow);
+    if (!name) co_return pass(std::move(name));
+    if (!lacks_database(**name, **log, body, commit, /*is_linked=*/i < present)) break;
+    const Link link{FileId{}, {names[i].directory, names[i].name}};
+    co_return co_await put_name(body, *row, link, /*takes_plain_name=*/true);
   }
   co_return Unit{};
 }
@@ -172,7 +186,7 @@ Task<Result<Unit>> LinkCare::give_name(RowId body, RowId at) {
 }
 
 /// Puts a new link in the place of `link`, and then its pointer. No removal that is on its way can know of these.
-Task<Result<Unit>> LinkCare::put_name(RowId body, RowPtr row, Link link) {
+Task<Result<Unit>> LinkCare::put_name(RowId body, RowPtr row, Link link, bool takes_plain_name) {
   const auto& file = row->view.names.front();
   const auto pointer = pointer_to(body.directory, file.entry.type, file_id(rows_.next_event()));
   const RowId at{link.place.first, link.place.second};
@@ -183,18 +197,20 @@ Task<Result<Unit>> LinkCare::put_name(RowId body, RowPtr row, Link link) {
   auto done = co_await rows_.put_row(body.directory, std::move(change));
   if (!done && is_refusal(done.error().code)) co_return done;
   if (done) unfinished_.erase(link.id);
-  if (done) done = co_await put_pointer(pointer, at, file.version.host);
+  if (done) done = co_await put_pointer(pointer, at, file.version.host, takes_plain_name);
   if (!done) unfinished_.insert(pointer.file_id);
   co_return done;
 }
 
 /// The pointers of several menders are one name.
-Task<Result<Unit>> LinkCare::put_pointer(Entry pointer, RowId at, std::string host) {
+Task<Result<Unit>> LinkCare::put_pointer(Entry pointer, RowId at, std::string host, bool takes_plain_name) {
   auto row = co_await rows_.row(at, Freshness::kNow);
   if (!row) co_return pass(std::move(row));
   pointer = entry_on_top(std::move(pointer), &(*row)->view, nullptr);
-  // A file that a program has put there keeps the plain name.
-  if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), Hlc{}, std::move(host)};
+  // As a rule, a file that a program has put there keeps the plain name.
+  const auto* plain = (*row)->view.plain();
+  const auto rank = takes_plain_name && plain != nullptr ? Hlc{plain->branch.hlc.value + 1} : Hlc{};
+  if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), rank, std::move(host)};
   auto change = rows_.row_put(*row, at.name, {}, rows_.version(*row, {}, nullptr, pointer));
   co_return co_await rows_.put_row(at.directory, std::move(change));
 }

@@ -42,8 +42,8 @@ class LinkCare {
   Task<Result<Unit>> return_to_log(RowId body, RowId left);
   Task<Result<Survey>> survey(RowPtr body);
   Task<Result<Unit>> confirm(RowId at, RowPtr row);
-  Task<Result<Unit>> put_name(RowId body, RowPtr row, Link link);
-  Task<Result<Unit>> put_pointer(Entry pointer, RowId at, std::string host);
+  Task<Result<Unit>> put_name(RowId body, RowPtr row, Link link, bool takes_plain_name = false);
+  Task<Result<Unit>> put_pointer(Entry pointer, RowId at, std::string host, bool takes_plain_name);
   Task<Result<Unit>> drop(RowId body, RowPtr row, std::vector<Loose> gone);
   bool has_waited(const RowId& body, const Dot& link);
 

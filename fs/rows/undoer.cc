@@ -40,6 +40,7 @@ Version Undoer::bring_back(const Undo::Again& again, const RowChange& change) {
   }
   const Shown parent{.entry = *entry, .version = old, .facts = facts_of(old)};
   Step step{.later_than = old.hlc, .writer = parent.facts.writer};
+  if (again.is_apart) step.is_logged = parent.facts.is_logged;  // it has no parent then
   for (const auto& added : change.put.add) {
     if (!again.is_apart && !only_keeps_names(added)) step.undone.push_back(facts_of(added).self);
   }

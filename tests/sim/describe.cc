@@ -149,6 +149,11 @@ std::string describe(const Batch& batch) {
   std::string out;
   for (const auto& [key, row] : batch.rows) {
     const bool is_name = fs::directory_of(key.partition_key) && !fs::name_of(key.sort_key).empty();
+    if (fs::directory_of(key.partition_key) && key.sort_key.empty()) {
+      out += fmt::format(" {}/={:o} of {}", to_hex(key.partition_key).substr(2, 4), fs::merge_attributes(row).mode,
+                         row.versions.size());
+      continue;
+    }
     out += is_name ? files_of(key, row) : fmt::format(" {}={}", name_of(key), values_of(row));
   }
   for (const auto& key : batch.erase_rows) out += fmt::format(" {} is erased", name_of(key));

@@ -35,7 +35,7 @@ std::size_t MountClient::host_to_ask(std::size_t attempt) const {
   if (world_.roams(host_) && world_.bug() != PlantedBug::kAskElsewhere) return host_;
   const auto other = (host_ + attempt) % world_.hosts();
   const bool is_reached = other == host_ || (!world_.is_cut(host_, other) && !world_.is_cut(other, host_));
-  return is_reached && world_.up(other) ? other : host_;
+  return is_reached && world_.up(other) && !world_.roams(other) ? other : host_;
 }
 
 void MountClient::meet(std::size_t host) { level_ = std::max(level_, world_.meet_client(host, reads_)); }
@@ -111,8 +111,7 @@ Task<Result<LockResult>> MountClient::lock(Bytes partition_key, LockCall call) {
   world_.after(kLockLeaseMs * 1000 / 2, [this, has_ended] { unsure_locks_ += !*has_ended; });
   auto result = co_await RequestClient::lock(std::move(partition_key), std::move(call));
   *has_ended = true;
-  unsure_locks_ +=
-      !result || result->verdict == LockResult::Verdict::kAlone || result->verdict == LockResult::Verdict::kNotShared;
+  unsure_locks_ += !result || result->verdict == LockResult::Verdict::kAlone;
   co_return result;
 }
 

@@ -35,7 +35,7 @@ Result<T> run_to_end(World& world, Task<Result<T>> task) {
 }
 
 /// Sends requests as the socket client of a mount does: to the own host and, while that gives no answer, to another
-/// host that it reaches. The mount of a roaming host turns to no other.
+/// near host that it reaches. The mount of a roaming host turns to no other.
 class MountClient : public cluster::RequestClient {
  public:
   /// Called with each row that an answer shows, and with what this mount puts into one.
