@@ -1,4 +1,4 @@
-// Values that merge: counters, sets, registers and maps of them, for volumes of kind kv.
+// Values that merge: counters and sets, for volumes of kind kv.
 //
 // A row holds concurrent versions; the value of each is an encoded State. Reading merges these states (`merged`)
 // and writes nothing. A write takes the merged state and the dots of all versions that it has read, applies one
@@ -9,9 +9,6 @@
 // States are causal CRDTs: dot stores under one shared context (Almeida, Shoker, Baquero 2018, "Delta State Replicated
 // Data Types", section 7), the set without tombstones (Bieniusa et al. 2012, "An Optimized Conflict-free Replicated
 // Set"). The context is an interval set, so that a client which goes on writing one key has one interval in it.
-//
-// Registers keep every write that no other write has seen, and choose one only when read. Choosing in merge would
-// not be associative: on some replicas, a removal that saw only the winner would also remove the loser.
 //
 // Counters do not follow section 7.4 of that paper, where an actor's new dot carries its whole sum: a retry on
 // another base would give one dot two sums. Here an actor (one start of one client) has a *prefix*, the sum of all
@@ -25,9 +22,8 @@
 //  An actor that does not know its previous event on the row (RowPut::previous) leaves a single event at each write
 //  from then on. It should rather continue as a new actor (a greater boot), which costs one entry.
 //
-// Removing a map's field removes everything that the remover saw. For a counter this is exact, unlike in Riak's
-// maps: the removed sums stay in a second table, and concurrent additions survive without the amounts before them.
-//  Cost: the tables of a removed counter stay in the map until the whole row is removed and reaped.
+// Removing a counter removes exactly what the remover saw, unlike in Riak: the removed sums stay in a second table, and
+// concurrent additions survive without the amounts before them.
 //
 // Threading: pure functions. Nothing throws but std::bad_alloc.
 #pragma once
@@ -47,14 +43,14 @@
 
 namespace kinfs::crdt {
 
-/// The type of a volume's values. The numbers are on disk.
+/// The type of a volume's values. The numbers are on disk. The last two are reserved: no release writes them.
 enum class Type : std::uint8_t { kSiblings = 0, kLww = 1, kCounter = 2, kSet = 3, kMap = 4, kRegister = 5 };
 
 /// "siblings", "lww", "counter", "set", "map", "register".
 std::string_view name_of(Type type);
 std::optional<Type> type_named(std::string_view name);
 
-/// Elements of sets and names of fields, in bytes. A whole state is bounded by kMaxValueBytes.
+/// Elements of sets, in bytes. A whole state is bounded by kMaxValueBytes.
 inline constexpr std::size_t kMaxElementBytes = 64 << 10;
 
 /// Sums by actor. One actor's sums are the prefix and the single events behind it.
@@ -72,31 +68,16 @@ struct Sums {
   };
   std::map<ClientBoot, Actor> actors;
 
-  std::uint64_t events() const;
   void merge(const Sums& other);
   bool operator==(const Sums&) const = default;
 };
 
-struct Written {
-  Hlc hlc;
-  Bytes value;
-  auto operator<=>(const Written&) const = default;
-};
-
-/// The state of one field. Only the content of the field's own type is used.
-struct Field {
-  Sums added, removed;                          // counter; `removed` holds sums that are also in `added`
-  std::map<Bytes, std::set<EventId>> elements;  // set: for each element, the additions that put it there
-  std::map<EventId, Written> written;           // register: the writes that no other write has seen
-  bool operator==(const Field&) const = default;
-};
-
-using FieldKey = std::pair<Type, Bytes>;  // fields of one name and two types are two fields
-
+/// Only the members for its own type are used.
 struct State {
   Type type = Type::kCounter;
   IntervalSet<ClientBoot> context;   // every event whose effect is or was in this state
-  std::map<FieldKey, Field> fields;  // of a map; else at most one, {type, ""}
+  Sums added, removed;               // counter; `removed` holds sums that are also in `added`
+  std::map<Bytes, std::set<EventId>> elements;  // set: for each element, the additions that put it there
 
   explicit State(Type t) : type(t) {}
   bool operator==(const State&) const = default;
@@ -124,15 +105,10 @@ struct Writer {
   std::optional<std::uint64_t> previous;  // known to be in the state; 0: none in this boot; absent: unknown
 };
 
-/// The target of an operation: the state's own value, or a field of a map.
-struct At {
-  std::optional<Bytes> field;
-};
-
 /// `amount` may be negative. kInvalid when the counter would leave the 64-bit range.
-Result<void> add(State& state, const Writer& by, const At& at, std::int64_t amount);
-Result<void> insert(State& state, const Writer& by, const At& at, const Bytes& element);
-Result<void> erase(State& state, const Writer& by, const At& at, const Bytes& element);
+Result<void> add(State& state, const Writer& by, std::int64_t amount);
+Result<void> insert(State& state, const Writer& by, const Bytes& element);
+Result<void> erase(State& state, const Writer& by, const Bytes& element);
 /// Erases from the set in `row`, whose versions may together be too large for one value, as after a network
 /// partition. The new state holds the removal and as many of the versions as fit beside it, and supersedes only
 /// those. It has also seen the element in the other versions: the element is removed there too, though it still
@@ -142,27 +118,18 @@ struct Removal {
   std::vector<Dot> superseded;
 };
 Result<Removal> erase(const Row& row, const Writer& by, const Bytes& element);
-/// The stored clock exceeds the clocks of all writes that it supersedes. Fails with kInvalid if there is no greater
-/// clock.
-Result<void> assign(State& state, const Writer& by, const At& at, Hlc hlc, Bytes value);
-/// Removes the field `name` of this type from a map.
-Result<void> remove_field(State& state, const Writer& by, Type type, const Bytes& name);
 
 /// Returns the value of a tombstone that removes everything in `state`, and nothing concurrent. Such a tombstone is
 /// kept (Row::is_grave). An empty tombstone can be reaped, but after a concurrent update the old content returns.
 State cleared(const State& state);
 
-// --- Queries. kInvalid when the value has another type. An absent field is 0, empty, or nothing. ---
+// --- Queries. kInvalid when the value has another type. ---
 
 /// kInvalid when concurrent additions have left the 64-bit range.
-Result<std::int64_t> value(const State& state, const At& at);
-Result<bool> contains(const State& state, const At& at, const Bytes& element);
+Result<std::int64_t> value(const State& state);
+Result<bool> contains(const State& state, const Bytes& element);
 /// Ascending.
-Result<std::vector<Bytes>> elements(const State& state, const At& at);
-/// Returns the value with the greatest clock, then event.
-Result<std::optional<Bytes>> read(const State& state, const At& at);
-/// Returns the fields of a map, ascending by (type, name).
-Result<std::vector<FieldKey>> fields(const State& state);
+Result<std::vector<Bytes>> elements(const State& state);
 
 /// Returns the winner by the policy "last writer wins": by hybrid clock, then host, then event; null if the row has
 /// no version. The winner may be a tombstone: then the key is absent.

@@ -51,23 +51,15 @@ Bytes bytes_of(const State& state) {
     p.add_after(i.after);
     p.add_last(i.last);
   }
-  for (const auto& [key, f] : state.fields) {
-    pb::Field& field = *p.add_field();
-    field.set_type(static_cast<std::uint32_t>(key.first));
-    field.set_name(key.second);
-    put_sums(f.added, *field.mutable_added());
-    put_sums(f.removed, *field.mutable_removed());
-    for (const auto& [element, dots] : f.elements) {
-      pb::Element& e = *field.add_element();
-      e.set_bytes(element);
-      for (const EventId& dot : dots) put_event(dot, *e.add_added());
-    }
-    for (const auto& [event, w] : f.written) {
-      pb::Written& out = *field.add_written();
-      put_event(event, *out.mutable_event());
-      out.set_hlc(w.hlc.value);
-      out.set_value(w.value);
-    }
+  if (state.added.actors.empty() && state.elements.empty()) return p.SerializeAsString();
+  pb::Field& field = *p.mutable_field();
+  field.set_type(p.type());
+  put_sums(state.added, *field.mutable_added());
+  put_sums(state.removed, *field.mutable_removed());
+  for (const auto& [element, dots] : state.elements) {
+    pb::Element& e = *field.add_element();
+    e.set_bytes(element);
+    for (const EventId& dot : dots) put_event(dot, *e.add_added());
   }
   return p.SerializeAsString();
 }
@@ -97,29 +89,26 @@ Result<Sums> read_sums(const State& state, const In& in) {
   return out;
 }
 
-Result<void> read_content(const State& state, pb::Field& in, Field& out) {
+Result<void> read_content(pb::Field& in, State& state) {
+  if ((state.type == Type::kCounter ? in.element_size() : in.added_size()) != 0)
+    return corrupt(state.type, "it has what another type has");
   auto added = read_sums(state, in.added());
   if (!added) return pass(std::move(added));
   auto removed = read_sums(state, in.removed());
   if (!removed) return pass(std::move(removed));
-  out.added = std::move(*added);
-  out.removed = std::move(*removed);
-  Sums both = out.added;
-  both.merge(out.removed);
-  if (both != out.added) return corrupt(state.type, "what was removed from a counter had never been added");
+  state.added = std::move(*added);
+  state.removed = std::move(*removed);
+  Sums both = state.added;
+  both.merge(state.removed);
+  if (both != state.added) return corrupt(state.type, "what was removed from a counter had never been added");
   for (pb::Element& e : *in.mutable_element()) {
     if (e.bytes().size() > kMaxElementBytes) return corrupt(state.type, "an element is too large");
-    std::set<EventId>& dots = out.elements[std::move(*e.mutable_bytes())];
+    std::set<EventId>& dots = state.elements[std::move(*e.mutable_bytes())];
     for (const pb::Event& dot : e.added()) dots.insert(event_of(dot));
     if (dots.empty()) return corrupt(state.type, "an element that nobody added");
     if (!std::all_of(dots.begin(), dots.end(), [&](const EventId& dot) { return saw(state, dot); })) {
       return corrupt(state.type, "its context does not cover an element");
     }
-  }
-  for (pb::Written& w : *in.mutable_written()) {
-    const EventId event = event_of(w.event());
-    if (!saw(state, event)) return corrupt(state.type, "its context does not cover a write");
-    out.written.insert_or_assign(event, Written{{w.hlc()}, std::move(*w.mutable_value())});
   }
   return {};
 }
@@ -138,22 +127,6 @@ Result<void> read_context(const pb::State& in, State& out) {
   return {};
 }
 
-Result<void> check_field(const State& state, const pb::Field& in) {
-  const auto type = static_cast<Type>(in.type());
-  if (in.type() == static_cast<std::uint32_t>(Type::kMap))
-    return corrupt(state.type, "nested too deep: a map in a map");
-  if (in.type() != 2 && in.type() != 3 && in.type() != 5) return corrupt(state.type, "a field of an unknown type");
-  if (state.type != Type::kMap && (type != state.type || !in.name().empty())) {
-    return corrupt(state.type, "it has a field of its own");
-  }
-  if (in.name().size() > kMaxElementBytes) return corrupt(state.type, "a field's name is too long");
-  if ((type != Type::kCounter && (in.added_size() != 0 || in.removed_size() != 0)) ||
-      (type != Type::kSet && in.element_size() != 0) || (type != Type::kRegister && in.written_size() != 0)) {
-    return corrupt(state.type, "a field has what another type has");
-  }
-  return {};
-}
-
 }  // namespace
 
 Result<Bytes> encode(const State& state) {
@@ -165,7 +138,7 @@ Result<Bytes> encode(const State& state) {
 
 Result<State> decode(Type type, ByteView bytes) {
   State out(type);
-  if (type < Type::kCounter || type > Type::kRegister) return corrupt(type, "such values are not encoded");
+  if (type < Type::kCounter || type > Type::kSet) return corrupt(type, "such values are not encoded");
   if (bytes.size() > kMaxValueBytes) return corrupt(type, "it is too large");
   pb::State p;
   if (!p.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return corrupt(type, "it does not parse");
@@ -180,14 +153,7 @@ Result<State> decode(Type type, ByteView bytes) {
                                       : fmt::format("it is of type {}", p.type()));
   }
   if (auto ok = read_context(p, out); !ok) return pass(std::move(ok));
-  for (pb::Field& in : *p.mutable_field()) {
-    if (auto ok = check_field(out, in); !ok) return pass(std::move(ok));
-    const auto field_type = static_cast<Type>(in.type());
-    Field& f = out.fields[{field_type, in.name()}];
-    f = {};
-    if (auto ok = read_content(out, in, f); !ok) return pass(std::move(ok));
-    if (f == Field{}) return corrupt(type, "an empty field");
-  }
+  if (auto ok = read_content(*p.mutable_field(), out); !ok) return pass(std::move(ok));
   if (bytes_of(out) != bytes) return corrupt(type, "its parts are not in their order, or twice");
   return out;
 }

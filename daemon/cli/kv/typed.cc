@@ -61,7 +61,7 @@ void note_degraded(const Found& found) {
 
 /// Fails with kNotFound if the set lacks `member`.
 Result<void> check_member(const Found& found, const Bytes& member) {
-  const auto is_member = crdt::contains(found.state, {}, member);
+  const auto is_member = crdt::contains(found.state, member);
   if (!is_member) return tl::unexpected<Error>(is_member.error());
   if (*is_member) return {};
   note_degraded(found);
@@ -147,7 +147,7 @@ int counter_add(const TypedOptions& options) {
 int counter_get(const TypedOptions& options) {
   const auto found = find(options, Holds::kCounters, /*writes=*/false);
   if (!found) return give_up(found.error());
-  const auto value = crdt::value(found->state, {});
+  const auto value = crdt::value(found->state);
   if (!value) return give_up(value.error());
   note_degraded(*found);
   if (options.json) {
@@ -164,7 +164,7 @@ int set_remove(const TypedOptions& options) { return change_set(options, KeyChan
 int set_list(const TypedOptions& options) {
   const auto found = find(options, Holds::kSets, /*writes=*/false);
   if (!found) return give_up(found.error());
-  const auto members = crdt::elements(found->state, {});
+  const auto members = crdt::elements(found->state);
   if (!members) return give_up(members.error());
   note_degraded(*found);
   for (const auto& member : *members) {

@@ -158,10 +158,10 @@ HttpResponse response_with_merged(Type type, const Row& row) {
   const auto state = crdt::merged(type, row);
   if (!state) return refusal(state.error());
   if (type == Type::kCounter) {
-    const auto value = crdt::value(*state, {});
+    const auto value = crdt::value(*state);
     return value ? json_response(200, {{"value", *value}}) : refusal(value.error());
   }
-  const auto members = crdt::elements(*state, {});
+  const auto members = crdt::elements(*state);
   if (!members) return refusal(members.error());
   auto encoded = nlohmann::json::array();
   for (const auto& member : *members) encoded.push_back(to_base64(member));

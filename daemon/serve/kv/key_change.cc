@@ -46,12 +46,12 @@ RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange>
 }
 
 Result<void> apply_to(crdt::State& state, const crdt::Writer& by, const KeyChange& change) {
-  if (change.verb == Verb::kAdd && !change.first_try) return crdt::add(state, by, {}, change.amount);
-  if (change.verb == Verb::kInsert) return crdt::insert(state, by, {}, change.bytes);
-  if (change.verb == Verb::kErase) return crdt::erase(state, by, {}, change.bytes);
+  if (change.verb == Verb::kAdd && !change.first_try) return crdt::add(state, by, change.amount);
+  if (change.verb == Verb::kInsert) return crdt::insert(state, by, change.bytes);
+  if (change.verb == Verb::kErase) return crdt::erase(state, by, change.bytes);
   if (change.verb != Verb::kAdd) {
     state = crdt::cleared(state);
-  } else if (auto added = crdt::add(state, {*change.first_try, std::nullopt}, {}, change.amount); !added) {
+  } else if (auto added = crdt::add(state, {*change.first_try, std::nullopt}, change.amount); !added) {
     return added;
   }
   // The writer's next change assumes that the state has seen this event (Writer::previous).

@@ -69,11 +69,11 @@ TEST(IdentityPool, ACounterKeepsOneSumOfAllRuns) {
   for (int i = 0; i < 1000; ++i) {
     const auto lent = pool.lend(i % 3 == 0 ? "other" : "row", 0);
     if (i % 3 != 0) {
-      ASSERT_TRUE(crdt::add(state, {lent->event, lent->previous}, {}, 1));
+      ASSERT_TRUE(crdt::add(state, {lent->event, lent->previous}, 1));
     }
     pool.give_back(lent->event, Use::kPut);
   }
-  EXPECT_EQ(crdt::value(state, {}), 666);
+  EXPECT_EQ(crdt::value(state), 666);
   EXPECT_LT(crdt::encode(state)->size(), 100u);
 }
 

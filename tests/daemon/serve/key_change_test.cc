@@ -40,7 +40,7 @@ TEST_F(OneKey, ACounterCountsEachAdditionOnce) {
     if (dice() % 2 == 0) doubt_another_key();
     if (dice() % 10 == 0) row = everything;
   }
-  EXPECT_EQ(crdt::value(crdt::merged(crdt::Type::kCounter, everything).value(), {}).value(), added);
+  EXPECT_EQ(crdt::value(crdt::merged(crdt::Type::kCounter, everything).value()).value(), added);
 }
 
 TEST_F(OneKey, AValueThatWasNotSeenIsNotReplaced) {

@@ -18,22 +18,22 @@ namespace {
 
 struct Attempt {
   EventId event;
-  int kind = 0;  // add, insert, erase, assign, remove counter, remove set, remove register
+  int kind = 0;  // add, insert, erase, remove the key
   Bytes element;
   std::int64_t amount = 0;
   std::set<EventId> saw;
 };
 
 struct Known {
-  State state{Type::kMap};
+  State state;
   std::set<std::size_t> attempts;
 };
 
-const At kField{"f"};
-
 class World {
  public:
-  explicit World(std::uint64_t seed) : random_(seed) { pool.emplace_back(); }
+  explicit World(std::uint64_t seed) : random_(seed) {
+    pool.push_back({State(seed % 2 == 0 ? Type::kCounter : Type::kSet)});
+  }
 
   std::size_t below(std::size_t n) { return random_() % n; }
   const Known& pick() { return pool[below(pool.size())]; }
@@ -50,7 +50,7 @@ class World {
     } else {
       a = {{ClientId{static_cast<std::uint64_t>(&mine - events_.data())}, 1,
             (mine.empty() ? 0 : mine.back().event.sequence) + 1 + below(3)},
-           static_cast<int>(below(7)),
+           some_kind(),
            below(2) ? "x" : "y",
            static_cast<std::int64_t>(below(200)) - 100,
            {}};
@@ -79,8 +79,7 @@ class World {
     }
     for (const auto i : k.attempts) {
       const Attempt& a = log[i];
-      const bool removes = (kind == 0 && a.kind == 4) || (kind == 3 && (a.kind == 3 || a.kind == 6)) ||
-                           (kind == 1 && (a.kind == 5 || ((a.kind == 1 || a.kind == 2) && a.element == element)));
+      const bool removes = a.kind == 3 || (kind == 1 && a.element == element);
       if (!removes) continue;
       for (const EventId& e : a.saw) out.erase(e);
     }
@@ -98,6 +97,11 @@ class World {
   std::vector<Attempt> log;
 
  private:
+  int some_kind() {
+    if (below(4) == 0) return 3;
+    return pool.front().state.type == Type::kCounter ? 0 : static_cast<int>(1 + below(2));
+  }
+
   void run(Attempt a, std::uint64_t previous) {
     Known k = pick();
     a.saw = events(k);
@@ -105,14 +109,14 @@ class World {
     const State before = k.state;
     Writer by{a.event, std::nullopt};
     if (previous == 0 || a.saw.contains({a.event.client, 1, previous})) by.previous = previous;
-    const Hlc hlc{static_cast<std::uint64_t>(a.amount + 100)};
-    const Result<void> done = a.kind == 0   ? add(k.state, by, kField, a.amount)
-                              : a.kind == 1 ? insert(k.state, by, kField, a.element)
-                              : a.kind == 2 ? erase(k.state, by, kField, a.element)
-                              : a.kind == 3 ? assign(k.state, by, kField, hlc, a.element)
-                              : a.kind == 4 ? remove_field(k.state, by, Type::kCounter, "f")
-                              : a.kind == 5 ? remove_field(k.state, by, Type::kSet, "f")
-                                            : remove_field(k.state, by, Type::kRegister, "f");
+    Result<void> done;
+    if (a.kind == 0) done = add(k.state, by, a.amount);
+    if (a.kind == 1) done = insert(k.state, by, a.element);
+    if (a.kind == 2) done = erase(k.state, by, a.element);
+    if (a.kind == 3 && !again) {
+      k.state = cleared(k.state);
+      k.state.context.add({{a.event.client, 1}, by.previous.value_or(a.event.sequence - 1), a.event.sequence});
+    }
     ASSERT_TRUE(done);
     if (again) {
       ASSERT_EQ(k.state, before);
@@ -130,21 +134,12 @@ class World {
 void expect_twin(const World& w, const Known& k) {
   std::int64_t sum = 0;
   for (const EventId& e : w.live(k, 0, "")) sum += w.amount(e);
-  ASSERT_EQ(*value(k.state, kField), sum);
+  ASSERT_EQ(value(k.state).value_or(0), sum);
   for (const char* element : {"x", "y"}) {
-    ASSERT_EQ(*contains(k.state, kField, element), !w.live(k, 1, element).empty()) << element;
+    ASSERT_EQ(contains(k.state, element).value_or(false), !w.live(k, 1, element).empty()) << element;
   }
-  std::set<EventId> written;
-  const auto it = k.state.fields.find({Type::kRegister, "f"});
-  if (it != k.state.fields.end()) {
-    for (const auto& [event, what] : it->second.written) written.insert(event);
-  }
-  ASSERT_EQ(written, w.live(k, 3, ""));
-  const bool counter = !w.live(k, 0, "").empty();
-  const auto shown = *fields(k.state);
-  ASSERT_EQ(std::count(shown.begin(), shown.end(), FieldKey{Type::kCounter, "f"}), counter ? 1 : 0);
   const auto bytes = encode(k.state);
-  ASSERT_EQ(*decode(Type::kMap, *bytes), k.state);
+  ASSERT_EQ(*decode(k.state.type, *bytes), k.state);
 }
 
 TEST(CrdtProperty, StatesAreWhatTheirHistoriesSayAndMergeIsAJoin) {
