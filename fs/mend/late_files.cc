@@ -110,7 +110,8 @@ void LateFiles::leave(const RowPtr& row, const Shown& file, const End& to, Moved
   for (const auto& dot : file.dots) {
     // Another file may stand behind the name too, because it is empty or has the same bytes.
     const auto facts = facts_of(*row->row.find(dot));
-    if (facts.is_same_file(file.facts) || has_seen_content(facts_of(file.version), facts)) out->gone.push_back(dot);
+    const bool is_same = facts.self.event == file.version.event || facts.is_same_file(file.facts);
+    if (is_same || has_seen_content(facts_of(file.version), facts)) out->gone.push_back(dot);
   }
   for (const auto& trail : row->view.trails) {
     // A file that comes back each second must not leave a marker each time.
