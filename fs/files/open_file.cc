@@ -286,6 +286,7 @@ void OpenFile::begin_change(std::uint64_t handle, Write how) {
 }
 
 void OpenFile::end_change() {
+  is_logged_ = is_logged_.value_or(false);  // a checkpoint may write the same bytes
   entry_.mtime_ns = shared_.env.wall_ns();
   touch(entry_.mtime_ns);
   if (find_xattr(entry_.xattrs, kCapability) == nullptr) return;

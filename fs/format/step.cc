@@ -175,8 +175,10 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.went = step.went;
   facts.is_removal = step.kind == Step::Kind::kRemoval;
   facts.outlasts_name = step.outlasts_name;
-  if (level >= FormatLevel::kWriters) facts.logged = log_kept_by(step);
-  facts.is_logged = facts.logged || step.is_logged == true;
+  // Below level 3, a version that keeps the log counts as another commit, which a program's chmod(2) must not.
+  const auto logged = level >= FormatLevel::kWriters || !step.is_open.has_value() ? log_kept_by(step) : std::nullopt;
+  if (level >= FormatLevel::kWriters) facts.logged = logged;
+  facts.is_logged = logged || step.is_logged == true;
   facts.is_backup |= step.is_backup;
   if (level >= FormatLevel::kWriters) facts.writer = writer_after(step, version->event.client);
   version->facts = encode(facts);

@@ -34,16 +34,44 @@ bool has_had_pointer(const Row& name, const EventId& link) {
   });
 }
 
-/// Whether the database in `body`, whose last commit is in `log`, is to get the plain name of the row `name`.
-bool lacks_database(const RowState& name, const RowState& log, const RowId& body, const Save& commit, bool is_linked) {
-  if (!log.view.trails.empty()) return false;  // the log is about to follow a move
-  const auto* plain = name.view.plain();
-  if (plain == nullptr) return !is_linked;  // else a program is removing the name just now
+/// Returns the version that the plain name of `at` shows, also through a pointer.
+Task<Result<std::optional<Shown>>> file_at(RowClient& rows, RowId at) {
+  auto row = co_await rows.row(at, Freshness::kNow);
+  const auto own = row ? row_of_file(at, (*row)->view) : at;
+  if (own != at) row = co_await rows.row(own, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  const auto* plain = (*row)->view.plain();
+  co_return plain != nullptr ? std::optional(*plain) : std::nullopt;
+}
+
+/// Returns the names that other mounts may have taken from `body` without knowing of `commit`. The row remembers only
+/// the last ones, so `left` counts too.
+std::set<RowId> names_lost_unawares(const RowState& body, const Save& commit, const RowId& left) {
+  std::set<RowId> out, knowingly;
+  for (const auto& dot : body.view.unlinks) {
+    const auto facts = facts_of(*body.row.find(dot));
+    const bool knows = facts.self.event.client == commit.event.client || facts.descends_from(commit);
+    (knows ? knowingly : out).insert({facts.unlinked->first, facts.unlinked->second});
+  }
+  if (!out.empty() && !is_body(left)) out.insert(left);
+  for (const auto& name : knowingly) out.erase(name);
+  return out;
+}
+
+/// Whether the database in `body` is to get the plain name of `name`, beside which its log lies.
+Task<Result<bool>> lacks_database(RowClient& rows, RowId name, RowId body, bool is_linked) {
+  auto log = co_await rows.row(log_beside(name), Freshness::kRecent);
+  auto row = co_await rows.row(name, Freshness::kNow);
+  if (!log || !row) co_return pass(std::move(log ? row : log));
+  const auto moves_log = [](const Trail& trail) { return trail.facts.place->second != kBodyName; };
   const auto leads_there = [&](const Shown& one) { return one.entry.body == body.directory && !one.left; };
-  if (leads_there(*plain) || plain->facts.is_logged || plain->entry.type == FileType::kDirectory) return false;
-  // Of two databases with a log, only one may claim the name.
-  return log.view.plain()->version.event.client == commit.event.client &&
-         (!is_linked || std::ranges::any_of(name.view.names, leads_there));
+  // A link without its pointer is being removed just now.
+  if (std::ranges::any_of((*log)->view.trails, moves_log) ||
+      (is_linked && std::ranges::none_of((*row)->view.names, leads_there)))
+    co_return false;
+  const auto there = co_await file_at(rows, name);
+  co_return there.map(
+      [](const auto& file) { return !file || (!file->facts.is_logged && file->entry.type != FileType::kDirectory); });
 }
 
 }  // namespace
@@ -76,21 +104,17 @@ Task<Result<Unit>> LinkCare::return_to_log(RowId body, RowId left) {
   const auto* database = (*row)->view.plain();
   if (database == nullptr || !database->facts.is_logged) co_return Unit{};
   const auto commit = database->facts.logged_by();
+  const auto is_committers = [&](const Save& save) { return save.event.client == commit.event.client; };
   auto names = names_of(body, (*row)->view);
   const auto present = names.size();
-  for (const auto& dot : (*row)->view.unlinks) {
-    const auto facts = facts_of(*(*row)->row.find(dot));
-    if (facts.self.event.client == commit.event.client || facts.descends_from(commit)) continue;
-    names.push_back({facts.unlinked->first, facts.unlinked->second});
-    if (!is_body(left)) names.push_back(left);
-  }
+  std::ranges::copy(names_lost_unawares(**row, commit, left), std::back_inserter(names));
   for (std::size_t i = 0; i < names.size(); ++i) {
-    auto log = co_await rows_.row(log_beside(names[i]), Freshness::kNow);
+    auto log = co_await file_at(rows_, log_beside(names[i]));
     if (!log) co_return pass(std::move(log));
-    if ((*log)->view.plain() == nullptr) continue;
-    auto name = co_await rows_.row(names[i], Freshness::kNow);
-    if (!name) co_return pass(std::move(name));
-    if (!lacks_database(**name, **log, body, commit, /*is_linked=*/i < present)) break;
+    if (!*log || (*log)->entry.size == 0 || std::ranges::none_of((*log)->facts.content, is_committers)) continue;
+    auto is_lacking = co_await lacks_database(rows_, names[i], body, /*is_linked=*/i < present);
+    if (!is_lacking) co_return pass(std::move(is_lacking));
+    if (!*is_lacking) break;
     const Link link{FileId{}, {names[i].directory, names[i].name}};
     co_return co_await put_name(body, *row, link, /*takes_plain_name=*/true);
   }
@@ -191,6 +215,7 @@ Task<Result<Unit>> LinkCare::put_name(RowId body, RowPtr row, Link link, bool ta
   const auto pointer = pointer_to(body.directory, file.entry.type, file_id(rows_.next_event()));
   const RowId at{link.place.first, link.place.second};
   auto change = with_link(rows_, row, pointer, at);
+  change.put.add.front().host = file.version.host;  // the other files of a unit go by that
   for (const auto& [dot, earlier] : row->view.links) {
     if (earlier == link) change.put.base = superseding(change.put.base, {dot});
   }
@@ -210,8 +235,9 @@ Task<Result<Unit>> LinkCare::put_pointer(Entry pointer, RowId at, std::string ho
   // As a rule, a file that a program has put there keeps the plain name.
   const auto* plain = (*row)->view.plain();
   const auto rank = takes_plain_name && plain != nullptr ? Hlc{plain->branch.hlc.value + 1} : Hlc{};
-  if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), rank, std::move(host)};
+  if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), rank, host};
   auto change = rows_.row_put(*row, at.name, {}, rows_.version(*row, {}, nullptr, pointer));
+  change.put.add.front().host = std::move(host);
   co_return co_await rows_.put_row(at.directory, std::move(change));
 }
 
