@@ -23,6 +23,7 @@ struct LineRow {
   std::int64_t named_ns = 0;         // since then the first directory led to the row; kNeverNs: it did not
   std::optional<Facts> file;         // only versions of this file count
   std::optional<PastVersion> pointer;  // that led to the row
+  NamePlace pointer_at;
 };
 
 /// Takes the versions of `row` into `out`, and the rows to which they lead into `rows`.
@@ -37,7 +38,7 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
   const auto lives = [](const auto& one) { return one.second.fate == Fate::kLive; };
   const auto ends_here = [&](const auto& one) {
     const auto& [event, record] = one;
-    return record.fate == Fate::kRemoved && (record.from.second.empty() || record.from.second == row.pointer->name);
+    return record.fate == Fate::kRemoved && record.from == row.pointer_at;
   };
   const bool is_last_name =
       row.pointer && std::ranges::none_of(versions, lives) && std::ranges::any_of(versions, ends_here);
@@ -64,7 +65,8 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
                       std::min(record.went_ns, row.until_ns),
                       std::max(came, row.named_ns),
                       {},
-                      record});
+                      record,
+                      row.place});
     } else {
       const bool had_name = !seems_later && record.went_ns > row.named_ns && record.version.hlc >= linked;
       out.push_back({row.place.first, record, had_name ? std::min(record.went_ns, row.until_ns) : 0,
