@@ -98,9 +98,12 @@ Rights keep_closed(const Rights& later, const Rights& other) {
   auto entries = before;
   // A user whom `other` does not name may count as one of the file's group there, or as one of the others.
   const bool is_public = (other.mode & limits.at({ACL_GROUP_OBJ, kNoId}) & ACL_READ) != 0;
-  std::erase_if(entries, [&](const auto& one) {
-    return !is_public && !limits.contains(one.first) && (one.second & ACL_READ) != 0;
-  });
+  for (const auto& [who, permissions] : before) {
+    if (is_public || limits.contains(who)) continue;
+    entries[who] &= other.mode & limits.at({ACL_GROUP_OBJ, kNoId});
+    // An entry that withholds nothing can go, so that a member of the group keeps the group's rights.
+    if (((before.at({ACL_GROUP_OBJ, kNoId}) | out.mode) & 07 & ~permissions) == 0) entries.erase(who);
+  }
   for (const auto& [who, permissions] : limits) {
     if ((permissions & ACL_READ) == 0) entries[who] &= permissions;
   }

@@ -100,6 +100,7 @@ TEST(ClosedRights, AnAclLetsNobodyInWhomAConcurrentOneHasShutOut) {
   EXPECT_EQ(keep_closed(with(0, {{1, 6}, {2, 6}}), with(0, {{2, 4}})).acl, with(0, {{2, 6}}).acl);
   EXPECT_EQ(keep_closed(with(4, {{2, 6}}), with(4, {{1, 0}})).acl, with(4, {{1, 0}, {2, 6}}).acl);
   EXPECT_EQ(keep_closed(with(4, {{2, 6}}), {0755}).acl, with(4, {{2, 6}}).acl);
+  EXPECT_EQ(keep_closed(with(4, {{2, 2}}), {0640}).acl, with(0, {{2, 0}}).acl);
   EXPECT_EQ(keep_closed(with(4, {{2, 6}}), {0600}).mode, 0600U);
 }
 
