@@ -87,7 +87,8 @@ Result<settle::Answer> call_mount(int directory, const settle::Request& request)
     if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
   }
   auto answer = call_in_pieces(directory, request);
-  if (answer || answer.error().code != Errc::kUnsupported) return answer;
+  const bool has_older_way = request.has_history() || request.has_describe() || request.has_rule();
+  if (answer || !has_older_way || answer.error().code != Errc::kUnsupported) return answer;
   return call_older_mount(directory, request);
 }
 

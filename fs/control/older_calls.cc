@@ -120,7 +120,6 @@ Result<settle::Answer> call_older_mount(int directory, const settle::Request& re
     const OlderRequest older{limits_of(call), call.forgets(), call.since_ns(), call.calls_hosts(), call.mark()};
     return send_ioctl(directory, kRecordCommand, pack(older)).and_then(unpack<OlderAnswer>).and_then(from_record);
   }
-  if (!request.has_describe() && !request.has_rule()) return fail(Errc::kUnsupported, kOlderMount);
   const auto& rule = request.rule();
   auto words = request.has_rule() ? word(rule.is_withdrawn() ? kWithdrawRule : kSetRule) + word(rule) : word(kDescribe);
   return send_ioctl(directory, kWordsCommand, std::move(words)).and_then(from_words);

@@ -6,7 +6,7 @@
 
 namespace kinfs::fs {
 
-/// For call_mount(): makes `request` as 0.3.0 does. Fails with kUnsupported if that has no other way for it.
+/// For call_mount(): makes a request about the history or a local folder as 0.3.0 does. Fails as call_mount() does.
 Result<settle::Answer> call_older_mount(int directory, const settle::Request& request);
 
 /// Whether an ioctl with this number and so many bytes is one of the two.

@@ -337,6 +337,28 @@ class FoldersOfTwoReleases(LabTest):
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
+class Commands(LabTest):
+    programs = OTHER
+
+    def test_commands_and_mounts_of_two_releases(self):
+        new, old = e2e.program("kinfs"), os.path.join(OTHER, "kinfs")
+        if e2e.run(old, "history", self.path(1)).returncode != 0:
+            self.skipTest("that release has no history")
+        wait_until(lambda: e2e.run(new, "local", "--name", "cache", self.path(1)).returncode == 0, 90, "a rule")
+        os.mkdir(self.path(1, "cache"))
+        write(self.path(1, "f"), "secret")
+        os.unlink(self.path(1, "f"))
+        self.assertIn(b"Forgot 1 ", must(new, "forget", self.path(1, "f")))
+        must(new, "history", self.path(1), "--days", "17")
+        for programs in (OTHER, e2e.BIN):
+            restart(self.lab, 1, programs)
+            for command in (old, new):
+                self.assertEqual(json.loads(must(command, "history", "--json", self.path(1)))["days"], 17)
+                listed = must(command, "local", "--list", "--json", self.path(1)).splitlines()
+                self.assertEqual([json.loads(line)["kind"] for line in listed], ["rule", "folder"])
+
+
+@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
 class Upgrade(LabTest):
     programs = OTHER
     options = ("--roaming",)

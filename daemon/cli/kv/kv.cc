@@ -178,7 +178,7 @@ int write(const KvOptions& options, bool remove) {
 ShownValues shown_by(const ContextToken& token) {
   // If the user was shown every live version, the put may supersede the whole context. This also covers replicas
   // that lag behind. Otherwise the context would cover versions that nobody chose to drop.
-  return {token.shown, token.all ? token.context : CausalContext()};
+  return {token.shown, token.all ? token.context : CausalContext(), /*is_exact=*/true};
 }
 
 bool is_unchanged(const Row& row, const ContextToken& token) {

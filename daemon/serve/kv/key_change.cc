@@ -28,6 +28,7 @@ RowPut put_of_values(crdt::Type type, const Row& row, std::span<const KeyChange>
     const bool removes = change.verb == Verb::kRemove;
     // An equal value goes too, so that a repeated request leaves no further sibling.
     const auto goes = [&](const Version& v) {
+      if (change.shown && change.shown->is_exact) return names(change.shown->dots, v.dot);
       return v.tombstone || type == crdt::Type::kLww || !change.shown ||
              (v.dot.counter != 0 && was_shown(row, *change.shown, v)) || (!removes && v.value == change.bytes);
     };

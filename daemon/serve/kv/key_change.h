@@ -20,6 +20,7 @@ struct Quorums {
 struct ShownValues {
   std::vector<Dot> dots;
   CausalContext past = {};  // covers some or all of these, and otherwise only versions that have gone; may be empty
+  bool is_exact = false;    // no other version goes with them, even if it has the same value
 };
 /// Returns what the writer of `own` knows after its put: not the other values that the row has.
 ShownValues shown_after(const PutRowResult& put, std::optional<Dot> own);
