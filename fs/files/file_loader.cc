@@ -6,6 +6,7 @@
 
 #include "fs/files/patches.h"
 #include "fs/format/facts.h"
+#include "fs/rows/link_rows.h"
 
 namespace kinfs::fs {
 namespace {
@@ -37,6 +38,15 @@ RowId last_name(const RowId& at, const RowState& row) {
   if (row.view.unlinks.empty()) return at;
   const auto place = *facts_of(*row.row.find(row.view.unlinks.back())).unlinked;
   return {place.first, place.second};
+}
+
+/// Whether `name` is the log of a database that may still be there. Even a reader on another host removes that log when
+/// it ends, since it cannot see the program that goes on committing to it.
+Task<bool> is_log_of_living(RowClient& rows, RowId name) {
+  const auto database = database_beside(name);
+  if (!database) co_return false;
+  const auto row = co_await rows.row(*database, Freshness::kRecent);
+  co_return !row || !(*row)->view.names.empty();
 }
 
 /// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes. A commit
@@ -262,7 +272,8 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   if (shown_with(**row, file->shown()->version.event) != nullptr) co_return Unit{};
   const StaleName old{shared_.inodes.node_of(at.directory), file->name()};
   if (is_unlinked(**row, *file)) {
-    if (file->being_changed() || file->may_be_outdated()) co_return Unit{};  // the edit wins
+    const bool is_needed = co_await is_log_of_living(shared_.rows, last_name(at, **row));
+    if (is_needed || !may() || file->being_changed() || file->may_be_outdated()) co_return Unit{};  // the edit wins
     files_.orphan(file, last_name(at, **row));
     shared_.stale_names.push_back(old);
     co_return Unit{};

@@ -6,6 +6,7 @@
 #include <utility>
 #include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
+#include "fs/merge/units.h"
 
 namespace kinfs::fs {
 namespace {
@@ -45,7 +46,10 @@ bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker)
 Task<Result<bool>> stays_with_log(RowClient& rows, RowId database, bool is_logged) {
   if (!is_logged) co_return false;
   const auto log = co_await rows.row(log_beside(database), Freshness::kNow);
-  co_return log.map([](const RowPtr& row) { return row->view.trails.empty(); });
+  co_return log.map([](const RowPtr& row) {
+    const auto* plain = row->view.plain();
+    return plain != nullptr ? find_move(row->view, plain->facts) == nullptr : row->view.trails.empty();
+  });
 }
 
 }  // namespace
@@ -73,6 +77,24 @@ Task<Result<LateFiles::End>> LateFiles::follow(Facts marker) {
   }
 }
 
+/// SQLite removes a log or a journal when it no longer fits its database, and would apply it if it found it again. So
+/// that removal wins over a move of which it knew nothing.
+Task<Result<Unit>> LateFiles::end_moved_log(RowPtr row, Facts move) {
+  auto end = co_await follow(move);
+  if (!end) co_return pass(std::move(end));
+  if (!end->file || database_of(end->at.name) == end->at.name) co_return Unit{};
+  const auto ends_it = [&](const Version& version) {
+    const auto facts = facts_of(version);
+    const auto knows = [&](const Trail& one) { return one.facts.is_same_file(move) && facts.has_seen(one.facts.self); };
+    // The next log takes the place of the removal.
+    return (facts.is_removal || !facts.is_same_file(move)) && has_seen_content(facts, end->file->facts) &&
+           std::ranges::none_of(row->view.trails, knows);
+  };
+  if (std::ranges::none_of(row->row.versions, ends_it)) co_return Unit{};
+  auto change = rows_.removal(end->row, end->at.name, *end->file, std::nullopt);
+  co_return co_await rows_.put_row(end->at.directory, std::move(change));
+}
+
 Task<bool> LateFiles::mend(RowId at) {
   auto got = co_await rows_.row(at, Freshness::kNow);
   if (!got) co_return false;
@@ -88,6 +110,10 @@ Task<bool> LateFiles::mend(RowId at) {
     for (const auto& move : moves)
       (&move == &moves.front() || move.facts.is_same_file(moves.front().facts) ? of_one_file : others).push_back(move);
     moves = std::move(others);
+    if (database_of(at.name) != at.name) {
+      const auto ended = co_await end_moved_log(row, of_one_file.front().facts);
+      if (!ended) co_return false;
+    }
     const bool may_be_unlinked = of_one_file.front().facts.place->second == kBodyName && row->view.hidden.size() > 1;
     if (of_one_file.size() == 1 && !may_be_unlinked && !find_file(*row, of_one_file.front().facts)) continue;
     auto moved = co_await bring_together(at, row, std::move(of_one_file));

@@ -49,6 +49,7 @@ class LateFiles {
   static std::optional<std::size_t> move_to_body(const RowState& row, const std::vector<End>& ends);
   Task<Result<Moved>> bring_to_body(RowId at, RowPtr row, std::vector<Trail> moves, End body, std::vector<End> ends);
   Task<Result<Unit>> link_moved(End end, End body);
+  Task<Result<Unit>> end_moved_log(RowPtr row, Facts move);
   Task<Result<End>> follow(Facts marker);
   static std::vector<Dot> dead_ends(const RowState& row, const Shown& file, const std::vector<Trail>& moves,
                                     const std::vector<End>& ends);

@@ -1,4 +1,5 @@
 """Tests that a program which keeps a file open for writing never overwrites what another host has saved meanwhile."""
+import contextlib
 import glob
 import mmap
 import os
@@ -180,6 +181,42 @@ class Near(LabTest):
             self.arrive(3, 1)
             must("cat", self.path(1, "c.db"))
         self.assertEqual(self.rows(), {"desktop", "laptop"})
+
+    def test_commits_after_a_reader_has_removed_the_log(self):
+        self.use(1, "pragma journal_mode=wal", "create table t(x)")
+        with self.start(1) as writer:
+            self.execute(writer, "insert into t values('first')")
+            self.arrive(1, 3)
+            self.use(3, "select * from t")
+            self.arrive(3, 1)
+            wait_until(lambda: not os.path.exists(self.path(1, "c.db-wal")), 5, "the log has gone")
+            self.execute(writer, "insert into t values('second')")
+            writer.kill()
+        wait_until(lambda: os.path.exists(self.path(1, "c.db-wal")), 5, "the log is back")
+        self.use(1, "select * from t")
+        self.assertEqual(self.rows(), {"first", "second"})
+
+    def test_a_log_that_was_moved_with_its_database_still_ends(self):
+        self.addCleanup(self.lab.heal)
+        for folder in ("together", "apart"):
+            self.use(1, "pragma journal_mode=wal", "create table t(x)", "create index i on t(x)")
+            with self.start(1) as writer:
+                self.execute(writer, "insert into t values(1)")
+                self.arrive(1, 3)
+                if folder == "apart":
+                    self.lab.cut(3)
+                must("sh", "-ec", "mkdir $0; mv c.db* $0", folder, cwd=self.path(3))
+                self.execute(writer, "insert into t values(randomblob(30000))")
+            self.lab.heal()
+
+            def state():
+                with tempfile.TemporaryDirectory() as copy:
+                    e2e.run("cp", "-rT", self.path(2, folder), copy)
+                    with contextlib.closing(sqlite3.connect(copy + "/c.db")) as database:
+                        with contextlib.suppress(sqlite3.DatabaseError):
+                            return database.execute("select count(*) from t union all "
+                                                    "select * from pragma_integrity_check").fetchall()
+            wait_until(lambda: not glob.glob(self.path(1, "c.db*")) and state() == [(2,), ("ok",)], 15, folder)
 
     def test_a_database_that_was_linked_once(self):
         self.use(1, "pragma journal_mode=wal", "create table t(x)")
