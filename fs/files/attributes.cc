@@ -145,8 +145,14 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
                    "the attributes of a directory were set by a later version of kinfs: upgrade this host");
   }
   if (node == kRootNode && attributes.owner_set == Hlc{}) attributes.uid = top_uid_, attributes.gid = top_gid_;
-  if (change.mode && shared_.client.format_level() >= FormatLevel::kWriters)
-    note_earlier_mode(state->attributes, &attributes);
+  const bool has_level = shared_.client.format_level() >= FormatLevel::kWriters;
+  if (change.uid) attributes.uid_set.reset();
+  if (change.gid) attributes.gid_set.reset();
+  if (has_level && change.uid.has_value() != change.gid.has_value()) {
+    auto& unchanged = change.uid ? attributes.gid_set : attributes.uid_set;
+    unchanged = unchanged.value_or(attributes.owner_set);
+  }
+  if (change.mode && has_level) note_earlier_mode(state->attributes, &attributes);
   if (change.mode) attributes.mode = *change.mode;
   if (change.mode) attributes.mode_set = version.hlc;
   if (change.uid) attributes.uid = *change.uid;

@@ -96,6 +96,8 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
                           in.atime_ns()};
   out.of_later_release |= !out.local_rules.read(in);
   out.earlier_modes.insert(in.earlier_modes().begin(), in.earlier_modes().end());
+  if (in.has_uid_set()) out.uid_set = Hlc{in.uid_set()};
+  if (in.has_gid_set()) out.gid_set = Hlc{in.gid_set()};
   return out;
 }
 
@@ -270,6 +272,8 @@ Bytes encode(const DirectoryAttributes& attributes) {
   out.set_atime_ns(attributes.atime_ns);
   attributes.local_rules.write(out);
   for (const auto& mode : attributes.earlier_modes) out.add_earlier_modes(mode);
+  if (attributes.uid_set) out.set_uid_set(attributes.uid_set->value);
+  if (attributes.gid_set) out.set_gid_set(attributes.gid_set->value);
   return serialize(out);
 }
 
@@ -284,7 +288,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
   // hosts agree. Versions that cannot be decoded are skipped.
   using Rank = std::tuple<Hlc, Hlc, EventId>;
   DirectoryAttributes out;
-  Rank mode, owner, mtime, atime;
+  Rank mode, owner, group, mtime, atime;
   const auto take = [](Rank& best, Hlc set, const Version& v) {
     const Rank rank{set, v.hlc, v.event};
     if (rank < best) return false;
@@ -305,16 +309,16 @@ DirectoryAttributes merge_attributes(const Row& row) {
       out.mode_set = a->mode_set;
       out.earlier_modes = a->earlier_modes;
     }
-    if (take(owner, a->owner_set, v)) {
-      out.uid = a->uid;
-      out.gid = a->gid;
-      out.owner_set = a->owner_set;
-    }
+    if (take(owner, a->uid_set.value_or(a->owner_set), v)) out.uid = a->uid;
+    if (take(group, a->gid_set.value_or(a->owner_set), v)) out.gid = a->gid;
+    out.owner_set = std::max(out.owner_set, a->owner_set);
     if (take(mtime, a->mtime_set, v)) {
       out.mtime_ns = a->mtime_ns;
       out.mtime_set = a->mtime_set;
     }
   }
+  if (std::get<0>(owner) != out.owner_set) out.uid_set = std::get<0>(owner);
+  if (std::get<0>(group) != out.owner_set) out.gid_set = std::get<0>(group);
   honour_closings(row, &out);
   keep_private(row, &out);
   return out;

@@ -90,6 +90,19 @@ TEST_F(Parts, ADirectoryStaysClosedUntilAChangeThatHasSeenItsClosing) {
   all_have(0750);
 }
 
+TEST_F(Parts, AChangeOfADirectorysGroupDoesNotBringItsOwnerBack) {
+  cluster.level = kLatestLevel;
+  MUST(a.mkdir("f"));
+  later();
+  cut(c);
+  MUST(change(a, "f", {.uid = 7}));
+  later();
+  MUST(change(c, "f", {.gid = 8}));
+  heal();
+  EXPECT_EQ(b.stat("f")->uid, 7U);
+  EXPECT_EQ(b.stat("f")->gid, 8U);
+}
+
 TEST(ClosedRights, AnAclLetsNobodyInWhomAConcurrentOneHasShutOut) {
   const auto with = [](char others, const std::map<char, char>& users) {
     const auto entry = [](char tag, char may) { return Bytes{tag, 0, may, 0} + Bytes(4, '\xff'); };
