@@ -174,14 +174,19 @@ TEST_F(PrivateFolders, PrivateFoldersThatRootGaveToTwoUsersBelongToNeither) {
   EXPECT_EQ(rights_of("d"), (Rights{0, 100, 0700}));
 }
 
-TEST_F(PrivateFolders, TheLaterChangeOfOneFolderStillWins) {
+TEST_F(PrivateFolders, TheLaterChangeOfOneFolderWinsUnlessItUndoesAClosing) {
   make(a, "d", kOpen);
   later();
   cut(c);
-  set(a, "d", kClosed);
+  set(a, "d", {1000, 100, 0555});
   set(c, "d", {1000, 100, 0775});
   heal();
   EXPECT_EQ(rights_of("d").mode, 0775u);
+  cut(c);
+  set(a, "d", kClosed);
+  set(c, "d", {1000, 100, 0755});
+  heal();
+  EXPECT_EQ(rights_of("d").mode, cluster.level >= FormatLevel::kWriters ? 0700U : 0755U);
 }
 
 TEST_F(PrivateFolders, LateFilesOfARemovedPrivateFolderMeetOnlyAFolderWithItsRights) {

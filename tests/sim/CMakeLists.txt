@@ -12,7 +12,8 @@ add_library(kinfs_simulation STATIC
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
             mixed_rivals.cc local_host.cc)
-target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control PRIVATE spdlog::spdlog)
+target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
+                      PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
 target_link_libraries(kinfs-sim PRIVATE kinfs_simulation kinfs_malloc Threads::Threads)
 target_compile_options(kinfs-sim PRIVATE ${KINFS_RUN_ONCE})  # its work is in the library
