@@ -25,6 +25,10 @@ void say_what_lost_allows(const Json& status, const std::string& host) {
                   printable(host)));
 }
 
+bool is_leaving(const Json& cluster) {
+  return cluster.at("knows_members") == true && cluster.at("is_member") == false && !cluster.value("is_excused", false);
+}
+
 }  // namespace
 
 int leave(const LeaveOptions& options) {
@@ -58,11 +62,13 @@ int leave(const LeaveOptions& options) {
                                   status->at("node").at("name").get<std::string>(),
                                   status->at("disk").at("path").get<std::string>())});
     }
-    const bool leaves_already =
-        self_leaves && cluster.at("knows_members").get<bool>() && !cluster.at("is_member").get<bool>();
-    if (!leaves_already) {
+    const auto leaves_already = [self_leaves](const Result<Json>& now) {
+      return self_leaves && now && is_leaving(now->at("cluster"));
+    };
+    if (!leaves_already(status)) {
       auto changed = session->change_member(request);
-      if (!changed) return give_up(changed.error());
+      // The request of an interrupted command may have come first.
+      if (!changed && !leaves_already(session->admin("status"))) return give_up(changed.error());
     }
     if (!self_leaves) say_what_lost_allows(*status, options.lost);
     if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());
