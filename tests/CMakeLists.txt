@@ -7,6 +7,7 @@
 #   text      manual, scripts, packages, style
 # Further labels say when a test runs:
 #   long      only by tests/run --long
+#   waits     only by tests/run --waits and --full, because it spends minutes waiting for real time to pass
 #   sanitize  also under all sanitizers. The address sanitizer runs these and the unit tests.
 #   threads   also under the thread sanitizer
 #   sockets   also under the thread sanitizer with --short

@@ -86,7 +86,8 @@ class Near(LabTest):
                 log.write(b"afterwards")
                 os.fsync(log.fileno())
                 versions = self.lab.at(2, ".kinfs", "versions", self.folder, folder, "log*", "*")
-                wait_until(lambda: text + b"afterwards" in map(read, glob.glob(versions)), 15, "the line is kept")
+                wait_until(lambda: text + b"afterwards" in map(read, glob.glob(versions)), 15,
+                           lambda: f"the line is kept: {[e2e.kinfs('log', self.path(h)) for h in self.lab.each()]}")
         self.assertEqual(sorted(glob.glob("*/*", root_dir=self.path(2))), ["1/log", "3/log"])
 
     def test_lines_after_the_end_of_a_folder_are_in_its_history(self):

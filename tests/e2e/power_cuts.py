@@ -120,7 +120,8 @@ class PowerCuts(unittest.TestCase):
         fcntl.ioctl(disk, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
         os.close(disk)
         for pid in pids:
-            os.kill(pid, signal.SIGKILL)
+            with contextlib.suppress(ProcessLookupError):  # a child may have ended with its parent
+                os.kill(pid, signal.SIGKILL)
         saver.join()
         self.lab.lab("kill", 3)
         wait_until(lambda: e2e.run("umount", self.data).returncode == 0, 10, "the disk is free")
