@@ -24,6 +24,12 @@ void count_edge() asm("__wrap___sanitizer_cov_trace_pc");
   last_block = block >> 1;
 }
 
+// g++ also traces comparisons of floating-point numbers, for which libFuzzer has no use.
+void skip_floats(float, float) asm("__sanitizer_cov_trace_cmpf");
+void skip_floats(float /*a*/, float /*b*/) {}
+void skip_doubles(double, double) asm("__sanitizer_cov_trace_cmpd");
+void skip_doubles(double /*a*/, double /*b*/) {}
+
 extern "C" int LLVMFuzzerInitialize(int* /*argc*/, char*** /*argv*/) {
   const char* name = std::getenv("KINFS_PARSER");
   const auto all = kinfs::fuzz::parsers();
