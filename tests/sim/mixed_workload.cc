@@ -106,6 +106,8 @@ class MixedRun {
   std::vector<std::unique_ptr<SimMount>> mounts_;  // the dead ones too
   std::vector<SimMount*> current_ = std::vector<SimMount*>(world_.hosts());
   std::set<Bytes> closed_;  // small contents that some host has stored as closed
+  const std::shared_ptr<Unit> life_ =
+      std::make_shared<Unit>();  // a host outlives the run, and tells of its last changes
   std::size_t running_ = 0;
   std::int64_t began_ms_ = 0, end_us_ = 0;
 };
@@ -173,7 +175,8 @@ void MixedRun::start_programs(SimMount& mount) {
 }
 
 void MixedRun::watch(daemon::Host& host) {
-  host.feed().connect(0, [this](const std::vector<fs::NameChange>& changes) {
+  host.feed().connect(0, [this, life = std::weak_ptr(life_)](const std::vector<fs::NameChange>& changes) {
+    if (life.expired()) return true;
     for (const auto& change : changes) programs_.watch(change);
     return true;
   });
