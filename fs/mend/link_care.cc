@@ -53,7 +53,7 @@ std::set<RowId> names_lost_unawares(const RowState& body, const Save& commit, co
     const bool knows = facts.self.event.client == commit.event.client || facts.descends_from(commit);
     (knows ? knowingly : out).insert({facts.unlinked->first, facts.unlinked->second});
   }
-  if (!out.empty() && !is_body(left)) out.insert(left);
+  if (!body.view.unlinks.empty() && !is_body(left)) out.insert(left);
   for (const auto& name : knowingly) out.erase(name);
   return out;
 }
