@@ -212,9 +212,9 @@ class OpenFile {
   std::optional<Error> deferred_;
   std::size_t handles_ = 0, writes_ = 0, written_bytes_ = 0;
   std::int64_t blocks_ms_, ctime_ns_ = 0, used_ms_ = 0, retry_ms_ = 0;
-  std::int64_t unsealed_ms_ = 0;           // when the first write since the last seal began: its blocks may be as old
-  std::optional<bool> is_logged_;          // none: no program here has written this version or its log
-  std::int64_t logged_ms_ = 0;             // when change_log() last returned true
+  std::int64_t unsealed_ms_ = 0;   // when the first write since the last seal began: its blocks may be as old
+  std::optional<bool> is_logged_;  // none: no program here has written this version or its log
+  std::int64_t logged_ms_ = 0;     // when change_log() last returned true
   bool is_synced_ = false, is_publishing_ = false, may_be_outdated_ = false;
   mutable bool has_reported_ = false;
 };

@@ -122,7 +122,7 @@ struct DirectoryAttributes {
   Xattrs xattrs;
   std::int64_t atime_ns = 0;  // as set by utimes, by the latest version; 0: never
   LocalRules local_rules = {};
-  std::set<Bytes> earlier_modes = {};  // see note_earlier_mode(); empty below level 3
+  std::set<Bytes> earlier_modes = {};             // see note_earlier_mode(); empty below level 3
   std::optional<Hlc> uid_set = {}, gid_set = {};  // if that was before `owner_set`; none below level 3
   bool operator==(const DirectoryAttributes&) const = default;
 };

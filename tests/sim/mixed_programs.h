@@ -23,9 +23,9 @@ struct Promises {
   };
   std::map<std::string, Scan> scans;  // by name
   std::vector<Bytes> confirmed;
-  std::vector<Bytes> edited;   // saved by editors
-  std::vector<Bytes> secrets;  // written into a closed folder
-  std::vector<Bytes> notes;    // written into that folder while it was open
+  std::vector<Bytes> edited;           // saved by editors
+  std::vector<Bytes> secrets;          // written into a closed folder
+  std::vector<Bytes> notes;            // written into that folder while it was open
   std::map<Bytes, std::size_t> built;  // synced in the local folder, each with its host
   /// The database on which a log with a commit was begun; none once a person has parted the two knowingly.
   std::optional<Bytes> logged_database;
