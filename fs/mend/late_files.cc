@@ -91,6 +91,11 @@ Task<Result<Unit>> LateFiles::end_moved_log(RowPtr row, Facts move) {
            std::ranges::none_of(row->view.trails, knows);
   };
   if (std::ranges::none_of(row->row.versions, ends_it)) co_return Unit{};
+  // The ending of a name alone does not make a log.
+  const RowId beside{end->at.directory, std::string(database_of(end->at.name))};
+  auto database = co_await rows_.row(beside, Freshness::kNow);
+  if (!database) co_return pass(std::move(database));
+  if ((*database)->view.names.empty()) co_return Unit{};
   auto change = rows_.removal(end->row, end->at.name, *end->file, std::nullopt);
   co_return co_await rows_.put_row(end->at.directory, std::move(change));
 }

@@ -200,6 +200,14 @@ class Units(LabTest):
         self.assertEqual(self.rows(), ["laptop"])
         wait_until(lambda: len(glob.glob(self.path(LAPTOP, "b*.db"))) == 2, 15, "both versions have the new name")
 
+    def test_a_move_wins_over_the_removal_of_a_journal_without_a_database(self):
+        for name in ("travel-journal", "a.db", "a.db-journal"):
+            write(self.path(DESKTOP, name), name)
+        with self.apart():
+            must("sh", "-ec", "mkdir s; mv travel-journal a.db* s", cwd=self.path(DESKTOP))
+            must("rm", "travel-journal", "a.db-journal", cwd=self.path(LAPTOP))
+        self.lab.agree(["a.db", "travel-journal"], self.folder + "/s", 15)
+
     def test_a_close_brings_no_linked_file_back(self):
         with open(self.path(LAPTOP, "f"), "wb", buffering=0) as file:
             file.write(b"text")
