@@ -85,6 +85,8 @@ Result<void> RocksOffline::start() {
   rocksdb::DBOptions options;
   options.info_log = std::make_shared<SilentLogger>();
   options.max_open_files = 128;
+  // Else RocksDB would strike the logs from a manifest that names some, and abort because it may not write.
+  options.track_and_verify_wals_in_manifest = true;
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted(kMeta + 2);
   for (std::size_t i = 0; i <= kMeta; ++i) wanted[i].name = name_of(static_cast<Family>(i));
@@ -95,6 +97,10 @@ Result<void> RocksOffline::start() {
     has_lost_writes_ = true;
     options.paranoid_checks = false;
     options.wal_recovery_mode = rocksdb::WALRecoveryMode::kSkipAnyCorruptedRecords;
+    status = rocksdb::DB::OpenForReadOnly(options, database, wanted, &families_, &db);
+  }
+  if (!status.ok()) {  // such a log is missing, so only the tables can be read
+    options.best_efforts_recovery = true;
     status = rocksdb::DB::OpenForReadOnly(options, database, wanted, &families_, &db);
   }
   db_.reset(db);
