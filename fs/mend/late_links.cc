@@ -78,6 +78,8 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_to_body(RowId at, RowPtr row, st
       is_taken |= knows_content(shown.facts);
       continue;
     }
+    // The body has only a sibling's name here, and the log lies beside the plain one.
+    if (shown.facts.is_logged && pointer != nullptr && pointer->left) continue;
     auto copies = co_await copy(shown, body);
     if (!copies) co_return pass(std::move(copies));
     leave(row, shown, body, &out);

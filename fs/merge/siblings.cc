@@ -253,8 +253,10 @@ bool is_left(const Part& part, const Marks& marks) {
   const auto& written = part.entry.branch;
   if (const auto kept = marks.kept.find(part.version->event); kept != marks.kept.end() && kept->second.left)
     return true;
-  return branch_left(part, marks) || (written && (written->left || has(marks.left, written->event))) ||
-         std::find(marks.left_dots.begin(), marks.left_dots.end(), part.version->dot) != marks.left_dots.end();
+  if ((written && written->left) || std::ranges::count(marks.left_dots, part.version->dot) != 0) return true;
+  // Its writer had it under the plain name, and has begun a log there, which fits no other version.
+  if (part.facts.is_logged && !has(marks.left, part.version->event)) return false;
+  return branch_left(part, marks) || (written && has(marks.left, written->event));
 }
 
 /// The bytes of a sibling that was left may have been written to the plain name since. Then that version counts.

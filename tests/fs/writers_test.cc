@@ -291,6 +291,24 @@ TEST_F(DatabaseLogs, ALogIsNeverAppliedToTheDatabaseOfAnotherHost) {
   EXPECT_EQ(texts(), (Texts{"base+a", "base+c"}));
 }
 
+TEST_F(DatabaseLogs, ALogKeepsItsDatabaseThatAnotherHostHasLeftAsASibling) {
+  cut(b);
+  use(a, "+a");
+  EXPECT_EQ(c.read("db"), "base+a");
+  use(b, "+b");
+  cut(c);
+  cluster.heal(2);
+  later();
+  ASSERT_EQ(b.read("db"), "base+b");
+  MUST(b.rm("db"));
+  MUST(b.write("db", "another"));
+  const auto busy = open(c);
+  commit(busy, "+c");
+  heal();
+  EXPECT_EQ(a.read("db"), "base+a");
+  close(busy);
+}
+
 TEST_F(DatabaseLogs, ALogThatGrowsDuringACutKeepsItsDatabase) {
   const auto busy = open(a);
   commit(busy, "+a");
