@@ -86,7 +86,7 @@ void add_comparison(const settle::File& file, Json& out) {
   const auto first = std::ranges::find_if(texts, [](const auto& text) { return text.has_value(); });
   const auto ancestor = first == texts.end() ? std::nullopt : ancestor_to_show(file, 1);
   const fs::Text base{"base", ancestor.value_or(first == texts.end() ? "" : (*first)->bytes)};
-  out["base"] = base.bytes;
+  out["base"] = fs::readable(base.bytes);
   out["is_base_ancestor"] = ancestor.has_value();
   for (std::size_t i = 0; i < texts.size(); ++i) {
     const auto changes = texts[i].and_then([&](const fs::Text& text) { return fs::diff_texts(base, text); });

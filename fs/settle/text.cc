@@ -3,6 +3,9 @@
 #include <git2.h>
 
 #include <algorithm>
+#include <array>
+
+#include "fs/settle/text_form.h"
 
 namespace kinfs::fs {
 namespace {
@@ -36,22 +39,7 @@ std::size_t count_markers(ByteView text) {
 
 Bytes whole_lines(const Bytes& text) { return text.empty() || text.ends_with('\n') ? text : text + '\n'; }
 
-}  // namespace
-
-Result<void> check_text_size(ByteView bytes, const std::string& name) {
-  const auto too_many = [&](std::size_t most, const char* unit) {
-    return fail(Errc::kFormat, name + " has over " + std::to_string(most) + unit + ", too large to compare or merge");
-  };
-  if (bytes.size() > kMostTextBytes) return too_many(kMostTextBytes >> 20, " MiB");
-  if (static_cast<std::size_t>(std::ranges::count(bytes, '\n')) > kMostTextLines)
-    return too_many(kMostTextLines, " lines");
-  return {};
-}
-
-Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs) {
-  for (const auto bytes : {ancestor ? ByteView(*ancestor) : "", ByteView(ours.bytes), ByteView(theirs.bytes)}) {
-    if (auto fits = check_text_size(bytes, "a version"); !fits) return pass(std::move(fits));
-  }
+Result<MergedText> merge_lines(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs) {
   // libgit2 would take an empty side for unchanged.
   if (!ancestor && ours.bytes.empty() != theirs.bytes.empty()) {
     return MergedText{"<<<<<<< " + ours.label + "\n" + whole_lines(ours.bytes) + "=======\n" +
@@ -69,10 +57,56 @@ Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text&
   return out;
 }
 
+}  // namespace
+
+Bytes readable(ByteView bytes) {
+  auto text = plain_text(bytes);
+  return text.form.mark < TextForm::Mark::kUtf16Little ? Bytes(bytes) : std::move(text.bytes);
+}
+
+bool is_text(ByteView bytes) { return bytes.find('\0') == ByteView::npos || readable(bytes).find('\0') == Bytes::npos; }
+
+Result<void> check_text_size(ByteView bytes, const std::string& name) {
+  const auto too_many = [&](std::size_t most, const char* unit) {
+    return fail(Errc::kFormat, name + " has over " + std::to_string(most) + unit + ", too large to compare or merge");
+  };
+  if (bytes.size() > kMostTextBytes) return too_many(kMostTextBytes >> 20, " MiB");
+  if (static_cast<std::size_t>(std::ranges::count(bytes, '\n')) > kMostTextLines)
+    return too_many(kMostTextLines, " lines");
+  return {};
+}
+
+Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs) {
+  for (const auto bytes : {ancestor ? ByteView(*ancestor) : "", ByteView(ours.bytes), ByteView(theirs.bytes)}) {
+    if (auto fits = check_text_size(bytes, "a version"); !fits) return pass(std::move(fits));
+  }
+  using Ends = TextForm::Ends;
+  std::array all{plain_text(ancestor.value_or(theirs.bytes)), plain_text(ours.bytes), plain_text(theirs.bytes)};
+  const auto base = all[0].form, one = all[1].form, other = all[2].form;
+  const auto two_encodings = fail(Errc::kFormat, "the versions have different encodings; save both in the same one");
+  if (one.encoding != other.encoding && std::min(one.encoding, other.encoding) != TextForm::Encoding::kAscii)
+    return two_encodings;
+  const bool has_mixed_ends = std::max({base.ends, one.ends, other.ends}) == Ends::kMixed;
+  for (auto& text : all) {
+    if (!has_mixed_ends) text.bytes = with_line_ends(text.bytes, "\r\n", "\n");
+  }
+  auto out = merge_lines(ancestor ? std::optional(std::move(all[0].bytes)) : std::nullopt,
+                         {ours.label, std::move(all[1].bytes)}, {theirs.label, std::move(all[2].bytes)});
+  if (!out) return out;
+  const auto ends =
+      one.ends == Ends::kNone || (one.ends == base.ends && other.ends != Ends::kNone) ? other.ends : one.ends;
+  if (!has_mixed_ends && ends == Ends::kCrLf) out->bytes = with_line_ends(out->bytes, "\n", "\r\n");
+  auto saved = with_mark(out->bytes, one.mark == base.mark ? other.mark : one.mark);
+  if (!saved) return two_encodings;
+  out->bytes = std::move(*saved);
+  return out;
+}
+
 bool has_markers(ByteView merged, const Text& ours, const Text& theirs) {
-  return count_markers(merged) > count_markers(ours.bytes) + count_markers(theirs.bytes) ||
-         merged.find("<<<<<<< " + ours.label) != ByteView::npos ||
-         merged.find(">>>>>>> " + theirs.label) != ByteView::npos;
+  const auto text = plain_text(merged).bytes;
+  return count_markers(text) >
+             count_markers(plain_text(ours.bytes).bytes) + count_markers(plain_text(theirs.bytes).bytes) ||
+         text.find("<<<<<<< " + ours.label) != Bytes::npos || text.find(">>>>>>> " + theirs.label) != Bytes::npos;
 }
 
 Result<std::string> diff_texts(const Text& from, const Text& to) {
@@ -90,10 +124,10 @@ Result<std::string> diff_texts(const Text& from, const Text& to) {
   };
   git_diff_options options = GIT_DIFF_OPTIONS_INIT;
   options.flags = GIT_DIFF_FORCE_TEXT;
+  const auto before = readable(from.bytes), after = readable(to.bytes);
   std::string hunks;
-  if (!start_libgit2() ||
-      git_diff_buffers(from.bytes.data(), from.bytes.size(), nullptr, to.bytes.data(), to.bytes.size(), nullptr,
-                       &options, nullptr, nullptr, on_hunk, on_line, &hunks) != 0) {
+  if (!start_libgit2() || git_diff_buffers(before.data(), before.size(), nullptr, after.data(), after.size(), nullptr,
+                                           &options, nullptr, nullptr, on_hunk, on_line, &hunks) != 0) {
     return libgit2_failure();
   }
   return hunks.empty() ? hunks : "--- " + from.label + "\n+++ " + to.label + "\n" + hunks;

@@ -19,7 +19,10 @@ struct Text {
   Bytes bytes;
 };
 
-inline bool is_text(ByteView bytes) { return bytes.find('\0') == ByteView::npos; }
+/// UTF-16 is text if it has a byte order mark.
+bool is_text(ByteView bytes);
+/// Returns UTF-16 as UTF-8, and any other text as it is.
+Bytes readable(ByteView bytes);
 
 /// Checks the limits. `name` stands for the text in the error.
 Result<void> check_text_size(ByteView bytes, const std::string& name);
@@ -28,7 +31,8 @@ struct MergedText {
   Bytes bytes;
   bool is_clean = false;  // else `bytes` has both sides of each overlap, between markers with their labels
 };
-/// Applies the changes of both sides to their ancestor. Without an ancestor, each difference is an overlap.
+/// Applies the changes of both sides to their ancestor. Without an ancestor, each difference is an overlap. Other line
+/// ends, or another byte order mark, count as one change. Also fails with kFormat if it would mix two encodings.
 Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs);
 /// Whether a marker of merge_texts() is left in `merged`. The sides may have other markers as a part of their text.
 bool has_markers(ByteView merged, const Text& ours, const Text& theirs);
