@@ -92,6 +92,13 @@ Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask
   return out;
 }
 
+Rights without_group(const Rights& rights) {
+  if (rights.acl.empty()) return {rights.mode & (~070U | (rights.mode & 07) << 3), {}};
+  auto entries = group_class_of(rights);
+  entries[{ACL_GROUP_OBJ, kNoId}] &= rights.mode & 07;
+  return {rights.mode, acl_with(std::move(entries), rights.mode)};
+}
+
 Rights keep_closed(const Rights& later, const Rights& other) {
   Rights out{later.mode & (07700 | most_beside(other.mode >> 3) << 3 | most_beside(other.mode)), later.acl};
   const auto before = group_class_of(out), limits = group_class_of(other);

@@ -23,6 +23,8 @@ Bytes acl_of(const Rights& rights);
 bool has_full_group(ByteView acl);
 /// Returns the rights of a file that is made with `mode`. `default_acl` is that of its directory, or null.
 Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask);
+/// Returns `rights` with no more permissions for the file's group than others have. Named entries stay.
+Rights without_group(const Rights& rights);
 /// Merges two concurrent changes of rights. Returns `later`, but all except the owner whom `other` does not let read
 /// get no more than it gives them. chmod(2) sets all bits at once, so `chmod +x` would else undo a `chmod 600`.
 Rights keep_closed(const Rights& later, const Rights& other);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/content/file_content.h"
+#include "fs/format/acl.h"
 #include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
 #include "fs/settle/finder.h"
@@ -22,8 +23,11 @@ Part with_merged_attributes(const View& view, const Shown& kept) {
   }
   for (const auto& shown : view.names) {
     const auto& other = shown.entry;
-    const bool has_same_group = other.gid == out.entry.gid && other.acl == out.entry.acl;
-    if ((other.mode & 04) == 0) out.entry.mode &= has_same_group && (other.mode & 040) != 0 ? ~07U : ~077U;
+    const Rights own{other.mode, other.acl};
+    auto [mode, acl] =
+        keep_closed({out.entry.mode, out.entry.acl}, other.gid == out.entry.gid ? own : without_group(own));
+    out.entry.mode = mode;
+    out.entry.acl = std::move(acl);
   }
   // New bytes lose their privileges, as by write(2).
   out.entry.mode &= ~06000U;
