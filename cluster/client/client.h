@@ -141,7 +141,8 @@ class Client {
 
   /// A new event of this client; never the same twice.
   virtual EventId next_event() = 0;
-  /// Greater than every clock this client has made or seen in any answer.
+  /// Greater than every clock this client has made or seen in any answer. If the wall clock is set back by an hour,
+  /// it begins anew, as after a restart.
   virtual Hlc next_hlc() = 0;
   /// The cluster's format level, as far as answers have told it. New versions use no field of a higher one.
   virtual FormatLevel format_level() const = 0;

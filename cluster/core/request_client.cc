@@ -13,6 +13,14 @@ Bytes row_name(const PutRequest& put, const RowPut& row) {
 
 // g++ 12 destroys an aggregate twice that is made inside a co_await expression. So each request has a name.
 
+/// A clock that stayed a year ahead would give this client's edits the plain name in all conflicts of that year.
+Hlc RequestClient::next_hlc() {
+  constexpr std::int64_t kSetBackMs = 50 * 60'000L;  // less than a wrong time zone
+  const auto now_ms = wall_ms();
+  if (clock_.last().physical_ms() > now_ms + kSetBackMs) clock_ = HlcClock();
+  return clock_.next(now_ms);
+}
+
 void RequestClient::saw(VolumeId, const Bytes&, const Bytes&, const Row& row) {
   const auto now_ms = wall_ms();
   for (const auto& version : row.versions) clock_.observe(version.hlc, now_ms);

@@ -42,7 +42,7 @@ class RequestClient : public Client {
   /// which nothing is known; later ones were on other rows.
   void vouch_from(std::uint64_t previous) { own_events_ = OwnEvents(previous); }
   EventId next_event() override { return {id_, boot_, ++sequence_}; }
-  Hlc next_hlc() override { return clock_.next(wall_ms()); }
+  Hlc next_hlc() override;
   const std::string& host() const override { return host_; }
 
  protected:
