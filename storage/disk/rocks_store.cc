@@ -14,6 +14,7 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
+#include <future>
 #include <mutex>
 #include <set>
 
@@ -91,6 +92,7 @@ class Rocks : public Store {
   Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) override;
   Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) override;
   Result<void> sync() override;
+  Purge purge() override;
   std::uint64_t written() const override { return db_->GetLatestSequenceNumber(); }
   bool must_be_reopened() const override { return must_be_reopened_ && has_room_to_go_on(); }
   Result<std::uint64_t> forget_lost_blocks() override;
@@ -137,6 +139,8 @@ class Rocks : public Store {
   std::chrono::steady_clock::time_point room_seen_{};
   std::uint64_t free_ = 0, total_ = 0;
 
+  std::shared_future<Result<void>> purge_;
+
   std::mutex freed_mutex_;
   std::vector<BlockLocation> freed_;  // the next sync() frees these
 };
@@ -145,6 +149,10 @@ Rocks::~Rocks() { (void)close(); }
 
 DataDirectory Rocks::close() {
   if (db_ == nullptr) return std::move(directory_);
+  if (purge_.valid()) {
+    db_->DisableManualCompaction();
+    purge_.wait();
+  }
   for (auto* family : families_) {
     if (family != nullptr) db_->DestroyColumnFamilyHandle(family);
   }
@@ -219,6 +227,32 @@ Result<void> Rocks::mark_what_was_cut() {
   }
   forget_cut_log(path());
   return {};
+}
+
+Store::Purge Rocks::purge() {
+  std::uint64_t table_bytes = 0;
+  db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &table_bytes);
+  const auto disk = usage();
+  const std::lock_guard lock(log_mutex_);
+  if (must_resume_ || log_failed_ || disk.full || disk.free_bytes < table_bytes + reserve_of(disk.total_bytes))
+    return [] { return std::optional<Result<void>>(fail(Errc::kNoSpace, "the disk is too full")); };
+  purge_ = std::async(std::launch::async, [this]() -> Result<void> {
+    // A log goes only when all families are flushed.
+    std::vector all(families_.begin(), families_.end());
+    all.push_back(past_);
+    auto status = db_->Flush(rocksdb::FlushOptions(), all);
+    rocksdb::CompactRangeOptions options;
+    options.exclusive_manual_compaction = false;
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+    for (auto* family : {families_[kRows], past_}) {
+      if (status.ok()) status = db_->CompactRange(options, family, nullptr, nullptr);
+    }
+    return status.ok() ? Result<void>() : rocks_fail(status, path());
+  });
+  return [outcome = purge_]() -> std::optional<Result<void>> {
+    if (outcome.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
+    return outcome.get();
+  };
 }
 
 // --- Reading ---

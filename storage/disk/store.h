@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -90,6 +91,12 @@ class Store : public Reader {
   /// Returns the entries of the past whose keys begin with `prefix`, from the key `from` on, ascending. A store that
   /// has no such table ignores Batch::put_past.
   virtual Result<PastEntries> past(ByteView /*prefix*/, ByteView /*from*/, ScanLimit /*limit*/) const { return {}; }
+  /// Begins to rewrite the files that may still hold replaced rows and dropped entries of the past. The result tells
+  /// the outcome, and nullopt until there is one. Begin no other purge before that.
+  using Purge = std::function<std::optional<Result<void>>()>;
+  virtual Purge purge() {
+    return [] { return std::optional(Result<void>()); };
+  }
   /// Returns a number that grows with each write; 0: not counted. If it is lower than before, the store is an older
   /// copy, or has lost its last writes.
   virtual std::uint64_t written() const { return 0; }
