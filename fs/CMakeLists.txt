@@ -21,12 +21,17 @@ kinfs_proto(kinfs_fs fs/format format)
 
 # The history, as a mount shows it below .kinfs/.
 add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc past/times.cc past/tree.cc past/views.cc
-            past/records.cc past/access_check.cc past/present.cc)
+            past/records.cc past/access_check.cc past/present.cc past/forgetter.cc past/snapshots.cc)
 target_link_libraries(kinfs_past PUBLIC kinfs_settle)
+
+add_library(kinfs_restore STATIC restore/archive.cc restore/last_removal.cc restore/wanted.cc restore/rights.cc
+            restore/plan.cc restore/plan_files.cc restore/plan_removals.cc restore/restore.cc)
+target_link_libraries(kinfs_restore PUBLIC kinfs_past)
+target_compile_options(kinfs_restore PRIVATE ${KINFS_RUN_ONCE})
 
 # The calls of commands to a mount.
 add_library(kinfs_control STATIC control/channel.cc control/older_calls.cc control/service.cc)
-target_link_libraries(kinfs_control PUBLIC kinfs_past)
+target_link_libraries(kinfs_control PUBLIC kinfs_restore)
 
 # The mount: connects the file system to the kernel.
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
@@ -42,8 +47,9 @@ set_target_properties(mount.kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BI
 
 add_subdirectory(watch)
 target_sources(kinfs_fs PRIVATE merge/lock_files.cc mend/unit_choice.cc mend/unit_mender.cc format/orphans.cc
-               rows/orphan_rows.cc files/closer.cc rows/older_reads.cc mend/packed_refs.cc files/create_calls.cc)
+               rows/orphan_rows.cc files/closer.cc rows/older_reads.cc mend/packed_refs.cc files/create_calls.cc
+               files/reviver.cc)
 target_sources(mount.kinfs PRIVATE mount/replay_gate.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_watch kinfs_malloc)
 
-kinfs_precompile(core kinfs_fs kinfs_past kinfs_control kinfs_fuse mount.kinfs)
+kinfs_precompile(core kinfs_fs kinfs_past kinfs_restore kinfs_control kinfs_fuse mount.kinfs)

@@ -242,4 +242,13 @@ Task<std::vector<T>> when_all(std::vector<Task<T>> tasks) {
   co_return out;
 }
 
+/// Starts `task`, and returns its value to wait for. Use it in long loops: unless the compiler makes tail calls, each
+/// awaited task that never waits leaves a frame on the stack.
+template <class T>
+Promise<T> started(Task<T> task) {
+  Promise<T> out;
+  spawn(std::move(task), [out](T value) { out.set(std::move(value)); });
+  return out;
+}
+
 }  // namespace kinfs

@@ -11,7 +11,7 @@ target_sources(kinfs_cli PRIVATE files/tree_watch.cc files/watch.cc)
 target_sources(kinfs_cli PRIVATE common/conflict_search.cc files/choice.cc files/diff.cc files/merge.cc
                files/merge_editor.cc files/resolve.cc files/siblings.cc)
 target_sources(kinfs_cli PRIVATE common/ancestor.cc common/past_path.cc files/file_copy.cc files/history.cc
-               files/restore.cc files/restorer.cc files/link_search.cc state/traffic.cc)
+               files/restore.cc files/restore_copy.cc files/snapshot.cc common/history_notices.cc state/traffic.cc)
 target_sources(kinfs_cli PRIVATE files/export.cc files/import.cc files/tree_export.cc setup/admission.cc
                setup/folders.cc setup/launcher.cc setup/replace_disk.cc setup/reset.cc setup/unit_files.cc)
 target_sources(kinfs_cli PRIVATE common/meter.cc common/progress_line.cc common/terminal.cc files/restore_progress.cc

@@ -21,6 +21,7 @@
 #include "daemon/cli/files/pin.h"
 #include "daemon/cli/files/resolve.h"
 #include "daemon/cli/files/restore.h"
+#include "daemon/cli/files/snapshot.h"
 #include "daemon/cli/files/watch.h"
 #include "daemon/cli/help/definitions.h"
 #include "daemon/cli/kv/keys.h"
@@ -80,6 +81,7 @@ struct Words {
   TrafficOptions traffic;
   TypedOptions typed;
   TokenOptions token;
+  SnapshotOptions snapshot;
   WatchOptions watch;
   WebOptions web;
   std::string lab;
@@ -387,7 +389,8 @@ void add_history(CLI::App& app, Words& w, Run& run) {
       ->check(CLI::Range(std::int64_t{0}, kinfs::fs::kMostHistoryDays));
   h->add_option("--room-mib", w.history.limits.room_mib, "use at most so many MiB of the disk")
       ->check(CLI::Range(std::int64_t{0}, kinfs::fs::kMostHistoryMib));
-  h->add_flag("--json", w.history.json, "one object: days, room_bytes, limit_bytes, bytes, versions, oldest");
+  h->add_flag("--json", w.history.json,
+              "one object: days, room_bytes, limit_bytes, bytes, versions, oldest, complete_since");
   h->callback([&] { run = [&] { return history(w.history, w.socket); }; });
   auto* l = app.add_subcommand("log", "list the versions of a file, the newest first");
   l->add_option("PATH", w.history.path, "a file or folder in a mount; it may have been removed")
@@ -397,18 +400,44 @@ void add_history(CLI::App& app, Words& w, Run& run) {
   l->callback([&] { run = [&] { return log_versions(w.history); }; });
   auto* r = app.add_subcommand("restore", "bring back a removed file or folder, or an earlier state");
   r->add_option("PATH", w.restore.path, "a file or folder in a mount")->required()->check(is_word);
-  r->add_option("--at", w.restore.at, "the state at this time: '2 hours ago', 'yesterday 18:00', or ISO 8601")
+  r->add_option("--at", w.restore.at, "a snapshot, or a time such as '2 hours ago' or 'yesterday 18:00'")
       ->check(is_word);
   r->add_option("--to", w.restore.to, "put it at this path instead")->check(is_word);
   r->add_flag("--exact", w.restore.is_exact, "also remove the names that came later; the history keeps them")
       ->needs("--at")
       ->excludes("--to");
+  r->add_option("--until", w.restore.until, "leave the files that were changed after this time")
+      ->check(is_word)
+      ->needs("--at")
+      ->excludes("--to");
+  r->add_option("--host", w.restore.host, "leave the files that another host has written last")
+      ->check(is_word)
+      ->needs("--at")
+      ->excludes("--to");
+  r->add_flag("--dry-run", w.restore.dry_run, "print the plan, and change nothing");
+  r->add_option("--if-unchanged", w.restore.stamp, "only if the plan still has this stamp of --dry-run");
   r->callback([&] { run = [&] { return restore(w.restore); }; });
   auto* f = app.add_subcommand("forget", "remove a file's earlier versions from the history of all hosts");
   f->add_option("PATH", w.history.path, "a file or folder in a mount; it may have been removed")
       ->required()
       ->check(is_word);
   f->callback([&] { run = [&] { return forget(w.history); }; });
+}
+
+void add_snapshots(CLI::App& app, Words& w, Run& run) {
+  auto* s = app.add_subcommand("snapshot", "keep the state of a folder under a name, until you remove it");
+  s->require_subcommand(1);
+  const auto add = [&](const char* name, const char* words, const char* folder, auto command) {
+    auto* c = s->add_subcommand(name, words);
+    if (command != list_snapshots) c->add_option("NAME", w.snapshot.name, "the snapshot")->required()->check(is_word);
+    c->add_option("DIR", w.snapshot.path, folder)->check(is_word);
+    return c->callback([&, command] { run = [&, command] { return command(w.snapshot, w.socket); }; });
+  };
+  const char* any = "any folder in a mount; needed only if there are several";
+  add("create", "make a snapshot", "a folder in a mount; without it, the whole mount", create_snapshot);
+  add("list", "all snapshots", any, list_snapshots)
+      ->add_flag("--json", w.snapshot.json, "one object a line: name, time, host, path, files, bytes, complete");
+  add("remove", "remove a snapshot from all hosts", any, remove_snapshot);
 }
 
 void add_pins(CLI::App& app, Words& w, Run& run) {
@@ -551,6 +580,7 @@ int main_of(int argc, char** argv) {
   add_views(app, words, run);
   add_conflicts(app, words, run);
   add_history(app, words, run);
+  add_snapshots(app, words, run);
   add_pins(app, words, run);
   add_traffic(app, words, run);
   add_local(app, words, run);

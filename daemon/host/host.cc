@@ -49,7 +49,7 @@ void Host::add_services() {
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *client_, env, ancestors_from_history(*this, *client_, env), compare);
-  add<PastService>(*history_, node_, *client_, env, *peers_, conflicts_->index());
+  add<PastService>(*history_, node_, *client_, env, *peers_, conflicts_->index(), store_);
   feed_ = &add<NameFeed>(store_, env);
 }
 

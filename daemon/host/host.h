@@ -83,10 +83,11 @@ class Host final : public NodeAccess {
   void request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) override;
   /// See Platform::compute(). Fails with kTimeout if the host is closed first.
   Task<Result<Bytes>> compute(Platform::Work work);
-  /// These four need start(). client() needs the menders, and the last two need all services.
+  /// These five need start(). client() needs the menders, and the last three need all services.
   PeerCalls& peers() { return *peers_; }
   Client& client() { return *client_; }
   const ConflictCare& conflicts() const { return *conflicts_; }
+  History& history() { return *history_; }
   NameFeed& feed() { return *feed_; }
 
   const FailedSaves& failed_saves() const { return runner_.failed_saves(); }

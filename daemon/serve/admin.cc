@@ -10,12 +10,14 @@
 #include <nlohmann/json.hpp>
 
 #include "cluster/net/introduction.h"
+#include "daemon/host/past/history.h"
 #include "daemon/host/tree/held_blocks.h"
 #include "daemon/serve/attention.h"
 #include "daemon/serve/clocks.h"
 #include "daemon/serve/levels.h"
 #include "daemon/serve/loop_platform.h"
 #include "daemon/serve/space.h"
+#include "fs/past/times.h"
 #include "fs/settle/finder.h"
 #include "storage/disk/damage.h"
 
@@ -112,6 +114,16 @@ Json hosts_of(const cluster::Node& node, cluster::Time now, bool is_full) {
   }
   std::sort(hosts.begin(), hosts.end(), [](const Json& a, const Json& b) { return a["name"] < b["name"]; });
   return hosts;
+}
+
+Json history_of(const History* history) {
+  if (history == nullptr) return Json::object();
+  const auto state = history->state();
+  return {{"days", state.limits.days},
+          {"complete_since", state.complete_ns == 0 ? Json() : Json(fs::exact_time(state.complete_ns))},
+          {"shortened", state.is_shortened},
+          {"disk_short", history->is_disk_short()},
+          {"mass_changes", history->mass_changes().size()}};
 }
 
 Json disk_of(const Config& config, const StoreUsage& usage, bool full) {
@@ -396,6 +408,7 @@ Result<std::string> Admin::status() const {
       {"tasks", tasks_of(node_, [this](NodeId id) { return name_of(id); })},
       {"disk", disk_of(config_, usage, full)},
       {"space", space_of(node_)},
+      {"history", history_of(history_)},
       {"format", format_of(node_)},
       {"node",
        {{"name", config_.name}, {"id", fmt::format("{:016x}", value_of(self_))}, {"roaming", node_.roams(self_)}}},

@@ -53,6 +53,8 @@
 
 namespace kinfs::daemon {
 
+class History;
+
 /// Lends events to runs of the command line. Each run writes one row, once.
 ///
 /// A row's context, and a counter, remember every boot of every client that ever wrote them. So runs that follow
@@ -114,6 +116,8 @@ class Admin : public Service {
   Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
         CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
         Reception::Invite invite, Reception* reception = nullptr, const KeyService* key_service = nullptr);
+  /// Makes the status tell of the history.
+  void show(const History& history) { history_ = &history; }
 
   std::vector<Command> commands() override;
   Result<std::string> status() const;
@@ -144,6 +148,7 @@ class Admin : public Service {
   const Config& config_;
   cluster::Node& node_;
   const Store& store_;
+  const History* history_ = nullptr;
   Pins& pins_;
   PinKeeper& pin_keeper_;
   CutSwitch transport_;

@@ -291,6 +291,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
                 config.data_dir));
       },
       reception.get(), key_service);
+  admin->show(host->history());
   auto listening = cluster::UnixServer::open(loop, config.socket, by(Caller::kUser), hlc, limits);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);

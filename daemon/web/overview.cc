@@ -2,6 +2,7 @@
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/conflict_stamp.h"
+#include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/mounts.h"
 
@@ -15,6 +16,7 @@ Result<Json> page_overview(const ShownTree& tree, const RecentChanges& changes) 
   if (!status) return status;
   add_mount_status(*status, socket_of_mount(mount->directory, ""));
   add_pin_status(*status);
+  add_history_notices(*status);
   if (!(*status)["scrub"]["lost_parts"].empty()) {
     (*status)["safe"] = false;
     (*status)["attention"].push_back("files may have lost parts; `kinfs status` names them for root");

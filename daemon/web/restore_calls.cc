@@ -1,55 +1,36 @@
 #include "daemon/web/restore_calls.h"
 
 #include <fmt/format.h>
-#include <linux/limits.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
+#include <mutex>
+
 #include "daemon/cli/files/file_copy.h"
-#include "daemon/cli/files/restorer.h"
+#include "daemon/cli/files/restore.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {
 namespace {
 
-std::string rights_of(const std::filesystem::path& folder, const FileStatus& status) {
-  std::string acl(XATTR_SIZE_MAX, '\0');
-  acl.resize(std::max<ssize_t>(0, ::lgetxattr(folder.c_str(), "system.posix_acl_access", acl.data(), acl.size())));
-  return fmt::format("{} {} {} {}", status.st_mode, status.st_uid, status.st_gid, acl);
-}
-
-/// Compares a past tree with the present one.
-struct RestorePreview {
-  const ShownTree& tree;
-  CanonicalWriter present;  // all files that the restore could replace
-  Json replaced = Json::array();
-  Json reverted = Json::array();  // folders that get their old owners or permissions back
-  std::uint64_t missing = 0;
-
-  Result<void> add(const std::filesystem::path& past, const std::filesystem::path& live) {
-    FileStatus old{}, now{};
-    if (::lstat(past.c_str(), &old) != 0) return failure_at("look at", past);
-    if (::lstat(live.c_str(), &now) != 0) {
-      if (errno != ENOENT) return failure_at("look at", live);
-      ++missing;
-    } else if (S_ISDIR(old.st_mode) && S_ISDIR(now.st_mode)) {
-      present.bytes(rights_of(live, now));
-      if (rights_of(past, old) != rights_of(live, now)) reverted.push_back(tree.for_page(live));
-      auto names = OpenPath::folder(past).and_then([](const OpenPath& open) { return open.names(); });
-      if (!names) return pass(std::move(names));
-      for (const auto& name : *names) {
-        if (auto done = add(past / name, live / name); !done) return done;
-      }
-    } else {
-      present.bytes(live.string()).i64(now.st_size).i64(ns_of(now.st_mtim)).i64(ns_of(now.st_ctim));
-      if (old.st_size == now.st_size && old.st_mode == now.st_mode && ns_of(old.st_mtim) == ns_of(now.st_mtim) &&
-          ns_of(old.st_ctim) == ns_of(now.st_ctim))
-        return {};
-      replaced.push_back({{"path", tree.for_page(live)}, {"time", page_time(now.st_mtim)}, {"size", now.st_size}});
-    }
-    return {};
+Json plan_for_page(const ShownTree& tree, const PastPath& path, const settle::Restoring& plan) {
+  constexpr std::array kLists{"back", "replaced", "removed", "moved", "rights", "lacking", "lacking", "notes"};
+  Json out{{"stamp", plan.stamp()}, {"steps", plan.steps()}, {"reverted", Json::array()}};
+  for (const auto* list : kLists) out[list] = Json::array(), out["counts"][list] = 0;
+  for (const auto& line : plan.lines()) {
+    const auto* list = kLists.at(std::min(line.kind(), settle::RestoreLine::NOTE));
+    const auto live = PastPath{path.mount, line.path()}.live();
+    out["counts"][list] = out["counts"][list].get<std::size_t>() + 1;
+    if (out[list].size() == kMostListed) continue;
+    out[list].push_back({{"path", tree.for_page(live)},
+                         {"words", printable(line.words())},
+                         {"time", page_time(line.mtime_ns())},
+                         {"size", line.size()}});
+    if (std::error_code ignored; line.kind() == settle::RestoreLine::RIGHTS && is_directory(live, ignored))
+      out["reverted"].push_back(tree.for_page(live));
   }
-};
+  out["missing"] = out["counts"]["back"];  // in the present
+  return out;
+}
 
 Result<fs::VersionNote> note_of_version(const std::filesystem::path& source) {
   if (auto note = version_note(source)) return std::move(*note);
@@ -81,25 +62,25 @@ Result<Json> preview_restore(const ShownTree& tree, const WebRequest& request) {
     const auto plain = version_note(path->in("at/" + at));
     if (!plain || plain->came_ns != wanted->came_ns || plain->host != wanted->host) return Json{{"only_as_copy", true}};
   }
-  RestorePreview preview{tree};
-  if (auto done = at.empty() ? Result<void>() : preview.add(*source, path->live()); !done) return pass(std::move(done));
-  return Json{{"stamp", to_hex(bytes_view(short_sha256(preview.present.out())))},
-              {"at", at},
-              {"reverted", std::move(preview.reverted)},
-              {"missing", preview.missing},
-              {"replaced", std::move(preview.replaced)}};
+  return restore_plan({.path = path->live(), .at = at, .dry_run = true}, *path).map([&](const settle::Restoring& plan) {
+    auto out = plan_for_page(tree, *path, plan);
+    out["at"] = at;
+    return out;
+  });
 }
 
 Result<Json> restore_in_place(const ShownTree& tree, const WebRequest& request) {
   auto path = tree.live(request);
   if (!path) return pass(std::move(path));
-  if (request["at"].empty() && request["version"].empty()) return run_own_command({"restore", *path});
+  if (request["at"].empty() && request["version"].empty())
+    return run_own_command({"restore", "--if-unchanged", request["stamp"], *path});
   auto preview = preview_restore(tree, request);
   if (!preview) return preview;
   if ((*preview)["stamp"] != request["stamp"]) {
     return fail(Errc::kRefused, "a file has changed meanwhile, so nothing was restored; look at it again");
   }
-  return run_own_command({"restore", "--at=" + preview->at("at").get<std::string>(), *path});
+  return run_own_command(
+      {"restore", "--if-unchanged", request["stamp"], "--at=" + preview->at("at").get<std::string>(), *path});
 }
 
 Result<Json> restore_as_copy(const ShownTree& tree, const WebRequest& request) {
@@ -112,10 +93,11 @@ Result<Json> restore_as_copy(const ShownTree& tree, const WebRequest& request) {
   if (!from || !to) return pass(std::move(from ? to : from));
   auto st = from->status(source->filename());
   if (!st) return pass(std::move(st));
-  begin_in(*to);
+  static std::mutex one_copy;
+  const std::lock_guard lock(one_copy);
+  remove_leftovers(*to);
   const auto name = name_for_copy(*to, path->below.filename());
-  auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, *to, Owner::kMayChange), *to, name,
-                          /*replaces=*/false);
+  auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, *to, Owner::kMayChange), *to, name);
   if (!done) return pass(std::move(done));
   if (::fsync(to->fd()) != 0) return failure_at("sync", to->path());
   return Json{{"message", "Restored as " + printable(name)}};

@@ -7,6 +7,7 @@
 #include <csignal>
 
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/files/file_copy.h"
 #include "daemon/web/conflict_calls.h"
 #include "daemon/web/downloads.h"
 #include "daemon/web/history_calls.h"
@@ -98,6 +99,7 @@ Result<ShownTree> tree_to_show(const std::string& path, const std::string& socke
 int web(const WebOptions& options, const std::string& socket_option) {
   const auto tree = tree_to_show(options.path, socket_option);
   if (!tree) return give_up(tree.error());
+  use_own_unfinished_name();
   // The working directory would keep the mount busy.
   if (::chdir("/") != 0) return give_up(failure_at("enter", "/").value());
   for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, end_page);

@@ -72,7 +72,9 @@ Result<settle::Answer> call_in_pieces(int directory, const settle::Request& requ
 
 bool changes_anything(const settle::Request& request) {
   const auto& history = request.history();
-  return request.has_decision() || request.has_rule() || history.forgets() || limits_of(history).changes();
+  return request.has_decision() || request.has_rule() || history.forgets() || limits_of(history).changes() ||
+         history.has_create_snapshot() || history.has_remove_snapshot() ||
+         (request.has_restore() && (!request.restore().only_plans() || request.restore().plan() != 0));
 }
 
 Result<Bytes> send_ioctl(int directory, unsigned command, Bytes bytes) {
@@ -87,7 +89,11 @@ Result<settle::Answer> call_mount(int directory, const settle::Request& request)
     if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
   }
   auto answer = call_in_pieces(directory, request);
-  const bool has_older_way = request.has_history() || request.has_describe() || request.has_rule();
+  const auto& history = request.history();
+  const bool is_of_snapshots =
+      history.has_create_snapshot() || history.has_remove_snapshot() || history.lists_snapshots();
+  const bool has_older_way =
+      (request.has_history() && !is_of_snapshots) || request.has_describe() || request.has_rule();
   if (answer || !has_older_way || answer.error().code != Errc::kUnsupported) return answer;
   return call_older_mount(directory, request);
 }

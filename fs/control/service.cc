@@ -18,7 +18,7 @@ auto as_refusal(const Error& error) { return fail(may_pass(error) ? Errc::kUnava
 Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::Request request, settle::User user,
                                                     bool is_read_only) {
   if (is_read_only && changes_anything(request)) co_return fail(Errc::kRefused, kNoWriteProof);
-  if (request.has_history() != ((node & kPastBit) != 0))
+  if ((request.has_history() || request.has_restore()) != ((node & kPastBit) != 0))
     co_return fail(Errc::kUnsupported, "this folder takes no such request");
   if (request.has_describe() || request.has_rule()) co_return co_await answer_local(node, request, user);
   settle::Answer out;
@@ -26,6 +26,12 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     auto history = co_await answer_history_call(*past_, node, request.history(), user);
     if (!history) co_return as_refusal(history.error());
     *out.mutable_history() = std::move(*history);
+    co_return out;
+  }
+  if (request.has_restore()) {
+    auto restoring = co_await restores_.answer(request.restore(), user);
+    if (!restoring) co_return pass(std::move(restoring));
+    *out.mutable_restoring() = std::move(*restoring);
     co_return out;
   }
   const auto directory = shared_.directory_of(node);
@@ -93,11 +99,9 @@ Task<Result<Unit>> ControlService::decide(DirectoryId directory, settle::Decisio
   if (!contest) co_return pass(std::move(contest));
   auto allowed = folder.check_decision(contest->row->view, decision.has_text());
   if (!allowed) co_return pass(std::move(allowed));
-  const auto is_written = [](const FilePtr& file) { return file->being_changed() || !file->writers().empty(); };
   std::vector<RowId> rows(1, contest->at);
   for (const auto& link : contest->links) rows.push_back(link.body);
-  if (std::ranges::any_of(
-          rows, [&](const RowId& at) { return std::ranges::any_of(files_.open_files().at(at), is_written); })) {
+  if (std::ranges::any_of(rows, [&](const RowId& at) { return files_.reviver().is_written(at); })) {
     co_return fail(Errc::kBusy, "a program has it open for writing; close that first");
   }
   if (decision.only_checks()) co_return Unit{};

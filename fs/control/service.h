@@ -7,6 +7,7 @@
 #include "fs/control/channel.h"
 #include "fs/files/filesystem.h"
 #include "fs/past/tree.h"
+#include "fs/restore/restore.h"
 #include "fs/settle/decision.h"
 #include "fs/settle/ring_search.h"
 
@@ -19,6 +20,8 @@ class ControlService {
       : files_(files), past_(past), daemon_(std::move(daemon)) {}
 
   ControlChannel& channel() { return channel_; }
+  /// Call it now and then.
+  void tick() { restores_.tick(); }
   /// `node` is the directory that the request came through.
   Task<Result<settle::Answer>> answer(std::uint64_t node, settle::Request request, settle::User user,
                                       bool is_read_only);
@@ -32,6 +35,7 @@ class ControlService {
   PastTree* const past_;
   AskDaemon daemon_;
   ControlChannel channel_;
+  Restores restores_{files_, past_};
   Decider decider_{shared_.client, shared_.env, shared_.rows, shared_.blocks};
 };
 

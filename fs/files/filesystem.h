@@ -9,6 +9,7 @@
 //   closer                            tells other hosts that a writer has closed its file
 //   inode_table, node_numbers         inode numbers
 //   follower                          changes that others make
+//   reviver                           the puts of a restore
 //
 // Invariants:
 //  - a call that changes names is put before it is answered, except create(): a new file, and contents and attributes
@@ -46,6 +47,7 @@
 #include "fs/files/open_files.h"
 #include "fs/files/publisher.h"
 #include "fs/files/renames.h"
+#include "fs/files/reviver.h"
 #include "fs/files/shared.h"
 #include "fs/rows/row_sync.h"
 
@@ -152,7 +154,7 @@ class Filesystem {
   // --- the whole ---
   /// These two are for the requests of commands (fs/control/service.h).
   Shared& shared() { return shared_; }
-  const OpenFiles& open_files() const { return files_; }
+  Reviver& reviver() { return reviver_; }
   Task<Result<StoreUsage>> statfs();
   /// Publishes old changes and drops stale state. Call it several times a second.
   void tick();
@@ -230,6 +232,7 @@ class Filesystem {
   Listings listings_{shared_, files_, numbers_, lookup_};
   LocalFolders local_folders_{shared_, lookup_, attributes_};
   Follower follower_{shared_, files_, numbers_};
+  Reviver reviver_{shared_, {files_, lookup_, names_, links_, attributes_, holder_, follower_}};
   std::unordered_map<std::uint64_t, Handle> handles_;
   std::unordered_map<std::uint64_t, std::pair<FilePtr, ProcessId>> editors_;  // by handle, if that reads and writes
   Coherence coherence_{shared_, files_, numbers_, loader_, publisher_};

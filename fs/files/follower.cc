@@ -90,6 +90,10 @@ void Follower::doubt_kernel() {
 
 void Follower::heard_of(const RowId& at) {
   shared_.rows.heard_of(at);
+  tell_of(at);
+}
+
+void Follower::tell_of(const RowId& at) {
   if (kernel_ == nullptr) return;
   if (const auto node = shared_.inodes.node_of(at.directory); shared_.inodes.find(node)) kernel_->drop_attributes(node);
   for (const auto* inode : shared_.inodes.files_at(at)) {

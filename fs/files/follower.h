@@ -28,6 +28,8 @@ class Follower {
   }
   /// A program uses the mount: takes a lease, without waiting for it.
   void use();
+  /// The row has changed, and the kernel has made no call for that.
+  void tell_of(const RowId& at);
   /// Makes the kernel ask for the attributes of `node` again.
   void drop_attributes(std::uint64_t node) {
     if (kernel_ != nullptr) kernel_->drop_attributes(node);

@@ -33,6 +33,8 @@ class Links {
   Task<Result<Unit>> keep_promises(RowId name);
   /// Puts what is due up to `until`: promised names, and the removal of links whose pointers are gone.
   Task<Unit> settle(Moment until);
+  /// Removes the links in Shared::unlinked.
+  Task<Unit> drop_unlinked();
   void tick();
 
  private:
@@ -42,7 +44,6 @@ class Links {
   Task<Result<RowId>> own_name(RowId name, Caller caller);
   Task<Result<Unit>> set_siblings_free(RowId name);
   void end_promise(std::uint64_t node);
-  Task<Unit> drop_unlinked();
   Task<Result<bool>> drop(Unlinked gone, std::optional<Caller> saver, std::int64_t since_ms);
 
   Shared& shared_;

@@ -49,7 +49,8 @@ class NameChanges {
 
  private:
   RowChange removal(const Located& what) {
-    return shared_.rows.removal(what.row, what.at.name, *what.shown, std::nullopt);
+    return shared_.rows.removal(what.row, what.at.name, *what.shown, std::nullopt,
+                                {.is_restored = shared_.restored_names.contains(what.at)});
   }
   /// These return nullopt if others have changed the row of the name. Then nothing that was known of it holds.
   Task<Result<std::optional<Found>>> put_new(Located located, Entry entry, bool is_open = false);

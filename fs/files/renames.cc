@@ -245,7 +245,7 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
 }
 
 RowChange Renames::removal(const Ends& ends) {
-  Step step{.is_backup = ends.makes_backup()};
+  Step step{.is_backup = ends.makes_backup(), .is_restored = shared_.restored_names.contains(ends.from.at)};
   step.outlasts_name = ends.keeps_identity && !step.is_backup && ends.from.type() != FileType::kDirectory;
   const auto& from = ends.from;
   auto out = shared_.rows.removal(from.row, from.at.name, *from.shown, ends.to.at, std::move(step));
@@ -390,7 +390,8 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
             .later_than = from->version.hlc,
             .begins_file = entry.body || (to == nullptr ? !from->plain : !is_save(*from, *to, shared_.client)),
             .is_backup = ends.makes_backup(),
-            .is_open = ends.from.file && ends.from.file->writers().is_writing()};
+            .is_open = ends.from.file && ends.from.file->writers().is_writing(),
+            .is_restored = shared_.restored_names.contains(ends.from.at)};
   if (entry.type == FileType::kDirectory) step.place = {ends.from.at.directory, ends.from.at.name};
   const auto version = shared_.rows.version(ends.to.row, dots, to != nullptr ? to : from, entry, std::move(step));
   ends.keeps_identity = to == nullptr && facts_of(version).is_same_file(from->facts);

@@ -55,6 +55,7 @@ struct Shared {
   SecondTries second_tries{env};
   std::vector<std::uint64_t> stale_pages;  // nodes whose pages the kernel must drop
   std::vector<StaleName> stale_names;      // names that the kernel must look up anew
+  std::multiset<RowId> restored_names;     // that Reviver is moving or removing; see Facts::is_restored
   std::set<RowId> doubted_rows;  // with names that the kernel knows, and that may lead elsewhere; for Follower
   std::vector<std::pair<Unlinked, std::optional<Caller>>> unlinked;  // for Links; with the program that saves over them
   std::unordered_map<std::uint64_t, std::pair<RowId, Moment>> promised;  // by node: a name that Links has not put yet

@@ -130,6 +130,7 @@ Bytes encode(const Facts& facts) {
   out.set_outlasts_name(facts.outlasts_name);
   out.set_is_logged(facts.is_logged);
   if (facts.logged) write_save(*facts.logged, own, *out.mutable_logged());
+  out.set_is_restored(facts.is_restored);
   out.set_is_blank(facts.is_blank);
   out.set_is_backup(facts.is_backup);
   out.set_set_aside(facts.set_aside.value);
@@ -168,6 +169,7 @@ Result<Facts> decode_facts(const Version& version) {
   out.outlasts_name = in.outlasts_name();
   out.is_logged = in.is_logged();
   if (in.has_logged()) out.logged = read_save(in.logged(), own);
+  out.is_restored = in.is_restored();
   out.is_blank = in.is_blank();
   out.is_backup = in.is_backup();
   out.set_aside = Hlc{in.set_aside()};
@@ -181,6 +183,11 @@ Facts facts_of(const Version& version) {
   if (version.facts.empty()) return read_lineage(version);
   auto facts = decode_facts(version);
   return facts ? std::move(*facts) : read_lineage(version);
+}
+
+bool is_restored(const Version& version) {
+  constexpr ByteView kField = "\xc0\x01\x01";
+  return version.facts.find(kField) != Bytes::npos && facts_of(version).is_restored;
 }
 
 std::optional<NamePlace> moved_to(const Version& marker) {

@@ -66,6 +66,8 @@ struct Facts {
   Hlc set_aside;           // when an ancestor was last set aside; 0: never
   /// The mount on which the program that wrote these bytes still has the file open. Only watchers depend on it.
   std::optional<ClientId> writer;
+  /// A restore has put this version or marker. The history keeps the one before, so that the restore can be undone.
+  bool is_restored = false;
 
   // Only markers have these.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which
@@ -101,6 +103,8 @@ Result<Facts> decode_facts(const Version& version);
 /// The result is never empty.
 Bytes encode(const Facts& facts);
 
+/// Returns Facts::is_restored, and decodes hardly any other version for that.
+bool is_restored(const Version& version);
 /// Returns where the file of a marker went; nullopt for any other version.
 std::optional<NamePlace> moved_to(const Version& marker);
 /// Whether the version is a marker that removes nothing: see marker_to_keep_names().

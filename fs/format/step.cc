@@ -181,6 +181,7 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.is_logged = logged || step.is_logged == true;
   facts.is_backup |= step.is_backup;
   if (level >= FormatLevel::kWriters) facts.writer = writer_after(step, version->event.client);
+  facts.is_restored = step.is_restored && level >= FormatLevel::kWriters;
   version->facts = encode(facts);
   version->name_made = name_made_before(step);
 }

@@ -43,6 +43,7 @@ struct Step {
   /// Whether a program of this mount is still writing the file; nullopt: as before. See Facts::writer.
   std::optional<bool> is_open;
   std::optional<ClientId> writer;  // of bytes that come back without a parent
+  bool is_restored = false;        // see Facts
 };
 
 /// Whether `new_name` is one that editors give to the file `name` just before they write that anew, such as `name~`.

@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include "fs/format/entry.h"
+
 namespace kinfs::fs {
 
 inline constexpr std::array<const char*, 3> kDatabaseEndings{"-journal", "-wal", "-shm"};
@@ -21,6 +23,15 @@ inline std::string_view database_of(std::string_view name) {
     if (!stem.empty() && !stem.ends_with('/')) return stem;
   }
   return name;
+}
+
+/// Whether a file of this size can be a database, which consists of whole pages. A name alone proves nothing: people
+/// keep a diary `work-journal` beside `work`.
+inline bool may_be_database(FileType type, std::uint64_t size) { return type == FileType::kRegular && size % 512 == 0; }
+/// Whether a file can be the log of one. No log is plain text, and the size of each of its parts is a multiple of 8.
+inline bool may_be_log(const Entry& file) {
+  return file.type == FileType::kRegular &&
+         (file.content.empty() ? file.size % 8 == 0 : file.content.find('\0') != Bytes::npos);
 }
 
 struct FileUnit {

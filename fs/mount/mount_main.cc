@@ -226,6 +226,7 @@ void run_timer(Mount& mount, const sigset_t& signals) {
       const std::lock_guard lock(mount.strand);
       mount.filesystem->tick();
       mount.past->reader().tick();
+      if (mount.control) mount.control->tick();
       stale = mount.filesystem->take_stale();
       given_up = mount.filesystem->take_given_up();
     }

@@ -148,8 +148,8 @@ void past_getxattr(fuse_req_t req, fuse_ino_t number, const char* name, std::siz
     if (node.kind == PastNode::Kind::kLine) all[kVersionXattr] = {};
     if (node.kind == PastNode::Kind::kFile) {
       const auto body = of.name == kBodyName ? node.layers.front().id : DirectoryId{};
-      all[kVersionXattr] = pack(VersionNote{of.name, of.version.host, came_ns(of.version), of.went_ns, of.size, of.fate,
-                                            body, node.is_body_live});
+      all[kVersionXattr] = pack(
+          VersionNote{of.name, of.version.host, of.from_ns, of.went_ns, of.size, of.fate, body, node.is_body_live});
     }
     return all.contains(name) ? reply_past_value(req, all.at(name), size) : fuse_reply_err(req, ENODATA);
   });

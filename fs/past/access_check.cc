@@ -33,8 +33,8 @@ std::vector<PastAccessCheck::Span> PastAccessCheck::spans_of(const DirectoryId& 
     const auto attributes = decode_attributes(record.version.value);
     if (!attributes) continue;
     auto& span = spans[{attributes->mode_set, attributes->owner_set}];
-    span.from_ns = std::min({span.from_ns, came_ns(record.version), rights_set_ns(*attributes)});
-    span.until_ns = std::max(span.until_ns, record.fate == Fate::kLive ? kNeverNs : came_ns(record.version));
+    span.from_ns = std::min({span.from_ns, record.from_ns, rights_set_ns(*attributes)});
+    span.until_ns = std::max(span.until_ns, record.fate == Fate::kLive ? kNeverNs : record.from_ns);
     span.is_open = is_open(id, record);
     span_of[event] = &span;
   }
@@ -46,7 +46,8 @@ std::vector<PastAccessCheck::Span> PastAccessCheck::spans_of(const DirectoryId& 
       const auto before = span_of.find(replaced.event);
       if (before == span_of.end() || before->second == span) continue;
       auto& until_ns = before->second->until_ns;
-      until_ns = std::min(ended.insert(before->second).second ? kNeverNs : until_ns, came_ns(version));
+      until_ns =
+          std::min(ended.insert(before->second).second ? kNeverNs : until_ns, folder.versions("").at(event).from_ns);
     }
   }
   std::vector<Span> out;

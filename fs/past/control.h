@@ -1,6 +1,8 @@
-// What the commands about the history exchange with a mount: calls at a folder below .kinfs/ (fs/control/channel.h),
-// and one extended attribute that is in no listing.
+// The commands about the history exchange two things with a mount: calls at a folder below .kinfs/
+// (fs/control/channel.h), and one extended attribute that is in no listing.
 #pragma once
+
+#include <sstream>
 
 #include "fs/past/fields.h"
 #include "fs/past/records.h"
@@ -25,6 +27,23 @@ struct VersionNote {
     return std::tie(v.name, v.host, v.came_ns, v.went_ns, v.size, v.fate, v.body, v.is_body_live);
   }
 };
+
+/// Fails with kInvalid.
+Result<void> check_snapshot_name(const std::string& name);
+
+inline std::vector<std::string> names_in_path(const std::string& path) {
+  std::vector<std::string> out;
+  std::istringstream names(path);
+  for (std::string name; std::getline(names, name, '/');) {
+    if (!name.empty()) out.push_back(name);
+  }
+  return out;
+}
+
+/// Either may be empty.
+inline std::string joined_path(const std::string& folder, const std::string& name) {
+  return folder.empty() || name.empty() ? folder + name : folder + "/" + name;
+}
 
 /// Returns the call that sets `limits`.
 inline settle::HistoryCall call_to_set(const HistoryLimits& limits) {

@@ -8,23 +8,46 @@ namespace kinfs::fs {
 namespace {
 
 bool was_there(const PastVersion& record, std::int64_t time_ns) {
-  if (!record.was_in_row() || came_ns(record.version) > time_ns) return false;
+  if (!record.was_in_row() || record.from_ns > time_ns) return false;
   return record.fate == Fate::kLive || time_ns < record.went_ns;
 }
 
 /// Returns the last version that had gone by that time, if its file went on in this row; else null.
-const PastVersion* stand_in(const PastFolder::Versions& versions, std::int64_t time_ns) {
+const PastVersion* stand_in(const PastFolder::Versions& versions, std::int64_t time_ns, bool with_gaps) {
   const PastVersion* last = nullptr;
   for (const auto& [event, record] : versions) {
-    if (!record.was_in_row() || record.went_ns > time_ns) continue;
+    if (!record.was_in_row() || record.went_ns > time_ns || (record.is_gap() && !with_gaps)) continue;
     if (last == nullptr || last->went_ns < record.went_ns) last = &record;
   }
   if (last == nullptr || last->fate != Fate::kReplaced) return nullptr;
   const auto facts = facts_of(last->version);
   for (const auto& [event, record] : versions) {
-    if (came_ns(record.version) > time_ns && facts_of(record.version).is_same_file(facts)) return last;
+    if (record.from_ns <= time_ns) continue;
+    // A host that has missed a move and its way back takes both for one save.
+    if (const auto next = facts_of(record.version); next.is_same_file(facts) && next.placed <= last->version.hlc)
+      return last;
   }
   return nullptr;
+}
+
+/// Returns a marker that gives the versions `there` the names that they had when the next one went. If a further
+/// version had come by then, it may have taken the plain name.
+std::optional<Version> names_then(const PastFolder::Versions& versions, const std::vector<Version>& there,
+                                  std::int64_t time_ns) {
+  const PastVersion* next = nullptr;
+  for (const auto& [event, record] : versions) {
+    if (was_there(record, time_ns) && (next == nullptr || record.went_ns < next->went_ns)) next = &record;
+  }
+  if (next == nullptr || next->names.empty()) return std::nullopt;
+  const auto marker = decode_marker(next->names).value_or(Marker{});
+  const auto is_later = [&](const auto& one) {
+    return !one.second.left && std::ranges::count(there, one.first, &Version::event) == 0;
+  };
+  if (std::ranges::any_of(marker.kept, is_later)) return std::nullopt;
+  Version out;
+  out.tombstone = true;
+  out.value = next->names;
+  return out;
 }
 
 Row row_of_versions(std::vector<Version> versions) {
@@ -49,10 +72,9 @@ bool has_same_rights(const DirectoryAttributes& a, const DirectoryAttributes& b)
 }
 
 void PastFolder::add_live(const std::string& name, Row row) {
-  const bool is_live = row.is_live();
   for (auto& version : row.versions) {
     if (version.tombstone) {
-      if (is_live) markers_[name].push_back(std::move(version));
+      markers_[name].push_back(std::move(version));
       continue;
     }
     PastVersion record{name, std::move(version)};
@@ -65,14 +87,83 @@ void PastFolder::add_live(const std::string& name, Row row) {
   }
 }
 
+/// Stamps never go back, so a moment before its stamp was read from a clock that had been set back.
+void PastFolder::Receipts::add(const PastVersion& record) {
+  if (record.received_ns == 0) return;
+  all_ns.insert(record.received_ns);
+  if (record.keeper.empty() && record.received_ns + kSecondNs > static_cast<std::int64_t>(record.stamp))
+    own_ns = std::min(own_ns, record.received_ns);
+}
+
+std::int64_t PastFolder::Receipts::bound(std::int64_t time_ns, std::int64_t now_ns) const {
+  time_ns = std::min(time_ns, own_ns);
+  const auto future = all_ns.upper_bound(now_ns);
+  return time_ns <= now_ns || future == all_ns.begin() ? time_ns : *std::prev(future);
+}
+
+std::int64_t PastFolder::by_arrival(const std::string& name, const EventId& event, std::int64_t time_ns) const {
+  for (auto it = arrivals_.lower_bound({name, event}); it != arrivals_.end(); ++it) {
+    const auto& [row, later] = it->first;
+    if (row != name || later.client != event.client || later.boot != event.boot) break;
+    time_ns = it->second.bound(time_ns, read_ns_);
+    if (it->second.own_ns != kNeverNs) break;
+  }
+  return time_ns;
+}
+
+void PastFolder::label(std::int64_t now_ns) {
+  constexpr std::size_t kMostBranches = 4;  // among so many earlier versions, a parent is looked for
+  read_ns_ = now_ns;
+  for (auto& [name, all] : rows_) {
+    std::vector<PastVersion*> line;
+    for (auto& [event, record] : all) line.push_back(&record);
+    std::ranges::stable_sort(line, {}, [](const PastVersion* one) { return one->version.hlc; });
+    for (std::size_t i = 0; i < line.size(); ++i) {
+      auto& record = *line[i];
+      record.from_ns = by_arrival(name, record.version.event, came_ns(record.version));
+      for (auto k = i - std::min(i, kMostBranches); k < i && record.was_in_row(); ++k) {
+        const auto& earlier = *line[k];
+        if (earlier.from_ns >= record.from_ns && earlier.was_in_row() && earlier.fate != Fate::kLive &&
+            facts_of(record.version).has_seen(facts_of(earlier.version).self))
+          record.from_ns = earlier.went_ns;
+      }
+      if (record.fate == Fate::kLive) continue;
+      const auto& receipts = departures_[record.version.event];
+      record.went_ns = receipts.bound(record.went_ns, now_ns);
+      // Only its writer's host may have seen a version. The next one in that row tells by when it had gone.
+      if (const auto& [client, boot, sequence] = record.version.event; !record.stamps.contains(""))
+        record.went_ns = by_arrival(name, {client, boot, sequence + 1}, record.went_ns);
+      if (record.from_ns > now_ns || !record.was_in_row())
+        record.from_ns = std::min(record.from_ns, record.went_ns - 1);
+      // The clock of the next writer was behind.
+      const auto seen = receipts.all_ns.upper_bound(record.from_ns);
+      if (record.went_ns < record.from_ns - kMostLagNs && seen != receipts.all_ns.end() && *seen <= now_ns)
+        record.went_ns = *seen;
+      record.went_ns = std::max(record.went_ns, record.from_ns + 1);
+    }
+  }
+  arrivals_.clear();
+  departures_.clear();
+}
+
 void PastFolder::add_past(PastVersion version) {
+  if (version.fate == Fate::kBound) known_since_ns_ = std::min(known_since_ns_, version.went_ns);
+  if (version.fate == Fate::kEarly) arrivals_[{version.name, version.version.event}].add(version);
+  if (version.fate > Fate::kOrphaned) return;
+  if (version.fate != Fate::kLive) departures_[version.version.event].add(version);
+  if (version.is_gap()) version.version.value = version.stub;
   if (version.stat != PartitionStat{}) add_stat(version.stat);
   if (!version.name.empty() && version.was_in_row()) add_stat(stat_of(version.version));
   const auto [known, is_new] = rows_[version.name].try_emplace(version.version.event);
   auto& kept = known->second;
-  if (is_new || (kept.fate != Fate::kLive && version.went_ns < kept.went_ns)) std::swap(kept, version);
+  const auto rank = [](const PastVersion& one) {
+    return std::tuple(one.fate != Fate::kLive, one.is_gap(), one.went_ns);
+  };
+  if (is_new || rank(version) < rank(kept)) std::swap(kept, version);
+  if (kept.fate != Fate::kLive) kept.went_ns = std::min(kept.went_ns, version.went_ns);
   kept.stamps.merge(version.stamps);
   std::ranges::move(version.removed_on, std::back_inserter(kept.removed_on));
+  if (kept.names.empty()) kept.names = std::move(version.names);
   kept.has_unknown_end |= version.has_unknown_end;
   if (kept.fate == version.fate && kept.from.second.empty()) kept.from = std::move(version.from);
 }
@@ -101,16 +192,16 @@ std::vector<PastName> PastFolder::names_of(const std::string& name, const Row& r
   return out;
 }
 
-std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t time_ns) const {
+std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t time_ns, bool with_gaps) const {
   std::vector<Version> there;
   bool is_as_now = true;
   for (const auto& [event, record] : versions(name)) {
-    if (was_there(record, time_ns)) there.push_back(record.version);
+    if (was_there(record, time_ns) && (with_gaps || !record.is_gap())) there.push_back(record.version);
     is_as_now &= was_there(record, time_ns) == (record.fate == Fate::kLive);
   }
-  if (const auto* earlier = there.empty() ? stand_in(versions(name), time_ns) : nullptr) {
+  if (const auto* earlier = there.empty() ? stand_in(versions(name), time_ns, with_gaps) : nullptr) {
     there.push_back(earlier->version);
-  } else if (is_as_now && markers_.contains(name)) {
+  } else if (is_as_now && !there.empty() && markers_.contains(name)) {
     std::ranges::copy_if(markers_.at(name), std::back_inserter(there),
                          [&](const Version& marker) { return came_ns(marker) <= time_ns; });
   } else if (!is_as_now && there.size() > 1) {  // the host that kept a version may not have seen the next one
@@ -121,7 +212,28 @@ std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t
       return std::ranges::any_of(all, [&](const Facts& later) { return later.self != self && later.has_seen(self); });
     });
   }
+  if (auto marker = is_as_now ? std::nullopt : names_then(versions(name), there, time_ns))
+    there.push_back(std::move(*marker));
   return names_of(name, row_of_versions(std::move(there)));
+}
+
+bool PastFolder::lacks_version(const std::string& name, std::int64_t time_ns) const {
+  const PastVersion* next = nullptr;
+  for (const auto& [event, record] : versions(name)) {
+    if (record.was_in_row() && record.from_ns > time_ns && (next == nullptr || record.from_ns < next->from_ns))
+      next = &record;
+  }
+  if (next == nullptr) return false;
+  if (next->from_ns > read_ns_ + kMostLagNs) return true;  // its time is wrong
+  const auto facts = facts_of(next->version);
+  if (facts.origin != Facts::Origin::kContinued || facts.recent.empty() || facts.placed > facts.recent.front().hlc)
+    return false;
+  // The first steps of a file are not kept, but its facts tell how long before this version it got the name.
+  auto named = facts.placed;
+  for (const auto& save : facts.recent) {
+    if (std::ranges::count(facts.identity, save.event) != 0) named = std::max(named, save.hlc);
+  }
+  return (next->version.hlc.physical_ms() - named.physical_ms() - 1) * kMillisecondNs >= next->from_ns - time_ns;
 }
 
 std::vector<PastName> PastFolder::removed(const std::string& name) const {
@@ -130,7 +242,7 @@ std::vector<PastName> PastFolder::removed(const std::string& name) const {
     if (record.fate == Fate::kRemoved && (last == nullptr || last->went_ns < record.went_ns)) last = &record;
   }
   if (last == nullptr) return {};
-  const auto after_ns = std::max(came_ns(last->version), last->went_ns - kRemovalPauseNs);
+  const auto after_ns = std::max(last->from_ns, last->went_ns - kRemovalPauseNs);
   std::vector<Version> there;
   for (const auto& [event, record] : versions(name)) {
     const bool is_sibling = record.fate == Fate::kDiscarded || record.fate == Fate::kRemoved;
@@ -145,16 +257,17 @@ PastRights PastFolder::rights_at(std::int64_t time_ns) const {
   std::multimap<std::int64_t, const PastVersion*> all;  // by the time at which they came
   std::vector<Version> there;
   for (const auto& [event, record] : versions("")) {
-    all.emplace(came_ns(record.version), &record);
+    all.emplace(record.from_ns, &record);
     if (was_there(record, time_ns)) there.push_back(record.version);
   }
-  if (all.empty()) return {{.mode = 0700}, kNeverNs};
+  if (all.empty()) return {{.mode = 0700}, kNeverNs, false};
   const auto later = all.upper_bound(time_ns);
   const bool is_known = !there.empty() || later == all.end();
   if (there.empty()) there.push_back((later == all.end() ? std::prev(later) : later)->second->version);
   PastRights out{merge_attributes(row_of_versions(std::move(there)))};
   out.since_ns = rights_set_ns(out.attributes);
   if (!is_known && out.since_ns > time_ns) {
+    out.is_known = false;
     out.attributes.mode &= 0700;
     out.attributes.acl.clear();
   }

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,7 @@ struct PastName {
 struct PastRights {
   DirectoryAttributes attributes;
   std::int64_t since_ns = 0;  // owner, group, mode and ACL had not changed since then
+  bool is_known = true;
 };
 
 /// A moment of the past. If a version went just after it, it has the stamps of that version.
@@ -42,6 +44,11 @@ class PastFolder {
   void add_live(const std::string& name, Row row);
   /// Hosts may differ in when a version went, since one may have missed the next. The earliest time counts.
   void add_past(PastVersion version);
+  /// Gives each version its time, PastVersion::from_ns, and corrects went_ns. Call it last.
+  ///
+  /// A time is that of the writer. But it is never after the moment at which this host received the version, and never
+  /// before that of its parent. The moments of other hosts count only for a time that is sure to be wrong.
+  void label(std::int64_t now_ns);
   void add_stat(const PartitionStat& stat) { stats_.push_back(stat); }
   void set_place(DirectoryPlace place) { place_ = std::move(place); }
 
@@ -52,11 +59,17 @@ class PastFolder {
   /// By name. The directory's own row has the empty one.
   const std::map<std::string, Versions>& rows() const { return rows_; }
   const Versions& versions(const std::string& name) const;
-  /// Returns the names that a row showed; for kNeverNs, those that it shows now. A version that was thinned out is
-  /// stood in for by the one before it.
-  std::vector<PastName> names_at(const std::string& name, std::int64_t time_ns) const;
-  /// Returns the names that the last removal took from a row.
+  /// Returns the names that a row showed; for kNeverNs, those that it shows now. A version that is missing is stood in
+  /// for by the one before it. `with_gaps`: a gap counts as a version.
+  std::vector<PastName> names_at(const std::string& name, std::int64_t time_ns, bool with_gaps = false) const;
+  /// Returns the names that the last removal took from a row, also those of gaps.
   std::vector<PastName> removed(const std::string& name) const;
+  /// Whether a row that shows no name at that time has a later version whose file may have been there then.
+  bool lacks_version(const std::string& name, std::int64_t time_ns) const;
+  /// Some host has a record of each version that went after this time.
+  std::int64_t known_since_ns() const { return known_since_ns_; }
+  /// By name: the markers that the rows have now.
+  const std::map<std::string, std::vector<Version>>& markers() const { return markers_; }
   /// If the rights of that time are unknown, only the owner has any. For kNeverNs, returns the last ones.
   PastRights rights_at(std::int64_t time_ns) const;
   std::int64_t mtime_at(std::int64_t time_ns, const DirectoryAttributes& attributes) const;
@@ -64,10 +77,23 @@ class PastFolder {
   std::int64_t removal_began(std::int64_t end_ns) const;
 
  private:
+  /// When hosts have seen a version come, or go.
+  struct Receipts {
+    std::int64_t own_ns = kNeverNs;
+    std::set<std::int64_t> all_ns;
+    void add(const PastVersion& record);
+    std::int64_t bound(std::int64_t time_ns, std::int64_t now_ns) const;
+  };
+  /// Bounds a time by the arrival of `event` in a row, or else of the next one of its writer there.
+  std::int64_t by_arrival(const std::string& name, const EventId& event, std::int64_t time_ns) const;
   std::vector<PastName> names_of(const std::string& name, const Row& row) const;
 
   std::map<std::string, Versions> rows_;
-  std::map<std::string, std::vector<Version>> markers_;  // of the live rows
+  std::map<std::string, std::vector<Version>> markers_;
+  // These two are empty after label().
+  std::map<std::pair<std::string, EventId>, Receipts> arrivals_;
+  std::map<EventId, Receipts> departures_;
+  std::int64_t known_since_ns_ = kNeverNs, read_ns_ = 0;
   std::vector<PartitionStat> stats_;
   DirectoryPlace place_;
 };

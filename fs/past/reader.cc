@@ -44,10 +44,10 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
       row.pointer && std::ranges::none_of(versions, lives) && std::ranges::any_of(versions, ends_here);
   auto began_ns = kNeverNs;
   for (const auto& [event, record] : versions) {
-    if (came_ns(record.version) < began_ns && is_of_file(record)) began_ns = came_ns(record.version);
+    if (record.from_ns < began_ns && is_of_file(record)) began_ns = record.from_ns;
   }
   for (const auto& [event, record] : versions) {
-    const auto came = came_ns(record.version);
+    const auto came = record.from_ns;
     // An editor saves by renaming another file over this one.
     const bool is_save = record.fate == Fate::kTrace && came > began_ns;
     const bool seems_later = came > row.until_ns && record.fate != Fate::kOrphaned;
@@ -67,7 +67,7 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
                       {},
                       record,
                       row.place});
-    } else {
+    } else if (!record.is_gap()) {
       const bool had_name = !seems_later && record.went_ns > row.named_ns && record.version.hlc >= linked;
       out.push_back({row.place.first, record, had_name ? std::min(record.went_ns, row.until_ns) : 0,
                      last_moment(record, row.pointer ? *row.pointer : record)});
@@ -103,10 +103,12 @@ const PastVersion* saved_over(const PastFolder& body, const Version& pointer, co
 
 void PastReader::refresh() {
   folders_.clear();
+  snapshots_.refresh();
   ++refreshes_;
 }
 
 void PastReader::tick() {
+  snapshots_.tick();
   std::erase_if(folders_, [now_ms = env_.mono_ms()](const auto& entry) { return entry.second.until_ms < now_ms; });
 }
 
@@ -160,12 +162,13 @@ Task<Result<Unit>> PastReader::read_live(DirectoryId id, PastFolder* folder) {
 }
 
 Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastFolder* folder) {
-  PastQuestion question{PastQuestion::Verb::kList, host, {id, ""}};
+  PastQuestion question{.verb = PastQuestion::Verb::kList, .host = host, .place = {id, ""}, .knows_gaps = true};
   for (;;) {
     const auto answer = co_await ask_host(question);
     auto page = answer.and_then(unpack<std::vector<PastVersion>>);
     if (!page && (host.empty() || page.error().code != Errc::kUnavailable)) co_return pass(std::move(page));
     if (!page || page->empty()) co_return Unit{};
+    const bool is_last = page->back().fate == Fate::kBound;
     question.place.second = page->back().name;
     question.stamp = page->back().stamp;
     for (auto& record : *page) {
@@ -174,6 +177,7 @@ Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastF
       if (record.fate == Fate::kRemoved) record.removed_on.push_back(host.empty() ? client_.host() : host);
       folder->add_past(std::move(record));
     }
+    if (is_last) co_return Unit{};
   }
 }
 
@@ -209,6 +213,7 @@ Task<Result<FolderPtr>> PastReader::read_folder(DirectoryId id) {
   for (auto& result : results) {
     if (!result) co_return pass(std::move(result));
   }
+  out->label(env_.wall_ns());
   const auto now_ms = env_.mono_ms();
   if (refreshes == refreshes_)
     folders_[id] = {out, read_ns, now_ms + kFolderKeptMs + kKeptPerReadTime * (now_ms - began_ms)};
@@ -286,6 +291,7 @@ Task<Result<Entry>> PastReader::ancestor_entry(NamePlace place, Facts one, Facts
 
 Task<Result<Entry>> PastReader::whole(DirectoryId directory, PastVersion record) {
   if (!record.is_abridged) co_return decode_entry(record.version.value);
+  if (!record.snapshot.empty()) co_return co_await snapshots_.whole(directory, std::move(record));
   if (record.fate == Fate::kLive) {
     auto got = co_await client_.get(kVolumeHome, partition_key(directory), sort_key(record.name));
     if (!got) co_return pass(std::move(got));
@@ -309,6 +315,12 @@ Task<Result<HistoryState>> PastReader::state(HistoryLimits limits, std::int64_t 
       .verb = PastQuestion::Verb::kState, .stamp = static_cast<std::uint64_t>(since_ns), .limits = limits};
   const auto answer = co_await ask_(pack(question));
   co_return answer.and_then(unpack<HistoryState>);
+}
+
+Task<Result<std::vector<MassChange>>> PastReader::mass_changes() {
+  const PastQuestion question{PastQuestion::Verb::kMassChanges};
+  const auto answer = co_await ask_(pack(question));
+  co_return answer.and_then(unpack<std::vector<MassChange>>);
 }
 
 Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {

@@ -13,6 +13,7 @@
 
 #include "client/client.h"
 #include "fs/past/folder.h"
+#include "fs/past/snapshots.h"
 #include "fs/rows/env.h"
 
 namespace kinfs::fs {
@@ -33,6 +34,11 @@ class PastReader {
 
   /// Returns the directory as it was read at `least_ns` or later, and at most some seconds ago.
   Task<Result<FolderPtr>> folder(DirectoryId id, std::int64_t least_ns);
+  /// Does the same if `snapshot` is empty. Else returns the directory in the snapshot with this partition key.
+  Task<Result<FolderPtr>> folder(const Bytes& snapshot, const DirectoryId& id, std::int64_t least_ns) {
+    return snapshot.empty() ? folder(id, least_ns) : snapshots_.folder(snapshot, id);
+  }
+  Snapshots& snapshots() { return snapshots_; }
   /// Returns the versions that came to a row up to `until_ns`, oldest first. Follows hard links, and renames to the
   /// row.
   Task<Result<std::vector<LineVersion>>> line(NamePlace place, std::int64_t until_ns, std::int64_t least_ns);
@@ -42,6 +48,7 @@ class PastReader {
   /// Returns the entry with its content. Fails with kNotFound if the version has left the history.
   Task<Result<Entry>> whole(DirectoryId directory, PastVersion record);
   Task<Result<HistoryState>> state(HistoryLimits limits, std::int64_t since_ns);
+  Task<Result<std::vector<MassChange>>> mass_changes();
   /// Returns the names that may lead to a live directory; none if the own daemon cannot tell.
   Task<std::vector<NamePlace>> names_of(DirectoryId id);
   /// Puts the orders on disk, for all hosts.
@@ -73,6 +80,7 @@ class PastReader {
   Client& client_;
   Env& env_;
   const Ask ask_;
+  Snapshots snapshots_{client_, env_};
   std::map<DirectoryId, Cached> folders_;
   std::uint64_t mark_ = 1;
   std::map<std::string, std::uint64_t> unheard_;  // by host: the mark of its last silence

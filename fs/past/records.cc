@@ -6,15 +6,40 @@
 
 namespace kinfs::fs {
 
-/// The clock has only milliseconds, and the time is that of the last write, or of an earlier version that was mended.
-/// But after a daemon's restart, all clocks stand up to a minute ahead and only count.
+/// The time is that of the last write, or of an earlier version that was mended. The hybrid clock tells when the
+/// version was put, but only if it does not count: then it may stem from a clock that was a year ahead.
 std::int64_t came_ns(const Version& version) {
-  constexpr std::uint64_t kCountWhenAhead = 64;
-  constexpr std::int64_t kMostAheadMs = 61'000;
   const auto clock_ms = version.hlc.physical_ms();
-  const bool is_ahead = version.time_ns != 0 && version.hlc.value - Hlc::from_ms(clock_ms).value >= kCountWhenAhead;
-  return std::max(version.time_ns,
-                  std::min(clock_ms - (is_ahead ? kMostAheadMs : 0), kNeverNs / kMillisecondNs) * kMillisecondNs);
+  if (version.time_ns != 0 && version.hlc != Hlc::from_ms(clock_ms)) return version.time_ns;
+  return std::max(version.time_ns, std::min(clock_ms, kNeverNs / kMillisecondNs) * kMillisecondNs);
+}
+
+bool PastVersion::drop_content() {
+  if (name.empty() || is_gap() || !was_in_row()) return false;
+  const auto old = decode_entry(version.value);
+  if (!old || old->body || old->type == FileType::kDirectory) return false;
+  stub = encode(Entry{.mode = old->mode,
+                      .uid = old->uid,
+                      .gid = old->gid,
+                      .mtime_ns = old->mtime_ns,
+                      .file_id = old->file_id,
+                      .acl = old->acl});
+  version.value.clear();
+  version.tree.reset();
+  return true;
+}
+
+bool HistoryState::take_room(std::uint64_t size) {
+  constexpr std::uint64_t kRecordBytes = 1500;
+  const auto after = recent_bytes + size + kRecordBytes;
+  const bool is_large = size > kInlineBytes;
+  // A daemon of release 0.3.0 tells only its limits.
+  const auto most = complete_ns == 0 ? (is_large ? block_limit_bytes : limit_bytes)
+                    : is_large       ? undoable_block_bytes
+                                     : undoable_bytes;
+  if (limits.days == 0 || after > most) return false;
+  recent_bytes = after;
+  return true;
 }
 
 std::int64_t last_removal_began(std::vector<std::int64_t> times_ns) {
@@ -25,9 +50,10 @@ std::int64_t last_removal_began(std::vector<std::int64_t> times_ns) {
 
 void PastVersion::abridge() {
   constexpr std::size_t kMostBytes = 256;
-  if (size <= kMostBytes || version.tree) return;
+  if (size <= kMostBytes || version.tree || is_gap()) return;
   auto entry = decode_entry(version.value);
   if (!entry || entry->type != FileType::kRegular || entry->root) return;
+  is_text = entry->content.find('\0') == Bytes::npos;
   entry->content = bytes_view(sha256(entry->content));
   entry->size = entry->content.size();
   version.value = encode(*entry);
@@ -45,7 +71,7 @@ bool Forgetting::covers(const PastVersion& version, const RunPart& own) const {
   const auto part = std::ranges::lower_bound(runs, own.run, {}, &RunPart::run);
   if (part != runs.end() && part->run == own.run && part->first <= own.first && own.last <= part->last) return true;
   const auto time_ns = place.second.empty() || goes_by_end ? version.went_ns : came_ns(version.version);
-  return from_ns <= time_ns && time_ns <= until_ns;
+  return until_ns != 0 && from_ns <= time_ns && time_ns <= until_ns;
 }
 
 std::optional<Save> common_save(const Facts& one, const Facts& other) {

@@ -35,9 +35,14 @@ enum class Fate : std::uint8_t {
   kMoved = 4,
   kTrace = 5,     // no version of this row: it was moved here from PastVersion::from, and its value is left out
   kOrphaned = 6,  // it was never in the row: a program wrote it after the file had lost this name
+  kEarly = 7,     // no version: one with this event arrived before the time that its writer has given it
+  kBound = 8,     // no version, and not stored: the host has a record of all that went after PastVersion::went_ns
 };
 
-/// Returns when the version was put. For a clock alone, the result may be a minute late.
+/// A version may seem so much older than its parent although all clocks are right: it has the time of its last write.
+inline constexpr std::int64_t kMostLagNs = 5 * kSecondNs;
+
+/// Returns when the version was made, by the clock of its writer. For a hybrid clock alone, the result may be late.
 std::int64_t came_ns(const Version& version);
 
 struct PastVersion {
@@ -56,15 +61,26 @@ struct PastVersion {
   bool has_unknown_end = false;
   std::map<std::string, std::uint64_t> stamps;  // on all hosts that have the record; not stored
   std::vector<std::string> removed_on;          // those of them for which its fate is kRemoved; not stored
+  std::int64_t received_ns = 0;                 // when the keeper made the record, by its wall clock; 0: unknown
+  /// Set in a *gap*: the history has dropped the value, and keeps this entry without content in its place.
+  Bytes stub;
+  Bytes names;               // if the row had siblings just before: an encoded Marker that gives each its name of then
+  bool is_text = false;      // the content that was abridged has no zero byte
+  std::int64_t from_ns = 0;  // when the version came: see PastFolder::label(); not stored
+  Bytes snapshot;            // the partition key, if the record is of a snapshot; not stored
   static constexpr int kFirstFields = 12;
 
+  bool is_gap() const { return !stub.empty(); }
+  /// Makes the record a gap. Returns false, and changes nothing, if it has no content to drop.
+  bool drop_content();
   /// Whether the row has ever had this version.
-  bool was_in_row() const { return fate != Fate::kTrace && fate != Fate::kOrphaned; }
+  bool was_in_row() const { return fate <= Fate::kMoved; }
   /// Replaces content that lies in the value by its digest, so that listings stay small.
   void abridge();
   static auto fields(auto& v) {
     return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
-                    v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end);
+                    v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end, v.received_ns, v.stub,
+                    v.is_text, v.names);
   }
 };
 
@@ -80,7 +96,8 @@ struct RunPart {
 /// An order to all hosts to keep certain versions out of their history.
 struct Forgetting {
   NamePlace place;  // without a name: all rows of the directory, but its own
-  /// The versions that came in this span; for a whole directory, or with `goes_by_end`, those that went in it.
+  /// The versions that came in this span; for a whole directory, or with `goes_by_end`, those that went in it. Only
+  /// release 0.3.0 names a span: with a wrong clock, that covers versions of the future.
   std::int64_t from_ns = 0, until_ns = 0;
   bool of_any_owner = false;
   std::uint32_t uid = 0;
@@ -119,13 +136,14 @@ struct HistoryLimits {
 
 struct PastQuestion {
   enum class Verb : std::uint8_t {
-    kHosts = 1,   // answered with the names of all other members
-    kList = 2,    // with the abridged PastVersions of the directory that follow (name, stamp); none at the end
-    kRead = 3,    // with the whole PastVersion at (name, stamp)
-    kState = 4,   // with the HistoryState, after `limits` are set
-    kRoom = 5,    // between daemons: tells both rooms, and is answered with the same of the receiver
-    kForget = 6,  // with nothing, once `orders` hold
-    kNames = 7,   // with the live names of the directory, each a DirectoryName, if the host knows them
+    kHosts = 1,        // answered with the names of all other members
+    kList = 2,         // with the abridged PastVersions of the directory that follow (name, stamp); none at the end
+    kRead = 3,         // with the whole PastVersion at (name, stamp)
+    kState = 4,        // with the HistoryState, after `limits` are set
+    kRoom = 5,         // between daemons: tells both rooms, and is answered with the same of the receiver
+    kForget = 6,       // with nothing, once `orders` hold
+    kNames = 7,        // with the live names of the directory, each a DirectoryName, if the host knows them
+    kMassChanges = 8,  // with the recent ones, each a MassChange
   };
   Verb verb = Verb::kHosts;
   std::string host;  // that is to answer; empty: the receiver
@@ -135,16 +153,30 @@ struct PastQuestion {
   std::uint64_t room_bytes = 0;
   std::vector<Forgetting> orders;
   std::uint64_t full_room_bytes = 0;  // if the disk were not nearly full; 0: the same
+  bool knows_gaps = false;            // kList is to have gaps, and the fates kEarly and kBound
   static constexpr int kFirstFields = 8;
   static auto fields(auto& v) {
     return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room_bytes, v.orders,
-                    v.full_room_bytes);
+                    v.full_room_bytes, v.knows_gaps);
   }
 };
 
 struct DirectoryName {
   NamePlace place;
   static auto fields(auto& v) { return std::tie(v.place.first, v.place.second); }
+};
+
+/// One host has removed or overwritten many files without a pause.
+struct MassChange {
+  std::string host;
+  std::int64_t began_ns = 0, ended_ns = 0, noticed_ns = 0;
+  std::uint64_t removed = 0, overwritten = 0, moved = 0;
+  /// The directories from a top down to the lowest one that has all these files, each with its own name.
+  std::vector<DirectoryName> way;
+  DirectoryName sample;  // one of the files
+  static auto fields(auto& v) {
+    return std::tie(v.host, v.began_ns, v.ended_ns, v.noticed_ns, v.removed, v.overwritten, v.moved, v.way, v.sample);
+  }
 };
 
 struct HistoryState {
@@ -154,10 +186,19 @@ struct HistoryState {
   std::uint64_t block_limit_bytes = 0;  // for large files: less if another host has less
   std::uint64_t bytes = 0, versions = 0;
   std::int64_t oldest_ns = 0;      // when the oldest version went; 0: there is none
-  std::uint64_t recent_bytes = 0;  // at least those taken in since the time in PastQuestion::stamp
+  /// If PastQuestion::stamp is set: the size of the versions that restores and decisions have replaced in the last day.
+  std::uint64_t recent_bytes = 0;
+  std::int64_t complete_ns = 0;            // it has each version that went after this time; 0: unknown
+  bool is_shortened = false;               // versions within its days have gone for want of room
+  std::uint64_t undoable_bytes = 0;        // `recent_bytes` may grow up to this, and all of these versions stay
+  std::uint64_t undoable_block_bytes = 0;  // likewise for large files
+  static constexpr int kFirstFields = 8;
+
+  /// Whether the history would keep a version of `size` bytes that a restore or a decision replaces. If so, counts it.
+  bool take_room(std::uint64_t size);
   static auto fields(auto& v) {
     return std::tie(v.limits, v.room_bytes, v.limit_bytes, v.block_limit_bytes, v.bytes, v.versions, v.oldest_ns,
-                    v.recent_bytes);
+                    v.recent_bytes, v.complete_ns, v.is_shortened, v.undoable_bytes, v.undoable_block_bytes);
   }
 };
 

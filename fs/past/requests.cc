@@ -1,130 +1,103 @@
 #include "fs/past/requests.h"
 
 #include <algorithm>
-#include <set>
 
-#include "fs/format/keys.h"
-#include "fs/format/links.h"
-#include "fs/format/step.h"
+#include "fs/past/forgetter.h"
+#include "fs/past/times.h"
 
 namespace kinfs::fs {
 namespace {
 
-constexpr std::size_t kRunsPerOrder = 500;
-
-/// Whether an editor has used the row `name` for its backups or swap files of `file`.
-bool has_copies_of(const std::string& file, const std::string& name, const PastFolder::Versions& versions) {
-  const auto is_backup = [](const auto& one) { return facts_of(one.second.version).is_backup; };
-  return name == "." + file + ".swp" || (is_backup_name(file, name) && std::ranges::any_of(versions, is_backup));
+/// Whether the user reaches the last directory of `way`, and has the rights `wanted` there.
+Task<Result<bool>> may_walk(PastTree& tree, const std::vector<DirectoryName>& way, const Viewer& viewer,
+                            unsigned wanted) {
+  for (const auto& step : way) {
+    auto state = co_await tree.rows().directory(step.place.first, Freshness::kRecent);
+    if (!state) co_return pass(std::move(state));
+    const Permission folder(viewer, step.place.first, state->attributes);
+    if (!folder.acts_as_owner() && !folder.allows(&step == &way.back() ? wanted | X_OK : X_OK)) co_return false;
+  }
+  co_return !way.empty() && way.front().place.first == tree.views().top_directory();
 }
 
-/// Collects the orders for one `kinfs forget`. They cover what has gone by now, and the ancestors of all known
-/// versions. The time at which a version came would not do: a live sibling may be older than a past version.
-class Forgetter {
- public:
-  Forgetter(PastTree& tree, Viewer viewer, settle::History* answer)
-      : reader_(tree.reader()), viewer_(std::move(viewer)), now_ns_(tree.env().wall_ns()), answer_(answer) {}
-
-  Task<Result<Unit>> run(PastNode node) {
-    for (const auto& layer : node.layers) left_.push_back({layer.id, node.record.name});
-    std::set<NamePlace> done;
-    while (!left_.empty()) {
-      const auto place = std::move(left_.back());
-      left_.pop_back();
-      if (!done.insert(place).second) continue;
-      auto taken = co_await take(place);
-      if (!taken) co_return taken;
-    }
-    for (const auto& [directory, runs] : runs_) order_runs(directory, runs);
-    answer_->set_forgotten(forgotten_.size());
-    co_return co_await reader_.forget(std::move(orders_));
+Task<Result<Snapshot>> create_snapshot(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer) {
+  if (tree.rows().client().format_level() < FormatLevel::kWriters)
+    co_return fail(Errc::kRefused,
+                   "snapshots need format level 3; `kinfs status` names the hosts that need an upgrade");
+  Snapshot out{.name = call.create_snapshot(), .uid = viewer.uid()};
+  if (auto good = check_snapshot_name(out.name); !good) co_return pass(std::move(good));
+  const auto top = tree.views().top_directory();
+  auto same = co_await tree.reader().snapshots().find(top, out.name);
+  if (same) co_return fail(Errc::kExists, "a snapshot has that name; choose another one, or remove it first");
+  if (same.error().code != Errc::kNotFound) co_return same;
+  const auto refusal = fail(Errc::kAccess, "that is no shared folder, or you may not read and change it");
+  out.way.push_back({{top, ""}});
+  for (const auto& name : names_in_path(call.path())) {
+    const RowId at{out.way.back().place.first, name};
+    auto row = co_await tree.rows().row(at, Freshness::kNow);
+    if (!row) co_return pass(std::move(row));
+    const auto* shown = (*row)->view.plain();
+    if (shown == nullptr || shown->entry.type != FileType::kDirectory || is_local(shown->entry.directory_id))
+      co_return refusal;
+    out.way.push_back({{shown->entry.directory_id, name}});
   }
+  auto may = co_await may_walk(tree, out.way, viewer, R_OK | W_OK);
+  if (!may) co_return pass(std::move(may));
+  if (!*may) co_return refusal;
+  co_return co_await tree.reader().snapshots().create(std::move(out), viewer);
+}
 
- private:
-  using Runs = std::map<std::uint64_t, RunPart>;
-
-  Task<Result<Unit>> take(NamePlace place) {
-    auto folder = co_await reader_.folder(place.first, 0);
-    if (!folder) co_return pass(std::move(folder));
-    if (place.second.empty()) order(place, now_ns_);
-    std::vector<Task<Result<Unit>>> rows;
-    for (const auto& [name, versions] : (*folder)->rows()) {
-      if (name.empty() ||
-          (!place.second.empty() && name != place.second && !has_copies_of(place.second, name, versions)))
-        continue;
-      rows.push_back(take_row({place.first, name}, *folder, !place.second.empty()));
-    }
-    auto results = co_await when_all(std::move(rows));
-    for (auto& result : results) {
-      if (!result) co_return result;
-    }
-    co_return Unit{};
+Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer,
+                                    settle::History* out) {
+  auto& snapshots = tree.reader().snapshots();
+  if (call.has_create_snapshot()) {
+    const auto made = co_await create_snapshot(tree, call, viewer);
+    co_return made.map([out](const Snapshot& one) { return out->add_snapshots(pack(one)), Unit{}; });
   }
-
-  Task<Result<Unit>> take_row(NamePlace place, FolderPtr folder, bool is_named) {
-    for (const auto& [event, record] : folder->versions(place.second)) {
-      const auto entry = decode_entry(record.version.value);
-      if (!entry || entry->type != FileType::kDirectory || is_local(entry->directory_id)) continue;
-      if (record.fate == Fate::kLive || record.fate == Fate::kRemoved) left_.push_back({entry->directory_id, ""});
-    }
-    auto line = co_await reader_.line(place, kNeverNs, 0);
-    if (!line) co_return pass(std::move(line));
-    if (is_named) order(place, now_ns_);
-    const auto is_past = [](const LineVersion& one) { return one.record.fate != Fate::kLive; };
-    if (!is_named && std::ranges::none_of(*line, is_past)) co_return Unit{};
-    for (const auto& one : *line) take_version(one.directory, one.record, place);
-    co_return Unit{};
+  if (call.has_remove_snapshot()) {
+    auto one = co_await snapshots.find(tree.views().top_directory(), call.remove_snapshot());
+    if (!one && one.error().code == Errc::kNotFound) co_return Unit{};
+    if (!one) co_return pass(std::move(one));
+    if (!acts_as(viewer, one->uid)) co_return fail(Errc::kAccess, "only its maker and root may remove a snapshot");
+    out->add_snapshots(pack(*one));
+    co_return co_await snapshots.remove(*one);
   }
-
-  void take_version(const DirectoryId& directory, const PastVersion& record, const NamePlace& asked) {
-    const auto facts = facts_of(record.version);
-    const auto own = RunPart::of(record.name, facts.self);
-    if (record.fate == Fate::kLive) {
-      auto& first = first_live_.try_emplace(own.run, own.first).first->second;
-      first = std::min(first, own.first);
-    } else if (acts_as(viewer_, record.uid)) {
-      forgotten_.insert(record.version.event);
-      cover(directory, own);
-    } else {
-      answer_->set_has_others(true);
-    }
-    // An earlier name may have belonged to other files before, which count as ancestors too.
-    if (NamePlace(directory, record.name) != asked && record.name != kBodyName) return;
-    for (const auto& save : facts.seen) cover(directory, {RunPart::of(record.name, save).run, 0, save.event.sequence});
+  if (!call.lists_snapshots()) co_return Unit{};
+  auto all = co_await snapshots.list(tree.views().top_directory());
+  if (!all) co_return pass(std::move(all));
+  for (auto& one : *all) {
+    auto may = co_await started(may_walk(tree, one.way, viewer, R_OK));
+    if (!may) co_return pass(std::move(may));
+    if (!*may) one.way.clear();
+    if (!acts_as(viewer, one.uid)) one.files = one.bytes = kUntold;
+    out->add_snapshots(pack(one));
   }
+  co_return Unit{};
+}
 
-  void cover(const DirectoryId& directory, const RunPart& part) {
-    auto& all = runs_[directory].try_emplace(part.run, part).first->second;
-    all = {part.run, std::min(all.first, part.first), std::max(all.last, part.last)};
+Task<Result<Unit>> list_mass_changes(PastTree& tree, const Viewer& viewer, settle::History* out) {
+  auto all = co_await tree.reader().mass_changes();
+  if (!all) co_return pass(std::move(all));
+  for (auto& one : *all) {
+    auto may = co_await may_walk(tree, one.way, viewer, R_OK);
+    if (!may) co_return pass(std::move(may));
+    one.sample = {};
+    if (*may) out->add_mass_changes(pack(one));
   }
-
-  void order_runs(const DirectoryId& directory, const Runs& runs) {
-    std::size_t count = 0;
-    for (auto [run, part] : runs) {
-      if (count++ % kRunsPerOrder == 0) order({directory, ""}, 0);
-      if (const auto live = first_live_.find(run); live != first_live_.end())
-        part.last = std::min(part.last, live->second - 1);
-      orders_.back().runs.push_back(part);
-    }
-  }
-
-  void order(const NamePlace& place, std::int64_t gone_ns) {
-    orders_.push_back(
-        {place, 0, gone_ns, viewer_.is_root() || viewer_.owns_all(), viewer_.uid(), /*goes_by_end=*/true});
-  }
-
-  PastReader& reader_;
-  const Viewer viewer_;
-  const std::int64_t now_ns_;
-  settle::History* const answer_;
-  std::vector<NamePlace> left_;
-  std::vector<Forgetting> orders_;
-  std::map<DirectoryId, Runs> runs_;
-  std::map<std::uint64_t, std::uint64_t> first_live_;  // a sequence for each RunPart::run
-  std::set<EventId> forgotten_;
-};
+  co_return Unit{};
+}
 
 }  // namespace
+
+Result<void> check_snapshot_name(const std::string& name) {
+  constexpr std::size_t kMostBytes = 100;
+  const auto is_odd = [](unsigned char c) { return c < ' ' || c == '/' || c == 0x7f; };
+  if (name.empty() || name.size() > kMostBytes || name.find_first_of(".-") == 0 || std::ranges::any_of(name, is_odd))
+    return fail(Errc::kInvalid, "a snapshot's name has 1 to 100 bytes and no slash, and begins with no dot or dash");
+  if (parse_time(name, 20'000 * kDayNs))
+    return fail(Errc::kInvalid, "--at would take this name for a time; put a word before it, as in daily-2026-03-01");
+  return {};
+}
 
 Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t node, settle::HistoryCall call,
                                                   Viewer viewer) {
@@ -134,7 +107,7 @@ Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t 
   const auto mark = call.mark() != 0 ? call.mark() : tree.reader().mark();
   settle::History out;
   if (limits_of(call).changes()) {
-    auto top = co_await tree.views().top(PastNode::Kind::kVersions, std::string(), kNeverNs);
+    auto top = co_await tree.views().top(PastNode::Kind::kVersions, std::string(), kNeverNs, Bytes());
     if (!top) co_return pass(std::move(top));
     if (!acts_as(viewer, top->entry.uid)) {
       co_return fail(
@@ -143,13 +116,16 @@ Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t 
     }
   }
   if (call.forgets()) {
-    if (folder->kind != PastNode::Kind::kVersions && folder->kind != PastNode::Kind::kLine) {
+    if (node != kPastBit && folder->kind != PastNode::Kind::kVersions && folder->kind != PastNode::Kind::kLine) {
       co_return fail(Errc::kInvalid, folder->name + " has no versions");
     }
-    Forgetter forgetter(tree, viewer, &out);
-    auto done = co_await forgetter.run(*folder);
+    const auto path = call.has_path() ? std::optional(call.path()) : std::nullopt;
+    auto done = co_await forget_versions(tree, *folder, path, viewer, &out);
     if (!done) co_return pass(std::move(done));
   }
+  auto listed = co_await answer_snapshots(tree, call, viewer, &out);
+  if (listed && call.lists_mass_changes()) listed = co_await list_mass_changes(tree, viewer, &out);
+  if (!listed) co_return pass(std::move(listed));
   if (call.calls_hosts()) {
     auto called = co_await tree.reader().call_hosts();
     if (!called) co_return pass(std::move(called));

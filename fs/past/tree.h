@@ -28,6 +28,7 @@ class PastTree {
 
   PastReader& reader() { return reader_; }
   PastViews& views() { return views_; }
+  RowClient& rows() { return rows_; }
   Env& env() { return env_; }
 
   /// Returns .kinfs itself, whose lookups are not counted.

@@ -23,7 +23,7 @@ bool is_guarded_since(std::int64_t went_ns, std::int64_t since_ns) {
 }
 
 bool is_late(const PastVersion& record, const PastNode::Layer& layer) {
-  return came_ns(record.version) > layer.removed_ns && record.was_in_row();
+  return record.from_ns > layer.removed_ns && record.was_in_row();
 }
 
 void show_rights(const DirectoryAttributes& attributes, Entry* entry) {
@@ -92,10 +92,12 @@ void add_hidden_names(const std::string& row, const std::vector<const PastVersio
 std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& folder, const std::string& row) {
   auto out = folder.names_at(row, view.time_ns);
   if (view.kind == PastKind::kAt) return out;
-  for (auto& name : folder.removed(row)) out.push_back(std::move(name));
+  for (auto& name : folder.removed(row)) {
+    if (!name.record->is_gap()) out.push_back(std::move(name));
+  }
   std::vector<const PastVersion*> earlier;
   for (const auto& [event, record] : folder.versions(row)) {
-    if (record.fate != Fate::kLive && record.fate != Fate::kTrace) earlier.push_back(&record);
+    if (record.fate != Fate::kLive && record.fate != Fate::kTrace && !record.is_gap()) earlier.push_back(&record);
   }
   std::ranges::sort(earlier, std::greater(),
                     [](const PastVersion* one) { return std::pair(one->was_in_row(), one->went_ns); });
@@ -127,6 +129,7 @@ Task<Result<PastNodes>> PastViews::children(PastNode parent, std::string name, s
     if (parent.kind == PastKind::kAt || layer.until_ns != kNeverNs) continue;
     auto now = co_await reader_.folder(layer.id, least_ns);
     if (!now) co_return pass(std::move(now));
+    if (layer.removed_ns != kNeverNs && (*now)->place().life.removed) continue;  // its later versions are guarded
     if (!(*now)->versions("").empty() && (*now)->rights_at(kNeverNs).since_ns > layer.since_ns)
       layer.until_ns = parent.found_ns;
   }
@@ -138,17 +141,18 @@ Task<Result<PastNodes>> PastViews::children(PastNode parent, std::string name, s
   if (!out) co_return out;
   for (auto& node : *out) {
     if (!node.way) node.way = parent.way;
+    if (!parent.snapshot.empty()) node.snapshot = parent.snapshot;
   }
   if (!name.empty()) std::erase_if(*out, [&](const PastNode& node) { return node.name != name; });
   co_return out;
 }
 
-Task<Result<PastNode>> PastViews::top(PastNode::Kind kind, std::string name, std::int64_t time_ns) {
-  auto folder = co_await reader_.folder(top_, kind == PastKind::kAt ? time_ns : 0);
+Task<Result<PastNode>> PastViews::top(PastNode::Kind kind, std::string name, std::int64_t time_ns, Bytes snapshot) {
+  auto folder = co_await reader_.folder(snapshot, top_, kind == PastKind::kAt ? time_ns : 0);
   if (!folder) co_return pass(std::move(folder));
   auto rights = (*folder)->versions("").empty() ? PastRights{} : (*folder)->rights_at(time_ns);
   if (rights.attributes.owner_set == Hlc{}) rights.attributes.uid = uid_, rights.attributes.gid = gid_;
-  PastNode out{.kind = kind, .name = std::move(name), .time_ns = time_ns};
+  PastNode out{.kind = kind, .name = std::move(name), .time_ns = time_ns, .snapshot = std::move(snapshot)};
   out.layers.push_back({top_, rights.since_ns});
   show_rights(rights.attributes, &out.entry);
   out.entry.mtime_ns = (*folder)->mtime_at(time_ns, rights.attributes);
@@ -171,10 +175,17 @@ Task<Result<PastNodes>> PastViews::of_top(const PastNode& parent, const std::str
   std::vector<Task<Result<PastNode>>> tops;
   if (parent.kind == PastKind::kTop) {
     out.push_back({PastKind::kTimes, "at"});
-    tops.push_back(top(PastKind::kRemoved, "removed", kNeverNs));
-    tops.push_back(top(PastKind::kVersions, "versions", kNeverNs));
+    tops.push_back(top(PastKind::kRemoved, "removed", kNeverNs, {}));
+    tops.push_back(top(PastKind::kVersions, "versions", kNeverNs, {}));
   } else if (const auto time_ns = time_of(name)) {
-    tops.push_back(top(PastKind::kAt, name, *time_ns));
+    tops.push_back(top(PastKind::kAt, name, *time_ns, {}));
+  } else {
+    auto all = co_await reader_.snapshots().list(top_);
+    if (!all) co_return pass(std::move(all));
+    for (const auto& one : *all) {
+      if (one.is_whole && (name.empty() || name == one.name))
+        tops.push_back(top(PastKind::kAt, one.name, kNeverNs, one.key));
+    }
   }
   for (auto& task : tops) {
     auto node = co_await task;
@@ -187,12 +198,12 @@ Task<Result<PastNodes>> PastViews::of_top(const PastNode& parent, const std::str
 Task<Result<PastNodes>> PastViews::of_folder(const PastNode& parent, const std::string& name, std::int64_t least_ns) {
   std::map<std::string, std::vector<Named>> names;
   for (const auto& layer : parent.layers) {
-    auto folder = co_await reader_.folder(layer.id, least_ns);
+    auto folder = co_await reader_.folder(parent.snapshot, layer.id, least_ns);
     if (!folder) co_return pass(std::move(folder));
     for (const auto& row : rows_for(**folder, name)) {
       for (auto& one : names_in_view(parent, **folder, row)) {
         // A program may write to a file long after its folder was removed.
-        if (came_ns(one.record->version) > layer.until_ns && one.record->was_in_row()) continue;
+        if (one.record->from_ns > layer.until_ns && one.record->was_in_row()) continue;
         auto& all = names[one.shown.name];
         all.push_back({std::move(one), layer, *folder});
       }
@@ -216,8 +227,8 @@ Task<Result<PastNodes>> PastViews::of_folder(const PastNode& parent, const std::
 
 /// Returns the versions of a linked file, named as they are beside the pointer. `body` keeps their records.
 Task<Result<std::vector<PastName>>> PastViews::linked(const Shown& pointer, std::int64_t time_ns, std::int64_t least_ns,
-                                                      FolderPtr* body) {
-  auto folder = co_await reader_.folder(*pointer.entry.body, least_ns);
+                                                      const Bytes& snapshot, FolderPtr* body) {
+  auto folder = co_await reader_.folder(snapshot, *pointer.entry.body, least_ns);
   if (!folder) co_return pass(std::move(folder));
   *body = *folder;
   auto out = (*body)->names_at(kBodyName, time_ns);
@@ -236,13 +247,14 @@ Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::ve
   FolderPtr body;
   Result<std::vector<PastName>> files = std::vector<PastName>(1, first);
   const auto time_ns = std::min({parent.time_ns, went_ns - 1, first.layer.until_ns});
-  if (entry.body) files = co_await linked(first.shown, time_ns, least_ns, &body);
+  if (entry.body) files = co_await linked(first.shown, time_ns, least_ns, parent.snapshot, &body);
   if (!files) co_return pass(std::move(files));
   // By the clocks of its writers, a linked file may have had no version when it lost the name.
   const bool is_untimely = files->empty() && parent.kind == PastKind::kVersions;
   if (is_untimely) files = body->names_at(kBodyName, kNeverNs);
   if (is_untimely && files->empty()) files = body->removed(kBodyName);
   for (auto& file : *files) {
+    if (file.record->is_gap() && parent.kind != PastKind::kVersions) continue;
     if (is_untimely) file.shown.name = linked_name(file.shown, first.shown.name);
     auto node = file_node(file.shown.name, file.shown.entry, *file.record, entry.body.value_or(first.layer.id));
     if (parent.kind == PastKind::kVersions) {
@@ -254,7 +266,7 @@ Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::ve
     if (parent.kind == PastKind::kRemoved) node.ctime_ns = went_ns;
     node.time_ns = parent.time_ns;
     node.is_body_live = body && !body->names_at(kBodyName, kNeverNs).empty();
-    const auto since_ns = std::max(first.layer.since_ns, entry.body ? came_ns(first.record->version) : 0);
+    const auto since_ns = std::max(first.layer.since_ns, entry.body ? first.record->from_ns : 0);
     node.is_guarded = is_guarded_since(std::min(went_ns, file.record->went_ns), std::min(since_ns, parent.time_ns));
     node.is_guarded |= is_untimely || is_late(*first.record, first.layer) || is_late(*file.record, first.layer);
     node.is_guarded |=
@@ -281,7 +293,7 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
     const auto id = one.shown.entry.directory_id;
     if (one.shown.entry.type != FileType::kDirectory || is_local(id)) continue;
     if (std::ranges::count(out.layers, id, &PastNode::Layer::id) != 0) continue;
-    auto folder = co_await reader_.folder(id, least_ns);
+    auto folder = co_await reader_.folder(parent.snapshot, id, least_ns);
     if (!folder) co_return pass(std::move(folder));
     const auto& place = (*folder)->place();
     const bool has_moved_on = place.now() != nullptr && !place.is_at(one.layer.id, one.record->name);
@@ -324,7 +336,7 @@ Task<Result<PastNodes>> PastViews::of_line(const PastNode& parent, const std::st
     auto all = co_await reader_.line(place, layer.until_ns, least_ns);
     if (!all) co_return pass(std::move(all));
     for (const auto& one : *all) {
-      auto label = exact_time(came_ns(one.record.version)) + "-" + host_label(one.record.version.host);
+      auto label = exact_time(one.record.from_ns) + "-" + host_label(one.record.version.host);
       if (const auto count = ++uses[label]; count > 1) label += "-" + std::to_string(count);
       if (name.empty() || name == label) out.push_back(version_node(label, one, layer));
     }
@@ -343,7 +355,7 @@ Task<Result<PastNodes>> PastViews::of_bases(const PastNode& parent, const std::s
   for (const auto& one : names) {
     FolderPtr body;
     Result<std::vector<PastName>> files = std::vector<PastName>(1, one);
-    if (one.shown.entry.body) files = co_await linked(one.shown, kNeverNs, least_ns, &body);
+    if (one.shown.entry.body) files = co_await linked(one.shown, kNeverNs, least_ns, parent.snapshot, &body);
     if (!files) co_return pass(std::move(files));
     for (const auto& file : *files) live[file.shown.name] = file.shown.facts;
   }

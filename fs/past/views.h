@@ -1,6 +1,7 @@
 // Decides what the folders below .kinfs/ show.
 //
 //   at/TIME/PATH              PATH as it was
+//   at/NAME/PATH              PATH in a snapshot
 //   removed/PATH              the last version of a removed name; all folders lead to these
 //   versions/PATH/            a folder with each version of the file PATH
 //   versions/PATH/base/NAME   the common ancestor of PATH and its sibling NAME
@@ -60,6 +61,7 @@ struct PastNode {
   bool is_body_live = false;  // of a file with hard links: it still has a name
   PastSource source;
   std::shared_ptr<const PastWay> way;
+  Bytes snapshot;  // the partition key of the one that it shows
 
   /// Whether it shows a directory of the volume.
   bool is_folder() const { return kind == Kind::kAt || kind == Kind::kRemoved || kind == Kind::kVersions; }
@@ -73,11 +75,12 @@ class PastViews {
       : reader_(reader), env_(env), uid_(uid), gid_(gid) {}
   /// As InodeTable::set_top.
   void set_top(const DirectoryId& top) { top_ = top; }
+  const DirectoryId& top_directory() const { return top_; }
 
   /// Returns the nodes in a folder; with a `name`, that one or none. For `least_ns` see PastReader::folder.
   Task<Result<PastNodes>> children(PastNode parent, std::string name, std::int64_t least_ns);
   /// Returns the top directory as a view of that kind shows it.
-  Task<Result<PastNode>> top(PastNode::Kind kind, std::string name, std::int64_t time_ns);
+  Task<Result<PastNode>> top(PastNode::Kind kind, std::string name, std::int64_t time_ns, Bytes snapshot);
 
  private:
   struct Named;
@@ -90,7 +93,7 @@ class PastViews {
   Task<Result<PastNodes>> of_line(const PastNode& parent, const std::string& name, std::int64_t least_ns);
   Task<Result<PastNodes>> of_bases(const PastNode& parent, const std::string& name, std::int64_t least_ns);
   Task<Result<std::vector<PastName>>> linked(const Shown& pointer, std::int64_t time_ns, std::int64_t least_ns,
-                                             FolderPtr* body);
+                                             const Bytes& snapshot, FolderPtr* body);
 
   PastReader& reader_;
   Env& env_;

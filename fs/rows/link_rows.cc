@@ -74,7 +74,7 @@ Task<Result<bool>> drop_link(RowClient& rows, Unlinked gone) {
   auto dots = view.unlinks;
   if (!gone.is_removal)
     std::erase_if(dots, [&](const Dot& dot) { return facts_of(*(*row)->row.find(dot)).is_removal; });
-  Step step{.kind = gone.is_removal ? Step::Kind::kRemoval : Step::Kind::kWrite};
+  Step step{.kind = gone.is_removal ? Step::Kind::kRemoval : Step::Kind::kWrite, .is_restored = gone.is_restored};
   bool is_last = gone.is_removal;
   for (const auto& [dot, link] : view.links) {
     is_last &= link.id == gone.link;

@@ -36,6 +36,7 @@ struct Unlinked {
   FileId link{};
   std::optional<Shown> seen;  // the version that the program knew, if the body may have a newer one
   bool is_removal = true;     // false: the name was moved or never made, which must not end the file
+  bool is_restored = false;   // see Facts
 };
 
 /// Returns the pointers among the versions `dots` of `row`.

@@ -12,6 +12,19 @@
 namespace kinfs::fs {
 namespace {
 
+/// Returns when the bytes were written, by the clock of their writer. A later chmod(2) or rename does not count.
+std::int64_t time_of_edit(const Shown& shown) {
+  const auto& facts = shown.facts;
+  const auto changed_ns = shown.version.time_ns;
+  const auto edit = facts.is_logged         ? facts.logged_by()
+                    : facts.content.empty() ? facts.self
+                                            : std::ranges::max(facts.content, {}, &Save::hlc);
+  if (edit.event == facts.self.event) return changed_ns;
+  // A hybrid clock may once have been ahead.
+  const auto edit_ms = edit.hlc.physical_ms();
+  return edit_ms <= changed_ns / 1'000'000 ? edit_ms * 1'000'000 : std::min(shown.entry.mtime_ns, changed_ns);
+}
+
 class Finder {
  public:
   Finder(SearchedRows& rows, const settle::Search& search) : rows_(rows), search_(search) {}
@@ -36,6 +49,7 @@ class Finder {
   static bool merges_itself(const Folder& folder, const View& view);
   Names names_at(const RowId& at);
   bool exists(const std::string& path);
+  bool is_database(const Folder& folder, const std::string& name);
   void add(const Folder& folder, const std::string& name, const Names& names);
   static void describe(const Folder& folder, const std::string& name, const Names& names, settle::File* out);
 
@@ -67,9 +81,9 @@ void Finder::visit(Folder& folder) {
   const auto& only = folder.only;
   const auto plain = parse_sibling_name(only).value_or(ParsedSibling{only});
   for (const auto& name : leads) {
-    const bool is_meant = only.empty() || name == only || name == plain.plain_name ||
-                          (database_of(name) == database_of(plain.plain_name) &&
-                           exists(folder.path + "/" + std::string(database_of(name))));
+    const bool is_meant =
+        only.empty() || name == only || name == plain.plain_name ||
+        (database_of(name) == database_of(plain.plain_name) && is_database(folder, std::string(database_of(name))));
     if (!is_meant && !plain.may_be_cut) continue;
     const auto names = names_at({folder.id, name});
     if (!is_meant && names.view.find(only) == nullptr) continue;
@@ -128,9 +142,20 @@ bool Finder::exists(const std::string& path) {
   return known->second;
 }
 
+bool Finder::is_database(const Folder& folder, const std::string& name) {
+  const auto has = [&](const std::string& file, auto fits) {
+    return std::ranges::any_of(names_at({folder.id, file}).view.names, fits, &Shown::entry);
+  };
+  return has(name, [](const Entry& file) { return may_be_database(file.type, file.size); }) &&
+         std::ranges::any_of(kDatabaseEndings, [&](const char* ending) { return has(name + ending, may_be_log); });
+}
+
 void Finder::add(const Folder& folder, const std::string& name, const Names& names) {
   const auto path = folder.path + "/" + name;
-  const auto unit = unit_of(path, [this](const std::string& other) { return exists(other); });
+  auto unit = unit_of(path, [this](const std::string& other) { return exists(other); });
+  const bool is_named_as_unit = unit.has_value();
+  if (unit && unit->kind == FileUnit::Kind::kDatabase && !is_database(folder, std::string(database_of(name))))
+    unit.reset();
   // The directory of a repository may have siblings itself. That is another conflict than the one inside.
   const auto key = unit ? unit->path + "/" : path;
   if (names.body && bodies_.contains(*names.body)) {
@@ -142,12 +167,12 @@ void Finder::add(const Folder& folder, const std::string& name, const Names& nam
   if (names.body) bodies_[*names.body] = key;
   auto& conflict = found_[key];
   conflict.set_path(unit ? unit->path : path);
-  conflict.set_merges_itself(!unit && merges_itself(folder, names.view));
+  conflict.set_merges_itself(!is_named_as_unit && merges_itself(folder, names.view));
   describe(folder, name, names, conflict.add_files());
   if (!unit || conflict.files_size() > 1) return;
-  const bool is_database = unit->kind == FileUnit::Kind::kDatabase;
-  conflict.set_kind(is_database ? settle::Conflict::DATABASE : settle::Conflict::REPOSITORY);
-  if (!is_database) return;
+  const bool has_logs = unit->kind == FileUnit::Kind::kDatabase;
+  conflict.set_kind(has_logs ? settle::Conflict::DATABASE : settle::Conflict::REPOSITORY);
+  if (!has_logs) return;
   for (const auto* ending : kDatabaseEndings) {
     const auto log = std::string(database_of(name)) + ending;
     const auto beside = names_at({folder.id, log});
@@ -166,7 +191,7 @@ void Finder::describe(const Folder& folder, const std::string& name, const Names
     auto* sibling = out->add_siblings();
     sibling->set_name(shown.name);
     sibling->set_host(shown.version.host);
-    sibling->set_time_ns(shown.version.time_ns);
+    sibling->set_time_ns(time_of_edit(shown));
     sibling->set_type(static_cast<std::uint32_t>(shown.entry.type));
     sibling->set_size(shown.entry.size);
     sibling->set_event(event_bytes(shown));

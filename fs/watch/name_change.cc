@@ -117,7 +117,8 @@ std::optional<ClientId> author_of(const Row& before, const Row& after) {
   std::optional<ClientId> out;
   for (const auto& version : after.versions) {
     if (before.has_event(version.event)) continue;
-    if (out && out != version.event.client) return std::nullopt;
+    // The kernel has seen no call for the put of a restore, so its own mount must tell watchers too.
+    if ((out && out != version.event.client) || is_restored(version)) return std::nullopt;
     out = version.event.client;
   }
   return out;

@@ -2,10 +2,10 @@
 
 KINFS_HISTORY_FILES is the size of the trees that are restored (60)."""
 import errno
-import fcntl
 import glob
 import json
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -208,16 +208,15 @@ class Near(Past):
         self.assertEqual(self.shell("ls d"), ["edited", "kind", "later"])
 
     def test_a_restore_spares_what_the_history_would_not_keep(self):
-        self.shell("mkdir cache; echo old | tee open db cache/f")
+        self.shell("mkdir cache; echo old | tee open cache/f")
         then = moment()
         self.shell("rm -r cache")
         kinfs("local", self.path(1), "--name", "cache")
-        self.shell("mkdir -p cache new/cache; echo new | tee open db db-wal cache/f new/cache/f")
-        self.assertIn(b"db-wal would not fit", e2e.kinfs("restore", self.path(1, "db"), "--at", then).stderr)
+        self.shell("mkdir -p cache new/cache; echo new | tee open cache/f new/cache/f")
         with open(self.path(1, "open"), "ab") as file:
             self.assertEqual(e2e.kinfs("restore", self.path(1), "--exact", "--at", then).returncode, 4)
             file.write(b"more\n")
-        self.assertEqual(self.shell("cat open cache/f new/cache/f db*"), ["new", "more", "new", "new", "old"])
+        self.assertEqual(self.shell("cat open cache/f new/cache/f"), ["new", "more", "new", "new"])
 
     def test_hard_links_from_outside_stay(self):
         self.shell("mkdir d out; for f in edited gone other; do echo old > d/$f; ln d/$f out; done; ln d/edited d/a")
@@ -241,15 +240,13 @@ class Near(Past):
         os.kill(pid, signal.SIGSTOP)
         threading.Timer(3.5, os.kill, (pid, signal.SIGCONT)).start()
         kinfs("restore", self.path(1, "d/a"))
-        held = os.open(self.lab.directory, os.O_RDONLY)
-        fcntl.flock(held, fcntl.LOCK_EX)  # the restore waits here, after it has called all hosts
-        with subprocess.Popen([e2e.program("kinfs"), "restore", self.path(1, "d"), "--to", self.lab.directory + "/d"],
+        trace = self.lab.directory + "/trace"
+        write(trace, "")
+        slowly = ["strace", "-o", trace, "-e", "trace=ioctl", "-e", "inject=ioctl:delay_exit=2s"]
+        with subprocess.Popen([*slowly, e2e.program("kinfs"), "restore", self.path(1, "d")],
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE) as restore:
-            try:
-                wait_until(lambda: f" {restore.pid} " in read("/proc/locks").decode(), 10, "the restore waits")
-                self.lab.cut(3)
-            finally:
-                os.close(held)
+            wait_until(lambda: re.search(b"0xc7.*DELAYED", read(trace)), 20, "the restore has called all hosts")
+            self.lab.cut(3)
             self.assertIn(b"host3 stopped answering", restore.communicate()[1])
         self.assertEqual(restore.returncode, 3)
         self.assertIn(b"no answer from host3", e2e.kinfs("log", self.path(1)).stderr)
@@ -453,6 +450,9 @@ class Limits(Shortly):
         self.assertEqual(read(self.on(two, ".kinfs/removed/built")), last)
         free_mib = shutil.disk_usage(two.path("/var/lib/kinfs")).free // MIB
         two.must("fallocate", "-l", f"{free_mib - 180}M", "/var/lib/kinfs/full")
+        wait_until(lambda: two.status()["history"]["disk_short"], 20, "the shortage is known")
+        self.assertEqual(read(self.on(two, ".kinfs/removed/built")), last)
+        two.must("kinfs", "history", "--room-mib", "0")
         self.comes_to(0, 0.1)
 
 

@@ -77,7 +77,8 @@ class Progress(WithLaptop):
         write(on(host, "film"), film)
         os.unlink(on(host, "film"))
         slowly = ["strace", "-o", "/dev/null", "-e", "trace=pwrite64", "-e", "inject=pwrite64:delay_exit=150ms"]
-        with Running([*host.enter, *slowly, "kinfs", "restore", f"{SHARED}/film"], (24, 35)) as screen:
+        restore = ["kinfs", "restore", f"{SHARED}/film", "--to", f"{SHARED}/film"]
+        with Running([*host.enter, *slowly, *restore], (24, 35)) as screen:
             self.assertEqual(screen.end(), DONE, screen.text)
         self.assertRegex(screen.text, FIGURES)
         self.assertIn(ERASE + "Restored ", screen.text)

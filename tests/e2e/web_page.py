@@ -185,6 +185,7 @@ class Page(web_lab.WebTest):
     def test_history_is_browsed_and_restored(self):
         page = self.browser
         self.fill(1, ["notes", "same", "thesis/one", SCRIPT], MARKUP)
+        os.chown(self.path(1, "thesis"), web_lab.USER, web_lab.USER)
         self.sync()
         before_ms = int(time.time() * 1000)
         page.open(self.link + "#history")
@@ -195,6 +196,8 @@ class Page(web_lab.WebTest):
         page.shows("li", "thesis", "removed")
         self.look("history")
         page.click("li", "thesis", "button")
+        page.shows("dialog[open]", "brings back 2 removed names")
+        page.click("dialog .primary", "Restore")
         self.finishes("Restored")
         self.assertEqual(read(self.path(1, "thesis/one")), MARKUP.encode())
 
@@ -227,7 +230,7 @@ class Page(web_lab.WebTest):
         self.assertNotIn("same", str(self.ask("preview", at=f"@{before_ms / 1000}")["replaced"]))
         os.chmod(self.path(1, "thesis"), 0o700)
         page.click("button", "Restore this folder")
-        page.shows("dialog[open]", "permissions of 1 folder", "thesis")
+        page.shows("dialog[open]", "permissions of 1 name", "mode 700 becomes", "thesis")
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ add_library(kinfs_simulation STATIC
             theft_checker.cc world_disks.cc upgrader.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
-            mixed_rivals.cc local_host.cc)
+            mixed_rivals.cc local_host.cc album.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -120,6 +120,9 @@ set(all_bugs drop-orphans close-early forget-reads trust-past-rights miss-linked
 string(REPLACE ";" "," all_bugs "${all_bugs}")
 add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1001..2000
          --bug ${all_bugs})
+add_test(NAME sim_restores COMMAND kinfs-sim --all --seeds 20001..20060)
+add_test(NAME sim_restores_find_bugs COMMAND kinfs-sim --all --find --seeds 20001..21000
+         --bug revive-as-copy,hide-moves,hide-gaps,drop-oldest,trust-writers)
 add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
 add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
          --bug drop-other-links,leave-late-edits,forget-xattrs)
@@ -149,7 +152,7 @@ add_test(NAME sim_lease_while_a_fourth_host_joins COMMAND kinfs-sim --leases --s
 foreach(seed 9200183 9201943 9202069 9202238 9202697)
   add_test(NAME sim_power_${seed} COMMAND kinfs-sim --files --power --seeds ${seed}..${seed})
 endforeach()
-foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090)
+foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434)
   add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
 endforeach()
 foreach(seed 30859 36158 38664)

@@ -147,6 +147,11 @@ const std::map<std::string, PlantedBug> kBugs{
     {"trust-clocks", kTrustClocks},
     {"share-local-folders", kShareLocalFolders},
     {"forget-closings", kForgetClosings},
+    {"revive-as-copy", kReviveAsCopy},
+    {"hide-moves", kHideMoves},
+    {"hide-gaps", kHideGaps},
+    {"drop-oldest", kDropOldest},
+    {"trust-writers", kTrustWriters},
     {"reuse-events", PlantedBug::kReuseEvents},
 };
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "fs/watch/name_change.h"
-#include "sim/mount.h"
+#include "sim/album.h"
 
 namespace kinfs::sim {
 
@@ -73,6 +73,11 @@ class Programs {
   Task<Unit> tidy_modes(SimMount& mount);
   /// Makes the files of these six programs.
   Result<Unit> set_up_rivals(SimMount& mount);
+  /// Changes or restores the album.
+  Task<Unit> browse(SimMount& mount) {
+    return album_.browse(mount, habits_.needs_fsync ? nullptr : &promises_.confirmed);
+  }
+  Album& album() { return album_; }
   /// The mount of `host` was given `row`.
   void shows(std::size_t host, const RowKey& key, const Row& row);
   /// Closes the diary's folder for good.
@@ -95,6 +100,7 @@ class Programs {
 
   World& world_;
   const Habits habits_;
+  Album album_{world_, habits_.links};
   Promises promises_;
   std::vector<std::string> last_scans_ = std::vector<std::string>(world_.hosts());
   std::uint64_t steps_ = 0;

@@ -45,20 +45,24 @@ class Mix {
     kDatabase,
     kLocalFolders,
     kModes,
+    kRestores,
+    kShortHistory,
+    kFarClocks,
     kParts
   };
   explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
     if (!parts_[kEdits] && !parts_[kDiary]) parts_.set(kScans);
     if (seed < kFirstWithRivals) parts_ &= (1U << kLocks) - 1;
+    if (seed < kFirstWithRestores) parts_ &= (1U << kRestores) - 1;
   }
   bool has_rivals() const { return (parts_ >> kLocks).any(); }
   bool operator[](Part part) const { return parts_[part]; }
   std::string in_words() const {
     constexpr std::array<const char*, kParts> kNames{
-        "scans",       "sweeps",      "edits",      "merges",   "resolves",      "diary",
-        "links",       "large files", "leases",     "roaming",  "upkeep",        "joins",
-        "cuts",        "crashes",     "power cuts", "pauses",   "full disks",    "wrong clocks",
-        "clock jumps", "bad network", "locks",      "database", "local folders", "modes"};
+        "scans",       "sweeps",        "edits",      "merges",       "resolves",      "diary",       "links",
+        "large files", "leases",        "roaming",    "upkeep",       "joins",         "cuts",        "crashes",
+        "power cuts",  "pauses",        "full disks", "wrong clocks", "clock jumps",   "bad network", "locks",
+        "database",    "local folders", "modes",      "restores",     "short history", "far clocks"};
     std::string out = "this run has";
     for (std::size_t part = 0; part < kParts; ++part) out += parts_[part] ? fmt::format(" [{}]", kNames[part]) : "";
     return out;
@@ -66,6 +70,7 @@ class Mix {
 
  private:
   static constexpr std::uint64_t kFirstWithRivals = 1000;  // some lower seeds replay faults, and must stay as they are
+  static constexpr std::uint64_t kFirstWithRestores = 20'000;
   std::bitset<kParts> parts_;
 };
 
@@ -82,7 +87,7 @@ class MixedRun {
   void run(RunResult* result);
 
  private:
-  static constexpr std::int64_t kWorkUs = 8'000'000, kMostClockErrorMs = 25 * 60'000L;
+  static constexpr std::int64_t kWorkUs = 8'000'000;
   static constexpr std::size_t kDiaryHost = Programs::kKeeperHost;
 
   SimMount& new_mount(std::size_t host);
@@ -101,6 +106,7 @@ class MixedRun {
 
   World& world_;
   const Mix mix_;
+  const std::int64_t most_clock_error_ms_ = mix_[Mix::kFarClocks] ? 400 * 86'400'000L : 25 * 60'000L;
   Programs programs_;
   std::deque<LocalHost> locals_;
   std::vector<std::unique_ptr<SimMount>> mounts_;  // the dead ones too
@@ -143,6 +149,7 @@ bool MixedRun::set_up() {
   if (!world_.run_until([&] { return std::ranges::all_of(mounts_, has_level); }, kSetUpUs)) return false;
   if (!programs_.set_up(*current_.front(), mix_[Mix::kMerges])) return false;
   if (mix_.has_rivals() && !programs_.set_up_rivals(*current_.front())) return false;
+  if (mix_[Mix::kRestores] && !programs_.album().set_up(*current_.front())) return false;
   world_.run_until(world_.now_us() + 4'000'000);
   return true;
 }
@@ -168,6 +175,7 @@ void MixedRun::start_programs(SimMount& mount) {
   // A power cut may take the removal of a secret, and spare the opening of its folder.
   start(mix_[Mix::kDiary] && !mix_[Mix::kPowerCuts] && mount.client().home() == kDiaryHost, &Programs::keep_diary);
   const bool is_keeper = mount.client().home() == Programs::kKeeperHost;
+  start(mix_[Mix::kRestores], &Programs::browse);
   start(mix_[Mix::kLocks], &Programs::tally);
   start(mix_[Mix::kLocalFolders], &Programs::build);
   start(mix_[Mix::kDatabase], is_keeper ? &Programs::keep_catalogue : &Programs::visit_catalogue);
@@ -197,7 +205,7 @@ void MixedRun::saved(const Batch& batch) {
 void MixedRun::work() {
   end_us_ = world_.now_us() + kWorkUs;
   for (std::size_t host = 0; host < world_.hosts(); ++host) {
-    if (mix_[Mix::kWrongClocks]) world_.set_clock(host, world_.between(-kMostClockErrorMs, kMostClockErrorMs));
+    if (mix_[Mix::kWrongClocks]) world_.set_clock(host, world_.between(-most_clock_error_ms_, most_clock_error_ms_));
     if (world_.up(host)) watch(world_.daemon_of(host));
     if (current_[host] != nullptr) start_programs(*current_[host]);
     if (!world_.joined(host)) world_.after(world_.between(0, kWorkUs), [this, host] { admit(host); });
@@ -212,7 +220,7 @@ void MixedRun::work() {
   world_.on_save = [this](std::size_t, const Batch& batch) { saved(batch); };
   Enemy enemy(world_, mix_[Mix::kPowerCuts]);
   enemy.limit_to({mix_[Mix::kCuts], mix_[Mix::kCrashes] || mix_[Mix::kPowerCuts], mix_[Mix::kPauses],
-                  mix_[Mix::kFullDisks], mix_[Mix::kClockJumps] ? kMostClockErrorMs : 0});
+                  mix_[Mix::kFullDisks], mix_[Mix::kClockJumps] ? most_clock_error_ms_ : 0});
   enemy.on_power_cut = [this](std::size_t host) {
     if (current_[host] == nullptr) return;
     current_[host]->die();
@@ -301,6 +309,12 @@ void MixedRun::run(RunResult* result) {
     judge_lines(result);
     const auto& promised = programs_.promises();
     judge_privacy(promised.secrets, "with all hosts in reach");
+    if (mix_[Mix::kRestores] && world_.complaints.empty()) {
+      const bool has_wrong_clocks = mix_[Mix::kWrongClocks] || mix_[Mix::kClockJumps];
+      programs_.album().judge({{current_.begin(), current_.begin() + kDiaryHost + 1},
+                               has_wrong_clocks ? most_clock_error_ms_ : 0,
+                               mix_[Mix::kShortHistory]});
+    }
     if (!promised.notes.empty() && world_.chance() < 0.5) {
       if (!programs_.close_diary(*current_[kDiaryHost])) world_.complaints.insert("the diary cannot be closed");
       settle();

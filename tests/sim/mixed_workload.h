@@ -10,8 +10,7 @@
 //  - no watcher hears of the close of a scan that its program still writes, and each whole scan that has kept its name
 //    has had a version that says that it is closed.
 //
-// Clocks are wrong by less than half an hour. The history goes by its host's wall clock when it thins out versions
-// that are an hour old, so a larger jump makes it drop versions early.
+// Seeds from 20,000 on also have restores (album.h), and clocks that are wrong by up to 400 days.
 #pragma once
 
 #include "sim/workload.h"

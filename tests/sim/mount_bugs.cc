@@ -18,6 +18,10 @@ void MountBugs::spoil_file(Version* version) const {
                   [&](const auto& one) { return one.second.set.physical_ms() < version->hlc.physical_ms(); });
     version->value = fs::encode(*entry);
   }
+  if (auto entry = fs::decode_entry(version->value); entry && bug_ == kReviveAsCopy && fs::is_restored(*version)) {
+    if (entry->mode != 0) entry->mode = 0644;
+    version->value = fs::encode(*entry);
+  }
   if (auto facts = fs::decode_facts(*version); facts && bug_ == PlantedBug::kForgetModes) {
     facts->changed = {};
     version->facts = fs::encode(*facts);

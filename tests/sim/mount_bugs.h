@@ -23,6 +23,16 @@ inline constexpr auto kTrustClocks = cluster::PlantedBug{1002};
 inline constexpr auto kShareLocalFolders = cluster::PlantedBug{1003};
 /// A directory does not record which of its modes a chmod(2) has seen.
 inline constexpr auto kForgetClosings = cluster::PlantedBug{1004};
+/// A restored file has the mode of a new one.
+inline constexpr auto kReviveAsCopy = cluster::PlantedBug{1005};
+/// A restore does not learn from where a file was renamed.
+inline constexpr auto kHideMoves = cluster::PlantedBug{1006};
+/// A restore does not learn of the versions that the history has dropped.
+inline constexpr auto kHideGaps = cluster::PlantedBug{1007};
+/// A full history drops its oldest versions, however small.
+inline constexpr auto kDropOldest = cluster::PlantedBug{1008};
+/// A restore does not learn when hosts have received versions, and goes by the clocks of the writers.
+inline constexpr auto kTrustWriters = cluster::PlantedBug{1009};
 
 class MountBugs {
  public:

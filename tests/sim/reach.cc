@@ -1,5 +1,6 @@
 #include "sim/reach.h"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <sstream>
@@ -22,7 +23,9 @@ class TreeReader {
   Result<void> walk(const fs::Attr& attr, const std::string& path) {
     const bool is_folder = attr.type == fs::FileType::kDirectory;
     if (attr.node == 0 || !kernel_allows(attr, uid_, is_folder ? R_OK | X_OK : R_OK)) return {};
-    if (!is_folder) return read(attr.node).map([&](Bytes text) { texts[path] = std::move(text); });
+    if (has_modes) texts[path] = fmt::format("{:o} ", attr.mode);
+    if (!is_folder)
+      return read(attr.node).map([&](const Bytes& text) { texts[path] = (has_modes ? texts[path] : "") + text; });
     auto names = list(attr.node);
     if (!names) return pass(std::move(names));
     for (const auto& one : *names) {
@@ -36,6 +39,7 @@ class TreeReader {
   }
   virtual Result<fs::Found> look_up(std::uint64_t folder, const std::string& name) = 0;
   Texts texts;
+  bool has_modes = false;
 
  protected:
   virtual Result<std::vector<fs::Listed>> list(std::uint64_t folder) = 0;
@@ -126,6 +130,14 @@ Result<Texts> read_files(World& world, SimMount& mount, std::uint32_t uid) {
   LiveReader reader(world, mount, uid);
   return run_to_end(world, mount.files().getattr(fs::kRootNode))
       .and_then([&](const fs::Attr& top) { return reader.walk(top, ""); })
+      .map([&] { return std::move(reader.texts); });
+}
+
+Result<Texts> read_tree(World& world, SimMount& mount, const std::string& name) {
+  LiveReader reader(world, mount, 0);
+  reader.has_modes = true;
+  return reader.look_up(fs::kRootNode, name)
+      .and_then([&](const fs::Found& top) { return reader.walk(top.attr, name); })
       .map([&] { return std::move(reader.texts); });
 }
 

@@ -23,6 +23,8 @@ Task<Result<Bytes>> ask_daemon(World& world, std::size_t host, std::string comma
 
 /// Returns the live files that `uid` can read. Fails if a call fails.
 Result<Texts> read_files(World& world, SimMount& mount, std::uint32_t uid);
+/// Returns the mode of each file and folder at and below `name` in the top directory, followed by its content.
+Result<Texts> read_tree(World& world, SimMount& mount, const std::string& name);
 /// Returns the files that `uid` can read below the folders `views` of .kinfs, such as "versions" or "at/@1700000000".
 /// For a user other than root, a call that fails only hides its file.
 Result<Texts> read_history(World& world, SimMount& mount, std::uint32_t uid, const std::vector<std::string>& views);

@@ -46,9 +46,8 @@ Result<PastAnswer> ask_past(const std::string& folder, const settle::HistoryCall
   return fs::unpack<fs::HistoryState>(told.state()).map([&](const auto& state) { return PastAnswer{state, told}; });
 }
 
-Result<PastAnswer> begin_reading(const PastPath& path, std::int64_t since_ns) {
+Result<PastAnswer> begin_reading(const PastPath& path) {
   settle::HistoryCall call;
-  call.set_since_ns(since_ns);
   call.set_calls_hosts(true);
   auto answer = ask_past(path.mount / fs::kPastFolder, call);
   if (answer && !answer->told.unheard().empty()) {
@@ -69,6 +68,11 @@ int end_reading(const PastPath& path, const PastAnswer& first, int exit_code) {
   return give_up(
       {Errc::kUnavailable, printable(fmt::format("{} stopped answering, so files may be missing; run this again",
                                                  fmt::join(unheard, ", ")))});
+}
+
+std::filesystem::path path_along(std::filesystem::path mount, const std::vector<fs::DirectoryName>& way) {
+  for (std::size_t i = 1; i < way.size(); ++i) mount /= way[i].place.second;
+  return mount;
 }
 
 std::optional<fs::VersionNote> version_note(const std::string& path) {

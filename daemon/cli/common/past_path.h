@@ -28,9 +28,11 @@ Result<PastPath> past_path(const std::string& path);
 /// Makes a request at a folder below .kinfs. Fails with kNotFound if there is no such folder.
 Result<PastAnswer> ask_past(const std::string& folder, const settle::HistoryCall& call);
 /// Makes the first request of a command that reads the history, and names the hosts that are away on stderr.
-Result<PastAnswer> begin_reading(const PastPath& path, std::int64_t since_ns = 0);
+Result<PastAnswer> begin_reading(const PastPath& path);
 /// Returns `exit_code`, unless more hosts have dropped out since that `first` answer.
 int end_reading(const PastPath& path, const PastAnswer& first, int exit_code);
+/// Returns the path of the last directory of `way`, in the mount at `mount`.
+std::filesystem::path path_along(std::filesystem::path mount, const std::vector<fs::DirectoryName>& way);
 /// Returns the note of a file below .kinfs.
 std::optional<fs::VersionNote> version_note(const std::string& path);
 

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 #include <vector>
 #include "daemon/cli/common/process.h"
+#include "fs/past/times.h"
 
 namespace kinfs::daemon {
 
@@ -21,7 +22,7 @@ std::string pause_words(const Json& status) {
   if (!status.value("line", Json::object()).value("paused", false)) return {};
   const auto until = text_at(status.at("line"), "paused_until", "");
   return fmt::format("{} is paused{}, and exchanges no changes; to go on now, run: kinfs resume",
-                     text_at(status.at("node"), "name"), until.empty() ? "" : " until " + until);
+                     text_at(status.at("node"), "name"), until.empty() ? "" : " until " + fs::as_local_time(until));
 }
 
 Stage first_copy_stage(const Json& status) {

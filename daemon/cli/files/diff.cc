@@ -6,6 +6,7 @@
 
 #include "daemon/cli/common/ancestor.h"
 #include "daemon/cli/files/siblings.h"
+#include "fs/past/times.h"
 #include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
@@ -17,8 +18,8 @@ Result<void> print_changes(const settle::File& file, const settle::Sibling& othe
   const auto read = [&](const settle::Sibling& sibling) {
     auto text = read_text(file, sibling);
     if (text)
-      text->label =
-          fmt::format("{}\t{}, {}", printable(path_of(file, sibling)), printable(sibling.host()), time_words(sibling));
+      text->label = fmt::format("{}\t{}, {}", printable(path_of(file, sibling)), printable(sibling.host()),
+                                fs::local_time(sibling.time_ns()));
     return text;
   };
   auto after = read(to);

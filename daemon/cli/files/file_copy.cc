@@ -6,6 +6,8 @@
 #include <unistd.h>
 #include <array>
 #include <cerrno>
+#include <charconv>
+#include <csignal>
 
 #include "daemon/base/config.h"
 #include "daemon/cli/common/session.h"
@@ -57,11 +59,26 @@ Result<void> copy_special(const OpenPath& from, const std::string& name, const F
   return copy_attributes(*original, st, *made, owner);
 }
 
+std::string& name_of_unfinished() {
+  static std::string name = ".kinfs-copy." + own_host_name();
+  return name;
+}
+
 }  // namespace
 
-const std::string& unfinished_name() {
-  static const std::string name = ".kinfs-copy." + own_host_name();
-  return name;
+const std::string& unfinished_name() { return name_of_unfinished(); }
+
+void use_own_unfinished_name() { name_of_unfinished() += fmt::format("+{}", ::getpid()); }
+
+void remove_leftovers(const OpenPath& folder) {
+  const auto prefix = unfinished_name().substr(0, unfinished_name().rfind('+') + 1);
+  for (const auto& name : folder.names().value_or(std::vector<std::string>())) {
+    pid_t pid = 0;
+    if (!prefix.empty() && name.starts_with(prefix))
+      std::from_chars(name.data() + prefix.size(), name.data() + name.size(), pid);
+    if (pid <= 0 || (pid != ::getpid() && (::kill(pid, 0) == 0 || errno != ESRCH))) continue;
+    if (::unlinkat(folder.fd(), name.c_str(), 0) != 0) ::unlinkat(folder.fd(), name.c_str(), AT_REMOVEDIR);
+  }
 }
 
 void remove_unfinished(const OpenPath& folder) {
@@ -69,9 +86,8 @@ void remove_unfinished(const OpenPath& folder) {
   if (::unlinkat(folder.fd(), name, 0) != 0 && errno == EISDIR) ::unlinkat(folder.fd(), name, AT_REMOVEDIR);
 }
 
-Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name, bool replaces) {
-  if (made && ::renameat2(folder.fd(), unfinished_name().c_str(), folder.fd(), name.c_str(),
-                          replaces ? 0 : RENAME_NOREPLACE) != 0) {
+Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name) {
+  if (made && ::renameat2(folder.fd(), unfinished_name().c_str(), folder.fd(), name.c_str(), RENAME_NOREPLACE) != 0) {
     made = failure_at("make", folder.path_of(name));
   }
   if (!made) remove_unfinished(folder);

@@ -31,12 +31,16 @@ class Writable {
 
 /// The name of a copy that is not whole yet.
 const std::string& unfinished_name();
+/// Makes that a name of this process alone, so that it needs no lock. Call it before any thread starts.
+void use_own_unfinished_name();
+/// Removes such copies of processes that have ended, as far as this user may.
+void remove_leftovers(const OpenPath& folder);
 void remove_unfinished(const OpenPath& folder);
 /// Copies `name`, which has the status `st` and is no folder, to that name in `to`.
 Result<void> copy_unfinished(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
                              Owner owner = Owner::kMustStay, const OnCopied& on_copied = {});
 /// Gives the unfinished copy its name if `made` is no error, and removes it otherwise.
-Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name, bool replaces = false);
+Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name);
 /// Fills the empty file `to`, which errors call `path`.
 Result<void> copy_bytes(const OpenPath& from, const OpenPath& to, const std::string& path,
                         const OnCopied& on_copied = {});

@@ -11,6 +11,7 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/open_path.h"
 #include "fs/format/links.h"
+#include "fs/merge/siblings.h"
 #include "fs/past/fields.h"
 #include "fs/past/times.h"
 
@@ -70,12 +71,15 @@ void print_history(const fs::HistoryState& state) {
     return fmt::print("The history is off on this host. To turn it on, run: kinfs history --days 30\n");
   fmt::print("size      {} in {} versions\n", bytes_words(state.bytes), state.versions);
   if (state.oldest_ns != 0) fmt::print("oldest    {}\n", fs::local_time(state.oldest_ns));
+  if (state.complete_ns != 0) fmt::print("complete  since {}\n", fs::local_time(state.complete_ns));
   fmt::print("limits    {} days, {}{}\n", state.limits.days, bytes_words(state.room_bytes),
              state.limits.room_mib < 0 ? " (a tenth of the disk)" : "");
+  if (state.is_shortened) fmt::print("Earlier versions have gone for want of room; --room-mib gives it more.\n");
   if (state.limit_bytes < state.room_bytes)
-    fmt::print("The disk is nearly full, so the history has only {}.\n", bytes_words(state.limit_bytes));
+    fmt::print("The disk is nearly full, so new files may shrink the history to {}.\n", bytes_words(state.limit_bytes));
   if (state.block_limit_bytes < state.limit_bytes / 10 * 9) {
-    fmt::print("Another host has less room, so large files have only {}.\n", bytes_words(state.block_limit_bytes));
+    fmt::print("Another host has less room, so large files may be left with {}.\n",
+               bytes_words(state.block_limit_bytes));
   }
 }
 
@@ -94,7 +98,8 @@ int history(const HistoryOptions& options, const std::string& socket_option) {
                 {"limit_bytes", state.limit_bytes},
                 {"bytes", state.bytes},
                 {"versions", state.versions},
-                {"oldest", state.oldest_ns == 0 ? Json() : Json(fs::exact_time(state.oldest_ns))}});
+                {"oldest", state.oldest_ns == 0 ? Json() : Json(fs::exact_time(state.oldest_ns))},
+                {"complete_since", state.complete_ns == 0 ? Json() : Json(fs::exact_time(state.complete_ns))}});
   } else {
     print_history(state);
   }
@@ -133,16 +138,33 @@ int log_versions(const HistoryOptions& options) {
 int forget(const HistoryOptions& options) {
   const auto path = past_path(options.path);
   if (!path) return give_up(path.error());
-  settle::HistoryCall call;
-  call.set_forgets(true);
-  const auto answer = ask_past(path->in("versions"), call);
-  if (!answer) return answer.error().code == Errc::kNotFound ? has_no_past(options.path) : give_up(answer.error());
-  fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n",
-             answer->told.forgotten(), answer->told.forgotten() == 1 ? "" : "s", pasteable(options.path));
+  std::uint64_t forgotten = 0;
+  bool is_known = false, has_others = false;
+  // `kinfs local` has given a folder the second name before it removed the shared files.
+  for (const auto& one : {*path, PastPath{path->mount, path->below.string() + ".kinfs-shared"}}) {
+    settle::HistoryCall call;
+    call.set_forgets(true);
+    call.set_path(one.below);
+    auto answer = ask_past(one.in("versions"), call);
+    is_known |= answer.has_value();
+    if (!answer && answer.error().code == Errc::kNotFound) {
+      if (one.below != path->below) continue;
+      call.set_lists_snapshots(true);  // only they may still have it, and an older mount has none
+      answer = ask_past(one.mount / fs::kPastFolder, call);
+      if (!answer && answer.error().code == Errc::kUnsupported) continue;
+    }
+    if (!answer && one.below != path->below && one.below.filename().string().size() > fs::kMaxNameBytes) continue;
+    if (!answer) return give_up(answer.error());
+    forgotten += answer->told.forgotten();
+    has_others |= answer->told.has_others();
+  }
+  if (!is_known && forgotten == 0 && !has_others) return has_no_past(options.path);
+  fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n", forgotten,
+             forgotten == 1 ? "" : "s", pasteable(options.path));
   if (std::error_code ignored; std::filesystem::exists(path->live(), ignored)) {
     fmt::print("Its present content stays. If that has the secret too, change or remove it, and run this again.\n");
   }
-  if (!answer->told.has_others()) return kExitDone;
+  if (!has_others) return kExitDone;
   return give_up({Errc::kAccess, "versions that belong to other users stay; their owners or root can forget them"});
 }
 

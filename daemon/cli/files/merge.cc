@@ -60,6 +60,7 @@ Result<void> merge_conflict(const settle::Conflict& conflict, MergeEditor* edito
   if (!fs::may_merge(file)) return fail(Errc::kFormat, "a version is a hard link to another file");
   const Bytes any;
   if (auto allowed = decide(file, file.siblings(0), &any, /*only_checks=*/true); !allowed) return allowed;
+  if (auto fits = DiscardedVersions().add(file, nullptr); !fits) return fits;
   auto text = merged_text(file, editor);
   if (!text) return pass(std::move(text));
   return decide(file, file.siblings(0), &*text, /*only_checks=*/false);

@@ -8,7 +8,6 @@
 #include <filesystem>
 
 #include "daemon/cli/common/conflict_stamp.h"
-#include "daemon/cli/common/past_path.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/files/choice.h"
 #include "daemon/cli/files/open_path.h"
@@ -73,26 +72,13 @@ void print_choice(const Choice& choice, bool dry_run) {
   fmt::print("\n");
 }
 
-/// If the history is off, the user has chosen that nothing is kept.
-Result<void> check_history(const Choice& choice) {
-  for (const auto& sibling : choice.file->siblings()) {
-    if (&sibling == choice.kept || sibling.size() <= fs::kInlineBytes) continue;
-    const auto past = past_path(choice.file->folder()).and_then([](const PastPath& path) {
-      return ask_past(path.mount / fs::kPastFolder, {});
-    });
-    if (!past || past->state.limits.days == 0 || sibling.size() <= past->state.block_limit_bytes) continue;
-    return fail(Errc::kRefused, fmt::format("the history has no room for {}; move it away, or remove it with rm",
-                                            pasteable(sibling.name())));
-  }
-  return {};
-}
-
-Result<void> resolve_conflict(const settle::Conflict& conflict, const Preference& preference, bool dry_run) {
+Result<void> resolve_conflict(const settle::Conflict& conflict, const Preference& preference, bool dry_run,
+                              DiscardedVersions& discarded) {
   auto steps = choose(conflict, preference);
   if (!steps) return pass(std::move(steps));
   // No file of a unit changes unless all can.
   auto done = take_steps(*steps, /*only_checks=*/true);
-  for (const auto& step : *steps) done = done.and_then([&] { return check_history(step); });
+  for (const auto& step : *steps) done = done.and_then([&] { return discarded.add(*step.file, step.kept); });
   if (done && !dry_run) done = take_steps(*steps, /*only_checks=*/false);
   if (!done) return done;
   for (const auto& step : *steps) print_choice(step, dry_run);
@@ -116,6 +102,7 @@ int resolve_at(const std::string& path, const ResolveOptions& options) {
     if (::faccessat(AT_FDCWD, whole.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) == 0) preference.name = whole;
   }
   const auto inside = absolute_path(path) + "/";
+  DiscardedVersions discarded;
   int code = kExitDone, passed = 0;
   // From the bottom up: a decision about a folder may change the paths below it.
   std::vector<const settle::Conflict*> order;
@@ -125,7 +112,7 @@ int resolve_at(const std::string& path, const ResolveOptions& options) {
   for (const auto* conflict : order) {
     if (!options.recursive && conflict->path().starts_with(inside)) {
       ++passed;
-    } else if (const auto done = resolve_conflict(*conflict, preference, options.dry_run); !done) {
+    } else if (const auto done = resolve_conflict(*conflict, preference, options.dry_run, discarded); !done) {
       code = std::max(code, give_up({done.error().code, fmt::format("{} is not resolved: {}",
                                                                     pasteable(conflict->path()), done.error().text)}));
     }

@@ -1,62 +1,33 @@
 #include "daemon/cli/files/restore.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 #include <chrono>
+#include <csignal>
 
 #include "daemon/base/exit_code.h"
 #include "daemon/cli/common/conflict_search.h"
-#include "daemon/cli/common/past_path.h"
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/files/restorer.h"
+#include "daemon/cli/files/restore_copy.h"
+#include "daemon/cli/files/restore_progress.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {
 namespace {
 
 using Path = std::filesystem::path;
+using settle::RestoreLine;
 
-/// Below .kinfs/removed/, the ctime of a name is the time of its removal. Folders that still exist have 0.
-void find_removals(const OpenPath& parent, const std::string& name, std::map<std::string, std::int64_t>* out,
-                   ProgressLine& line) {
-  line.show({"looking for removed files", {.moved = static_cast<double>(out->size()), .unit = "files"}});
-  const auto st = parent.status(name);
-  if (!st) (*out)[parent.path_of(name)] = fs::kNeverNs;
-  if (st && ns_of(st->st_ctim) != 0) (*out)[parent.path_of(name)] = ns_of(st->st_ctim);
-  if (!st || !S_ISDIR(st->st_mode)) return;
-  const auto folder = parent.open_folder(name);
-  const auto names = folder.and_then([](const OpenPath& open) { return open.names(); });
-  if (!names) return void((*out)[parent.path_of(name)] = fs::kNeverNs);  // the restore reports the error
-  for (const auto& child : *names) find_removals(*folder, child, out, line);
+bool is_there(const Path& path) { return ::faccessat(AT_FDCWD, path.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) == 0; }
+
+std::int64_t wall_now_ns() {
+  return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
 }
 
-/// Returns the paths of the last removal, and of the folders that lead to them.
-std::set<std::string> last_removal(const OpenPath& parent, const std::string& name) {
-  std::map<std::string, std::int64_t> all;
-  ProgressLine line(RestoreProgress::kQuietMs);
-  find_removals(parent, name, &all, line);
-  std::vector<std::int64_t> times;
-  for (const auto& [path, time_ns] : all) {
-    if (time_ns != fs::kNeverNs) times.push_back(time_ns);
-  }
-  const auto began_ns = times.empty() ? 0 : fs::last_removal_began(std::move(times));
-  std::set<std::string> out;
-  for (const auto& [path, time_ns] : all) {
-    for (Path above = path; time_ns >= began_ns && out.insert(above).second;) above = above.parent_path();
-  }
-  return out;
-}
-
-/// Opens the folder `live`. If it is gone too, makes it like `past`.
-Result<OpenPath> folder_again(const Path& past, const Path& live) {
-  if (is_present(live)) return OpenPath::folder(live);
-  auto old = OpenPath::folder(past);
-  if (!old) return old;
-  auto parent = folder_again(past.parent_path(), live.parent_path());
-  if (!parent) return parent;
-  return make_folder_like(*old, *parent, live.filename(), Owner::kMayChange).and_then([&] {
-    return parent->open_folder(live.filename());
-  });
+std::string word_for(const PastPath& path, const std::string& below) {
+  return pasteable(PastPath{path.mount, below}.live().string());
 }
 
 /// Returns the version that the file had at that time under an earlier name; empty if there is none.
@@ -79,115 +50,206 @@ Error nothing_to_restore(const RestoreOptions& options, const PastPath& path) {
   if (!options.at.empty())
     return {Errc::kNotFound,
             fmt::format("the history has no {0} of that time; `kinfs log {0}` shows what it has", word)};
-  if (!is_present(path.in("versions")))
+  if (!is_there(path.in("versions")))
     return {Errc::kNotFound, word +
                                  " is not in the history; if it was moved, add --at with a time before that. `kinfs "
                                  "history` shows how far the history reaches"};
   std::error_code ignored;
-  const auto* why = !is_present(path.live())                              ? "was renamed, not removed"
+  const auto* why = !is_there(path.live())                                ? "was renamed, not removed"
                     : std::filesystem::is_directory(path.live(), ignored) ? "has no removed names"
                                                                           : "exists";
   return {Errc::kNotFound,
           fmt::format("{0} {1}. For an earlier state, add --at with a time from `kinfs log {0}`", word, why)};
 }
 
-RestorePlan plan_of(const RestoreOptions& options, const PastPath& path, const fs::HistoryState& state,
-                    std::int64_t now_ns) {
-  // Replaced files must not push out the versions that are still to be restored.
-  const auto spare = [&](std::uint64_t limit) {
-    return state.limits.days == 0 ? 0 : limit - std::min(limit, state.recent_bytes);
-  };
-  return {.path = path,
-          .present = "at/" + fs::exact_time(now_ns),
-          .is_in_place = options.to.empty(),
-          .replaces = options.to.empty() && !options.at.empty(),
-          .removes = options.is_exact,
-          .room_bytes = spare(state.limit_bytes),
-          .block_room_bytes = spare(state.block_limit_bytes)};
-}
-
 Path target_of(const PastPath& path, const std::string& to, bool is_folder) {
-  if (to.empty()) return path.live();
   std::error_code ignored;
   auto out = std::filesystem::weakly_canonical(std::filesystem::absolute(to, ignored), ignored);
   if (!is_folder && std::filesystem::is_directory(out, ignored)) out /= path.below.filename();
   return out.has_filename() ? out : out.parent_path();
 }
 
-int report_restore(const RestoreCounts& done, const std::string& target, const std::string& undo) {
-  const auto word = pasteable(target);
-  if (done.restored > 0)
-    fmt::print("Restored {}{}.\n", done.restored == 1 ? "" : fmt::format("{} files and folders at ", done.restored),
-               word);
-  if (done.removed > 0) fmt::print("Names that were made later are now in the history: {}.\n", done.removed);
-  if (done.restored + done.removed + done.failed == 0) fmt::print("{} is in that state already.\n", word);
-  if (done.newer > 0) fmt::print("Names that were made later stay as they are: {}.\n", done.newer);
-  if (done.restored + done.removed > 0 && !undo.empty()) fmt::print("To undo this, run: {}\n", undo);
-  return done.failed == 0 ? kExitDone : kExitRefused;
+Result<settle::Restoring> ask_restore(const PastPath& path, const settle::RestoreCall& call) {
+  settle::Request request;
+  *request.mutable_restore() = call;
+  return call_mount_at(path.mount / fs::kPastFolder, request).map([](const settle::Answer& answer) {
+    return answer.restoring();
+  });
 }
 
-/// It also covers the folders above `target` that the restore will make.
-std::string undo_command(Path target, std::int64_t now_ns) {
-  while (!is_present(target.parent_path())) target = target.parent_path();
-  return fmt::format("kinfs restore --exact --at {} {}", fs::exact_time(now_ns), pasteable(target.string()));
-}
-
-int restore_absence(RestorePlan plan, const std::string& undo) {
-  const auto target = plan.path.live();
-  const auto parent = OpenPath::folder(target.parent_path());
-  if (!parent) return give_up(parent.error());
-  Restorer restorer(*parent, std::move(plan));
-  restorer.take_away({*parent, target.filename().string()});
-  ProgressLine::erase();
-  if (::fsync(parent->fd()) != 0) return give_up(failure_at("sync", parent->path()).value());
-  return report_restore(restorer.counts(), target, undo);
-}
-
-int carry_out_restore(const RestoreOptions& options, std::optional<std::int64_t> time_ns, RestorePlan plan,
-                      const std::string& undo) {
-  const auto path = plan.path;
-  auto source = path.in(time_ns ? "at/" + fs::exact_time(*time_ns) : "removed");
-  const auto past_parent =
-      time_ns && !is_present(source.parent_path()) ? path.in("removed").parent_path() : source.parent_path();
-  if (time_ns && !is_present(source) && errno == ENOENT) {
-    if (options.is_exact && is_present(path.live())) return restore_absence(std::move(plan), undo);
-    source = under_earlier_name(path, *time_ns);
+/// Prints what does not come back. Returns the exit code for that.
+int print_obstacles(const settle::Restoring& told, const PastPath& path) {
+  int code = kExitDone;
+  for (const auto& line : told.lines()) {
+    if (line.kind() < RestoreLine::MISSING) continue;
+    const bool is_note = line.kind() == RestoreLine::NOTE, is_missing = line.kind() == RestoreLine::MISSING;
+    ProgressLine::erase();
+    complain(fmt::format("{}: {}: {}",
+                         is_note      ? "note"
+                         : is_missing ? "missing"
+                                      : "not restored",
+                         word_for(path, line.path()), printable(line.words())));
+    if (!is_note) code = std::max<int>(code, is_missing ? kExitAttention : kExitRefused);
   }
-  const std::string old_name = source.filename();
-  const auto from = OpenPath::folder(source.parent_path());
-  const auto st = from.and_then([&](const OpenPath& open) { return open.status(old_name); });
-  if (!st) return give_up(st.error().code == Errc::kNotFound ? nothing_to_restore(options, path) : st.error());
-  if (!time_ns) plan.only = last_removal(*from, old_name);
-  if (plan.only && plan.only->empty()) return give_up(nothing_to_restore(options, path));
+  return code;
+}
 
-  const auto target = target_of(path, options.to, S_ISDIR(st->st_mode));
-  const auto to =
-      options.to.empty() ? folder_again(past_parent, target.parent_path()) : OpenPath::folder(target.parent_path());
-  if (!to) return give_up(to.error());
-  begin_in(*to);
-  Restorer restorer(*to, std::move(plan));
-  restorer.restore({*from, old_name}, {*to, target.filename().string()});
-  ProgressLine::erase();
-  if (::fsync(to->fd()) != 0) return give_up(failure_at("sync", to->path()).value());
-  return report_restore(restorer.counts(), target, undo);
+int print_plan(const settle::Restoring& plan, const PastPath& path) {
+  constexpr std::array kWords{"bring back",  "replace", "remove",  "move back",
+                              "permissions", "missing", "refused", "note"};
+  int code = kExitDone;
+  for (const auto& line : plan.lines()) {
+    const auto more =
+        line.kind() == RestoreLine::MOVED ? "from " + word_for(path, line.words()) : printable(line.words());
+    fmt::print("{:<12} {}{}\n", kWords.at(std::min(line.kind(), RestoreLine::NOTE)), word_for(path, line.path()),
+               more.empty() ? "" : "  (" + more + ")");
+    if (line.kind() == RestoreLine::MISSING) code = std::max<int>(code, kExitAttention);
+    if (line.kind() == RestoreLine::REFUSED) code = kExitRefused;
+  }
+  if (plan.lines().empty()) fmt::print("{} is in that state already.\n", word_for(path, path.below));
+  if (plan.later() > 0) fmt::print("Names that were made later would stay as they are: {}.\n", plan.later());
+  fmt::print("This was a dry run, and nothing has changed. The stamp of this plan is {}.\n", plan.stamp());
+  return code;
+}
+
+void print_outcome(const settle::Restoring& done, const std::string& target, int code) {
+  const auto word = pasteable(target);
+  if (done.restored() > 0) {
+    const auto count = done.restored() > 1 ? fmt::format("{} files and folders at ", done.restored())
+                       : code == kExitDone ? ""
+                                           : "1 name at ";
+    fmt::print("Restored {}{}.\n", count, word);
+  }
+  if (done.removed() > 0) fmt::print("Names that were made later are now in the history: {}.\n", done.removed());
+  if (done.restored() + done.removed() == 0 && code == kExitDone) fmt::print("{} is in that state already.\n", word);
+  if (done.later() > 0) fmt::print("Names that were made later stay as they are: {}.\n", done.later());
+  if (code != kExitDone) fmt::print("The restore is NOT complete; see the lines above.\n");
+}
+
+/// Has `words` printed if a signal ends the command.
+void say_when_stopped(const std::string& words) {
+  static const std::string last_words = words;
+  for (const int signal : {SIGINT, SIGTERM}) {
+    const auto before = std::signal(signal, [](int number) {
+      std::ignore = ::write(STDOUT_FILENO, last_words.data(), last_words.size());
+      std::signal(number, SIG_DFL);
+      std::raise(number);
+    });
+    if (before == SIG_IGN) std::signal(signal, SIG_IGN);
+  }
+}
+
+int carry_out_plan(const settle::Restoring& plan, const PastPath& path) {
+  int code = print_obstacles(plan, path);
+  for (const auto& line : plan.lines()) {
+    if (line.kind() == RestoreLine::RIGHTS)
+      fmt::print("The permissions of {} change: {}.\n", word_for(path, line.path()), line.words());
+  }
+  const auto undo = plan.undo_ns() == 0 ? ""
+                                        : fmt::format("To undo this, run: kinfs restore --exact --at {} {}\n",
+                                                      fs::exact_time(plan.undo_ns()), word_for(path, plan.undo_path()));
+  say_when_stopped("\nThe restore is NOT complete; the same command continues it.\n" + undo);
+  auto state = plan;
+  for (ProgressLine progress(RestoreProgress::kQuietMs); state.plan() != 0;) {
+    const auto steps = static_cast<double>(state.steps()), done = static_cast<double>(state.steps_done());
+    progress.show({"restoring", {.left = steps - done, .total = steps, .moved = done, .unit = "files"}});
+    settle::RestoreCall call;
+    call.set_plan(state.plan());
+    auto next = ask_restore(path, call);
+    if (!next) {
+      ProgressLine::erase();
+      code = give_up({next.error().code, printable(next.error().text) + "; the same command continues the restore"});
+      break;
+    }
+    state = std::move(*next);
+    code = std::max(code, print_obstacles(state, path));
+  }
+  const bool is_one = code == kExitDone && state.restored() == 1 && state.removed() == 0;
+  print_outcome(state, PastPath{path.mount, is_one ? Path(plan.lines(0).path()) : path.below}.live(), code);
+  if (state.restored() + state.removed() > 0 || state.plan() != 0) fmt::print("{}", undo);
+  return code;
+}
+
+int restore_as_copy(const RestoreOptions& options, const settle::Restoring& plan, const PastPath& path) {
+  const int code = print_obstacles(plan, path);
+  const auto time_ns = fs::parse_time(options.at, wall_now_ns());
+  auto source = PastPath{path.mount, plan.source()}.in(options.at.empty() ? "removed" : "at/" + options.at);
+  if (!plan.has_source()) source = time_ns ? under_earlier_name(path, *time_ns) : Path();
+  std::set<std::string> only;
+  for (const auto& line : plan.lines()) {
+    const auto rest = line.path().substr(std::min(line.path().size(), path.below.string().size()));
+    if (line.kind() == RestoreLine::BACK)
+      only.insert(source.string() + (rest.empty() || rest.starts_with('/') ? "" : "/") + rest);
+  }
+  if (only.empty()) return std::max<int>(code, kExitAttention);
+  if (source.empty())
+    return give_up({Errc::kNotFound,
+                    pasteable(options.path) + " was in another folder then; with --to, give its path of that time"});
+  std::error_code ignored;
+  const auto target = target_of(path, options.to, is_directory(std::filesystem::symlink_status(source, ignored)));
+  const auto counts = copy_from_history(source, target, std::move(only));
+  if (!counts) return give_up(counts.error());
+  settle::Restoring done;
+  done.set_restored(counts->copied);
+  print_outcome(done, target, counts->failed > 0 ? kExitRefused : code);
+  return counts->failed > 0 ? kExitRefused : code;
 }
 
 }  // namespace
 
-int restore(const RestoreOptions& options) {
-  const auto now_ns = std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
-  const auto time_ns = fs::parse_time(options.at, now_ns);
-  if (!options.at.empty() && (!time_ns || *time_ns > now_ns)) {
-    complain(pasteable(options.at) +
-             " is not a time in the past; write it as '2 hours ago', 'yesterday 18:00' or '2026-03-01 09:30'");
-    return kExitUsage;
+Result<settle::Restoring> restore_plan(const RestoreOptions& options, const PastPath& path) {
+  settle::RestoreCall call;
+  const auto now_ns = wall_now_ns();
+  if (const auto time_ns = fs::parse_time(options.at, now_ns); time_ns && *time_ns <= now_ns) {
+    call.set_at_ns(*time_ns);
+  } else if (fs::check_snapshot_name(options.at.substr(0, options.at.rfind(".+"))) &&
+             (is_there(PastPath{path.mount}.in("at/" + options.at)) || errno != ENOENT)) {
+    call.set_snapshot(options.at);
+  } else if (!options.at.empty()) {
+    return fail(Errc::kInvalid, pasteable(options.at) +
+                                    " is not a time in the past, nor a snapshot; write it as '2 hours ago', 'yesterday "
+                                    "18:00' or '2026-03-01 09:30', or see `kinfs snapshot list`");
   }
+  if (const auto until_ns = fs::parse_time(options.until, now_ns);
+      until_ns && call.has_at_ns() && *until_ns > call.at_ns()) {
+    call.set_until_ns(*until_ns);
+  } else if (!options.until.empty()) {
+    return fail(Errc::kInvalid, pasteable(options.until) + " is not a time after the time of --at");
+  }
+  call.set_host(options.host);
+  call.set_path(path.below);
+  call.set_is_exact(options.is_exact);
+  call.set_is_for_copy(!options.to.empty());
+  call.set_only_plans(options.dry_run || call.is_for_copy());
+  for (const auto& mount : mounts()) {
+    if (mount.directory.starts_with(path.mount.string() + "/"))
+      call.add_spared(Path(mount.directory).lexically_relative(path.mount));
+  }
+  return ask_restore(path, call).map_error([&](const Error& error) {
+    if (error.code == Errc::kNotFound && call.has_snapshot())
+      return Error{error.code, pasteable(options.path) + " is not in that snapshot"};
+    if (error.code == Errc::kNotFound) return nothing_to_restore(options, path);
+    return Error{error.code, fmt::format("cannot restore {}: {}", pasteable(options.path), printable(error.text))};
+  });
+}
+
+int restore(const RestoreOptions& options) {
   const auto path = past_path(options.path);
-  const auto first = path.and_then([&](const PastPath& found) { return begin_reading(found, time_ns.value_or(0)); });
+  const auto first = path.and_then([&](const PastPath& found) { return begin_reading(found); });
   if (!first) return give_up(first.error());
-  const auto undo = options.to.empty() ? undo_command(path->live(), now_ns) : "";
-  return end_reading(*path, *first,
-                     carry_out_restore(options, time_ns, plan_of(options, *path, first->state, now_ns), undo));
+  auto fixed = options;  // "1 hour ago" must stay one time
+  const auto now_ns = wall_now_ns();
+  if (const auto time_ns = fs::parse_time(options.at, now_ns); time_ns && *time_ns <= now_ns)
+    fixed.at = fs::exact_time(*time_ns);
+  const auto plan = restore_plan(fixed, *path);
+  if (const int code = end_reading(*path, *first, kExitDone); code != kExitDone) return code;
+  if (!plan && plan.error().code == Errc::kInvalid) return complain(plan.error().text), kExitUsage;
+  if (!plan) return give_up(plan.error());
+  if (!options.stamp.empty() && options.stamp != plan->stamp())
+    return give_up({Errc::kRefused, "a file has changed meanwhile, so nothing was restored; look at it again"});
+  if (options.dry_run) return print_plan(*plan, *path);
+  return options.to.empty() ? carry_out_plan(*plan, *path)
+                            : end_reading(*path, *first, restore_as_copy(fixed, *plan, *path));
 }
 
 }  // namespace kinfs::daemon

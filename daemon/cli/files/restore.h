@@ -1,18 +1,25 @@
-// `kinfs restore`: copies from the history, with the rights of this user. It replaces or removes a file only
-// if the history has room for that file. The same command continues a restore that was interrupted.
+// `kinfs restore`: asks the mount for a plan and its steps (fs/restore/restore.h), and prints them.
 #pragma once
 
 #include <string>
+
+#include "daemon/cli/common/past_path.h"
 
 namespace kinfs::daemon {
 
 struct RestoreOptions {
   std::string path;
-  std::string at;         // empty: undo the last removal
+  std::string at;         // a time or a snapshot; empty: undo the last removal
   std::string to;         // empty: in place
   bool is_exact = false;  // names that came after `at` go
+  bool dry_run = false;
+  std::string until, host;  // see RestoreCall
+  std::string stamp;        // if it is not empty, the plan must have it
 };
 
+/// Returns the plan. Fails with kInvalid if `at` is neither a time in the past nor a snapshot, and with kNotFound if
+/// there is nothing to restore.
+Result<settle::Restoring> restore_plan(const RestoreOptions& options, const PastPath& path);
 /// Returns the exit code.
 int restore(const RestoreOptions& options);
 

@@ -13,9 +13,8 @@ void RestoreProgress::Amount::add(const FileStatus& st) {
   if (S_ISREG(st.st_mode)) bytes += static_cast<double>(st.st_size);
 }
 
-void RestoreProgress::survey(const OpenPath& folder, const std::string& name,
-                             const std::optional<std::set<std::string>>& only) {
-  if (only && !only->contains(folder.path_of(name))) return;
+void RestoreProgress::survey(const OpenPath& folder, const std::string& name, const std::set<std::string>& only) {
+  if (!only.contains(folder.path_of(name))) return;
   const auto st = folder.status(name);
   if (!st) return;
   all_.add(*st);
@@ -40,11 +39,6 @@ void RestoreProgress::copied(off_t offset) {
 void RestoreProgress::passed(const FileStatus& st) {
   done_.add(st);
   copied(0);
-}
-
-void RestoreProgress::removed() {
-  if (all_.names > 0) return copied(0);
-  line_.show({"removing later files", {.moved = ++removed_, .unit = "files"}});
 }
 
 }  // namespace kinfs::daemon

@@ -1,7 +1,6 @@
-// The progress of `kinfs restore`. A restore that ends within two seconds shows none.
+// The progress of `kinfs restore --to`. A restore that ends within two seconds shows none.
 #pragma once
 
-#include <optional>
 #include <set>
 #include <string>
 
@@ -14,14 +13,12 @@ class RestoreProgress {
  public:
   static constexpr std::int64_t kQuietMs = 2000;
 
-  /// Adds the tree at `name` to the work; with `only`, just these paths. Leaves errors to the restore itself.
-  void survey(const OpenPath& folder, const std::string& name, const std::optional<std::set<std::string>>& only);
+  /// Adds the tree at `name` to the work, as far as `only` has its paths. Leaves errors to the restore itself.
+  void survey(const OpenPath& folder, const std::string& name, const std::set<std::string>& only);
   /// The current file is copied up to `offset`.
   void copied(off_t offset);
   /// A file or folder is restored, was right already, or has failed.
   void passed(const FileStatus& st);
-  /// A name that the past lacks is removed.
-  void removed();
 
  private:
   struct Amount {
@@ -31,7 +28,6 @@ class RestoreProgress {
 
   ProgressLine line_{kQuietMs};
   Amount all_, done_;
-  double removed_ = 0;
 };
 
 }  // namespace kinfs::daemon

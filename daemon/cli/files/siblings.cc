@@ -7,8 +7,10 @@
 
 #include <set>
 
+#include "daemon/cli/common/past_path.h"
 #include "daemon/cli/files/open_path.h"
 #include "fs/control/channel.h"
+#include "fs/past/times.h"
 
 namespace kinfs::daemon {
 
@@ -42,7 +44,8 @@ std::string time_words(const settle::Sibling& sibling) {
 
 std::string sibling_words(const settle::Sibling& sibling) {
   const bool is_file = type_of(sibling) == fs::FileType::kRegular;
-  return fmt::format("{} ({}, {}, {})", pasteable(sibling.name()), printable(sibling.host()), time_words(sibling),
+  return fmt::format("{} ({}, {}, {})", pasteable(sibling.name()), printable(sibling.host()),
+                     fs::local_time(sibling.time_ns()),
                      is_file ? fmt::format("{} bytes", sibling.size()) : type_name(sibling));
 }
 
@@ -84,6 +87,24 @@ Result<void> decide(const settle::File& file, const settle::Sibling& kept, const
   if (text != nullptr) decision->set_text(*text);
   auto answer = call_mount_at(file.folder(), request);
   if (!answer) return pass(std::move(answer));
+  return {};
+}
+
+Result<void> DiscardedVersions::add(const settle::File& file, const settle::Sibling* kept) {
+  if (!history_) {
+    settle::HistoryCall call;
+    call.set_since_ns(std::time(nullptr) * fs::kSecondNs);
+    auto past = past_path(file.folder()).and_then([&](const PastPath& path) {
+      return ask_past(path.mount / fs::kPastFolder, call);
+    });
+    if (!past) return {};  // the mount of a subfolder shows no history
+    history_ = past->state;
+  }
+  for (const auto& sibling : file.siblings()) {
+    if (&sibling == kept || history_->limits.days == 0 || history_->take_room(sibling.size())) continue;
+    return fail(Errc::kRefused, fmt::format("the history has no room for {}; move it away, or remove it with rm",
+                                            pasteable(sibling.name())));
+  }
   return {};
 }
 

@@ -6,6 +6,7 @@
 
 #include "daemon/cli/common/conflict_search.h"
 #include "fs/format/entry.h"
+#include "fs/past/records.h"
 #include "fs/settle/text.h"
 
 namespace kinfs::daemon {
@@ -28,5 +29,16 @@ Result<fs::Text> read_text(const settle::File& file, const settle::Sibling& sibl
 /// Replaces all siblings by `kept`, with `text` as its content if that is set. Fails with kNotFound if the file has
 /// changed since it was found. The texts of errors do not name the file.
 Result<void> decide(const settle::File& file, const settle::Sibling& kept, const Bytes* text, bool only_checks);
+
+/// Counts the versions that one command discards, so that the history keeps all of them.
+class DiscardedVersions {
+ public:
+  /// Adds the siblings of `file` but `kept`, which may be null. Fails with kRefused if they do not fit. If the history
+  /// is off, the user has chosen that nothing is kept.
+  Result<void> add(const settle::File& file, const settle::Sibling* kept);
+
+ private:
+  std::optional<fs::HistoryState> history_;
+};
 
 }  // namespace kinfs::daemon

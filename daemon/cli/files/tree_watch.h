@@ -16,10 +16,11 @@
 namespace kinfs::daemon {
 
 struct TreeEvent {
-  enum class Kind : std::uint8_t { kCreated, kChanged, kRemoved, kMoved, kConflict, kOverflow };
+  enum class Kind : std::uint8_t { kCreated, kChanged, kRemoved, kMoved, kConflict, kOverflow, kMassChange };
   Kind kind = Kind::kChanged;
   std::string path;
   std::string other = {};  // of kMoved: the old path; of kConflict: the sibling
+  std::string words = {}, undo = {};  // of kMassChange
 };
 
 class TreeWatch {

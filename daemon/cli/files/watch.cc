@@ -15,6 +15,7 @@
 #include <map>
 #include <set>
 
+#include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
@@ -29,7 +30,7 @@ namespace {
 
 constexpr int kGatherEventsMs = 100;             // one save raises several events
 constexpr std::int64_t kConflictRestsMs = 1500;  // menders may still rename or discard a new sibling
-constexpr std::array kEventWords{"created", "changed", "removed", "moved", "conflict", "overflow"};
+constexpr std::array kEventWords{"created", "changed", "removed", "moved", "conflict", "overflow", "mass-change"};
 
 bool is_present(const std::string& path) {
   struct stat found {};
@@ -90,6 +91,37 @@ class NewConflicts {
   std::map<std::string, Waiting> waiting_;
 };
 
+/// Asks the mount for mass changes a moment after files have changed, and tells of each one. If it goes on, tells of
+/// it again at its end, with the command that undoes all of it.
+class NewMassChanges {
+ public:
+  explicit NewMassChanges(std::string path)
+      : path_(std::move(path)), mount_(mount_above(path_).value_or(Mount{}).directory) {
+    for (const auto& one : mass_notices(mount_)) known_[one.key] = {one.undo, one.undo};
+  }
+  void take_due(std::vector<TreeEvent>* events) {
+    constexpr std::int64_t kAskEveryMs = 3000;
+    if (due_ms_ != 0 && due_ms_ <= detail::mono_now_ms()) {
+      due_ms_ = 0;
+      for (auto& one : mass_notices(mount_)) {
+        const bool is_near = (one.path + "/").starts_with(path_ + "/") || path_.starts_with(one.path + "/");
+        auto& [told, seen] = known_[one.key];
+        const bool goes_on = std::exchange(seen, one.undo) != one.undo && !told.empty();
+        if (goes_on) due_ms_ = detail::mono_now_ms() + kAskEveryMs;
+        if (is_near && !goes_on && std::exchange(told, one.undo) != one.undo)
+          events->push_back({TreeEvent::Kind::kMassChange, one.path, "", one.words, one.undo});
+      }
+    }
+    if (due_ms_ == 0 && !events->empty()) due_ms_ = detail::mono_now_ms() + kAskEveryMs;
+  }
+  bool empty() const { return due_ms_ == 0; }
+
+ private:
+  const std::string path_, mount_;
+  std::map<std::string, std::pair<std::string, std::string>> known_;  // the commands that were told, and seen last
+  std::int64_t due_ms_ = 0;
+};
+
 /// Names reach the shell as an argument and in the environment, and never as a part of the command.
 void run_for_event(const std::string& command, const char* word, const TreeEvent& event) {
   const pid_t child = ::fork();
@@ -117,12 +149,16 @@ bool report_event(const TreeEvent& event, const WatchOptions& options) {
     Json line{{"event", word}, {"path", event.path}};
     line["time"] = fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(std::time(nullptr)));
     if (!event.other.empty()) line[is_move ? "from" : "sibling"] = event.other;
+    if (!event.undo.empty()) line.update({{"words", event.words}, {"undo", event.undo}});
     print_json(line);
+  } else if (!event.undo.empty()) {
+    fmt::print("{} {}; to undo that, run: {}\n", word, event.words, event.undo);
   } else {
     fmt::print("{:8} {}{}\n", word, is_move ? printable(event.other) + " -> " : "", printable(event.path));
   }
   if (flush_output() != 0) return false;
-  if (options.command) run_for_event(*options.command, word, event);
+  // A command that was written for single files must not be handed their folder.
+  if (options.command && event.undo.empty()) run_for_event(*options.command, word, event);
   return true;
 }
 
@@ -148,12 +184,13 @@ class MountWatch {
 };
 
 /// `file`: the only one to tell of; empty: all.
-int follow_tree(TreeWatch& tree, const MountWatch& mount, const std::string& file, const WatchOptions& options) {
+int follow_tree(TreeWatch& tree, const MountWatch& mount, NewMassChanges& masses, const std::string& file,
+                const WatchOptions& options) {
   using enum TreeEvent::Kind;
   NewConflicts conflicts;
   for (;;) {
     std::array<pollfd, 3> ready{{{tree.fd(), POLLIN, 0}, {STDOUT_FILENO, 0, 0}, {mount.fd(), POLLPRI, 0}}};
-    ::poll(ready.data(), ready.size(), conflicts.empty() ? -1 : 0);
+    ::poll(ready.data(), ready.size(), conflicts.empty() && masses.empty() ? -1 : 0);
     if (ready[1].revents != 0) return kExitDone;
     detail::pause_ms(kGatherEventsMs);
     std::vector<TreeEvent> events;
@@ -167,6 +204,7 @@ int follow_tree(TreeWatch& tree, const MountWatch& mount, const std::string& fil
     });
     for (const auto& event : events) conflicts.note(event);
     conflicts.take_due(&events);
+    if (good && file.empty() && !options.conflicts) masses.take_due(&events);
     for (const auto& event : events) {
       if (options.conflicts && event.kind != kConflict && event.kind != kOverflow) continue;
       if (report_event(event, options)) continue;
@@ -199,8 +237,9 @@ int watch(const WatchOptions& options) {
   const MountWatch mount(*path);
   auto tree = TreeWatch::open(is_folder ? *path : path->substr(0, path->rfind('/')), is_folder);
   if (!tree) return give_up(tree.error());
+  NewMassChanges masses(*path);
   complain(fmt::format("watching {}{}", printable(*path), options.conflicts ? " for new conflicts" : ""));
-  return follow_tree(*tree, mount, is_folder ? "" : *path, options);
+  return follow_tree(*tree, mount, masses, is_folder ? "" : *path, options);
 }
 
 }  // namespace kinfs::daemon

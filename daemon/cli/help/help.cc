@@ -23,7 +23,7 @@ constexpr std::pair<const char*, const char*> kSubjects[] = {
     {"See what goes on", "status web watch ring scrub"},
     {"Laptops and slow lines", "sync pin unpin not-here pause resume limit"},
     {"Conflicts", "conflicts diff merge resolve"},
-    {"Get files back", "log restore history forget export"},
+    {"Get files back", "log restore snapshot history forget export"},
     {"Keys and values", "get put del keys counter set token"}};
 
 using HelpRows = std::vector<std::pair<std::string, std::string>>;

@@ -7,6 +7,7 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/pasted_code.h"
 #include "daemon/join/invitations.h"
+#include "fs/past/times.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -21,11 +22,12 @@ int list_invitations(Session& session, bool as_json) {
     fmt::print("{} has no open invitation; each host knows only those that it has issued\n", host);
     return kExitDone;
   }
-  fmt::print("{:<10} {:<21} {}\n", "ID", "ISSUED", "EXPIRES");
+  fmt::print("{:<10} {:<24} {}\n", "ID", "ISSUED", "EXPIRES");
   for (const auto& one : open) {
     const auto& issued = one.at("issued");
-    fmt::print("{:<10} {:<21} {}\n", one.at("id").get<std::string>(),
-               issued.is_string() ? issued.get<std::string>() : "-", one.at("expires").get<std::string>());
+    fmt::print("{:<10} {:<24} {}\n", one.at("id").get<std::string>(),
+               issued.is_string() ? kinfs::fs::as_local_time(issued) : "-",
+               kinfs::fs::as_local_time(one.at("expires")));
   }
   fmt::print("\nThese are the open invitations of {}; `kinfs invite --withdraw ID` withdraws one.\n", host);
   return kExitDone;

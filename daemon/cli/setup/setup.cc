@@ -14,6 +14,7 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/admission.h"
 #include "daemon/cli/setup/new_host.h"
+#include "fs/past/times.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -152,7 +153,7 @@ int invite(const InviteOptions& options) {
   fmt::print("{}\n", with_own_address(invited->value("word", "")));
   fmt::print(stderr,
              "kinfs: with `kinfs join CODE` one host can join, until {}; keep the code secret, like a password\n",
-             invited->value("expires", ""));
+             kinfs::fs::as_local_time(invited->value("expires", "")));
   return kExitDone;
 }
 

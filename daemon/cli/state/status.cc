@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
@@ -36,6 +37,7 @@ Result<Json> whole_status(const StatusOptions& options) {
     add_mount_status(*s, session->mount().empty() ? socket_path_of(options.socket)
                                                   : socket_of_mount(session->mount(), options.socket));
     add_pin_status(*s);
+    add_history_notices(*s);
     return s;
 }
 

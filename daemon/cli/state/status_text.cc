@@ -314,6 +314,8 @@ void print_status(std::FILE* out, const Json& s) {
   print_lost(out, s);
   print_lost_files(s.value("lost_files", std::vector<std::string>()), out);
   print_clocks(out, s);
+  for (const auto& notice : s.value("notices", std::vector<std::string>()))
+    fmt::print(out, "notice            {}\n", notice);
   print_verdict(out, s);
 }
 

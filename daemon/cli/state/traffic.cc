@@ -6,6 +6,7 @@
 
 #include "daemon/base/numbers.h"
 #include "daemon/cli/common/session.h"
+#include "fs/past/times.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -55,7 +56,7 @@ int pause_traffic(const std::string& socket, const TrafficOptions& options) {
   fmt::print(
       "This host is paused until {}you run `kinfs resume`.\nYou can go on working; your changes stay on this host "
       "meanwhile.\n",
-      options.duration ? fmt::format("{:%Y-%m-%d %H:%M}, or until ", fmt::localtime(until_s)) : "");
+      options.duration ? fs::local_time(until_s * 1'000'000'000) + ", or until " : "");
   return kExitDone;
 }
 

@@ -5,6 +5,8 @@
 
 #include "cluster/core/upkeep/tree_shape.h"
 #include "fs/format/facts.h"
+#include "fs/merge/on_top.h"
+#include "fs/merge/units.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -13,6 +15,8 @@ namespace {
 constexpr std::int64_t kTemporaryNs = 10 * fs::kSecondNs;
 constexpr std::int64_t kOneCommandNs = 20 * fs::kMillisecondNs;  // tar sets owner, mode and times within this
 constexpr std::int64_t kOneSaveNs = 100 * fs::kMillisecondNs;
+constexpr std::int64_t kUnputNs = 3 * fs::kSecondNs;  // a database shows no part of a shorter transaction
+constexpr std::int64_t kLastedNs = 600 * fs::kSecondNs;
 constexpr int kMostNodesCompared = 32;
 
 /// A short life alone says nothing: people also remove by mistake what they have just made.
@@ -63,11 +67,19 @@ bool is_step(const fs::Entry& entry, const Version& next, std::int64_t life_ns) 
   return then && fs::has_same_content(entry, *then);
 }
 
-/// A restore, or the copy of an old file, must remain undoable.
-bool brings_older_back(const fs::Entry& entry, const Version& next) {
-  return !next.tombstone && fs::decode_entry(next.value)
-                                .map([&](const fs::Entry& then) { return then.mtime_ns < entry.mtime_ns; })
-                                .value_or(false);
+/// Whether nobody can miss the version, which its own writer has ended after `life_ns`.
+bool is_passing(const std::string& name, const Version& old, const fs::Facts& facts, const Heir& heir,
+                std::int64_t life_ns) {
+  const auto named_ms = old.hlc.physical_ms() - name_made_of(old).value_or(old.hlc).physical_ms();
+  const auto most_ns = !name.ends_with("-journal")                    ? kTemporaryNs
+                       : fs::may_be_log(*fs::decode_entry(old.value)) ? kUnputNs
+                                                                      : 0;
+  // A file that was moved to such a name may be the only one with its blocks.
+  if (looks_temporary(name) && life_ns + named_ms * fs::kMillisecondNs < most_ns &&
+      (facts.placed == Hlc{} || facts.is_backup))
+    return true;
+  // Editors write a new file and rename it at once. All that it ever held goes on under the new name.
+  return heir.fate == fs::Fate::kMoved && facts.origin == fs::Facts::Origin::kNew && life_ns < kOneSaveNs;
 }
 
 /// `is_contested`: it goes together with a sibling, so the next version need not have any of its contents.
@@ -82,23 +94,28 @@ std::optional<Departure> departure_of_file(const std::string& name, const Versio
       fs::decode_entry(heir.version->value).value_or(*entry).directory_id != entry->directory_id)
     heir.fate = fs::Fate::kRemoved;
   const auto came_ns = fs::came_ns(old);
-  const auto went_ns = std::max(came_ns + 1, heir.version != nullptr ? time_of_end(old, heir) : now_ns);
+  // An end long before the beginning tells readers that one of the two clocks was wrong.
+  auto went_ns = heir.version != nullptr ? time_of_end(old, heir) : now_ns;
+  if (went_ns >= came_ns - fs::kMostLagNs) went_ns = std::max(went_ns, came_ns + 1);
+  const auto life_ns = std::abs(went_ns - came_ns);
   const bool is_file = entry->type != fs::FileType::kDirectory && !entry->body;
-  const bool is_own = is_file && heir.version != nullptr && heir.version->event.client == old.event.client;
-  const auto named_ns = std::min(came_ns, fs::came_ns({.hlc = name_made_of(old).value_or(old.hlc)}));
-  // A file that was moved to such a name may be the only one with its blocks.
-  const bool is_temporary =
-      looks_temporary(name) && went_ns - named_ns < kTemporaryNs && (facts.placed == Hlc{} || facts.is_backup);
+  const bool is_protected = is_contested || heir.facts.is_restored || heir.fate == fs::Fate::kDiscarded;
+  const bool is_own =
+      is_file && heir.version != nullptr && heir.version->event.client == old.event.client && !heir.facts.is_restored;
   const bool may_be_thinned = is_own && !is_contested && heir.fate == fs::Fate::kReplaced;
-  if ((is_own && is_temporary) || (may_be_thinned && is_step(*entry, *heir.version, went_ns - came_ns)))
-    return std::nullopt;
-  // Editors write a new file and rename it at once. All that it ever held goes on under the new name.
-  if (is_own && heir.fate == fs::Fate::kMoved && facts.origin == fs::Facts::Origin::kNew &&
-      went_ns - came_ns < kOneSaveNs)
+  if ((is_own && is_passing(name, old, facts, heir, life_ns)) ||
+      (may_be_thinned && is_step(*entry, *heir.version, life_ns)))
     return std::nullopt;
   Departure out{{name, old, heir.fate, went_ns, entry->size, entry->uid}};
   if (heir.fate != fs::Fate::kReplaced) note_end(after, &out.record);
-  out.may_be_thinned = may_be_thinned && !brings_older_back(*entry, *heir.version);
+  const bool has_next = heir.version != nullptr && !heir.version->tombstone;
+  const auto next = has_next ? fs::decode_entry(heir.version->value).value_or(*entry) : *entry;
+  out.may_be_thinned = may_be_thinned && next.mtime_ns >= entry->mtime_ns;  // the copy of an old file is no edit
+  out.is_last_state = life_ns >= kLastedNs || next.size < entry->size / 2;
+  out.is_protected = is_protected;
+  out.mtime_ns = entry->mtime_ns;
+  if (heir.version != nullptr && !is_protected && !(has_next && fs::has_same_content(*entry, next)))
+    out.changed_by = heir.version->host;
   if (old.tree) out.tree_bytes = fs::used_bytes(entry->size, entry->holes);
   if (heir.version != nullptr) out.next_tree = heir.fate == fs::Fate::kMoved ? old.tree : heir.version->tree;
   if (heir.fate == fs::Fate::kMoved && entry->type != fs::FileType::kDirectory) out.moved_to = heir.facts.place;
@@ -122,6 +139,12 @@ std::vector<Departure> departures(const std::string& name, const Row& before, co
     } else if (auto one = departure_of_file(name, old, after, is_contested, now_ns)) {
       out.push_back(std::move(*one));
     }
+  }
+  if (out.empty() || name.empty() || before.versions.size() == 1) return out;
+  if (const auto view = fs::view_of(before, name); view.has_siblings()) {
+    auto marker = fs::marker_of_names(view, {});
+    for (const auto& shown : view.names) marker.kept.at(shown.version.event).left = !shown.plain;
+    for (auto& one : out) one.record.names = fs::encode(marker);
   }
   return out;
 }
@@ -156,7 +179,7 @@ bool is_plain_removal(const std::string& name, const Row& before, const Row& aft
 bool is_quick_save(const Row& before, const Row& after) {
   if (before.versions.size() != 1 || after.versions.size() != 1) return false;
   const auto &old = before.versions.front(), &next = after.versions.front();
-  return !old.tree && !next.tombstone && old.event.client == next.event.client &&
+  return !old.tree && !next.tombstone && !fs::is_restored(next) && old.event.client == next.event.client &&
          fs::came_ns(next) - fs::came_ns(old) < fs::kSecondNs;
 }
 

@@ -14,6 +14,10 @@ struct Departure {
   /// Its own writer has replaced it. If two hosts continue a version apart, at most one has written it, so the
   /// other one keeps their common ancestor.
   bool may_be_thinned = false;
+  bool is_last_state = false;  // it has lasted, or its file has lost most of its content next
+  bool is_protected = false;   // see PastAge
+  std::string changed_by;      // the host on which a program has removed, moved or overwritten the file; else empty
+  std::int64_t mtime_ns = 0;
 };
 
 /// Leaves out temporary files, and the steps by which programs make one file. `now_ns` counts if the row has no time.

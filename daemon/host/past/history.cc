@@ -1,10 +1,12 @@
 #include "daemon/host/past/history.h"
 
+#include <spdlog/spdlog.h>
+
 #include <algorithm>
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
-#include "fs/past/fields.h"
+#include "fs/past/snapshots.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -20,6 +22,25 @@ bool has_history(const RowKey& key) {
   return name.empty() ? key.sort_key.empty() : name.front() != '/' || name == fs::kBodyName;
 }
 
+PastArrival arrival_of(const fs::DirectoryId& directory, Departure one, std::uint64_t block_bytes) {
+  return {directory,
+          std::move(one.record),
+          block_bytes,
+          one.may_be_thinned && !one.is_last_state,
+          one.moved_to.value_or(fs::NamePlace{}),
+          {},
+          one.is_protected,
+          std::move(one.changed_by),
+          one.mtime_ns};
+}
+
+bool is_forgotten_in_snapshot(const RowKey& key, const Row& row) {
+  return key.partition_key.starts_with(fs::kSnapshotPrefix) &&
+         std::ranges::any_of(row.versions, [](const Version& one) {
+           return !one.tree && fs::unpack<fs::PastVersion>(one.value).value_or(fs::PastVersion{}).is_gap();
+         });
+}
+
 /// Completes an entry that has markers. Returns whether the history keeps it.
 bool read_fate(PastArrival& arrival) {
   if (arrival.markers.empty()) return true;
@@ -31,9 +52,8 @@ bool read_fate(PastArrival& arrival) {
   auto& one = all.front();
   one.record.stamp = record.stamp;
   one.record.stat = record.stat;
-  record = std::move(one.record);
-  arrival.may_be_thinned = one.may_be_thinned;
-  arrival.moved_to = one.moved_to.value_or(fs::NamePlace{});
+  one.record.received_ns = record.received_ns;
+  arrival = arrival_of(arrival.directory, std::move(one), 0);
   return true;
 }
 
@@ -47,6 +67,7 @@ History::History(Store& store) : store_(store), table_(store) {
     if (page.complete) break;
     from = page.rows.back().first + '\0';
   }
+  has_forgotten_ = false;  // PastSums::owes_purge tells of these orders
 }
 
 Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& changes) {
@@ -55,6 +76,7 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != kVolumeHome) continue;
     if (key.partition_key == fs::kForgottenPartition) learn_order(key.sort_key);
+    has_forgotten_ |= is_forgotten_in_snapshot(key, row);
     const auto directory = fs::directory_of(key.partition_key);
     const auto lost_name = fs::orphaned_name(key);
     if (!lost_name && (!directory || !has_history(key))) continue;
@@ -66,15 +88,40 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
       continue;
     }
     if (changes) changes(key, before, row);
-    if (table_.sums().limits.days == 0 || room_ == 0) continue;
-    if (before.is_live()) take_row({*directory, std::string(fs::name_of(key.sort_key))}, before, row, wall_ns, &batch);
+    const fs::NamePlace place{*directory, fs::name_of(key.sort_key)};
+    if (is_off()) {
+      has_forgotten_ |= has_orders(place) &&
+                        std::ranges::any_of(departures(place.second, before, row, wall_ns), [&](const Departure& one) {
+                          return is_forgotten(place.first, one.record);
+                        });
+      continue;
+    }
+    if (before.is_live()) take_row(place, before, row, wall_ns, &batch);
+    note_arrivals(place, before, row, wall_ns, &batch);
   }
   auto done = store_.apply(batch);
   if (batch.put_past.empty()) return done;
   batch.put_past.clear();
   batch.put_refs.resize(refs);
   if (new_orphans_.size() != orphans) return done;  // the row has the only copy, and the mender tries again
-  return done || done.error().code != Errc::kNoSpace ? done : store_.apply(batch);
+  if (done || done.error().code != Errc::kNoSpace) return done;
+  return store_.apply(batch).map([&] { table_.sums().known_since_ns = table_.sums().lost_until_ns = wall_ns; });
+}
+
+void History::note_arrivals(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns,
+                            Batch* batch) {
+  for (const auto& version : after.versions) {
+    const bool is_early = fs::came_ns(version) > wall_ns + fs::kSecondNs;
+    const bool is_restored = fs::is_restored(version);
+    if ((!is_early && !is_restored) || before.has_event(version.event)) continue;
+    if (is_restored) restored_.push_back(place);
+    if (is_restored && version.tree) revived_.push_back(*version.tree);
+    if (!is_early) continue;
+    fs::PastVersion record{
+        place.second, {version.dot, version.event, version.hlc, version.time_ns}, fs::Fate::kEarly, wall_ns};
+    record.received_ns = wall_ns;
+    table_.append({place.first, std::move(record)}, time_at(wall_ns), batch);
+  }
 }
 
 std::int64_t History::time_at(std::int64_t wall_ns) {
@@ -91,9 +138,13 @@ void History::take_row(const fs::NamePlace& place, const Row& before, const Row&
   if (is_plain_removal(name, before, after) && !has_orders(place)) {
     PastArrival arrival{directory, {name, before.versions.front(), fs::Fate::kRemoved, wall_ns}};
     arrival.markers = after.versions;
+    arrival.record.received_ns = wall_ns;
     return append(std::move(arrival), now_ns, batch);
   }
-  for (auto& one : departures(name, before, after, wall_ns)) take_in(directory, std::move(one), now_ns, batch);
+  for (auto& one : departures(name, before, after, wall_ns)) {
+    one.record.received_ns = wall_ns;
+    take_in(directory, std::move(one), now_ns, batch);
+  }
 }
 
 /// Saves put busy_until_ns at most a second beyond the burst. If it lies further ahead, the clock was set back.
@@ -109,24 +160,26 @@ History::Pace& History::pace_of(const fs::NamePlace& place) {
 
 void History::take_in(const fs::DirectoryId& directory, Departure one, std::int64_t now_ns, Batch* batch) {
   auto& record = one.record;
-  if (is_forgotten(directory, record)) return;
-  if (one.tree_bytes > block_room()) return;  // once its file is removed, it would push out all others
+  if (is_forgotten(directory, record)) {
+    has_forgotten_ |= record.drop_content();
+  } else if (one.tree_bytes > block_room() && record.drop_content()) {  // it could not stay once its file is removed
+    table_.sums().lost_until_ns = record.received_ns;
+  }
   std::uint64_t block_bytes = 0;
   const auto& tree = record.version.tree;
   if (one.may_be_thinned) {
     auto& pace = pace_of({directory, record.name});
-    const bool is_brief = record.went_ns - fs::came_ns(record.version) < fs::kSecondNs;
+    const bool is_brief = std::abs(record.went_ns - fs::came_ns(record.version)) < fs::kSecondNs;
     if (is_brief && pace.is_spent(now_ns)) {
       if (!pace.skipped) pace.skipped = tree;
       return;
     }
     if (is_brief) pace.busy_until_ns = std::max(pace.busy_until_ns, now_ns) + fs::kSecondNs;
-    if (const auto skipped = std::exchange(pace.skipped, std::nullopt))
+    if (const auto skipped = std::exchange(pace.skipped, std::nullopt); skipped && tree)
       block_bytes = bytes_only_in(store_, *skipped, tree, one.tree_bytes);
   }
   if (tree) block_bytes += bytes_only_in(store_, *tree, one.next_tree, one.tree_bytes - block_bytes);
-  append({directory, std::move(record), block_bytes, one.may_be_thinned, one.moved_to.value_or(fs::NamePlace{})},
-         now_ns, batch);
+  append(arrival_of(directory, std::move(one), block_bytes), now_ns, batch);
 }
 
 void History::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
@@ -139,7 +192,22 @@ void History::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
   table_.append(std::move(arrival), now_ns, batch);
 }
 
-Result<void> History::index_some() { return table_.index_some(read_fate); }
+Result<void> History::index_some() {
+  const auto before = table_.sums().record_bytes;
+  auto done = table_.index_some([this](PastArrival& arrival) {
+    if (!read_fate(arrival)) return false;
+    mass_changes_.add(arrival);
+    return true;
+  });
+  indexed_bytes_ += table_.sums().record_bytes - before;
+  return done;
+}
+
+void History::update_mass_changes(const MassChanges::WayTo& way_to, std::int64_t wall_ns) {
+  if (!restored_.empty()) (void)index();  // the change itself may still be in the backlog
+  for (const auto& place : std::exchange(restored_, {})) mass_changes_.restored(place);
+  if (mass_changes_.update(way_to, wall_ns)) (void)table_.save(mass_changes_.all());  // they stay in memory
+}
 
 Result<void> History::index() {
   while (table_.backlog().entries != 0) {
@@ -148,26 +216,59 @@ Result<void> History::index() {
   return {};
 }
 
-Result<std::vector<fs::PastVersion>> History::versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most) {
+Result<std::vector<fs::PastVersion>> History::versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most,
+                                                       bool with_gaps) {
   if (auto done = index(); !done) return pass(std::move(done));
   for (;;) {
     auto page = table_.versions(place, stamp, most);
-    if (!page || page->empty() || !to_obey_.contains(place.first)) return page;
+    if (!page || page->empty()) return page;
     place.second = page->back().name;
     stamp = page->back().stamp + 1;
-    std::erase_if(*page, [&](const fs::PastVersion& record) { return is_forgotten(place.first, record); });
+    const auto is_hidden = [&](const auto& record) {
+      return to_obey_.contains(place.first) && is_forgotten(place.first, record);
+    };
+    for (auto& record : *page) {
+      if (is_hidden(record)) record.drop_content();
+    }
+    std::erase_if(*page, [&](const fs::PastVersion& record) {
+      return record.is_gap() || record.fate == fs::Fate::kEarly ? !with_gaps : is_hidden(record);
+    });
     if (!page->empty()) return page;
   }
 }
 
 void History::learn_order(ByteView key) {
   const auto order = fs::unpack<fs::Forgetting>(key);
-  if (order && orders_[order->place].emplace(key, *order).second)
-    to_obey_[order->place.first] = {{order->place.first, ""}};
+  if (!order || !orders_[order->place].emplace(key, *order).second) return;
+  to_obey_[order->place.first] = {{order->place.first, ""}};
+  has_forgotten_ = true;
+}
+
+/// A purge rewrites all rows, so it takes at most a tenth of the time.
+void History::purge() {
+  constexpr std::int64_t kLeastRestNs = 20 * fs::kSecondNs, kRetryNs = 600 * fs::kSecondNs;
+  const auto since_ns = std::abs(trimmed_ns_ - purged_ns_);
+  bool owes = table_.sums().owes_purge || has_forgotten_;
+  if (const auto outcome = purge_ ? purge_() : std::nullopt) {
+    if (!*outcome) spdlog::warn("forgotten versions stay in the database's files for now: {}", outcome->error().text);
+    owes = has_forgotten_ || !*outcome;
+    purge_ = nullptr;
+    purged_ns_ = trimmed_ns_;
+    purge_rest_ns_ = *outcome ? std::clamp(9 * since_ns, kLeastRestNs, fs::kDayNs) : kRetryNs;
+  } else if (owes && !purge_ && to_obey_.empty() && since_ns >= purge_rest_ns_) {
+    has_forgotten_ = false;
+    purged_ns_ = trimmed_ns_;
+    purge_ = store_.purge();
+  }
+  if (Batch batch; std::exchange(table_.sums().owes_purge, owes) != owes) (void)table_.commit(batch);
 }
 
 bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record) const {
   if (orders_.empty() || !has_orders({directory, record.name})) return false;
+  // Records without content stay, so that a restore knows what is missing.
+  const auto& value = record.version.value;
+  if (value.empty() || fs::is_pointer(record.version) || (record.size == 0 && fs::may_be_directory(value)))
+    return false;
   const auto own = fs::RunPart::of(record.name, fs::facts_of(record.version).self);
   const auto covers = [&](const std::string& name) {
     const auto found = orders_.find({directory, name});
@@ -196,20 +297,18 @@ Result<void> History::obey_orders() {
 
 /// Also drops the damaged records, which are of no use and may hold the secret.
 Result<bool> History::obey_page(PastAge* next) {
-  const auto forget = [this](const PastAge& one, const std::optional<BlockTree>& tree) {
-    const auto age = table_.age_from(one.stamp);
-    return drop(age && age->stamp == one.stamp ? *age : one, tree, {});
-  };
   std::vector<PastAge> damaged;
   auto page = table_.versions(next->place, next->stamp, kOrderPage, &damaged);
   if (!page) return pass(std::move(page));
   for (const auto& one : damaged) {
-    if (auto done = forget(one, std::nullopt); !done) return pass(std::move(done));
+    if (auto done = drop(table_.age_of(one.stamp).value_or(one), std::nullopt, {}); !done) return pass(std::move(done));
   }
   for (const auto& record : *page) {
     *next = {{next->place.first, record.name}, record.stamp};
     if (!is_forgotten(next->place.first, record)) continue;
-    if (auto done = forget(*next, record.version.tree); !done) return pass(std::move(done));
+    has_forgotten_ = true;
+    if (auto done = drop_content(table_.age_of(next->stamp).value_or(*next), record); !done)
+      return pass(std::move(done));
   }
   ++next->stamp;
   return page->empty();
@@ -228,18 +327,32 @@ Result<void> History::set_limits(fs::HistoryLimits limits) {
   return table_.commit(batch);
 }
 
-fs::HistoryState History::state(std::uint64_t since) const {
+fs::HistoryState History::state() const {
   const auto& sums = table_.sums();
-  since -= std::min(since, static_cast<std::uint64_t>(calendar_.lag_ns()));
-  return {
-      sums.limits,
-      full_room_,
-      room_,
-      block_room(),
-      sums.bytes(),
-      sums.versions,
-      table_.age_from(oldest_).value_or(PastAge{}).went_ns,
-      since == 0 || sums.bytes() < block_room() / 8 ? sums.bytes() : table_.bytes_from(since).value_or(sums.bytes())};
+  return {.limits = sums.limits,
+          .room_bytes = full_room_,
+          .limit_bytes = room_,
+          .block_limit_bytes = std::min(room_, others_room_.bytes),
+          .bytes = sums.bytes(),
+          .versions = sums.versions,
+          .oldest_ns = table_.age_from(oldest_).value_or(PastAge{}).went_ns,
+          .complete_ns = is_off() ? 0 : std::max(sums.known_since_ns, sums.lost_until_ns),
+          .is_shortened = !is_off() && sums.lost_until_ns != 0 &&
+                          sums.lost_until_ns > trimmed_ns_ + calendar_.lag_ns() - sums.limits.days * fs::kDayNs,
+          .undoable_bytes = full_room_ / 8 * 7,
+          .undoable_block_bytes = block_room() / 8 * 7};
+}
+
+/// A history that is nearly empty has room for all in the eighth that state() leaves over, so it is not read.
+std::uint64_t History::recent_bytes() const {
+  if (table_.sums().bytes() < block_room() / 8) return 0;
+  std::uint64_t out = 0;
+  for (auto from = static_cast<std::uint64_t>(std::max<std::int64_t>(trimmed_ns_ - fs::kDayNs, 0));;) {
+    const auto page = table_.ages_from(from);
+    if (!page || page->empty()) return page ? out : table_.sums().bytes();
+    for (const auto& age : *page) out += age.is_protected ? age.bytes() : 0;
+    from = page->back().stamp + 1;
+  }
 }
 
 }  // namespace kinfs::daemon

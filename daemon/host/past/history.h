@@ -10,7 +10,8 @@
 
 #include <functional>
 #include "daemon/host/past/departures.h"
-#include "daemon/host/past/table.h"
+#include "daemon/host/past/mass_changes.h"
+#include "daemon/host/past/pressure.h"
 #include "fs/format/orphans.h"
 
 namespace kinfs::daemon {
@@ -26,8 +27,9 @@ class History {
   /// Brings table() and state() up to date with apply().
   Result<void> index();
   /// Returns the next page of a directory's versions, from (place, stamp) on; none at the end. Leaves out those that
-  /// are forgotten, even if they could not be dropped.
-  Result<std::vector<fs::PastVersion>> versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most);
+  /// are forgotten, even if they could not be dropped. `with_gaps`: see PastQuestion::knows_gaps.
+  Result<std::vector<fs::PastVersion>> versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most,
+                                                bool with_gaps = false);
   /// Drops some of what is forgotten, too old or beyond the room. Returns whether more is to be done at once.
   bool trim(std::int64_t wall_ns);
   /// Returns whether blocks were released since the last call.
@@ -41,17 +43,22 @@ class History {
   /// Fails with kInvalid for limits that are out of range.
   Result<void> set_limits(fs::HistoryLimits limits);
   /// Other hosts have the blocks of this history too, and give them only so much room.
-  void set_others_room(std::uint64_t bytes) { others_room_ = bytes; }
+  void set_others_room(const PastRoom& room, bool is_full) { others_room_ = room, is_other_full_ = is_full; }
   /// The versions that these members saw last do not expire: each may become the ancestor of a conflict.
   void set_absent(std::set<NodeId> members, std::int64_t wall_ns) { calendar_.set_absent(std::move(members), wall_ns); }
   /// Returns the room for the history now, which is less than the limit if the disk is nearly full.
   std::uint64_t room() const { return room_; }
   std::uint64_t full_room() const { return full_room_; }
-  /// Returns the size of all blocks on this host, as of the last trim().
-  std::uint64_t stored_bytes() const { return stored_bytes_; }
-  bool is_disk_short() const { return room_ < full_room_; }
-  /// For `since` see HistoryState::recent_bytes.
-  fs::HistoryState state(std::uint64_t since = 0) const;
+  /// Whether the disk of this host, or of another one that has its blocks, is nearly full.
+  bool is_disk_short() const { return room_ < full_room_ || others_room_.bytes < block_room(); }
+  /// Leaves HistoryState::recent_bytes out.
+  fs::HistoryState state() const;
+  std::uint64_t recent_bytes() const;
+  /// See MassChanges for these two.
+  void update_mass_changes(const MassChanges::WayTo& way_to, std::int64_t wall_ns);
+  const std::vector<fs::MassChange>& mass_changes() const { return mass_changes_.all(); }
+  /// See Ranking.
+  void ignore_sizes() { by_size_.ignore_sizes(), by_blocks_.ignore_sizes(); }
   const PastTable& table() const { return table_; }
 
  private:
@@ -64,7 +71,11 @@ class History {
 
   /// Returns the time of the calendar, which the calls below take as `now_ns`.
   std::int64_t time_at(std::int64_t wall_ns);
-  bool is_empty() const { return table_.sums().versions + table_.backlog().entries == 0; }
+  bool is_empty() const { return table_.sums().record_bytes + table_.backlog().entries == 0; }
+  bool is_off() const { return table_.sums().limits.days == 0 || full_room_ == 0; }
+  void note_arrivals(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns,
+                     Batch* batch);
+  void purge();
   void take_row(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns, Batch* batch);
   void append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
   Result<void> index_some();
@@ -76,7 +87,7 @@ class History {
   void take_in(const fs::DirectoryId& directory, Departure one, std::int64_t now_ns, Batch* batch);
   Pace& pace_of(const fs::NamePlace& place);
   bool is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record) const;
-  std::uint64_t block_room() const { return std::min(room_, others_room_); }
+  std::uint64_t block_room() const { return std::min(full_room_, others_room_.full_bytes); }
 
   // orphans.cc
   struct Orphan {
@@ -94,26 +105,42 @@ class History {
   void measure_room(std::int64_t now_ns);
   bool is_index_due(std::int64_t now_ns) const;
   bool is_ancestor(const PastAge& age, const fs::PastVersion& record) const;
+  bool is_still_needed(const PastAge& age, const fs::PastVersion& record) const;
   bool drop_oldest(std::int64_t now_ns);
-  bool drop_oldest_blocks(std::int64_t now_ns);
-  bool evict(const PastAge& age, bool needs_room, std::int64_t now_ns);
-  bool thin(std::int64_t step_ns, std::uint64_t* until, std::int64_t now_ns);
+  bool drop_costliest(Ranking& ranking, std::int64_t now_ns);
+  Result<void> renew(const PastAge& age, const fs::PastVersion& record, std::int64_t now_ns);
+  /// Leaves a gap. A record that has no content goes whole.
+  Result<void> drop_content(const PastAge& age, fs::PastVersion record);
+  /// By their stamps, the trees of the versions that may share blocks with `tree`. A live one has the highest stamp.
+  std::map<std::uint64_t, BlockTree> relatives_of(const BlockTree& tree);
+  std::optional<PastAge> pass_blocks_on(const PastAge& age, const BlockTree& tree, Batch* batch);
+  bool discount_revived();
   Result<void> drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch);
 
   Store& store_;
   PastTable table_;
   PastCalendar calendar_ = table_.calendar();
   std::int64_t appended_ns_ = 0;
-  std::uint64_t stored_bytes_ = 0;
+  std::int64_t trimmed_ns_ = 0;
   std::unordered_map<std::size_t, Pace> paces_;
   std::map<fs::OrphanId, Orphan> orphans_;
   std::vector<std::pair<std::uint64_t, std::uint64_t>> new_orphans_;  // the stamps of the last state, or 0, and the new
   std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;
   std::map<fs::DirectoryId, PastAge> to_obey_;  // with the next record to look at
-  std::uint64_t full_room_ = 0, room_ = 0, others_room_ = UINT64_MAX;
-  std::uint64_t oldest_ = 0, oldest_blocks_ = 0;  // no lower stamp is there, or has blocks
-  std::uint64_t fitted_until_ = 0;                // the last stamp before the present run of trim() calls
-  bool is_trimming_ = false;
+  MassChanges mass_changes_{table_.mass_changes()};
+  std::vector<fs::NamePlace> restored_;             // since the last update_mass_changes()
+  Store::Purge purge_;                              // that is under way
+  std::int64_t purged_ns_ = 0, purge_rest_ns_ = 0;  // when the last one began or ended, and the pause after it
+  bool has_forgotten_ = false;                      // since the last one began
+  std::uint64_t full_room_ = 0, room_ = 0;
+  PastRoom others_room_;
+  bool is_other_full_ = false;
+  Shortage own_shortage_, others_shortage_;
+  Ranking by_size_{false}, by_blocks_{true};
+  std::vector<BlockTree> revived_;   // that the history may still count as its own
+  std::uint64_t indexed_bytes_ = 0;  // of all records since the start
+  std::uint64_t oldest_ = 0;         // no lower stamp is there
+  std::size_t work_ = 0;             // of the present trim()
   std::uint64_t freed_bytes_ = 0;  // since freed_ns_: the disk may not show them yet
   std::int64_t freed_ns_ = 0;
   bool has_released_ = false;

@@ -24,7 +24,7 @@ void History::take_orphans(const fs::NamePlace& place, const Row& before, const 
     auto& orphan = orphans_[*id];
     const auto entry = *fs::decode_entry(old.value);
     const auto block_bytes = old.tree ? fs::used_bytes(entry.size, entry.holes) : 0;
-    if (table_.sums().limits.days == 0 || room_ == 0 || block_bytes > block_room()) {
+    if (is_off() || block_bytes > block_room()) {
       if (std::exchange(orphan.is_logged, true)) continue;
       spdlog::warn(
           "a program on {} has written to {:?} after that file was removed or replaced. The history of this host is "
@@ -34,6 +34,7 @@ void History::take_orphans(const fs::NamePlace& place, const Row& before, const 
     }
     // It goes as it comes: at no time did the name lead to it.
     fs::PastVersion record{place.second, old, fs::Fate::kOrphaned, fs::came_ns(old), entry.size, entry.uid};
+    record.received_ns = wall_ns;
     if (is_forgotten(place.first, record)) continue;
     const auto stamp = table_.append({place.first, std::move(record), block_bytes}, time_at(wall_ns), batch);
     if (old.event < orphan.event) continue;

@@ -6,8 +6,6 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::uint64_t kIdsOfOneStart = 1'000'000;  // ids that lie further apart are of different starts
-constexpr std::uint64_t kGiveWayBytes = 256 << 20;
-constexpr std::int64_t kGiveWayMs = 30'000;  // the blocks of one step are erased by then
 
 PastRoom room_in(const fs::PastQuestion& told) {
   return {told.room_bytes, std::max(told.room_bytes, told.full_room_bytes)};
@@ -95,33 +93,22 @@ fs::PastQuestion PastPeers::swap_rooms(NodeId from, std::uint64_t id, const fs::
   return own.as_question();
 }
 
-std::uint64_t PastPeers::block_room(std::uint64_t past_bytes, std::uint64_t stored_bytes, std::int64_t now_ms) {
-  std::uint64_t least = UINT64_MAX, firm = UINT64_MAX;  // `firm` leaves out the disk with the least room
-  int near_hosts = is_near_ ? 1 : 0;
-  bool is_full = false;
+PastRoom PastPeers::block_room() const {
+  PastRoom out;
   for (const auto& [id, other] : others_) {
-    near_hosts += other.peer.is_near ? 1 : 0;
     if (!other.peer.is_up || !other.peer.is_near) continue;
     // A host of an older release only says when its disk is full.
     const auto room = other.room.value_or(PastRoom{other.peer.is_full ? 0 : UINT64_MAX});
-    firm = std::min({firm, room.full_bytes, std::max(least, room.bytes)});
-    least = std::min(least, room.bytes);
-    is_full |= other.peer.is_full;
+    out = {std::min(out.bytes, room.bytes), std::min(out.full_bytes, room.full_bytes)};
   }
-  if (near_hosts < 3 || least >= firm || (least > 0 && least >= past_bytes)) {
-    shortage_.reset();
-    return least;
-  }
-  if (!shortage_) shortage_ = Shortage{past_bytes, stored_bytes, stored_bytes};
-  auto& [kept_bytes, first_stored, last_stored, next_step_ms] = *shortage_;
-  auto needed = stored_bytes - std::min(stored_bytes, std::max(first_stored, last_stored));
-  last_stored = stored_bytes;
-  if (is_full && now_ms >= next_step_ms) {
-    needed += kGiveWayBytes;
-    next_step_ms = now_ms + kGiveWayMs;
-  }
-  kept_bytes -= std::min(kept_bytes, needed);
-  return std::clamp(kept_bytes, least, firm);
+  return out;
+}
+
+bool PastPeers::is_one_full() const {
+  return std::ranges::any_of(others_, [](const auto& one) {
+    const auto& peer = one.second.peer;
+    return peer.is_up && peer.is_near && peer.is_full;
+  });
 }
 
 }  // namespace kinfs::daemon

@@ -5,18 +5,11 @@
 #include <functional>
 #include <map>
 
+#include "daemon/host/past/pressure.h"
 #include "daemon/host/peer_calls.h"
 #include "fs/past/records.h"
 
 namespace kinfs::daemon {
-
-struct PastRoom {
-  std::uint64_t bytes = UINT64_MAX;
-  std::uint64_t full_bytes = UINT64_MAX;  // if the disk were not nearly full
-  fs::PastQuestion as_question() const {
-    return {.verb = fs::PastQuestion::Verb::kRoom, .room_bytes = bytes, .full_room_bytes = full_bytes};
-  }
-};
 
 struct PastPeer {
   NodeId id{};
@@ -45,11 +38,10 @@ class PastPeers {
   void tell_room(const PastRoom& room, std::int64_t now_ms);
   /// Takes the question `id` of another host, which tells its room. Returns the answer, which tells `own`.
   fs::PastQuestion swap_rooms(NodeId from, std::uint64_t id, const fs::PastQuestion& told, const PastRoom& own);
-  /// Returns how many bytes in blocks this history may keep: the least room of the hosts in reach. But if only one of
-  /// three or more near hosts is short of disk, the history keeps its `past_bytes`, and gives way only to live files:
-  /// by as much as the `stored_bytes` of all blocks grow, and step by step while that disk is full.
-  std::uint64_t block_room(std::uint64_t past_bytes, std::uint64_t stored_bytes, std::int64_t now_ms);
-  bool is_one_short() const { return shortage_.has_value(); }
+  /// Returns the least rooms of the near hosts in reach.
+  PastRoom block_room() const;
+  /// Whether one of them takes no more blocks.
+  bool is_one_full() const;
 
  private:
   struct Other {
@@ -60,17 +52,11 @@ class PastPeers {
     std::uint64_t room_id = 0;  // of its question that told the room last
     bool is_being_told = false;
   };
-  struct Shortage {
-    std::uint64_t kept_bytes = 0;
-    std::uint64_t first_stored = 0, last_stored = 0;
-    std::int64_t next_step_ms = 0;
-  };
   void send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply);
 
   PeerCalls& calls_;
   std::map<NodeId, Other> others_;
   bool is_near_ = false;
-  std::optional<Shortage> shortage_;
 };
 
 }  // namespace kinfs::daemon

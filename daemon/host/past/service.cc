@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "fs/format/links.h"
+#include "fs/format/tops.h"
 #include "fs/past/fields.h"
 
 namespace kinfs::daemon {
@@ -43,24 +45,27 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       look_at_others();
       return fs::pack(may_send() ? peers_.names() : std::vector<std::string>());
     case PastVerb::kList:
-      return history_.versions(question.place, question.stamp + 1, kPastPage)
-          .map([](std::vector<fs::PastVersion> page) {
-            for (auto& record : page) record.abridge();
-            return fs::pack(page);
-          });
+      return list(question);
+    case PastVerb::kMassChanges:
+      (void)history_.index();  // else the older ones can be told
+      history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
+      return fs::pack(history_.mass_changes());
     case PastVerb::kRead: {
-      auto found = history_.versions(question.place, question.stamp, 1);
+      auto found = history_.versions(question.place, question.stamp, 1, /*with_gaps=*/true);
       if (!found) return pass(std::move(found));
-      if (found->empty() || found->front().stamp != question.stamp)
+      if (found->empty() || found->front().stamp != question.stamp || found->front().is_gap())
         return fail(Errc::kNotFound, "the version has left the history");
       return fs::pack(found->front());
     }
-    case PastVerb::kState:
+    case PastVerb::kState: {
       if (auto set = question.limits.changes() ? history_.set_limits(question.limits) : Result<void>(); !set)
         return pass(std::move(set));
       (void)history_.index();  // the limits can be shown and set without it
       is_trimming_ = history_.trim(env_.wall_ns());
-      return fs::pack(history_.state(question.stamp));
+      auto state = history_.state();
+      if (question.stamp != 0) state.recent_bytes = history_.recent_bytes();
+      return fs::pack(state);
+    }
     case PastVerb::kForget:
       return history_.obey_orders().map([] { return Bytes(); });
     case PastVerb::kNames: {
@@ -71,6 +76,40 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
     default:
       return fail(Errc::kUnsupported, "this question about the history is not known here; upgrade this host");
   }
+}
+
+Result<Bytes> PastService::list(const fs::PastQuestion& question) {
+  auto page = history_.versions(question.place, question.stamp + 1, kPastPage, question.knows_gaps);
+  if (!page) return pass(std::move(page));
+  for (auto& record : *page) record.abridge();
+  const auto known_ns = history_.table().sums().known_since_ns;
+  if (!page->empty() || !question.knows_gaps || known_ns == 0) return fs::pack(*page);
+  // In a large cluster, a host sees only the changes of some directories.
+  const auto own = store_.scan(kVolumeHome, fs::partition_key(question.place.first), {}, {.rows = 1});
+  if (node_.peers().size() <= kHostsWithAllRows || (own && !own->rows.empty()))
+    page->push_back({.fate = fs::Fate::kBound, .went_ns = known_ns});
+  return fs::pack(*page);
+}
+
+std::vector<fs::DirectoryName> PastService::way_to(fs::DirectoryId id) const {
+  constexpr std::size_t kMostDepth = 2048;  // moves on two hosts may have made a loop
+  const auto row_at = [&](const Bytes& key) {
+    return store_.get({kVolumeHome, fs::partition_key(id), key}).value_or(Row{});
+  };
+  if (const auto links = fs::view_of(row_at(fs::sort_key(fs::kBodyName)), fs::kBodyName).links; !links.empty())
+    id = links.front().second.place.first;
+  std::vector<fs::DirectoryName> out;
+  while (!fs::is_top(id)) {
+    auto names = index_.names_of(id);
+    if (const auto place = fs::merge_places(row_at(fs::place_key())); place.now() != nullptr)
+      names.emplace_back(place.now()->parent, place.now()->name);
+    if (names.empty() || out.size() == kMostDepth) return {};
+    out.push_back({{id, names.front().second}});
+    id = names.front().first;
+  }
+  out.push_back({{id, ""}});
+  std::ranges::reverse(out);
+  return out;
 }
 
 /// In a large cluster, a host that was away may own none of these rows.
@@ -106,9 +145,7 @@ void PastService::look_at_others() {
   may_lack_orders_ |= peers_.set(members, !node_.roams(node_.self())) && all.size() >= kHostsWithAllRows;
   const auto now_ms = env_.mono_ms();
   if (may_send()) peers_.tell_room(room_for_others(), now_ms);
-  const auto& table = history_.table();
-  history_.set_others_room(
-      peers_.block_room(table.sums().block_bytes + table.backlog().block_bytes, history_.stored_bytes(), now_ms));
+  history_.set_others_room(peers_.block_room(), peers_.is_one_full());
 }
 
 void PastService::tick() {
@@ -117,7 +154,8 @@ void PastService::tick() {
   next_ms_ = now_ms + kPastLookMs;
   is_trimming_ = history_.trim(env_.wall_ns());
   look_at_others();
-  if (history_.take_released()) node_.past_released(history_.is_disk_short() || peers_.is_one_short());
+  if (history_.take_released()) node_.past_released(history_.is_disk_short());
+  history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
   if (std::exchange(may_lack_orders_, false))
     spawn(fetch_orders(), [this](const Result<Bytes>& done) { may_lack_orders_ |= !done; });
 }

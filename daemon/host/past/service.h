@@ -17,8 +17,8 @@ namespace kinfs::daemon {
 class PastService : public Service {
  public:
   PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
-              const ConflictIndex& index)
-      : history_(history), node_(node), client_(client), env_(env), index_(index), peers_(calls) {}
+              const ConflictIndex& index, const Reader& store)
+      : history_(history), node_(node), client_(client), env_(env), index_(index), store_(store), peers_(calls) {}
 
   /// fs::kPastCommand; see PastPeers::ask for a question to another host.
   std::vector<Command> commands() override;
@@ -30,6 +30,8 @@ class PastService : public Service {
   Result<Bytes> answer_peer(const Call& call, const fs::PastQuestion& question);
   Result<Bytes> answer(const fs::PastQuestion& question);
   Task<Result<Bytes>> fetch_orders();
+  Result<Bytes> list(const fs::PastQuestion& question);
+  std::vector<fs::DirectoryName> way_to(fs::DirectoryId id) const;
   void look_at_others();
   bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }
   PastRoom room_for_others() const;
@@ -39,6 +41,7 @@ class PastService : public Service {
   Client& client_;
   fs::Env& env_;
   const ConflictIndex& index_;
+  const Reader& store_;
   PastPeers peers_;
   std::int64_t next_ms_ = 0;
   bool is_trimming_ = false;

@@ -8,6 +8,7 @@ namespace {
 
 constexpr const char* kSumsKey = "s";
 constexpr const char* kCalendarKey = "t";
+constexpr const char* kMassChangesKey = "m";
 constexpr ScanLimit kIndexedAtOnce{.bytes = 1 << 20, .rows = 256};
 constexpr std::size_t kAgeBytes = 120;  // of an entry by age, without the name
 
@@ -26,6 +27,11 @@ Bytes version_key(const fs::NamePlace& place, std::uint64_t stamp) {
 
 TreeRef past_ref(const BlockTree& tree, std::uint64_t stamp, bool is_used) {
   return {tree, {kVolumeHome, {}, {}}, with_stamp(Bytes(kPastHolder), stamp), is_used ? 0U : 1U};
+}
+
+/// Such a record needs no entry in the journal, and so release 0.3.0 passes over the kinds that it does not know.
+bool has_no_value(const fs::PastVersion& record) {
+  return record.fate == fs::Fate::kTrace || record.fate == fs::Fate::kEarly || record.is_gap();
 }
 
 }  // namespace
@@ -53,10 +59,22 @@ Result<void> PastTable::save(const PastCalendar& calendar) {
   return store_.apply(batch);
 }
 
+std::vector<fs::MassChange> PastTable::mass_changes() const {
+  const auto found = store_.past(kMassChangesKey, {}, {.rows = 1});
+  return fs::unpack<std::vector<fs::MassChange>>(found && !found->empty() ? found->front().second : Bytes())
+      .value_or(std::vector<fs::MassChange>());
+}
+
+Result<void> PastTable::save(const std::vector<fs::MassChange>& changes) {
+  Batch batch;
+  batch.put_past.emplace_back(kMassChangesKey, fs::pack(changes));
+  return store_.apply(batch);
+}
+
 Result<std::optional<fs::PastVersion>> PastTable::whole(ByteView value) const {
   auto record = fs::unpack<fs::PastVersion>(value);
   if (!record) return std::nullopt;
-  if (record->fate == fs::Fate::kTrace || !record->version.value.empty()) return std::move(*record);
+  if (has_no_value(*record) || !record->version.value.empty()) return std::move(*record);
   auto found = store_.past(with_stamp("j", record->stamp), {}, {.rows = 1});
   if (!found) return pass(std::move(found));
   auto arrival = fs::unpack<PastArrival>(found->empty() ? ByteView() : found->front().second);
@@ -106,17 +124,24 @@ std::optional<PastAge> PastTable::age_from(std::uint64_t stamp) const {
   }
 }
 
-Result<std::uint64_t> PastTable::bytes_from(std::uint64_t stamp) const {
-  std::uint64_t out = 0;
-  for (auto from = with_stamp("a", stamp);;) {
+std::optional<PastAge> PastTable::age_of(std::uint64_t stamp) const {
+  const auto found = store_.past(with_stamp("a", stamp), {}, {.rows = 1});
+  auto age = fs::unpack<PastAge>(found && !found->empty() ? found->front().second : Bytes());
+  return age ? std::optional(std::move(*age)) : std::nullopt;
+}
+
+Result<std::vector<PastAge>> PastTable::ages_from(std::uint64_t stamp) const {
+  std::vector<PastAge> out;
+  for (auto from = with_stamp("a", stamp); out.empty();) {
     auto page = store_.past("a", from, {});
     if (!page) return pass(std::move(page));
-    if (page->empty()) return out;
+    if (page->empty()) break;
     for (const auto& [key, value] : *page) {
-      if (const auto age = fs::unpack<PastAge>(value)) out += age->record_bytes + age->block_bytes;
+      if (auto age = fs::unpack<PastAge>(value)) out.push_back(std::move(*age));
     }
     from = page->back().first + '\0';
   }
+  return out;
 }
 
 std::uint64_t PastTable::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
@@ -150,22 +175,18 @@ Result<void> PastTable::index_some(const std::function<bool(PastArrival&)>& keep
     record.version.value.clear();
     record.version.tree.reset();
     if (!one->moved_to.second.empty()) {
-      add({one->moved_to},
-          {one->moved_to.second,
-           record.version,
-           fs::Fate::kTrace,
-           record.went_ns,
-           0,
-           record.uid,
-           {},
-           place,
-           record.stamp - 1},
-          &batch);
+      fs::PastVersion trace{one->moved_to.second, record.version, fs::Fate::kTrace, record.went_ns, 0, record.uid};
+      trace.from = place;
+      trace.stamp = record.stamp - 1;
+      trace.received_ns = record.received_ns;
+      add({one->moved_to}, trace, &batch);
     }
+    if (has_no_value(record)) batch.drop_past.push_back(key);
     add({.place = place,
-         .record_bytes = value.size(),
+         .record_bytes = has_no_value(record) ? 0 : value.size(),
          .block_bytes = one->block_bytes,
-         .may_be_thinned = one->may_be_thinned},
+         .may_be_thinned = one->may_be_thinned,
+         .is_protected = one->is_protected},
         record, &batch);
   }
   return commit(batch);
@@ -175,10 +196,11 @@ void PastTable::add(PastAge age, const fs::PastVersion& record, Batch* batch) {
   age.stamp = record.stamp;
   age.came_ns = fs::came_ns(record.version);
   age.went_ns = record.went_ns;
+  age.is_gap = record.is_gap() || record.fate == fs::Fate::kEarly;
   const auto& [key, value] = batch->put_past.emplace_back(version_key(age.place, age.stamp), fs::pack(record));
   age.record_bytes += key.size() + value.size() + kAgeBytes + record.name.size();
   batch->put_past.emplace_back(with_stamp("a", age.stamp), fs::pack(age));
-  ++sums_.versions;
+  sums_.versions += age.is_gap ? 0 : 1;
   sums_.record_bytes += age.record_bytes;
   sums_.block_bytes += age.block_bytes;
 }
@@ -189,9 +211,17 @@ void PastTable::drop(const PastAge& age, const std::optional<BlockTree>& tree, B
   batch->drop_past.push_back(with_stamp("a", age.stamp));
   batch->drop_past.push_back(with_stamp("j", age.stamp));
   if (tree) batch->put_refs.push_back(past_ref(*tree, age.stamp, false));
-  sums_.versions -= std::min<std::uint64_t>(sums_.versions, 1);
+  sums_.versions -= std::min<std::uint64_t>(sums_.versions, age.is_gap ? 0 : 1);
   sums_.record_bytes -= std::min(sums_.record_bytes, age.record_bytes);
   sums_.block_bytes -= std::min(sums_.block_bytes, age.block_bytes);
+}
+
+void PastTable::leave_gap(const PastAge& age, const std::optional<BlockTree>& tree, const fs::PastVersion& gap,
+                          Batch* batch) {
+  drop(age, tree, batch);
+  std::erase(batch->drop_past, version_key(age.place, age.stamp));
+  std::erase(batch->drop_past, with_stamp("a", age.stamp));
+  add({age.place}, gap, batch);
 }
 
 void PastTable::set_block_bytes(PastAge age, std::uint64_t bytes, Batch* batch) {
@@ -203,6 +233,9 @@ Result<void> PastTable::commit(Batch& batch) {
   batch.put_past.emplace_back(kSumsKey, fs::pack(sums_));
   auto done = store_.apply(batch);
   if (done) stored_ = sums_;
+  // These tell of losses, which a failed write does not take back.
+  stored_.known_since_ns = std::max(stored_.known_since_ns, sums_.known_since_ns);
+  stored_.owes_purge |= sums_.owes_purge;
   sums_ = stored_;
   return done;
 }

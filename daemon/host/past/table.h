@@ -1,10 +1,11 @@
 // The table of this host's history. Its keys:
 //
 //   'j' stamp                    a PastArrival: the journal
-//   'v' directory name 0 stamp   a PastVersion; if it has no value, the journal has its Version
+//   'v' directory name 0 stamp   a PastVersion; if it has no value and is no gap, the journal has its Version
 //   'a' stamp                    its PastAge; so the oldest come first
 //   's'                          the PastSums
 //   't'                          the PastCalendar
+//   'm'                          the recent mass changes
 //
 // A stamp is the time at which this host took the version in, made unique. A write only appends to the journal, along
 // with the reference to the blocks. The entries after PastSums::last_stamp are the *backlog*: they get their other two
@@ -29,10 +30,18 @@ struct PastAge {
   std::int64_t came_ns = 0, went_ns = 0;
   std::uint64_t record_bytes = 0;
   std::uint64_t block_bytes = 0;  // that no later version of the file has
-  bool may_be_thinned = false;
+  bool may_be_thinned = false;    // it is a step between two states of its file
+  bool is_protected = false;  // for a day it goes last: a restore or a decision has replaced it, or a conflict needs it
+  bool is_gap = false;
+  static constexpr int kFirstFields = 8;
+
+  std::uint64_t bytes() const { return record_bytes + block_bytes; }
+  bool is_protected_at(std::int64_t now_ns) const {
+    return is_protected && static_cast<std::int64_t>(stamp) > now_ns - fs::kDayNs;
+  }
   static auto fields(auto& v) {
     return std::tie(v.place.first, v.place.second, v.stamp, v.came_ns, v.went_ns, v.record_bytes, v.block_bytes,
-                    v.may_be_thinned);
+                    v.may_be_thinned, v.is_protected, v.is_gap);
   }
 };
 
@@ -44,9 +53,13 @@ struct PastArrival {
   fs::NamePlace moved_to;  // without a name: nowhere. The trace there gets the stamp before that of the record.
   /// If there are any, they have taken the place of the version, and its fate is still to be read from them.
   std::vector<Version> markers;
+  bool is_protected = false;
+  std::string changed_by;  // see Departure for these two
+  std::int64_t mtime_ns = 0;
+  static constexpr int kFirstFields = 7;
   static auto fields(auto& v) {
     return std::tie(v.directory, v.record, v.block_bytes, v.may_be_thinned, v.moved_to.first, v.moved_to.second,
-                    v.markers);
+                    v.markers, v.is_protected, v.changed_by, v.mtime_ns);
   }
 };
 
@@ -58,10 +71,15 @@ struct PastSums {
   fs::HistoryLimits limits{30, fs::HistoryLimits::kTenthOfDisk};
   std::uint64_t versions = 0, record_bytes = 0, block_bytes = 0;
   std::uint64_t last_stamp = 0;
-  std::uint64_t hourly_until = 0, daily_until = 0;  // thinning has looked at all lower stamps
+  std::uint64_t hourly_until = 0, daily_until = 0;  // only release 0.3.0 uses these
+  std::int64_t known_since_ns = 0;                  // each version that went later has a record; 0: not begun
+  std::int64_t lost_until_ns = 0;                   // the last version that was dropped for want of room went then
+  bool owes_purge = false;                          // the store's files may hold forgotten bytes
+  static constexpr int kFirstFields = 7;
   std::uint64_t bytes() const { return record_bytes + block_bytes; }
   static auto fields(auto& v) {
-    return std::tie(v.limits, v.versions, v.record_bytes, v.block_bytes, v.last_stamp, v.hourly_until, v.daily_until);
+    return std::tie(v.limits, v.versions, v.record_bytes, v.block_bytes, v.last_stamp, v.hourly_until, v.daily_until,
+                    v.known_since_ns, v.lost_until_ns, v.owes_purge);
   }
 };
 
@@ -80,8 +98,10 @@ class PastTable {
   Result<fs::PastVersion> version(const fs::NamePlace& place, std::uint64_t stamp) const;
   /// Returns the first entry from `stamp` on; nullopt if there is none, or it cannot be read.
   std::optional<PastAge> age_from(std::uint64_t stamp) const;
-  /// Reads all entries from `stamp` on, and returns their size.
-  Result<std::uint64_t> bytes_from(std::uint64_t stamp) const;
+  /// Returns the entry with just this stamp.
+  std::optional<PastAge> age_of(std::uint64_t stamp) const;
+  /// Returns some thousand entries from `stamp` on; none at the end.
+  Result<std::vector<PastAge>> ages_from(std::uint64_t stamp) const;
 
   /// Gives the record its stamp, and returns that. The batch needs no commit().
   std::uint64_t append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
@@ -90,8 +110,12 @@ class PastTable {
   Result<void> index_some(const std::function<bool(PastArrival&)>& keeps);
   PastCalendar calendar() const;
   Result<void> save(const PastCalendar& calendar);
+  std::vector<fs::MassChange> mass_changes() const;
+  Result<void> save(const std::vector<fs::MassChange>& changes);
   /// `tree`: that of the version.
   void drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch* batch);
+  /// Puts `gap` in the place of its version.
+  void leave_gap(const PastAge& age, const std::optional<BlockTree>& tree, const fs::PastVersion& gap, Batch* batch);
   void set_block_bytes(PastAge age, std::uint64_t bytes, Batch* batch);
   /// Applies the batch with the sums. After an error the sums are those of the last commit.
   Result<void> commit(Batch& batch);

@@ -9,7 +9,8 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr int kTrimSteps = 500;  // some milliseconds
+constexpr std::size_t kTrimSteps = 500;  // some milliseconds
+constexpr std::size_t kReadsPerStep = 16;
 constexpr int kIndexSteps = 8;
 constexpr std::uint64_t kMostBacklog = 8192;  // a question waits until these are indexed
 constexpr std::int64_t kFreedAfterNs = 5 * fs::kSecondNs;
@@ -20,19 +21,25 @@ std::uint64_t free_margin(std::uint64_t disk_bytes) {
   return std::min(std::clamp(disk_bytes / 20, kLeast, kMost), disk_bytes / 4 * 3);
 }
 
+std::int64_t end_of(const fs::PastVersion& record) {
+  return record.received_ns == 0 ? record.went_ns : std::min(record.went_ns, record.received_ns);
+}
+
 bool is_older(const PastAge& age, std::int64_t time_ns) { return static_cast<std::int64_t>(age.stamp) < time_ns; }
 
 }  // namespace
 
 void History::measure_room(std::int64_t now_ns) {
   const auto disk = store_.usage();
-  stored_bytes_ = disk.block_bytes;
   const auto mib = table_.sums().limits.room_mib;
   room_ = full_room_ =
       mib == fs::HistoryLimits::kTenthOfDisk ? disk.total_bytes / 10 : static_cast<std::uint64_t>(mib) << 20;
   if (std::abs(now_ns - freed_ns_) > kFreedAfterNs) freed_ns_ = now_ns, freed_bytes_ = 0;
   const auto without_history = disk.free_bytes + table_.sums().bytes() + table_.backlog().bytes + freed_bytes_;
   room_ = std::min(room_, without_history - std::min(without_history, free_margin(disk.total_bytes)));
+  own_shortage_.measure({room_, full_room_}, table_.sums().bytes(), disk.block_bytes + indexed_bytes_, disk.full,
+                        now_ns);
+  others_shortage_.measure(others_room_, table_.sums().block_bytes, disk.block_bytes, is_other_full_, now_ns);
 }
 
 /// Waits for a pause in the writes, unless the backlog is long or may not fit.
@@ -45,7 +52,7 @@ bool History::is_index_due(std::int64_t now_ns) const {
 }
 
 bool History::trim(std::int64_t wall_ns) {
-  const auto now_ns = time_at(wall_ns);
+  const auto now_ns = trimmed_ns_ = time_at(wall_ns);
   if (calendar_.is_unsaved() && !is_empty() && table_.save(calendar_)) calendar_.saved();
   settle_orphans();
   int pages = 0;
@@ -53,13 +60,19 @@ bool History::trim(std::int64_t wall_ns) {
   measure_room(now_ns);
   const bool has_orders_left = obey_orders() && !to_obey_.empty();  // after an error, the next call tries again
   auto& sums = table_.sums();
-  if (!is_trimming_) fitted_until_ = sums.last_stamp;
-  int steps = 0;
-  while (steps < kTrimSteps && thin(fs::kHourNs, &sums.hourly_until, now_ns)) ++steps;
-  while (steps < kTrimSteps && thin(fs::kDayNs, &sums.daily_until, now_ns)) ++steps;
-  while (steps < 2 * kTrimSteps && (drop_oldest(now_ns) || drop_oldest_blocks(now_ns))) ++steps;
-  is_trimming_ = steps >= kTrimSteps;
-  return is_trimming_ || pages == kIndexSteps || has_orders_left;
+  if (Batch batch; is_off() != (sums.known_since_ns == 0)) {
+    sums.known_since_ns = is_off() ? 0 : wall_ns;
+    sums.lost_until_ns = 0;
+    (void)table_.commit(batch);  // the next one has it too
+  }
+  purge();
+  const auto step = [&] {
+    if (discount_revived() || drop_oldest(now_ns)) return true;
+    if (own_shortage_.must_shrink(sums.bytes())) return drop_costliest(by_size_, now_ns);
+    return others_shortage_.must_shrink(sums.block_bytes) && drop_costliest(by_blocks_, now_ns);
+  };
+  for (work_ = 0; work_ < kTrimSteps && step();) ++work_;
+  return work_ >= kTrimSteps || pages == kIndexSteps || has_orders_left;
 }
 
 Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch) {
@@ -86,65 +99,131 @@ bool History::is_ancestor(const PastAge& age, const fs::PastVersion& record) con
   return false;
 }
 
-/// The ancestor of a conflict becomes the newest version instead, and goes only if dropping all others was not enough.
-/// So does a version that may become one, unless the history `needs_room`.
-bool History::evict(const PastAge& age, bool needs_room, std::int64_t now_ns) {
-  const auto record = table_.version(age.place, age.stamp);
-  const auto may_become_ancestor = [&] {
-    return !needs_room && !record->name.empty() &&
-           (record->fate == fs::Fate::kReplaced || record->fate == fs::Fate::kMoved ||
-            record->fate == fs::Fate::kTrace) &&
-           calendar_.may_be_known_away(age.came_ns, age.went_ns);
-  };
-  const bool stays = record && age.stamp <= fitted_until_ && (may_become_ancestor() || is_ancestor(age, *record));
-  Batch batch;
-  if (stays) {
-    table_.append({age.place.first, *record, age.block_bytes}, now_ns, &batch);
-  } else {
-    freed_bytes_ += age.record_bytes + age.block_bytes;
+/// Whether a record outlasts its days: the ancestor of a conflict, a version that may become one, and the note that the
+/// time of a live version is wrong.
+bool History::is_still_needed(const PastAge& age, const fs::PastVersion& record) const {
+  using enum fs::Fate;
+  if (record.fate == kEarly) {
+    const auto row = store_.get({kVolumeHome, fs::partition_key(age.place.first), fs::sort_key(record.name)});
+    return age.came_ns > age.went_ns + fs::kDayNs && row && row->has_event(record.version.event);
   }
-  return drop(age, record ? record->version.tree : std::nullopt, std::move(batch)) && (!stays || index());
+  if (record.name.empty() || record.is_gap()) return false;
+  const bool goes_on = record.fate == kReplaced || record.fate == kMoved || record.fate == kTrace;
+  return (goes_on && calendar_.may_be_known_away(age.came_ns, age.went_ns)) || is_ancestor(age, record);
+}
+
+/// Makes the record the newest one.
+Result<void> History::renew(const PastAge& age, const fs::PastVersion& record, std::int64_t now_ns) {
+  Batch batch;
+  table_.append({.directory = age.place.first,
+                 .record = record,
+                 .block_bytes = age.block_bytes,
+                 .is_protected = is_ancestor(age, record)},
+                now_ns, &batch);
+  return drop(age, record.version.tree, std::move(batch)).and_then([this] { return index(); });
 }
 
 bool History::drop_oldest(std::int64_t now_ns) {
-  const auto& sums = table_.sums();
+  auto& sums = table_.sums();
   const auto age = table_.age_from(oldest_);
-  oldest_ = age ? age->stamp : sums.versions == 0 ? sums.last_stamp : oldest_;
-  const auto days = sums.limits.days;
-  const bool needs_room = days == 0 || sums.bytes() > room_;
-  return age && (needs_room || is_older(*age, now_ns - days * fs::kDayNs)) && evict(*age, needs_room, now_ns);
+  oldest_ = age ? age->stamp : sums.record_bytes == 0 ? sums.last_stamp : oldest_;
+  if (!age || (!is_off() && !is_older(*age, now_ns - sums.limits.days * fs::kDayNs))) return false;
+  const auto record = table_.version(age->place, age->stamp);
+  if (record && !is_off() && is_still_needed(*age, *record)) return renew(*age, *record, now_ns).has_value();
+  if (record && !is_off()) sums.known_since_ns = std::max(sums.known_since_ns, end_of(*record));
+  freed_bytes_ += age->bytes();
+  return drop(*age, record ? record->version.tree : std::nullopt, {}).has_value();
 }
 
-bool History::drop_oldest_blocks(std::int64_t now_ns) {
-  if (table_.sums().block_bytes <= block_room()) return false;
-  const auto age = table_.age_from(std::max(oldest_, oldest_blocks_));
-  if (!age) return false;
-  // A version that was only moved counts no bytes, but keeps the blocks of the next one.
-  const auto record = table_.version(age->place, age->stamp);
-  if ((!record || record->version.tree) && !evict(*age, /*needs_room=*/true, now_ns)) return false;
-  oldest_blocks_ = age->stamp + 1;
+bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
+  const auto unranked = table_.ages_from(ranking.wanted_from(now_ns));
+  if (!unranked || (unranked->empty() && ranking.empty())) return false;
+  for (const auto& age : *unranked) ranking.add(age);
+  work_ += unranked->size() / kReadsPerStep;
+  const auto age = unranked->empty() ? ranking.take(table_) : std::nullopt;
+  if (!age) return true;
+  const auto record = table_.version(age->place, age->stamp).value_or(fs::PastVersion{.went_ns = age->went_ns});
+  if (!age->is_protected_at(now_ns) && !age->is_gap && is_ancestor(*age, record))
+    return renew(*age, record, now_ns).has_value();
+  auto& sums = table_.sums();
+  const auto before = sums.bytes();
+  sums.lost_until_ns = std::max(sums.lost_until_ns, end_of(record));
+  if (!drop_content(*age, record)) {
+    ranking.add(*age);
+    return false;
+  }
+  const auto freed = before - std::min(before, sums.bytes());
+  freed_bytes_ += freed;
+  own_shortage_.freed(freed);
+  others_shortage_.freed(freed);
   return true;
 }
 
-/// Keeps a version that is older than `step_ns` only if its file had it at a full step.
-bool History::thin(std::int64_t step_ns, std::uint64_t* until, std::int64_t now_ns) {
-  const auto age = table_.age_from(std::max(oldest_, *until));
-  if (!age || !is_older(*age, now_ns - step_ns)) return false;
-  *until = age->stamp + 1;
-  if (!age->may_be_thinned || (age->came_ns - 1) / step_ns != (age->went_ns - 1) / step_ns) return true;
-  const auto two = table_.versions(age->place, age->stamp, 2).value_or(std::vector<fs::PastVersion>());
-  // The last version before the live one stays.
-  if (two.size() < 2 || two[0].stamp != age->stamp || two[1].name != two[0].name || is_ancestor(*age, two[0]))
-    return true;
-  // A trace follows if the file is saved under other names. Their versions keep the blocks that are counted here.
-  if (age->block_bytes > 0 && !two[1].version.tree) return true;
+Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   Batch batch;
-  // Earlier versions may share the blocks that were counted for this one.
-  const auto next = age->block_bytes > 0 ? table_.age_from(two[1].stamp) : std::nullopt;
-  if (next)
-    table_.set_block_bytes(*next, std::min(next->block_bytes + age->block_bytes, std::max(two[0].size, two[1].size)),
-                           &batch);
-  return drop(*age, two[0].version.tree, std::move(batch)).has_value();
+  const auto tree = record.version.tree;
+  const auto earlier = tree ? pass_blocks_on(age, *tree, &batch) : std::nullopt;
+  if (record.drop_content()) {
+    table_.leave_gap(age, tree, record, &batch);
+  } else {
+    table_.drop(age, tree, &batch);
+    if (auto& known_ns = table_.sums().known_since_ns; record.fate != fs::Fate::kOrphaned)
+      known_ns = std::max(known_ns, end_of(record));
+  }
+  has_released_ |= tree.has_value();
+  return table_.commit(batch).map([&] {
+    for (const auto& one : {earlier, table_.age_of(age.stamp)}) {
+      if (one) by_size_.changed(*one), by_blocks_.changed(*one);
+    }
+  });
+}
+
+std::map<std::uint64_t, BlockTree> History::relatives_of(const BlockTree& tree) {
+  const auto page = store_.tree_refs(tree_ref_prefix(kVolumeHome, tree.file_id), {}, SIZE_MAX).value_or(TreeRefPage{});
+  work_ += page.refs.size() / kReadsPerStep;
+  std::map<std::uint64_t, BlockTree> out;
+  std::set<RowKey> rows;
+  for (const auto& ref : page.refs) {
+    if (is_of_past(ref) && ref.unused_since == 0) out[read_be64(ref.holder, kPastHolder.size())] = ref.tree;
+    if (ref.holder.empty() && fs::directory_of(ref.row.partition_key)) rows.insert(ref.row);
+  }
+  for (const auto& key : rows) {
+    const auto row = store_.get(key).value_or(Row{});
+    for (const auto& live : row.versions) {
+      if (live.tree && live.tree->file_id == tree.file_id) out[UINT64_MAX] = *live.tree;
+    }
+  }
+  return out;
+}
+
+/// The version before may have blocks that were counted for this one. Returns its entry if that has changed.
+std::optional<PastAge> History::pass_blocks_on(const PastAge& age, const BlockTree& tree, Batch* batch) {
+  if (age.block_bytes == 0) return std::nullopt;
+  const auto all = relatives_of(tree);
+  const auto own = all.lower_bound(age.stamp), later = all.upper_bound(age.stamp);
+  auto earlier = own == all.begin() ? std::nullopt : table_.age_of(std::prev(own)->first);
+  if (!earlier) return std::nullopt;
+  const auto size = table_.version(earlier->place, earlier->stamp).value_or(fs::PastVersion{}).size;
+  const auto next = later == all.end() ? std::nullopt : std::optional(later->second);
+  const auto bytes =
+      bytes_only_in(store_, std::prev(own)->second, next, std::min(size, earlier->block_bytes + age.block_bytes));
+  table_.set_block_bytes(*earlier, bytes, batch);
+  earlier->block_bytes = bytes;
+  return earlier;
+}
+
+/// Blocks that are live again take none of the history's room.
+bool History::discount_revived() {
+  if (revived_.empty()) return false;
+  Batch batch;
+  std::set<std::uint64_t> done;
+  for (; !revived_.empty() && work_++ < kTrimSteps; revived_.pop_back()) {
+    for (const auto& [stamp, tree] : relatives_of(revived_.back())) {
+      const auto age = tree == revived_.back() && done.insert(stamp).second ? table_.age_of(stamp) : std::nullopt;
+      if (age && age->block_bytes != 0) table_.set_block_bytes(*age, 0, &batch);
+    }
+  }
+  return table_.commit(batch).has_value();
 }
 
 }  // namespace kinfs::daemon

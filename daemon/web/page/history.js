@@ -27,22 +27,25 @@ async function contentOf(query, bytes) {
   }
 }
 
-function consequences({only_as_copy: onlyAsCopy, replaced, reverted, missing}) {
-  if (onlyAsCopy) return h('p', 'This version had another name, so it can come back only as a copy.');
-  if (replaced.length + reverted.length + missing === 0) {
-    return h('p', 'Nothing in it has been changed or removed since.');
-  }
-  return [
-    missing > 0 && h('p', `Restoring brings back ${count(missing, 'removed name')}.`),
-    reverted.length > 0 && [
-      h('p', `Restoring brings back the earlier owner and permissions of ${count(reverted.length, 'folder')}:`),
-      h('ul.rows', reverted.map(path => h('li', path ? pathLabel(path) : 'The top folder')))],
-    replaced.length > 0 && [
-      h('p', `Restoring replaces ${count(replaced.length, 'present file')}, which the history keeps:`),
-      h('ul.rows', replaced.map(file => h('li', h('span.grow', pathLabel(file.path)),
-        h('span.muted', `${date(file.time)} · ${size(file.size)}`)))),
-    ],
-  ];
+const PLAN_HEADINGS = {
+  lacking: n => `${count(n, 'name')} cannot come back:`,
+  rights: n => `Restoring changes the permissions of ${count(n, 'name')}:`,
+  replaced: n => `Restoring replaces ${count(n, 'present file')}, which the history keeps:`,
+  removed: n => `Restoring removes ${count(n, 'later name')}, which the history keeps:`,
+  back: n => `Restoring brings back ${count(n, 'removed name')}:`,
+  notes: () => 'Please note:',
+};
+
+function consequences(plan) {
+  if (plan.only_as_copy) return h('p', 'This version had another name, so it can come back only as a copy.');
+  const lists = Object.keys(PLAN_HEADINGS).filter(list => plan.counts[list] > 0);
+  if (lists.length === 0) return h('p', 'Nothing in it has been changed or removed since.');
+  return lists.map(list => [
+    h(list === 'lacking' ? 'p.banner.warn' : 'p', PLAN_HEADINGS[list](plan.counts[list])),
+    h('ul.rows', plan[list].map(line => h('li', h('span.grow', line.path ? pathLabel(line.path) : 'The top folder'),
+      h('span.muted', line.words ? withCode(line.words) : line.time > 0 && `${date(line.time)} · ${size(line.size)}`))),
+    plan.counts[list] > plan[list].length && h('li.muted', `${plan.counts[list] - plan[list].length} more`)),
+  ]);
 }
 
 /** Shows a past file of this size, or without a size a folder, and what a restore would replace. */
@@ -57,8 +60,7 @@ async function offerRestore(query, time, bytes) {
   openDialog([name, h('p.muted', `as of ${date(time)}`)], [content, consequences(preview)], [
     isFile && h('a.button', {href: address('file', query), download: name}, 'Download'),
     isFile && h('button', {onclick: () => act('copy', query, 'Restored')}, 'Restore as a copy'),
-    !preview.only_as_copy && preview.replaced.length + preview.reverted.length + preview.missing > 0 &&
-      h('button.primary', {onclick: restore}, 'Restore'),
+    preview.steps > 0 && h('button.primary', {onclick: restore}, 'Restore'),
   ]);
 }
 
@@ -71,13 +73,12 @@ function versionRow(path, version) {
 }
 
 function entryRow({path, is_folder: isFolder, is_removed: isRemoved, time, size: bytes}, at) {
-  const onclick = () => at ? offerRestore(queryFor(path, at), at, isFolder ? undefined : bytes) :
-    act('restore', {path}, 'Restored');
+  const onclick = () => offerRestore(queryFor(path, at), at || time, at && !isFolder ? bytes : undefined);
   return h('li', icon(isFolder ? 'folder' : 'file'),
     h('a.grow', {href: linkTo(path, isFolder && at)}, nameText(path)),
     isRemoved && h('span.pill.bad', 'removed'),
     (isRemoved || at > 0) &&
-      h('button', {onclick, 'aria-label': `Restore ${nameText(path)}`}, at ? 'Restore…' : 'Restore'),
+      h('button', {onclick, 'aria-label': `Restore ${nameText(path)}`}, 'Restore…'),
     h('span.muted.detail', !isFolder && size(bytes)), h('span.muted.detail', time > 0 && ago(time)));
 }
 

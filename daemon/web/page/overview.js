@@ -124,8 +124,9 @@ export class Overview {
 
   draw(overview, trouble) {
     const {status} = overview;
-    return [trouble ? h('section.verdict', h('h1', 'Last known state')) : verdict(overview), h('div.board',
-      h('div', hostsCard(status), changesCard(overview.changes)),
-      h('div', this.copying.draw(), spaceCard(status, this.past), ringCard(status)))];
+    return [trouble ? h('section.verdict', h('h1', 'Last known state')) : verdict(overview),
+      status.notices.map(notice => h('p.banner.warn', withCode(notice))), h('div.board',
+        h('div', hostsCard(status), changesCard(overview.changes)),
+        h('div', this.copying.draw(), spaceCard(status, this.past), ringCard(status)))];
   }
 }

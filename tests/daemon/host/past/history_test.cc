@@ -29,10 +29,10 @@ class HistoryTest : public testing::Test {
   }
   void restart() { history_.emplace(*store_); }
   /// Returns the next version, a minute later.
-  Version edit(const Version* parent) {
+  Version edit(const Version* parent, std::size_t size = 10'000) {
     now_ns_ += 60 * kSecondNs;
     ++sequence_;
-    const fs::Entry entry{.size = 10'000, .content = Bytes(10'000, static_cast<char>(sequence_))};
+    const fs::Entry entry{.size = size, .content = Bytes(size, static_cast<char>(sequence_))};
     Version out{{NodeId{1}, sequence_}, {client_, 1, sequence_}, Hlc::from_ms(now_ns_ / 1'000'000), now_ns_};
     out.value = fs::encode(entry);
     const auto before = parent != nullptr ? fs::decode_entry(parent->value).value() : entry;
@@ -59,7 +59,7 @@ class HistoryTest : public testing::Test {
     Sequences out;
     const auto& table = history_->table();
     for (auto age = table.age_from(0); age; age = table.age_from(age->stamp + 1)) {
-      out.push_back(table.version(age->place, age->stamp).value().version.event.sequence);
+      if (!age->is_gap) out.push_back(table.version(age->place, age->stamp).value().version.event.sequence);
     }
     return out;
   }
@@ -105,13 +105,26 @@ TEST_F(HistoryTest, KeepsTheLastStateOfAFileWithoutAName) {
   EXPECT_EQ(listed().at(0).name, "log");
 }
 
-TEST_F(HistoryTest, ThinsOutAndKeepsTheLastVersion) {
-  saves(edit(nullptr), 149);
+TEST_F(HistoryTest, KeepsAllVersionsWhileThereIsRoom) {
+  saves(edit(nullptr), 499);
   put({});
-  EXPECT_EQ(kept_after(2 * kHourNs), (Sequences{60, 120, 150}));
-  EXPECT_EQ(kept_after(29 * kDayNs), (Sequences{60, 150}));
-  EXPECT_EQ(kept_after(kDayNs), Sequences{});
-  EXPECT_EQ(history_->state().bytes, 0u);
+  const auto removed_ns = now_ns_;
+  EXPECT_EQ(kept_after(29 * kDayNs).size(), 500U);
+  EXPECT_EQ(kept_after(2 * kDayNs), Sequences{});
+  EXPECT_EQ(history_->state().bytes, 0U);
+  EXPECT_GE(history_->state().complete_ns, removed_ns);
+  EXPECT_FALSE(history_->state().is_shortened);
+}
+
+TEST_F(HistoryTest, TheVersionBeforeAWipeOutlastsTheSteps) {
+  ASSERT_TRUE(history_->set_limits({.room_mib = 1}));
+  const auto work = saves(edit(nullptr), 99);
+  saves(edit(&work, 10), 400);
+  const auto kept = kept_after(0);
+  EXPECT_LT(kept.size(), 100U);
+  EXPECT_EQ(std::ranges::count(kept, work.event.sequence), 1);
+  EXPECT_TRUE(history_->state().is_shortened);
+  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 1, /*with_gaps=*/true)->at(0).is_gap());
 }
 
 TEST_F(HistoryTest, TheAncestorOutlastsACutOfWeeksAndItsConflict) {
@@ -122,7 +135,7 @@ TEST_F(HistoryTest, TheAncestorOutlastsACutOfWeeksAndItsConflict) {
   auto theirs = ancestor;
   for (int i = 0; i < 40; ++i) theirs = edit(&theirs);
   restart();
-  EXPECT_EQ(kept_after(25 * kDayNs), (Sequences{1, 40}));
+  EXPECT_EQ(kept_after(25 * kDayNs).size(), 40U);
   put({ours, theirs});
   EXPECT_EQ(kept_after(100 * kDayNs), Sequences{1});
   EXPECT_EQ(kept_after(20 * kDayNs), Sequences{1});
@@ -142,11 +155,10 @@ TEST_F(HistoryTest, EachStateOfOneBatchCounts) {
 
 TEST_F(HistoryTest, TheOldestGoFirst) {
   ASSERT_TRUE(history_->set_limits({.room_mib = 1}));
-  const auto began_ns = now_ns_;
   saves(edit(nullptr), 200);
-  const auto kept = kept_after(began_ns - now_ns_);  // nothing is old enough to be thinned out
-  ASSERT_GT(kept.size(), 80u);
-  EXPECT_EQ(kept.front(), 201 - kept.size());
+  const auto kept = kept_after(0);
+  ASSERT_GT(kept.size(), 70U);
+  EXPECT_EQ(kept.at(10), 211 - kept.size());  // the first versions have fewer facts, and are a little smaller
   EXPECT_LE(history_->state().bytes, 1u << 20);
   ASSERT_TRUE(history_->set_limits({.days = 0}));
   EXPECT_EQ(kept_after(0), Sequences{});
@@ -224,7 +236,13 @@ TEST(PastTimes, AreReadAsPeopleTypeThem) {
   EXPECT_EQ(fs::parse_time("Yesterday 18:00", now_ns), fs::parse_time("2026-02-28T18:00:00", 0));
   EXPECT_EQ(fs::parse_time("1970-01-02T01:00:00.5+01:00", 0), kDayNs + kSecondNs / 2);
   EXPECT_EQ(fs::parse_time(fs::exact_time(now_ns + 7), 0), now_ns + 7);
-  for (const auto* wrong : {"", "2 hours", "2026-02-30", "25:00", "9999999999 weeks ago", "@", "12"}) {
+  for (const auto* same : {"Feb 27 18:00:00", "Fri Feb 27 06:00:00 PM 2026", "friday 6pm", "Fri, 27 Feb 2026 18:00",
+                           "Fri 2026-02-27 18:00:00"})
+    EXPECT_EQ(fs::parse_time(same, now_ns), fs::parse_time("2026-02-27T18:00", 0)) << same;
+  EXPECT_EQ(fs::parse_time("Fri Jan 2 01:00:00 1970 +0100", now_ns), kDayNs);
+  EXPECT_EQ(fs::parse_time("Dec 31 12:00am", now_ns), fs::parse_time("2025-12-31", 0));
+  for (const auto* wrong : {"", "2 hours", "may", "2026", "13pm", "9:00 XYZ", "9:00 9:00", "2026-02-30", "25:00",
+                            "9999999999 weeks ago", "@", "12"}) {
     EXPECT_FALSE(fs::parse_time(wrong, now_ns)) << wrong;
   }
 }

@@ -22,7 +22,7 @@ class PastNetwork {
       for (const unsigned host : {0U, 1U}) step(host);
     }
     for (const unsigned host : {0U, 1U})
-      is_right_ &= calls_[host].idle() && hosts_[host].block_room(0, 0, now_ms_) == rooms_[1 - host].bytes;
+      is_right_ &= calls_[host].idle() && hosts_[host].block_room().bytes == rooms_[1 - host].bytes;
     return is_right_ && answers_ > 0 && answers_ < ends_.size() && std::ranges::count(ends_, 1) == std::ssize(ends_);
   }
 
@@ -97,27 +97,22 @@ TEST(PastQuestions, PlantedBugsAreFound) {
   }
 }
 
-TEST(PastRooms, OneShortDiskTakesOnlyWhatLiveFilesNeed) {
-  constexpr std::uint64_t kMebi = 1 << 20;
-  PeerCalls calls(0, {}, {});
-  PastPeers peers(calls);
-  const auto room_mib = [&](std::uint64_t stored_mib) {
-    return peers.block_room(1000 * kMebi, stored_mib * kMebi, 0) / kMebi;
+TEST(PastRooms, AShortDiskTakesOnlyWhatLiveFilesNeed) {
+  Shortage shortage;
+  std::uint64_t past_mib = 1000;
+  const auto left_mib = [&](PastRoom room, std::uint64_t stored_mib, bool is_full, std::int64_t second) {
+    shortage.measure(room, past_mib << 20, stored_mib << 20, is_full, second * fs::kSecondNs);
+    for (; shortage.must_shrink(past_mib << 20); --past_mib) shortage.freed(1 << 20);
+    return past_mib;
   };
-  std::vector<PastPeer> others{{NodeId{1}, "a", true, true}, {NodeId{2}, "b", true, true}};
-  peers.set(others, true);
-  peers.swap_rooms(NodeId{1}, 1, PastRoom{0}.as_question(), {});
-  EXPECT_EQ(room_mib(5000), 1000u);
-  EXPECT_EQ(room_mib(5100), 900u);
-  EXPECT_EQ(room_mib(5000), 900u);
-  others[0].is_full = true;
-  peers.set(others, true);
-  EXPECT_EQ(room_mib(5000), 644u);
-  EXPECT_EQ(room_mib(5000), 644u);
-  peers.swap_rooms(NodeId{2}, 1, PastRoom{10 * kMebi}.as_question(), {});
-  EXPECT_EQ(room_mib(5000), 10u);
-  peers.swap_rooms(NodeId{1}, 2, PastRoom{0, kMebi}.as_question(), {});
-  EXPECT_EQ(room_mib(5000), 1u);
+  EXPECT_EQ(left_mib({0}, 5000, false, 0), 1000U);
+  EXPECT_EQ(left_mib({0}, 5100, false, 1), 900U);
+  EXPECT_EQ(left_mib({0}, 5000, true, 2), 900U);
+  EXPECT_EQ(left_mib({0}, 5000, true, 31), 900U);
+  EXPECT_EQ(left_mib({0}, 5000, true, 32), 644U);
+  EXPECT_EQ(left_mib({}, 9000, false, 99), 644U);
+  EXPECT_EQ(left_mib({0}, 99'000, false, 100), 16U);
+  EXPECT_EQ(left_mib({0, 1 << 20}, 99'000, false, 101), 1U);
 }
 
 }  // namespace

@@ -1,0 +1,84 @@
+#include "daemon/cli/common/history_notices.h"
+
+#include <fmt/format.h>
+
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/past_path.h"
+#include "daemon/cli/common/progress.h"
+#include "fs/past/snapshots.h"
+#include "fs/past/times.h"
+
+namespace kinfs::daemon {
+namespace {
+
+settle::History told_by(const std::string& mount, const settle::HistoryCall& call) {
+  return ask_past(mount + "/" + fs::kPastFolder, call).value_or(PastAnswer{}).told;
+}
+
+void add_snapshot_notices(const std::string& mount, Json& notices) {
+  settle::HistoryCall call;
+  call.set_lists_snapshots(true);
+  const auto told = told_by(mount, call);
+  std::vector<std::string> names;
+  for (const auto& bytes : told.snapshots()) {
+    if (const auto one = fs::unpack<fs::Snapshot>(bytes)) names.push_back(pasteable(one->name));
+  }
+  if (names.empty()) return;
+  notices.push_back(
+      fmt::format("a disk is nearly full, and these snapshots keep removed files on it: {}; to free that space, run "
+                  "`kinfs snapshot remove NAME {}`",
+                  fmt::join(names, ", "), pasteable(mount)));
+}
+
+}  // namespace
+
+std::vector<MassNotice> mass_notices(const std::string& mount) {
+  settle::HistoryCall call;
+  call.set_lists_mass_changes(true);
+  const auto told = told_by(mount, call);
+  std::vector<MassNotice> out;
+  for (const auto& bytes : told.mass_changes()) {
+    const auto one = fs::unpack<fs::MassChange>(bytes);
+    if (!one) continue;
+    const std::string path = path_along(mount, one->way);
+    std::vector<std::string> deeds;
+    for (const auto& [deed, files] : {std::pair("removed", one->removed), std::pair("overwrote", one->overwritten)}) {
+      if (files > 0) deeds.push_back(fmt::format("{} {} file{}", deed, files, files == 1 ? "" : "s"));
+    }
+    // Without --exact, files that were renamed too would stay beside their earlier versions.
+    const auto undo =
+        fmt::format("kinfs restore {}--at {} --until {} --host {} {}", one->moved > 0 ? "--exact " : "",
+                    fs::exact_time(one->began_ns - fs::kMillisecondNs),
+                    fs::exact_time(one->ended_ns + fs::kRemovalPauseNs), pasteable(one->host), pasteable(path));
+    out.push_back({fmt::format("{} {}", one->host, one->began_ns), path,
+                   fmt::format("{} {} in {} at {}", printable(one->host), fmt::join(deeds, " and "), pasteable(path),
+                               fs::local_time(one->began_ns)),
+                   undo});
+  }
+  return out;
+}
+
+void add_history_notices(Json& status) {
+  const auto history = status.value("history", Json::object());
+  auto notices = Json::array();
+  if (history.value("shortened", false)) {
+    notices.push_back(fmt::format(
+        "the history has too little room for its {} days, and is complete only since {}; see `kinfs history`",
+        history.value("days", 0), fs::as_local_time(text_at(history, "complete_since"))));
+  }
+  std::size_t shown = 0;
+  const auto mass_changes = history.value("mass_changes", std::size_t{0});
+  for (const auto& mount : status.at("mounts")) {
+    if (mount.at("state") != "up") continue;
+    if (history.value("disk_short", false)) add_snapshot_notices(mount.at("directory"), notices);
+    for (const auto& one : shown < mass_changes ? mass_notices(mount.at("directory")) : std::vector<MassNotice>()) {
+      notices.push_back(fmt::format("{}; to undo that, run `{}`", one.words, one.undo));
+      ++shown;
+    }
+  }
+  if (mass_changes > 0 && status.at("mounts").empty())
+    notices.push_back("a host has removed or overwritten many files; `kinfs status` on a host with a mount tells more");
+  status["notices"] = std::move(notices);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,68 @@
+// Decides when a history must drop versions, and which go first. Does no I/O, and has no clock.
+#pragma once
+
+#include <set>
+
+#include "daemon/host/past/table.h"
+
+namespace kinfs::daemon {
+
+struct PastRoom {
+  std::uint64_t bytes = UINT64_MAX;
+  std::uint64_t full_bytes = UINT64_MAX;  // if the disk were not nearly full
+  fs::PastQuestion as_question() const {
+    return {.verb = fs::PastQuestion::Verb::kRoom, .room_bytes = bytes, .full_room_bytes = full_bytes};
+  }
+};
+
+/// A disk that is nearly full may have room again in a moment. So the history gives way only to what is written to
+/// kinfs meanwhile, and step by step while the disk refuses blocks for long.
+class Shortage {
+ public:
+  /// `past_bytes` is the size of the history. `stored_bytes` grows with all that the store takes.
+  void measure(const PastRoom& room, std::uint64_t past_bytes, std::uint64_t stored_bytes, bool is_full,
+               std::int64_t now_ns);
+  bool must_shrink(std::uint64_t past_bytes) const {
+    return past_bytes > room_.full_bytes || (past_bytes > room_.bytes && owed_bytes_ > 0);
+  }
+  void freed(std::uint64_t bytes) { owed_bytes_ -= std::min(owed_bytes_, bytes); }
+
+ private:
+  PastRoom room_;
+  std::uint64_t owed_bytes_ = 0, stored_bytes_ = UINT64_MAX;
+  std::uint64_t unpaid_bytes_ = 0;  // were owed when the history had nothing to give
+  std::optional<std::int64_t> full_since_ns_;
+};
+
+/// Orders the records by their cost: the size times the age. A step between two states costs more, and a gap less.
+/// It has only the first ones in memory, and is filled only while the history is under pressure.
+class Ranking {
+ public:
+  /// With `only_blocks`, the records themselves cost nothing.
+  explicit Ranking(bool only_blocks) : only_blocks_(only_blocks) {}
+
+  /// Returns the stamp from which on add() must get the entries before take() is called.
+  std::uint64_t wanted_from(std::int64_t now_ns);
+  void add(const PastAge& age);
+  /// Call it for an entry that has got another size.
+  void changed(const PastAge& age) {
+    if (age.stamp < next_stamp_) add(age);
+  }
+  /// Returns the entry that is to go next; nullopt if it has gone or changed, or if empty().
+  std::optional<PastAge> take(const PastTable& table);
+  bool empty() const { return first_.empty(); }
+  /// A planted bug, for the simulator: the oldest go first.
+  void ignore_sizes() { ignores_sizes_ = true; }
+
+ private:
+  double cost_of(const PastAge& age) const;
+
+  const bool only_blocks_;
+  bool ignores_sizes_ = false;
+  std::set<std::pair<double, std::uint64_t>> first_;  // cost and stamp
+  double left_out_ = 0;                               // the highest cost that is not in `first_`
+  std::uint64_t next_stamp_ = 0;
+  std::int64_t began_ns_ = 0;  // the costs are as of then
+};
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,229 @@
+#include "fs/past/forgetter.h"
+
+#include <algorithm>
+#include <set>
+
+#include "fs/format/keys.h"
+#include "fs/format/links.h"
+#include "fs/format/step.h"
+#include "fs/past/control.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr std::size_t kRunsPerOrder = 500;
+
+/// Returns the names under which vim, Emacs, nano and Kate keep copies of `file`.
+std::set<std::string> swap_names(const std::string& file) {
+  std::set out{"." + file + ".un~", "#" + file + "#", file + "~", "." + file + ".kate-swp", "." + file + ".swp"};
+  for (char last = 'g'; last <= 'p'; ++last) out.insert((file.starts_with('.') ? "" : ".") + file + ".sw" + last);
+  return out;
+}
+
+bool is_swap_name(const std::string& file, const std::string& name) {
+  return name.find(file) <= 1 && swap_names(file).contains(name);
+}
+
+/// Whether an editor has used the row `name` for its backups or swap files of `file`.
+bool has_copies_of(const std::string& file, const std::string& name, const PastFolder::Versions& versions) {
+  const auto is_backup = [](const auto& one) { return facts_of(one.second.version).is_backup; };
+  return is_swap_name(file, name) || (is_backup_name(file, name) && std::ranges::any_of(versions, is_backup));
+}
+
+/// Collects the orders for one `kinfs forget`. They name the known past versions, and the ancestors of all known
+/// versions and markers. They name no time, because clocks may be wrong.
+class Forgetter {
+ public:
+  Forgetter(PastTree& tree, Viewer viewer, settle::History* answer)
+      : reader_(tree.reader()), top_(tree.views().top_directory()), viewer_(std::move(viewer)), answer_(answer) {}
+
+  Task<Result<Unit>> run(PastNode node, std::optional<std::string> path) {
+    for (const auto& layer : node.layers) left_.emplace_back(layer.id, node.record.name);
+    while (!left_.empty()) {
+      const auto place = std::move(left_.back());
+      left_.pop_back();
+      if (!places_.insert(place).second) continue;
+      auto taken = co_await started(take(place));
+      if (!taken) co_return taken;
+    }
+    for (const auto& [directory, runs] : runs_) order_runs(directory, runs);
+    auto done = co_await reader_.forget(std::move(orders_));
+    if (done) done = co_await forget_in_snapshots(std::move(path));
+    answer_->set_forgotten(forgotten_.size());
+    co_return done;
+  }
+
+ private:
+  using Runs = std::map<std::uint64_t, RunPart>;
+
+  Task<Result<Unit>> take(NamePlace place) {
+    auto folder = co_await reader_.folder(place.first, 0);
+    if (!folder) co_return pass(std::move(folder));
+    const auto is_meant = [&](const std::string& name) {
+      return !name.empty() && (place.second.empty() || name == place.second ||
+                               has_copies_of(place.second, name, (*folder)->versions(name)));
+    };
+    for (const auto& [name, markers] : (*folder)->markers()) {
+      if (!is_meant(name)) continue;
+      for (const auto& marker : markers) cover_ancestors(place.first, name, facts_of(marker));
+    }
+    std::vector<Task<Result<Unit>>> rows;
+    for (const auto& [name, versions] : (*folder)->rows()) {
+      if (is_meant(name)) rows.push_back(take_row({place.first, name}, *folder));
+    }
+    auto results = co_await when_all(std::move(rows));
+    for (auto& result : results) {
+      if (!result) co_return result;
+    }
+    co_return Unit{};
+  }
+
+  Task<Result<Unit>> take_row(NamePlace place, FolderPtr folder) {
+    for (const auto& [event, record] : folder->versions(place.second)) {
+      // A host that is away may have what the others have dropped.
+      if (record.is_gap()) take_version(place.first, record, place);
+      const auto entry = decode_entry(record.version.value);
+      if (!entry || entry->type != FileType::kDirectory || is_local(entry->directory_id)) continue;
+      if (record.fate == Fate::kLive || record.fate == Fate::kRemoved) left_.emplace_back(entry->directory_id, "");
+    }
+    auto line = co_await reader_.line(place, kNeverNs, 0);
+    if (!line) co_return pass(std::move(line));
+    std::set<NamePlace> earlier_names;
+    for (const auto& one : *line) {
+      take_version(one.directory, one.record, place);
+      earlier_names.emplace(one.directory, one.record.name);
+    }
+    for (const auto& earlier : earlier_names) {
+      if (earlier == place || places_.contains({earlier.first, ""})) continue;
+      auto there = co_await started(reader_.folder(earlier.first, 0));
+      if (!there) co_return pass(std::move(there));
+      for (const auto& name : swap_names(earlier.second)) {
+        if ((*there)->rows().contains(name)) left_.emplace_back(earlier.first, name);
+      }
+    }
+    co_return Unit{};
+  }
+
+  /// Adds the rows at and below `path` in one snapshot to `out`. A place without a name stands for a whole directory.
+  Task<Result<Unit>> find_in_snapshot(Bytes key, std::vector<std::string> path, std::set<NamePlace>* out) {
+    for (std::vector<std::pair<DirectoryId, std::size_t>> left(1, {top_, 0}); !left.empty();) {
+      const auto id = left.back().first;
+      const auto depth = left.back().second;
+      left.pop_back();
+      const auto only = depth < path.size() ? path[depth] : "";
+      auto folder = co_await started(reader_.snapshots().folder(key, id));
+      if (!folder) co_return pass(std::move(folder));
+      const auto rights = (*folder)->rights_at(kNeverNs);
+      if (!only.empty() && rights.is_known && !Permission(viewer_, id, rights.attributes).allows(X_OK)) continue;
+      if (depth + 1 >= path.size() && !out->emplace(id, only).second) continue;
+      for (const auto& [name, versions] : (*folder)->rows()) {
+        if (depth + 1 == path.size() && is_swap_name(only, name)) out->emplace(id, name);
+        if (name.empty() || (!only.empty() && name != only)) continue;
+        for (const auto& one : (*folder)->names_at(name, kNeverNs)) {
+          const auto& entry = one.shown.entry;
+          if (entry.body || entry.type == FileType::kDirectory)
+            left.emplace_back(entry.body.value_or(entry.directory_id), depth + 1);
+        }
+      }
+    }
+    co_return Unit{};
+  }
+
+  bool goes_from_snapshot(const std::set<NamePlace>& found, const DirectoryId& directory, PastVersion record) {
+    const auto is_in = [&](const auto& all) {
+      return all.contains({directory, ""}) || all.contains({directory, record.name});
+    };
+    const auto is_known = [this](const EventId& identity) { return identities_.contains(identity); };
+    if (!is_in(found) && !is_in(places_) && std::ranges::none_of(facts_of(record.version).identity, is_known))
+      return false;
+    record.abridge();
+    if (live_contents_.contains(digest_of(record)) || !record.drop_content()) return false;
+    if (!acts_as(viewer_, record.uid)) {
+      answer_->set_has_others(true);
+      return false;
+    }
+    forgotten_.insert(record.version.event);
+    return true;
+  }
+
+  Task<Result<Unit>> forget_in_snapshots(std::optional<std::string> path) {
+    auto all = co_await reader_.snapshots().list(top_);
+    if (!all) co_return pass(std::move(all));
+    for (const auto& snapshot : *all) {
+      std::set<NamePlace> found;
+      if (path && snapshot.is_whole) {
+        auto walked = co_await find_in_snapshot(snapshot.key, names_in_path(*path), &found);
+        if (!walked) co_return walked;
+      }
+      const Snapshots::Choice is_meant = std::bind_front(&Forgetter::goes_from_snapshot, this, std::move(found));
+      auto done = co_await reader_.snapshots().forget(snapshot.key, is_meant);
+      if (!done) co_return pass(std::move(done));
+    }
+    co_return Unit{};
+  }
+
+  static Digest256 digest_of(const PastVersion& record) {
+    return content_digest(decode_entry(record.version.value).value_or(Entry{}));
+  }
+
+  void take_version(const DirectoryId& directory, const PastVersion& record, const NamePlace& asked) {
+    const auto facts = facts_of(record.version);
+    const auto own = RunPart::of(record.name, facts.self);
+    identities_.insert(facts.identity.begin(), facts.identity.end());
+    if (record.fate == Fate::kLive) {
+      live_contents_.insert(digest_of(record));
+      auto& first = first_live_.try_emplace(own.run, own.first).first->second;
+      first = std::min(first, own.first);
+    } else if (acts_as(viewer_, record.uid)) {
+      if (!record.is_gap()) forgotten_.insert(record.version.event);
+      cover(directory, own);
+    } else if (!record.is_gap()) {
+      answer_->set_has_others(true);
+    }
+    // An earlier name may have belonged to other files before, which count as ancestors too.
+    if (NamePlace(directory, record.name) != asked && record.name != kBodyName) return;
+    cover_ancestors(directory, record.name, facts);
+  }
+
+  void cover_ancestors(const DirectoryId& directory, const std::string& name, const Facts& facts) {
+    for (const auto& save : facts.seen) cover(directory, {RunPart::of(name, save).run, 0, save.event.sequence});
+  }
+
+  void cover(const DirectoryId& directory, const RunPart& part) {
+    auto& all = runs_[directory].try_emplace(part.run, part).first->second;
+    all = {part.run, std::min(all.first, part.first), std::max(all.last, part.last)};
+  }
+
+  void order_runs(const DirectoryId& directory, const Runs& runs) {
+    std::size_t count = 0;
+    for (auto [run, part] : runs) {
+      if (count++ % kRunsPerOrder == 0)
+        orders_.push_back({{directory, ""}, 0, 0, viewer_.is_root() || viewer_.owns_all(), viewer_.uid()});
+      if (const auto live = first_live_.find(run); live != first_live_.end())
+        part.last = std::min(part.last, live->second - 1);
+      orders_.back().runs.push_back(part);
+    }
+  }
+
+  PastReader& reader_;
+  const DirectoryId top_;
+  const Viewer viewer_;
+  settle::History* const answer_;
+  std::vector<NamePlace> left_;
+  std::vector<Forgetting> orders_;
+  std::map<DirectoryId, Runs> runs_;
+  std::map<std::uint64_t, std::uint64_t> first_live_;  // a sequence for each RunPart::run
+  std::set<NamePlace> places_;
+  std::set<EventId> forgotten_, identities_;
+  std::set<Digest256> live_contents_;
+};
+
+}  // namespace
+
+Task<Result<Unit>> forget_versions(PastTree& tree, PastNode node, std::optional<std::string> path, Viewer viewer,
+                                   settle::History* answer) {
+  Forgetter forgetter(tree, std::move(viewer), answer);
+  co_return co_await forgetter.run(std::move(node), std::move(path));
+}
+
+}  // namespace kinfs::fs

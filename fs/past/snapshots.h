@@ -1,0 +1,82 @@
+// Snapshots: named states of a folder, which stay until somebody removes them. It checks no permissions.
+//
+// A snapshot is made of ordinary rows, so the ring replicates and repairs it, and keeps its blocks. It has a row in
+// kSnapshotsPartition, and a partition key of its own with these sort keys:
+//
+//   directory                the number of the directory's records; without it, a reader could take a part for all
+//   directory name 0 event   a packed PastVersion; the row's version names the same tree of blocks
+//
+// The directories above its folder have only their attributes, and the name that leads on.
+//
+// Calls fail as those of Client do. Threading: inside the strand.
+#pragma once
+
+#include <functional>
+
+#include "fs/past/folder.h"
+#include "fs/rows/env.h"
+#include "fs/rows/row_state.h"
+#include "fs/settle/permission.h"
+
+namespace kinfs::fs {
+
+inline constexpr const char* kSnapshotsPartition = "snapshots";
+inline constexpr const char* kSnapshotPrefix = "snapshot/";  // of the partition key of each
+
+/// Takes the place of the figures of another user's snapshot.
+inline constexpr std::uint64_t kUntold = UINT64_MAX;
+
+struct Snapshot {
+  std::string name, host;
+  std::uint32_t uid = 0;  // of its maker
+  std::int64_t time_ns = 0;
+  std::vector<DirectoryName> way;  // as in MassChange
+  std::uint64_t files = 0, bytes = 0;
+  bool is_whole = false;  // else it is being made or removed, or that was interrupted
+  Bytes key;              // its partition key, and its sort key in kSnapshotsPartition
+  static auto fields(auto& v) {
+    return std::tie(v.name, v.host, v.uid, v.time_ns, v.way, v.files, v.bytes, v.is_whole, v.key);
+  }
+};
+
+class Snapshots {
+ public:
+  Snapshots(Client& client, Env& env) : client_(client), env_(env) {}
+
+  /// Returns those of one volume, the oldest first. If hosts that were apart have used one name, the later ones get the
+  /// names of siblings.
+  Task<Result<std::vector<Snapshot>>> list(DirectoryId top);
+  /// Fails with kNotFound.
+  Task<Result<Snapshot>> find(DirectoryId top, std::string name);
+  /// Takes `name`, `uid` and `way` from `snapshot`, and returns it whole. It is on disk at W then.
+  /// Its figures leave out the folders that `maker` may not list.
+  Task<Result<Snapshot>> create(Snapshot snapshot, settle::User maker);
+  Task<Result<Unit>> remove(Snapshot snapshot);
+  /// Makes gaps of the records that `is_meant` chooses. Returns their number.
+  using Choice = std::function<bool(const DirectoryId& directory, const PastVersion& record)>;
+  Task<Result<std::uint64_t>> forget(Bytes key, Choice is_meant);
+
+  /// Returns a directory, whose versions all count as live. Fails with kUnavailable unless all of them can be read.
+  Task<Result<FolderPtr>> folder(Bytes key, DirectoryId id);
+  /// See PastReader for these three.
+  Task<Result<Entry>> whole(DirectoryId directory, PastVersion record);
+  void refresh() { folders_.clear(); }
+  void tick();
+
+ private:
+  struct Walk;
+  /// Without a value, the row is removed.
+  RowChange change_of(Bytes sort_key, const Row& before, Bytes value, std::optional<BlockTree> tree = {});
+  Task<Result<Unit>> put(Bytes partition, std::vector<RowChange> changes);
+  Task<Result<Unit>> put_head(Bytes key, Bytes value);
+  using Rewrite = std::function<std::optional<Bytes>(const Bytes& sort_key, const Row& row)>;
+  Task<Result<std::uint64_t>> rewrite(Bytes key, Rewrite value_of);
+  void take_row(Walk& walk, const NamePlace& place, const Row& row, const PartitionStat& stat);
+  Task<Result<Unit>> take_directory(Walk& walk, DirectoryId id);
+
+  Client& client_;
+  Env& env_;
+  std::map<Bytes, std::pair<FolderPtr, std::int64_t>> folders_;  // each with the Env::mono_ms until which it counts
+};
+
+}  // namespace kinfs::fs

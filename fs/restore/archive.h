@@ -1,0 +1,70 @@
+// The directories that one restore reads, each once, and the ways that files have taken through them. It checks no
+// permissions. Calls fail as those of PastReader do.
+//
+// Threading: inside the strand.
+#pragma once
+
+#include "fs/past/reader.h"
+
+namespace kinfs::fs {
+
+/// A name, of now or of the past, and the file or directory behind it. Its records live as long as the Archive.
+struct Thing {
+  NamePlace place;                      // the name may be that of a sibling
+  Entry entry;                          // perhaps abridged; of a linked file, that of its body
+  const PastVersion* named = nullptr;   // the version of the name
+  const PastVersion* record = nullptr;  // that of `entry`; null if a linked file has none
+  std::optional<DirectoryId> body;
+  bool is_sibling = false;
+
+  bool is_directory() const { return entry.type == FileType::kDirectory; }
+  const Digest128& id() const { return is_directory() ? entry.directory_id : entry.file_id; }
+  /// Returns the directory that has `record`.
+  const DirectoryId& keeper() const { return body ? *body : place.first; }
+};
+using Things = std::vector<Thing>;
+
+class Archive {
+ public:
+  /// A state of the tree. The default is the present.
+  struct State {
+    std::int64_t time_ns = kNeverNs;
+    Bytes snapshot;           // its partition key
+    bool is_removed = false;  // each row as it was before its last removal
+  };
+  explicit Archive(PastReader& reader) : reader_(reader) {}
+
+  // The caller keeps all arguments until a call ends.
+  Task<Result<FolderPtr>> folder(const DirectoryId& id, const State& state);
+  /// Returns all names of one row, with the siblings of a linked file, and with gaps.
+  Task<Result<Things>> row(const NamePlace& place, const State& state);
+  /// Does the same for a whole directory, by name.
+  Task<Result<std::map<std::string, Thing>>> all(const DirectoryId& id, const State& state);
+  Task<Result<std::optional<Thing>>> find(const NamePlace& name, const State& state);
+  /// Returns `thing` as it was at that time, if it has come to its name by renames since.
+  Task<Result<std::optional<Thing>>> before_moves(const Thing& thing, std::int64_t time_ns);
+  /// Whether a live file has the file id of `old`. It may also lie in the directory `near`.
+  Task<Result<bool>> is_alive(const Thing& old, const DirectoryId& near);
+
+ private:
+  /// Returns the rows that `file` has left after that time, to come to `place`.
+  Task<Result<std::vector<std::pair<NamePlace, const PastVersion*>>>> steps_to(const NamePlace& place,
+                                                                               const PastVersion& file,
+                                                                               std::int64_t time_ns);
+  bool has_live(const DirectoryId& id, const PastFolder& folder, const FileId& file);
+
+  PastReader& reader_;
+  std::map<std::pair<DirectoryId, Bytes>, FolderPtr> folders_;
+  std::map<DirectoryId, std::set<FileId>> live_files_;
+};
+
+inline const Archive::State kPresent;
+
+/// Returns the attributes that a directory had at that time. A top without any counts as open.
+PastRights rights_in(const PastFolder& folder, const DirectoryId& id, std::int64_t time_ns);
+/// Whether the contents of two files fit the names of a database and its log.
+bool is_logged_database(const Thing& database, const Thing& log);
+/// Whether a directory of this name is a repository. `has` tells the names in it.
+bool is_repository(const std::string& name, const std::function<bool(const std::string&)>& has);
+
+}  // namespace kinfs::fs
