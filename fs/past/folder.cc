@@ -160,7 +160,10 @@ void PastFolder::add_past(PastVersion version) {
     return std::tuple(one.fate != Fate::kLive, one.is_gap(), one.went_ns);
   };
   if (is_new || rank(version) < rank(kept)) std::swap(kept, version);
-  if (kept.fate != Fate::kLive) kept.went_ns = std::min(kept.went_ns, version.went_ns);
+  // A host that has missed the next version takes this one for discarded, at the time of its own clock.
+  const auto end = [](const PastVersion& one) { return std::pair(one.fate == Fate::kDiscarded, one.went_ns); };
+  if (kept.fate != Fate::kLive && version.fate != Fate::kLive && end(version) < end(kept))
+    std::tie(kept.fate, kept.went_ns, kept.from) = std::tie(version.fate, version.went_ns, version.from);
   kept.stamps.merge(version.stamps);
   std::ranges::move(version.removed_on, std::back_inserter(kept.removed_on));
   if (kept.names.empty()) kept.names = std::move(version.names);

@@ -26,6 +26,9 @@ bool is_late(const PastVersion& record, const PastNode::Layer& layer) {
   return record.from_ns > layer.removed_ns && record.was_in_row();
 }
 
+/// Whether only the place of a directory tells if it has ended under this name.
+bool may_live_on(const PastVersion& record) { return record.fate == Fate::kMoved || record.fate == Fate::kDiscarded; }
+
 void show_rights(const DirectoryAttributes& attributes, Entry* entry) {
   entry->mode = attributes.mode;
   entry->uid = attributes.uid;
@@ -112,7 +115,7 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
   // A directory that one host has moved and another has removed may leave nothing but moves. See subfolder().
   for (const auto* record : earlier) {
     const auto& version = record->version;
-    if (view.kind != PastKind::kVersions || record->fate != Fate::kMoved || !may_be_directory(version.value)) continue;
+    if (view.kind != PastKind::kVersions || !may_live_on(*record) || !may_be_directory(version.value)) continue;
     if (auto entry = decode_entry(version.value); entry && entry->type == FileType::kDirectory)
       out.push_back({{row, true, std::move(*entry), version, facts_of(version)}, record});
   }
@@ -297,7 +300,7 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
     if (!folder) co_return pass(std::move(folder));
     const auto& place = (*folder)->place();
     const bool has_moved_on = place.now() != nullptr && !place.is_at(one.layer.id, one.record->name);
-    if (parent.kind == PastKind::kVersions && one.record->fate == Fate::kMoved && (has_moved_on || !place.life.removed))
+    if (parent.kind == PastKind::kVersions && may_live_on(*one.record) && (has_moved_on || !place.life.removed))
       continue;
     const bool is_removed = parent.kind != PastKind::kAt && one.record->fate != Fate::kLive;
     const auto rights = (*folder)->rights_at(is_removed ? one.record->went_ns - 1 : parent.time_ns);
