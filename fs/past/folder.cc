@@ -205,8 +205,9 @@ std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t
   if (const auto* earlier = there.empty() ? stand_in(versions(name), time_ns, with_gaps) : nullptr) {
     there.push_back(earlier->version);
   } else if (is_as_now && !there.empty() && markers_.contains(name)) {
+    // Without its later links, a body would count as removed.
     std::ranges::copy_if(markers_.at(name), std::back_inserter(there),
-                         [&](const Version& marker) { return came_ns(marker) <= time_ns; });
+                         [&](const Version& marker) { return name == kBodyName || came_ns(marker) <= time_ns; });
   } else if (!is_as_now && there.size() > 1) {  // the host that kept a version may not have seen the next one
     std::vector<Facts> all;
     std::ranges::transform(there, std::back_inserter(all), facts_of);

@@ -34,14 +34,18 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
     return !row.file || row.file->is_same_file(facts_of(one.version));
   };
   const auto linked = row.pointer ? folder.linked_at(row.pointer->version) : Hlc{};
-  // No other path leads to the versions of a linked file that has ended under this name, so no clock may hide them.
+  // No other path may lead to the versions of a linked file that has ended, so no clock may hide them.
   const auto lives = [](const auto& one) { return one.second.fate == Fate::kLive; };
-  const auto ends_here = [&](const auto& one) {
+  const auto ends_elsewhere = [&](const auto& one) {
     const auto& [event, record] = one;
-    return record.fate == Fate::kRemoved && record.from == row.pointer_at;
+    return record.fate == Fate::kRemoved && !record.from.second.empty() && record.from != row.pointer_at;
+  };
+  const auto ends_here = [&](const auto& one) {
+    return one.second.fate == Fate::kRemoved && one.second.from == row.pointer_at;
   };
   const bool is_last_name =
-      row.pointer && std::ranges::none_of(versions, lives) && std::ranges::any_of(versions, ends_here);
+      row.pointer && std::ranges::none_of(versions, lives) &&
+      (std::ranges::any_of(versions, ends_here) || std::ranges::none_of(versions, ends_elsewhere));
   auto began_ns = kNeverNs;
   for (const auto& [event, record] : versions) {
     if (record.from_ns < began_ns && is_of_file(record)) began_ns = record.from_ns;

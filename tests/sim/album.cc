@@ -18,9 +18,13 @@ Task<Result<Bytes>> ask_history(World& world, std::size_t host, Bytes question) 
   const bool is_list = fs::unpack<fs::PastQuestion>(question)->verb == fs::PastQuestion::Verb::kList;
   auto asking = ask_daemon(world, host, fs::kPastCommand, {std::move(question)});
   auto answer = co_await asking;
-  if (!answer || !is_list || world.bug() == PlantedBug::kNone) co_return answer;
+  if (!answer || !is_list || (world.bug() == PlantedBug::kNone && !world.tracing())) co_return answer;
   auto page = fs::unpack<std::vector<fs::PastVersion>>(*answer).value();
   for (auto& record : page) {
+    const auto& event = record.version.event;
+    world.trace(fmt::format("a history has {} {}.{}, fate {}, came {}, went {}, received {}", record.name,
+                            static_cast<std::uint64_t>(event.client), event.sequence, static_cast<int>(record.fate),
+                            fs::came_ns(record.version), record.went_ns, record.received_ns));
     const bool is_hidden =
         (world.bug() == kHideGaps && record.is_gap()) || (world.bug() == kHideMoves && record.fate == fs::Fate::kTrace);
     if (is_hidden) record.fate = fs::Fate::kEarly;
