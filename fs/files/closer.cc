@@ -88,9 +88,11 @@ Task<Result<Unit>> Closer::tell(Closed file, Owed owed) {
     if (at == file.first ? !(*row)->row.context.covers(facts.self.event)
                          : (*row)->row.empty() || std::ranges::any_of(view.names, is_own))
       co_return fail(Errc::kNotFound, at.name + " has not arrived");
-    const auto trail =
-        std::ranges::find_if(view.trails, [&](const Trail& one) { return one.facts.is_same_file(facts); });
-    if (trail == view.trails.end()) break;
+    // A sibling may have gone elsewhere.
+    const auto trail = std::ranges::max_element(view.trails, {}, [&](const Trail& one) {
+      return std::pair(one.facts.is_same_file(facts), one.facts.has_seen(facts.self));
+    });
+    if (trail == view.trails.end() || !trail->facts.is_same_file(facts)) break;
     at = {trail->facts.place->first, trail->facts.place->second};
   }
   co_return Unit{};
