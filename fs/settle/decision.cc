@@ -120,6 +120,11 @@ Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optio
   for (const auto& shown : view.names) {
     dots.insert(dots.end(), shown.dots.begin(), shown.dots.end());
     facts.see(shown.facts);
+    // The facts of a linked sibling are those of its body. A put that is taken back must not bring the pointer back.
+    for (const auto& dot : shown.dots) {
+      const auto* old = contest.row->row.find(dot);
+      if (old != nullptr && is_pointer(*old)) facts.see(facts_of(*old));
+    }
   }
   const Step step{.kind = Step::Kind::kMoveOver,
                   .merged = &facts,

@@ -152,7 +152,8 @@ add_test(NAME sim_lease_while_a_fourth_host_joins COMMAND kinfs-sim --leases --s
 foreach(seed 9200183 9201943 9202069 9202238 9202697)
   add_test(NAME sim_power_${seed} COMMAND kinfs-sim --files --power --seeds ${seed}..${seed})
 endforeach()
-foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434 30489 32912 32967)
+foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434 30489 31604
+             32912 32967 33626 34465)
   add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
 endforeach()
 foreach(seed 30859 36158 38664)
