@@ -6,7 +6,7 @@
 namespace kinfs::fs {
 
 struct Removals {
-  /// Of all names below the path, also those that are back: so the same command continues an interrupted restore.
+  /// The removals below the path, also of names that are back: so the same command continues an interrupted restore.
   std::vector<std::int64_t> times_ns;
   std::set<DirectoryId> repositories;  // below the path, that have not been removed
   std::int64_t known_since_ns = 0;     // of all directories

@@ -15,7 +15,7 @@ bool may_change_name(const settle::User& user, const DirectoryId& id, const Dire
                      std::uint32_t uid);
 /// Takes the set-id bits and capabilities from `entry` that the user could not set. Returns whether there were any.
 bool drop_privileges(const settle::User& user, Entry* entry);
-/// Whether two files have the same content and attributes. Of a gap, its facts tell the content.
+/// Whether two files have the same content and attributes. The facts of a gap tell its content.
 bool is_in_same_state(const Thing& wanted, const Thing& now);
 
 /// Returns what gives a directory the owner, mode, ACLs and extended attributes of `wanted`; nullopt if it has them.
