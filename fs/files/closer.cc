@@ -8,7 +8,7 @@ namespace {
 constexpr std::int64_t kLeastClosePauseMs = 500, kMostClosePauseMs = 60'000;
 constexpr std::int64_t kMostCloseSearchMs = 600'000;  // then the file was removed, and its row is forgotten
 constexpr std::size_t kMostClosesAtOnce = 256;
-constexpr int kMostCloseRounds = 16;  // each follows a move, or a change by another host
+constexpr std::size_t kMostCloseRounds = 16;  // each follows a move, or a change by another host
 
 }  // namespace
 
@@ -63,7 +63,8 @@ Task<Unit> Closer::tell_all() {
 
 /// Fails with kNotFound if the version has not reached the hosts that answer.
 Task<Result<Unit>> Closer::tell(Closed file, Owed owed) {
-  auto at = file.first;
+  std::vector<RowId> places(1, file.first);
+  Result<Unit> out;
   const auto& facts = owed.facts;
   const auto is_own = [&](const Shown& one) {
     return one.entry.file_id == file.second && one.facts.writer == facts.writer;
@@ -72,30 +73,33 @@ Task<Result<Unit>> Closer::tell(Closed file, Owed owed) {
   const auto is_in_use = [&](const FilePtr& one) {
     return one->entry().file_id == file.second && (one->being_changed() || one->writers().is_writing());
   };
-  for (int round = 0; round < kMostCloseRounds; ++round) {
+  for (std::size_t round = 0, next = 0; round < kMostCloseRounds && next < places.size(); ++round) {
+    const auto at = places[next];
     const auto lock = co_await shared_.rows.lock(at);
     auto row = co_await shared_.rows.row(at, at == file.first ? Freshness::kRecent : Freshness::kNow);
     if (!row) co_return pass(std::move(row));
-    if (std::ranges::any_of(files_.at(at), is_in_use)) break;  // that program's close will be told
+    if (std::ranges::any_of(files_.at(at), is_in_use)) co_return Unit{};  // that program's close will be told
     const auto& view = (*row)->view;
     if (const auto open = std::ranges::find_if(view.names, is_open); open != view.names.end()) {
       auto is_put = co_await put_closed(at, *row, *open);
       if (!is_put) co_return pass(std::move(is_put));
-      if (*is_put) break;
+      if (*is_put) co_return Unit{};
       continue;
     }
     // A mender may be about to bring the last write to a file that was moved before it.
     if (at == file.first ? !(*row)->row.context.covers(facts.self.event)
                          : (*row)->row.empty() || std::ranges::any_of(view.names, is_own))
-      co_return fail(Errc::kNotFound, at.name + " has not arrived");
-    // A sibling may have gone elsewhere.
-    const auto trail = std::ranges::max_element(view.trails, {}, [&](const Trail& one) {
-      return std::pair(one.facts.is_same_file(facts), one.facts.has_seen(facts.self));
-    });
-    if (trail == view.trails.end() || !trail->facts.is_same_file(facts)) break;
-    at = {trail->facts.place->first, trail->facts.place->second};
+      out = fail(Errc::kNotFound, at.name + " has not arrived");
+    // Siblings may have gone to several places. One that is kept becomes a new file, also out of a body.
+    for (const auto& dot : view.hidden) {
+      const auto marker = facts_of(*(*row)->row.find(dot));
+      const auto& to = marker.place ? marker.place : marker.unlinked;
+      if (!to || !(marker.is_same_file(facts) || marker.has_seen(facts.self))) continue;
+      if (const RowId there{to->first, to->second}; std::ranges::count(places, there) == 0) places.push_back(there);
+    }
+    ++next;
   }
-  co_return Unit{};
+  co_return out;
 }
 
 /// Returns false if others have changed the row. The put is exclusive, so that a moved name does not come back.

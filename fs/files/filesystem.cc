@@ -429,6 +429,7 @@ Task<Result<Unit>> Filesystem::fsync(std::uint64_t handle) {
   const FilePtr file = *found;
   const Use use(file);
   auto done = co_await publisher_.publish(file, true);
+  if (done && file->attached()) done = co_await row_sync_.sync_ways_to(file->at());
   if (auto lost = take_loss(handle)) co_return tl::unexpected<Error>(*lost);
   co_return done;
 }
@@ -446,7 +447,9 @@ Task<Result<Unit>> Filesystem::fsync_directory(std::uint64_t node) {
   for (auto& result : results) {
     if (!result) co_return pass(std::move(result));
   }
-  co_return co_await row_sync_.sync(*directory);
+  auto done = co_await row_sync_.sync(*directory);
+  if (done) done = co_await row_sync_.sync_way(*directory);
+  co_return done;
 }
 
 void Filesystem::release(std::uint64_t handle) {

@@ -316,6 +316,8 @@ Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::v
     out.states.push_back(
         after_put(id, put, done->rows.at(i), {.as_of = sent, .own_put = true, .by_quorum = !done->degraded}));
     unsynced_.put(id, std::string(name_of(put.sort_key)), options.sync);
+    if (out.states.back() && !options.sync)
+      unsynced_.named({id, std::string(name_of(put.sort_key))}, out.states.back());
     const auto* directory = known(id);
     subdirectories_.put(id, rows[i], out.states.back().get(), directory != nullptr ? directory->stat : PartitionStat{});
     for (const auto& v : put.add) cache_.changed(id, stat_of(v));
@@ -385,6 +387,7 @@ Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryA
   own.versions.push_back(put.add.front());
   own.versions.front().dot = result.added.front();
   own.versions.front().hlc = result.clocks.at(0);
+  if (made_by && !syncs_always_) unsynced_.made(id, own);
   cache_.store_own(id, std::move(own), attributes, made_by ? std::optional(sent) : std::nullopt, made_by.value_or(0));
   if (made_by) subdirectories_.paged(id, {}, {}, known(id)->stat, sent);
   // Another host may have made the same directory. After one look, no absent name needs to be asked for.

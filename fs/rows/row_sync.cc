@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "fs/format/keys.h"
+#include "fs/rows/link_rows.h"
 
 namespace kinfs::fs {
 namespace {
@@ -56,6 +57,30 @@ Task<Result<Unit>> RowSync::sync_all(DirectoryId id) {
     from = std::move(page->next);
   }
   rows_.unsynced().all_synced(id, losses);
+  co_return Unit{};
+}
+
+Task<Result<Unit>> RowSync::sync_way(DirectoryId id) {
+  for (auto ways = rows_.unsynced().ways_above(id); !ways.empty(); ways.pop_back()) {
+    const auto& way = ways.back().second;
+    std::vector<RowChange> own, name;
+    if (!way.own.empty()) own.push_back({RowPut{Bytes(), way.own, {}, {}}, nullptr});
+    if (way.name) name.push_back(rows_.row_put(way.name, way.at.name, {}, std::nullopt));
+    auto done = co_await put_again(ways.back().first, own);
+    if (done) done = co_await put_again(way.at.directory, name);
+    if (!done) co_return done;
+    rows_.unsynced().way_synced(ways.back().first, way);
+  }
+  co_return Unit{};
+}
+
+Task<Result<Unit>> RowSync::sync_ways_to(RowId at) {
+  auto names = co_await names_of(rows_, std::move(at));
+  if (!names) co_return pass(std::move(names));
+  for (const auto& name : *names) {
+    auto done = co_await started(sync_way(name.directory));
+    if (!done) co_return done;
+  }
   co_return Unit{};
 }
 

@@ -1,5 +1,6 @@
 #include "fs/rows/unsynced_rows.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace kinfs::fs {
@@ -7,6 +8,7 @@ namespace {
 
 constexpr std::size_t kMaxUnsyncedNames = 4096;  // of one directory
 constexpr std::size_t kMaxUnsyncedDirectories = 20'000;
+constexpr std::size_t kMaxUnsyncedWays = 4096;
 
 }  // namespace
 
@@ -60,6 +62,35 @@ std::vector<DirectoryId> UnsyncedRows::take_bodies(const DirectoryId& id) {
     return link.first == id;
   });
   return out;
+}
+
+UnsyncedRows::Way& UnsyncedRows::way_to(const DirectoryId& id) {
+  if (ways_.use(id) == nullptr) ways_.put(id, {}, 0);
+  if (ways_.size() > kMaxUnsyncedWays) ways_.erase(ways_.oldest().key);
+  return *ways_.find(id);
+}
+
+void UnsyncedRows::named(const RowId& at, const RowPtr& row) {
+  for (const auto& shown : row->view.names) {
+    if (shown.entry.type != FileType::kDirectory) continue;
+    auto& way = way_to(shown.entry.directory_id);
+    way.at = at;
+    way.name = row;
+  }
+}
+
+std::vector<std::pair<DirectoryId, UnsyncedRows::Way>> UnsyncedRows::ways_above(DirectoryId id) const {
+  std::vector<std::pair<DirectoryId, Way>> out;
+  const auto is_it = [&](const auto& one) { return one.first == id; };  // moves of other hosts may have made a loop
+  for (const Way* way = ways_.find(id); way != nullptr && std::ranges::none_of(out, is_it); way = ways_.find(id)) {
+    out.emplace_back(id, *way);
+    if (way->name) id = way->at.directory;
+  }
+  return out;
+}
+
+void UnsyncedRows::way_synced(const DirectoryId& id, const Way& way) {
+  if (const auto* now = ways_.find(id); now != nullptr && now->name == way.name) ways_.erase(id);
 }
 
 void UnsyncedRows::all_synced(const DirectoryId& id, std::uint64_t since) {

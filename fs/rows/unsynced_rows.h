@@ -15,6 +15,7 @@
 #include <deque>
 #include <vector>
 #include "fs/rows/row_state.h"
+#include "storage/base/lru_map.h"
 
 namespace kinfs::fs {
 
@@ -42,7 +43,24 @@ class UnsyncedRows {
   /// How often all was forgotten.
   std::uint64_t losses() const { return losses_; }
 
+  /// The rows by which a directory is reached, as this mount has put them. The hosts may have lost them since.
+  struct Way {
+    Row own;  // empty: not put here
+    RowId at;
+    RowPtr name;  // null: not put here
+  };
+  /// These two note such rows; `row` need not show a directory. As with links(), only the latest ones are kept.
+  void made(const DirectoryId& id, Row own) { way_to(id).own = std::move(own); }
+  void named(const RowId& at, const RowPtr& row);
+  /// Returns those of `id` and of the directories above it, up to the first that has none.
+  std::vector<std::pair<DirectoryId, Way>> ways_above(DirectoryId id) const;
+  /// Forgets the entry, unless it has another name by now.
+  void way_synced(const DirectoryId& id, const Way& way);
+
  private:
+  Way& way_to(const DirectoryId& id);
+
+  LruMap<DirectoryId, Way, DirectoryHash> ways_;
   std::unordered_map<DirectoryId, Rows, DirectoryHash> directories_;
   std::deque<std::pair<DirectoryId, DirectoryId>> links_;
   std::uint64_t losses_ = 0;
