@@ -160,6 +160,19 @@ Task<Result<Unit>> Reviver::put_directory(RowId at, DirectoryId id, DirectoryAtt
   co_return co_await put(std::vector<Revival>(1, name));
 }
 
+Task<Result<Unit>> Reviver::keep_directory(DirectoryId id) {
+  auto known = co_await shared_.rows.place(id);
+  if (!known) co_return pass(std::move(known));
+  auto place = known->place;
+  if (place.life.removed) co_return changed_since_plan();
+  if (place.of_later_release) co_return Unit{};
+  place.life = {std::max(shared_.client.next_hlc(), Hlc{place.life.changed.value + 1}), 0, false};
+  auto noted = co_await shared_.rows.put_place_over_known(id, std::move(*known), std::move(place));
+  if (!noted) co_return pass(std::move(noted));
+  if (!*noted) co_return changed_since_plan();
+  co_return Unit{};
+}
+
 Task<Result<Unit>> Reviver::change_directory(DirectoryId id, Change change) {
   for (auto& [name, xattr] : change.xattrs) xattr.set = shared_.client.next_hlc();
   const auto node = shared_.inodes.node_of(id);

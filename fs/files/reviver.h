@@ -40,6 +40,8 @@ class Reviver {
   Task<Result<Unit>> link(Revival name, Revival file);
   /// Gives the directory `id`, which has no name, the free name `at`. `attributes` count if it has none.
   Task<Result<Unit>> put_directory(RowId at, DirectoryId id, DirectoryAttributes attributes);
+  /// Lets a directory that a mender has brought back stay when it becomes empty.
+  Task<Result<Unit>> keep_directory(DirectoryId id);
   Task<Result<Unit>> change_directory(DirectoryId id, Change change);
   /// Fails with kNotEmpty.
   Task<Result<Unit>> remove_directory(Revival name);

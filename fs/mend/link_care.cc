@@ -64,7 +64,7 @@ Task<Result<bool>> lacks_database(RowClient& rows, RowId name, RowId body, bool 
   auto row = co_await rows.row(name, Freshness::kNow);
   if (!log || !row) co_return pass(std::move(log ? row : log));
   const auto moves_log = [](const Trail& trail) { return trail.facts.place->second != kBodyName; };
-  const auto leads_there = [&](const Shown& one) { return one.entry.body == body.directory && !one.left; };
+  const auto leads_there = [&](const Shown& one) { return one.entry.body == body.directory; };
   // A link without its pointer is being removed just now.
   if (std::ranges::any_of((*log)->view.trails, moves_log) ||
       (is_linked && std::ranges::none_of((*row)->view.names, leads_there)))

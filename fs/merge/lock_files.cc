@@ -25,6 +25,11 @@ bool is_vim_swap(std::string_view name) {
 
 }  // namespace
 
+bool is_editors_lock(std::string_view name) {
+  return is_office_lock(name) || is_vim_swap(name) ||
+         (name.starts_with('.') && (name.ends_with(".swx") || name.ends_with(".swpx")));
+}
+
 bool is_lock_name(std::string_view name) {
   const bool is_of_emacs = name.starts_with(".#") || (name.size() > 2 && name.starts_with('#') && name.ends_with('#'));
   return is_of_emacs || is_office_lock(name) || is_vim_swap(name) || std::ranges::count(kLockNames, name) != 0 ||

@@ -13,6 +13,8 @@ namespace kinfs::fs {
 /// Whether programs use `name` for a lock or swap file. When a host removes such a name, its own version goes, and
 /// another one takes the name. So each removal takes one version, and kinfs itself discards none.
 bool is_lock_name(std::string_view name);
+/// Whether it is such a file of an office program or of vim, or one that vim makes for a moment beside it.
+bool is_editors_lock(std::string_view name);
 /// Returns the version of `host` among the siblings of a lock or swap file; null if `view` is not that of one.
 const Shown* own_lock(const View& view, std::string_view name, std::string_view host);
 /// Whether `entry` only says who has a document open. Office programs and Emacs neither save the document nor remove

@@ -352,6 +352,20 @@ void take_removed(std::vector<Group>& groups, const std::vector<Removal>& remova
   });
 }
 
+/// Takes out the pointers that an undoing has put again, while another host ended them. That host drops their links.
+void take_ended_pointers(std::vector<Part>& live, const Row& row, std::vector<Dot>& hidden) {
+  std::erase_if(live, [&](const Part& part) {
+    if (!part.entry.body || part.facts.undone.empty() || part.facts.unlinked) return false;
+    const auto ends_it = [&](const Version& other) {
+      const bool is_same = !other.tombstone && decode_entry(other.value).value_or(Entry{}).body == part.entry.body;
+      return !is_same && has_seen_content(facts_of(other), part.facts);
+    };
+    if (std::ranges::none_of(row.versions, ends_it)) return false;
+    hidden.push_back(part.version->dot);
+    return true;
+  });
+}
+
 /// Whether `a` has the better claim to the plain name.
 bool beats(const Group& a, const Group& b) {
   if (a.is_directory() != b.is_directory()) return a.is_directory();
@@ -493,6 +507,7 @@ View view_of(const Row& row, std::string_view plain_name, std::string_view host)
   std::sort(view.trails.begin(), view.trails.end(),
             [](const Trail& a, const Trail& b) { return b.facts.went_at() < a.facts.went_at(); });
   count_links(&view);
+  take_ended_pointers(live, row, view.hidden);
   if (live.empty()) return view;
   auto groups = make_groups(live);
   join(groups, is_part_of);

@@ -97,7 +97,13 @@ Task<Result<std::optional<Thing>>> Archive::find(const NamePlace& name, const St
   auto things = co_await row(name, state);
   if (!things) co_return pass(std::move(things));
   if (const auto own = std::ranges::find(*things, name, &Thing::place); own != things->end()) co_return *own;
-  if (!parse_sibling_name(name.second)) co_return std::nullopt;
+  const auto sibling = parse_sibling_name(name.second);
+  if (!sibling) co_return std::nullopt;
+  const NamePlace plain{name.first, sibling->plain_name};
+  things = co_await row(plain, state);
+  if (!things) co_return pass(std::move(things));
+  if (const auto own = std::ranges::find(*things, name, &Thing::place); own != things->end()) co_return *own;
+  if (!sibling->may_be_cut) co_return std::nullopt;
   auto others = co_await all(name.first, state);
   if (!others) co_return pass(std::move(others));
   co_return others->contains(name.second) ? std::optional(others->at(name.second)) : std::nullopt;

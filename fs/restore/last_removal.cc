@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/merge/lock_files.h"
 #include "fs/merge/units.h"
 #include "fs/past/control.h"
 
@@ -17,8 +18,7 @@ std::int64_t removed_ns(const Wanted& one) {
 bool is_litter(const Wanted& one) {
   if (one.is_directory() || one.record == nullptr) return false;
   const auto& name = one.place.second;
-  return (name == "4913" && one.record->size == 0) || name.starts_with(".~lock.") ||
-         (name.starts_with('.') && (name.ends_with(".swp") || name.ends_with(".swpx") || name.ends_with(".swx")));
+  return is_editors_lock(name) || (name == "4913" && one.record->size == 0);  // vim tries a folder with that name
 }
 
 void drop_litter(Wanted& folder) {

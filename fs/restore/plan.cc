@@ -195,6 +195,8 @@ Task<Result<Unit>> Planner::bring_directory(Spot spot, const Wanted& one) {
     if ((*read)->versions("").empty()) (*folder)->attributes = one.rights.attributes;
     add(RestoreStep::Kind::kDirectory, spot, &one, Line::BACK).id = (*folder)->id;
     if (spot.path.size() < out_.undo_path.size()) out_.undo_path = spot.path;
+  } else if ((*read)->place().life.mended != 0) {
+    brought_back_.emplace(id, spot.path);
   }
   // Later names of git's objects change nothing. Any other one, such as MERGE_HEAD, would not fit.
   if (!spot.unit.empty() && wanted.time_ns)
@@ -319,6 +321,10 @@ Task<Result<RestorePlan>> Planner::run() {
   out_.drop_blocked();
   std::set<DirectoryId> changed;
   for (const auto& step : out_.steps) changed.insert({step.at.directory, step.from.directory, step.id});
+  for (const auto& [id, path] : brought_back_) {
+    if (changed.contains(id))
+      out_.steps.insert(out_.steps.begin(), {.kind = RestoreStep::Kind::kKeep, .path = path, .at = {id, ""}, .id = id});
+  }
   for (auto& step : last_steps_) {
     if (!out_.is_blocked(step) && (!step.change->mtime_ns || changed.contains(step.id)))
       out_.steps.push_back(std::move(step));

@@ -15,13 +15,13 @@
 namespace kinfs::fs {
 
 struct RestoreStep {
-  enum class Kind : std::uint8_t { kFile, kLink, kRemove, kMove, kDirectory, kRemoveDirectory, kAttributes };
+  enum class Kind : std::uint8_t { kFile, kLink, kRemove, kMove, kDirectory, kKeep, kRemoveDirectory, kAttributes };
   Kind kind = Kind::kFile;
   std::string path;
   RowId at;
   std::optional<EventId> expected;  // see Revival
   const Wanted* wanted = nullptr;
-  DirectoryId id{};      // of the directory that it makes, moves or changes; of the body of a link
+  DirectoryId id{};      // of the directory that it makes, keeps, moves or changes; of the body of a link
   bool is_copy = false;  // the file is to be a new one
   RowId from;            // of kMove; `expected` is of this name, and a kFile for `at` may follow
   std::shared_ptr<const Change> change;

@@ -67,6 +67,8 @@ class Planner : PlanInput {
 
   RestorePlan out_;
   std::vector<RestoreStep> last_steps_;
+  /// The paths of wanted directories that a mender has brought back. It would remove them with their last name.
+  std::map<DirectoryId, std::string> brought_back_;
   std::uint64_t undone_bytes_;  // of the history's recent bytes, those that may still come back
   std::set<Digest128> wanted_ids_, used_ids_, searched_;
   std::map<Digest128, Spot> movable_;  // by id: the present names below the path

@@ -219,6 +219,7 @@ Task<Result<Unit>> Restores::Run::check_unit() {
 }
 
 Task<Result<Unit>> Restores::Run::take(Steps steps) {
+  if (steps.front().kind == StepKind::kKeep) co_return co_await reviver_.keep_directory(steps.front().id);
   auto allowed = co_await check_folder(steps.front(), steps.front().at.directory);
   if (allowed) allowed = co_await check_folder(steps.front(), steps.front().from.directory);
   if (!allowed) co_return allowed;

@@ -314,14 +314,26 @@ TEST_F(Identity, FsyncOfADirectorySyncsTheRowsThatWerePutIntoIt) {
   MUST(a.write("d/y", "2"));
   cluster.calls = {};
   MUST(cluster.wait(a.fs.fsync_directory(*a.node_of("d"))));
-  EXPECT_EQ(cluster.calls.sync_puts, 1u);
-  EXPECT_EQ(cluster.calls.put_rows, 3u);  // its own, and both names
+  EXPECT_EQ(cluster.calls.sync_puts, 3u);
+  EXPECT_EQ(cluster.calls.put_rows, 5u);  // its own and both names; then the two by which a new directory is reached
   cluster.calls = {};
   MUST(cluster.wait(a.fs.fsync_directory(*a.node_of("d"))));
   EXPECT_EQ(cluster.calls.sync_puts, 0u);
   MUST(a.rm("d/x"));
   MUST(cluster.wait(a.fs.fsync_directory(*a.node_of("d"))));
   EXPECT_EQ(cluster.calls.put_rows, 2u);  // the marker, and once more
+}
+
+TEST_F(Identity, FsyncOfAFileSyncsTheNewDirectoriesAboveItOnce) {
+  for (const auto* path : {"d", "d/e", "d/e/f", "other"}) MUST(a.mkdir(path));
+  const auto file = a.create("d/e/f/x");
+  for (const auto sync_puts : {7U, 1U}) {  // the file, and at first the own row and the name of each directory
+    MUST(a.write_at(*file, 0, std::to_string(sync_puts)));
+    cluster.calls = {};
+    MUST(cluster.wait(a.fs.fsync(file->handle)));
+    EXPECT_EQ(cluster.calls.sync_puts, sync_puts);
+  }
+  MUST(a.close(*file));
 }
 
 TEST_F(Identity, ASecondFsyncOfADirectoryWaitsForTheFirst) {

@@ -71,6 +71,22 @@ class HardLinks : public LateEdits {
   }
 };
 
+TEST_F(HardLinks, AnUndoneRemovalBringsNoNameBackThatAnAbsentHostHasReplaced) {
+  link_and_cut();
+  RowClient rows{b.client, b.env, kVolumeHome};
+  const auto row = *cluster.wait(rows.row({root_directory(), "f"}, Freshness::kNow));
+  const auto change = rows.removal(row, "f", row->view.names.front(), std::nullopt);
+  MUST(cluster.wait(rows.put_row(root_directory(), change)));
+  cluster.wait(rows.undoer().take_back_always(root_directory(), change));
+  later();
+  EXPECT_EQ(a.read("f"), "one,");
+  MUST(c.write("new", "by c"));
+  MUST(c.mv("new", "f"));
+  heal();
+  agree({"f", "to"});
+  EXPECT_EQ(a.read("f"), "by c");
+}
+
 TEST_F(HardLinks, AYearOfNamesIsOneFileAndLeavesNothing) {
   const auto node = *a.node_of("f");
   const auto time_of_folder = a.stat("")->mtime_ns;
@@ -292,6 +308,45 @@ TEST_F(HardLinks, AStrangerCannotReplaceASibling) {
   b.caller = {7, 7, 20};
   MUST(b.write("to/mine", "mine"));
   EXPECT_EQ(b.mv("to/mine", sibling).error().code, Errc::kAccess);
+}
+
+TEST_F(HardLinks, ALogKeepsItsDatabaseThatTheLinkingOfARivalHasLeftAsASibling) {
+  cut(b);
+  append(a, "f", "a,");
+  MUST(ln(a, "f", "to/g"));
+  later();
+  EXPECT_EQ(c.read("f"), "one,a,");
+  append(b, "f", "b,");
+  cut(c);
+  cluster.heal(2);
+  later();
+  ASSERT_EQ(b.read("f"), "one,b,");
+  MUST(ln(b, "f", "to/other"));
+  const auto database = c.open("f", {.read = true, .write = true}).value();
+  const auto log = c.create("f-wal").value();
+  MUST(c.write_at(log, 0, "commit"));
+  MUST(cluster.wait(c.fs.fsync(log.handle)));
+  heal();
+  mend();
+  later();
+  EXPECT_EQ(a.read("f"), "one,a,");
+  EXPECT_EQ(a.read("to/other"), "one,b,");
+  MUST(c.close(log));
+  MUST(c.close(database));
+}
+
+TEST_F(HardLinks, FsyncSyncsTheNewDirectoriesAboveEachName) {
+  MUST(a.mkdir("other"));
+  MUST(a.write("to/g", "one,"));
+  MUST(ln(a, "to/g", "other/h"));
+  const auto file = a.open("to/g", kAppend).value();
+  for (const auto sync_puts : {5U, 1U}) {  // the file, and at first the own row and the name of each directory
+    MUST(a.write_at(file, 0, "more,", true));
+    cluster.calls = {};
+    MUST(cluster.wait(a.fs.fsync(file.handle)));
+    EXPECT_EQ(cluster.calls.sync_puts, sync_puts);
+  }
+  MUST(a.close(file));
 }
 
 TEST_F(HardLinks, GitLeavesNoTrace) {

@@ -64,6 +64,27 @@ TEST_F(KeptOpen, TheLastStateOfARemovedFileIsStoredWithoutItsName) {
   agree({});
 }
 
+TEST_F(KeptOpen, TheCloseFindsASiblingThatHasBecomeAFileOfItsOwn) {
+  MUST(a.write("f", "base"));
+  later();
+  cut(a);
+  const auto file = a.open("f", kAppend);
+  MUST(a.write_at(*file, 4, "more"));
+  MUST(cluster.wait(a.fs.fsync(file->handle)));
+  later();
+  MUST(b.write("f", "by b"));
+  heal();
+  MUST(b.rm("f"));
+  MUST(b.mv(b.ls().front(), "f"));
+  MUST(b.mv("f", "g"));
+  ASSERT_TRUE(is_open("g"));
+  MUST(a.close(*file));
+  later();
+  a.fs.tick();
+  cluster.run();
+  EXPECT_FALSE(is_open("g"));
+}
+
 TEST_F(KeptOpen, AScratchFileIsNotStored) {
   const auto file = a.create("f", /*exclusive=*/true);
   MUST(a.rm("f"));
