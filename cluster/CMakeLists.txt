@@ -12,6 +12,7 @@ add_library(kinfs_core STATIC
             core/node.cc core/request_client.cc core/routing.cc
             core/rows/blocks.cc core/leases/change_feed.cc core/rows/claims.cc
             core/rows/forward.cc core/rows/hints.cc core/rows/journal.cc core/rows/outbox.cc core/rows/put.cc
+            core/rows/carrier.cc core/rows/journal_sender.cc
             core/rows/read.cc core/rows/relay.cc core/rows/replica.cc core/rows/replication.cc
             core/heartbeat.cc core/members/layout.cc core/members/layout_history.cc
             core/members/membership.cc core/members/peers.cc core/members/placement.cc core/transition.cc
@@ -38,7 +39,8 @@ add_library(kinfs_cluster STATIC
             net/event_loop.cc net/frame_stream.cc net/names.cc net/unix_path.cc net/unix_server.cc net/zmq_socket.cc
             net/zmq_line.cc net/guest.cc net/remote_clients.cc net/zmq_transport.cc net/introduction.cc
             net/call_table.cc net/eager_wait.cc net/elsewhere.cc net/socket_client.cc net/socket_client_io.cc
-            net/awake_clock.cc net/lane.cc net/lane_cipher.cc net/lanes.cc)
+            net/awake_clock.cc net/lane.cc net/lane_cipher.cc net/lanes.cc net/dialler.cc net/interfaces.cc
+            net/shared_port.cc)
 target_link_libraries(kinfs_cluster PUBLIC kinfs_codec PRIVATE zmq crypto spdlog::spdlog fmt::fmt Threads::Threads
                       nlohmann_json::nlohmann_json)
 

@@ -137,9 +137,9 @@ int main_of(int argc, char** argv) {
   }
   if (!key_file.empty()) return make_key(key_file);
   const bool named = !config_file.empty();
-  const std::string file = named ? config_file : has_user_host() ? user_config_file() : kDefaultConfigFile;
+  const std::string file = named ? config_file : has_user_host() ? user_config_file() : system_config_file();
   auto config = load_config(file);
-  const bool absent = !config && config.error().code == Errc::kNotFound && !named;
+  const bool absent = !config && config.error().code == Errc::kNotFound && !named && own_instance().empty();
   if (absent) config = default_config();
   if (!config) return complain(config.error(), kExitUsage);
   if (check) {

@@ -98,4 +98,4 @@ add_test(NAME scripts COMMAND ${SHELLCHECK} -x packaging/install-deps packaging/
          packaging/debian/postrm tests/run tests/build-released
          tests/bench/peer-script tests/bench/run tests/bench/peers/glusterfs tests/bench/peers/passthrough .ci/run
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(tidy tidy_self_test man man_html scripts PROPERTIES TIMEOUT 60 LABELS text)
+set_tests_properties(tidy tidy_self_test man man_html scripts PROPERTIES TIMEOUT 300 LABELS text)

@@ -25,6 +25,11 @@ bool loads_line(const Body& body) {
   return bytes >= kLargeBytes || std::holds_alternative<ReadBlock>(body);
 }
 
+std::array<Shard, 2> shards_with(const RowKey& key) {
+  const auto shard = shard_of(key.volume, key.partition_key);
+  return {shard, partition_of(shard)};
+}
+
 }  // namespace
 
 NodeMeta Core::start(Only<Node>, const std::optional<NodeMeta>& stored) {
@@ -43,7 +48,11 @@ void Core::set_time(Only<Node>, Time time) {
   now_ = time;
 }
 
-void Core::note_traffic(const Body& body) {
+void Core::note_traffic(NodeId peer, const Body& body) {
+  // The next pong tells whether the line lags, whether the peer has room, and whom it reaches.
+  const auto* batch = std::get_if<HandOver>(&body);
+  if (loads_line(body) || is_one_of<WriteBlock, CompareItems, Refusal>(body) || (batch != nullptr && batch->sync))
+    peers_.probe_soon(peer);
   if (is_one_of<ReadRow, ReadPage, WriteRows, HandOver, WriteBlock, ReadBlock, SyncBlocks, Forward, CompareItems>(
           body)) {
     rest.work(now.mono_ms);
@@ -54,6 +63,7 @@ void Core::note_traffic(const Body& body) {
 
 void Core::adopt(Only<Membership>, LayoutHistory history, const std::vector<Member>& members) {
   const auto before = peers.members();
+  if (dots.level() >= FormatLevel::kWriters) history.allow_absence();
   placement_.set(std::move(history));
   std::set<NodeId> gone;
   for (const auto& [node, role] : placement.history().head().roles) {
@@ -73,11 +83,11 @@ void Core::has_what_they_have(const std::set<NodeId>& nodes) {
   if (!dots.lacks_any()) return;
   compared_.insert(nodes.begin(), nodes.end());
   Bytes left;
-  for (std::uint16_t p = 0; p < kPartitions; ++p) {
+  for (const auto p : placement.shards()) {
     if (!dots.lacks(p) || !keeps(ItemKind::kRow, p)) continue;
     const auto others = placement.others_with(p, config.self);
     const bool all = std::all_of(others.begin(), others.end(), [&](NodeId node) { return compared_.contains(node); });
-    if (!all) name_partition(left, p);
+    if (!all) name_partition(left, partition_of(p));
   }
   save(new_id(), {.meta = dots.with_incomplete(this, left)});
 }
@@ -146,9 +156,10 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
   for (const auto& [key, row] : batch.rows) {
     note_change(key, writer);
     saved_now_.insert_or_assign(key, row);
-    const auto partition = partition_of(key.volume, key.partition_key);
-    ++row_changes_[partition];
-    saved_clocks_[partition].add(row.oldest(), row.is_grave() ? row.latest() : Hlc{});
+    for (const auto shard : shards_with(key)) {
+      ++row_changes_[shard];
+      saved_clocks_[shard].add(row.oldest(), row.is_grave() ? row.latest() : Hlc{});
+    }
     for (const auto& version : row.versions) {
       if (!version.tree || (version.dot.node != config.self && bug(PlantedBug::kForgetTreeRef))) continue;
       batch.put_refs.push_back(reference_to(*version.tree, key));
@@ -157,7 +168,7 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
   for (const auto& key : batch.erase_rows) {
     note_change(key, writer);
     saved_now_.insert_or_assign(key, Row{});
-    ++row_changes_[partition_of(key.volume, key.partition_key)];
+    for (const auto shard : shards_with(key)) ++row_changes_[shard];
   }
   row_saves_ += !batch.rows.empty() || !batch.erase_rows.empty();
   for (const auto& ref : batch.drop_refs) changed_files_.add(ref.tree.file_id);
@@ -221,7 +232,7 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
   if (bans.has(to)) return;
   count(&Counters::messages_out);
   if (auto* write = std::get_if<WriteBlock>(&body)) block_sender.sends(id, to, ttl_ms, *write);
-  note_traffic(body);
+  note_traffic(to, body);
   // On a long line TCP often holds a message back for a whole round trip. These do no harm if they are late.
   if (is_answer(body) || is_one_of<Ping, Gossip>(body)) ttl_ms += peers.distance_ms(to);
   if (is_far(to) && loads_line(body)) {
@@ -232,6 +243,8 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
 }
 
 Message Core::stamped(Message message) {
+  const bool is_question = !is_answer(message.body) && !is_one_of<Ping, Reap, Reclaim>(message.body);
+  if (is_question && !bug(PlantedBug::kAwaitSilently)) peers_.awaits(message.to, now);
   bans.stamp(message);
   message.level = dots.level();
   message.reads = reads_;

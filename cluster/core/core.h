@@ -78,6 +78,9 @@ struct RowClocks {
 /// Whether this error of a read means that the block is lost here. Other errors may pass.
 inline bool is_lost(const Error& error) { return error.code == Errc::kNotFound || error.code == Errc::kCorrupt; }
 
+/// Hints for this target name the rows that came from a stolen host, and go nowhere (rows/carrier.h).
+inline constexpr NodeId kWithheld{~0ULL};
+
 inline constexpr std::int64_t kSaveAgainMs = 1000;    // pause after a save that the disk did not take
 inline constexpr std::size_t kOperationBytes = 1024;  // that an operation under way takes, without its rows or block
 
@@ -133,7 +136,7 @@ class Core {
   /// Asks for the next tick at once, also at rest: a pass of upkeep is under way. A save or a question does so too.
   void tick_soon() { rest.tick_by(now.mono_ms); }
   /// This node sends or receives `body`. Rows and blocks are work (rest.h).
-  void note_traffic(const Body& body);
+  void note_traffic(NodeId peer, const Body& body);
   /// Whether this node keeps the rows or the blocks of a partition, as an owner or as another keeper (layout.h).
   bool keeps(ItemKind kind, std::uint16_t partition) const { return placement.keeps(config.self, kind, partition); }
   /// Whether this node roams (layout.h).
@@ -148,7 +151,17 @@ class Core {
   /// Whether `node`, a keeper, is to get all rows or blocks of a partition without asking for them (upkeep/room.h).
   bool wants_all(NodeId node, ItemKind kind, std::uint16_t partition) const {
     const bool is_short = node == config.self ? is_short_of_room_ : peers.is_short_of_room(node);
-    return kind == ItemKind::kRow || !is_short || placement.owns(node, partition);
+    const bool goes_without =
+        kind == ItemKind::kBlock ? is_short : is_file_shard(partition) && is_left_to_compare(node);
+    return !goes_without || placement.owns(node, partition);
+  }
+  /// Whether `node` gets no hints for rows of files. Most laptops of a large team are away at any time, and each write
+  /// would cost a hint for each. They compare when they are back, which works with any one host. Blocks and keys need
+  /// their hints: a laptop may reach none of their owners.
+  bool is_left_to_compare(NodeId node) const {
+    constexpr std::int64_t kAwayMs = 30'000;
+    return placement.head().splits_rows() && config.compare_interval_ms != 0 && peers.is_away_for(node, kAwayMs) &&
+           !way_to(node) && !bug(PlantedBug::kHintForAll);
   }
   /// The host that gets the hints for `target` now: itself if it answers; for a roaming host, else a near host that
   /// reaches it.
@@ -172,6 +185,18 @@ class Core {
   }
   /// Whether near hosts lack something that was written here. It reaches them by the journal alone, in its order.
   bool has_news() const { return roams() && store.hint_count(kJournal) > 0 && !bug(PlantedBug::kPassJournalBy); }
+  /// Whether that row may reach `node` by the journal alone. A roaming host can have those that are not in it.
+  bool holds_back(const RowKey& key, NodeId node) const {
+    return has_news() && (!placement.head().roams(node) || store.has_hint(kJournal, key));
+  }
+  /// Whether that row is shown to no other host.
+  bool withholds(const RowKey& key) const { return store.hint_count(kWithheld) != 0 && store.has_hint(kWithheld, key); }
+  /// Whether this node roams, and gives its journal to other roaming hosts, since it reaches no near one.
+  bool needs_carriers() const {
+    const auto is_gate = [this](NodeId node) { return !placement.head().roams(node) && peers.healthy(node); };
+    return roams() && dots.level() >= FormatLevel::kWriters &&
+           std::ranges::none_of(placement.head().preference(0), is_gate);
+  }
   /// The journal has brought something to the others, or has nothing for them.
   void journal_moves() { journal_moved_ms_ = now.mono_ms; }
   /// Whether the journal has waited for some time.
@@ -256,7 +281,7 @@ class Core {
     send(origin, to, id, ttl_ms, std::move(body), placement.head().id());
   }
   void send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout);
-  /// Adds the bans and the format levels, which each message tells.
+  /// Adds the bans and the format levels, which each message tells. Notes that a question awaits its answer.
   Message stamped(Message message);
   /// Answers a client, or the node that forwarded its request. Drops the answer when its deadline has passed.
   void answer(std::uint64_t origin, const Asker& asker, Answer answer);
@@ -334,8 +359,8 @@ class Core {
   std::map<RowKey, Row> saved_now_;
   std::vector<Change> changed_;
   mutable std::set<RowKey> damaged_;  // since take_damaged()
-  std::vector<RowClocks> saved_clocks_ = std::vector<RowClocks>(kPartitions);
-  std::vector<std::uint64_t> row_changes_ = std::vector<std::uint64_t>(kPartitions);
+  std::vector<RowClocks> saved_clocks_ = std::vector<RowClocks>(kShards);
+  std::vector<std::uint64_t> row_changes_ = std::vector<std::uint64_t>(kShards);
   std::vector<std::uint64_t> block_changes_ = std::vector<std::uint64_t>(kPartitions);
   const std::vector<std::uint64_t>& changes_of(ItemKind kind) const {
     return kind == ItemKind::kRow ? row_changes_ : block_changes_;

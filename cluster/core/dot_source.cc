@@ -50,17 +50,31 @@ void DotSource::runs(std::int64_t mono_ms) {
   meta_.age_ms = std::max(meta_.age_ms, age_before_ + static_cast<std::uint64_t>(ran_ms));
 }
 
-NodeMeta DotSource::erases(std::uint16_t partition) {
+NodeMeta DotSource::erases(Shard shard) {
+  const auto partition = partition_of(shard);
   erased_[partition] = meta_.counter_erased = next_;
   name_partition(meta_.erased_in, partition);
   return meta_;
 }
 
-NodeMeta DotSource::with_floor(Only<Reaper, Surrender>, std::uint16_t partition, Hlc floor) {
-  if (floor != this->floor(partition)) {
-    meta_.floors.resize(kPartitions);
-    meta_.floors[partition] = floor;
+Hlc DotSource::floor(Shard shard) const {
+  const auto& floors = meta_.floors;
+  if (floors.empty()) return {};
+  const auto of_keys = floors[partition_of(shard)], of_files = floors[file_shard(partition_of(shard)) % floors.size()];
+  if (shard < kPartitions) return std::min(of_keys, of_files);
+  return is_file_shard(shard) ? of_files : of_keys;
+}
+
+NodeMeta DotSource::with_floor(Only<Reaper, Surrender>, Shard shard, Hlc floor) {
+  auto& floors = meta_.floors;
+  if (floors.size() <= kPartitions && floor == this->floor(shard)) return meta_;
+  if (floors.empty()) floors.resize(kPartitions);
+  if (shard >= kPartitions && floors.size() == kPartitions) {
+    floors.resize(2 * floors.size());
+    std::copy_n(floors.begin(), kPartitions, floors.begin() + kPartitions);
   }
+  if (!is_file_shard(shard)) floors[partition_of(shard)] = floor;
+  if (!is_key_shard(shard)) floors[file_shard(partition_of(shard)) % floors.size()] = floor;
   return meta_;
 }
 
@@ -70,10 +84,10 @@ void DotSource::lacks_all() {
   for (std::uint16_t p = 0; p < kPartitions; ++p) name_partition(meta_.incomplete, p);
 }
 
-std::uint64_t DotSource::vouches_from(std::uint16_t partition, std::uint64_t last) const {
+std::uint64_t DotSource::vouches_from(Shard shard, std::uint64_t last) const {
   auto floor = meta_.counter_floor;
   if (!vouches_for_erased_) {
-    const auto erased = erased_.find(partition);
+    const auto erased = erased_.find(partition_of(shard));
     if (erased != erased_.end()) floor = std::max(floor, erased->second);
   }
   return floor == 0 ? last : std::max(last, floor - 1);

@@ -57,17 +57,17 @@ class DotSource {
   /// disk.
   bool observe(std::uint64_t counter);
   /// Returns the record to save together with the erasure of rows in that partition.
-  NodeMeta erases(std::uint16_t partition);
+  NodeMeta erases(Shard shard);
   /// A new dot vouches for this node's earlier dots on the same row, since its context covers them. Returns the counter
   /// after which it does so. `last` is the latest dot in the row's state here. Dots from before the last start are not
   /// covered, nor those from before rows of this partition were erased: the owners may have them.
-  std::uint64_t vouches_from(std::uint16_t partition, std::uint64_t last) const;
+  std::uint64_t vouches_from(Shard shard, std::uint64_t last) const;
   /// Rows of that partition that this node lacks are dead up to this clock (reaper.h).
-  Hlc floor(std::uint16_t partition) const { return meta_.floors.empty() ? Hlc{} : meta_.floors[partition]; }
+  Hlc floor(Shard shard) const;
   /// Sets the floor, and returns the record to save. It may always be lowered; reaper.h says when it may be raised.
-  NodeMeta with_floor(Only<Reaper, Surrender>, std::uint16_t partition, Hlc floor);
+  NodeMeta with_floor(Only<Reaper, Surrender>, Shard shard, Hlc floor);
   /// Whether rows of that partition may be missing here that the other owners have (storage/disk/damage.h).
-  bool lacks(std::uint16_t partition) const { return names_partition(meta_.incomplete, partition); }
+  bool lacks(Shard shard) const { return names_partition(meta_.incomplete, partition_of(shard)); }
   bool lacks_any() const {
     return std::any_of(meta_.incomplete.begin(), meta_.incomplete.end(), [](char bits) { return bits != 0; });
   }

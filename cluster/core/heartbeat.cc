@@ -6,7 +6,7 @@
 namespace kinfs::cluster {
 
 void Heartbeat::tick() {
-  const bool rests = !core_.rest.works(core_.now.mono_ms);
+  const bool rests = !core_.rest.watches(core_.now.mono_ms);
   for (const auto& probe : core_.due_probes(this)) {
     const auto id = core_.new_id();
     Body body = Ping{std::nullopt, rests};
@@ -25,7 +25,9 @@ void Heartbeat::tick() {
     }
     const auto ttl_ms = core_.config.suspect_after_ms;
     // A host that is away is dialled for as long as a message waits for it.
-    const auto ping_ms = rests && !peers_.healthy(probe.to) ? ttl_ms : core_.probe_ttl_ms(probe.to, ttl_ms);
+    const auto ping_ms = !core_.rest.works(core_.now.mono_ms) && !peers_.healthy(probe.to)
+                             ? ttl_ms
+                             : core_.probe_ttl_ms(probe.to, ttl_ms);
     core_.send(id, probe.to, id, is_ping ? ping_ms : std::max(ttl_ms, core_.patience_ms(probe.to)), std::move(body));
   }
 }
@@ -39,11 +41,11 @@ void Heartbeat::note_sender(const Message& message) {
     anti_entropy_.came_back(message.from);
     core_.rest.work_long(core_.now.mono_ms);
   }
-  core_.note_traffic(message.body);
+  core_.note_traffic(message.from, message.body);
 }
 
 void Heartbeat::heard(const Message& message, const Ping& ping) {
-  if (!ping.rests) core_.rest.attend(core_.now.mono_ms);
+  if (!ping.rests) core_.rest.help(core_.now.mono_ms);
   if (ping.from && ping.from->node == message.from) {
     peers_.started(message.from);
     membership_.heard(message.from, Gossip{{*ping.from}, true});
@@ -65,6 +67,7 @@ Pong Heartbeat::pong(NodeId to) const {
   // A roaming host may not reach the hosts from which something is still to come here.
   out.owes_you = core_.placement.head().roams(to) && !core_.roams() ? peers_.owed() : 0;
   for (const auto target : core_.store.hint_targets()) {
+    if (target == kWithheld) continue;
     // A journal that moves is no reason to worry, nor is a roaming host that is away.
     const bool counts = target == kJournal ? core_.journal_waits() : !core_.placement.head().roams(target);
     if (counts) out.owes += core_.store.hint_count(target);

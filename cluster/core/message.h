@@ -145,7 +145,7 @@ using Answer = std::variant<Error, GetResult, ScanResult, PutResult, BlockStored
 /// sender's clients, which turn to another daemon when the sender dies.
 struct Ping {
   std::optional<Member> from;
-  bool rests = false;  // the sender has no work, so the receiver need not wake (rest.h)
+  bool rests = false;  // the sender does not watch, so the receiver need not wake (rest.h)
 };
 struct Pong {
   bool full = false;                           // the sender's disk takes no blocks, or nothing at all
@@ -217,6 +217,7 @@ struct WriteRows {
 struct WriteRowsReply {
   std::vector<std::pair<Bytes, Row>> unseen = {};  // kept the receiver from taking an exclusive write
   bool claimed = false;  // or an exclusive put of the rows did, which the receiver has under way
+  std::vector<std::uint32_t> withheld = {};  // indexes of the writes of a journal that were not taken (rows/carrier.h)
   bool is_taken() const { return unseen.empty() && !claimed; }
 };
 struct RowsOfKey {
@@ -233,6 +234,7 @@ struct HandOver {
   bool relay = false;
   std::vector<NodeId> hint_for = {};
   bool is_copy = false;  // for the holder of a lease, which passes it on to no other holder (leases/write_gate.h)
+  bool carry = false;    // the receiver roams, and takes the rows into its journal (rows/carrier.h)
 };
 struct WriteBlock {
   BlockKey key;
@@ -241,6 +243,7 @@ struct WriteBlock {
   std::vector<NodeId> hint_for;
   std::uint64_t age_ms = 0;  // time since the block was put, as far as the sender knows (reclaimer.h)
   SharedBytes patch = nullptr;  // travels in place of `bytes` (block_sender.h)
+  bool carry = false;           // as in HandOver
   const SharedBytes& payload() const { return patch ? patch : bytes; }
 };
 struct WriteBlockReply {};
@@ -255,6 +258,7 @@ struct ReadBlockReply {
 /// Asks for the blocks to be on disk. Answered once all are, or at once when the receiver lacks one.
 struct SyncBlocks {
   BlockSet blocks;
+  bool carry = false;  // as in HandOver, if the receiver has them all
 };
 struct SyncBlocksReply {
   bool all = false;
@@ -296,6 +300,7 @@ struct CompareItemsReply {
   std::vector<Item> items;               // in these leaves, ascending by key
   bool all = true;                       // false: `items` end at the key `last`
   Bytes last = {};
+  Hlc reaped = {};  // the owners have forgotten the rows that were removed up to this clock (reaper.h)
 };
 
 /// Asks the receiver to sync its store. The answer names the receiver's present start (NodeConfig::run): two answers

@@ -45,8 +45,9 @@ bool is_routine(const Request& request) {
 bool members_can_change(const NodeParts& node) {
   if (!node.membership.known()) return true;
   const auto& hosts = node.core.placement.hosts();
-  return node.core.placement.history().changing() &&
-         std::all_of(hosts.begin(), hosts.end(), [&](NodeId host) { return node.core.peers.healthy(host); });
+  const auto& history = node.core.placement.history();
+  const auto is_ready = [&](NodeId host) { return node.core.peers.healthy(host) || history.can_go_without(host); };
+  return history.changing() && std::ranges::all_of(hosts, is_ready);
 }
 
 void refuse_layout(Core& core, const Message& message) {
@@ -144,7 +145,9 @@ void Node::tick(Time now) {
   auto& core = parts_->core;
   core.begin_round(this, now);
   core.rest.begin_tick(core.now.mono_ms);
-  if (!idle() || members_can_change(*parts_)) core.rest.work(core.now.mono_ms);
+  const bool can_change = members_can_change(*parts_);
+  if (!idle() || can_change) core.rest.work(core.now.mono_ms);
+  if (can_change || (core.awaits_copy() && core.rest.works(core.now.mono_ms))) core.rest.watch(core.now.mono_ms);
   core.next_clock();
   // These come first: they read the store, which lacks what this tick saves until its effects are carried out.
   parts_->leases.tick();
@@ -193,6 +196,7 @@ FormatLevel Node::meet_client(FormatLevel reads, Time now) {
 void Node::wake(Time now) {
   parts_->core.set_time(this, now);
   parts_->core.rest.work(parts_->core.now.mono_ms);
+  parts_->core.rest.watch(parts_->core.now.mono_ms);
 }
 
 std::vector<Effect> Node::take_effects() {
@@ -245,6 +249,14 @@ bool Node::has_rows(std::uint16_t partition) const {
   return knows_members() && core.placement.reading().keeps(self(), ItemKind::kRow, partition) && !core.lacks(partition);
 }
 
+bool Node::keeps_all_files() const {
+  return std::ranges::all_of(parts_->core.placement.active(), [this](const auto& entry) {
+    const auto& layout = *entry.second;
+    return layout.roams(self()) ||
+           (layout.has_files_everywhere() && layout.keeps(self(), ItemKind::kRow, file_shard(0)));
+  });
+}
+
 Volumes Node::volumes() const { return with_first_volumes(parts_->volumes.on_disk()); }
 
 Quorum Node::quorum() const {
@@ -280,6 +292,12 @@ void Node::past_released(bool is_urgent) {
 
 Message Node::message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) const {
   return parts_->core.stamped({self(), to, id, layout(), ttl_ms, hlc(), std::move(body)});
+}
+
+CatchUp Node::catch_up(std::int64_t since_ms) {
+  auto out = parts_->anti_entropy.catch_up(since_ms);
+  parts_->journal.add_to(out);
+  return out;
 }
 
 bool Node::lacks_blocks() const { return parts_->core.lacks_blocks(); }
@@ -318,7 +336,7 @@ bool Node::has_block(const BlockKey& key) const { return parts_->core.has_block(
 bool Node::has_first_copy() const { return parts_->core.placement.reading().roams(self()) && incomplete() == 0; }
 double Node::given() const { return parts_->anti_entropy.given(); }
 const std::optional<Obstacle>& Node::obstacle() const { return parts_->anti_entropy.obstacle(); }
-CatchUp Node::catch_up(std::int64_t since_ms) { return parts_->anti_entropy.catch_up(since_ms); }
+std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWithheld); }
 void Node::scrub() { parts_->scrub.hurry(); }
 void Node::forget_lost() { parts_->blocks.forget_lost(); }
 double Node::scrubbed() const { return parts_->scrub.done(); }

@@ -144,6 +144,18 @@ enum class PlantedBug : std::uint32_t {
   kSmallCircle,           // a host is current although the hosts that are away make a quorum
   kRenewForEver,          // a holder that takes no writes keeps getting leases
   kUsualQuorums,          // a request's own R or W is ignored
+  kLeaseKeys,             // a lease covers keys that its granters do not own
+  kAwaitSilently,         // a host does not probe a peer whose answer is late
+  kHintForAll,            // a large cluster keeps hints for each laptop, however long it is away
+  kDropOvertaken,         // a change of members that a laptop made while it was away is forgotten
+  kTrustCarrier,          // an entry leaves the journal when another laptop has it
+  kCarryInAnyOrder,       // a laptop does not keep the order of another one's journal
+  kCarryRowsAlone,        // a laptop takes the rows of another one home, and not the blocks
+  kCarryForThieves,       // a near host takes the changes of a stolen laptop from another one
+  kLeaveWithContacts,     // no host keeps the blocks that a former member kept for a laptop
+  kReapOnlyTogether,      // removed rows stay until all laptops are on at one time
+  kReapWithoutAbsent,     // a floor rises without the agreement of a laptop that is away
+  kGiveGravesBack,        // a laptop gives back the rows that were reaped while it was away
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file
@@ -327,6 +339,8 @@ struct CatchUp {
   /// Near hosts in reach. A roaming host that has compared with none also waits for those that are away.
   std::vector<NodeId> left;
   std::optional<Obstacle> obstacle;  // a damaged disk that has kept a comparison from its end
+  /// If no near host is in reach: the roaming hosts with which this one has exchanged all changes.
+  std::vector<NodeId> carriers = {};
 };
 
 struct NodeParts;
@@ -358,9 +372,9 @@ class Node {
   /// Notes that a client which reads up to level `reads` has sent a request, and returns the cluster's format level.
   /// The caller must refuse the request if that is higher. Has no effects.
   FormatLevel meet_client(FormatLevel reads, Time now);
-  /// Ends a rest, as a client's request does. Has no effects.
+  /// Ends a rest, and has all peers probed for a moment. Has no effects.
   void wake(Time now);
-  /// Whether peers() is up to date: false at rest, and after it until each peer has answered or is suspected.
+  /// Whether peers() is up to date: after wake(), once each peer has answered or is suspected.
   bool knows_peers() const;
   /// Returns the effects of the last input, which the runner must carry out in order.
   std::vector<Effect> take_effects();
@@ -368,10 +382,12 @@ class Node {
   NodeId self() const;
   std::vector<PeerView> peers() const;
   const Counters& counters() const;
-  /// The owners of a partition, best first.
+  /// The owners of a partition or another shard, best first.
   std::vector<NodeId> owners(std::uint16_t partition) const;
   /// Whether the store has all rows of a partition that this node has written or was given.
   bool has_rows(std::uint16_t partition) const;
+  /// Whether this node is to keep all rows of files, by each active layout.
+  bool keeps_all_files() const;
   /// The volumes of kind kv.
   Volumes volumes() const;
   Hlc hlc() const;
@@ -394,6 +410,8 @@ class Node {
   std::uint64_t only_here() const;
   /// Whether these have not moved for some time.
   bool journal_waits() const;
+  /// Rows that the near hosts have not taken, since they came from a stolen host.
+  std::uint64_t withheld() const;
   /// Whether this host roams, and has been given all rows.
   bool has_first_copy() const;
   FormatLevel format_level() const;

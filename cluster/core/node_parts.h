@@ -18,6 +18,7 @@
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/rows/blocks.h"
+#include "cluster/core/rows/carrier.h"
 #include "cluster/core/rows/claims.h"
 #include "cluster/core/rows/forward.h"
 #include "cluster/core/rows/hints.h"
@@ -61,6 +62,7 @@ struct NodeParts {
   Replica replica{core, claims, gate};
   Replication replication{core, outbox, gate};
   Journal journal{core, saves};
+  Carrier carrier{core, replica, journal};
   PutCoordinator puts{core, replication, claims, horizon, journal, saves, [this](const Asker& asker, PutRequest r) {
                         forwarder.put(asker, std::move(r));
                       }};

@@ -1,9 +1,11 @@
 // Decides whether a node works or rests, and when it needs its next tick.
 //
-// A node works while clients ask it, or rows and blocks travel, and for some time after that. It is awake while it
-// works, or while a peer that works probes it: that peer goes by what this node says about the others. Only work wakes
-// the peers, so nodes cannot keep each other awake. A node that is awake is ticked as often as its runner can, and
-// probes its peers several times a second. A node at rest is ticked once a second, and probes seldom (members/peers.h).
+// A node *works* while clients ask it, or rows and blocks travel, and for some time after that. It is then ticked as
+// often as its runner can. A node at rest is ticked once a second.
+//
+// A node *watches* for a moment when it needs news of all peers: a command asks for them, or a peer has come or gone.
+// It then probes them all (members/peers.h), and they *help* by doing the same, since it goes by what they say about
+// each other. Only a watch wakes the peers, so nodes cannot keep each other awake.
 //
 // Upkeep is no work, because it comes round every few minutes for ever. A part in the middle of a pass asks for its
 // next tick with tick_by(); a part that does not ask is slower at rest, and never wrong.
@@ -35,14 +37,26 @@ class Rest {
     work(now_ms);
     began_ms_ = now_ms - after_ms_;
     work(now_ms);
+    watch(now_ms);
   }
-  /// A peer that works has probed this node.
+  void watch(std::int64_t now_ms, std::int64_t for_ms = kLeastWorkMs) {
+    watches_until_ms_ = std::max(watches_until_ms_, now_ms + std::min(for_ms, after_ms_));
+    tick_by(now_ms);
+  }
+  /// A peer that watches has probed this node.
+  void help(std::int64_t now_ms) {
+    helps_until_ms_ = now_ms + kAttendMs;
+    tick_by(now_ms);
+  }
+  /// Keeps the node awake for a second, although it does not work.
   void attend(std::int64_t now_ms) {
     attends_until_ms_ = now_ms + kAttendMs;
     tick_by(now_ms);
   }
   bool works(std::int64_t now_ms) const { return after_ms_ == 0 || now_ms < works_until_ms_; }
-  bool is_awake(std::int64_t now_ms) const { return works(now_ms) || now_ms < attends_until_ms_; }
+  bool watches(std::int64_t now_ms) const { return after_ms_ == 0 || now_ms < watches_until_ms_; }
+  bool probes_all(std::int64_t now_ms) const { return watches(now_ms) || now_ms < helps_until_ms_; }
+  bool is_awake(std::int64_t now_ms) const { return works(now_ms) || probes_all(now_ms) || now_ms < attends_until_ms_; }
   /// The time since the node last worked; 0 while it works.
   std::int64_t rested_ms(std::int64_t now_ms) const { return works(now_ms) ? 0 : now_ms - works_until_ms_; }
 
@@ -61,6 +75,7 @@ class Rest {
   void start(std::int64_t now_ms) {
     ticked_ms_ = next_tick_ms_ = now_ms;
     work_long(now_ms);
+    watch(now_ms, after_ms_);
   }
 
  private:
@@ -71,6 +86,8 @@ class Rest {
   std::int64_t began_ms_ = 0;  // the present work
   std::int64_t works_until_ms_ = 0;
   std::int64_t attends_until_ms_ = 0;
+  std::int64_t watches_until_ms_ = 0;
+  std::int64_t helps_until_ms_ = 0;
   std::int64_t ticked_ms_ = 0;
   std::int64_t next_tick_ms_ = 0;
   std::int64_t late_ms_ = 0;

@@ -28,25 +28,38 @@ void take_forwarded(NodeParts& node, const Message& message, Request request) {
 /// The coordinator and one more are a majority of three owners. So an exclusive put that an owner coordinates is taken
 /// by none, or stands. A put that another host coordinates could lose after an owner has shown it to readers.
 bool coordinates(const Core& core, const PutRequest& put) {
-  const auto partition = partition_of(put.volume, put.partition_key);
+  const auto shard = shard_of(put.volume, put.partition_key);
   const bool needs_owner = put.options.exclusive && !core.roams() && !core.placement.history().changing() &&
                            !core.bug(PlantedBug::kContestWithoutVote);
   if (needs_owner && put.is_contested) {
-    for (const auto owner : core.placement.head().owners(partition)) {
+    for (const auto owner : core.placement.head().owners(shard)) {
       if (core.peers.healthy(owner)) return owner == core.config.self;
     }
   }
-  return needs_owner ? core.placement.owns(core.config.self, partition) : core.keeps(ItemKind::kRow, partition);
+  return needs_owner ? core.placement.owns(core.config.self, shard) : core.keeps(ItemKind::kRow, shard);
+}
+
+void take(NodeParts& node, const Message& message, HandOver& rows) {
+  if (rows.relay) return node.relay.take(message, std::move(rows));
+  if (rows.carry) return node.carrier.take(message, std::move(rows));
+  node.replica.take_over(message, rows);
+}
+
+void take(NodeParts& node, const Message& message, WriteBlock& block) {
+  node.contacts.sent_block(message.from, block.age_ms);
+  if (block.carry) return node.carrier.take(message, std::move(block));
+  node.replica.write_block(message, block);
 }
 
 // Several parts send questions that are answered alike. Each knows the ids of its own, and ignores others.
 
-void deliver_confirmation(NodeParts& node, std::uint64_t id, NodeId from) {
+void deliver_confirmation(NodeParts& node, std::uint64_t id, NodeId from,
+                          const std::vector<std::uint32_t>& withheld = {}) {
   node.gate.confirmed(id, from);
   node.core.block_sender.confirmed(id, from);
   node.replication.confirmed(id, from);
   node.hints.confirmed(id, from);
-  node.journal.confirmed(id, from);
+  node.journal.confirmed(id, from, withheld);
   node.relay.confirmed(id, from);
   node.outbox.confirmed(id, from);
   node.anti_entropy.confirmed(id, from);
@@ -90,16 +103,10 @@ void route(NodeParts& node, Message& message) {
                  [&](ReadRow& b) { node.replica.read_row(message, b); },
                  [&](ReadPage& b) { node.replica.read_page(message, b); },
                  [&](WriteRows& b) { node.replica.write_rows(message, b); },
-                 [&](HandOver& b) {
-                   if (b.relay) return node.relay.take(message, std::move(b));
-                   node.replica.take_over(message, b);
-                 },
-                 [&](WriteBlock& b) {
-                   node.contacts.sent_block(from, b.age_ms);
-                   node.replica.write_block(message, b);
-                 },
+                 [&](HandOver& b) { take(node, message, b); },
+                 [&](WriteBlock& b) { take(node, message, b); },
                  [&](ReadBlock& b) { node.replica.read_block(message, b); },
-                 [&](SyncBlocks& b) { node.replica.sync_blocks(message, b); },
+                 [&](SyncBlocks& b) { b.carry ? node.carrier.take(message, b) : node.replica.sync_blocks(message, b); },
                  [&](SyncStore& b) {
                    node.reaper.given(message, b);
                    node.replica.sync_store(message);
@@ -111,13 +118,14 @@ void route(NodeParts& node, Message& message) {
                  [&](ReadPageReply& b) { node.reads.replied(id, from, std::move(b)); },
                  [&](WriteRowsReply& b) {
                    if (!b.is_taken()) return node.replication.kept_out(id, from, std::move(b));
-                   deliver_confirmation(node, id, from);
+                   deliver_confirmation(node, id, from, b.withheld);
                  },
                  [&](WriteBlockReply&) { deliver_confirmation(node, id, from); },
                  [&](ReadBlockReply& b) { deliver_block(node, id, from, b); },
                  [&](SyncBlocksReply& b) {
                    node.blocks.synced(id, from, b.all);
                    node.room.synced(id, from, b.all);
+                   node.journal.offer_answered(id, from, b.all);
                  },
                  [&](SyncStoreReply& b) {
                    if (node.relay.replied(id, from, b) || node.reaper.replied(id, from, b)) return;

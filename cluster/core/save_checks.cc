@@ -37,7 +37,7 @@ Result<void> check_saved_row(const Core& core, const RowKey& key, const Row& row
 }
 
 Result<void> check_erased_row(const Core& core, const RowKey& key) {
-  if (!core.keeps(ItemKind::kRow, partition_of(key.volume, key.partition_key))) return {};
+  if (!core.keeps(ItemKind::kRow, shard_of(key.volume, key.partition_key))) return {};
   const auto stored = row_to_replace(core, key);
   if (!stored) return tl::unexpected(stored.error());
   if (stored->empty() || stored->is_grave()) return {};

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "cluster/core/message.h"
+#include "cluster/net/names.h"
 #include "cluster/net/zmq_line.h"
 #include "cluster/wire/invitation.h"
 #include "storage/base/result.h"
@@ -16,7 +17,8 @@ namespace kinfs::cluster {
 /// A connection to the host that gave an invitation. Blocks the calling thread.
 class Guest {
  public:
-  static Result<Guest> open(const Invitation& invitation);
+  /// If that host dials this one (Invitation::dials), the guest waits for it at `listen`.
+  static Result<Guest> open(const Invitation& invitation, const std::string& listen = {});
   Guest(Guest&&) noexcept = default;
   ~Guest() {
     if (line_) line_->close();
@@ -37,12 +39,5 @@ class Guest {
   std::uint64_t last_id_ = 0;
   bool stood_ = false;
 };
-
-/// Returns the local address from which this machine reaches `address` (tcp://HOST:PORT); nullopt when there is no
-/// route. Sends nothing.
-std::optional<std::string> own_address_towards(const std::string& address);
-
-/// Returns how long a message to `address` and back takes, in ms; nullopt when nobody answers there.
-std::optional<double> round_trip_ms(const std::string& address);
 
 }  // namespace kinfs::cluster

@@ -11,8 +11,8 @@
 
 namespace kinfs::cluster {
 
-Lane::Lane(int fd, const Bytes& key, bool has_dialled)
-    : fd_(fd),
+Lane::Lane(Descriptor fd, const Bytes& key, bool has_dialled)
+    : fd_(std::move(fd)),
       sealer_(key, has_dialled ? LaneCipher::Direction::kFromDialler : LaneCipher::Direction::kToDialler),
       opener_(key, has_dialled ? LaneCipher::Direction::kToDialler : LaneCipher::Direction::kFromDialler) {
   seal({}, {});

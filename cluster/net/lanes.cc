@@ -1,8 +1,8 @@
-// A word is a wish (one letter), an offer (a port of 8 bytes, and a key), or an offer and then a wish.
+// A word is a wish (the source port, in 8 bytes), an offer (that port, and a key), or an offer and then a wish. The
+// wish of release 0.3.0 is one letter, and asks for a further port; each release ignores the wish of the other.
 #include "cluster/net/lanes.h"
 
 #include <linux/sockios.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
@@ -12,14 +12,13 @@
 
 #include <cerrno>
 
-#include "cluster/net/names.h"
 #include "cluster/net/zmq_line.h"
 
 namespace kinfs::cluster {
 namespace {
 
-constexpr char kLaneWish = 'w';
-constexpr std::size_t kLaneOfferBytes = 8 + LaneCipher::kSecretBytes;
+constexpr std::size_t kLaneWishBytes = 8;
+constexpr std::size_t kLaneOfferBytes = kLaneWishBytes + LaneCipher::kSecretBytes;
 constexpr std::int64_t kLaneCountMs = 1000;
 constexpr std::size_t kLaneBusyBytes = 12 << 20;      // in kLaneCountMs; more than the buffers before a thin line take
 constexpr std::size_t kLaneMessageBytes = 64 << 10;   // a message counts as much at least: 200 a second are busy too
@@ -30,33 +29,6 @@ constexpr std::uint64_t kLaneKeyBytes = 64ull << 30;  // for one key, well below
 constexpr std::int64_t kLaneTurnUs = 2000;
 constexpr int kLaneSocket = SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
 
-struct LaneAddress {
-  sockaddr_storage storage{};
-  socklen_t size = sizeof storage;
-  sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }
-  in_port_t& port() {
-    return storage.ss_family == AF_INET6 ? reinterpret_cast<sockaddr_in6*>(get())->sin6_port
-                                         : reinterpret_cast<sockaddr_in*>(get())->sin_port;
-  }
-};
-
-/// Listens on a free port of the host in tcp://HOST:PORT. Returns -1 if that fails.
-int listen_beside(const std::string& address) {
-  if (!address.starts_with(kScheme)) return -1;
-  auto host = address.substr(kScheme.size(), address.rfind(':') - kScheme.size());
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  if (host == "*") host = "0.0.0.0";
-  const addrinfo wanted{.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(host.c_str(), nullptr, &wanted, &found) != 0) return -1;
-  int fd = ::socket(found->ai_family, kLaneSocket, 0);
-  if (fd >= 0 && (::bind(fd, found->ai_addr, found->ai_addrlen) != 0 || ::listen(fd, 1) != 0)) {
-    ::close(std::exchange(fd, -1));
-  }
-  ::freeaddrinfo(found);
-  return fd;
-}
-
 bool has_backlog(const Lane& lane) {
   int unsent = 0;
   return lane.is_full() || (::ioctl(lane.descriptor(), SIOCOUTQNSD, &unsent) == 0 && unsent > 0);
@@ -64,13 +36,12 @@ bool has_backlog(const Lane& lane) {
 
 }  // namespace
 
-void Lanes::heard(ByteView word, int own_fd, const std::string& listen) {
+void Lanes::heard(ByteView word) {
   if (word.size() >= kLaneOfferBytes) {
-    const Bytes key(word.substr(8, LaneCipher::kSecretBytes));
-    if (std::exchange(has_wished_, false)) dial(own_fd, static_cast<std::uint16_t>(read_be64(word)), key);
+    dial(Bytes(word.substr(kLaneWishBytes, LaneCipher::kSecretBytes)));
     word.remove_prefix(kLaneOfferBytes);
   }
-  if (word == ByteView(&kLaneWish, 1)) offer(listen);
+  if (word.size() == kLaneWishBytes) offer(static_cast<std::uint16_t>(read_be64(word)));
 }
 
 void Lanes::drop(std::unique_ptr<Lane>& lane) {
@@ -83,12 +54,13 @@ void Lanes::close() {
   drop(incoming_);
   drop(outgoing_);
   word_.clear();
-  has_wished_ = false;
+  wished_ = Descriptor();
 }
 
 void Lanes::tick() {
   const auto now_ms = EventLoop::mono_ms();
   if (now_ms > offered_until_ms_) stop_listening();
+  if (now_ms > next_wish_ms_) wished_ = Descriptor();
   if (now_ms > incoming_until_ms_) drop(incoming_);
   if (!outgoing_) return;
   if (!has_stalled_ && is_tcp_stalled(outgoing_->descriptor())) {
@@ -110,7 +82,7 @@ bool Lanes::is_over() const {
 }
 
 /// The pause lets the peer read the rest of this lane before another one replaces it. One failure may be a restart of
-/// the peer; a second one in a row is taken for a firewall.
+/// the peer; a second one in a row is taken for a router that changes ports.
 void Lanes::end_outgoing() {
   const bool has_failed = has_stalled_ || !outgoing_->stands();
   const auto pause_ms = std::exchange(last_has_failed_, has_failed) && has_failed ? kLaneAgainMs : kLaneCountMs;
@@ -120,7 +92,7 @@ void Lanes::end_outgoing() {
 
 // --- Sending ---
 
-void Lanes::count(std::size_t bytes) {
+void Lanes::count(std::size_t bytes, int own_fd) {
   const auto now_ms = EventLoop::mono_ms();
   if (now_ms - counted_since_ms_ > kLaneCountMs) {
     counted_since_ms_ = now_ms;
@@ -129,25 +101,33 @@ void Lanes::count(std::size_t bytes) {
   counted_ += std::max(bytes, kLaneMessageBytes);
   if (counted_ < kLaneBusyBytes) return;
   if (outgoing_ && outgoing_->stands()) outgoing_until_ms_ = now_ms + kLaneStaysMs;
-  if (outgoing_ || now_ms < next_wish_ms_) return;
+  if (outgoing_ || now_ms < next_wish_ms_ || own_fd < 0) return;
   next_wish_ms_ = now_ms + kLaneAgainMs;
-  has_wished_ = true;
-  word_ += kLaneWish;
+  wish(own_fd);
 }
 
-/// Dials only the address at which the peer has proven its key.
-void Lanes::dial(int own_fd, std::uint16_t port, const Bytes& key) {
-  LaneAddress address;
-  if (outgoing_ || ::getpeername(own_fd, address.get(), &address.size) != 0) return;
-  if (address.storage.ss_family != AF_INET && address.storage.ss_family != AF_INET6) return;
-  address.port() = htons(port);
-  const int fd = ::socket(address.storage.ss_family, kLaneSocket, 0), on = 1;
-  if (fd < 0) return;
-  auto lane = std::make_unique<Lane>(fd, key, /*has_dialled=*/true);
+/// A lane goes only to the address at which the peer has proven its key.
+void Lanes::wish(int own_fd) {
+  SocketAddress own;
+  wished_to_ = {};
+  if (::getpeername(own_fd, wished_to_.get(), &wished_to_.size) != 0) return;
+  if (wished_to_.family() != AF_INET && wished_to_.family() != AF_INET6) return;
+  own.storage.ss_family = wished_to_.storage.ss_family;
+  Descriptor bound(::socket(own.family(), kLaneSocket, 0));
+  if (!bound || ::bind(bound.get(), own.get(), own.size) != 0 || ::getsockname(bound.get(), own.get(), &own.size) != 0)
+    return;
+  wished_ = std::move(bound);
+  append_be64(word_, ntohs(own.port()));
+}
+
+void Lanes::dial(const Bytes& key) {
+  if (outgoing_ || !wished_) return;
+  const int fd = wished_.get(), on = 1;
+  auto lane = std::make_unique<Lane>(std::move(wished_), key, /*has_dialled=*/true);
   (void)::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   const unsigned patience_ms = kLaneSilentMs;
   (void)::setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof patience_ms);
-  if (::connect(fd, address.get(), address.size) != 0 && errno != EINPROGRESS) return;
+  if (::connect(fd, wished_to_.get(), wished_to_.size) != 0 && errno != EINPROGRESS) return;
   if (!loop_.add(fd, EPOLLIN | EPOLLOUT, [this](std::uint32_t) { serve_outgoing(); })) return;
   outgoing_ = std::move(lane);
   outgoing_until_ms_ = EventLoop::mono_ms() + kLaneStaysMs;
@@ -193,38 +173,29 @@ void Lanes::end_round() {
 
 // --- Receiving ---
 
-void Lanes::offer(const std::string& listen) {
+void Lanes::offer(std::uint16_t source_port) {
   stop_listening();
   auto key = LaneCipher::make_key();
-  const int fd = key ? listen_beside(listen) : -1;
-  if (fd < 0) return;
-  LaneAddress address;
-  if (::getsockname(fd, address.get(), &address.size) != 0 ||
-      !loop_.add(fd, EPOLLIN, [this](std::uint32_t) { accept(); })) {
-    ::close(fd);
-    return;
-  }
-  listener_ = fd;
+  if (!key || source_port == 0 || !port_.expect(source_port, std::bind_front(&Lanes::accept, this))) return;
+  offered_to_ = source_port;
   offered_key_ = std::move(*key);
   offered_until_ms_ = EventLoop::mono_ms() + kLaneStaysMs;
   Bytes port;
-  append_be64(port, ntohs(address.port()));
+  append_be64(port, source_port);
   word_.insert(0, port + offered_key_);
 }
 
 void Lanes::stop_listening() {
-  if (listener_ < 0) return;
-  loop_.remove(listener_);
-  ::close(std::exchange(listener_, -1));
+  if (offered_to_ == 0) return;
+  port_.forget(std::exchange(offered_to_, 0));
   offered_key_.clear();
   if (word_.size() >= kLaneOfferBytes) word_.erase(0, kLaneOfferBytes);
 }
 
-void Lanes::accept() {
-  const int fd = ::accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
-  auto lane = fd < 0 ? nullptr : std::make_unique<Lane>(fd, offered_key_, /*has_dialled=*/false);
+void Lanes::accept(Descriptor connection) {
+  auto lane = std::make_unique<Lane>(std::move(connection), offered_key_, /*has_dialled=*/false);
   stop_listening();
-  if (!lane || !loop_.add(fd, EPOLLIN, [this](std::uint32_t) { read(); })) return;
+  if (!loop_.add(lane->descriptor(), EPOLLIN, [this](std::uint32_t) { read(); })) return;
   drop(incoming_);
   incoming_ = std::move(lane);
   incoming_until_ms_ = EventLoop::mono_ms() + kLaneStaysMs;

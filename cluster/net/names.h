@@ -11,9 +11,12 @@
 
 #include <sys/socket.h>
 
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace kinfs::cluster {
 
@@ -26,6 +29,7 @@ class Names {
   struct Found {
     State state = State::kLooking;
     std::string address;  // if kFound
+    std::vector<std::string> others = {};  // if the name has several
   };
   /// Returns `address` (tcp://HOST:PORT) with a numeric HOST. Returns it unchanged when it has one already, or is no
   /// such address. After kLooking ask again a little later. After kUnknown a new look-up begins some seconds later.
@@ -38,5 +42,19 @@ class Names {
 
 /// Returns the numeric host of a socket address, as kinfs writes it in addresses; empty when it has none.
 std::string number_of(const sockaddr* address, socklen_t size);
+/// Whether `host` is an IP address in that form.
+bool is_number(const std::string& host);
+/// Returns tcp://HOST:PORT.
+std::string address_of(const std::string& host, std::uint16_t port);
+
+// These take a tcp://HOST:PORT, and wait for the name servers.
+
+/// Returns up to four numeric addresses; none if the name is unknown. Those with a route come first, and among them
+/// IPv4, on which a host listens unless it is told otherwise.
+std::vector<std::string> numeric_addresses(const std::string& address);
+/// Returns the numeric host from which this machine reaches `address`; nullopt when there is no route. Sends nothing.
+std::optional<std::string> own_address_towards(const std::string& address);
+/// Returns how long a message to `address` and back takes, in ms; nullopt when nobody answers there.
+std::optional<double> round_trip_ms(const std::string& address);
 
 }  // namespace kinfs::cluster

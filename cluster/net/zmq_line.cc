@@ -13,10 +13,10 @@ constexpr int kStalledRepeats = 2;        // 0.6 s on a short line
 }  // namespace
 
 Result<void> ZmqLine::open(ZmqContext& context, const std::string& name, const std::string& address,
-                           ByteView server_key, const KeyPair& keys, int most_unread) {
+                           ByteView server_key, const KeyPair& keys, int most_unread, Dials who) {
   close();
   reopen_at_ms_ = EventLoop::mono_ms() + kReopenMs;
-  auto dialled = context.dial(name, address, server_key, keys, most_unread);
+  auto dialled = context.dial(name, address, server_key, keys, most_unread, who);
   if (!dialled) return pass(std::move(dialled));
   dialled_ = std::move(*dialled);
   descriptor_ = dialled_.socket.descriptor();

@@ -22,7 +22,7 @@ class ZmqLine {
  public:
   /// Closes the old connection and opens a new one, as ZmqContext::dial.
   Result<void> open(ZmqContext& context, const std::string& name, const std::string& address, ByteView server_key,
-                    const KeyPair& keys, int most_unread = kAnswersUnread);
+                    const KeyPair& keys, int most_unread = kAnswersUnread, Dials who = Dials::kThisHost);
   void close();
   bool is_open() const { return static_cast<bool>(dialled_.socket); }
   /// Call it when the monitor's descriptor fires, and once after open().

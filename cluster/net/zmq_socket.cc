@@ -167,6 +167,14 @@ const char* ZmqPart::user_id() {
   }
 }
 
+std::string ZmqPart::source() {
+  constexpr std::string_view kMapped = "::ffff:";  // IPv4, at a socket for both kinds
+  const char* found = zmq_msg_gets(in(message_).handle(), "Peer-Address");
+  const std::string host = found != nullptr ? found : "";
+  if (host.starts_with(kMapped)) return host.substr(kMapped.size());
+  return host.find(':') == std::string::npos ? host : "[" + host + "]";
+}
+
 /// A ROUTER has no call for this. ZeroMQ finds the connection shut down, and closes the descriptor itself.
 void ZmqPart::end_connection() {
   const int descriptor = zmq_msg_get(in(message_).handle(), ZMQ_SRCFD);
@@ -185,6 +193,7 @@ void ZmqPart::end_connection() {
 
 struct ZmqSocket::Impl {
   zmq::socket_t socket;
+  int listener = -1;
   /// A closed socket has events for a moment longer. ZeroMQ's I/O thread would wait for ever to hand one to a monitor
   /// that is closed too, and all connections of the process would stand still.
   ~Impl() { ::zmq_socket_monitor(socket.handle(), nullptr, 0); }
@@ -267,7 +276,7 @@ ZmqEvent ZmqSocket::receive_event(int& tcp_fd) {
     if (event.view().size() < sizeof number + sizeof value) continue;
     std::memcpy(&number, event.view().data(), sizeof number);
     std::memcpy(&value, event.view().data() + sizeof number, sizeof value);
-    if (number == ZMQ_EVENT_CONNECTED) {
+    if (number == ZMQ_EVENT_CONNECTED || number == ZMQ_EVENT_LISTENING) {
       tcp_fd = value;
       continue;
     }
@@ -276,6 +285,25 @@ ZmqEvent ZmqSocket::receive_event(int& tcp_fd) {
   }
 }
 
+Result<void> ZmqSocket::connect(const std::string& address) {
+  constexpr int kRedialMs = 1000;
+  try {
+    impl_->socket.set(zmq::sockopt::ipv6, address.find('[') != std::string::npos ? 1 : 0);
+    impl_->socket.set(zmq::sockopt::immediate, true);
+    impl_->socket.set(zmq::sockopt::connect_timeout, kConnectTimeoutMs);
+    impl_->socket.set(zmq::sockopt::reconnect_ivl, kRedialMs);
+    impl_->socket.connect(address);
+    return {};
+  } catch (const zmq::error_t& e) {
+    return fail(Errc::kRefused, fmt::format("cannot dial {}: {}", address, e.what()));
+  }
+}
+
+void ZmqSocket::disconnect(const std::string& address) {
+  (void)::zmq_disconnect(impl_->socket.handle(), address.c_str());
+}
+
+int ZmqSocket::listener() const { return impl_->listener; }
 int ZmqSocket::descriptor() const { return impl_->socket.get(zmq::sockopt::fd); }
 bool ZmqSocket::can_send() const { return impl_->socket.get(zmq::sockopt::events) & ZMQ_POLLOUT; }
 bool ZmqSocket::can_receive() const { return impl_->socket.get(zmq::sockopt::events) & ZMQ_POLLIN; }
@@ -316,8 +344,19 @@ Result<ZmqSocket> ZmqContext::key_check() {
   }
 }
 
-Result<ZmqSocket> ZmqContext::listen(const std::string& address, const KeyPair& keys) {
+ZmqSocket ZmqContext::monitor_of(ZmqSocket& socket, int events) {
+  const auto endpoint = fmt::format("inproc://monitor-{}", ++impl_->monitors);
   ZmqSocket out;
+  out.impl_ = std::make_unique<ZmqSocket::Impl>();
+  out.impl_->socket = zmq::socket_t(impl_->context, zmq::socket_type::pair);
+  out.impl_->socket.set(zmq::sockopt::linger, 0);
+  if (::zmq_socket_monitor(socket.impl_->socket.handle(), endpoint.c_str(), events) != 0) throw zmq::error_t();
+  out.impl_->socket.connect(endpoint);
+  return out;
+}
+
+Result<ZmqSocket> ZmqContext::listen(const std::string& address, const KeyPair& keys) {
+  ZmqSocket monitor, out;
   try {
     out.impl_.reset(new ZmqSocket::Impl{zmq::socket_t(impl_->context, zmq::socket_type::router)});
     auto& socket = out.impl_->socket;
@@ -326,6 +365,7 @@ Result<ZmqSocket> ZmqContext::listen(const std::string& address, const KeyPair& 
     socket.set(zmq::sockopt::router_mandatory, true);
     socket.set(zmq::sockopt::curve_server, true);
     socket.set(zmq::sockopt::zap_domain, kZapDomain);
+    monitor = monitor_of(out, ZMQ_EVENT_LISTENING);
   } catch (const zmq::error_t& e) {
     return fail(Errc::kInternal, fmt::format("cannot make the listening socket: {}", e.what()));
   }
@@ -333,6 +373,8 @@ Result<ZmqSocket> ZmqContext::listen(const std::string& address, const KeyPair& 
   if (is_address(address)) {
     try {
       out.impl_->socket.bind(address);
+      monitor.receive_event(out.impl_->listener);
+      ::zmq_socket_monitor(out.impl_->socket.handle(), nullptr, 0);
       return out;
     } catch (const zmq::error_t& e) {
       error = e.num();
@@ -355,7 +397,7 @@ Result<ZmqSocket> ZmqContext::listen(const std::string& address, const KeyPair& 
 }
 
 Result<ZmqDialled> ZmqContext::dial(const std::string& name, const std::string& address, ByteView server_key,
-                                    const KeyPair& keys, int most_unread) {
+                                    const KeyPair& keys, int most_unread, Dials who) {
   ZmqDialled out;
   std::string what = fmt::format("cannot make a socket for {}", name);
   try {
@@ -369,12 +411,12 @@ Result<ZmqDialled> ZmqContext::dial(const std::string& name, const std::string& 
     socket.set(zmq::sockopt::reconnect_ivl_max, kReconnectMaxMs);
     socket.set(zmq::sockopt::curve_serverkey, buffer_of(server_key));
     what = fmt::format("cannot watch the connection to {}", name);
-    const auto events = fmt::format("inproc://monitor-{}", ++impl_->monitors);
-    out.monitor.impl_.reset(new ZmqSocket::Impl{zmq::socket_t(impl_->context, zmq::socket_type::pair)});
-    out.monitor.impl_->socket.set(zmq::sockopt::linger, 0);
-    constexpr int kWatched = ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED;
-    if (::zmq_socket_monitor(socket.handle(), events.c_str(), kWatched) != 0) throw zmq::error_t();
-    out.monitor.impl_->socket.connect(events);
+    out.monitor = monitor_of(out.socket, ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED);
+    if (who == Dials::kOtherHost) {
+      what = fmt::format("cannot wait for {} at {}", name, address);
+      socket.bind(address);
+      return out;
+    }
   } catch (const zmq::error_t& e) {
     return fail(Errc::kInternal, fmt::format("{}: {}", what, e.what()));
   }

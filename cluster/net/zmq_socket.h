@@ -35,6 +35,8 @@ class ZmqPart {
   ByteView view() const;
   /// The user id that the key check gave to the connection; null when there is none.
   const char* user_id();
+  /// The numeric host at the other end of the connection, as number_of() in names.h writes it; empty if unknown.
+  std::string source();
   /// Closes the TCP connection on which this part was received. Call it at most once for a connection: its descriptor
   /// may be another connection's by then, and only the address of the other end tells them apart.
   void end_connection();
@@ -81,6 +83,14 @@ class ZmqSocket {
   /// its handshake, and to -1 when that has ended. The descriptor stays ZeroMQ's.
   ZmqEvent receive_event(int& tcp_fd);
 
+  // These three are for a socket of ZmqContext::listen().
+  /// Also dials `address`, once a second until it answers. Fails with kRefused if the address is invalid.
+  Result<void> connect(const std::string& address);
+  /// Does nothing if the address is not dialled.
+  void disconnect(const std::string& address);
+  /// Returns the descriptor of the TCP socket that listens. It stays ZeroMQ's.
+  int listener() const;
+
   int descriptor() const;
   bool can_send() const;
   bool can_receive() const;
@@ -100,6 +110,9 @@ struct ZmqDialled {
   ZmqSocket socket;
 };
 
+/// Either host may make the TCP connection of a DEALER. The keys are checked in the same way.
+enum class Dials : std::uint8_t { kThisHost, kOtherHost };
+
 class ZmqContext {
  public:
   ZmqContext();  // not started
@@ -116,11 +129,14 @@ class ZmqContext {
   /// Fails with kRefused when the port is in use or the address is invalid.
   Result<ZmqSocket> listen(const std::string& address, const KeyPair& keys);
   /// Fails with kRefused when the address is invalid. `name` is the host's name, for the error. When `most_unread`
-  /// messages wait to be received, the other end cannot send more.
+  /// messages wait to be received, the other end cannot send more. With kOtherHost, it listens at `address`.
   Result<ZmqDialled> dial(const std::string& name, const std::string& address, ByteView server_key, const KeyPair& keys,
-                          int most_unread);
+                          int most_unread, Dials who = Dials::kThisHost);
 
  private:
+  /// Throws as ZeroMQ does.
+  ZmqSocket monitor_of(ZmqSocket& socket, int events);
+
   struct Impl;
   std::unique_ptr<Impl> impl_;
 };

@@ -12,8 +12,8 @@
 #include <random>
 #include <unordered_map>
 
+#include "cluster/net/dialler.h"
 #include "cluster/net/lanes.h"
-#include "cluster/net/names.h"
 #include "cluster/net/refusal_log.h"
 #include "cluster/net/remote_clients.h"
 #include "cluster/net/zmq_line.h"
@@ -27,8 +27,6 @@ constexpr std::size_t kQueueBytes = 32 << 20;  // per peer
 constexpr int kMessagesPerTurn = 128;          // then others have their turn,
 constexpr std::int64_t kTurnUs = 5000;         // and after as long: one may ask for a megabyte
 constexpr std::int64_t kPurgeMs = 100;
-constexpr std::int64_t kSpareMs = 3000;  // a spare connection stays for the answers that are on their way
-constexpr int kUnread = 32;  // messages of a peer, on the connection that was made from here
 
 std::string user_id_of(NodeId node) { return fmt::format("{:016x}", static_cast<std::uint64_t>(node)); }
 
@@ -75,13 +73,8 @@ struct ZmqTransport::Impl {
   };
   struct Peer {
     Member member;
-    std::string first_address;  // as of open(); the member may have announced another since
-    std::size_t dialled = 0;    // since one of the two changed
-    ZmqLine line;
-    ZmqLine spare;            // open while `line` is stalled, and a little longer
-    bool is_stalled = false;  // `line`, at the last look
-    std::int64_t stalled_ms = 0;
-    bool is_wanted = false;  // a message for it has come since it was last dialled
+    std::unique_ptr<Dialler> dialler;
+    std::string source;  // see Ends
     Bytes route;  // of the connection that it made, when it last sent on one; empty: none
     std::deque<Queued> queue;
     std::size_t queued_bytes = 0;
@@ -92,19 +85,19 @@ struct ZmqTransport::Impl {
   EventLoop& loop;
   TransportConfig config;
   std::function<void(Message)> on_message;
-  std::function<void()> lines_change = [] {};
+  TransportCounters counters;
   // Closed in the reverse order: the sockets before the context, which waits for them.
   ZmqContext context;
-  Names names;
+  Dialler::Shared dialling{loop, context, config.keys, counters.dialled};
   ZmqSocket zap;
   ZmqSocket router;
+  SharedPort port{loop};
   std::unordered_map<NodeId, Peer> peers;
   std::unordered_map<std::string, NodeId> admitted;          // by public key
   std::unordered_map<std::string, NodeId> admitted_clients;  // by client key: the host
   std::unordered_map<std::string, NodeId> admitted_guests;   // by key: its id
   std::array<std::optional<RemoteClients>, kVisitorKinds> visitors;
   std::set<NodeId> cut;
-  TransportCounters counters;
   std::set<NodeId> banned;
   std::set<Bytes> ended_routes;  // of the connections that banned hosts had
   RefusalLog refusals;
@@ -121,7 +114,6 @@ struct ZmqTransport::Impl {
       : loop(l), config(std::move(c)), on_message(std::move(f)) {}
 
   ~Impl() {
-    for (auto& [id, peer] : peers) close_peer(peer);
     if (router) loop.remove(router.descriptor());
     if (zap) loop.remove(zap.descriptor());
   }
@@ -130,16 +122,7 @@ struct ZmqTransport::Impl {
   void admit_clients(const Member& member, const Bytes& old_key);
   void set_members(const std::vector<Member>& members);
   Result<void> open_router();
-  Result<void> open_peer(Peer& peer) { return open_line(peer, peer.line); }
-  Result<void> open_line(Peer& peer, ZmqLine& line);
-  void close_peer(Peer& peer);
-  void close_line(ZmqLine& line);
-  Result<void> watch_line(Peer& peer, ZmqLine& line);
-  void look_at_monitors(Peer& peer);
-  void reopen_if_lost(Peer& peer);
-  void keep_spare(Peer& peer);
-  void dial(Peer& peer, ZmqLine& line);
-  void dial_anew(Peer& peer);
+  Peer& peer_of(const Member& member);
   Result<void> watch();
   std::string user_of(const std::string& key) const;
   void log_refusal(const std::string& address, const std::string& key, NodeId host);
@@ -183,11 +166,7 @@ Result<void> ZmqTransport::Impl::admit(const std::vector<Member>& members) {
                                               user_id_of(member.node)));
     }
     if (member.node == config.self) continue;
-    admitted[member.public_key] = member.node;
-    auto& peer = peers[member.node];
-    peer.member = member;
-    peer.first_address = member.address;
-    admit_clients(member, {});
+    peer_of(member);
   }
   return {};
 }
@@ -209,97 +188,25 @@ Result<void> ZmqTransport::Impl::open_router() {
   auto listening = context.listen(config.listen, config.keys);
   if (!listening) return pass(std::move(listening));
   router = std::move(*listening);
+  if (const auto shared = port.open(router.listener()); !shared)
+    spdlog::warn("{}: transfers to this host are slower, since lanes cannot share the port: {}", config.listen,
+                 shared.error().text);
   return {};
 }
 
-/// At both addresses in turn: what the member announced when all were in another network, nobody can correct but the
-/// configuration. Where one has a name that is being looked up, or that nobody knows, the line stays closed, and
-/// another try follows soon.
-Result<void> ZmqTransport::Impl::open_line(Peer& peer, ZmqLine& line) {
-  const auto& member = peer.member;
-  const bool at_first = peer.dialled % 2 == 1 && !peer.first_address.empty();
-  const auto found = names.look_up(at_first ? peer.first_address : member.address);
-  if (found.state == Names::State::kLooking) return {};
-  ++peer.dialled;
-  if (found.state == Names::State::kUnknown) return {};
-  if (auto ok = line.open(context, member.name, found.address, member.public_key, config.keys, kUnread); !ok) {
-    return ok;
-  }
-  if (&line == &peer.line) ++counters.dialled;
-  return {};
-}
-
-void ZmqTransport::Impl::close_peer(Peer& peer) {
-  close_line(peer.line);
-  close_line(peer.spare);
-}
-
-void ZmqTransport::Impl::close_line(ZmqLine& line) {
-  if (!line.is_open()) return;
-  loop.remove(line.descriptor());
-  loop.remove(line.monitor_descriptor());
-  line.close();
-}
-
-/// The callbacks look at both lines of the peer, since these may change places.
-Result<void> ZmqTransport::Impl::watch_line(Peer& peer, ZmqLine& line) {
-  if (!line.is_open()) return {};
-  auto watched = loop.add(line.descriptor(), EPOLLIN, [this, &peer](std::uint32_t) {
+/// Admits the member, or takes over its new description.
+ZmqTransport::Impl::Peer& ZmqTransport::Impl::peer_of(const Member& member) {
+  auto& peer = peers[member.node];
+  admit_clients(member, peer.member.client_key);
+  admitted[member.public_key] = member.node;
+  peer.member = member;
+  if (peer.dialler) return peer;
+  peer.dialler = std::make_unique<Dialler>(dialling, member, [this, &peer] {
     look_at_line(peer);
     flush(peer);
   });
-  if (watched) {
-    watched = loop.add(line.monitor_descriptor(), EPOLLIN, [this, &peer](std::uint32_t) { look_at_monitors(peer); });
-  }
-  if (!watched) return watched;
-  look_at_monitors(peer);
-  if (line.socket().can_send()) flush(peer);
-  return {};
-}
-
-void ZmqTransport::Impl::look_at_monitors(Peer& peer) {
-  for (auto* line : {&peer.line, &peer.spare}) {
-    const bool stood = line->stands();
-    if (line->is_open() && line->look() != ZmqEvent::kNone && (stood || line->stands())) lines_change();
-  }
-}
-
-/// ZeroMQ would dial a host that is away several times a second, for weeks.
-void ZmqTransport::Impl::reopen_if_lost(Peer& peer) {
-  if (!peer.line.lost(EventLoop::mono_ms())) return;
-  if (std::exchange(peer.is_wanted, false) || !peer.queue.empty()) return dial_anew(peer);
-  close_peer(peer);
-}
-
-void ZmqTransport::Impl::keep_spare(Peer& peer) {
-  const auto now_ms = EventLoop::mono_ms();
-  if (peer.spare.is_open() && !peer.line.stands()) {
-    std::swap(peer.line, peer.spare);
-    close_line(peer.spare);
-  }
-  peer.is_stalled = peer.line.is_stalled() || (peer.lanes && peer.lanes->has_just_stalled());
-  if (peer.is_stalled) {
-    peer.stalled_ms = now_ms;
-    if (peer.spare.lost(now_ms) || peer.spare.is_stalled()) dial(peer, peer.spare);
-  } else if (peer.spare.is_open() && now_ms - peer.stalled_ms > kSpareMs) {
-    close_line(peer.spare);
-    lines_change();  // the peer may send on the spare, until it hears from this host again
-  }
-}
-
-void ZmqTransport::Impl::dial(Peer& peer, ZmqLine& line) {
-  close_line(line);
-  if (banned.contains(peer.member.node)) return;
-  auto opened = open_line(peer, line);
-  if (opened) opened = watch_line(peer, line);
-  if (opened) return;
-  spdlog::warn("{}: {}; trying again", config.listen, opened.error().text);
-  close_line(line);
-}
-
-void ZmqTransport::Impl::dial_anew(Peer& peer) {
-  close_line(peer.spare);
-  dial(peer, peer.line);
+  if (banned.contains(member.node)) peer.dialler->shut();
+  return peer;
 }
 
 void ZmqTransport::Impl::set_members(const std::vector<Member>& members) {
@@ -309,13 +216,7 @@ void ZmqTransport::Impl::set_members(const std::vector<Member>& members) {
       spdlog::error("{}: the member {} is ignored, because its key does not match its id", config.listen, member.name);
       continue;
     }
-    auto& peer = peers[member.node];
-    const bool same = peer.member.address == member.address && peer.line.is_open();
-    admit_clients(member, peer.member.client_key);
-    if (peer.member.address != member.address) peer.dialled = 0;
-    peer.member = member;
-    admitted[member.public_key] = member.node;
-    if (!same) dial_anew(peer);
+    peer_of(member).dialler->set_announced(member.address);
   }
 }
 
@@ -323,7 +224,7 @@ Result<void> ZmqTransport::Impl::watch() {
   auto watched = loop.add(zap.descriptor(), EPOLLIN, [this](std::uint32_t) { answer_zap(); });
   if (watched) watched = loop.add(router.descriptor(), EPOLLIN, [this](std::uint32_t) { on_router(); });
   for (auto& [id, peer] : peers) {
-    if (watched) watched = watch_line(peer, peer.line);
+    if (watched) watched = peer.dialler->start();
   }
   if (!watched) return watched;
   const std::weak_ptr<bool> guard = alive;
@@ -342,8 +243,7 @@ Result<void> ZmqTransport::Impl::watch() {
     for (auto& [id, peer] : peers) {
       purge(peer);
       if (peer.lanes) peer.lanes->tick();
-      keep_spare(peer);
-      reopen_if_lost(peer);
+      peer.dialler->tick(!peer.queue.empty(), peer.lanes && peer.lanes->has_just_stalled());
       look_at_line(peer);
       flush(peer);
     }
@@ -448,6 +348,8 @@ bool ZmqTransport::Impl::receive_one() {
   if (proven.visitor) {
     accept_visitor(*proven.visitor, route, header, std::move(*payload), proven.id);
   } else {
+    const auto peer = peers.find(proven.id);
+    if (peer != peers.end() && peer->second.route != route) peer->second.source = message.header.source();
     accept(route, header, std::move(*payload), proven.id);
   }
   return true;
@@ -467,9 +369,7 @@ std::optional<SharedBytes> ZmqTransport::Impl::payload_of(const ZmqMessage& mess
 /// A send on a line processes its commands, after which the descriptor says no more of what came: so who sends there is
 /// read before each wait, and the others are looked at from time to time.
 void ZmqTransport::Impl::look_at_line(Peer& peer) {
-  for (auto* line : {&peer.line, &peer.spare}) {
-    if (line->is_open() && line->socket().can_receive()) on_lines.insert(peer.member.node);
-  }
+  if (peer.dialler->can_receive()) on_lines.insert(peer.member.node);
 }
 
 /// Returns false when there is more to read.
@@ -485,10 +385,7 @@ bool ZmqTransport::Impl::read_line(NodeId node) {
   for (int i = 0; i < kMessagesPerTurn && (i == 0 || mono_us() < until_us); ++i) {
     auto& peer = peers.at(node);
     ZmqMessage message;
-    const auto receives = [&](ZmqLine& line) {
-      return line.is_open() && line.socket().receive(message, /*routed=*/false);
-    };
-    if (!receives(peer.line) && !receives(peer.spare)) {
+    if (!peer.dialler->receive(message)) {
       flush(peer);  // what was received last may have been that there is place for more
       return true;
     }
@@ -550,10 +447,7 @@ void ZmqTransport::Impl::accept(ByteView route, ByteView header, SharedBytes pay
     ++counters.dropped_late;
     return;
   }
-  if (!message.lane_word.empty()) {
-    const int own_fd = peer.line.stands() ? peer.line.tcp_descriptor() : -1;
-    lanes_of(peer).heard(std::exchange(message.lane_word, {}), own_fd, config.listen);
-  }
+  if (!message.lane_word.empty()) lanes_of(peer).heard(std::exchange(message.lane_word, {}));
   on_message(std::move(message));
 }
 
@@ -577,7 +471,8 @@ Lanes& ZmqTransport::Impl::lanes_of(Peer& peer) {
     counters.bytes_received += frame.header.size() + (frame.payload ? frame.payload->size() : 0);
     accept({}, frame.header, std::move(frame.payload), peer.member.node);
   };
-  if (!peer.lanes) peer.lanes = std::make_unique<Lanes>(loop, Lanes::Calls{received, [this, &peer] { flush(peer); }});
+  if (!peer.lanes)
+    peer.lanes = std::make_unique<Lanes>(loop, port, Lanes::Calls{received, [this, &peer] { flush(peer); }});
   return *peer.lanes;
 }
 
@@ -600,8 +495,7 @@ void ZmqTransport::Impl::send(const Message& message) {
   if (auto word = lanes_of(peer).take_word(); !word.empty()) with_word.emplace(message).lane_word = std::move(word);
   auto encoded = encode(with_word ? *with_word : message);
   if (encoded.header.size() > kMaxHeaderBytes) return report_too_large(message, encoded.header.size());
-  peer.is_wanted = true;
-  if (!peer.line.is_open()) reopen_if_lost(peer);
+  peer.dialler->want();
   peer.queue.push_back({share(std::move(encoded.header)), std::move(encoded.payload),
                         EventLoop::mono_ms() + static_cast<std::int64_t>(message.ttl_ms)});
   peer.queued_bytes += peer.queue.back().size();
@@ -645,10 +539,9 @@ void ZmqTransport::Impl::flush(Peer& peer) {
 
 bool ZmqTransport::Impl::write(Peer& peer, const Queued& item, std::int64_t now_ms) {
   const auto hop = encode_hop({boot, mono_us(), static_cast<std::uint32_t>(item.deadline_ms - now_ms)});
-  const bool on_spare = peer.is_stalled && peer.spare.stands();
-  // A host that has moved to another address can be reached only by its own connection.
-  const bool on_route = (peer.is_stalled || !peer.line.stands()) && !on_spare && !peer.route.empty();
-  auto& line = on_spare ? peer.spare : peer.line;
+  // A host behind a firewall, or at an unknown address, can be reached only by its own connection.
+  const bool on_route = !peer.dialler->works() && !peer.route.empty();
+  auto& line = peer.dialler->carrier();
   const auto on_lane = lanes_of(peer).send(*item.header, hop, item.payload);
   if (on_lane == Lanes::Sent::kFull) return false;
   if (on_lane == Lanes::Sent::kDone) {
@@ -656,7 +549,7 @@ bool ZmqTransport::Impl::write(Peer& peer, const Queued& item, std::int64_t now_
   } else if (!(on_route ? write_on_route(peer, item, hop) : line.send(*item.header, hop, item.payload))) {
     return false;
   }
-  if (!on_route) peer.lanes->count(item.size());
+  if (!on_route) peer.lanes->count(item.size(), line.stands() ? line.tcp_descriptor() : -1);
   ++counters.sent;
   counters.bytes_sent += item.size() + kHopBytes;
   return true;
@@ -689,9 +582,6 @@ Result<std::unique_ptr<ZmqTransport>> ZmqTransport::open(EventLoop& loop, Transp
   auto impl = std::make_unique<Impl>(loop, std::move(config), std::move(on_message));
   if (auto ok = impl->admit(members); !ok) return pass(std::move(ok));
   if (auto ok = impl->open_router(); !ok) return pass(std::move(ok));
-  for (auto& [id, peer] : impl->peers) {
-    if (auto ok = impl->open_peer(peer); !ok) return pass(std::move(ok));
-  }
   if (auto ok = impl->watch(); !ok) return pass(std::move(ok));
   return std::unique_ptr<ZmqTransport>(new ZmqTransport(std::move(impl)));
 }
@@ -703,14 +593,36 @@ void ZmqTransport::send(const Message& message) { impl_->send(message); }
 
 void ZmqTransport::set_members(const std::vector<Member>& members) { impl_->set_members(members); }
 
-void ZmqTransport::when_lines_change(std::function<void()> changed) { impl_->lines_change = std::move(changed); }
+void ZmqTransport::set_addresses(NodeId member, std::vector<std::string> addresses) {
+  if (impl_->peers.contains(member)) impl_->peers.at(member).dialler->set_learned(std::move(addresses));
+}
+
+ZmqTransport::Ends ZmqTransport::ends_of(NodeId member) const {
+  if (!impl_->peers.contains(member)) return {};
+  const auto& peer = impl_->peers.at(member);
+  return {peer.dialler->works() ? std::optional(peer.dialler->address()) : std::nullopt, peer.source};
+}
+
+Result<void> ZmqTransport::dial_guest(const std::string& address) {
+  end_dialling_guest(address);  // ZeroMQ has given the address up if a handshake has failed there
+  return impl_->router.connect(address);
+}
+
+void ZmqTransport::end_dialling_guest(const std::string& address) {
+  impl_->router.disconnect(address);
+  impl_->unread = true;
+}
+
+void ZmqTransport::when_lines_change(std::function<void()> changed) {
+  impl_->dialling.lines_change = std::move(changed);
+}
 void ZmqTransport::shut_out(NodeId host) {
   if (!impl_->banned.insert(host).second) return;
   if (auto& clients = impl_->of(Visitor::kClient)) (void)clients->forget({host});
   const auto found = impl_->peers.find(host);
   if (found == impl_->peers.end()) return;
   auto& peer = found->second;
-  impl_->close_peer(peer);
+  peer.dialler->shut();
   if (peer.lanes) peer.lanes->close();
   peer.route.clear();
   peer.queue.clear();

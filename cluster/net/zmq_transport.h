@@ -4,9 +4,7 @@
 // on the one that the other node made. So only one of two hosts must reach the other, and a laptop behind a firewall,
 // or with an address that changes, is a member like any other.
 //
-// A connection outlives a gap in the line, since a new one takes five round trips. But TCP may then be silent for as
-// long again as the gap was. So while a connection is stalled, a spare one is dialled, and carries the messages until
-// the first moves again or breaks. A host that is away is dialled only while there are messages for it.
+// dialler.h tells when and where a peer is dialled.
 //
 // Every socket speaks CURVE. The ZAP handler refuses the handshake of a host that is no member. ZAP also sets the user
 // id of each message from the key that was proven, and that key must belong to the node which the message names as its
@@ -71,6 +69,16 @@ class ZmqTransport {
   /// Replaces the members: admits and dials the new ones, and dials members again whose address has changed. An address
   /// that cannot be dialled is logged and tried again.
   void set_members(const std::vector<Member>& members);
+  /// Sets further numeric addresses at which a member may be. They are tried soon if no connection to it works.
+  void set_addresses(NodeId member, std::vector<std::string> addresses);
+  struct Ends {
+    std::optional<std::string> dialled;  // the address at which a connection from here works
+    std::string source;                  // the numeric host from which the member last connected; empty: it never has
+  };
+  Ends ends_of(NodeId member) const;
+  /// Keeps dialling a guest that listens at this numeric address. Fails with kRefused if the address is invalid.
+  Result<void> dial_guest(const std::string& address);
+  void end_dialling_guest(const std::string& address);
   /// Calls `changed` when a connection to a member begins or ends. It must not call the transport.
   void when_lines_change(std::function<void()> changed);
   /// Refuses the key of that host, and that of its clients, for as long as the transport lives. Closes the connection

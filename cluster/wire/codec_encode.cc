@@ -370,12 +370,14 @@ struct BodyWriter {
     auto* reply = out->mutable_write_rows_reply();
     put_rows(reply->mutable_unseen(), in.unseen);
     reply->set_claimed(in.claimed);
+    for (const auto index : in.withheld) reply->add_withheld(index);
   }
   void operator()(wire::NodeHeader* out, const HandOver& in) {
     auto* hand_over = out->mutable_hand_over();
     hand_over->set_sync(in.sync);
     hand_over->set_relay(in.relay);
     hand_over->set_is_copy(in.is_copy);
+    hand_over->set_carry(in.carry);
     for (const auto node : in.hint_for) hand_over->add_hint_for(raw(node));
     for (const auto& rows : in.writes) {
       auto* write = hand_over->add_writes();
@@ -389,6 +391,7 @@ struct BodyWriter {
     write->set_sync(in.sync);
     for (const auto node : in.hint_for) write->add_hint_for(raw(node));
     write->set_age_ms(in.age_ms);
+    write->set_carry(in.carry);
     write->set_is_patch(in.patch != nullptr);
     payload = in.payload();
   }
@@ -446,6 +449,7 @@ struct BodyWriter {
     for (const auto& item : in.items) put(reply->add_items(), item);
     reply->set_all(in.all);
     reply->set_last(in.last);
+    reply->set_reaped(in.reaped.value);
   }
   void operator()(wire::NodeHeader* out, const Reap& in) {
     auto* reap = out->mutable_reap();
@@ -497,7 +501,9 @@ struct BodyWriter {
     }
   }
   void operator()(wire::NodeHeader* out, const Reclaim& in) { put(out->mutable_reclaim(), in.blocks); }
-  void operator()(wire::NodeHeader* out, const SyncBlocks& in) { put(out->mutable_sync_blocks(), in.blocks); }
+  void operator()(wire::NodeHeader* out, const SyncBlocks& in) {
+    put(in.carry ? out->mutable_carry_blocks() : out->mutable_sync_blocks(), in.blocks);
+  }
   void operator()(wire::NodeHeader* out, const SyncBlocksReply& in) {
     out->mutable_sync_blocks_reply()->set_all(in.all);
   }

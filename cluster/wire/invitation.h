@@ -24,6 +24,8 @@ struct Invitation {
   // The address that the host has today, if `address` is none of its own; else empty. Either the host has moved, or a
   // router forwards `address` to it. The host cannot tell which, so the guest tries both.
   std::string own_address = {};
+  // If not empty, the host that invites dials the guest at this address, because it cannot be reached itself.
+  std::string dials = {};
   bool operator==(const Invitation&) const = default;
 };
 

@@ -36,6 +36,7 @@ class NodeDecoder : public ClientDecoder {
         auto& write = *in.mutable_write_block();
         WriteBlock out{block_key(*write.mutable_key()), needed_payload(), write.sync(), nodes(write.hint_for()),
                        write.age_ms()};
+        out.carry = write.carry();
         if (write.is_patch()) out.patch.swap(out.bytes);
         return out;
       }
@@ -61,6 +62,8 @@ class NodeDecoder : public ClientDecoder {
         return compare_items_reply(*in.mutable_compare_items_reply());
       case wire::NodeHeader::kSyncBlocks:
         return SyncBlocks{block_set(*in.mutable_sync_blocks())};
+      case wire::NodeHeader::kCarryBlocks:
+        return SyncBlocks{block_set(*in.mutable_carry_blocks()), true};
       case wire::NodeHeader::kSyncBlocksReply:
         return SyncBlocksReply{in.sync_blocks_reply().all()};
       case wire::NodeHeader::kLock:
@@ -156,8 +159,9 @@ class NodeDecoder : public ClientDecoder {
     return in == wire::ITEM_BLOCK ? ItemKind::kBlock : ItemKind::kRow;
   }
 
-  std::uint16_t partition(std::uint32_t in) {
-    require(in < kPartitions, "partition {}; there are {}", in, kPartitions);
+  std::uint16_t partition(std::uint32_t in, wire::ItemKind kind = wire::ITEM_ROW) {
+    const auto count = kind == wire::ITEM_ROW ? kShards : kPartitions;
+    require(in < count, "partition {}; there are {}", in, count);
     return static_cast<std::uint16_t>(in);
   }
 
@@ -197,11 +201,11 @@ class NodeDecoder : public ClientDecoder {
   }
 
   WriteRowsReply write_rows_reply(wire::WriteRowsReply& in) {
-    return {rows(*in.mutable_unseen(), false), in.claimed()};
+    return {rows(*in.mutable_unseen(), false), in.claimed(), indexes(in.withheld(), kMaxRows)};
   }
 
   HandOver hand_over(wire::HandOver& in) {
-    HandOver out{{}, in.sync(), in.relay(), nodes(in.hint_for()), in.is_copy()};
+    HandOver out{{}, in.sync(), in.relay(), nodes(in.hint_for()), in.is_copy(), in.carry()};
     length(in.writes_size(), kMaxRows, "keys");
     for (auto& write : *in.mutable_writes()) {
       if (error()) break;
@@ -216,13 +220,13 @@ class NodeDecoder : public ClientDecoder {
     length(in.sums_size(), kMaxSums, "sums");
     for (const auto& s : in.sums()) {
       if (error()) break;
-      out.sums.push_back({item_kind(s.kind()), partition(s.partition()), s.items(), digest(s.digest())});
+      out.sums.push_back({item_kind(s.kind()), partition(s.partition(), s.kind()), s.items(), digest(s.digest())});
     }
     return out;
   }
 
   CompareItems compare_items(wire::CompareItems& in) {
-    CompareItems out{item_kind(in.kind()), partition(in.partition()), item_key(in.mutable_after()), {}};
+    CompareItems out{item_kind(in.kind()), partition(in.partition(), in.kind()), item_key(in.mutable_after()), {}};
     require(in.leaf_size() == static_cast<int>(kLeaves), "{} leaves", in.leaf_size());
     if (!error()) out.leaves.assign(in.leaf().begin(), in.leaf().end());
     return out;
@@ -243,7 +247,7 @@ class NodeDecoder : public ClientDecoder {
   SyncStore sync_store(wire::SyncStore& in) {
     SyncStore out{bounded(in.mutable_run(), kMaxNameBytes, "a start's name"), {}};
     require(in.partition_size() == in.floor_size(), "columns of different lengths");
-    length(in.floor_size(), kPartitions, "floors");
+    length(in.floor_size(), kShards, "floors");
     for (int i = 0; i < in.floor_size() && !error(); ++i)
       out.floors.emplace_back(partition(in.partition(i)), in.floor(i));
     return out;
@@ -318,7 +322,7 @@ class NodeDecoder : public ClientDecoder {
 
   CompareItemsReply compare_items_reply(wire::CompareItemsReply& in) {
     CompareItemsReply out{indexes(in.differing(), kLeaves), items(*in.mutable_items()), in.all(),
-                          item_key(in.mutable_last())};
+                          item_key(in.mutable_last()), Hlc{in.reaped()}};
     require(out.differing.empty() || out.differing.back() < kLeaves, "a leaf that there is not");
     require(out.all == out.last.empty(), "an answer that does not say how far it goes");
     return out;

@@ -24,7 +24,8 @@ constexpr std::int64_t kLeastSeconds = 10;
 constexpr std::int64_t kMostSeconds = 30 * 86'400;
 
 const std::vector<std::string> kSections = {"node", "cluster", "quorum", "log", "metrics", "http"};
-const std::vector<std::string> kNodeKeys = {"name", "listen", "data_dir", "socket", "key_file", "room_mib"};
+const std::vector<std::string> kNodeKeys = {"name",     "listen",   "data_dir", "socket",
+                                            "key_file", "room_mib", "discovery"};
 const std::vector<std::string> kClusterKeys = {"id",  "by_invitation",   "address", "seeds",
                                                "cut", "reclaim_after_s", "admins",  "member"};
 const std::vector<std::string> kMemberKeys = {"name", "address", "public_key"};
@@ -245,6 +246,7 @@ class Parser {
       error(t.get("name")->source(), "node.name must be 1 to 64 characters of a-z, A-Z, 0-9, '.', '_', '-'");
     }
     address(t, "node", "listen", config_.listen);
+    flag(t, "node", "discovery", config_.discovery);
     path(t, "node", "data_dir", config_.data_dir);
     path(t, "node", "socket", config_.socket);
     if (config_.socket.size() > cluster::kMaxSocketPath) {

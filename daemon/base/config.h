@@ -14,6 +14,7 @@
 //   node.socket                  string     /run/kinfs/kinfsd.sock      Unix socket (0660) for mounts and kinfs
 //   node.key_file                string     /etc/kinfs/node.key         key pair of this host; mode 0600
 //   node.room_mib                integer    what the disk can spare     for large files, while this host roams
+//   node.discovery               boolean    true                        looks for missing members in the LAN, by UDP
 //   cluster.id                   string     kinfs                       daemons of different ids refuse each other's
 //                                                                       data directories; 1 to 64 characters
 //   cluster.by_invitation        boolean    false                       hosts join by kinfs join. data_dir then has the
@@ -86,6 +87,7 @@ struct Config {
   std::string socket = kDefaultSocket;
   std::string key_file = "/etc/kinfs/node.key";
   std::optional<std::uint64_t> room_mib;
+  bool discovery = true;
   std::string cluster_id = "kinfs";
   std::vector<std::string> seeds;
   std::vector<std::string> cut;

@@ -16,7 +16,8 @@ target_sources(kinfs_cli PRIVATE files/export.cc files/import.cc files/tree_expo
                setup/folders.cc setup/launcher.cc setup/replace_disk.cc setup/reset.cc setup/unit_files.cc)
 target_sources(kinfs_cli PRIVATE common/meter.cc common/progress_line.cc common/terminal.cc files/restore_progress.cc
                state/status_text.cc state/status_watch.cc help/completion.cc help/help.cc help/outline.cc
-               common/conflict_stamp.cc kv/keys.cc files/file_attributes.cc common/user_mounts.cc)
+               common/conflict_stamp.cc kv/keys.cc files/file_attributes.cc common/user_mounts.cc
+               common/instances.cc)
 
 add_executable(kinfs main.cc)
 set_target_properties(kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

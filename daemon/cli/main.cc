@@ -9,6 +9,7 @@
 #include <string>
 
 #include "daemon/base/usage.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/conflicts.h"
 #include "daemon/cli/files/diff.h"
@@ -53,6 +54,7 @@ namespace {
 /// The values of all options. Each command reads its own.
 struct Words {
   std::string socket;
+  std::string instance;
   KvOptions kv;
   StatusOptions status;
   SyncOptions sync;
@@ -126,13 +128,16 @@ void add_id_options(CLI::App* command, SetUpOptions& to) {
 }
 
 void add_set_up(CLI::App& app, Words& w, Run& run) {
-  const auto host = [](CLI::App* c, SetUpOptions& o) {
+  const auto host = [&w](CLI::App* c, SetUpOptions& o) {
     c->add_option("--name", o.name, "this host's name in the cluster (default: the host name)");
     c->add_option("--address", o.address, "HOST or HOST:PORT at which the others reach this host (default: detected)");
     c->add_option("--mount", o.mount, "create this folder, and mount the shared directory there");
     add_id_options(c, o);
     c->add_option("--config", o.config, fmt::format("the configuration to write (default: {})", kDefaultConfigFile));
     c->add_flag("--user", o.user, "set up a host without root, which starts when you log in")->excludes("--config");
+    c->add_option("--instance", w.instance, "be in this cluster beside others, and call it NAME on this machine")
+        ->check(is_word)
+        ->excludes("--config");
     c->add_option("--data-dir", o.data_dir, "store the data in this new or empty folder")->check(is_word);
   };
   auto* i = app.add_subcommand("init", "create a cluster with this host as its first member");
@@ -148,6 +153,9 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
   v->add_flag("--json", w.invitations.json, "print the list as JSON")->needs(list);
   v->add_option("--withdraw", w.invitations.withdraw, "withdraw the invitation with this id or code, or all")
       ->excludes("--valid", "--list");
+  v->add_option("--dial", w.invite.dial, "if this host is behind NAT: dial the new host, at HOST or HOST:PORT")
+      ->check(is_word)
+      ->excludes("--list", "--withdraw");
   v->callback([&] {
     run = [&] { return w.invitations.is_asked() ? invitations(w.socket, w.invitations) : invite(w.invite); };
   });
@@ -559,6 +567,20 @@ int exit_code_after_output(int code) {
   return kExitInternal;
 }
 
+/// Returns an exit code.
+int use_instance(const std::string& command, const Words& w) {
+  const auto is_among = [&](std::initializer_list<const char*> all) { return std::ranges::count(all, command) != 0; };
+  auto how = is_among({"leave", "reset", "replace-disk"}) ? InstanceBy::kKnownName : InstanceBy::kContext;
+  if (is_among({"init", "join"}) || !w.reset.config.empty() || !w.disk.config.empty()) how = InstanceBy::kAnyName;
+  if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) {
+    complain(chosen.error().text);
+    return kExitUsage;
+  }
+  if (w.instance.empty() && is_among({"invite", "token", "sync", "pause", "resume", "limit"}))
+    say_which_instance(w.socket);
+  return kExitDone;
+}
+
 int main_of(int argc, char** argv) {
   guard_standard_streams();
   CLI::App app("kinfs: one shared directory on many hosts that never says no.", "kinfs");
@@ -570,6 +592,9 @@ int main_of(int argc, char** argv) {
   Words words;
   Run run;
   app.add_option("--socket", words.socket, "the daemon's socket (default: $KINFS_SOCKET, else that of this host)");
+  app.add_option("--instance", words.instance,
+                 "which of this machine's clusters (default: that of the working directory)")
+      ->check(is_word);
   add_set_up(app, words, run);
   add_recovery(app, words, run);
   add_nodes(app, words, run);
@@ -602,6 +627,9 @@ int main_of(int argc, char** argv) {
   } catch (const CLI::ParseError& e) {
     fmt::print(stderr, "{}\nSee `kinfs help`, or `kinfs help COMMAND`.\n", usage_error(app, e, typed));
     return kExitUsage;
+  }
+  for (const auto* command : app.get_subcommands()) {
+    if (const int code = use_instance(command->get_name(), words); code != kExitDone) return code;
   }
   words.kv.socket = words.status.socket = words.ring.socket = words.walk.socket = words.mount.socket =
       words.invite.socket = words.leave.socket = words.nodes_of.socket = words.scrub.socket = words.volume.socket =

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
 #include "cluster/net/event_loop.h"
+#include "cluster/net/names.h"
 #include "cluster/wire/invitation.h"
 
 namespace kinfs::daemon {
@@ -80,6 +82,25 @@ Result<Reception::Invited> Reception::invite(std::uint64_t seconds) {
   return Invited{cluster::encode_invitation({config_.cluster_id, config_.quorum.n, now + seconds, own_.name,
                                              own_.address, own_.public_key, keys->secret_key}),
                  now + seconds};
+}
+
+Result<void> Reception::dial(const std::string& id, const std::string& address) {
+  // ZeroMQ would look a name up on the thread of all connections, and would later close its own listener.
+  if (!check_dialled(address) || !cluster::is_number(parse_address(address)->first) || address == config_.listen)
+    return fail(Errc::kInvalid, fmt::format("{:?} is not the numeric address of another host", address));
+  dialled_[address] = {id, EventLoop::mono_ms()};
+  return transport_.dial_guest(address);
+}
+
+void Reception::tick() {
+  constexpr std::int64_t kLingerMs = 180'000;  // a guest that has reserved the invitation may wait for a busy cluster
+  const auto now_ms = EventLoop::mono_ms();
+  for (auto it = dialled_.begin(); it != dialled_.end();) {
+    if (std::ranges::count(invitations(), it->second.id, &Invitations::Open::id) != 0) it->second.open_ms = now_ms;
+    const bool is_over = now_ms - it->second.open_ms > kLingerMs;
+    if (is_over) transport_.end_dialling_guest(it->first);
+    it = is_over ? dialled_.erase(it) : std::next(it);
+  }
 }
 
 std::vector<Invitations::Open> Reception::invitations() const { return invitations_.list(now_s()); }

@@ -38,6 +38,11 @@ class Reception {
                                                  Ask ask, std::function<Hlc()> hlc,
                                                  std::function<FormatLevel(FormatLevel)> least_level);
   Result<Invited> invite(std::uint64_t seconds);
+  /// Dials the guest of the invitation with that id at a numeric address, while the invitation is open and this daemon
+  /// runs. Fails with kInvalid for any other address.
+  Result<void> dial(const std::string& id, const std::string& address);
+  /// Call it about once a second.
+  void tick();
   /// As Invitations::list, Invitations::withdraw and Invitations::set_bans.
   std::vector<Invitations::Open> invitations() const;
   Result<std::size_t> withdraw(const std::string& id);
@@ -59,6 +64,11 @@ class Reception {
   cluster::ZmqTransport& transport_;
   Ask ask_;
   Invitations invitations_;
+  struct Dialled {
+    std::string id;
+    std::int64_t open_ms = 0;  // when that invitation was last seen open
+  };
+  std::map<std::string, Dialled> dialled_;  // by address
   struct Joining {
     NodeId guest{};
     Member member;

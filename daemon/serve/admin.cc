@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cluster/net/introduction.h"
+#include "daemon/find/peer_finder.h"
 #include "daemon/host/past/history.h"
 #include "daemon/host/tree/held_blocks.h"
 #include "daemon/serve/attention.h"
@@ -103,7 +104,15 @@ Json own_host(const Member& member, cluster::Time now, bool full, bool roams) {
           {"roaming", roams},    {"reached_by", Json::array()}};
 }
 
-Json hosts_of(const cluster::Node& node, cluster::Time now, bool is_full) {
+/// Returns null while another host answers, and if the time is not known.
+Json alone_since(const cluster::Node& node, const PeerFinder* finder) {
+  const auto all = node.peers();
+  const auto is_up = [](const cluster::PeerView& peer) { return peer.last_heard_ms >= 0 && !peer.suspected; };
+  if (finder == nullptr || finder->reached_ms() == 0 || all.empty() || std::ranges::any_of(all, is_up)) return {};
+  return utc(finder->reached_ms());
+}
+
+Json hosts_of(const cluster::Node& node, cluster::Time now, bool is_full, const PeerFinder* finder) {
   Json hosts = Json::array();
   for (const auto& m : node.members()) {
     if (m.node == node.self()) hosts.push_back(own_host(m, now, is_full, node.roams(m.node)));
@@ -111,6 +120,8 @@ Json hosts_of(const cluster::Node& node, cluster::Time now, bool is_full) {
   for (const auto& peer : node.peers()) {
     if (peer.member.node == node.self()) continue;
     hosts.push_back(shown_host(peer, now, node.roams(peer.member.node), [&](NodeId id) { return node.name_of(id); }));
+    const auto at = finder != nullptr ? finder->reached_at(peer.member.node) : std::nullopt;
+    hosts.back()["reached_at"] = at ? Json(*at) : Json();
   }
   std::sort(hosts.begin(), hosts.end(), [](const Json& a, const Json& b) { return a["name"] < b["name"]; });
   return hosts;
@@ -212,6 +223,7 @@ Json cluster_of(const cluster::Node& node, const Config& config, NodeId self) {
           {"knows_members", knows},
           {"is_member", knows && node.layouts().is_member(self)},
           {"is_excused", knows && node.is_excused()},
+          {"has_all_names", node.keeps_all_files()},
           {"has_left", node.has_left()}};
 }
 
@@ -359,6 +371,7 @@ std::vector<Command> Admin::commands() {
       {cluster::kIntroductionCommand, kUsers, plain([this] { return others(); }), Command::When::kAtOnce},
       {cluster::kReadyCommand, kClients, plain([this] { return cluster::encode_ready(reach().reads); })},
       {"invite", kAdmins, by(&Admin::invite)},
+      {"dial-guest", kAdmins, by(&Admin::dial_guest)},
       {"invitations", kUsers, plain([this] { return invitations(); })},
       {"withdraw", kAdmins, by(&Admin::withdraw)},
       {"identity", kUsers, by(&Admin::identity)},
@@ -398,11 +411,13 @@ Result<std::string> Admin::status() const {
   const Json out = {
       {"safe", attention.empty()},
       {"attention", attention},
-      {"hosts", hosts_of(node_, now, usage.full)},
+      {"hosts", hosts_of(node_, now, usage.full, finder_)},
+      {"alone_since", alone_since(node_, finder_)},
       // Each hint is one row or block that an owner is known to lack.
       {"under_replicated", hints},
       {"hints", hints},
       {"only_here", node_.only_here()},
+      {"withheld", node_.withheld()},
       {"own_copy", own_copy_of(node_, pins_, pin_keeper_.progress())},
       {"conflicts", nullptr},  // the command fills in how many its user may see
       {"tasks", tasks_of(node_, [this](NodeId id) { return name_of(id); })},
@@ -490,7 +505,7 @@ Result<std::string> Admin::ring(const std::vector<std::string>& arguments) const
   if (!good) return fail(Errc::kInvalid, "ring takes the number of a volume and a key in hexadecimal");
   const auto partition = partition_of(VolumeId{volume}, key);
   Json owners = Json::array();
-  for (const auto node : node_.owners(partition)) owners.push_back(name_of(node));
+  for (const auto node : node_.owners(shard_of(VolumeId{volume}, key))) owners.push_back(name_of(node));
   out["key"] = {{"volume", volume}, {"partition", partition}, {"owners", std::move(owners)}};
   return text_of(out);
 }
@@ -576,9 +591,10 @@ Result<std::string> Admin::catch_up(const std::vector<std::string>& arguments) {
     return fail(Errc::kInvalid, "catch-up takes the time that its first answer has named");
   }
   Json left = Json::array();
-  const auto [hosts, obstacle] = node_.catch_up(since_ms);
+  const auto [hosts, obstacle, carriers] = node_.catch_up(since_ms);
   for (const auto node : hosts) left.push_back(name_of(node));
   Json out = {{"since", std::to_string(since_ms)}, {"left", std::move(left)}};
+  for (const auto node : carriers) out["carriers"].push_back(name_of(node));
   if (obstacle) out["obstacle"] = {{"host", name_of(obstacle->node)}, {"error", obstacle->error.text}};
   return text_of(out);
 }
@@ -670,6 +686,12 @@ Result<std::string> Admin::invite(const std::vector<std::string>& arguments) {
   auto invited = invite_(seconds);
   if (!invited) return tl::unexpected(std::move(invited).error());
   return text_of(Json{{"word", invited->word}, {"expires", utc(static_cast<std::int64_t>(invited->expires_s) * 1000)}});
+}
+
+Result<std::string> Admin::dial_guest(const std::vector<std::string>& arguments) {
+  if (arguments.size() != 2 || reception_ == nullptr)
+    return fail(Errc::kInvalid, "dial-guest takes the id of an invitation, and an address");
+  return reception_->dial(arguments[0], arguments[1]).map([] { return std::string("{}"); });
 }
 
 std::string Admin::invitations() const {

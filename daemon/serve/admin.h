@@ -22,6 +22,7 @@
 //                             {has, left[]}: see held_blocks.h; FILE and HASH are hexadecimal. This host has the whole
 //                             subtree if `has` is true here, and for each list of arguments in `left`
 //   invite SECONDS            {word, expires}: an invitation code, valid for so long
+//   dial-guest ID ADDRESS     {}: see Reception::dial
 //   invitations               {host, invitations[{id,issued,expires}]}: those by which a host can still join
 //   withdraw ID|all           {host, withdrawn}: withdraws invitations, and says how many
 //   identity ROW              {client, boot, sequence, previous, host, time_ms}: lends an event for one write by the
@@ -54,6 +55,7 @@
 namespace kinfs::daemon {
 
 class History;
+class PeerFinder;
 
 /// Lends events to runs of the command line. Each run writes one row, once.
 ///
@@ -118,6 +120,8 @@ class Admin : public Service {
         Reception::Invite invite, Reception* reception = nullptr, const KeyService* key_service = nullptr);
   /// Makes the status tell of the history.
   void show(const History& history) { history_ = &history; }
+  /// Makes it tell where and when other hosts were reached.
+  void show(const PeerFinder& finder) { finder_ = &finder; }
 
   std::vector<Command> commands() override;
   Result<std::string> status() const;
@@ -133,6 +137,7 @@ class Admin : public Service {
   Result<std::string> set_cut(const std::vector<std::string>& names);
   std::string others() const;
   Result<std::string> invite(const std::vector<std::string>& arguments);
+  Result<std::string> dial_guest(const std::vector<std::string>& arguments);
   std::string invitations() const;
   Result<std::string> withdraw(const std::vector<std::string>& arguments);
   /// Whether other hosts can be reached, judged by their answers since start.
@@ -149,6 +154,7 @@ class Admin : public Service {
   cluster::Node& node_;
   const Store& store_;
   const History* history_ = nullptr;
+  const PeerFinder* finder_ = nullptr;
   Pins& pins_;
   PinKeeper& pin_keeper_;
   CutSwitch transport_;

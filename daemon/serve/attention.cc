@@ -52,6 +52,7 @@ std::vector<std::string> needs_attention(const cluster::Node& node, const std::s
   say_if(!node.knows_members(), "does not know the members yet");
   say_if(node.knows_members() && !node.layouts().is_member(node.self()), "is no member");
   say_if(node.journal_waits(), "has changes that have reached no near host");
+  say_if(node.withheld() != 0, "keeps changes of a stolen host");
   say_if(host.is_disk_full, "has a full disk");
   say_if(host.saves_fail, "has failed writes");
   say_if(host.is_database_damaged, "has a damaged database");

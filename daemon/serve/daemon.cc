@@ -24,6 +24,7 @@
 #include "cluster/net/introduction.h"
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
+#include "daemon/find/peer_finder.h"
 #include "daemon/host/host.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/local_holders.h"
@@ -292,6 +293,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
       },
       reception.get(), key_service);
   admin->show(host->history());
+  admin->show(host->add<PeerFinder>(loop, config, *host, *transport, *platform, [this] { return line->is_paused(); }));
   auto listening = cluster::UnixServer::open(loop, config.socket, by(Caller::kUser), hlc, limits);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
@@ -495,6 +497,7 @@ void Daemon::Impl::look_at_peers() {
     changed = true;
   }
   if (auto words = level_in_words(*node); words != std::exchange(said_of_level, words)) spdlog::info("{}", words);
+  if (reception) reception->tick();
   host_log->look(EventLoop::mono_ms());
   if (changed && !stopping_since) notify_status(state_in_words());
 }

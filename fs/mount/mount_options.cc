@@ -117,7 +117,7 @@ std::optional<Refusal> take_options(const std::string& list, Options& out) {
 }  // namespace
 
 std::optional<Refusal> parse_command_line(int argc, char** argv, Options& out) {
-  out.socket = usual_socket(out.socket);
+  out.socket = usual_socket(out.socket, "");  // a line of fstab means one cluster, whatever KINFS_INSTANCE says
   std::vector<std::string> places;
   bool is_by_mount = is_run_by_mount();
   for (int i = 1; i < argc; ++i) {

@@ -50,6 +50,14 @@ std::optional<Version> names_then(const PastFolder::Versions& versions, const st
   return out;
 }
 
+/// Whether `marker` had by that time taken the plain name, and left siblings under their names.
+bool had_left_siblings(const PastFolder::Versions& versions, const Version& marker, std::int64_t time_ns) {
+  if (decode_marker(marker.value).value_or(Marker{}).left.empty()) return false;
+  const auto recent = facts_of(marker).recent;
+  const auto taken = recent.empty() ? versions.end() : versions.find(recent.front().event);
+  return taken != versions.end() && taken->second.went_ns <= time_ns;
+}
+
 Row row_of_versions(std::vector<Version> versions) {
   std::ranges::sort(versions, {}, &Version::dot);
   return {.versions = std::move(versions)};
@@ -216,8 +224,12 @@ std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t
       return std::ranges::any_of(all, [&](const Facts& later) { return later.self != self && later.has_seen(self); });
     });
   }
-  if (auto marker = is_as_now ? std::nullopt : names_then(versions(name), there, time_ns))
+  if (auto marker = is_as_now ? std::nullopt : names_then(versions(name), there, time_ns)) {
     there.push_back(std::move(*marker));
+  } else if (!is_as_now && markers_.contains(name)) {
+    std::ranges::copy_if(markers_.at(name), std::back_inserter(there),
+                         [&](const Version& one) { return had_left_siblings(versions(name), one, time_ns); });
+  }
   return names_of(name, row_of_versions(std::move(there)));
 }
 

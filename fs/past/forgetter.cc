@@ -12,6 +12,7 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::size_t kRunsPerOrder = 500;
+constexpr std::size_t kMostSnapshotTagBytes = 8000;
 
 /// Returns the names under which vim, Emacs, nano and Kate keep copies of `file`.
 std::set<std::string> swap_names(const std::string& file) {
@@ -46,9 +47,18 @@ class Forgetter {
       auto taken = co_await started(take(place));
       if (!taken) co_return taken;
     }
-    for (const auto& [directory, runs] : runs_) order_runs(directory, runs);
-    auto done = co_await reader_.forget(std::move(orders_));
-    if (done) done = co_await forget_in_snapshots(std::move(path));
+    auto done = co_await follow_moves();
+    if (!done) co_return done;
+    auto snapshots = co_await reader_.snapshots().list(top_);
+    if (!snapshots) co_return pass(std::move(snapshots));
+    Bytes tags;
+    for (const auto& one : *snapshots) {
+      if (one.is_whole && tags.size() < kMostSnapshotTagBytes) tags += snapshot_tag(one.key);
+    }
+    for (const auto& [layer, runs] : runs_) order_runs(layer.first, runs);
+    for (auto& order : orders_) order.snapshots = tags;
+    done = co_await reader_.forget(std::move(orders_));
+    if (done) done = co_await forget_in_snapshots(*snapshots, std::move(path));
     answer_->set_forgotten(forgotten_.size());
     co_return done;
   }
@@ -85,6 +95,7 @@ class Forgetter {
       const auto entry = decode_entry(record.version.value);
       if (!entry || entry->type != FileType::kDirectory || is_local(entry->directory_id)) continue;
       if (record.fate == Fate::kLive || record.fate == Fate::kRemoved) left_.emplace_back(entry->directory_id, "");
+      if (record.fate == Fate::kMoved) moved_directories_.insert(entry->directory_id);
     }
     auto line = co_await reader_.line(place, kNeverNs, 0);
     if (!line) co_return pass(std::move(line));
@@ -93,6 +104,7 @@ class Forgetter {
       take_version(one.directory, one.record, place);
       earlier_names.emplace(one.directory, one.record.name);
     }
+    earlier_names_.insert(earlier_names.begin(), earlier_names.end());
     for (const auto& earlier : earlier_names) {
       if (earlier == place || places_.contains({earlier.first, ""})) continue;
       auto there = co_await started(reader_.folder(earlier.first, 0));
@@ -102,6 +114,43 @@ class Forgetter {
       }
     }
     co_return Unit{};
+  }
+
+  /// Takes the same bytes under later names. Later edits there stay: they may be all the history of another document.
+  Task<Result<Unit>> follow_moves() {
+    for (std::set<EventId> seen; !moves_.empty();) {
+      const auto moved = std::move(moves_.back());
+      moves_.pop_back();
+      const auto& to = moved.from;
+      if (places_.contains(to) || earlier_names_.contains(to) || places_.contains({to.first, ""}) ||
+          !seen.insert(moved.version.event).second)
+        continue;
+      auto there = co_await started(reader_.folder(to.first, 0));
+      if (!there) co_return pass(std::move(there));
+      take_copies(moved, (*there)->versions(to.second));
+    }
+    for (const auto& id : moved_directories_) {
+      if (!places_.contains({id, ""})) answer_->set_has_later_names(true);
+    }
+    co_return Unit{};
+  }
+
+  /// A file that is moved over another one takes that one's identity, so only its bytes tell it.
+  void take_copies(const PastVersion& moved, const PastFolder::Versions& versions) {
+    std::vector files{facts_of(moved.version)};
+    const auto digest = digest_of(moved);
+    if (!moved.is_gap()) moved_contents_.emplace(moved.from, digest);
+    for (const auto& identity : files.front().identity) moved_away_.emplace(identity, files.front().self);
+    for (const auto& [event, record] : versions) {
+      if (!record.was_in_row() || moved.is_gap() || record.is_gap() || digest_of(record) != digest) continue;
+      files.push_back(facts_of(record.version));
+      take_version(moved.from.first, record, {});
+    }
+    for (const auto& [event, record] : versions) {
+      const auto is_of = std::bind_front(&Facts::is_same_file, facts_of(record.version));
+      if (record.was_in_row() && !record.is_gap() && !forgotten_.contains(event) && std::ranges::any_of(files, is_of))
+        answer_->set_has_later_names(true);
+    }
   }
 
   /// Adds the rows at and below `path` in one snapshot to `out`. A place without a name stands for a whole directory.
@@ -133,10 +182,15 @@ class Forgetter {
     const auto is_in = [&](const auto& all) {
       return all.contains({directory, ""}) || all.contains({directory, record.name});
     };
-    const auto is_known = [this](const EventId& identity) { return identities_.contains(identity); };
-    if (!is_in(found) && !is_in(places_) && std::ranges::none_of(facts_of(record.version).identity, is_known))
+    const auto facts = facts_of(record.version);
+    const auto is_earlier = [&](const EventId& identity) {
+      const auto [first, end] = moved_away_.equal_range(identity);
+      return identities_.contains(identity) &&
+             std::none_of(first, end, [&](const auto& one) { return facts.has_seen(one.second); });
+    };
+    if (!is_in(found) && !is_in(places_) && std::ranges::none_of(facts.identity, is_earlier) &&
+        !moved_contents_.contains({{directory, record.name}, digest_of(record)}))
       return false;
-    record.abridge();
     if (live_contents_.contains(digest_of(record)) || !record.drop_content()) return false;
     if (!acts_as(viewer_, record.uid)) {
       answer_->set_has_others(true);
@@ -146,37 +200,43 @@ class Forgetter {
     return true;
   }
 
-  Task<Result<Unit>> forget_in_snapshots(std::optional<std::string> path) {
-    auto all = co_await reader_.snapshots().list(top_);
-    if (!all) co_return pass(std::move(all));
-    for (const auto& snapshot : *all) {
+  Task<Result<Unit>> forget_in_snapshots(const std::vector<Snapshot>& all, std::optional<std::string> path) {
+    for (const auto& snapshot : all) {
       std::set<NamePlace> found;
       if (path && snapshot.is_whole) {
         auto walked = co_await find_in_snapshot(snapshot.key, names_in_path(*path), &found);
         if (!walked) co_return walked;
       }
       const Snapshots::Choice is_meant = std::bind_front(&Forgetter::goes_from_snapshot, this, std::move(found));
-      auto done = co_await reader_.snapshots().forget(snapshot.key, is_meant);
+      auto done = co_await reader_.snapshots().forget(snapshot.key, is_meant, std::nullopt);
       if (!done) co_return pass(std::move(done));
     }
     co_return Unit{};
   }
 
+  /// The result is the same whether the record is abridged or not.
   static Digest256 digest_of(const PastVersion& record) {
-    return content_digest(decode_entry(record.version.value).value_or(Entry{}));
+    auto entry = decode_entry(record.version.value).value_or(Entry{});
+    if (entry.type == FileType::kRegular && !entry.root && !record.is_abridged) {
+      entry.content = bytes_view(sha256(entry.content));
+      entry.size = entry.content.size();
+    }
+    return content_digest(entry);
   }
 
+  /// `asked` is the row that has led to the version; for a later name, it is empty.
   void take_version(const DirectoryId& directory, const PastVersion& record, const NamePlace& asked) {
     const auto facts = facts_of(record.version);
     const auto own = RunPart::of(record.name, facts.self);
-    identities_.insert(facts.identity.begin(), facts.identity.end());
+    if (!asked.second.empty()) identities_.insert(facts.identity.begin(), facts.identity.end());
     if (record.fate == Fate::kLive) {
       live_contents_.insert(digest_of(record));
       auto& first = first_live_.try_emplace(own.run, own.first).first->second;
       first = std::min(first, own.first);
     } else if (acts_as(viewer_, record.uid)) {
       if (!record.is_gap()) forgotten_.insert(record.version.event);
-      cover(directory, own);
+      asked.second.empty() ? cover_alone(directory, own) : cover(directory, own);
+      if (record.fate == Fate::kMoved && !record.from.second.empty()) moves_.push_back(record);
     } else if (!record.is_gap()) {
       answer_->set_has_others(true);
     }
@@ -190,8 +250,12 @@ class Forgetter {
   }
 
   void cover(const DirectoryId& directory, const RunPart& part) {
-    auto& all = runs_[directory].try_emplace(part.run, part).first->second;
+    auto& all = runs_[{directory, 0}].try_emplace(part.run, part).first->second;
     all = {part.run, std::min(all.first, part.first), std::max(all.last, part.last)};
+  }
+
+  void cover_alone(const DirectoryId& directory, const RunPart& part) {
+    for (int layer = 1; runs_[{directory, layer}].try_emplace(part.run, part).first->second != part;) ++layer;
   }
 
   void order_runs(const DirectoryId& directory, const Runs& runs) {
@@ -210,8 +274,13 @@ class Forgetter {
   const Viewer viewer_;
   settle::History* const answer_;
   std::vector<NamePlace> left_;
+  std::vector<PastVersion> moves_;  // forgotten versions that went to another name
+  std::set<DirectoryId> moved_directories_;
   std::vector<Forgetting> orders_;
-  std::map<DirectoryId, Runs> runs_;
+  std::map<std::pair<DirectoryId, int>, Runs> runs_;  // an order has one part of each run, so others take a layer
+  std::set<NamePlace> earlier_names_;
+  std::set<std::pair<NamePlace, Digest256>> moved_contents_;  // with the later names
+  std::multimap<EventId, Save> moved_away_;                   // by identity
   std::map<std::uint64_t, std::uint64_t> first_live_;  // a sequence for each RunPart::run
   std::set<NamePlace> places_;
   std::set<EventId> forgotten_, identities_;

@@ -74,6 +74,12 @@ bool Forgetting::covers(const PastVersion& version, const RunPart& own) const {
   return until_ns != 0 && from_ns <= time_ns && time_ns <= until_ns;
 }
 
+Bytes snapshot_tag(ByteView snapshot) { return Bytes(bytes_view(md5(snapshot)).substr(0, 8)); }
+
+bool Forgetting::has_missed(ByteView snapshot) const {
+  return !runs.empty() && snapshots.find(snapshot_tag(snapshot)) == Bytes::npos;
+}
+
 std::optional<Save> common_save(const Facts& one, const Facts& other) {
   std::optional<Save> out;
   for (const auto* side : {&one, &other}) {

@@ -104,15 +104,22 @@ struct Forgetting {
   bool goes_by_end = false;
   /// Also these versions, whenever they go: a host that is away may still show one. Sorted by run.
   std::vector<RunPart> runs;
+  /// The snapshot_tag() of each snapshot that the command deals with itself. Daemons apply `runs` to all others.
+  Bytes snapshots;
   static constexpr int kFirstFields = 6;
 
   /// `version` lies in the directory of `place`, and `own` is its part.
   bool covers(const PastVersion& version, const RunPart& own) const;
+  /// Whether daemons must apply the order to the snapshot with this partition key.
+  bool has_missed(ByteView snapshot) const;
   bool operator==(const Forgetting&) const = default;
   static auto fields(auto& v) {
-    return std::tie(v.place.first, v.place.second, v.from_ns, v.until_ns, v.of_any_owner, v.uid, v.goes_by_end, v.runs);
+    return std::tie(v.place.first, v.place.second, v.from_ns, v.until_ns, v.of_any_owner, v.uid, v.goes_by_end, v.runs,
+                    v.snapshots);
   }
 };
+/// Returns eight bytes that stand for the partition key of a snapshot.
+Bytes snapshot_tag(ByteView snapshot);
 /// Each sort key below this partition key of volume home is a packed Forgetting.
 inline constexpr const char* kForgottenPartition = "forgotten";
 

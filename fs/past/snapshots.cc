@@ -23,6 +23,13 @@ ByteView value_in(const Row& row) {
 
 }  // namespace
 
+std::optional<std::pair<DirectoryId, PastVersion>> record_in_snapshot(ByteView sort_key, const Row& row) {
+  const auto directory = directory_of(sort_key.substr(0, partition_key({}).size()));
+  auto record = unpack<PastVersion>(value_in(row));
+  if (!directory || !record) return std::nullopt;
+  return std::pair(*directory, std::move(*record));
+}
+
 struct Snapshots::Walk {
   Snapshot snapshot;
   settle::User maker;
@@ -67,7 +74,7 @@ Task<Result<Unit>> Snapshots::put_head(Bytes key, Bytes value) {
   co_return co_await putting;
 }
 
-Task<Result<std::vector<Snapshot>>> Snapshots::list(DirectoryId top) {
+Task<Result<std::vector<Snapshot>>> Snapshots::list(std::optional<DirectoryId> top) {
   std::vector<Snapshot> out;
   for (Bytes from;;) {
     auto scanning = client_.scan(kVolumeHome, kSnapshotsPartition, from, {});
@@ -75,7 +82,7 @@ Task<Result<std::vector<Snapshot>>> Snapshots::list(DirectoryId top) {
     if (!page) co_return pass(std::move(page));
     for (const auto& [key, row] : page->rows) {
       auto one = unpack<Snapshot>(value_in(row));
-      if (one && !one->way.empty() && one->way.front().place.first == top) out.push_back(std::move(*one));
+      if (one && !one->way.empty() && (!top || one->way.front().place.first == top)) out.push_back(std::move(*one));
     }
     if (page->complete || page->rows.empty()) break;
     from = page->rows.back().first + '\0';
@@ -177,22 +184,22 @@ Task<Result<Snapshot>> Snapshots::create(Snapshot snapshot, settle::User maker) 
   co_return pass(std::move(done));
 }
 
-Task<Result<std::uint64_t>> Snapshots::rewrite(Bytes key, Rewrite value_of) {
+Task<Result<std::uint64_t>> Snapshots::rewrite(Bytes key, Bytes prefix, Rewrite value_of) {
   std::uint64_t count = 0;
-  for (Bytes from;;) {
+  for (auto from = prefix;;) {
     auto scanning = client_.scan(kVolumeHome, key, from, {});
     auto page = co_await scanning;
     if (!page) co_return pass(std::move(page));
     std::vector<RowChange> changes;
     for (const auto& [at, row] : page->rows) {
-      if (auto value = row.is_live() ? value_of(at, row) : std::nullopt)
+      if (auto value = row.is_live() && at.starts_with(prefix) ? value_of(at, row) : std::nullopt)
         changes.push_back(change_of(at, row, std::move(*value)));
     }
     count += changes.size();
     auto done = co_await put(key, std::move(changes));
     refresh();
     if (!done) co_return pass(std::move(done));
-    if (page->complete || page->rows.empty()) co_return count;
+    if (page->complete || page->rows.empty() || !page->rows.back().first.starts_with(prefix)) co_return count;
     from = page->rows.back().first + '\0';
   }
 }
@@ -203,19 +210,20 @@ Task<Result<Unit>> Snapshots::remove(Snapshot snapshot) {
     if (!begun && begun.error().code != Errc::kNoSpace) co_return begun;  // a full disk still takes removals
   }
   const Rewrite nothing = [](const Bytes&, const Row&) { return Bytes(); };
-  auto done = co_await rewrite(snapshot.key, nothing);
+  auto done = co_await rewrite(snapshot.key, Bytes(), nothing);
   if (!done) co_return pass(std::move(done));
   co_return co_await put_head(snapshot.key, Bytes());
 }
 
-Task<Result<std::uint64_t>> Snapshots::forget(Bytes key, Choice is_meant) {
-  return rewrite(std::move(key), [chooses = std::move(is_meant)](const Bytes& at, const Row& row) {
-    const auto directory = directory_of(ByteView(at).substr(0, partition_key({}).size()));
-    auto record = unpack<PastVersion>(value_in(row));
-    const bool goes =
-        directory && record && !record->is_gap() && chooses(*directory, *record) && record->drop_content();
-    return goes ? std::optional(pack(*record)) : std::nullopt;
-  });
+Task<Result<std::uint64_t>> Snapshots::forget(Bytes key, Choice is_meant, std::optional<DirectoryId> only) {
+  const auto gap_of = [chooses = std::move(is_meant)](const Bytes& at, const Row& row) -> std::optional<Bytes> {
+    auto found = record_in_snapshot(at, row);
+    if (!found) return std::nullopt;
+    auto& [directory, record] = *found;
+    if (record.is_gap() || !chooses(directory, record) || !record.drop_content()) return std::nullopt;
+    return pack(record);
+  };
+  return rewrite(std::move(key), only ? partition_key(*only) : Bytes(), gap_of);
 }
 
 Task<Result<FolderPtr>> Snapshots::folder(Bytes key, DirectoryId id) {

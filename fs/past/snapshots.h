@@ -39,22 +39,25 @@ struct Snapshot {
   }
 };
 
+/// Returns the directory and the record in a row of a snapshot's own partition; nullopt if it has none.
+std::optional<std::pair<DirectoryId, PastVersion>> record_in_snapshot(ByteView sort_key, const Row& row);
+
 class Snapshots {
  public:
   Snapshots(Client& client, Env& env) : client_(client), env_(env) {}
 
-  /// Returns those of one volume, the oldest first. If hosts that were apart have used one name, the later ones get the
-  /// names of siblings.
-  Task<Result<std::vector<Snapshot>>> list(DirectoryId top);
+  /// Returns those of one volume, or of all, the oldest first. If hosts that were apart have used one name, the later
+  /// ones get the names of siblings.
+  Task<Result<std::vector<Snapshot>>> list(std::optional<DirectoryId> top);
   /// Fails with kNotFound.
   Task<Result<Snapshot>> find(DirectoryId top, std::string name);
   /// Takes `name`, `uid` and `way` from `snapshot`, and returns it whole. It is on disk at W then.
   /// Its figures leave out the folders that `maker` may not list.
   Task<Result<Snapshot>> create(Snapshot snapshot, settle::User maker);
   Task<Result<Unit>> remove(Snapshot snapshot);
-  /// Makes gaps of the records that `is_meant` chooses. Returns their number.
+  /// Makes gaps of the records that `is_meant` chooses, in all directories or in one. Returns their number.
   using Choice = std::function<bool(const DirectoryId& directory, const PastVersion& record)>;
-  Task<Result<std::uint64_t>> forget(Bytes key, Choice is_meant);
+  Task<Result<std::uint64_t>> forget(Bytes key, Choice is_meant, std::optional<DirectoryId> only);
 
   /// Returns a directory, whose versions all count as live. Fails with kUnavailable unless all of them can be read.
   Task<Result<FolderPtr>> folder(Bytes key, DirectoryId id);
@@ -70,7 +73,7 @@ class Snapshots {
   Task<Result<Unit>> put(Bytes partition, std::vector<RowChange> changes);
   Task<Result<Unit>> put_head(Bytes key, Bytes value);
   using Rewrite = std::function<std::optional<Bytes>(const Bytes& sort_key, const Row& row)>;
-  Task<Result<std::uint64_t>> rewrite(Bytes key, Rewrite value_of);
+  Task<Result<std::uint64_t>> rewrite(Bytes key, Bytes prefix, Rewrite value_of);
   void take_row(Walk& walk, const NamePlace& place, const Row& row, const PartitionStat& stat);
   Task<Result<Unit>> take_directory(Walk& walk, DirectoryId id);
 

@@ -64,7 +64,7 @@ void name_partition(Bytes& bits, std::uint16_t partition) {
 NodeMeta after_damage(NodeMeta meta, const std::set<std::uint16_t>& partitions) {
   meta.run.clear();
   for (const auto partition : partitions) {
-    if (!meta.floors.empty()) meta.floors[partition] = {};
+    for (std::size_t at = partition; at < meta.floors.size(); at += kPartitions) meta.floors[at] = {};
     name_partition(meta.incomplete, partition);
   }
   return meta;

@@ -75,6 +75,11 @@ void RocksHints::count_hints() {
   }
 }
 
+bool RocksHints::has_hint(HintKind kind, NodeId target, ByteView key) const {
+  Changes none;
+  return sequence_of(hint_index_key(kind, target, key), none).value_or(1) != 0;
+}
+
 std::uint64_t RocksHints::hint_count(NodeId target) const {
   const std::lock_guard lock(mutex_);
   const auto it = counts_.find(target);

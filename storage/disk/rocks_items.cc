@@ -14,7 +14,9 @@ namespace {
 
 using rocksdb::Slice;
 
-const Slice kAllThere = "all";  // the key of the entry that says that all sums are there
+// The key of the entry that says that all sums are there. Releases without sums of keys use another one, so the sums
+// are made anew after an upgrade, and after a step back.
+const Slice kAllThere = "all3";
 
 Item item_of(ItemKind kind, const Slice& key, const Slice& value) {
   Item item{.key = Bytes(view(key))};
@@ -83,8 +85,7 @@ rocksdb::Status RocksItems::make_anew() {
 
 rocksdb::Status RocksItems::items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
                                   const LeafSet& leaves, ItemPage& out) const {
-  const Bytes prefix = partition_prefix(partition);
-  const Bytes end = partition_prefix(static_cast<std::uint16_t>(partition + 1));
+  const auto [begin, end] = ShardRange(partition);
   const Slice upper = slice(end);
   auto options = iteration();
   options.iterate_upper_bound = &upper;
@@ -92,7 +93,7 @@ rocksdb::Status RocksItems::items(ItemKind kind, std::uint16_t partition, ByteVi
   const std::unique_ptr<rocksdb::Iterator> it(
       db_.NewIterator(options, kind == ItemKind::kRow ? families_.rows : families_.blocks));
   std::size_t bytes = 0, others = 0;
-  it->Seek(after.empty() ? slice(prefix) : slice(after));
+  it->Seek(slice(std::max<ByteView>(after, begin)));
   if (it->Valid() && view(it->key()) == after) it->Next();
   for (; it->Valid(); it->Next()) {
     if (out.items.size() >= limit || bytes >= kItemPageBytes || others >= kLooksPerItem * limit) {

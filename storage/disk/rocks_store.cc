@@ -69,6 +69,12 @@ class Rocks : public Store {
   Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const override {
     return hints_->block_hints(target, after, limit);
   }
+  bool has_hint(NodeId target, const RowKey& key) const override {
+    return hints_->has_hint(HintKind::kRow, target, row_key_bytes(key));
+  }
+  bool has_hint(NodeId target, const BlockKey& key) const override {
+    return hints_->has_hint(HintKind::kBlock, target, block_key_bytes(key));
+  }
   std::uint64_t hint_count(NodeId target) const override { return hints_->hint_count(target); }
   std::vector<NodeId> hint_targets() const override { return hints_->hint_targets(); }
   Result<std::uint64_t> last_hint_sequence() const override { return hints_->last_hint_sequence(); }

@@ -17,6 +17,7 @@
 
 #include "storage/base/result.h"
 #include "storage/model/records.h"
+#include "storage/model/shard.h"
 
 namespace kinfs {
 
@@ -33,6 +34,9 @@ class Reader {
   virtual Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const = 0;
   /// Returns the number of hints for rows and blocks, without reading them.
   virtual std::uint64_t hint_count(NodeId target) const = 0;
+  /// Whether `target` has a hint for that row or block. True if that cannot be read.
+  virtual bool has_hint(NodeId target, const RowKey& key) const = 0;
+  virtual bool has_hint(NodeId target, const BlockKey& key) const = 0;
   /// Returns the targets that have hints, ascending.
   virtual std::vector<NodeId> hint_targets() const = 0;
   /// Returns the greatest sequence of any stored hint, 0 if there is none. Called only at the start.
@@ -52,7 +56,7 @@ class Reader {
   virtual Result<bool> has_block(const BlockKey& key) const = 0;
   /// Returns the items of a partition with keys greater than `after` (empty: all), from the leaves in `leaves`: at
   /// most `limit` items, and not many more than 256 KiB of keys. Keys of other leaves cost a look each, so a call
-  /// looks at no more than 16 times `limit` keys.
+  /// looks at no more than 16 times `limit` keys. For rows, `partition` may be any shard, also in the sums below.
   virtual Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
                                  const LeafSet& leaves) const = 0;
   Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit) const {

@@ -1,6 +1,7 @@
 #include "storage/disk/sum_trees.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace kinfs {
@@ -14,6 +15,7 @@ std::uint16_t read_be16(ByteView in, std::size_t at) {
 }
 
 std::size_t index_of(ItemKind kind, std::uint16_t partition) {
+  if (is_key_shard(partition)) return partition;
   return std::size_t{partition} * 2 + (kind == ItemKind::kBlock ? 1 : 0);
 }
 
@@ -39,7 +41,12 @@ std::uint8_t leaf_of(ByteView item_key) {
 }
 
 /// All keys begin with their partition.
-LeafId leaf_id(ItemKind kind, ByteView item_key) { return {kind, read_be16(item_key, 0), leaf_of(item_key)}; }
+LeafId leaf_id(ItemKind kind, ByteView item_key) {
+  const auto partition = read_be16(item_key, 0);
+  if (kind == ItemKind::kBlock) return {kind, partition, leaf_of(item_key)};
+  const bool is_key = item_key >= ShardRange(key_shard(partition)).begin;
+  return {kind, is_key ? key_shard(partition) : file_shard(partition), leaf_of(item_key)};
+}
 
 const std::optional<Digest128>* SumChanges::noted(ItemKind kind, const Bytes& item_key) const {
   if (items_.empty()) return nullptr;
@@ -50,7 +57,7 @@ const std::optional<Digest128>* SumChanges::noted(ItemKind kind, const Bytes& it
 void SumChanges::note(ItemKind kind, Bytes item_key, const std::optional<Digest128>& before,
                       const std::optional<Digest128>& after) {
   if (before != after) {
-    auto& leaf = leaves_[leaf_id(kind, item_key)];
+    ItemSum leaf;
     if (before) {
       leaf.add(*before);
       --leaf.items;
@@ -59,14 +66,19 @@ void SumChanges::note(ItemKind kind, Bytes item_key, const std::optional<Digest1
       leaf.add(*after);
       ++leaf.items;
     }
+    add(leaf_id(kind, item_key), leaf);
   }
   items_.insert_or_assign({kind, std::move(item_key)}, after);
 }
 
 void SumChanges::add(const LeafId& leaf, const ItemSum& more) {
-  auto& sum = leaves_[leaf];
-  sum.add(more.digest);
-  sum.items += more.items;
+  const auto add_to = [&](Shard shard) {
+    auto& sum = leaves_[{leaf.kind, shard, leaf.leaf}];
+    sum.add(more.digest);
+    sum.items += more.items;
+  };
+  add_to(partition_of(leaf.partition));
+  if (is_key_shard(leaf.partition)) add_to(leaf.partition);
 }
 
 const SumTrees::Tree& SumTrees::tree(ItemKind kind, std::uint16_t partition) const {
@@ -74,12 +86,18 @@ const SumTrees::Tree& SumTrees::tree(ItemKind kind, std::uint16_t partition) con
 }
 
 ItemSum SumTrees::root(ItemKind kind, std::uint16_t partition) const {
+  if (const auto whole = partition_of(partition); is_file_shard(partition))
+    return root(kind, whole) - root(kind, key_shard(whole));
   const auto& found = tree(kind, partition);
   return found.empty() ? ItemSum{} : found.back();
 }
 
 LeafSums SumTrees::leaves(ItemKind kind, std::uint16_t partition) const {
   LeafSums out{};
+  if (const auto whole = partition_of(partition); is_file_shard(partition)) {
+    std::ranges::transform(leaves(kind, whole), leaves(kind, key_shard(whole)), out.begin(), std::minus());
+    return out;
+  }
   const auto& found = tree(kind, partition);
   if (!found.empty()) std::copy_n(found.begin(), kLeaves, out.begin());
   return out;
@@ -129,7 +147,8 @@ Result<std::pair<LeafId, ItemSum>> decode_leaf(ByteView key, ByteView value) {
   const bool sized = key.size() == kKeyBytes && value.size() == kValueBytes;
   const bool known =
       sized && (key[0] == static_cast<char>(ItemKind::kRow) || key[0] == static_cast<char>(ItemKind::kBlock));
-  if (!known || read_be16(key, 1) >= kPartitions || static_cast<std::uint8_t>(key[3]) >= kLeaves)
+  if (!known || (read_be16(key, 1) >= kPartitions && !is_key_shard(read_be16(key, 1))) ||
+      static_cast<std::uint8_t>(key[3]) >= kLeaves)
     return fail(Errc::kCorrupt, "a stored sum of items is malformed");
   const LeafId id{static_cast<ItemKind>(key[0]), read_be16(key, 1), static_cast<std::uint8_t>(key[3])};
   ItemSum sum{read_be64(value), {}};

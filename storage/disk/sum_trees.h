@@ -3,6 +3,9 @@
 // leaves. So a changed item takes its old digest out of one leaf and adds the new one, however many items there
 // are. After the trees of Riak's active anti-entropy.
 //
+// A third tree has the rows of keys alone (model/shard.h). The sums of the files are the difference, so a write of a
+// file changes one leaf.
+//
 // A changed leaf is written in the same batch as its item, and kept in memory too. So a crash keeps both or
 // neither, and a start reads only the leaves.
 //
@@ -17,7 +20,7 @@
 
 #include "storage/base/result.h"
 #include "storage/model/item_sum.h"
-#include "storage/model/key.h"
+#include "storage/model/shard.h"
 
 namespace kinfs {
 
@@ -50,7 +53,7 @@ class SumTrees {
  private:
   using Tree = std::vector<ItemSum>;  // the leaves, then the root; empty if the partition never had an item
   const Tree& tree(ItemKind kind, std::uint16_t partition) const;
-  std::vector<Tree> trees_ = std::vector<Tree>(2 * std::size_t{kPartitions});
+  std::vector<Tree> trees_ = std::vector<Tree>(3 * std::size_t{kPartitions});
 };
 
 /// Returns the leaf of an item, by its key.

@@ -55,11 +55,12 @@ struct LayoutId {
 /// The rule that finds owners (cluster/core/members/layout.h). A layout keeps the rule that it was made with:
 /// another rule would look for stored data on the wrong hosts.
 enum class PlacementRule : std::uint32_t {
-  kRing = 0,            // owners are the hosts that the ring names
-  kBoundedLoads = 1,    // the same, but no host gets much more than its share
-  kRowsEverywhere = 2,  // the same, each host keeps all rows, unless there are too many hosts, and hosts may roam
+  kRing = 0,             // owners are the hosts that the ring names
+  kBoundedLoads = 1,     // the same, but no host gets much more than its share
+  kRowsEverywhere = 2,   // the same, each host keeps all rows, unless there are too many hosts, and hosts may roam
+  kFilesEverywhere = 3,  // the same, but each of any number of hosts keeps all rows of files, and a few own these
 };
-inline constexpr auto kLatestRule = PlacementRule::kRowsEverywhere;
+inline constexpr auto kLatestRule = PlacementRule::kFilesEverywhere;
 /// All releases that can be members know this one.
 inline constexpr auto kCommonRule = PlacementRule::kBoundedLoads;
 

@@ -479,7 +479,8 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   meta.counter_floor = p.counter_floor();
   meta.counter_erased = p.counter_erased();
   meta.erased_in = p.erased_in();
-  if (p.floor_size() != 0 && p.floor_size() != kPartitions) return corrupt("a node's record has a part of its floors");
+  if (p.floor_size() % kPartitions != 0 || p.floor_size() > 2 * kPartitions)
+    return corrupt("a node's record has a part of its floors");
   for (const auto floor : p.floor()) meta.floors.push_back({floor});
   meta.level = FormatLevel{p.format_level()};
   meta.horizon = {p.horizon()};

@@ -152,7 +152,7 @@ TEST_F(MembersTest, EachHostKeepsAllRowsOnceAllKnowHowTo) {
     return node->layouts().head().rule;
   };
   EXPECT_EQ(hear_all(kCommonRule), kCommonRule);
-  EXPECT_EQ(hear_all(kLatestRule), kLatestRule);
+  EXPECT_EQ(hear_all(kLatestRule), PlacementRule::kRowsEverywhere);
   EXPECT_TRUE(node->layouts().changing());
 }
 

@@ -45,7 +45,7 @@ class ReaperTest : public CoreTest {
     for (int second = 0; second < seconds; ++second) {
       for (std::uint64_t n = 2; n <= 3; ++n) {
         peers_clock = Hlc::from_ms(now.wall_ms);
-        const auto horizon = Hlc::from_ms(n == away ? 1 : std::max(horizons, now.wall_ms - 10'000));
+        const auto horizon = Hlc::from_ms(n == away || all_wait ? 1 : std::max(horizons, now.wall_ms - 10'000));
         receive(NodeId{n}, 0, Gossip{{}, true, {}, {{NodeId{n}, horizon}}});
         receive(NodeId{n}, 0, Pong{});
       }
@@ -77,6 +77,7 @@ class ReaperTest : public CoreTest {
   Bytes partition_key;
   std::int64_t horizons = 0;  // of the others, at least
   std::uint64_t away = 0;     // whose horizon stays behind
+  bool all_wait = false;      // as do those of both others
   NodeId differs{};
   bool restarts = false, refuses = false;
   int syncs_asked = 0;
@@ -350,8 +351,12 @@ TEST_F(HorizonTest, StaysBehindTheClocksOfAll) {
   const auto before = said();
   EXPECT_GT(before, Hlc::from_ms(now.wall_ms - 40'000));
   EXPECT_LE(before, Hlc::from_ms(now.wall_ms - 10'000));
-  play(60);  // host 4 is not heard of
+  all_wait = true;
+  play(60);  // nobody hears host 4
   EXPECT_LE(said(), Hlc::from_ms(now.wall_ms - 65'000));
+  all_wait = false;
+  play(60);  // only the others do
+  EXPECT_GT(said(), Hlc::from_ms(now.wall_ms - 40'000));
 }
 
 TEST_F(HorizonTest, WaitsWhileItHoldsWhatItDoesNotOwn) {

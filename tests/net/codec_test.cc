@@ -134,7 +134,8 @@ TEST(Codec, LimitsHold) {
   EXPECT_EQ(refused(Gossip{{{NodeId{1}, Bytes(256, 'n'), "a", Bytes(32, 'k'), 1, "", 1}}, false}).code, Errc::kCorrupt);
   EXPECT_EQ(refused(ReadPageReply{{{{"b", Row{}}, {"a", Row{}}}, true}, {}}).code, Errc::kCorrupt);
 
-  EXPECT_EQ(refused(ComparePartitions{{{ItemKind::kRow, kPartitions, 0, {}}}}).code, Errc::kCorrupt);
+  EXPECT_EQ(refused(ComparePartitions{{{ItemKind::kRow, kShards, 0, {}}}}).code, Errc::kCorrupt);
+  EXPECT_EQ(refused(ComparePartitions{{{ItemKind::kBlock, kPartitions, 0, {}}}}).code, Errc::kCorrupt);
   EXPECT_EQ(refused(ComparePartitionsReply{{3, 3}}).code, Errc::kCorrupt);
   const std::vector<std::uint64_t> leaves(kLeaves);
   EXPECT_EQ(refused(CompareItems{ItemKind::kRow, 0, "", {}}).code, Errc::kCorrupt);

@@ -12,7 +12,7 @@ struct CarriedLane {
   CarriedLane(char key, bool has_dialled) {
     int fds[2];
     EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
-    lane.emplace(fds[0], Bytes(LaneCipher::kSecretBytes, key), has_dialled);
+    lane.emplace(Descriptor(fds[0]), Bytes(LaneCipher::kSecretBytes, key), has_dialled);
     fd = fds[1];
     lane->flush();
     proof = take();

@@ -135,12 +135,17 @@ inline std::vector<Body> sample_reclaiming() {
           Reclaim{sample_block_set()}};
 }
 
-inline void add_lease_samples(std::vector<Body>& bodies) {
+inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.push_back(AskLease{{NodeId{1}, NodeId{2}}, true});
   bodies.push_back(LeaseGrant{7});
   bodies.push_back(LeaseGrant{1ull << 60, Digest128{1, 2, 3}});
   bodies.push_back(HandOver{.is_copy = true});
   bodies.push_back(Pong{.grants_leases = true});
+  bodies.emplace_back(HandOver{.sync = true, .carry = true});
+  bodies.emplace_back(WriteRowsReply{.withheld = {0, 7}});
+  bodies.emplace_back(WriteBlock{.key = sample_block_key(), .bytes = share("film"), .carry = true});
+  bodies.emplace_back(SyncBlocks{sample_block_set(), true});
+  bodies.emplace_back(CompareItemsReply{.reaped = Hlc{9}});
 }
 
 inline std::vector<Message> sample_messages() {
@@ -199,7 +204,7 @@ inline std::vector<Message> sample_messages() {
       Reap{},
       Reap{5, "a run", Hlc{9}, {{"k", md5("d")}, {Bytes("k\0", 2), {}}}}};
   bodies.push_back(LockCall{VolumeId{1}, "file", 7, 8});
-  add_lease_samples(bodies);
+  add_lease_and_carrier_samples(bodies);
   bodies.push_back(LockVote{});
   bodies.push_back(LockVote{LockRange{}, true, {{NodeId{1}}, {NodeId{1}, NodeId{2}}}});
   for (auto& body : sample_reclaiming()) bodies.push_back(std::move(body));
@@ -345,8 +350,10 @@ struct Dump {
     return all(v.volume, v.partition_key, v.rows, v.sync, v.hint_for, v.exclusive);
   }
   std::string operator()(const RowsOfKey& v) const { return all(v.volume, v.partition_key, v.rows); }
-  std::string operator()(const HandOver& v) const { return all(v.writes, v.sync, v.relay, v.hint_for, v.is_copy); }
-  std::string operator()(const WriteRowsReply& v) const { return all(v.unseen, v.claimed); }
+  std::string operator()(const HandOver& v) const {
+    return all(v.writes, v.sync, v.relay, v.hint_for, v.is_copy, v.carry);
+  }
+  std::string operator()(const WriteRowsReply& v) const { return all(v.unseen, v.claimed, v.withheld); }
   std::string operator()(const Reap& v) const { return all(std::uint32_t{v.partition}, v.run, v.floor, v.items); }
   std::string operator()(const ListTrees& v) const { return all(v.volume, v.file_id, v.after, v.for_ms, v.blocks); }
   std::string operator()(const BlockTree& v) const { return all(v.file_id, std::uint32_t{v.level}, v.root); }
@@ -360,12 +367,12 @@ struct Dump {
   std::string operator()(const Reclaim& v) const { return all(v.blocks); }
   std::string operator()(const Hlc& v) const { return std::to_string(v.value); }
   std::string operator()(const WriteBlock& v) const {
-    return all(v.key, v.bytes, v.sync, v.hint_for, v.age_ms, v.patch);
+    return all(v.key, v.bytes, v.sync, v.hint_for, v.age_ms, v.patch, v.carry);
   }
   std::string operator()(const WriteBlockReply&) const { return "written"; }
   std::string operator()(const ReadBlock& v) const { return all(v.key, v.with_age); }
   std::string operator()(const ReadBlockReply& v) const { return all(v.bytes, v.age_ms); }
-  std::string operator()(const SyncBlocks& v) const { return all(v.blocks); }
+  std::string operator()(const SyncBlocks& v) const { return all(v.blocks, v.carry); }
   std::string operator()(const SyncBlocksReply& v) const { return all(v.all); }
   std::string operator()(const Forward& v) const { return all(v.request); }
   std::string operator()(const ForwardReply& v) const { return all(v.answer); }
@@ -382,7 +389,9 @@ struct Dump {
   std::string operator()(const CompareItems& v) const {
     return fmt::format("{}/{} ", static_cast<int>(v.kind), v.partition) + all(v.after, v.leaves);
   }
-  std::string operator()(const CompareItemsReply& v) const { return all(v.differing, v.items, v.all, v.last); }
+  std::string operator()(const CompareItemsReply& v) const {
+    return all(v.differing, v.items, v.all, v.last, v.reaped);
+  }
 
   std::string operator()(const Message& v) const {
     return all(v.from, v.to, v.body) +

@@ -11,7 +11,7 @@ add_library(kinfs_simulation STATIC
             theft_checker.cc world_disks.cc upgrader.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
-            mixed_rivals.cc local_host.cc album.cc)
+            mixed_rivals.cc local_host.cc album.cc costs.cc year.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -25,7 +25,7 @@ add_test(NAME sim_seeds COMMAND kinfs-sim --seeds 1..400)
 set_tests_properties(sim_seeds PROPERTIES TIMEOUT 600 RUN_SERIAL ON)
 file(GLOB scenarios ${CMAKE_SOURCE_DIR}/tests/cluster/scenarios/*.txt)
 add_test(NAME sim_scenarios COMMAND kinfs-sim --scenario ${scenarios})
-set_tests_properties(sim_scenarios PROPERTIES TIMEOUT 60 PROCESSORS 4)
+set_tests_properties(sim_scenarios PROPERTIES TIMEOUT 300 PROCESSORS 4)
 
 # Planted bugs test the checkers: each bug must change the result of at least one scenario.
 function(scenario_finds scenario)
@@ -83,6 +83,14 @@ scenario_finds(67_rest trust-resting-peers)
 scenario_finds(68_standstill count-standstill)
 scenario_finds(63_stolen_host hear-banned gossip-bans forget-bans)
 scenario_finds(64_thief_lets_a_host_in trust-accomplices)
+scenario_finds(82_twelve_hosts lease-keys hint-for-all)
+scenario_finds(84_laptops_meet trust-carrier carry-in-any-order carry-rows-alone)
+scenario_finds(85_laptop_meets_a_thief carry-for-thieves)
+scenario_finds(86_members_change_without_a_laptop drop-overtaken)
+scenario_finds(87_bystanders await-silently)
+scenario_finds(88_the_laptops_server_leaves leave-with-contacts)
+scenario_finds(89_laptops_take_turns reap-only-together give-graves-back)
+scenario_finds(90_a_laptop_has_the_last_copy reap-without-absent)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk
@@ -135,6 +143,23 @@ add_test(NAME sim_mutex COMMAND kinfs-sim --mutex --seeds 1..100)
 add_test(NAME sim_mutex_963 COMMAND kinfs-sim --mutex --seeds 963..963)
 add_test(NAME sim_mutex_find_bugs COMMAND kinfs-sim --mutex --find --seeds 1..1000 --bug contest-without-vote)
 set_tests_properties(sim_mutex sim_mutex_find_bugs sim_leases sim_leases_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
+# Laptops that travel together, and clusters of more than eight hosts.
+function(run_with_hosts name hosts seeds)
+  add_test(NAME sim_${name}_on_${hosts} COMMAND kinfs-sim ${ARGN} --hosts ${hosts} --seeds ${seeds})
+  set_tests_properties(sim_${name}_on_${hosts} PROPERTIES TIMEOUT 600 PROCESSORS 8)
+endfunction()
+run_with_hosts(members 5 1..60 --members)
+run_with_hosts(trips 4 1..30 --files --days --roaming)
+run_with_hosts(trips_find_bugs 4 1..200 --files --days --roaming --find --bug leave-late-edits)
+run_with_hosts(rows 10 1..30)
+run_with_hosts(leases 9 1..7 --leases)
+run_with_hosts(all 3 100001..100040 --all)
+run_with_hosts(all 9 100001..100010 --all)
+foreach(name large_clusters a_year a_season)
+  add_test(NAME sim_${name} COMMAND kinfs-sim --scenario ${CMAKE_SOURCE_DIR}/tests/cluster/${name}.txt)
+  set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 PROCESSORS 4)
+endforeach()
+set_tests_properties(sim_large_clusters sim_a_year PROPERTIES LABELS "sim;long")
 # Seeds that have found faults.
 function(keep_seeds kind)
   foreach(seed IN LISTS ARGN)
@@ -153,7 +178,7 @@ foreach(seed 9200183 9201943 9202069 9202238 9202697)
   add_test(NAME sim_power_${seed} COMMAND kinfs-sim --files --power --seeds ${seed}..${seed})
 endforeach()
 foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434 30489 31604
-             32912 32967 33626 34465)
+             32912 32967 33626 34465 50940 58634 69457)
   add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
 endforeach()
 foreach(seed 30859 36158 38664)

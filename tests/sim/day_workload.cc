@@ -71,6 +71,7 @@ class Days {
   Listing files_;         // as all hosts must show them
   std::size_t host_ = 0;  // that makes the calls
   int moment_ = 0;
+  bool is_on_trip_ = world_.has_trips();
 };
 
 void Days::mount(std::size_t host) {
@@ -144,7 +145,12 @@ Listing Days::list() {
 
 void Days::settle() {
   world_.heal();
-  const auto is_settled = [this] { return world_.idle() && world_.services_idle(); };
+  if (is_on_trip_) {
+    world_.begin_trip();
+    for (std::size_t host = 0; host < kDayHosts; ++host) world_.wake(host);
+    wait(4 * kStaleUs);
+  }
+  const auto is_settled = [this] { return (is_on_trip_ || world_.idle()) && world_.services_idle(); };
   for (int quiet = 0, looks = 0; quiet < 2; ++looks) {
     if (looks == 600) return void(world_.complaints.insert("the hosts do not settle after a day"));
     wait(kStaleUs);
@@ -269,9 +275,14 @@ void Days::evening() {
 void Days::run() {
   upgrader_.wait_for_level();
   must(here().mkdir(fs::kRootNode, "d", caller()));
+  if (is_on_trip_) settle();
   for (int number = 0; number < 2 && world_.complaints.empty(); ++number) {
     day(/*upgrades=*/number == 0);
     evening();
+  }
+  if (std::exchange(is_on_trip_, false)) {
+    settle();
+    check_hosts();
   }
   for (auto& one : mounts_) one->die();
   wait(2 * kStaleUs);
@@ -291,6 +302,12 @@ RunResult with_days(RunResult result, const RunOptions& options) {
   w.rule = kLatestRule;
   w.compare_interval_ms = 10'000;
   w.roaming = options.roaming || options.seed / 6 % 2 == 0 ? 1 : 0;
+  if (options.hosts > kDayHosts && w.roaming != 0) {
+    w.hosts = kDayHosts + 1;
+    w.roaming = kDayHosts;
+    w.near_after = 1;
+    w.has_trips = true;
+  }
   World world(w);
   Days(world, options).run();
   result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());

@@ -422,7 +422,7 @@ RunResult run_documents(const RunOptions& options) {
     if (chance() < 0.6) w.room_bytes = 200 + dice() % 2000;
   }
 
-  World world(w);
+  World world(w = with_hosts(w, options));
   RunResult result;
   result.hosts = w.hosts;
   Office office(world, result);

@@ -22,6 +22,10 @@ void Enemy::next() {
 
 void Enemy::cut_off(std::size_t host) {
   ++world_.faults.cuts;
+  if (world_.has_trips() && world_.chance() < 0.6) {
+    world_.begin_trip();
+    return world_.after(2'000'000 + lasting(), [this] { world_.heal(); });
+  }
   world_.trace(fmt::format("host{} is cut off", host + 1));
   world_.isolate(host);
   world_.after(lasting(), [this] { world_.heal(); });

@@ -413,7 +413,7 @@ std::pair<WorldOptions, bool> plan_of(const RunOptions& options) {
     w.roaming = 1 + dice() % 2;
     w.roaming_line_us = static_cast<std::int64_t>(dice() % 50'000);
   }
-  return {w, near_are_well};
+  return {with_hosts(w, options), near_are_well};
 }
 
 }  // namespace

@@ -243,7 +243,7 @@ RunResult run_leases(const RunOptions& options) {
   world.joins = faults == kMembers;
   world.repeat = 0.02;
   if (faults == kAll && options.seed % 3 == 0) world.loss = world.late = 0.01;
-  return LeaseRun(world, faults).run();
+  return LeaseRun(with_hosts(world, options), faults).run();
 }
 
 }  // namespace kinfs::sim

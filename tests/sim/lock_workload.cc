@@ -275,7 +275,7 @@ RunResult run_locks(const RunOptions& options) {
   world.joins = faults == LockFaults::kMembers;
   world.repeat = 0.02;
   if (faults == LockFaults::kCuts) world.loss = world.late = 0.01;
-  return LockRun(world, faults).run();
+  return LockRun(with_hosts(world, options), faults).run();
 }
 
 }  // namespace kinfs::sim

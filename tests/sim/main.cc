@@ -130,6 +130,18 @@ const std::map<std::string, PlantedBug> kBugs{
     {"lease-while-asleep", PlantedBug::kLeaseWhileAsleep},
     {"small-circle", PlantedBug::kSmallCircle},
     {"renew-for-ever", PlantedBug::kRenewForEver},
+    {"lease-keys", PlantedBug::kLeaseKeys},
+    {"await-silently", PlantedBug::kAwaitSilently},
+    {"hint-for-all", PlantedBug::kHintForAll},
+    {"drop-overtaken", PlantedBug::kDropOvertaken},
+    {"trust-carrier", PlantedBug::kTrustCarrier},
+    {"carry-in-any-order", PlantedBug::kCarryInAnyOrder},
+    {"carry-rows-alone", PlantedBug::kCarryRowsAlone},
+    {"carry-for-thieves", PlantedBug::kCarryForThieves},
+    {"leave-with-contacts", PlantedBug::kLeaveWithContacts},
+    {"reap-only-together", PlantedBug::kReapOnlyTogether},
+    {"reap-without-absent", PlantedBug::kReapWithoutAbsent},
+    {"give-graves-back", PlantedBug::kGiveGravesBack},
     {"usual-quorums", PlantedBug::kUsualQuorums},
     {"skip-renewals", PlantedBug::kSkipRenewals},
     {"drop-siblings", PlantedBug::kDropSiblings},
@@ -317,16 +329,7 @@ std::optional<std::pair<std::uint64_t, std::uint64_t>> parse_range(const std::st
   }
 }
 
-}  // namespace
-
-int main(int argc, char** argv) {
-  CLI::App app("Runs whole clusters from seeds, with faults, and checks what they promise.", "kinfs-sim");
-  RunOptions options;
-  std::string seeds, bug_names;
-  bool trace = false, find = false;
-  unsigned threads = std::max(1u, std::thread::hardware_concurrency());
-  auto* one = app.add_option("SEED", options.seed, "one run; a failing one prints its trace");
-  auto* many = app.add_option("--seeds", seeds, "A..B: all of these");
+void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--members", options.members, "hosts join and leave in each run, not in a quarter of them");
   auto* files =
       app.add_flag("--files", options.files, "programs work with files in mounts, instead of clients with rows");
@@ -338,12 +341,27 @@ int main(int argc, char** argv) {
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_flag("--leases", options.leases, "programs look at each change of other mounts at once")->excludes(files);
   app.add_flag("--mutex", options.mutex, "programs take turns by making and removing a name")->excludes(files);
+  app.add_option("--hosts", options.hosts, "so many in each run; roaming ones also meet away from the others")
+      ->check(CLI::Range(2, 64));
   app.add_flag("--no-leases", options.no_leases, "hosts read by quorum in each run, not in a third of them");
   app.add_option_function<std::string>(
          "--level", [&options](const std::string& name) { options.levels = kLevels.at(name); },
          "with --files: the format level; without it, the seeds take turns")
       ->check(CLI::IsMember(kLevels))
       ->needs(files);
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  CLI::App app("Runs whole clusters from seeds, with faults, and checks what they promise.", "kinfs-sim");
+  RunOptions options;
+  std::string seeds, bug_names;
+  bool trace = false, find = false;
+  unsigned threads = std::max(1u, std::thread::hardware_concurrency());
+  auto* one = app.add_option("SEED", options.seed, "one run; a failing one prints its trace");
+  auto* many = app.add_option("--seeds", seeds, "A..B: all of these");
+  add_kinds_of_runs(app, options);
   app.add_option("--bug", bug_names, "a planted bug, to see that it is found; with --find also several: NAME,NAME");
   app.add_flag("--find", find, "with --bug, and --seeds or --scenario: succeed where each bug is found");
   std::vector<std::string> scenarios;
@@ -356,6 +374,7 @@ int main(int argc, char** argv) {
   } catch (const CLI::ParseError& e) {
     return app.exit(e) == 0 ? 0 : 2;
   }
+  if (options.hosts != 0) options.levels = Levels::kLatest;
   const auto bugs = parse_bugs(bug_names);
   if (!bugs) return 2;
   const auto with = [&options](PlantedBug bug, bool traces) {

@@ -166,10 +166,10 @@ Result<ItemPage> MemStore::items(ItemKind kind, std::uint16_t partition, ByteVie
   const std::lock_guard lock(mutex_);
   ItemPage page;
   std::size_t bytes = 0, looks = 0;
-  const Bytes prefix = partition_prefix(partition);
+  const ShardRange range(partition);
   const auto collect = [&](const auto& keys, const auto& item_of) {
-    for (auto it = after.empty() ? keys.lower_bound(prefix) : keys.upper_bound(Bytes(after));
-         it != keys.end() && it->first.starts_with(prefix); ++it) {
+    for (auto it = keys.upper_bound(std::max(Bytes(after), range.begin)); it != keys.end() && it->first < range.end;
+         ++it) {
       if (page.items.size() >= limit || bytes >= kItemPageBytes || looks >= kLooksPerItem * limit) {
         page.complete = false;
         return;

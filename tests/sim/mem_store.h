@@ -26,6 +26,14 @@ class MemStore : public Store {
   Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override;
   Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const override;
   Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const override;
+  bool has_hint(NodeId target, const RowKey& key) const override {
+    const std::lock_guard lock(mutex_);
+    return hints_.by_key.contains({target, key});
+  }
+  bool has_hint(NodeId target, const BlockKey& key) const override {
+    const std::lock_guard lock(mutex_);
+    return block_hints_.by_key.contains({target, key});
+  }
   std::uint64_t hint_count(NodeId target) const override;
   std::vector<NodeId> hint_targets() const override;
   Result<std::uint64_t> last_hint_sequence() const override;

@@ -41,7 +41,8 @@ class Programs {
   };
   static constexpr std::uint32_t kOwner = 1000, kStranger = 1001;
   static constexpr const char* kEndOfScan = "<end>";
-  static constexpr std::size_t kKeeperHost = 2;  // the one that may roam
+  /// The last host with a mount. It may roam.
+  static std::size_t keeper_among(std::size_t hosts) { return hosts > 2 ? 2 : 1; }
   using Program = Task<Unit> (Programs::*)(SimMount& mount);
 
   Programs(World& world, Habits habits) : world_(world), habits_(habits) {}
@@ -63,11 +64,11 @@ class Programs {
   Task<Unit> tally(SimMount& mount);
   /// Writes a file into a local folder.
   Task<Unit> build(SimMount& mount);
-  /// Commits to the log of a database, and ends without a checkpoint. Runs once, on kKeeperHost.
+  /// Commits to the log of a database, and ends without a checkpoint. Runs once, on the keeper's host.
   Task<Unit> keep_catalogue(SimMount& mount);
   /// Edits, links or moves that database, unless its mount knows of the log.
   Task<Unit> visit_catalogue(SimMount& mount);
-  /// Closes a file or its folder, and writes a secret there. Runs once, on kKeeperHost.
+  /// Closes a file or its folder, and writes a secret there. Runs once, on the keeper's host.
   Task<Unit> lock_away(SimMount& mount);
   /// Changes other bits of these modes, unless its mount knows of the closing.
   Task<Unit> tidy_modes(SimMount& mount);

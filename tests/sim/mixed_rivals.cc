@@ -42,7 +42,7 @@ Result<Unit> Programs::set_up_rivals(SimMount& mount) {
 void Programs::shows(std::size_t host, const RowKey& key, const Row& row) {
   for (const auto& version : row.versions) {
     if (version.tombstone) continue;
-    const bool is_keepers = version.host == world_.member(kKeeperHost).name;
+    const bool is_keepers = version.host == world_.member(keeper_among(world_.hosts())).name;
     if (version.value.find(kDatabaseHead) != Bytes::npos && (is_keepers || fs::facts_of(version).is_logged))
       knows_log_.insert(host);
     if (!has_closed_ || (!key.sort_key.empty() && fs::name_of(key.sort_key) != kLetter)) continue;

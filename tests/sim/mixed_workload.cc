@@ -88,7 +88,6 @@ class MixedRun {
 
  private:
   static constexpr std::int64_t kWorkUs = 8'000'000;
-  static constexpr std::size_t kDiaryHost = Programs::kKeeperHost;
 
   SimMount& new_mount(std::size_t host);
   bool set_up();
@@ -106,6 +105,7 @@ class MixedRun {
 
   World& world_;
   const Mix mix_;
+  const std::size_t keeper_ = Programs::keeper_among(world_.hosts());
   const std::int64_t most_clock_error_ms_ = mix_[Mix::kFarClocks] ? 400 * 86'400'000L : 25 * 60'000L;
   Programs programs_;
   std::deque<LocalHost> locals_;
@@ -128,7 +128,7 @@ SimMount& MixedRun::new_mount(std::size_t host) {
 }
 
 void MixedRun::admit(std::size_t host) {
-  const bool roams = mix_[Mix::kRoaming] && host == kDiaryHost;
+  const bool roams = mix_[Mix::kRoaming] && (host == keeper_ || (world_.has_trips() && host == keeper_ - 1));
   world_.request(0, cluster::AdmitRequest{world_.member(host), roams}, 5000, [this, host](const auto& answer) {
     const auto* admitted = answer ? std::get_if<cluster::Admitted>(&*answer) : nullptr;
     if (admitted != nullptr) return world_.join(host, admitted->members);
@@ -138,13 +138,13 @@ void MixedRun::admit(std::size_t host) {
 
 bool MixedRun::set_up() {
   constexpr std::int64_t kSetUpUs = 120'000'000;
-  for (std::size_t host = 0; host <= kDiaryHost; ++host) {
+  for (std::size_t host = 0; host <= keeper_; ++host) {
     if (!world_.joined(host)) admit(host);
     const auto is_in_cluster = [&] { return world_.up(host) && world_.node(host).knows_members(); };
     if (!world_.run_until([&] { return is_in_cluster() && !world_.node(host).layouts().changing(); }, kSetUpUs))
       return false;
   }
-  for (std::size_t host = 0; host <= kDiaryHost; ++host) current_[host] = &new_mount(host);
+  for (std::size_t host = 0; host <= keeper_; ++host) current_[host] = &new_mount(host);
   const auto has_level = [](const auto& mount) { return mount->client().level() == kLatestLevel; };
   if (!world_.run_until([&] { return std::ranges::all_of(mounts_, has_level); }, kSetUpUs)) return false;
   if (!programs_.set_up(*current_.front(), mix_[Mix::kMerges])) return false;
@@ -173,8 +173,8 @@ void MixedRun::start_programs(SimMount& mount) {
   start(mix_[Mix::kEdits], &Programs::edit);
   start(mix_[Mix::kResolves], &Programs::resolve);
   // A power cut may take the removal of a secret, and spare the opening of its folder.
-  start(mix_[Mix::kDiary] && !mix_[Mix::kPowerCuts] && mount.client().home() == kDiaryHost, &Programs::keep_diary);
-  const bool is_keeper = mount.client().home() == Programs::kKeeperHost;
+  start(mix_[Mix::kDiary] && !mix_[Mix::kPowerCuts] && mount.client().home() == keeper_, &Programs::keep_diary);
+  const bool is_keeper = mount.client().home() == keeper_;
   start(mix_[Mix::kRestores], &Programs::browse);
   start(mix_[Mix::kLocks], &Programs::tally);
   start(mix_[Mix::kLocalFolders], &Programs::build);
@@ -210,7 +210,7 @@ void MixedRun::work() {
     if (current_[host] != nullptr) start_programs(*current_[host]);
     if (!world_.joined(host)) world_.after(world_.between(0, kWorkUs), [this, host] { admit(host); });
   }
-  began_ms_ = world_.wall_ms(kDiaryHost);
+  began_ms_ = world_.wall_ms(keeper_);
   world_.on_start = [this](daemon::Host& started) {
     watch(started);
     for (std::size_t host = 0; host < world_.hosts(); ++host) {
@@ -275,7 +275,7 @@ void MixedRun::judge_rivals(const Texts& files) {
   const auto database = files.find("/catalogue.db");
   if (promised.logged_database && (database == files.end() || database->second != promised.logged_database))
     world_.complaints.insert("a log is not beside the database on which it was begun");
-  for (std::size_t host = 0; host <= kDiaryHost && !promised.built.empty(); ++host) {
+  for (std::size_t host = 0; host <= keeper_ && !promised.built.empty(); ++host) {
     const auto own = must(read_files(world_, *current_[host], 0));
     for (const auto& [line, builder] : promised.built) {
       if (is_in(own, line) != (builder == host)) world_.complaints.insert(line + " is not on its own host alone");
@@ -311,16 +311,16 @@ void MixedRun::run(RunResult* result) {
     judge_privacy(promised.secrets, "with all hosts in reach");
     if (mix_[Mix::kRestores] && world_.complaints.empty()) {
       const bool has_wrong_clocks = mix_[Mix::kWrongClocks] || mix_[Mix::kClockJumps];
-      programs_.album().judge({{current_.begin(), current_.begin() + kDiaryHost + 1},
+      programs_.album().judge({{current_.begin(), std::ranges::find(current_, nullptr)},
                                has_wrong_clocks ? most_clock_error_ms_ : 0,
                                mix_[Mix::kShortHistory]});
     }
     if (!promised.notes.empty() && world_.chance() < 0.5) {
-      if (!programs_.close_diary(*current_[kDiaryHost])) world_.complaints.insert("the diary cannot be closed");
+      if (!programs_.close_diary(*current_[keeper_])) world_.complaints.insert("the diary cannot be closed");
       settle();
       judge_privacy(promised.notes, "after its folder was closed");
     } else if (!promised.secrets.empty()) {
-      world_.isolate(kDiaryHost);
+      world_.isolate(keeper_);
       world_.run_until(world_.now_us() + 3'000'000);
       judge_privacy(promised.secrets, "while its writer's host is away");
     }
@@ -333,9 +333,19 @@ void MixedRun::run(RunResult* result) {
   world_.run_until(world_.now_us() + 4'000'000);
 }
 
+/// Returns RunOptions::hosts. Large clusters take long, and so are rare. Lower seeds replay faults on 3 or 4 hosts.
+std::size_t draw_hosts(std::uint64_t seed) {
+  constexpr std::uint64_t kFirstOfAnySize = 200'000;
+  if (seed < kFirstOfAnySize) return 0;
+  std::mt19937_64 dice(~seed);
+  const auto percent = dice() % 100;
+  return percent < 8 ? 5 + dice() % 12 : percent < 60 ? 2 + dice() % 3 : 0;
+}
+
 }  // namespace
 
-RunResult run_mixed(const RunOptions& options) {
+RunResult run_mixed(RunOptions options) {
+  if (options.hosts == 0) options.hosts = draw_hosts(options.seed);
   const Mix mix(options.seed);
   auto w = world_with_mounts(options, mix[Mix::kJoins] ? 4 : 3);
   w.keeps_history = true;
@@ -346,6 +356,8 @@ RunResult run_mixed(const RunOptions& options) {
   w.sync_after_ms = cluster::NodeConfig().sync_after_ms;
   w.reap_after_ms = mix[Mix::kUpkeep] ? 2000 : 0;
   w.reclaim_after_ms = mix[Mix::kUpkeep] ? 12'000 : 0;
+  w = with_hosts(w, options);
+  w.near_after = w.hosts - Programs::keeper_among(w.hosts) - 1;
   return run_in_world(w, [mix](World& world, RunResult* result) { MixedRun(world, mix).run(result); });
 }
 

@@ -18,6 +18,6 @@
 namespace kinfs::sim {
 
 /// The same options give the same run.
-RunResult run_mixed(const RunOptions& options);
+RunResult run_mixed(RunOptions options);
 
 }  // namespace kinfs::sim

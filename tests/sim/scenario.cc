@@ -15,9 +15,11 @@
 #include <vector>
 
 #include "cluster/core/hlc_clock.h"
+#include "sim/costs.h"
 #include "sim/history.h"
 #include "sim/recovery.h"
 #include "sim/world.h"
+#include "sim/year.h"
 #include "storage/model/block_patch.h"
 
 namespace kinfs::sim {
@@ -108,8 +110,9 @@ class Scenario {
   /// DIRECTORY/NAME, or a row of its own.
   static RowKey key_of(const std::string& name) {
     const auto slash = name.find('/');
-    if (slash == std::string::npos) return {VolumeId{2}, name, ""};
-    return {VolumeId{2}, name.substr(0, slash), name.substr(slash + 1)};
+    const auto volume = name.starts_with("home") ? kVolumeHome : kVolumeKv;
+    if (slash == std::string::npos) return {volume, name, ""};
+    return {volume, name.substr(0, slash), name.substr(slash + 1)};
   }
   static Bytes content_of(const std::string& block) {
     return block.starts_with("full") ? block + Bytes(BlockTree::kLeafBytes - block.size(), '.') : block;
@@ -156,8 +159,13 @@ Result<void> Scenario::line(const Words& w) {
   if (w[0] == "banned") return banned(w);
   if (is("hints", 7)) return hints(w);
   if (is("rests", 2)) return rests(std::stol(w[1]));
+  if (is("costs", 7))
+    return with_host(w[3], [&](std::size_t h) { return check_costs(*world_, key_of(w[1]), h, std::stod(w[6])); });
+  if (is("lives", 8)) return live_through(*world_, {std::stoul(w[4]), std::stoul(w[6])}, std::stoi(w[1]));
+  if (is("leased", 2)) return with_host(w[1], [&](std::size_t host) { return take_lease(*world_, host); });
   if (is("sees", 4)) return sees(w);
-  if (is("key", 2)) return name("owner", world_->owners(VolumeId{2}, key_of(w[1]).partition_key)), Result<void>();
+  if (is("key", 2))
+    return name("owner", world_->owners(key_of(w[1]).volume, key_of(w[1]).partition_key)), Result<void>();
   if (is("block", 2))
     return name("keeper", world_->owners(VolumeId{2}, block_partition_key(block_of(w[1])))), Result<void>();
   if (is("reaped", 2)) return reaped(key_of(w[1]));
@@ -209,6 +217,14 @@ Result<void> Scenario::hosts(const Words& w) {
     } else if (w[i] == "roaming") {
       options.rule = kLatestRule;
       options.roaming = 1;
+    } else if (w[i].starts_with("roaming=")) {
+      options.rule = kLatestRule;
+      options.roaming = std::stoul(w[i].substr(w[i].find('=') + 1));
+      continue;
+    } else if (w[i] == "leasing") {
+      options.leases = true;
+      options.compare_interval_ms = cluster::NodeConfig().compare_interval_ms;
+      continue;
     } else if (w[i] == "latest") {
       options.reads = kLatestLevel;
       continue;
@@ -379,7 +395,7 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
   if (what.starts_with("admit") || what == "dismiss") return {};
   const auto done = [&] {
     for (std::size_t h = 0; h < world_->hosts(); ++h) {
-      const bool counts = world_->up(h) && !world_->given_up(h);
+      const bool counts = world_->up(h) && !world_->given_up(h) && !world_->is_cut(h, by);
       if (counts && world_->node(h).layouts().changing()) return false;
     }
     return true;
@@ -529,9 +545,10 @@ Result<void> Scenario::put(const Words& w) {
 
 // many N in DIRECTORY via HOST
 Result<void> Scenario::put_many(const Words& w) {
+  const auto* outcome = world_->roams(std::stoul(w[5]) - 1) ? "degraded" : "ok";
   for (long i = std::stol(w[1]); i > 0; --i) {
     const auto key = fmt::format("{}/{}", w[3], i);
-    if (auto done = put({"put", key + Bytes(10'000, '.'), "to", key, "via", w[5]}); !done) return done;
+    if (auto done = put({"put", key + Bytes(10'000, '.'), "to", key, "via", w[5], "is", outcome}); !done) return done;
   }
   return {};
 }

@@ -8,6 +8,8 @@
 //       joining                         host 1 is alone at first
 //       keeping                         each host has all rows
 //       roaming                         and the last one roams
+//       roaming=N                       and the last N roam
+//       leasing                         hosts take read leases, and compare as seldom as kinfsd does
 //       latest                          all hosts read the latest format level
 //       cramped                         a roaming host has room for one block with a name of four letters
 //   key KEY                             names the owners of KEY owner1, owner2, ... and the first other host other
@@ -52,6 +54,9 @@
 //   stop HOST ... | continue HOST ...   its process stands still, or goes on
 //   sees HOST HOST up|down              whether the first host suspects the second
 //   rests MS                            waits; a host has at most 1.5 ticks a second, and sends a message in 3 s
+//   costs KEY via HOST at most N        one put a second costs no other host more than N messages a second (costs.h)
+//   lives N days with N servers N laptops    see year.h
+//   leased HOST                         it takes a read lease
 //   wait MS
 //   compare                             hosts compare what they have, twice
 //   catch-up HOST                       waits as `kinfs sync` does until it has all that the near hosts have
@@ -60,6 +65,7 @@
 //   recover                             ends every fault; then the checkers look at all disks, rows and blocks, as at
 //                                       the end of each random run
 // A HOST is a number, or one of those names. A KEY of the form DIRECTORY/NAME shares its owners with DIRECTORY.
+// A KEY that begins with "home" is a row of a file.
 #pragma once
 
 #include <string>

@@ -28,7 +28,9 @@ std::vector<RowKey> keys_of_run(World& world) {
   const auto partitions = world.between(2, 3);
   for (std::int64_t p = 0; p < partitions; ++p) {
     const auto rows = world.between(1, 3);
-    for (std::int64_t r = 0; r < rows; ++r) keys.push_back({kVolume, fmt::format("p{}", p), fmt::format("k{}", r)});
+    const bool is_file = world.hosts() > cluster::kMostKeepers && p != 0;
+    for (std::int64_t r = 0; r < rows; ++r)
+      keys.push_back({is_file ? kVolumeHome : kVolume, fmt::format("p{}", p), fmt::format("k{}", r)});
   }
   return keys;
 }
@@ -555,6 +557,7 @@ RunResult run_seed(const RunOptions& options) {
 
   // Where a disk is an older one, versions are back whose blocks have gone, until they are replaced again.
   if (w.compare_interval_ms != 0 && !w.disk_faults && chance() < 0.5) w.reclaim_after_ms = kReclaimAfterMs;
+  if (options.hosts > cluster::kMostKeepers) w.reclaim_after_ms = 0;  // there, only files may have blocks
 
   w.exclusive = chance() < 0.4;
   if (chance() < 0.5) w.rule = kLatestRule;
@@ -565,7 +568,7 @@ RunResult run_seed(const RunOptions& options) {
     if (chance() < 0.5 && !w.disk_faults && !w.bit_flips) w.room_bytes = dice() % 300;
   }
 
-  World world(w);
+  World world(w = with_hosts(w, options));
   History history(world);
   RunResult result;
   result.hosts = w.hosts;
@@ -624,6 +627,16 @@ WorldOptions world_with_mounts(const RunOptions& options, std::size_t hosts) {
   w.loss = options.seed % 3 == 0 ? 0.02 : 0;
   w.roaming = options.roaming || options.seed % 2 == 0 ? 1 : 0;
   return w;
+}
+
+WorldOptions with_hosts(WorldOptions world, const RunOptions& options) {
+  if (options.hosts == 0) return world;
+  world.hosts = options.hosts;
+  world.rule = kLatestRule;
+  world.reads = kLatestLevel;
+  world.has_trips = world.roaming != 0;
+  if (world.has_trips) world.roaming = std::min(std::max<std::size_t>(world.roaming, 2), world.hosts - 1);
+  return world;
 }
 
 RunResult run_in_world(const WorldOptions& options, const std::function<void(World&, RunResult*)>& work) {

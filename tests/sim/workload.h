@@ -27,6 +27,7 @@ struct RunOptions {
   bool locks = false;    // see lock_workload.h
   bool leases = false;   // see lease_workload.h
   bool mutex = false;    // see mutex_workload.h
+  std::size_t hosts = 0;   // see with_hosts(); 0: as the kind of run chooses
   bool no_leases = false;  // hosts take no read leases; else they do in two of three runs
   bool roaming = false;  // with files: some hosts roam; else they do in two of five runs
   std::optional<Levels> levels;  // with files; none: the seeds take turns
@@ -49,6 +50,9 @@ struct RunResult {
 RunResult run_seed(const RunOptions& options);
 /// Returns a world with files at the latest format level, in which a host may roam.
 WorldOptions world_with_mounts(const RunOptions& options, std::size_t hosts);
+/// Applies RunOptions::hosts: there are so many hosts, of the latest release, and the roaming ones go on trips
+/// together.
+WorldOptions with_hosts(WorldOptions world, const RunOptions& options);
 /// Runs `work` in a new world, and adds that world's faults and complaints to the result.
 RunResult run_in_world(const WorldOptions& options, const std::function<void(World&, RunResult*)>& work);
 

@@ -20,6 +20,10 @@ const Bytes kClusterId(16, 'c');
 
 NodeId node_id(std::size_t host) { return NodeId{host + 1}; }
 
+Shard place_of(ItemKind kind, VolumeId volume, const Bytes& partition_key) {
+  return kind == ItemKind::kRow ? shard_of(volume, partition_key) : partition_of(volume, partition_key);
+}
+
 void say_degraded(cluster::Answer& answer) {
   std::visit(
       [](auto& a) {
@@ -81,16 +85,17 @@ std::size_t World::host_of(NodeId node) const { return static_cast<std::size_t>(
 
 std::set<NodeId> World::roaming() const {
   std::set<NodeId> out;
-  for (auto h = hosts_.size() - options_.roaming; h < hosts_.size(); ++h) out.insert(node_id(h));
+  for (auto h = hosts_.size() - options_.roaming; h < hosts_.size(); ++h) out.insert(node_id(h - options_.near_after));
   return out;
 }
 
 LayoutRecord World::only_layout() const {
-  return cluster::first_layout(1, options_.quorum.n, members_, options_.rule, roaming());
+  return cluster::first_layout(1, options_.quorum.n, members_, cluster::rule_for(hosts(), options_.rule), roaming());
 }
 
 bool World::roams(std::size_t host) const {
-  if (!options_.joins) return host >= hosts_.size() - options_.roaming;
+  if (const auto end = hosts() - options_.near_after; !options_.joins)
+    return host < end && host >= end - options_.roaming;
   const auto* node = up(host) ? hosts_[host].node : any_member();
   if (node == nullptr) return false;
   return layout_of(node->layouts().head())->roams(node_id(host)) ||
@@ -123,7 +128,7 @@ std::vector<std::size_t> World::keepers(ItemKind kind, VolumeId volume, const By
   if (node == nullptr || !options_.joins) return keepers_of_any(kind, volume, partition_key);
   std::vector<std::size_t> out;
   const auto layout = layout_of(node->layouts().head());
-  for (const auto id : layout->keepers(kind, partition_of(volume, partition_key))) out.push_back(host_of(id));
+  for (const auto id : layout->keepers(kind, place_of(kind, volume, partition_key))) out.push_back(host_of(id));
   return out;
 }
 
@@ -131,12 +136,12 @@ std::vector<std::size_t> World::owners(VolumeId volume, const Bytes& partition_k
   const auto* node = any_member();
   const auto layout = layout_of(node == nullptr || !options_.joins ? only_layout() : node->layouts().head());
   std::vector<std::size_t> out;
-  for (const auto id : layout->owners(partition_of(volume, partition_key))) out.push_back(host_of(id));
+  for (const auto id : layout->owners(shard_of(volume, partition_key))) out.push_back(host_of(id));
   return out;
 }
 
 std::vector<std::size_t> World::keepers_of_any(ItemKind kind, VolumeId volume, const Bytes& partition_key) const {
-  const auto partition = partition_of(volume, partition_key);
+  const auto partition = place_of(kind, volume, partition_key);
   std::vector<std::size_t> out;
   const auto add = [&](const LayoutRecord& record) {
     const auto layout = layout_of(record);
@@ -158,13 +163,13 @@ std::vector<std::size_t> World::keepers_of_any(ItemKind kind, VolumeId volume, c
 bool World::keeps_what_it_reads(std::size_t host, const RowKey& key) const {
   if (!up(host)) return false;
   const auto& layouts = node(host).layouts();
-  const auto partition = partition_of(key.volume, key.partition_key);
+  const auto partition = shard_of(key.volume, key.partition_key);
   return layout_of(layouts.reading(id_of(host)))->keeps(id_of(host), ItemKind::kRow, partition) ||
          layout_of(layouts.head())->keeps(id_of(host), ItemKind::kRow, partition);
 }
 
 bool World::keeps_as_it_knows(std::size_t host, const RowKey& key) const {
-  const auto partition = partition_of(key.volume, key.partition_key);
+  const auto partition = shard_of(key.volume, key.partition_key);
   const auto active = node(host).layouts().active();
   return std::any_of(active.begin(), active.end(), [&](const auto* record) {
     return layout_of(*record)->keeps(id_of(host), ItemKind::kRow, partition);
@@ -174,7 +179,7 @@ bool World::keeps_as_it_knows(std::size_t host, const RowKey& key) const {
 bool World::are_quorum(const LayoutRecord& record, VolumeId volume, const Bytes& partition_key,
                        const std::set<std::size_t>& hosts) const {
   const auto layout = layout_of(record);
-  const auto owners = layout->owners(partition_of(volume, partition_key));
+  const auto owners = layout->owners(shard_of(volume, partition_key));
   const auto have = std::count_if(owners.begin(), owners.end(), [&](NodeId n) { return hosts.contains(host_of(n)); });
   const auto asked = options_.quorum.w;
   return have >=
@@ -292,6 +297,7 @@ void World::look_at_layouts(std::size_t host) {
   const auto& dropper = node(host).layouts();
   for (std::size_t other = 0; other < hosts_.size(); ++other) {
     if (!up(other) || !node(other).knows_members() || !dropper.waits_for(id_of(other))) continue;
+    if (layout_of(base)->roams(id_of(other)) && node(other).has_first_copy()) continue;  // it asks no owner
     const LayoutRecord read(node(other).layouts().reading(id_of(other)));
     if (dropper.is_active(read.id)) {
       observer_->reads_by(other, read);
@@ -400,6 +406,13 @@ void World::isolate(std::size_t host) {
   }
 }
 
+void World::begin_trip() {
+  trace("the roaming hosts are among themselves");
+  for (std::size_t from = 0; from < hosts(); ++from) {
+    for (std::size_t to = 0; to < hosts(); ++to) link(from, to).cut |= roams(from) != roams(to);
+  }
+}
+
 void World::crash(std::size_t host, bool power_cut) {
   auto& h = hosts_[host];
   if (!up(host)) return;
@@ -493,6 +506,7 @@ bool World::all_know_what(std::size_t host) const {
     if (!joined(h)) continue;
     // Acked: on its disk, and not in its memory alone.
     if (!up(h) || !node(h).layouts().is_active(head)) return false;
+    if (roams(h) && !node(h).layouts().changing()) continue;  // the change may have ended without it
     if (!node(h).layouts().has(node_id(h), cluster::LayoutHistory::Step::kAcked)) return false;
   }
   return true;

@@ -51,6 +51,8 @@ struct WorldOptions {
   bool joins = false;                     // host1 is alone at first; others join, and leave
   PlacementRule rule = PlacementRule::kRing;  // see NodeConfig
   std::size_t roaming = 0;                    // of the hosts, the last ones; where hosts join, any may roam
+  std::size_t near_after = 0;                 // near hosts that follow the roaming ones
+  bool has_trips = false;                     // a cut may leave the roaming hosts among themselves
   bool bit_flips = false;                 // in stored rows and blocks
   bool exclusive = false;                 // some puts are
   std::int64_t roaming_line_us = 0;       // that each message to or from a roaming host takes more
@@ -168,6 +170,9 @@ class World {
   const Link& link(std::size_t from, std::size_t to) const { return links_[from * hosts_.size() + to]; }
   void cut(std::size_t from, std::size_t to) { link(from, to).cut = true; }
   void isolate(std::size_t host);
+  /// Cuts all lines between roaming and near hosts.
+  void begin_trip();
+  bool has_trips() const { return options_.has_trips; }
   void heal() { links_.assign(links_.size(), Link{}); }
   bool is_cut(std::size_t from, std::size_t to) const { return link(from, to).cut; }
   /// kill -9; with `power_cut`, what was not synced is lost too, but for a random prefix where tails are spared.

@@ -89,6 +89,7 @@ void World::replace_disk(std::size_t host, std::unique_ptr<MemStore> disk, bool 
   auto& h = hosts_[host];
   h.store = std::move(disk);
   ++h.losses;
+  thefts.lost_disk(id_of(host));
   if (observer_ != nullptr) observer_->lost_disk(host, emptied);
 }
 

@@ -47,7 +47,7 @@ void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
   answer(mount, {});  // to a question over a connection that broke
   mount.waiting = asker;
   mount.asked_real_ms = core_.now.real_ms();
-  const bool sees_all = core_.roams() || has_rows_everywhere(core_.placement.head());
+  const bool sees_all = core_.roams() || core_.placement.head().has_files_everywhere();
   mount.wants_lease = core_.config.leases && sees_all ? request.wants_lease : std::nullopt;
   if (mount.wants_lease == true) holder_.want();
   // A mount that is denied a new lease still trusts its old one.

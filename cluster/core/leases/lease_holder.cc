@@ -17,14 +17,20 @@ std::int64_t LeaseHolder::now_ms() const {
 std::optional<std::vector<NodeId>> LeaseHolder::needed_circle() const {
   if (!takes_part_in_leases(core_)) return std::nullopt;
   const auto& placement = core_.placement;
+  const auto& head = placement.head();
   std::vector<NodeId> circle;
+  std::size_t away = 0;
   for (const auto node : placement.hosts()) {
-    if (node == core_.config.self || placement.head().roams(node) || !core_.peers.healthy(node)) continue;
+    const bool votes = head.splits_rows() ? head.owns(node, file_shard(0)) : !head.roams(node);
+    if (node == core_.config.self || !votes) continue;
+    if (!core_.peers.healthy(node)) {
+      ++away;
+      continue;
+    }
     if (!core_.peers.grants_leases(node)) return std::nullopt;
     circle.push_back(node);
   }
   // A read that would be degraded must say so.
-  const auto away = placement.head().near_hosts() - circle.size() - 1;
   const bool is_enough =
       away < placement.write_quorum() && away + placement.read_quorum() <= placement.head().replicas();
   if (!is_enough && !core_.bug(PlantedBug::kSmallCircle)) return std::nullopt;
@@ -78,7 +84,7 @@ void LeaseHolder::ask() {
   const auto id = core_.new_id();
   auto& question = questions_[id] = {now_ms(), std::nullopt};
   if (has_all_leases() && !is_compared()) {
-    question.sum = sum_of_all_rows(core_.store);
+    question.sum = sum_of_leased_rows(core_);
     sums_asked_ = std::min(sums_asked_ + 1, kQuickSums);
   }
   next_question_ms_ = now_ms() + (question.sum && sums_asked_ < kQuickSums ? 0 : kReadRenewalMs);
@@ -96,7 +102,7 @@ void LeaseHolder::granted(const Message& message, const LeaseGrant& grant) {
   lease.until_ms = (core_.bug(PlantedBug::kLeaseFromAnswer) ? now_ms() : question->second.asked_ms) + kReadLeaseMs;
   if (std::exchange(lease.term, grant.term) != grant.term) compare_anew();
   if (const auto& then = question->second.sum; then && grant.sum && !lease.is_compared) {
-    lease.is_compared = grant.sum == then || grant.sum == sum_of_all_rows(core_.store);
+    lease.is_compared = grant.sum == then || grant.sum == sum_of_leased_rows(core_);
   }
   if (!has_all_leases()) return;
   relied_on_until_ms_ = now_ms() + kReadLeaseMs;

@@ -13,8 +13,9 @@ inline constexpr std::int64_t kReadLeaseMs = 800;
 inline constexpr std::int64_t kReadGrantMs = 880;
 inline constexpr std::int64_t kReadRenewalMs = 200;
 
-inline bool has_rows_everywhere(const Layout& layout) {
-  return layout.keepers(ItemKind::kRow, 0).size() == layout.hosts();
+/// Whether a lease that is taken now covers the rows of `volume`.
+inline bool is_leased(const Core& core, VolumeId volume) {
+  return volume == kVolumeHome || !core.placement.head().splits_rows() || core.bug(PlantedBug::kLeaseKeys);
 }
 
 /// Whether this node can take part: it is a near host with all rows, and the members do not change. Without
@@ -23,13 +24,15 @@ inline bool takes_part_in_leases(const Core& core) {
   const auto& head = core.placement.head();
   return core.config.leases && core.config.compare_interval_ms != 0 &&
          core.placement.hosts().contains(core.config.self) && !core.roams() && !core.placement.history().changing() &&
-         has_rows_everywhere(head) && !core.dots.lacks_any();
+         head.has_files_everywhere() && !core.dots.lacks_any();
 }
 
-/// Returns one digest over all rows, without reading them.
-inline Digest128 sum_of_all_rows(const Reader& store) {
+/// Returns one digest over all rows that a lease covers, without reading them.
+inline Digest128 sum_of_leased_rows(const Core& core) {
   ItemSum all;
-  for (std::uint16_t p = 0; p < kPartitions; ++p) all.add(store.sum(ItemKind::kRow, p).digest);
+  for (const auto shard : core.placement.shards()) {
+    if (!is_key_shard(shard)) all.add(core.store.sum(ItemKind::kRow, shard).digest);
+  }
   return all.digest;
 }
 

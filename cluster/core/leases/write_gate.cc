@@ -42,9 +42,10 @@ void WriteGate::grant(const Message& message, const AskLease& ask) {
   if (!goes_on || grant.circle != ask.circle) grant.term = core_.new_id();
   grant.question = message.id;
   grant.circle = ask.circle;
+  grant.covers_keys = is_leased(core_, kVolumeKv);
   grant.until_ms = now_ms() + (core_.bug(PlantedBug::kNoLeaseMargin) ? kReadLeaseMs : kReadGrantMs);
   LeaseGrant out{grant.term};
-  if (ask.with_sum) out.sum = sum_of_all_rows(core_.store);
+  if (ask.with_sum) out.sum = sum_of_leased_rows(core_);
   core_.send(core_.new_id(), holder, message.id, kReadLeaseMs, out);
 }
 
@@ -55,9 +56,13 @@ bool WriteGate::holds(const Write& write, std::function<void()> then) {
     if (write.from && (*write.from == holder || contains(grant.circle, *write.from))) continue;
     held.holders.push_back(holder);
   }
+  if (!held.holders.empty()) held.rows = write.rows();
+  if (std::ranges::none_of(held.holders, [this](NodeId holder) { return grants_.at(holder).covers_keys; })) {
+    std::erase_if(held.rows, [](const RowsOfKey& rows) { return rows.volume != kVolumeHome; });
+    if (held.rows.empty()) held.holders.clear();
+  }
   if (!core_.bug(PlantedBug::kConfirmBeforeMounts)) held.mounts = feed_.unconfirmed(write.writer);
   if (held.holders.empty() && held.mounts.empty() && now_ms() >= unknown_until_ms_) return false;
-  if (!held.holders.empty()) held.rows = write.rows();
   held.copied_as = core_.new_id();
   held.then = std::move(then);
   for (const auto holder : held.holders) {

@@ -60,6 +60,7 @@ class WriteGate {
   struct Grant {
     std::uint64_t term = 0, question = 0;
     std::vector<NodeId> circle;
+    bool covers_keys = true;
     std::int64_t until_ms = 0;
     std::int64_t delay_ms = 0;    // that the holder has cost the writers lately
     std::int64_t charged_ms = 0;  // up to this time, waiting is counted in `delay_ms`

@@ -4,6 +4,7 @@
 #include <numeric>
 #include <set>
 #include <string>
+#include <tuple>
 
 namespace kinfs::cluster {
 namespace {
@@ -137,6 +138,18 @@ class Balance {
   std::vector<double> loads_;  // partitions owned
 };
 
+/// The heaviest hosts come first, and among these the oldest members. So a join seldom changes the owners of files.
+std::vector<std::size_t> order_for_files(const std::vector<Host>& hosts, std::uint32_t replicas) {
+  std::vector<std::size_t> order(hosts.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::sort(order, [&](std::size_t a, std::size_t b) {
+    const auto &one = *hosts[a].role, &other = *hosts[b].role;
+    return std::tie(other.weight, one.part_said, b) < std::tie(one.weight, other.part_said, a);
+  });
+  spread_over_zones(order, hosts, replicas);
+  return order;
+}
+
 }  // namespace
 
 Layout::Layout(const LayoutRecord& record) : id_(record.id) {
@@ -150,6 +163,14 @@ Layout::Layout(const LayoutRecord& record) : id_(record.id) {
   hosts_ = hosts.size() + roaming_.size();
   replicas_ = std::min(record.replicas, static_cast<std::uint32_t>(hosts.size()));
   has_rows_everywhere_ = record.rule >= PlacementRule::kRowsEverywhere && hosts_ <= kMostKeepers;
+  const auto with_roaming = [&](const std::vector<std::size_t>& order) {
+    std::vector<NodeId> nodes;
+    nodes.reserve(hosts_);
+    for (const auto h : order) nodes.push_back(hosts[h].node);
+    nodes.insert(nodes.begin() + replicas_, roaming_.begin(), roaming_.end());
+    return nodes;
+  };
+  if (record.rule >= PlacementRule::kFilesEverywhere) file_order_ = with_roaming(order_for_files(hosts, replicas_));
   const auto tokens = tokens_of(hosts);
   order_.resize(std::size_t{kPartitions} * hosts_);
   Balance balance(hosts, replicas_);
@@ -161,21 +182,18 @@ Layout::Layout(const LayoutRecord& record) : id_(record.id) {
     } else {
       balance.place(order);
     }
-    std::vector<NodeId> nodes;
-    nodes.reserve(hosts_);
-    for (const auto h : order) nodes.push_back(hosts[h].node);
-    nodes.insert(nodes.begin() + replicas_, roaming_.begin(), roaming_.end());
+    const auto nodes = with_roaming(order);
     std::copy(nodes.begin(), nodes.end(), order_.begin() + static_cast<std::ptrdiff_t>(std::size_t{p} * hosts_));
   }
 }
 
-bool Layout::owns(NodeId node, std::uint16_t partition) const {
-  const auto list = owners(partition);
+bool Layout::owns(NodeId node, Shard shard) const {
+  const auto list = owners(shard);
   return std::find(list.begin(), list.end(), node) != list.end();
 }
 
-bool Layout::keeps(NodeId node, ItemKind kind, std::uint16_t partition) const {
-  const auto list = keepers(kind, partition);
+bool Layout::keeps(NodeId node, ItemKind kind, Shard shard) const {
+  const auto list = keepers(kind, shard);
   return std::find(list.begin(), list.end(), node) != list.end();
 }
 

@@ -16,6 +16,9 @@
 // By that rule hosts may *roam*, too. A roaming host is no part of the ring. It keeps all rows, and all blocks that it
 // has room for, and serves its own clients from them (Core::works_alone). The others are *near hosts*. If all hosts
 // were to roam, all are near.
+//
+// Larger clusters go by the rule kFilesEverywhere. Each host keeps all rows of files (model/shard.h), and the same N
+// near hosts own all of them, so that a read lease needs only these. Keys and blocks stay on the ring.
 #pragma once
 
 #include <algorithm>
@@ -32,7 +35,13 @@ namespace kinfs::cluster {
 inline constexpr std::uint32_t kTokensPerWeight = 256;
 inline constexpr std::uint64_t kMaxTokens = 1 << 20;  // of all hosts, about: with more hosts each has fewer tokens
 inline constexpr double kMostLoad = 1.08;
-inline constexpr std::size_t kMostKeepers = 8;  // with more hosts, the owners alone keep the rows
+inline constexpr std::size_t kMostKeepers = 8;     // with more hosts, near hosts keep only the keys that they own
+inline constexpr std::size_t kMostTeamHosts = 64;  // kinfs is made for so many hosts with files; more get a warning
+
+/// Returns the rule for a cluster of that size, all of whose hosts know the rules up to `known`.
+constexpr PlacementRule rule_for(std::size_t hosts, PlacementRule known) {
+  return hosts > kMostKeepers ? known : std::min(known, PlacementRule::kRowsEverywhere);
+}
 
 class Layout {
  public:
@@ -41,17 +50,22 @@ class Layout {
 
   LayoutId id() const { return id_; }
   /// All members: the owners, best first, the roaming hosts, then the others, which stand in for them in this order.
-  std::span<const NodeId> preference(std::uint16_t partition) const {
-    return {order_.data() + std::size_t{partition} * hosts_, hosts_};
+  std::span<const NodeId> preference(Shard shard) const {
+    if (splits_rows() && is_file_shard(shard)) return file_order_;
+    return {order_.data() + std::size_t{partition_of(shard)} * hosts_, hosts_};
   }
-  std::span<const NodeId> owners(std::uint16_t partition) const { return preference(partition).first(replicas_); }
-  bool owns(NodeId node, std::uint16_t partition) const;
-  /// The hosts that keep the rows or the blocks of a partition: its owners, then the keepers.
-  std::span<const NodeId> keepers(ItemKind kind, std::uint16_t partition) const {
-    const bool all = kind == ItemKind::kRow && has_rows_everywhere_;
-    return preference(partition).first(all ? hosts_ : replicas_ + roaming_.size());
+  std::span<const NodeId> owners(Shard shard) const { return preference(shard).first(replicas_); }
+  bool owns(NodeId node, Shard shard) const;
+  /// The hosts that keep all rows of a shard, or the blocks of a partition: its owners, then the keepers.
+  std::span<const NodeId> keepers(ItemKind kind, Shard shard) const {
+    const bool all = kind == ItemKind::kRow && (has_rows_everywhere_ || (splits_rows() && is_file_shard(shard)));
+    return preference(shard).first(all ? hosts_ : replicas_ + roaming_.size());
   }
-  bool keeps(NodeId node, ItemKind kind, std::uint16_t partition) const;
+  bool keeps(NodeId node, ItemKind kind, Shard shard) const;
+  /// Whether the rows of files have other owners than the keys of their partition.
+  bool splits_rows() const { return !file_order_.empty(); }
+  /// Whether each host keeps all rows of files.
+  bool has_files_everywhere() const { return keepers(ItemKind::kRow, file_shard(0)).size() == hosts_; }
   bool roams(NodeId node) const { return std::binary_search(roaming_.begin(), roaming_.end(), node); }
   std::uint32_t replicas() const { return replicas_; }
   std::size_t hosts() const { return hosts_; }
@@ -64,6 +78,7 @@ class Layout {
   bool has_rows_everywhere_ = false;
   std::vector<NodeId> roaming_;  // ascending
   std::vector<NodeId> order_;    // kPartitions rows of hosts_
+  std::vector<NodeId> file_order_;  // empty: files go by order_
 };
 
 /// Returns the record of a layout with these members that is made on top of no other. Those in `roaming` roam.

@@ -44,6 +44,10 @@ bool excuse_each_other(const LayoutRecord& a, const LayoutRecord& b) {
   return excuses_one_of(a, b) && excuses_one_of(b, a);
 }
 
+bool is_near(const LayoutRecord& record, NodeId node) {
+  return is_member(record, node) && !record.roles.at(node).roams;
+}
+
 template <class T>
 auto& of(T& tracker, LayoutHistory::Step step) {
   if (step == LayoutHistory::Step::kAcked) return tracker.acked;
@@ -156,7 +160,7 @@ bool LayoutHistory::all_did(Step step, const LayoutId& id) const {
     return !ancestors.contains(record->id) ||
            std::all_of(record->roles.begin(), record->roles.end(), [&](const auto& entry) {
              const auto node = entry.first;
-             return !cluster::is_member(*record, node) || is_excused(head_, node) || did(node);
+             return !cluster::is_member(*record, node) || is_excused(head_, node) || did(node) || can_go_without(node);
            });
   });
 }
@@ -309,7 +313,8 @@ std::set<NodeId> LayoutHistory::missing(Step step) const {
   if (!changing()) return out;
   for (const auto* record : active()) {
     for (const auto& [node, role] : record->roles) {
-      if (cluster::is_member(*record, node) && !is_excused(head_, node) && !has(node, step)) out.insert(node);
+      if (cluster::is_member(*record, node) && !is_excused(head_, node) && !has(node, step) && !can_go_without(node))
+        out.insert(node);
     }
   }
   return out;
@@ -319,6 +324,26 @@ bool LayoutHistory::waits_for(NodeId node) const {
   if (is_excused(head_, node)) return false;
   const auto all = active();
   return std::any_of(all.begin(), all.end(), [&](const auto* record) { return cluster::is_member(*record, node); });
+}
+
+bool LayoutHistory::can_go_without(NodeId node) const {
+  const auto all = active();
+  const auto roams = [node](const auto* record) {
+    return cluster::is_member(*record, node) && !is_near(*record, node);
+  };
+  if (!allows_absence_ || !std::ranges::all_of(all, roams)) return false;
+  const bool knows_base = trackers_.contains(node) && is_active(trackers_.at(node).acked);
+  std::uint32_t near = 0, staying = 0, lost = 0;
+  bool knows_one = false;
+  for (const auto& [other, role] : base_.roles) {
+    if (!is_near(base_, other)) continue;
+    ++near;
+    lost += is_excused(head_, other) ? 1 : 0;
+    if (!std::ranges::all_of(all, [host = other](const auto* record) { return is_near(*record, host); })) continue;
+    ++staying;
+    knows_one |= knows_base || role.part_said <= base_.roles.at(node).part_said;
+  }
+  return staying > 0 && (staying == near || knows_one) && 2 * lost <= std::min(near, base_.replicas);
 }
 
 bool LayoutHistory::settle(Step last) {

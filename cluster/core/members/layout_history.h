@@ -18,7 +18,8 @@
 //  - turned to *reading* by the head when all have synced it.
 // When all members read by the head, it becomes the base, and the layouts before it are forgotten. A tracker names its
 // layout, so the steps begin anew with a later head. A host that is away delays nothing but the end of the change. A
-// host that will never return is excused, and nothing waits for it.
+// host that will never return is excused, and nothing waits for it. A roaming host takes the steps too, but most
+// changes end without it (can_go_without).
 //
 // The history merges as a state-based CRDT (Shapiro et al. 2011, section 3.1): in any order, any number of times.
 //
@@ -78,17 +79,24 @@ class LayoutHistory {
   void say(NodeId self, Step step);
   /// Whether this member has done this step with the head.
   bool has(NodeId node, Step step) const;
-  /// Returns the members that have not done this step with the head, without the excused ones. Empty while nothing
-  /// changes.
+  /// Returns the members that have not done this step with the head, without those that are excused or not needed.
+  /// Empty while nothing changes.
   std::set<NodeId> missing(Step step) const;
   /// Whether `node` is a member in an active layout, and not excused.
   bool waits_for(NodeId node) const;
+  /// Whether the change can end while `node` is away: it roams in each active layout, so it owns nothing and lacks
+  /// nothing. It is needed if it may have last copies, or might know none of the near hosts that stay.
+  bool can_go_without(NodeId node) const;
+  /// Allows that. Releases up to 0.3.0 count on being waited for. This is no part of the state that hosts compare.
+  void allow_absence() { allows_absence_ = true; }
   /// Makes the latest layout by which all members read the base, even if more has changed since. Returns whether the
   /// base changed. `last` is the step that members must have done.
   bool settle(Step last = Step::kRead);
 
   const std::map<NodeId, Tracker>& trackers() const { return trackers_; }
-  bool operator==(const LayoutHistory& other) const = default;
+  bool operator==(const LayoutHistory& other) const {
+    return base_ == other.base_ && records_ == other.records_ && head_ == other.head_ && trackers_ == other.trackers_;
+  }
 
  private:
   /// The records that no other was made on top of; the base when there are none.
@@ -115,6 +123,7 @@ class LayoutHistory {
   std::map<LayoutId, LayoutRecord> records_;  // made since the base
   LayoutRecord head_;
   std::map<NodeId, Tracker> trackers_;
+  bool allows_absence_ = false;
 };
 
 bool is_member(const LayoutRecord& record, NodeId node);

@@ -28,7 +28,8 @@ void Membership::start(NodeMeta& meta) {
   const auto& config = core_.config;
   const auto first = [&](std::uint64_t number, const std::vector<Member>& members,
                          PlacementRule rule = PlacementRule::kRing) {
-    if (!config.roaming.empty()) rule = PlacementRule::kRowsEverywhere;
+    if (!config.roaming.empty()) rule = std::max(rule, PlacementRule::kRowsEverywhere);
+    rule = rule_for(members.size(), rule);
     core_.adopt(this, LayoutHistory(first_layout(number, config.quorum.n, members, rule, config.roaming)), members);
   };
   if (!config.members_grow) return first(config.layout_number, config.members, config.rule);
@@ -89,7 +90,7 @@ bool Membership::is_alone() const { return known() && core_.placement.hosts().si
 
 bool Membership::has_left() const {
   return known() && !is_member() && !history().changing() && base_elsewhere_ == history().base().id &&
-         core_.store.hint_targets().empty();
+         std::ranges::all_of(core_.store.hint_targets(), [](NodeId target) { return target == kWithheld; });
 }
 
 Membership::Serving Membership::serves_unknown(const LayoutId& layout) const {
@@ -310,7 +311,9 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
   if (is_new || role.weight != before.weight || role.zone != before.zone || role.roams != before.roams)
     role.share_said = core_.now_said(before.share_said);
   making_ = Making{core_.new_id(), asker, node, history(), std::move(members)};
-  making_->history.change({{node, role}}, role.roams ? PlacementRule::kRowsEverywhere : kCommonRule);
+  auto rule = role.roams ? PlacementRule::kRowsEverywhere : kCommonRule;
+  if (needs_team_rule(core_.placement.head().hosts() + (is_new ? 1 : 0))) rule = PlacementRule::kFilesEverywhere;
+  making_->history.change({{node, role}}, rule);
   making_->saved_by = save();
 }
 
@@ -400,14 +403,22 @@ void Membership::save_failed(std::uint64_t origin, const Error& error) {
   if (asker) core_.answer(core_.new_id(), *asker, error);
 }
 
-/// The first host does it for all. Where each host is an owner of everything, there is nothing to change, and an older
-/// release can be installed again.
+/// The format level shows that all members know the rule, even if they are never on together.
+bool Membership::needs_team_rule(std::size_t hosts) const {
+  return rule_for(hosts, core_.config.rule) >= PlacementRule::kFilesEverywhere &&
+         core_.dots.level() >= FormatLevel::kWriters;
+}
+
+/// The first near host does it for all. Where each host is an owner of everything, there is nothing to change, and an
+/// older release can be installed again.
 void Membership::turn_to_latest_rule() {
   const auto& head = core_.placement.head();
-  const auto rule = core_.config.rule;
+  const auto rule = rule_for(head.hosts(), core_.config.rule);
   if (history().changing() || history().head().rule >= rule || objection()) return;
-  if (head.hosts() <= head.replicas() || head.hosts() > kMostKeepers) return;
-  if (*core_.placement.hosts().begin() != core_.config.self || !core_.peers.all_know(rule)) return;
+  if (head.hosts() <= head.replicas()) return;
+  const auto first = std::ranges::find_if(core_.placement.hosts(), [&](NodeId node) { return !head.roams(node); });
+  const bool is_known = head.hosts() > kMostKeepers ? needs_team_rule(head.hosts()) : core_.peers.all_know(rule);
+  if (*first != core_.config.self || !is_known) return;
   making_ = Making{core_.new_id(), std::nullopt, core_.config.self, history(), {}};
   making_->history.change({}, rule);
   making_->saved_by = save();
@@ -448,6 +459,26 @@ bool Membership::tells_of_lost_start(const std::vector<Member>& members) const {
          });
 }
 
+/// A roaming host may have changed the members on top of a layout that the others have dropped without it.
+void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
+  if (merged.base().id == history().base().id || core_.bug(PlantedBug::kDropOvertaken)) return;
+  const auto& roles = merged.head().roles;
+  Roles lost;
+  const auto all = merge(roles, history().head().roles);
+  for (bool has_more = true; std::exchange(has_more, false);) {
+    for (const auto& [node, role] : all) {
+      if (roles.contains(node) && roles.at(node) == role) continue;
+      const bool is_part = !roles.contains(node) || roles.at(node).part_said != role.part_said;
+      const auto author = is_part ? role.part_said.by : role.share_said.by;
+      // A host that it has let in may have let in others.
+      const bool was_away =
+          roles.contains(author) ? merged.is_member(author) && roles.at(author).roams : lost.contains(author);
+      if (was_away && !core_.bans.has(author)) has_more |= lost.emplace(node, role).second;
+    }
+  }
+  if (!lost.empty()) merged.change(lost);
+}
+
 void Membership::heard(NodeId from, const Gossip& gossip) {
   // Addresses and keys are saved too: after a restart the sender may be away.
   const bool grows = core_.config.members_grow;
@@ -463,6 +494,7 @@ void Membership::heard(NodeId from, const Gossip& gossip) {
       const auto self = core_.config.self;
       const bool was_one = cluster::is_member(theirs.base(), self) || theirs.trackers().contains(self);
       if (!known() && was_one) core_.dots.lacks_all();
+      repeat_overtaken_changes(merged);
       adopt(std::move(merged), gossip.members);
       news = true;
     }

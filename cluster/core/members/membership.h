@@ -104,8 +104,10 @@ class Membership {
   Result<NodeId> find(const std::string& host) const;
   void make(const std::optional<Asker>& asker, NodeId node, Role role, std::vector<Member> members);
   void made();
+  void repeat_overtaken_changes(LayoutHistory& merged) const;
   /// Has each host keep all rows, as soon as all hosts know how to.
   void turn_to_latest_rule();
+  bool needs_team_rule(std::size_t hosts) const;
   struct Spreading;
   bool has_spread(const Spreading& made) const;
   Answer said_of(const Spreading& made) const;

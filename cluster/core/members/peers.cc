@@ -6,6 +6,9 @@
 namespace kinfs::cluster {
 namespace {
 constexpr std::int64_t kGossipIntervalMs = 1000;
+constexpr std::int64_t kWorkGossipMs = 5000;
+constexpr std::int64_t kWorkProbeMs = 2000;  // between two probes, of all peers together
+constexpr std::ptrdiff_t kProbesPerInterval = 8, kSuspectsPerInterval = 2;
 constexpr std::int64_t kLateTickMs = 100;     // ten times what it should take
 constexpr std::int64_t kForgetLateMs = 1000;  // without another one
 constexpr int kMostSlowness = 4;              // then a peer may be silent for twice as long
@@ -108,18 +111,45 @@ std::uint32_t Peers::distance_ms(NodeId node) const {
 
 /// A suspected peer that is back answers soon. Waiting longer for one would slow each command while a laptop is away.
 bool Peers::is_up_to_date() const {
-  return !rests_ && std::all_of(peers_.begin(), peers_.end(), [this](const auto& entry) {
-    const auto& peer = entry.second;
-    return peer.gone || !peer.unknown_ms ||
-           (peer.suspected && last_tick_ms_ - *peer.unknown_ms > suspect_after_ms_ / 2);
-  });
+  return probes_all_ && std::all_of(peers_.begin(), peers_.end(), [this](const auto& entry) {
+           const auto& peer = entry.second;
+           return peer.gone || !peer.unknown_ms ||
+                  (peer.suspected && last_tick_ms_ - *peer.unknown_ms > suspect_after_ms_ / 2);
+         });
 }
 
-/// At rest the pause grows with the number of peers, so that the cost for this host does not.
+/// The pause grows with the number of peers, so that the cost for this host does not.
 std::int64_t Peers::probe_every_ms(const Peer& peer) const {
-  if (!rests_ || peer.has_called) return probe_interval_ms_;
-  if (!peer.is_asked || peer.suspected) return rest_probe_ms_ * std::clamp(std::ssize(peers_), kFewPeers, kManyPeers);
-  return std::max<std::int64_t>(probe_interval_ms_, std::max(peer.lag.ms(), peer.round_trip.ms()) * 9 / 8);
+  const std::int64_t interval_ms = probe_interval_ms_;
+  const auto count = std::ssize(peers_);
+  const auto at_rest_ms = rest_probe_ms_ * std::clamp(count, kFewPeers, kManyPeers);
+  if (peer.has_called || peer.is_due) return interval_ms;
+  if (peer.is_asked && !peer.suspected)
+    return std::max(interval_ms, rests_ ? std::max(peer.lag.ms(), peer.round_trip.ms()) * 9 / 8 : 0);
+  if (rests_) return at_rest_ms;
+  const auto shared_ms = [&](std::ptrdiff_t at_once) { return interval_ms * ((count + at_once - 1) / at_once); };
+  if (peer.suspected && !probes_all_) return shared_ms(kSuspectsPerInterval);
+  if (probes_all_ || peer.pongs == 0 || peer.pong.lacks || peer.pong.owes_you > 0U)
+    return shared_ms(kProbesPerInterval);
+  return std::max(interval_ms, std::min(kWorkProbeMs * count, at_rest_ms));
+}
+
+/// Suspects a peer that has been silent for too long. Silence counts only after a question or a probe.
+void Peers::judge(Peer& peer, Rest& rest) const {
+  const auto now_ms = last_tick_ms_;
+  if (peer.suspected) return;
+  if (!peer.is_asked) {
+    const bool is_late = !rests_ && now_ms - peer.awaited_ms.value_or(now_ms) >= probe_interval_ms_;
+    peer.is_due |= is_late;
+    const auto asked_ms = rests_ ? now_ms : now_ms - probe_interval_ms_;
+    peer.answered_ms = std::max(peer.answered_ms, asked_ms);
+    if (peer.really_answered_ms >= 0) peer.really_answered_ms = std::max(peer.really_answered_ms, asked_ms);
+  }
+  const auto usual_ms = std::int64_t{suspect_after_ms_} * (kMostSlowness + slowness_) / kMostSlowness;
+  const auto silent_ms = now_ms - peer.answered_ms, patience_ms = peer.lag.patience_ms(usual_ms + distance_ms(peer));
+  peer.suspected = silent_ms > patience_ms;
+  // This host may be cut off from all, or the others may still reach that peer.
+  if (silent_ms > patience_ms / 2 + peer.round_trip.ms() && rest.works(now_ms)) rest.watch(now_ms);
 }
 
 /// Answers may wait here, unread.
@@ -135,7 +165,8 @@ void Peers::note_lateness(bool is_late, std::int64_t now_ms) {
 
 /// Returns nullopt when no gossip is due.
 std::optional<NodeId> Peers::gossip_partner(std::int64_t now_ms, std::mt19937_64& random) {
-  if (now_ms - last_gossip_ms_ < (rests_ ? rest_gossip_ms_ : kGossipIntervalMs) || peers_.empty()) return std::nullopt;
+  const auto awake_ms = probes_all_ ? kGossipIntervalMs : std::min(kWorkGossipMs, rest_gossip_ms_);
+  if (now_ms - last_gossip_ms_ < (rests_ ? rest_gossip_ms_ : awake_ms) || peers_.empty()) return std::nullopt;
   last_gossip_ms_ = now_ms;
   // Suspected peers stay candidates only as seeds: that heals a split without flooding the dead. At rest the rare
   // gossip goes to peers that answer.
@@ -152,24 +183,24 @@ std::vector<Peers::Probe> Peers::tick(Time now, Rest& rest, std::mt19937_64& ran
   last_tick_ms_ = now.mono_ms;
   const bool has_slept = std::exchange(slept_ms_, now.slept_ms) != now.slept_ms;
   const bool has_rested = std::exchange(rests_, !rest.is_awake(now.mono_ms));
+  const bool knew_all = std::exchange(probes_all_, rest.probes_all(now.mono_ms)) && !has_slept;
   const bool stopped = rest.late_ms() > suspect_after_ms_ / 2;
   note_lateness(rest.late_ms() > kLateTickMs || has_slept, now.mono_ms);
-  const auto patience_ms = std::int64_t{suspect_after_ms_} * (kMostSlowness + slowness_) / kMostSlowness;
   for (auto& [id, peer] : peers_) {
     if (peer.silent()) continue;
     if (stopped) peer.answered_ms += rest.late_ms();
     if (stopped || has_slept) peer.lag.forget_probes();
-    if (has_rested && !peer.is_asked && !peer.suspected) {
-      peer.answered_ms = now.mono_ms;
-      if (peer.really_answered_ms >= 0) peer.really_answered_ms = now.mono_ms;
+    if (has_rested && !peer.is_asked && !peer.suspected) peer.answered_ms = now.mono_ms;
+    if (probes_all_ && !knew_all) {
+      peer.unknown_ms = now.mono_ms;
+      peer.is_due = true;
     }
-    if ((has_rested || has_slept) && !rests_) peer.unknown_ms = now.mono_ms;
-    if (now.mono_ms - peer.answered_ms > peer.lag.patience_ms(patience_ms + distance_ms(peer))) peer.suspected = true;
+    judge(peer, rest);
     if (peer.suspected) peer.lag.unloaded();
     if (now.mono_ms - peer.probed_ms >= probe_every_ms(peer) && !(rests_ && rest_probe_ms_ == 0)) {
       peer.probed_ms = now.mono_ms;
       peer.is_asked = true;
-      peer.has_called = false;
+      peer.has_called = peer.is_due = false;
       out.push_back({id, false, !peer.knows_us});
     }
     if (peer.is_asked && !peer.suspected) rest.tick_by(now.mono_ms + probe_interval_ms_);
@@ -188,7 +219,18 @@ bool Peers::answered(NodeId node, Time now) {
   if (it == peers_.end()) return false;
   it->second.answered_ms = it->second.really_answered_ms = now.mono_ms;
   it->second.is_asked = it->second.has_called = false;
+  it->second.awaited_ms.reset();
   return std::exchange(it->second.suspected, false);
+}
+
+void Peers::awaits(NodeId node, Time now) {
+  const auto it = peers_.find(node);
+  if (it != peers_.end() && !it->second.awaited_ms) it->second.awaited_ms = now.mono_ms;
+}
+
+void Peers::probe_soon(NodeId node) {
+  const auto it = peers_.find(node);
+  if (it != peers_.end()) it->second.is_due = true;
 }
 
 void Peers::heard(NodeId node, Time now) {

@@ -1,6 +1,6 @@
 // The other members, and which of them this node believes to be healthy.
 //
-// Gossip goes to one random peer each second. Seed nodes are always among the candidates, so that the ring cannot stay
+// Gossip goes to one random peer at a time. Seed nodes are always among the candidates, so that the ring cannot stay
 // split (DeCandia et al. 2007, section 4.8).
 //
 // A peer is healthy while it answers the probes of *this* node, so that a cut in one direction counts as a cut. This
@@ -11,7 +11,10 @@
 // answer to a probe names the nodes that its sender reaches: a suspected peer that others reach is cut off from here,
 // and not lost.
 //
-// At rest (rest.h) probes and gossip are rare, and only the time after an unanswered probe counts as silence. That
+// A node that works probes the peers whose answers are late or with which it exchanges much, and one other peer every
+// two seconds. Only a node that watches or helps (rest.h) probes them all, at a rate that is bounded too.
+//
+// At rest probes and gossip are rarer still, and only the time after an unanswered probe counts as silence. That
 // probe is repeated at the usual pace, so one lost message causes no suspicion. A node answers probes at once, at rest
 // too: the pace is the asker's alone.
 #pragma once
@@ -72,6 +75,10 @@ class Peers {
   std::vector<Probe> tick(Time now, Rest& rest, std::mt19937_64& random);
   /// `node` has answered a question of this node. Returns whether it was suspected until now.
   bool answered(NodeId node, Time now);
+  /// A question goes to `node`, which is probed if it does not answer soon.
+  void awaits(NodeId node, Time now);
+  /// The last pong of `node` may be out of date.
+  void probe_soon(NodeId node);
   /// `node` has sent any message.
   void heard(NodeId node, Time now);
   /// `node` has started anew: its disk may be another one, until its next pong says that nothing is missing.
@@ -129,7 +136,9 @@ class Peers {
     std::int64_t probed_ms = 0;
     bool is_asked = false;                        // a ping was sent after its last answer
     bool has_called = false;                      // it is suspected, and has sent something after the last ping
-    std::optional<std::int64_t> unknown_ms = {};  // when a rest ended, until its next pong
+    bool is_due = false;                          // see probe_soon()
+    std::optional<std::int64_t> awaited_ms = {};  // of the first question since its last answer
+    std::optional<std::int64_t> unknown_ms = {};  // when this node began to probe all, until its next pong
     LineLag lag;
     RoundTrip round_trip;
     Pong pong;  // the last one
@@ -141,6 +150,7 @@ class Peers {
   };
   std::int64_t distance_ms(const Peer& peer) const;
   std::int64_t probe_every_ms(const Peer& peer) const;
+  void judge(Peer& peer, Rest& rest) const;
   void note_lateness(bool is_late, std::int64_t now_ms);
   std::optional<NodeId> gossip_partner(std::int64_t now_ms, std::mt19937_64& random);
 
@@ -149,7 +159,7 @@ class Peers {
   const std::uint32_t suspect_after_ms_;
   const std::int64_t rest_probe_ms_;
   const std::int64_t rest_gossip_ms_;
-  bool rests_ = false;  // in the last tick
+  bool rests_ = false, probes_all_ = true;  // in the last tick
   std::int64_t slept_ms_ = 0;
   Member own_;
   std::map<NodeId, Peer> peers_;

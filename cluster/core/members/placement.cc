@@ -1,6 +1,7 @@
 #include "cluster/core/members/placement.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 namespace kinfs::cluster {
@@ -56,6 +57,15 @@ void Placement::set(LayoutHistory history) {
   layouts_ = std::move(layouts);
   head_ = layouts_.at(history_.head().id).get();
   reading_ = layouts_.at(history_.reading(config_.self).id).get();
+}
+
+std::span<const Shard> Placement::shards() const {
+  static constexpr auto kAll = [] {
+    std::array<Shard, kShards> out{};
+    std::iota(out.begin(), out.end(), Shard{0});
+    return out;
+  }();
+  return head_->splits_rows() ? std::span(kAll).subspan(kPartitions) : std::span(kAll).first(kPartitions);
 }
 
 bool Placement::owns(NodeId node, std::uint16_t partition) const {

@@ -4,6 +4,8 @@
 // owners of each; a read goes by one layout. A host that owns a partition in any active layout counts as its owner. The
 // latest layout, the head, gives the order.
 //
+// Wherever rows are meant, a `partition` may be any shard (model/shard.h).
+//
 // Threading: none.
 #pragma once
 
@@ -51,6 +53,9 @@ class Placement {
   const std::map<LayoutId, std::shared_ptr<const Layout>>& active() const { return layouts_; }
   /// The members of all active layouts.
   const std::set<NodeId>& hosts() const { return hosts_; }
+
+  /// The shards by which hosts compare and reap their rows. Each row lies in one of them.
+  std::span<const Shard> shards() const;
 
   /// Whether `node` is an owner in any active layout.
   bool owns(NodeId node, std::uint16_t partition) const;

@@ -16,8 +16,9 @@ std::vector<NodeId> take_out_roaming(const Core& core, std::uint16_t partition, 
   std::vector<NodeId> out;
   for (auto i = plan.keepers; i-- > 0;) {
     const auto keeper = plan.preference[i];
-    if (core.roams() || !core.is_far(keeper) || !core.peers.healthy(keeper) || core.placement.owns(keeper, partition))
-      continue;
+    // With a stand-in for each absent laptop of a large team, each near host would keep each block.
+    const bool gets_stand_in = !core.peers.healthy(keeper) && !core.placement.head().splits_rows();
+    if (core.roams() || !core.is_far(keeper) || gets_stand_in || core.placement.owns(keeper, partition)) continue;
     out.push_back(keeper);
     plan.preference.erase(plan.preference.begin() + static_cast<std::ptrdiff_t>(i));
     --plan.keepers;

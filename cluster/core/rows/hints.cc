@@ -30,7 +30,7 @@ struct HintReplay::Rows {
   std::uint16_t add(const RowKey& key, Row row) {
     const auto [at, is_new] = index.try_emplace({key.volume, key.partition_key}, keys.size());
     if (is_new) {
-      keys.emplace_back(partition_of(key.volume, key.partition_key), RowsOfKey{key.volume, key.partition_key, {}});
+      keys.emplace_back(shard_of(key.volume, key.partition_key), RowsOfKey{key.volume, key.partition_key, {}});
     }
     auto& [partition, of_key] = keys[at->second];
     of_key.rows.emplace_back(key.sort_key, std::move(row));

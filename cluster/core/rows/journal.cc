@@ -1,250 +1,64 @@
 #include "cluster/core/rows/journal.h"
 
 #include <algorithm>
-#include <utility>
-
-#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {
-constexpr std::size_t kMostRows = 4096;            // of a batch
-constexpr std::size_t kLeastRowBytes = 256 << 10;  // that a batch may have; twice the last one if the line is fast
-constexpr std::size_t kMostRowBytes = 1 << 20;
-constexpr std::int64_t kGatherMs = 300;
-constexpr std::size_t kMostBlocks = 64;  // under way, if they are small
-constexpr std::int64_t kPauseMs = 500;   // after a refusal
-constexpr std::int64_t kMostHoldMs = 10'000;
-constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
-constexpr std::size_t kManyBlocks = 32;         // that wait
-constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
+// A carrier that was away for longer is offered everything again: it may have reclaimed blocks whose row had not come.
+constexpr std::int64_t kCarrierAwayMs = 10'000;
 }  // namespace
 
-bool Journal::idle() const {
-  if (rows_ || !blocks_.empty()) return false;
-  return !core_.roams() || core_.store.hint_count(kJournal) == 0 || !choose_gate();
-}
-
-/// Those that can be reached.
-std::vector<NodeId> Journal::near_hosts() const {
-  const auto& layout = core_.placement.head();
-  std::vector<NodeId> out;
-  for (const auto node : layout.preference(0)) {
-    if (node != core_.config.self && !layout.roams(node) && core_.peers.healthy(node)) out.push_back(node);
-  }
-  return out;
-}
-
-std::optional<NodeId> Journal::choose_gate() const {
-  const auto near = near_hosts();
-  std::optional<NodeId> best;
-  std::ptrdiff_t most = -1;
-  for (const auto node : near) {
-    if (refused_by_.contains(node)) continue;
-    const auto reached = std::count_if(near.begin(), near.end(), [&](NodeId other) {
-      return other != node && contains(core_.peers.reached_by(other), node);
-    });
-    if (reached > most || (reached == most && node == gate_)) best = node;
-    most = std::max(most, reached);
-  }
-  return best;
-}
-
-std::int64_t Journal::patience_ms() const {
-  return std::max<std::int64_t>(patience_ms_, core_.patience_ms(gate_.value()));
-}
-
-void Journal::tick() {
-  if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
-    rows_.reset();
-    blocks_.clear();
-    window_ = Window(Window::kForBlocks);
-    last_row_bytes_ = 0;
-    if (core_.is_carried_out()) replaced_large_.clear();
-    return core_.journal_moves();
-  }
-  expire();
-  if (core_.now.mono_ms < next_ms_) return;
-  if (!rows_ && blocks_.empty()) gate_ = choose_gate();
-  if (!gate_) return;
-  send_blocks();
-  if (rows_ || core_.now.mono_ms < next_rows_ms_) return;
-  if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
-}
-
-/// Forgets what is not answered in time, or went to a gate that is away: it goes once more.
-void Journal::expire() {
-  const auto now_ms = core_.now.mono_ms;
-  const bool is_gone = gate_ && !core_.peers.healthy(*gate_);
-  const auto before = blocks_.size() + (rows_ ? 1 : 0);
-  if (rows_ && (is_gone || rows_->deadline_ms <= now_ms)) rows_.reset();
-  std::erase_if(blocks_, [&](const auto& entry) {
-    const bool is_late = is_gone || entry.second.deadline_ms <= now_ms;
-    if (is_late) window_.ended(entry.second.bytes);
-    return is_late;
-  });
-  if (blocks_.size() + (rows_ ? 1 : 0) == before) return;
-  blocks_after_ = 0;
-  window_.restart();
-  last_row_bytes_ = 0;
-  if (!is_gone) patience_ms_ = std::min(2 * patience_ms_, LineLag::kMostMs);
-}
-
-void Journal::send_blocks() {
-  if (blocks_.empty()) blocks_after_ = 0;
-  const auto page = core_.store.block_hints(kJournal, blocks_after_, kMostBlocks - blocks_.size());
-  if (!page) return;
-  if (page->empty() && blocks_.empty()) window_.restart();
-  Batch lost;
-  for (const auto& hint : *page) {
-    if (core_.is_far(*gate_) && !window_.is_open()) break;
-    const bool is_under_way = std::any_of(blocks_.begin(), blocks_.end(),
-                                          [&](const auto& entry) { return entry.second.hint.key == hint.key; });
-    blocks_after_ = hint.sequence;
-    if (is_under_way) continue;
-    const auto block = core_.block_sender.stored(hint.key);
-    if (!block) {
-      if (is_lost(block.error())) lost.drop_block_hints.push_back(hint);
-      continue;
-    }
-    const auto id = core_.new_id();
-    const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
-    auto others = core_.placement.keepers(ItemKind::kBlock, partition);
-    std::erase_if(others, [&](NodeId node) {
-      return node == core_.config.self || node == *gate_ || !core_.wants_all(node, ItemKind::kBlock, partition);
-    });
-    core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms()),
-               WriteBlock{hint.key, block->bytes, true, std::move(others), core_.age_of(hint.key), block->patch});
-    blocks_.emplace(id,
-                    SentBlock{hint, block->payload()->size(), core_.now.mono_ms, core_.now.mono_ms + patience_ms()});
-    window_.sent(block->payload()->size());
-  }
-  core_.save(core_.new_id(), std::move(lost));
-}
-
-void Journal::send_rows() {
-  const auto limit = most_rows_ == 0 ? kMostRows : most_rows_;
-  const auto page = core_.store.hints(kJournal, rows_after_, limit);
-  const auto blocks = core_.store.block_hints(kJournal, 0, kManyBlocks);
-  if (!page || !blocks) return;
-  if (page->empty() && rows_after_ != 0) {  // those that were refused have their turn again
-    rows_after_ = 0;
-    next_ms_ = core_.now.mono_ms + kPauseMs;
-  }
-  Part part;
-  const auto held = take_in_order(*page, *blocks, part);
-  if (held == 0) held_since_ms_ = 0;
-  if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
-  if (held > earlier_until_ && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
-    take_passing(held, limit, part);
-  if (part.hints.empty()) {
-    next_rows_ms_ = core_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
-    return;
-  }
-  const auto id = core_.new_id();
-  core_.send(id, gate_.value(), id, static_cast<std::uint32_t>(patience_ms()),
-             HandOver{std::move(part.writes), true, true});
-  was_full_ = is_full(part);
-  next_rows_ms_ = core_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
-  last_row_bytes_ = part.bytes;
-  rows_ = SentRows{id, std::move(part.hints), core_.now.mono_ms + patience_ms()};
-}
-
-bool Journal::is_full(const Part& part) const {
-  const auto most_bytes = core_.lags(gate_.value()) ? 0 : std::min(2 * last_row_bytes_, kMostRowBytes);
-  return part.bytes > std::max(most_bytes, kLeastRowBytes) || part.hints.size() >= kMostRows;
-}
-
-void Journal::Part::add(Put put) {
-  if (put.hints.empty()) return;
-  for (const auto& [sort_key, row] : put.write.rows) bytes += scan_weight(sort_key, row);
-  writes.push_back(std::move(put.write));
-  hints.insert(hints.end(), put.hints.begin(), put.hints.end());
-}
-
-/// Rows of one put have numbers without a gap (PutCoordinator::hint).
-Journal::Put Journal::read_put(const std::vector<Hint>& page, std::size_t& at) const {
-  Put put{{page[at].key.volume, page[at].key.partition_key, {}}};
-  bool leaves_a_version = false;
-  do {
-    const auto& hint = page[at++];
-    auto row = core_.store.get(hint.key);
-    if (!row) continue;  // corrupt here: a read of it may yet repair it
-    put.has_blocks |= row->has_blocks();
-    put.is_removal |= replaced_large_.contains(hint.key);
-    leaves_a_version |= row->is_live();
-    put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
-    put.hints.push_back(hint);
-  } while (at < page.size() && page[at].sequence == page[at - 1].sequence + 1);
-  put.is_removal = (put.is_removal || !leaves_a_version) && !put.hints.empty() && !core_.bug(PlantedBug::kRemoveFirst);
-  return put;
-}
-
-std::uint64_t Journal::take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks,
-                                     Part& part) const {
-  const bool blocks_are_slow =
-      !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || core_.lags(gate_.value()) ||
-                          core_.age_of(blocks.front().key) > kSlowBlockMs);
-  for (std::size_t at = 0; at < page.size() && !is_full(part);) {
-    const auto sequence = page[at].sequence;
-    if (!blocks.empty() && sequence > blocks.front().sequence) return sequence;
-    auto put = read_put(page, at);
-    if (put.is_removal && blocks_are_slow) return sequence;
-    part.add(std::move(put));
-  }
-  return 0;
-}
-
-void Journal::take_passing(std::uint64_t held, std::size_t limit, Part& part) {
-  passing_after_ = std::max(passing_after_, held - 1);
-  const auto page = core_.store.hints(kJournal, passing_after_, limit).value_or(std::vector<Hint>());
-  for (std::size_t at = 0; at < page.size() && !is_full(part);) {
-    auto put = read_put(page, at);
-    if (!put.has_blocks && !put.is_removal) part.add(std::move(put));
-    if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
-  }
-}
-
-void Journal::confirmed(std::uint64_t id, NodeId from) {
-  if (from != gate_) return;
-  refused_by_.clear();
-  patience_ms_ = core_.config.request_timeout_ms;
-  core_.journal_moves();
+/// Looks at some withheld rows. One that has no version of a stolen host any more is like all others again.
+void Journal::release_withheld() {
+  constexpr std::size_t kAtOnce = 32;
+  const auto page = core_.store.hints(kWithheld, withheld_after_, kAtOnce).value_or(std::vector<Hint>());
+  withheld_after_ = page.size() < kAtOnce ? 0 : page.back().sequence;
+  const auto is_stolen = [this](const Version& version) { return core_.bans.has(version.dot.node); };
   Batch batch;
-  if (rows_ && rows_->id == id) {
-    batch.drop_hints = std::move(rows_->hints);
-    rows_.reset();
-    most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
-  } else if (const auto block = blocks_.extract(id)) {
-    window_.answered(block.mapped().bytes, core_.now.mono_ms - block.mapped().sent_ms);
-    window_.ended(block.mapped().bytes);
-    batch.drop_block_hints.push_back(block.mapped().hint);
+  for (const auto& hint : page) {
+    const auto row = core_.row(hint.key);
+    if (row && std::ranges::none_of(row->versions, is_stolen)) batch.drop_hints.push_back(hint);
   }
-  core_.count(&Counters::hints_delivered, batch.drop_hints.size() + batch.drop_block_hints.size());
   core_.save(core_.new_id(), std::move(batch));
 }
 
-void Journal::refused(std::uint64_t id, NodeId from, const Error& error) {
-  if (from != gate_) return;
-  std::size_t rows = 0;
-  std::uint64_t last = 0;
-  if (rows_ && rows_->id == id) {
-    rows = rows_->hints.size();
-    last = rows_->hints.back().sequence;
-    rows_.reset();
-  } else if (const auto block = blocks_.extract(id)) {
-    window_.ended(block.mapped().bytes);
-  } else {
-    return;
+void Journal::tick() {
+  if (core_.store.hint_count(kJournal) == 0 && core_.is_carried_out()) notes_.replaced_large.clear();
+  if (core_.store.hint_count(kWithheld) != 0) release_withheld();
+  home_.tick();
+  if (!core_.needs_carriers()) return carriers_.clear();
+  const auto& layout = core_.placement.head();
+  std::erase_if(carriers_, [&](const auto& entry) {
+    return !layout.roams(entry.first) || core_.peers.is_away_for(entry.first, kCarrierAwayMs);
+  });
+  for (const auto node : core_.peers.reached()) {
+    if (layout.roams(node)) carriers_.try_emplace(node, core_, saves_, notes_, node);
   }
-  refused_by_.insert(from);
-  if (choose_gate()) return;
-  refused_by_.clear();
-  next_ms_ = core_.now.mono_ms + kPauseMs;
-  // Fewer rows next time, down to one. If that one can never go, others get their turn.
-  if (rows > 0) most_rows_ = std::max<std::size_t>(1, rows / 8);
-  const bool is_for_good =
-      error.code == Errc::kCorrupt || error.code == Errc::kInvalid || error.code == Errc::kTooLarge;
-  if (rows == 1 && is_for_good) rows_after_ = last;
+  for (auto& [node, sender] : carriers_) sender.tick();
+}
+
+void Journal::confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld) {
+  sender_to(from).confirmed(id, from, withheld);
+}
+
+void Journal::offer_answered(std::uint64_t id, NodeId from, bool has_block) {
+  const auto it = carriers_.find(from);
+  if (it == carriers_.end()) return;
+  has_block ? it->second.confirmed(id, from) : it->second.wanted(id, from);
+}
+
+void Journal::refused(std::uint64_t id, NodeId from, const Error& error) { sender_to(from).refused(id, from, error); }
+
+void Journal::add_to(CatchUp& state) const {
+  std::erase_if(state.carriers,
+                [this](NodeId node) { return !carriers_.contains(node) || !carriers_.at(node).has_sent_all(); });
+  for (const auto& [node, sender] : carriers_) {
+    if (sender.obstacle()) state.obstacle = sender.obstacle();
+  }
+}
+
+bool Journal::idle() const {
+  return home_.idle() && std::ranges::all_of(carriers_, [](const auto& entry) { return entry.second.idle(); });
 }
 
 }  // namespace kinfs::cluster

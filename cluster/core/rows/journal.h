@@ -1,113 +1,50 @@
-// The journal of a roaming host (members/layout.h): brings what its clients write to the near hosts, in the order in
-// which it was written.
+// The journal of a roaming host (members/layout.h): the rows and blocks that the near hosts may lack, in the order in
+// which they were written here, or came from other roaming hosts (carrier.h).
 //
-// The journal is the list of hints for kJournal, so a row stands in it once, where it changed last. All of it goes to
-// one near host, the *gate*, which passes it on (relay.h). An entry leaves the journal when the gate and the owners
-// that it reaches have it on their disks. The gate is the near host that reaches most others.
+// It is the list of hints for kJournal, so a row stands in it once, where it changed last. It goes to the near hosts
+// (journal_sender.h). While none is in reach, it goes to each roaming host that is.
 //
-// If a gate refuses something, the next near host becomes the gate. If all refuse, it is tried again, and keeps its
-// place. Only what can never be taken, such as a row whose copies are damaged, lets others pass.
-//
-// A batch waits for the end of a save (save_watch.h). While more rows are written, they gather for kGatherMs: many
-// files are written several times in a row, and go once. After a full batch, the next one waits for neither.
-//
-// A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes the
-// blocks from a row. It also waits for later blocks that are slow to go: the removed data may live on in a row that has
-// changed again, and stands behind these blocks now.
-//
-// A large file must not hold up all else: after kMostHoldMs puts without blocks go first. Removals never do, or the
-// near hosts would have neither the old data nor its new form, as after `gzip` or `git gc`. Only the memory knows which
-// rows had blocks, so nothing passes a row from before this start.
+// Threading: none.
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <optional>
-#include <set>
 #include <vector>
 
-#include "cluster/core/core.h"
-#include "cluster/core/rows/save_watch.h"
-#include "cluster/core/window.h"
+#include "cluster/core/rows/journal_sender.h"
 
 namespace kinfs::cluster {
 
 class Journal {
  public:
-  Journal(Core& core, const SaveWatch& saves)
-      : core_(core), saves_(saves), patience_ms_(core.config.request_timeout_ms) {}
+  Journal(Core& core, const SaveWatch& saves) : core_(core), saves_(saves) {}
   /// Call it after HintReplay::start.
-  void start() { earlier_until_ = core_.last_hint_sequence(); }
-  /// A client's put takes the blocks from that row.
+  void start() { notes_.earlier_until = core_.last_hint_sequence(); }
+  /// A write takes the blocks from that row.
   void loses_blocks(const RowKey& key) {
-    if (core_.roams()) replaced_large_.insert(key);
+    if (core_.roams()) notes_.replaced_large.insert(key);
   }
   void tick();
-  void confirmed(std::uint64_t id, NodeId from);
+  /// See JournalSender for these two.
+  void confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld = {});
   void refused(std::uint64_t id, NodeId from, const Error& error);
+  /// Only carriers get offers. Such an answer of a near host says nothing about the journal.
+  void offer_answered(std::uint64_t id, NodeId from, bool has_block);
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;
+  /// Takes the hosts that lack entries out of CatchUp::carriers, and tells if one refuses them.
+  void add_to(CatchUp& state) const;
 
  private:
-  struct SentRows {
-    std::uint64_t id = 0;
-    std::vector<Hint> hints;
-    std::int64_t deadline_ms = 0;
-  };
-  struct SentBlock {
-    BlockHint hint;
-    std::size_t bytes = 0;
-    std::int64_t sent_ms = 0, deadline_ms = 0;
-  };
-  /// The entries of one put.
-  struct Put {
-    RowsOfKey write;
-    std::vector<Hint> hints;
-    bool has_blocks = false;
-    bool is_removal = false;
-  };
-  /// The rows of one message.
-  struct Part {
-    std::vector<RowsOfKey> writes;
-    std::vector<Hint> hints;
-    std::size_t bytes = 0;
-    void add(Put put);
-  };
-  std::vector<NodeId> near_hosts() const;
-  std::optional<NodeId> choose_gate() const;
-  void expire();
-  void send_blocks();
-  void send_rows();
-  /// Reads the put that begins at `page[at]`, and moves `at` past it.
-  Put read_put(const std::vector<Hint>& page, std::size_t& at) const;
-  /// Adds the puts of `page` to `part`, up to the first one that waits for `blocks`, the first blocks of the journal.
-  /// Returns the number of that put; 0 if none waits.
-  std::uint64_t take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks, Part& part) const;
-  /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
-  void take_passing(std::uint64_t held, std::size_t limit, Part& part);
-  bool is_full(const Part& part) const;
-  std::int64_t patience_ms() const;
+  void release_withheld();
+  JournalSender& sender_to(NodeId node) { return carriers_.contains(node) ? carriers_.at(node) : home_; }
 
   Core& core_;
   const SaveWatch& saves_;
-  std::set<RowKey> replaced_large_;  // rows in the journal that had blocks before
-  std::optional<NodeId> gate_;
-  std::set<NodeId> refused_by_;  // that have refused the first of what waits
-  std::optional<SentRows> rows_;
-  std::map<std::uint64_t, SentBlock> blocks_;  // by the ids of their messages
-  Window window_{Window::kForBlocks};
-  std::size_t last_row_bytes_ = 0;   // of the last batch
-  bool was_full_ = false;            // the last batch
-  std::uint64_t earlier_until_ = 0;  // entries up to this one are from before this start
-  std::uint64_t passing_after_ = 0;  // no row up to this one may pass others
-  std::uint64_t blocks_after_ = 0;   // blocks up to this one are under way, or were refused
-  std::uint64_t rows_after_ = 0;     // rows up to this one were refused, one by one
-  std::size_t most_rows_ = 0;        // of the next batch; 0: as many as usual
-  std::int64_t held_since_ms_ = 0;   // since when rows wait for blocks; 0: none do
-  std::int64_t next_ms_ = 0;
-  std::int64_t next_rows_ms_ = 0;
-  std::optional<std::int64_t> waits_since_ms_;  // for SaveWatch
-  std::int64_t patience_ms_;  // with a message; doubled each time one is late, since it may be lost, or take long
+  JournalNotes notes_;
+  JournalSender home_{core_, saves_, notes_, std::nullopt};
+  std::map<NodeId, JournalSender> carriers_;
+  std::uint64_t withheld_after_ = 0;  // the next look begins after this hint
 };
 
 }  // namespace kinfs::cluster

@@ -8,6 +8,7 @@ namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kMostBytes = 256 << 10;          // of a message, about
 constexpr std::size_t kMostBytesUnderWay = 512 << 10;  // to a roaming host; the rest goes as hints
+constexpr std::int64_t kPausePerHostMs = 4;            // in a large cluster; it bounds the messages of a busy writer
 }  // namespace
 
 void Outbox::add(std::uint64_t write, NodeId to, Entry entry) {
@@ -65,7 +66,10 @@ void Outbox::send_from(Queue& queue, NodeId to) {
 }
 
 void Outbox::tick() {
-  for (auto& [to, queue] : queues_) send_from(queue, to);
+  if (core_.now.mono_ms >= next_ms_) {
+    if (core_.placement.head().splits_rows()) next_ms_ = core_.now.mono_ms + kPausePerHostMs * std::ssize(queues_);
+    for (auto& [to, queue] : queues_) send_from(queue, to);
+  }
   std::erase_if(queues_, [](const auto& entry) { return entry.second.entries.empty(); });
   std::vector<std::pair<std::uint64_t, NodeId>> late;
   for (const auto& [id, sent] : sent_) {

@@ -53,6 +53,7 @@ class Outbox {
 
   Core& core_;
   const SaveWatch& saves_;
+  std::int64_t next_ms_ = 0;
   std::map<NodeId, Queue> queues_;
   std::map<std::uint64_t, Sent> sent_;  // by the ids of the messages
 };

@@ -97,8 +97,8 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
                             [this, asker, request = std::move(request), is_last] { put(asker, request, is_last); });
   }
   const auto id = core_.new_id();
-  const auto partition = partition_of(request.volume, request.partition_key);
-  auto plan = replication_.plan(id, ItemKind::kRow, partition, request.options.sync);
+  const auto shard = shard_of(request.volume, request.partition_key);
+  auto plan = replication_.plan(id, ItemKind::kRow, shard, request.options.sync);
   if (request.options.w != 0 && !core_.bug(PlantedBug::kUsualQuorums)) {
     for (auto& owners : plan.quorums) owners.quorum = request.options.w;
   }
@@ -143,7 +143,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     core_.answer(origin, asker, result);
   };
   plan.fail = [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); };
-  if (is_exclusive && !core_.works_alone(partition)) {  // alone, the look above has decided
+  if (is_exclusive && !core_.works_alone(shard)) {  // alone, the look above has decided
     claims_.claim(id, std::move(keys));
     contest(target, plan, asker, std::move(request));
     return replication_.begin(std::move(plan));
@@ -189,11 +189,11 @@ void PutCoordinator::describe(const Target& target, Replication::Plan& plan) {
 
 /// An exclusive put does the second step last, once it stands.
 void PutCoordinator::contest(const Target& target, Replication::Plan& plan, const Asker& asker, PutRequest request) {
-  const auto partition = partition_of(request.volume, request.partition_key);
+  const auto shard = shard_of(request.volume, request.partition_key);
   raise_to_majority(plan.quorums);
   const auto shared = std::make_shared<const PutRequest>(std::move(request));
-  plan.look_here = [this, shared, partition]() -> std::optional<WriteRowsReply> {
-    if (core_.lacks(partition)) return std::nullopt;
+  plan.look_here = [this, shared, shard]() -> std::optional<WriteRowsReply> {
+    if (core_.lacks(shard)) return std::nullopt;
     return core_.bug(PlantedBug::kLookOnce) ? WriteRowsReply{} : look(*shared);
   };
   plan.stands = [this, target](const Replication::Plan& now, std::uint64_t origin) -> Result<void> {
@@ -206,8 +206,8 @@ void PutCoordinator::contest(const Target& target, Replication::Plan& plan, cons
     claims_.release(target.id);
     return merged;
   };
-  plan.left_open = [this, partition] {
-    if (!core_.bug(PlantedBug::kVouchForContested)) core_.vouch_no_more(partition);
+  plan.left_open = [this, shard] {
+    if (!core_.bug(PlantedBug::kVouchForContested)) core_.vouch_no_more(shard);
   };
   plan.kept_out = [this, id = target.id, asker, shared](const std::vector<WriteRowsReply>& why, bool perhaps_put) {
     claims_.release(id);
@@ -224,7 +224,7 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     auto stored = core_.row_for_round(key);
     if (!stored) return pass(std::move(stored));
     Row row = *stored;
-    auto result = make_row(request.volume, partition_of(request.volume, request.partition_key), put, row);
+    auto result = make_row(request.volume, shard_of(request.volume, request.partition_key), put, row);
     if (!result) return pass(std::move(result));
     if (stored->has_blocks() && !row.has_blocks()) journal_.loses_blocks(key);
     if (!core_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), core_.now.mono_ms);
@@ -277,7 +277,7 @@ Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& befo
 
 }  // namespace
 
-Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t partition, const RowPut& put, Row& row) {
+Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, const RowPut& put, Row& row) {
   // The base says what the writer was shown and did not mean to replace; merging it removes exactly the rest,
   // also from replicas that never saw what was superseded.
   Before before{scan_weight(put.sort_key, row), row.versions.size(),
@@ -286,7 +286,7 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t par
   before.versions = std::max(before.versions, put.base.versions.size() + std::min<std::size_t>(1, put.add.size()));
   Row base = put.base;
   if (core_.bug(PlantedBug::kPrefixSupersede)) base.versions.clear();
-  row = merge(FlooredRow{row, core_.floor(partition)}, FlooredRow{base, {}});
+  row = merge(FlooredRow{row, core_.floor(shard)}, FlooredRow{base, {}});
   core_.observe(row);
   PutRowResult result;
   for (std::size_t i = 0; i < put.add.size(); ++i) {
@@ -308,7 +308,7 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, std::uint16_t par
       made.hlc = std::max({core_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
     }
     if (core_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
-    const auto dot_after = core_.dots.vouches_from(partition, row.context.counter_of(core_.config.self));
+    const auto dot_after = core_.dots.vouches_from(shard, row.context.counter_of(core_.config.self));
     auto event_after = made.event.sequence - 1;
     if (i < put.previous.size()) event_after = std::min(event_after, put.previous[i]);
     if (core_.bug(PlantedBug::kVouchForUnseenEvents)) event_after = 0;

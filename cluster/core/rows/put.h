@@ -50,7 +50,7 @@ class PutCoordinator {
     PutResult result;
   };
   Result<Made> make_versions(const PutRequest& request);
-  Result<PutRowResult> make_row(VolumeId volume, std::uint16_t partition, const RowPut& put, Row& row);
+  Result<PutRowResult> make_row(VolumeId volume, Shard shard, const RowPut& put, Row& row);
   void describe(const Target& target, Replication::Plan& plan);
   void save(const Target& target, const Replication::Plan& plan, Batch batch, std::uint64_t origin);
   void hint(const Target& target, Batch& batch, const std::vector<NodeId>& keepers);

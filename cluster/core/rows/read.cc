@@ -52,22 +52,23 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   UnderWay op;
   op.asker = asker;
   op.request = std::move(request);
-  const auto partition = partition_of(volume_of(op.request), partition_key_of(op.request));
+  const auto shard = shard_of(volume_of(op.request), partition_key_of(op.request));
   const auto& layout = core_.placement.reading();
-  const auto owners = layout.owners(partition);
+  const auto owners = layout.owners(shard);
   op.layout = layout.id();
   op.owners.assign(owners.begin(), owners.end());
-  const auto keepers = layout.keepers(ItemKind::kRow, partition);
+  const auto keepers = layout.keepers(ItemKind::kRow, shard);
   op.keepers.assign(keepers.begin(), keepers.end());
   const auto* get = std::get_if<GetRequest>(&op.request);
   const bool names_r = get != nullptr && get->r != 0 && !core_.bug(PlantedBug::kUsualQuorums);
   op.quorum = names_r ? get->r : core_.placement.read_quorum();
   // Where rows may be missing, those that are here are shown, and count for nothing.
-  const bool has_all = !core_.lacks(partition);
-  const bool is_current = op.quorum <= core_.placement.read_quorum() && leases_.current_for_ms() > 0;
-  const bool alone = is_current || core_.works_alone(partition);
-  const bool owner = (alone || layout.owns(core_.config.self, partition)) && has_all;
-  op.keeps = !owner && has_all && core_.placement.head().keeps(core_.config.self, ItemKind::kRow, partition);
+  const bool has_all = !core_.lacks(shard);
+  const bool is_current = op.quorum <= core_.placement.read_quorum() && is_leased(core_, volume_of(op.request)) &&
+                          leases_.current_for_ms() > 0;
+  const bool alone = is_current || core_.works_alone(shard);
+  const bool owner = (alone || layout.owns(core_.config.self, shard)) && has_all;
+  op.keeps = !owner && has_all && core_.placement.head().keeps(core_.config.self, ItemKind::kRow, shard);
   op.asked_ms = core_.now.mono_ms;
   std::int64_t timeout_ms = core_.config.request_timeout_ms;
   for (const auto keeper : op.keepers) {
@@ -87,7 +88,7 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
     op.quorum = 1;
   }
   op.keeps = op.keeps && here;
-  op.has_all = here && has_all && layout.keeps(core_.config.self, ItemKind::kRow, partition);
+  op.has_all = here && has_all && layout.keeps(core_.config.self, ItemKind::kRow, shard);
   op.held = core_.hold(kOperationBytes + (op.found.empty() ? 0 : bytes_of(op.found.front().page)));
 
   // 1. Ask the N-1 highest-ranked healthy nodes for their versions, N when there is nothing to read here: as many of
@@ -95,7 +96,7 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   // Without anti-entropy reads are all that brings replicas together.
   const bool brings_together = core_.config.compare_interval_ms == 0;
   const auto& asked = brings_together ? op.keepers : op.owners;
-  choose(op, partition, asked.size() - (here && contains(asked, core_.config.self) && has_all ? 1 : 0));
+  choose(op, shard, asked.size() - (here && contains(asked, core_.config.self) && has_all ? 1 : 0));
   const bool all = brings_together || core_.random() % kAskAllOneIn == 0;
   const std::size_t needed = op.quorum - (here && owner ? 1 : 0);
   while (!op.more.empty() && (all || op.pending.size() < needed)) {
@@ -108,15 +109,16 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
 }
 
 /// Owners first, of these the fastest. Others stand in for owners: they make no quorum. Roaming hosts are mostly far
-/// away, and come last.
-void ReadCoordinator::choose(UnderWay& op, std::uint16_t partition, std::size_t others) {
+/// away, and come last, unless only reads repair them.
+void ReadCoordinator::choose(UnderWay& op, Shard shard, std::size_t others) {
   const auto is_owner = [&](NodeId n) { return std::find(op.owners.begin(), op.owners.end(), n) != op.owners.end(); };
   const auto& layout = core_.placement.reading();
   for (const bool roaming : {false, true}) {
-    for (const auto node : layout.preference(partition)) {
+    for (const auto node : layout.preference(shard)) {
       if (op.more.size() == others) break;
       const bool may_answer = node != core_.config.self && core_.peers.healthy(node);
-      if (may_answer && layout.roams(node) == roaming) op.more.push_back(node);
+      const bool comes_last = layout.roams(node) && core_.config.compare_interval_ms != 0;
+      if (may_answer && comes_last == roaming) op.more.push_back(node);
     }
   }
   std::stable_sort(op.more.begin(), op.more.end(), [&](NodeId a, NodeId b) {
@@ -148,9 +150,9 @@ void ReadCoordinator::ask_rest(std::uint64_t id, UnderWay& op) {
 }
 
 bool ReadCoordinator::read_here(UnderWay& op, bool owner, bool alone) {
-  const auto partition = partition_of(volume_of(op.request), partition_key_of(op.request));
-  Found here{core_.config.self, owner, false, {}, {}, core_.floor(partition)};
-  here.lacks = core_.keeps(ItemKind::kRow, partition) && core_.lacks(partition);
+  const auto shard = shard_of(volume_of(op.request), partition_key_of(op.request));
+  Found here{core_.config.self, owner, false, {}, {}, core_.floor(shard)};
+  here.lacks = core_.keeps(ItemKind::kRow, shard) && core_.lacks(shard);
   const auto* get = std::get_if<GetRequest>(&op.request);
   if (get == nullptr || get->sort_key.empty()) {
     const auto stat = core_.store.stat(volume_of(op.request), partition_key_of(op.request));
@@ -266,14 +268,14 @@ void ReadCoordinator::settle(std::uint64_t id) {
 /// has lost rows counts once it was given those of all other owners, or of all that can be reached.
 bool ReadCoordinator::has_replica(const UnderWay& op) const {
   // It may own it no more since it was asked.
-  const auto partition = partition_of(volume_of(op.request), partition_key_of(op.request));
-  if (!core_.keeps(ItemKind::kRow, partition) || !op.asker.local) return false;
-  if (core_.lacks(partition)) {
-    const auto others = core_.placement.others_with(partition, core_.config.self);
+  const auto shard = shard_of(volume_of(op.request), partition_key_of(op.request));
+  if (!core_.keeps(ItemKind::kRow, shard) || !op.asker.local) return false;
+  if (core_.lacks(shard)) {
+    const auto others = core_.placement.others_with(shard, core_.config.self);
     const auto have_answered = std::all_of(others.begin(), others.end(), [&](NodeId node) {
       return std::any_of(op.found.begin(), op.found.end(), [&](const Found& f) { return f.node == node && !f.lacks; });
     });
-    return have_answered || core_.has_what_is_in_reach(partition);
+    return have_answered || core_.has_what_is_in_reach(shard);
   }
   const auto& history = core_.placement.history();
   const auto role = history.head().roles.find(core_.config.self);

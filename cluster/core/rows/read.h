@@ -88,7 +88,7 @@ class ReadCoordinator {
   };
   void begin(const Asker& asker, std::variant<GetRequest, ScanRequest> request);
   bool read_here(UnderWay& op, bool owner, bool alone);
-  void choose(UnderWay& op, std::uint16_t partition, std::size_t others);
+  void choose(UnderWay& op, Shard shard, std::size_t others);
   void ask(std::uint64_t id, UnderWay& op, NodeId node);
   void ask_rest(std::uint64_t id, UnderWay& op);
   void add(std::uint64_t id, Found found);

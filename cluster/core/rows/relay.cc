@@ -5,10 +5,12 @@
 #include <span>
 #include <utility>
 
+#include "cluster/core/rows/carrier.h"
+
 namespace kinfs::cluster {
 namespace {
 
-std::uint16_t partition_of_write(const RowsOfKey& write) { return partition_of(write.volume, write.partition_key); }
+Shard shard_of_write(const RowsOfKey& write) { return shard_of(write.volume, write.partition_key); }
 
 }  // namespace
 
@@ -16,6 +18,7 @@ void Relay::take(const Message& message, HandOver part) {
   const auto id = core_.new_id();
   Part taken;
   taken.to = {message.from, message.id};
+  taken.withheld = withhold_stolen(core_, part.writes);
   taken.writes = std::move(part.writes);
   taken.runs = runs_;
   parts_.emplace(id, std::move(taken));
@@ -35,7 +38,7 @@ bool Relay::is_step_done(const Part& part) const {
   if (part.open == 0) return true;
   return std::all_of(part.writes.begin() + static_cast<std::ptrdiff_t>(part.begin),
                      part.writes.begin() + static_cast<std::ptrdiff_t>(part.end), [&](const RowsOfKey& write) {
-                       return met_by(core_.placement.write_quorums(partition_of_write(write)), part.have);
+                       return met_by(core_.placement.write_quorums(shard_of_write(write)), part.have);
                      });
 }
 
@@ -48,7 +51,7 @@ bool Relay::is_held(std::uint64_t id, Part& part) {
   // An owner has confirmed only the writes that it owns, but it reads all of them from its own copy.
   auto have_all = part.have;
   for (const auto& write : step) {
-    std::erase_if(have_all, [&](NodeId node) { return !core_.placement.owns(node, partition_of_write(write)); });
+    std::erase_if(have_all, [&](NodeId node) { return !core_.placement.owns(node, shard_of_write(write)); });
   }
   part.is_held = gate_.holds({.origin = part.origin, .rows = rows, .have = have_all}, [this, id] {
     if (!parts_.contains(id)) return;
@@ -88,10 +91,11 @@ bool Relay::begin_step(std::uint64_t id, Part& part) {
       return false;
     }
     Outbox::Entry told{write.volume, write.partition_key, nullptr};  // copied where somebody is to be told
-    const auto partition = partition_of_write(write);
-    for (const auto keeper : core_.placement.keepers(ItemKind::kRow, partition)) {
-      if (keeper == core_.config.self || keeper == part.to.node) continue;
-      if (core_.placement.owns(keeper, partition)) {
+    const auto shard = shard_of_write(write);
+    for (const auto keeper : core_.placement.keepers(ItemKind::kRow, shard)) {
+      if (keeper == core_.config.self || keeper == part.to.node || !core_.wants_all(keeper, ItemKind::kRow, shard))
+        continue;
+      if (core_.placement.owns(keeper, shard)) {
         owners.insert(keeper);
         continue;
       }
@@ -111,7 +115,7 @@ void Relay::ask(std::uint64_t id, Part& part, NodeId owner, std::size_t begin, s
   if (!core_.peers.healthy(owner)) return keep_hints(id, owner, begin, end);
   HandOver out{{}, sync};
   for (auto i = begin; i < end; ++i) {
-    if (core_.placement.owns(owner, partition_of_write(part.writes[i]))) out.writes.push_back(part.writes[i]);
+    if (core_.placement.owns(owner, shard_of_write(part.writes[i]))) out.writes.push_back(part.writes[i]);
   }
   const auto message = core_.new_id();
   core_.send(message, owner, message, core_.config.request_timeout_ms, std::move(out));
@@ -124,7 +128,7 @@ void Relay::keep_hints(std::uint64_t id, NodeId owner, std::size_t begin, std::s
   Batch hints;
   for (auto i = begin; i < end; ++i) {
     const auto& write = part.writes[i];
-    if (!core_.placement.owns(owner, partition_of_write(write))) continue;
+    if (!core_.placement.owns(owner, shard_of_write(write))) continue;
     core_.keep_hints(hints, owner, write.volume, write.partition_key, write.rows);
   }
   const auto origin = core_.new_id();
@@ -177,7 +181,8 @@ void Relay::sync(std::uint64_t id, Part& part) {
     const auto done = parts_.extract(id);
     if (!done) return;
     const auto& to = done.mapped().to;
-    core_.send(core_.new_id(), to.node, to.id, core_.patience_ms(to.node), WriteRowsReply{});
+    core_.send(core_.new_id(), to.node, to.id, core_.patience_ms(to.node),
+               WriteRowsReply{.withheld = done.mapped().withheld});
   });
 }
 

@@ -36,6 +36,7 @@ class Relay {
   struct Part {
     ReturnTo to;
     std::vector<RowsOfKey> writes;
+    std::vector<std::uint32_t> withheld;  // see WriteRowsReply
     std::size_t begin = 0, end = 0;  // of the present step
     std::vector<NodeId> have;        // the present step: this node, and owners
     std::set<NodeId> owners;         // that have confirmed all that they were sent

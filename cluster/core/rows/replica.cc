@@ -21,7 +21,7 @@ Digest128 digest_of(const RowPage& page) {
 
 Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partition_key,
                               const std::vector<std::pair<Bytes, Row>>& states, Batch& batch) {
-  const auto floor = core.floor(partition_of(volume, partition_key));
+  const auto floor = core.floor(shard_of(volume, partition_key));
   for (const auto& [sort_key, state] : states) {
     RowKey key{volume, partition_key, sort_key};
     const auto stored = core.row_for_round(key);
@@ -72,7 +72,7 @@ bool Replica::is_kept_out(std::uint64_t origin, const Message& message, const Wr
     });
     return true;
   }
-  if (core_.lacks(partition_of(write.volume, write.partition_key))) {
+  if (core_.lacks(shard_of(write.volume, write.partition_key))) {
     refuse(origin, to, missing());
     return true;
   }
@@ -101,7 +101,7 @@ void Replica::write_rows(const Message& message, const WriteRows& write) {
   }
   if (!core_.bug(PlantedBug::kForgetHint)) {
     // Only rows that changed: otherwise two such owners would hand a row to each other for ever.
-    const auto heirs = successors(ItemKind::kRow, partition_of(write.volume, write.partition_key));
+    const auto heirs = successors(ItemKind::kRow, shard_of(write.volume, write.partition_key));
     for (const auto& [key, row] : batch.rows) {
       for (const auto owner : heirs) core_.keep_hint(batch, owner, key);
     }
@@ -145,9 +145,10 @@ void Replica::save_rows(std::uint64_t origin, ReturnTo to, bool sync, Batch batc
 void Replica::read_row(const Message& message, const ReadRow& read) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
-  const auto partition = partition_of(read.key.volume, read.key.partition_key);
+  const auto partition = shard_of(read.key.volume, read.key.partition_key);
   if (!read.knows_lacks && core_.lacks(partition)) return refuse(origin, to, missing());
-  if (core_.has_news() && !read.to_restore) return refuse(origin, to, not_out_yet());
+  if (core_.holds_back(read.key, message.from) && !read.to_restore) return refuse(origin, to, not_out_yet());
+  if (core_.withholds(read.key)) return reply(origin, to, ReadRowReply{.lacks = true});
   auto row = core_.row(read.key);
   if (!row) return refuse(origin, to, std::move(row).error());
   ReadRowReply out;
@@ -166,11 +167,16 @@ void Replica::read_row(const Message& message, const ReadRow& read) {
 void Replica::read_page(const Message& message, const ReadPage& read) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
-  const auto partition = partition_of(read.volume, read.partition_key);
+  const auto partition = shard_of(read.volume, read.partition_key);
   if (!read.knows_lacks && core_.lacks(partition)) return refuse(origin, to, missing());
   if (core_.has_news()) return refuse(origin, to, not_out_yet());
   auto page = core_.store.scan(read.volume, read.partition_key, read.from, read.limit);
   if (!page) return refuse(origin, to, std::move(page).error());
+  const auto is_withheld = [&](const auto& row) {
+    return core_.withholds({read.volume, read.partition_key, row.first});
+  };
+  if (core_.store.hint_count(kWithheld) != 0 && std::ranges::any_of(page->rows, is_withheld))
+    return refuse(origin, to, not_out_yet());
   auto stat = core_.store.stat(read.volume, read.partition_key);
   if (!stat) return refuse(origin, to, std::move(stat).error());
   const bool same = read.known && (digest_of(*page) == *read.known || core_.bug(PlantedBug::kSameUnseen));

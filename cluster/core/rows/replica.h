@@ -25,13 +25,6 @@ class Replica {
   void sync_store(const Message& message);
   void sync_blocks(const Message& message, const SyncBlocks& sync);
 
- private:
-  /// Returns those that keep the partition by the latest layout, if this node does by an earlier one alone. It may have
-  /// given them all its data already (AntiEntropy::give_all), so it must hand on what it takes now.
-  std::vector<NodeId> successors(ItemKind kind, std::uint16_t partition) const;
-  /// Whether an exclusive write is not taken now: it was refused, or waits for the end of another one.
-  bool is_kept_out(std::uint64_t origin, const Message& message, const WriteRows& write);
-  void reply(std::uint64_t origin, ReturnTo to, Body body);
   void refuse(std::uint64_t origin, ReturnTo to, Error error);
   /// Saves `batch`, then calls confirm() once the gate lets it; refuses when the save fails. `rows`: see
   /// WriteGate::Write.
@@ -39,6 +32,14 @@ class Replica {
                  std::function<std::vector<RowsOfKey>()> rows);
   /// Sends `body`, for `sync` after everything saved so far is on disk.
   void confirm(std::uint64_t origin, ReturnTo to, bool sync, Body body);
+
+ private:
+  /// Returns those that keep the partition by the latest layout, if this node does by an earlier one alone. It may have
+  /// given them all its data already (AntiEntropy::give_all), so it must hand on what it takes now.
+  std::vector<NodeId> successors(ItemKind kind, std::uint16_t partition) const;
+  /// Whether an exclusive write is not taken now: it was refused, or waits for the end of another one.
+  bool is_kept_out(std::uint64_t origin, const Message& message, const WriteRows& write);
+  void reply(std::uint64_t origin, ReturnTo to, Body body);
 
   Core& core_;
   Claims& claims_;

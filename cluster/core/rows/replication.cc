@@ -20,7 +20,7 @@ Replication::Plan Replication::plan(std::uint64_t id, ItemKind kind, std::uint16
   auto preference = core_.placement.preference(kind, partition);
   plan.preference = std::move(preference.nodes);
   plan.keepers = preference.keepers;
-  for (auto i = plan.keepers; kind == ItemKind::kBlock && i-- > 0;) {
+  for (auto i = plan.keepers; i-- > 0;) {
     if (plan.preference[i] == core_.config.self || core_.wants_all(plan.preference[i], kind, partition)) continue;
     plan.preference.erase(plan.preference.begin() + static_cast<std::ptrdiff_t>(i));
     --plan.keepers;

@@ -31,11 +31,17 @@ void AntiEntropy::came_back(NodeId node) {
   if (core_.config.compare_interval_ms == 0) return;
   if (wanted_.empty()) next_pass_ms_ = core_.now.mono_ms + kAfterReturnMs;
   wanted_.insert(node);
+  started_ |= core_.placement.head().splits_rows();  // this node may have got no hints, and that one may not compare
 }
 
 void AntiEntropy::members_changed() {
   if (core_.config.compare_interval_ms == 0) return;
   next_periodic_ms_ = next_surrender_ms_ = core_.now.mono_ms;
+  const auto& layout = core_.placement.head();
+  if (!layout.splits_rows() || core_.roams()) return;
+  // A laptop may now have the last copy of a block.
+  if (pass_ && !pass_->only_gives()) abandon_pass();
+  started_ |= std::erase_if(taken_since_ms_, [&](const auto& entry) { return layout.roams(entry.first); }) != 0;
 }
 
 void AntiEntropy::compare_all() {
@@ -56,8 +62,12 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
   }
   if (out.left.empty() && !has_some && core_.roams()) out.left = std::move(away);
   if (unlisted_ && unlisted_ms_ >= since_ms) out.obstacle = unlisted_;
-  if (out.left.empty() || (pass_ && pass_->with_empty && pass_->began_ms >= since_ms)) return out;
-  wanted_.insert(out.left.begin(), out.left.end());
+  auto wanted = out.left;
+  for (const auto node : core_.needs_carriers() ? core_.peers.reached() : std::vector<NodeId>()) {
+    (has_taken(node, since_ms) ? out.carriers : wanted).push_back(node);
+  }
+  if (wanted.empty() || (pass_ && pass_->with_empty && pass_->began_ms >= since_ms)) return out;
+  wanted_.insert(wanted.begin(), wanted.end());
   started_ = true;
   next_pass_ms_ = std::min(next_pass_ms_, ended_ms_ + kCatchUpRestMs);
   return out;
@@ -93,7 +103,7 @@ double AntiEntropy::given() const {
     const auto open = peer.sums.size() + peer.compared.size() + peer.differing.size() + (peer.walk ? 1 : 0);
     if (open > 0) least = std::min(least, 1 - static_cast<double>(open) / static_cast<double>(peer.places));
   }
-  return before + (1 - before) * least * static_cast<double>(pass_->next) / static_cast<double>(kPlaces);
+  return before + (1 - before) * least * static_cast<double>(pass_->next) / static_cast<double>(pass_->places.size());
 }
 
 /// Owners in the head that may lack something of what is here.
@@ -101,7 +111,7 @@ std::set<NodeId> AntiEntropy::to_be_given() const {
   const auto head = core_.placement.head().preference(0);
   std::set<NodeId> out(head.begin(), head.end());
   out.erase(core_.config.self);
-  for (const auto node : given_to_) out.erase(node);
+  std::erase_if(out, [this](NodeId node) { return needs_no_gift(node); });
   return out;
 }
 
@@ -188,6 +198,7 @@ AntiEntropy::Peer* AntiEntropy::peer_of(NodeId node) {
 
 void AntiEntropy::tick() {
   surrender_.tick();
+  if (pass_ && pass_->places.size() != Places(core_.placement).size()) abandon_pass();  // the rule has changed
   if (!pass_) {
     const auto aim = next_aim();
     if (!aim) return;
@@ -196,7 +207,7 @@ void AntiEntropy::tick() {
   core_.tick_soon();
   expire();
   advance_pass();
-  const bool all_sums = pass_->next == kPlaces;
+  const bool all_sums = pass_->next == pass_->places.size();
   for (auto& [node, peer] : peers_) step(node, peer, all_sums);
   const bool ended =
       all_sums && std::all_of(peers_.begin(), peers_.end(), [](const auto& entry) { return entry.second.done(); });
@@ -309,13 +320,14 @@ void AntiEntropy::end_pass() {
 void AntiEntropy::begin_pass(Aim aim) {
   pass_.emplace();
   pass_->aim = aim;
+  pass_->places = Places(core_.placement);
   pass_->began_ms = core_.now.mono_ms;
   pass_->head = core_.placement.head().id();
   if (aim == Aim::kSurrender) horizon_.look_begins();
-  for (std::uint16_t p = 0; aim == Aim::kGiveAll && p < kPartitions; ++p) pass_->floors.push_back(core_.dots.floor(p));
+  for (Shard p = 0; aim == Aim::kGiveAll && p < kShards; ++p) pass_->floors.push_back(core_.dots.floor(p));
   if (pass_->only_gives()) {
     for (const auto node : core_.placement.head().preference(0)) {
-      const bool has_all = aim == Aim::kGiveAll && given_to_.contains(node);
+      const bool has_all = aim == Aim::kGiveAll && needs_no_gift(node);
       if (node != core_.config.self && !has_all && core_.peers.healthy(node)) pass_->with.insert(node);
     }
   } else {
@@ -338,8 +350,9 @@ void AntiEntropy::begin_pass(Aim aim) {
 AntiEntropy::Place AntiEntropy::next_place() const {
   const auto& hosts = core_.placement.hosts();
   const auto rank = static_cast<std::size_t>(std::distance(hosts.begin(), hosts.find(core_.config.self)));
-  const auto at = (pass_->next + rank * kPartitions / std::max<std::size_t>(1, hosts.size()) * 2) % kPlaces;
-  return {at % 2 == 0 ? ItemKind::kRow : ItemKind::kBlock, static_cast<std::uint16_t>(at / 2)};
+  const auto& places = pass_->places;
+  const auto first = rank * kPartitions / std::max<std::size_t>(1, hosts.size()) * places.of_partition();
+  return places[(first + pass_->next) % places.size()];
 }
 
 /// Once it has all that was here, it knows as well what was known to be dead. One that came since may speak of more
@@ -348,7 +361,7 @@ SyncStore AntiEntropy::floors_for(NodeId node, const Peer& peer) const {
   SyncStore out;
   if (pass_->aim != Aim::kGiveAll || !peer.run || core_.placement.head().id() != pass_->head) return out;
   out.run = *peer.run;
-  for (std::uint16_t p = 0; p < kPartitions; ++p) {
+  for (const auto p : core_.placement.shards()) {
     const bool whole = !pass_->unreadable.contains({ItemKind::kRow, p});
     const auto floor = std::min(pass_->floors[p], core_.dots.floor(p));
     if (whole && floor != Hlc{} && core_.placement.head().keeps(node, ItemKind::kRow, p))
@@ -394,10 +407,19 @@ bool AntiEntropy::concerns(const Place& place) const {
   return true;
 }
 
+/// In a large cluster, two hosts without a vote compare only while no owner is in reach.
+bool AntiEntropy::is_left_to_owners(Shard shard, NodeId peer) const {
+  const auto& placement = core_.placement;
+  if (!placement.head().splits_rows() || placement.owns(core_.config.self, shard) || placement.owns(peer, shard))
+    return false;
+  return std::ranges::any_of(placement.head().owners(shard), [this](NodeId node) { return core_.peers.healthy(node); });
+}
+
 /// The blocks of a host that is short of room always differ from the others'. They are compared only where they may be
 /// the last copies: when that host gives all, and when another one may have lost blocks.
 bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
   const auto [kind, partition] = place;
+  if (!pass_->only_gives() && is_left_to_owners(partition, peer)) return false;
   if (kind == ItemKind::kRow) return true;
   const bool peer_wants = core_.wants_all(peer, kind, partition);
   if (pass_->only_gives()) return peer_wants;
@@ -408,7 +430,7 @@ bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
 /// Gathers the sums of the partitions; of what this node does not own, the rows' clocks too.
 void AntiEntropy::advance_pass() {
   auto& pass = *pass_;
-  for (std::size_t looks = 0; pass.next < kPlaces && looks < kLooksPerTick; ++pass.next) {
+  for (std::size_t looks = 0; pass.next < pass.places.size() && looks < kLooksPerTick; ++pass.next) {
     const auto [kind, partition] = next_place();
     if (!concerns({kind, partition}) || (pass.rows_alone && kind == ItemKind::kBlock)) continue;
     const auto sum = sums_.of(kind, partition);

@@ -120,6 +120,7 @@ class AntiEntropy {
     LayoutId head;  // when it began
     std::int64_t began_ms = 0;
     std::set<NodeId> with;
+    Places places;
     std::size_t next = 0;        // index of the next place
     bool with_empty = false;     // also compares partitions that are empty here
     bool rows_alone = false;     // leaves out the blocks: rows may be missing here, and must not wait for them
@@ -127,7 +128,7 @@ class AntiEntropy {
     std::set<NodeId> left_over;  // were healthy, and not compared to the end
     std::set<NodeId> not_taken;  // may have something that is not here
     std::vector<Surrender::Confirmed> not_owned;
-    std::vector<Hlc> floors;                        // kGiveAll: of each partition, when the pass began
+    std::vector<Hlc> floors;                        // kGiveAll: of each shard, when the pass began
     std::set<Place> unreadable;                     // places with a damaged item here
     std::set<std::pair<NodeId, Place>> not_had_by;  // places in which that node may lack something
     bool only_gives() const { return aim != Aim::kEqual; }
@@ -151,6 +152,9 @@ class AntiEntropy {
   void lacks_compared(NodeId node, const Peer& peer);
   void abandon_pass();
   std::set<NodeId> to_be_given() const;
+  bool needs_no_gift(NodeId node) const {
+    return given_to_.contains(node) || core_.placement.history().can_go_without(node);
+  }
   bool may_give() const;
   void end_giving();
   bool may_surrender() const;
@@ -162,6 +166,7 @@ class AntiEntropy {
   Place next_place() const;
   bool concerns(const Place& place) const;
   bool concerns(const Place& place, NodeId peer) const;
+  bool is_left_to_owners(Shard shard, NodeId peer) const;
   SyncStore floors_for(NodeId node, const Peer& peer) const;
   void ask_to_sync(NodeId node, Peer& peer);
   bool sync_all();
@@ -180,6 +185,8 @@ class AntiEntropy {
   void ask_for_items(NodeId node, Walk& walk);
   Result<void> compare_page(Walk& walk);
   void sort_out(Walk& walk, const std::vector<Item>& here, const std::optional<Bytes>& last);
+  Hlc reaped(const Place& place) const;
+  void forget(const Reap& reap);
   void exchange(NodeId node, Walk& walk);
   void fetch(NodeId node, Walk& walk, const Bytes& key);
   void give_rows(NodeId node, Walk& walk);
@@ -210,6 +217,7 @@ class AntiEntropy {
   std::int64_t give_from_ms_ = 0;
   std::unordered_map<std::uint64_t, Exchange> exchanges_;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts
+  std::map<Shard, Hlc> reaped_;                          // see CompareItemsReply
 };
 
 }  // namespace kinfs::cluster

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/reaper.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -109,6 +110,9 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
   const auto& items = walk.theirs->items;
   auto there = std::upper_bound(items.begin(), items.end(), walk.after,
                                 [](const Bytes& after, const Item& item) { return after < item.key; });
+  const bool forgets = !only_gives && !core_.placement.owns(core_.config.self, walk.place.second) &&
+                       !core_.bug(PlantedBug::kGiveGravesBack);
+  Reap missed{walk.place.second, {}, forgets ? horizon_.believed(walk.theirs->reaped) : Hlc{}, {}};
   // One that is not here.
   const auto pass_by = [&] {
     walk.found = true;
@@ -124,15 +128,45 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
     if (!differs) continue;
     walk.found = true;
     if (absent && skips_absent) continue;
+    if (absent && item.grave != Hlc{} && item.grave <= missed.floor) {
+      missed.items.push_back(item);
+      continue;
+    }
     (absent || only_gives ? walk.give : walk.fetch).push_back(item.key);
   }
   while (there != items.end() && (!last || there->key <= *last)) pass_by();
+  if (!missed.items.empty()) forget(missed);
+}
+
+Hlc AntiEntropy::reaped(const Place& place) const {
+  const auto [kind, shard] = place;
+  if (kind != ItemKind::kRow || core_.dots.level() < FormatLevel::kWriters) return {};
+  return std::max(core_.floor(shard), reaped_.contains(shard) ? reaped_.at(shard) : Hlc{});
+}
+
+/// Erases rows that the owners have reaped without this keeper.
+void AntiEntropy::forget(const Reap& reap) {
+  reaped_[reap.partition] = std::max(reaped_[reap.partition], reap.floor);
+  Batch batch;
+  batch.erase_rows = rows_to_reap(core_, reap);
+  // A put that only discards an old version leaves a row with an old clock.
+  std::erase_if(batch.erase_rows, [this](const RowKey& key) { return core_.store.has_hint(kJournal, key); });
+  core_.count(&Counters::rows_reaped, batch.erase_rows.size());
+  core_.save(core_.new_id(), std::move(batch));
 }
 
 void AntiEntropy::exchange(NodeId node, Walk& walk) {
   const bool rows = walk.place.first == ItemKind::kRow;
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
   if (!core_.wants_all(node, walk.place.first, walk.place.second)) walk.give.clear();
+  // Among many laptops, one always has a reclaimed block still, and it would go round for ever. Their new blocks come
+  // by the journal. So a near host takes the others only once after it may have lost some.
+  const auto& layout = core_.placement.head();
+  if (!rows && !pass_->only_gives() && layout.splits_rows() && core_.config.reclaim_after_ms != 0 &&
+      core_.roams() != layout.roams(node)) {
+    if (core_.roams()) walk.give.clear();
+    if (!core_.roams() && taken_since_ms_.contains(node) && !core_.lacks_blocks()) walk.fetch.clear();
+  }
   const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
   const auto& window = peers_.at(node).row_window;
   const auto may_send = [&](std::size_t most) { return walk.under_way.size() < most && window.is_open(); };
@@ -206,11 +240,6 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
 
 /// A run of rows of one partition key: what came together goes together.
 void AntiEntropy::give_rows(NodeId node, Walk& walk) {
-  if (core_.has_news()) {
-    walk.give.clear();
-    lacks(node, walk.place);
-    return leave_over(node, true, true);
-  }
   WriteRows write;
   std::size_t bytes = 0;
   // Several gifts should fit into the window.
@@ -222,13 +251,14 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
         key && (write.rows.empty() || (key->volume == write.volume && key->partition_key == write.partition_key));
     if (key && !fits) break;
     walk.give.pop_front();
-    if (!key) {
+    if (!key || core_.holds_back(*key, node)) {
       lacks(node, walk.place);
+      if (key) leave_over(node, true, true);
       continue;
     }
     auto row = core_.row(*key);
     if (!row) cannot_give(node, walk.place, row.error());
-    if (!row || row->empty()) continue;
+    if (!row || row->empty() || core_.withholds(*key)) continue;
     bytes += scan_weight(key->sort_key, *row);
     write.volume = key->volume;
     write.partition_key = std::move(key->partition_key);
@@ -267,6 +297,8 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
     leave_over(from, true, true);  // damaged here: an error, and not absent
     return true;
   }
+  const bool was_reaped = stored->empty() && reply.row.is_grave() && reply.row.latest() <= reaped(exchange->place);
+  if (was_reaped && !core_.placement.owns(from, exchange->place.second)) return true;  // that keeper will forget it too
   core_.observe(reply.row);
   const auto floor = core_.floor(exchange->place.second);
   Row merged = core_.bug(PlantedBug::kAdoptPeersRow)
@@ -282,8 +314,8 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
     core_.save(origin, std::move(batch));
   }
   auto* peer = peer_of(from);
-  if (merged == reply.row || peer == nullptr || !peer->walk) return true;
-  if (core_.has_news()) {
+  if (merged == reply.row || peer == nullptr || !peer->walk || core_.withholds(*key)) return true;
+  if (core_.holds_back(*key, from)) {
     leave_over(from, true, true);
     return true;
   }
@@ -338,6 +370,7 @@ void AntiEntropy::compare_items(const Message& message, const CompareItems& thei
                       Refusal{Error{Errc::kBusy, "blocks are on their way over a thin line"}});
   }
   CompareItemsReply reply;
+  reply.reaped = reaped({theirs.kind, theirs.partition});
   const auto here = core_.store.leaf_sums(theirs.kind, theirs.partition);
   for (std::uint32_t i = 0; i < std::min(kLeaves, theirs.leaves.size()); ++i) {
     if (short_of(here[i]) != theirs.leaves[i]) reply.differing.push_back(i);

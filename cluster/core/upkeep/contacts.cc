@@ -10,6 +10,7 @@ namespace {
 // The record on disk is renewed at least this often. So a start after a crash has forgotten less than this of the age.
 constexpr std::uint64_t kForgottenAgeMs = DotSource::kClockAheadMs;
 constexpr std::uint64_t kMostSentStepMs = 500, kSentStepsPerTime = 64;
+constexpr Hlc kNever{std::numeric_limits<std::uint64_t>::max()};
 
 Hlc later_by(Hlc clock, std::int64_t ms) { return {clock.value + Hlc::from_ms(ms).value}; }
 
@@ -49,11 +50,8 @@ std::optional<NodeId> Contacts::older_member() const {
 bool Contacts::may_return(NodeId node) const { return core_.placement.hosts().contains(node) && !core_.bans.has(node); }
 
 bool Contacts::may_be_kept() const {
-  const auto has_all_rows = [](const Layout& layout) {
-    return layout.keepers(ItemKind::kRow, 0).size() == layout.hosts();
-  };
-  return core_.config.reclaim_after_ms != 0 && has_all_rows(core_.placement.head()) &&
-         has_all_rows(core_.placement.reading()) && !older_member();
+  return core_.config.reclaim_after_ms != 0 && core_.placement.head().has_files_everywhere() &&
+         core_.placement.reading().has_files_everywhere() && !older_member();
 }
 
 /// `has_past`: members may have learned of anything here. `clock` is above what they have sent so far.
@@ -61,18 +59,43 @@ void Contacts::begin(Hlc clock, bool has_past) {
   book_.is_kept = true;
   for (const auto node : core_.placement.hosts()) {
     if (!has_past || node == core_.config.self) continue;
-    book_.members[node] = {0, next_departure(), {}, clock, 1, core_.age_ms() + kForgottenAgeMs};
+    keep_all_for(node, clock);
   }
+}
+
+/// Keeps all that the member may have come to need since its last inventory here. The laptops of a large cluster leave
+/// that to the near hosts: one of them has always missed a member, and would keep the others from freeing anything.
+void Contacts::keep_all_for(NodeId node, Hlc clock) {
+  if (core_.roams() && core_.placement.head().splits_rows()) return;
+  const auto listed_at = listed_at_[node];
+  auto sent_from = earlier_by(listed_at, core_.config.reclaim_after_ms);
+  auto& contact = book_.members[node];
+  if (contact.sent_until != 0) sent_from = std::min(sent_from, contact.sent_from);
+  contact = {listed_at, next_departure(), {}, clock, sent_from, core_.age_ms() + kForgottenAgeMs};
+}
+
+/// Returns whether a member has gone. It may have been the only one that kept blocks for a roaming host, for which no
+/// change of members waits.
+bool Contacts::forget_former_members() {
+  if (std::erase_if(book_.members, [this](const auto& entry) { return !may_return(entry.first); }) == 0) return false;
+  for (const auto node : core_.placement.hosts()) {
+    const bool is_present = book_.members.contains(node) && book_.members.at(node).left == Contact::kPresent;
+    const bool is_away = node != core_.config.self && may_return(node) && !is_present;
+    if (is_away && core_.placement.head().roams(node) && !core_.bug(PlantedBug::kLeaveWithContacts))
+      keep_all_for(node, core_.clock.last());
+  }
+  return true;
 }
 
 void Contacts::tick() {
   bool has_changed = book_.is_kept != may_be_kept();
   if (has_changed && book_.is_kept) {
     book_ = {book_.departures, false, {}};
+    listed_at_.clear();
   } else if (has_changed) {
     begin(core_.clock.last(), true);
   }
-  has_changed |= std::erase_if(book_.members, [this](const auto& entry) { return !may_return(entry.first); }) != 0;
+  has_changed |= forget_former_members();
   for (auto& [node, contact] : book_.members) {
     if (contact.left != Contact::kPresent || core_.peers.healthy(node)) continue;
     // A member that is heard and does not answer still learns of versions: this node answers it.
@@ -116,7 +139,7 @@ void Contacts::listed(NodeId node, std::uint64_t began_at, Hlc clock, const std:
   if (!book_.members.contains(node)) return;  // the record has ended meanwhile
   const auto before = book_;
   auto& contact = book_.members[node];
-  contact.listed_at = began_at;
+  contact.listed_at = listed_at_[node] = began_at;
   contact.listed_clock = clock;
   // A version comes within reclaim_after_ms of its blocks. So the inventory has the trees of all earlier blocks.
   contact.sent_from = std::max(contact.sent_from, earlier_by(began_at, core_.config.reclaim_after_ms));
@@ -130,6 +153,7 @@ void Contacts::listed(NodeId node, std::uint64_t began_at, Hlc clock, const std:
   const auto origin = core_.new_id();
   core_.on_save_failure(origin, [this, before](const Error&) {
     book_ = before;
+    listed_at_.clear();
     (void)core_.dots.with_contacts(this, book_);
   });
   save(origin, std::move(batch));
@@ -141,7 +165,6 @@ void Contacts::save(std::uint64_t origin, Batch batch) {
 }
 
 std::vector<ContactClocks> Contacts::clocks() const {
-  constexpr Hlc kNever{std::numeric_limits<std::uint64_t>::max()};
   std::vector<ContactClocks> out;
   out.reserve(book_.members.size());
   for (const auto& [node, contact] : book_.members) {
@@ -153,6 +176,16 @@ std::vector<ContactClocks> Contacts::clocks() const {
 bool Contacts::knows_better(const ContactClocks& theirs) const {
   const auto own = book_.members.find(theirs.node);
   return own != book_.members.end() && own->second.listed_clock > theirs.left;
+}
+
+bool Contacts::stand_for(const ContactClocks& theirs) {
+  const auto own = book_.members.find(theirs.node);
+  if (own == book_.members.end()) return false;
+  auto& contact = own->second;
+  if (contact.left == Contact::kPresent) return true;
+  if (theirs.left == kNever || theirs.listed > contact.left_clock) return false;
+  contact.left_clock = std::max(contact.left_clock, theirs.left);
+  return true;
 }
 
 std::vector<NodeId> Contacts::keepers_of(const TreeRef& ref) const {

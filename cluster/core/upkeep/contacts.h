@@ -46,6 +46,9 @@ class Contacts {
   std::vector<ContactClocks> clocks() const;
   /// Whether this node's inventory of `theirs.node` is later than the contact that `theirs` describes.
   bool knows_better(const ContactClocks& theirs) const;
+  /// Makes this node's record of `theirs.node` last as long as `theirs` would; listed() saves that. Returns false if it
+  /// cannot, because the other host has a later inventory, or alone is still in contact.
+  bool stand_for(const ContactClocks& theirs);
   /// The members for which `ref` must stay, beyond the time for which any reference stays. None for a live one.
   std::vector<NodeId> keepers_of(const TreeRef& ref) const;
   /// The members for which a block with that time (Store::put_block) must stay.
@@ -54,6 +57,8 @@ class Contacts {
   std::optional<NodeId> older_member() const;
 
  private:
+  void keep_all_for(NodeId node, Hlc clock);
+  bool forget_former_members();
   struct Heard {
     Hlc clock;
     std::int64_t mono_ms = 0;
@@ -67,6 +72,7 @@ class Contacts {
   Core& core_;
   ContactBook book_;
   std::map<NodeId, Heard> heard_;
+  std::map<NodeId, std::uint64_t> listed_at_;  // Contact::listed_at of this start; it outlives the record
 };
 
 }  // namespace kinfs::cluster

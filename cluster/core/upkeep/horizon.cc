@@ -14,7 +14,7 @@ void Horizon::start() {
   // Not from the hybrid clock, which is ahead for ever where the wall clock once was.
   if (!core_.dots.nothing_lost()) guess_ = behind(Hlc::from_ms(core_.now.wall_ms));
   // Those that were given during a change of members may be on the disk before the limit over them.
-  for (std::uint16_t p = 0; p < kPartitions; ++p) learned_ = std::max(learned_, core_.dots.floor(p));
+  for (Shard shard = 0; shard < kShards; ++shard) learned_ = std::max(learned_, core_.dots.floor(shard));
 }
 
 Hlc Horizon::behind(Hlc clock) const {
@@ -40,13 +40,16 @@ std::int64_t Horizon::time_ms() const {
 
 Hlc Horizon::candidate() const {
   // Hybrid clocks are ahead of it after a start, and a disk that is new or an older one knows of the wall clock alone.
-  Hlc least = Hlc::from_ms(core_.now.wall_ms);
+  Hlc least = behind(Hlc::from_ms(core_.now.wall_ms));
+  // Two laptops may never meet. The horizon of any member is behind the clocks of both.
+  Hlc highest;
+  for (const auto& [node, horizon] : horizons_) highest = std::max(highest, horizon);
   for (const auto node : core_.placement.hosts()) {
     if (node == core_.config.self) continue;
-    const auto it = clocks_.find(node);
-    least = std::min(least, it == clocks_.end() ? Hlc{} : it->second.clock);
+    const auto heard = clocks_.contains(node) ? behind(clocks_.at(node).clock) : Hlc{};
+    least = std::min(least, core_.peers.healthy(node) ? heard : std::max(heard, highest));
   }
-  return behind(least);
+  return least;
 }
 
 /// Others may have floors above what a put made now would get for its clock: to forget that with a restart, while they
@@ -70,7 +73,9 @@ void Horizon::tick() {
 }
 
 /// A limit may be ahead of all others' clocks, where this one's is: then what others write would be forgotten.
-Hlc Horizon::to_reach() const { return std::min(durable_, candidate()); }
+Hlc Horizon::to_reach() const {
+  return core_.store.hint_count(kJournal) == 0 ? std::min(durable_, candidate()) : Hlc{};
+}
 
 void Horizon::look_begins() { look_from_ = to_reach(); }
 

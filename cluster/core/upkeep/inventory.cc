@@ -102,25 +102,32 @@ Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, co
         out.live_trees.insert({ref.row.volume, std::move(ref.tree)});
       } else if (ref.named_by == node || (ref.kept_for == node && ref.unused_since < walk.began_at)) {
         out.kept.push_back(std::move(ref));
+      } else if (ref.named_by == ref.kept_for && core_.placement.head().splits_rows()) {
+        std::ranges::copy(contacts_.keepers_of(ref), std::back_inserter(out.keepers[{ref.row.volume, ref.tree}]));
       }
     }
     if (page->complete) return out;
   }
 }
 
-void Inventory::take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own) const {
+void Inventory::take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own) {
   if (core_.bug(PlantedBug::kSkipInventory)) return;
   for (const auto& need : reply.needs) {
-    const auto is_outdated = [&](const ContactClocks& c) { return c.node == need.member && contacts_.knows_better(c); };
-    if (need.member == core_.config.self || std::ranges::any_of(reply.contacts, is_outdated)) continue;
-    if (!own.live_trees.contains({need.volume, need.tree})) walk.named.insert(need);
+    const auto theirs = std::ranges::find(reply.contacts, need.member, &ContactClocks::node);
+    const bool is_of_third = theirs != reply.contacts.end();
+    if (need.member == core_.config.self || (is_of_third && contacts_.knows_better(*theirs))) continue;
+    if (own.live_trees.contains({need.volume, need.tree})) continue;
+    ++walk.needs;
+    const auto keepers = own.keepers.find({need.volume, need.tree});
+    const bool is_kept = keepers != own.keepers.end() && contains(keepers->second, need.member);
+    if (!is_of_third || !is_kept || !contacts_.stand_for(*theirs)) walk.named.insert(need);
   }
 }
 
 void Inventory::finish(NodeId node, Member& member) {
   auto walk = std::move(*member.walk);
   member = {std::nullopt, walk.stamp, core_.now.mono_ms};
-  member.next_ms += std::min<std::int64_t>(kRestPerNeedMs * std::ssize(walk.named), core_.config.reclaim_after_ms);
+  member.next_ms += std::min<std::int64_t>(kRestPerNeedMs * walk.needs, core_.config.reclaim_after_ms);
   Batch batch;
   for (auto& ref : walk.kept) {
     const bool is_named = ref.named_by == node && walk.named.erase({ref.row.volume, ref.tree, ref.kept_for}) != 0;
@@ -156,6 +163,8 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
   if (!page) return answer(Refusal{page.error()});
   ListNeedsReply reply{.contacts = contacts_.clocks()};
   bool is_complete = page->complete;
+  const auto& layout = core_.placement.head();
+  const bool tells_of_others = !layout.splits_rows() || !layout.roams(message.from);
   for (const auto& ref : page->refs) {
     if (reply.needs.size() >= kMostNeeds / 2) {
       is_complete = false;
@@ -168,7 +177,8 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
       continue;
     }
     for (const auto member : needers_of(ref)) {
-      if (member != message.from) reply.needs.push_back({ref.row.volume, ref.tree, member});
+      if (member == core_.config.self || (tells_of_others && member != message.from))
+        reply.needs.push_back({ref.row.volume, ref.tree, member});
     }
   }
   if (is_complete) reply.last.clear();

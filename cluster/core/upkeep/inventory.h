@@ -6,6 +6,9 @@
 // it keeps for third members. Each named tree that is not live here gets a reference (TreeRef::kept_for), which the
 // next inventory drops again. A member passes on only what was named to it first-hand, so no tree is kept in a circle.
 //
+// In a large cluster, nearly each member would name each tree for each absent one. There a node makes no reference for
+// a need that its own record covers, and roaming hosts, which own no blocks, are not told the needs of third members.
+//
 // An inventory is taken when a member comes, and later only while something here is kept for it. It follows a sweep
 // (tree_refs.h), which has noticed all versions that have gone until then.
 //
@@ -44,6 +47,7 @@ class Inventory {
     std::int64_t deadline_ms = 0;
     Hlc clock;                            // of the first answer
     std::vector<ContactClocks> contacts;  // in the first answer
+    std::int64_t needs = 0;               // in all answers
     std::set<Need> named;                 // and not live here
     std::vector<TreeRef> kept;            // references here that this inventory replaces
   };
@@ -57,12 +61,13 @@ class Inventory {
     Digest128 live{};
     std::set<Need> live_trees;  // without a member
     std::vector<TreeRef> kept;  // see Walk
+    std::map<Need, std::vector<NodeId>> keepers;  // for whom each tree stays by this node's own record
   };
 
   bool is_due(NodeId node, const Member& member) const;
   void ask(NodeId node, Walk& walk);
   Result<OwnPage> read_own(NodeId node, const Walk& walk, const Bytes& last) const;
-  void take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own) const;
+  void take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own);
   void finish(NodeId node, Member& member);
   void give_up(Member& member) const;
   std::vector<NodeId> needers_of(const TreeRef& ref) const;

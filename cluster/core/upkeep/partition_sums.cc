@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "storage/disk/sum_trees.h"
+
 namespace kinfs::cluster {
 namespace {
 
@@ -60,7 +62,8 @@ Result<bool> PartitionSums::look(ItemKind kind, std::uint16_t partition) {
     return pass(std::move(page));
   }
   for (const auto& item : page->items) {
-    auto& leaf = look->leaves[leaf_of(item.key)];
+    const auto id = leaf_id(kind, item.key);
+    auto& leaf = look->leaves[is_key_shard(id.partition) ? 1 : 0][id.leaf];
     leaf.add(item.digest);
     ++leaf.items;
     look->clocks.add(item.oldest, item.grave);
@@ -72,7 +75,11 @@ Result<bool> PartitionSums::look(ItemKind kind, std::uint16_t partition) {
   const Look done = *std::exchange(look, std::nullopt);
   known.clocks = done.clocks;
   known.changes = done.changes;
-  if (done.changes == core_.changes(kind, partition)) compare({kind, partition}, done.leaves);
+  if (done.changes != core_.changes(kind, partition)) return true;
+  const auto whole = partition_of(partition);
+  if (kind == ItemKind::kBlock) compare({kind, whole}, done.leaves[0]);
+  if (kind == ItemKind::kRow && !is_key_shard(partition)) compare({kind, file_shard(whole)}, done.leaves[0]);
+  if (kind == ItemKind::kRow && !is_file_shard(partition)) compare({kind, key_shard(whole)}, done.leaves[1]);
   return true;
 }
 
@@ -105,17 +112,17 @@ void PartitionSums::tick() {
 
 /// Ignores errors: scrub deals with places that cannot be read.
 void PartitionSums::look_at_next() {
+  const Places all(core_.placement);
   std::uint64_t items = 0;
   for (std::size_t places = 0; places < kPlacesAtOnce && items < kPageItems; ++places, ++next_) {
-    if (next_ == kPlaces) {
+    if (next_ >= all.size()) {
       const std::int64_t interval_ms = core_.config.scrub_interval_ms;
       next_pass_ms_ = core_.now.mono_ms + interval_ms * 3 / 4 +
                       static_cast<std::int64_t>(core_.random() % static_cast<std::uint64_t>(interval_ms / 2 + 1));
       next_ = 0;
       return;
     }
-    const auto kind = next_ % 2 == 0 ? ItemKind::kRow : ItemKind::kBlock;
-    const auto partition = static_cast<std::uint16_t>(next_ / 2);
+    const auto [kind, partition] = all[next_];
     items += core_.store.sum(kind, partition).items;
     if (!look(kind, partition).value_or(true)) return;
   }

@@ -22,8 +22,23 @@ inline constexpr std::size_t kPageItems = 512;    // in one page, which takes so
 inline constexpr std::size_t kLooksPerTick = 64;  // at changed partitions; each kItemsPerLook items count as one look
 inline constexpr std::size_t kItemsPerLook = 32;
 
-/// The number of places. A place is the rows, or the blocks, of one partition.
-inline constexpr std::size_t kPlaces = 2 * std::size_t{kPartitions};
+/// Numbers all places. A place is the rows of one shard (Placement::shards), or the blocks of one partition.
+class Places {
+ public:
+  Places() = default;
+  explicit Places(const Placement& placement) : shards_(placement.shards()) {}
+  std::size_t size() const { return shards_.size() + kPartitions; }
+  /// The places of a partition follow each other, its blocks last.
+  std::size_t of_partition() const { return size() / kPartitions; }
+  std::pair<ItemKind, Shard> operator[](std::size_t number) const {
+    const auto partition = number / of_partition(), at = number % of_partition() * kPartitions + partition;
+    if (at < shards_.size()) return {ItemKind::kRow, shards_[at]};
+    return {ItemKind::kBlock, static_cast<Shard>(partition)};
+  }
+
+ private:
+  std::span<const Shard> shards_;
+};
 
 class PartitionSums {
  public:
@@ -46,7 +61,7 @@ class PartitionSums {
   using Place = std::pair<ItemKind, std::uint16_t>;
   struct Look {
     Bytes after;
-    LeafSums leaves{};
+    std::array<LeafSums, 2> leaves{};  // of files or blocks, and of keys
     RowClocks clocks;
     std::uint64_t changes = 0;  // Core::changes() when it began
   };

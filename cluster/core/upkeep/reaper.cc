@@ -26,12 +26,62 @@ bool Reaper::is_first(std::uint16_t partition) const {
   return !owners.empty() && owners.front() == core_.config.self;
 }
 
+/// An older release would give the rows back when it returns. Rows that this disk has lost may go from laptop to
+/// laptop.
+bool Reaper::may_be_absent(NodeId keeper, Shard shard) const {
+  if (core_.lacks(shard) && !core_.bug(PlantedBug::kReapWithoutAbsent)) return false;
+  return core_.dots.level() >= FormatLevel::kWriters && !core_.placement.owns(keeper, shard) &&
+         !core_.bug(PlantedBug::kReapOnlyTogether);
+}
+
+/// A member that has gone may have given a last copy to a keeper that had agreed before.
+void Reaper::follow_members() {
+  const auto& hosts = core_.placement.hosts();
+  const bool has_loss = std::erase_if(agreed_, [&](const auto& entry) { return !hosts.contains(entry.first); }) != 0;
+  for (const auto node : hosts) {
+    for (auto& [shard, agreement] : agreed_[node]) agreement.until = has_loss ? Hlc{} : agreement.until;
+  }
+}
+
+Reaper::Agreement Reaper::agreed(NodeId keeper, Shard shard) const {
+  if (core_.bug(PlantedBug::kReapWithoutAbsent)) return {pass_->floor};
+  const auto it = agreed_.find(keeper);
+  return it != agreed_.end() && it->second.contains(shard) ? it->second.at(shard) : Agreement{};
+}
+
+/// Whether a pass could reap the oldest removed row, whose clock is `grave`, get a new agreement, or give a floor.
+bool Reaper::can_get_on(Shard shard, Hlc grave) const {
+  const bool is_due = grave <= pass_->floor;
+  if (!is_due && core_.floor(shard) == Hlc{}) return false;
+  bool waits = false;
+  for (const auto keeper : core_.placement.head().keepers(ItemKind::kRow, shard)) {
+    if (!may_be_absent(keeper, shard)) continue;
+    const auto [until, lacks_floor] = agreed(keeper, shard);
+    const bool is_present = core_.peers.healthy(keeper);
+    if (is_present && (lacks_floor || (is_due && until < pass_->floor))) return true;
+    waits |= !is_present && until < grave;
+  }
+  return is_due && !waits;
+}
+
+void Reaper::note_agreements() {
+  for (const auto& [node, peer] : pass_->peers) {
+    for (const auto i : peer.of) {
+      const auto shard = pass_->chosen[i].sum.partition;
+      if (!may_be_absent(node, shard) || pass_->chosen[i].left_out.contains(node)) continue;
+      const auto before = std::exchange(agreed_[node][shard], {pass_->floor});
+      if (before.lacks_floor) tell(node, {shard, {}, core_.floor(shard), {}});
+    }
+  }
+}
+
 void Reaper::tick() {
   if (!pass_) {
     if (!may_begin()) return;
     next_ms_ = core_.now.mono_ms + std::max<std::int64_t>(1, core_.config.reap_after_ms / 2);
     const auto floor = core_.bug(PlantedBug::kReapWithoutHorizon) ? core_.clock.last() : horizon_.least();
     if (floor == Hlc{}) return;
+    follow_members();
     pass_.emplace();
     pass_->head = core_.placement.head().id();
     pass_->floor = floor;
@@ -53,11 +103,13 @@ void Reaper::tick() {
 /// For partitions with something that may go.
 void Reaper::look() {
   auto& pass = *pass_;
-  for (std::size_t looks = 0; pass.next < kPartitions && looks < kLooksPerTick; ++pass.next) {
+  const auto shards = core_.placement.shards();
+  for (std::size_t looks = 0; pass.next < shards.size() && looks < kLooksPerTick; ++pass.next) {
     if (pass.chosen.size() == kChosenAtMost) break;
-    const auto partition = static_cast<std::uint16_t>((first_ + pass.next) % kPartitions);
+    const auto partition = shards[(first_ + pass.next) % shards.size()];
     if (!is_first(partition)) continue;
     const auto sum = sums_.of(ItemKind::kRow, partition);
+    if (sum.items == 0 && can_get_on(partition, Hlc{UINT64_MAX})) pass.chosen.push_back({sum});
     if (sum.items == 0) continue;
     const auto* clocks = sums_.clocks(partition);
     if (clocks == nullptr || (clocks->grave <= pass.floor && !sums_.are_exact(partition))) {
@@ -67,10 +119,10 @@ void Reaper::look() {
       looks += 1 + sum.items / kItemsPerLook;
       clocks = sums_.clocks(partition);
     }
-    if (clocks->grave <= pass.floor) pass.chosen.push_back({sum});
+    if (can_get_on(partition, clocks->grave)) pass.chosen.push_back({sum});
   }
-  if (pass.next < kPartitions && pass.chosen.size() < kChosenAtMost) return;
-  first_ = (first_ + pass.next) % kPartitions;  // what always differs must not keep the rest from its turn
+  if (pass.next < shards.size() && pass.chosen.size() < kChosenAtMost) return;
+  first_ = (first_ + pass.next) % shards.size();  // what always differs must not keep the rest from its turn
   if (pass.chosen.empty()) return pass_.reset();
   number_chosen();
   ask_all(Step::kRuns);
@@ -133,13 +185,17 @@ void Reaper::next_step() {
   if (pass.step == Step::kRuns) return ask_all(Step::kCompare);
   for (const auto& [node, peer] : pass.peers) {
     if (!peer.failed) continue;
-    for (const auto i : peer.of) pass.chosen[i].equal = false;
+    for (const auto i : peer.of) pass.chosen[i].left_out.insert(node);
   }
-  std::erase_if(pass.chosen, [](const Chosen& chosen) { return !chosen.equal; });
+  std::erase_if(pass.chosen, [this](const Chosen& chosen) {
+    return !std::ranges::all_of(chosen.left_out,
+                                [&](NodeId node) { return may_be_absent(node, chosen.sum.partition); });
+  });
   if (pass.chosen.empty()) return pass_.reset();
   number_chosen();
   std::erase_if(pass.peers, [](const auto& entry) { return entry.second.of.empty(); });
   if (pass.step == Step::kCompare) return ask_all(Step::kSync);
+  note_agreements();
   pass.step = Step::kReap;
   pass.next = 0;
 }
@@ -147,7 +203,14 @@ void Reaper::next_step() {
 void Reaper::reap_page() {
   auto& pass = *pass_;
   if (pass.next == pass.chosen.size()) return pass_.reset();
-  const auto partition = pass.chosen[pass.next].sum.partition;
+  const auto& chosen = pass.chosen[pass.next];
+  const auto partition = chosen.sum.partition;
+  auto floor = pass.floor;
+  for (const auto keeper : chosen.left_out) floor = std::min(floor, agreed(keeper, partition).until);
+  if (const auto* clocks = sums_.clocks(partition); clocks != nullptr && clocks->grave > floor && pass.after.empty()) {
+    ++pass.next;
+    return;
+  }
   auto page = core_.store.items(ItemKind::kRow, partition, pass.after, kPageItems);
   const bool more = page && !page->complete && !page->items.empty();
   if (more) {
@@ -157,19 +220,25 @@ void Reaper::reap_page() {
     ++pass.next;
   }
   if (!page) return;
-  std::erase_if(page->items, [&](const Item& item) { return item.grave == Hlc{} || item.grave > pass.floor; });
-  if (!page->items.empty()) tell(partition, std::move(page->items));
+  std::erase_if(page->items, [&](const Item& item) { return item.grave == Hlc{} || item.grave > floor; });
+  if (!page->items.empty()) tell(chosen, {partition, {}, floor, std::move(page->items)});
 }
 
-void Reaper::tell(std::uint16_t partition, std::vector<Item> items) {
-  Reap reap{partition, {}, pass_->floor, std::move(items)};
-  for (const auto keeper : core_.placement.head().keepers(ItemKind::kRow, partition)) {
-    if (keeper == core_.config.self) continue;
-    reap.run = pass_->peers.at(keeper).run;
-    const auto id = core_.new_id();
-    core_.send(id, keeper, id, core_.config.request_timeout_ms, reap);
+void Reaper::tell(const Chosen& chosen, const Reap& reap) {
+  for (const auto keeper : core_.placement.head().keepers(ItemKind::kRow, reap.partition)) {
+    if (chosen.left_out.contains(keeper)) {
+      agreed_[keeper][reap.partition].lacks_floor = true;
+    } else if (keeper != core_.config.self) {
+      tell(keeper, reap);
+    }
   }
   apply(reap);
+}
+
+void Reaper::tell(NodeId keeper, Reap reap) {
+  reap.run = pass_->peers.at(keeper).run;
+  const auto id = core_.new_id();
+  core_.send(id, keeper, id, core_.config.request_timeout_ms, std::move(reap));
 }
 
 Reaper::Peer* Reaper::asked(std::uint64_t id, NodeId from) {
@@ -183,7 +252,7 @@ bool Reaper::replied(std::uint64_t id, NodeId from, const ComparePartitionsReply
   if (peer == nullptr) return false;
   peer->asked = 0;
   for (const auto index : reply.differing) {
-    if (index < peer->of.size()) pass_->chosen[peer->of[index]].equal = false;
+    if (index < peer->of.size()) pass_->chosen[peer->of[index]].left_out.insert(from);
   }
   return true;
 }
@@ -230,15 +299,22 @@ void Reaper::given(const Message& message, const SyncStore& sync) {
   if (batch.meta) core_.save(core_.new_id(), std::move(batch));
 }
 
-void Reaper::apply(const Reap& reap) {
-  Batch batch;
+std::vector<RowKey> rows_to_reap(Core& core, const Reap& reap) {
+  std::vector<RowKey> out;
+  const ShardRange range(reap.partition);
   for (const auto& item : reap.items) {
     auto key = parse_row_key(item.key);
-    if (!key || partition_of(key->volume, key->partition_key) != reap.partition) continue;
-    const auto row = core_.row_for_round(*key);
+    if (!key || item.key < range.begin || item.key >= range.end) continue;
+    const auto row = core.row_for_round(*key);
     if (!row || !row->is_grave() || row->latest() > reap.floor || item_digest(item.key, *row) != item.digest) continue;
-    batch.erase_rows.push_back(std::move(*key));
+    out.push_back(std::move(*key));
   }
+  return out;
+}
+
+void Reaper::apply(const Reap& reap) {
+  Batch batch;
+  batch.erase_rows = rows_to_reap(core_, reap);
   // Later dots go on vouching for those that are forgotten here: they are dead, and a row that is written for years
   // must not tell each of the times at which others were reaped.
   batch.meta = core_.dots.with_floor(this, reap.partition, std::max(core_.dots.floor(reap.partition), reap.floor));

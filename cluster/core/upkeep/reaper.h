@@ -3,10 +3,14 @@
 //
 // The first owner of a partition does this for all owners, in passes:
 //   1. All horizons have passed the row (horizon.h), and after that all owners have the same digest of the partition.
-//   So
-//      no host has, or will get, another version of the row.
+//      So no host has, or will get, another version of the row.
 //   2. All owners sync the partition. None may restart meanwhile, since it might lose something.
 //   3. The first owner tells the others. Each erases the rows that are still as they were when they were compared.
+//
+// Keepers without a vote take part as owners do, but need not be present together. The first owner remembers up to
+// which horizon each of them has *agreed*, that is, gone through steps 1 and 2, and reaps up to the least of these. A
+// keeper that has missed step 3 erases its rows when it next compares (AntiEntropy::sort_out). It gets the floor
+// with its next agreement.
 //
 // Each owner also keeps a *floor* of the partition: a clock up to which it has every living version there. A version
 // with a clock up to the floor that comes later, and that the owner does not know, was removed: it is *dead*. So no
@@ -26,6 +30,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "cluster/core/core.h"
@@ -33,6 +38,9 @@
 #include "cluster/core/upkeep/partition_sums.h"
 
 namespace kinfs::cluster {
+
+/// Returns the keys of the rows of `reap` that are still as it names them, and are removed up to its floor.
+std::vector<RowKey> rows_to_reap(Core& core, const Reap& reap);
 
 class Reaper {
  public:
@@ -57,7 +65,11 @@ class Reaper {
   };
   struct Chosen {
     PartitionSum sum;
-    bool equal = true;  // all owners that have answered have the same sum
+    std::set<NodeId> left_out = {};  // keepers that have another sum, or have not answered
+  };
+  struct Agreement {
+    Hlc until;
+    bool lacks_floor = false;  // rows were reaped without that keeper
   };
   struct Pass {
     Step step = Step::kLook;
@@ -74,13 +86,19 @@ class Reaper {
   bool may_begin() const;
   bool still_holds() const;
   bool is_first(std::uint16_t partition) const;
+  bool may_be_absent(NodeId keeper, Shard shard) const;
+  void follow_members();
+  Agreement agreed(NodeId keeper, Shard shard) const;
+  bool can_get_on(Shard shard, Hlc grave) const;
+  void note_agreements();
   void look();
   void number_chosen();
   void ask_all(Step step);
   bool all_answered();
   void next_step();
   void reap_page();
-  void tell(std::uint16_t partition, std::vector<Item> items);
+  void tell(const Chosen& chosen, const Reap& reap);
+  void tell(NodeId keeper, Reap reap);
   void apply(const Reap& reap);
   Peer* asked(std::uint64_t id, NodeId from);
 
@@ -88,6 +106,8 @@ class Reaper {
   PartitionSums& sums_;
   const Horizon& horizon_;
   std::optional<Pass> pass_;
+  /// Only of this start, since the disk may have lost rows before it. Each member has an entry.
+  std::map<NodeId, std::map<Shard, Agreement>> agreed_;
   std::int64_t next_ms_ = 0;
   std::size_t first_ = 0;  // partition that the next pass begins with
 };

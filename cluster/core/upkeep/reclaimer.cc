@@ -35,8 +35,8 @@ bool Reclaimer::bears_absence() const { return contacts_.are_kept() && !core_.do
 bool Reclaimer::may_go_on() const {
   const auto& history = core_.placement.history();
   if (!history.is_member(core_.config.self) || refs_.has_just_woken()) return false;
-  // A change of members lasts for as long as any member is away. A host that joins has not all rows yet.
-  if (bears_absence()) return core_.placement.reading().keeps(core_.config.self, ItemKind::kRow, 0);
+  // A change of members lasts for as long as a near host is away. A host that joins has not all rows yet.
+  if (bears_absence()) return core_.placement.reading().keeps(core_.config.self, ItemKind::kRow, file_shard(0));
   return !history.changing() && away().empty() && core_.now.mono_ms >= settled_ms_;
 }
 

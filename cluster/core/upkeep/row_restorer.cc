@@ -40,7 +40,7 @@ void RowRestorer::tick() {
 
 void RowRestorer::begin(RowKey key) {
   restoring_.emplace();
-  auto others = core_.placement.others_with(partition_of(key.volume, key.partition_key), core_.config.self);
+  auto others = core_.placement.others_with(shard_of(key.volume, key.partition_key), core_.config.self);
   restoring_->key = std::move(key);
   ask(std::move(others));
 }
@@ -48,9 +48,9 @@ void RowRestorer::begin(RowKey key) {
 /// After all owners, in vain.
 void RowRestorer::ask_keepers() {
   if (std::exchange(restoring_->has_asked_keepers, true)) return give_up();
-  const auto partition = partition_of(restoring_->key.volume, restoring_->key.partition_key);
-  auto keepers = core_.placement.keepers(ItemKind::kRow, partition);
-  for (const auto owner : core_.placement.owners(partition)) std::erase(keepers, owner);
+  const auto shard = shard_of(restoring_->key.volume, restoring_->key.partition_key);
+  auto keepers = core_.placement.keepers(ItemKind::kRow, shard);
+  for (const auto owner : core_.placement.owners(shard)) std::erase(keepers, owner);
   if (keepers.empty()) return give_up();
   restoring_->is_damaged_elsewhere = true;  // what they do not have either is lost
   ask(std::move(keepers));
@@ -120,9 +120,9 @@ void RowRestorer::end() {
     core_.observe(merged.rows.front().second);
     batch.rows.emplace_back(restored.key, std::move(merged.rows.front().second));
   }
-  const auto partition = partition_of(restored.key.volume, restored.key.partition_key);
-  batch.meta = core_.dots.erases(partition);
-  sums_.doubt(ItemKind::kRow, partition);  // what the damaged bytes had added to them, nobody knows
+  const auto shard = shard_of(restored.key.volume, restored.key.partition_key);
+  batch.meta = core_.dots.erases(shard);
+  sums_.doubt(ItemKind::kRow, shard);  // what the damaged bytes had added to them, nobody knows
   const auto origin = core_.new_id();
   const auto counter = is_lost ? &Counters::rows_lost : &Counters::rows_restored;
   core_.count(counter);

@@ -18,7 +18,7 @@ const Bytes kHolder = "client";  // whichever: they differ in nothing but when t
 /// As far as can be told: what cannot be read, or may be missing, may well be.
 bool TreeRefs::in_use(const TreeRef& ref) const {
   if (!ref.holder.empty()) return false;
-  if (core_.lacks(partition_of(ref.row.volume, ref.row.partition_key))) return true;
+  if (core_.lacks(shard_of(ref.row.volume, ref.row.partition_key))) return true;
   const auto row = core_.row(ref.row);
   if (!row) return true;
   return std::any_of(row->versions.begin(), row->versions.end(), [&](const Version& v) { return v.tree == ref.tree; });

@@ -16,6 +16,7 @@
 #include <map>
 #include <sstream>
 
+#include "cluster/core/members/layout.h"
 #include "daemon/base/config.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
@@ -241,6 +242,22 @@ void add_pin_status(Json& status) {
   const auto gone = gone_pins(status);
   status["gone_pins"] = gone;
   for (const auto& path : gone) add_attention(status, gone_pin_words(path));
+}
+
+std::string withheld_words(const Json& status) {
+  const auto count = status.value("withheld", std::uint64_t{0});
+  if (count == 0) return {};
+  return fmt::format(
+      "changes that came from a stolen host stay on this host alone ({} in all); see `Laptops that meet` in kinfs(7)",
+      count);
+}
+
+std::string size_limit_words(std::size_t hosts) {
+  if (hosts <= cluster::kMostTeamHosts) return {};
+  return fmt::format(
+      "Files are made for up to {} hosts. Each change of a file goes to all {}, so saves and the history get slower "
+      "with each further host. Keys have no such limit.",
+      cluster::kMostTeamHosts, hosts);
 }
 
 }  // namespace kinfs::daemon

@@ -26,4 +26,9 @@ std::string gone_pin_words(const std::string& path);
 /// Adds "gone_pins" to a daemon's status. Each needs attention.
 void add_pin_status(Json& status);
 
+/// Says that changes of a stolen host stay on this one, and what to do; empty if there are none.
+std::string withheld_words(const Json& status);
+/// Says what a cluster of so many hosts loses; empty if it loses nothing.
+std::string size_limit_words(std::size_t hosts);
+
 }  // namespace kinfs::daemon

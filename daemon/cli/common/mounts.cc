@@ -79,7 +79,7 @@ std::string unnamed_socket_of(pid_t pid) {
     const auto note = kinfs::fs::read_mount_note(mount);
     if (note && (note->server == pid || note->guardian == pid)) return note->socket;
   }
-  return st.st_uid == ::geteuid() ? usual_socket(kDefaultSocket) : kDefaultSocket;
+  return st.st_uid == ::geteuid() ? usual_socket(kDefaultSocket, "") : kDefaultSocket;
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "daemon/base/config.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "fs/control/channel.h"
@@ -27,14 +28,19 @@ Result<std::string> admin_through(const std::string& mount, const std::string& c
   return call_mount_at(mount, request).map([](const settle::Answer& answer) { return answer.text(); });
 }
 
-const char* how_to_start(const std::string& socket) {
+std::string how_to_start(const std::string& socket) {
   const bool has_systemd = ::access("/run/systemd/system", F_OK) == 0;
-  if (socket == kDefaultSocket) {
-    if (::access(kDefaultConfigFile, F_OK) != 0 && errno == ENOENT)
-      return "set this host up with `kinfs init` or `kinfs join`";
-    if (has_systemd) return "start it with `systemctl start kinfsd`; if that fails, `journalctl -u kinfsd` says why";
-  } else if (socket == usual_socket(kDefaultSocket)) {
-    return has_systemd ? "start it with `systemctl --user start kinfsd`" : "start it with `kinfs mount home DIR`";
+  if (socket == system_socket()) {
+    if (::access(system_config_file().c_str(), F_OK) != 0 && errno == ENOENT) {
+      const auto names = instance_options();
+      return names.empty() ? "set this host up with `kinfs init` or `kinfs join`" : "add " + names;
+    }
+    if (has_systemd)
+      return fmt::format("start it with `systemctl start {0}`; if that fails, `journalctl -u {0}` says why",
+                         daemon_service());
+  } else if (socket == usual_socket()) {
+    if (has_systemd) return fmt::format("start it with `systemctl --user start {}`", daemon_service());
+    return fmt::format("start it with `{} mount home DIR`", of_instance("kinfs", " --instance "));
   }
   return "start it with `kinfsd --config FILE`";
 }
@@ -45,13 +51,15 @@ std::string socket_path_of(const std::string& option) {
   if (!option.empty()) return option;
   const char* from_environment = std::getenv("KINFS_SOCKET");
   if (from_environment != nullptr && *from_environment != '\0') return from_environment;
-  return usual_socket(kDefaultSocket);
+  return usual_socket();
 }
 
 std::optional<std::string> usual_mount(const std::string& socket_option) {
   const auto socket = socket_path_of(socket_option);
-  if (socket_option.empty() && socket == usual_socket(kDefaultSocket)) {
-    if (const auto here = mount_above(absolute_path("."))) return here->directory;
+  if (socket_option.empty() && socket == usual_socket()) {
+    const auto here = mount_above(absolute_path("."));
+    if (here && (std::getenv(kInstanceVariable) == nullptr || socket_of_mount(here->directory, "") == socket))
+      return here->directory;
   }
   auto table = fs::mount_table();
   std::ranges::stable_partition(table, [](const fs::Mounted& mount) { return mount.source == "home"; });
@@ -122,7 +130,7 @@ Result<Session> Session::open_as_user(const std::string& socket_option) {
   const auto mount = session ? std::nullopt : usual_mount(socket_option);
   // The mount cannot help if its own daemon is down.
   const bool may_help = mount && (session.error().code == Errc::kAccess ||
-                                  (socket == usual_socket(kDefaultSocket) && socket_of_mount(*mount, "") != socket));
+                                  (socket == usual_socket() && socket_of_mount(*mount, "") != socket));
   return may_help ? through_mount(*mount) : std::move(session);
 }
 

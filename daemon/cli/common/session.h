@@ -27,7 +27,7 @@ namespace kinfs::daemon {
 using Json = nlohmann::ordered_json;
 
 /// Returns `option` (--socket) if it is set, else KINFS_SOCKET, else the socket of this user's own host, else
-/// /run/kinfs/kinfsd.sock.
+/// that of the system's. Both are those of this process's instance.
 std::string socket_path_of(const std::string& option);
 /// Returns the mount that a command without a path means: the one above the working directory, unless a socket is
 /// named; else one that uses the socket.

@@ -63,15 +63,16 @@ std::string user_unit_path(const std::string& name) {
 
 /// The name of a volume needs no escaping in that of a unit.
 std::string mount_unit_of(const std::string& volume) {
-  return volume == "home" ? "kinfs-mount.service" : fmt::format("{}{}.service", kVolumeUnitPrefix, volume);
+  return of_instance(volume == "home" ? "kinfs-mount" : std::string(kVolumeUnitPrefix) + volume, "@") + ".service";
 }
 
 std::vector<std::string> volumes_with_units() {
   std::vector<std::string> out;
   for (const auto& path : paths_beginning(user_unit_path("kinfs-mount"))) {
     if (!path.ends_with(".service") || !read_small(path).starts_with("# Written by kinfs")) continue;
-    const auto name = std::filesystem::path(path).stem().string();
-    out.push_back(name.starts_with(kVolumeUnitPrefix) ? name.substr(kVolumeUnitPrefix.size()) : "home");
+    const auto stem = std::filesystem::path(path).stem().string(), name = stem.substr(0, stem.find('@'));
+    if (stem == of_instance(name, "@"))
+      out.push_back(name.starts_with(kVolumeUnitPrefix) ? name.substr(kVolumeUnitPrefix.size()) : "home");
   }
   return out;
 }

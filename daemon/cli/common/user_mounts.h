@@ -12,8 +12,6 @@
 
 namespace kinfs::daemon {
 
-inline constexpr const char* kDaemonUnit = "kinfsd.service";
-
 std::string user_unit_path(const std::string& name);
 /// Returns the name of the unit that mounts `volume`.
 std::string mount_unit_of(const std::string& volume);

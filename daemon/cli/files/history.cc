@@ -139,7 +139,8 @@ int forget(const HistoryOptions& options) {
   const auto path = past_path(options.path);
   if (!path) return give_up(path.error());
   std::uint64_t forgotten = 0;
-  bool is_known = false, has_others = false;
+  bool is_known = false, has_others = false, has_later_names = false;
+  std::set<std::string> away;
   // `kinfs local` has given a folder the second name before it removed the shared files.
   for (const auto& one : {*path, PastPath{path->mount, path->below.string() + ".kinfs-shared"}}) {
     settle::HistoryCall call;
@@ -157,6 +158,8 @@ int forget(const HistoryOptions& options) {
     if (!answer) return give_up(answer.error());
     forgotten += answer->told.forgotten();
     has_others |= answer->told.has_others();
+    has_later_names |= answer->told.has_later_names();
+    away.insert(answer->told.unheard().begin(), answer->told.unheard().end());
   }
   if (!is_known && forgotten == 0 && !has_others) return has_no_past(options.path);
   fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n", forgotten,
@@ -164,6 +167,11 @@ int forget(const HistoryOptions& options) {
   if (std::error_code ignored; std::filesystem::exists(path->live(), ignored)) {
     fmt::print("Its present content stays. If that has the secret too, change or remove it, and run this again.\n");
   }
+  if (has_later_names)
+    fmt::print("Files were renamed or moved from there. Their later versions stay; forget their new names too.\n");
+  for (const auto& host : away)
+    fmt::print("{} is away. If it has edited these files meanwhile, run this again after its return.\n",
+               printable(host));
   if (!has_others) return kExitDone;
   return give_up({Errc::kAccess, "versions that belong to other users stay; their owners or root can forget them"});
 }

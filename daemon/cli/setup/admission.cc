@@ -14,16 +14,18 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::uint32_t kAdmitMs = 10'000;  // for one try
+constexpr std::uint32_t kBeDialledMs = 30'000;
 constexpr std::int64_t kBusyMs = 120'000;
 constexpr int kBusyPauseMs = 300;
 
 /// Asks again while the cluster is busy with another change.
-Result<cluster::Admitted> ask(const cluster::Invitation& invitation, const cluster::AdmitRequest& request) {
-  auto guest = cluster::Guest::open(invitation);
+Result<cluster::Admitted> ask(const cluster::Invitation& invitation, const cluster::AdmitRequest& request,
+                              const std::string& listen) {
+  auto guest = cluster::Guest::open(invitation, listen);
   if (!guest) return pass(std::move(guest));
   const auto deadline = detail::mono_now_ms() + kBusyMs;
   for (bool first = true;; first = false) {
-    auto admitted = guest->ask(request, kAdmitMs);
+    auto admitted = guest->ask(request, invitation.dials.empty() ? kAdmitMs : kBeDialledMs);
     const bool busy = !admitted && admitted.error().code == Errc::kBusy;
     if (!busy || detail::mono_now_ms() > deadline) return admitted;
     if (first) {
@@ -37,11 +39,11 @@ Result<cluster::Admitted> ask(const cluster::Invitation& invitation, const clust
 /// Asks at one address after the other, and leaves the last one in `invitation`. A refusal does not end that, since
 /// another host may have the address.
 Result<cluster::Admitted> ask_at(const std::vector<std::string>& addresses, cluster::Invitation& invitation,
-                                 const cluster::AdmitRequest& request) {
+                                 const cluster::AdmitRequest& request, const std::string& listen) {
   Error all{Errc::kUnavailable, ""};
   for (const auto& address : addresses) {
     invitation.address = address;
-    auto admitted = ask(invitation, request);
+    auto admitted = ask(invitation, request, listen);
     if (admitted) return admitted;
     const auto& error = admitted.error();
     if (error.code != Errc::kUnavailable && error.code != Errc::kRefused) return admitted;
@@ -72,8 +74,9 @@ Member member_of(const cluster::KeyPair& keys, const std::string& name, const st
   return {cluster::node_id_of(keys.public_key), name, address, keys.public_key};
 }
 
-Result<std::vector<Member>> ask_to_admit(cluster::Invitation& invitation, const cluster::AdmitRequest& request) {
-  auto admitted = ask_at(addresses_of(invitation), invitation, request);
+Result<std::vector<Member>> ask_to_admit(cluster::Invitation& invitation, const cluster::AdmitRequest& request,
+                                         const std::string& listen) {
+  auto admitted = ask_at(addresses_of(invitation), invitation, request, listen);
   if (!admitted) return pass(std::move(admitted));
   auto others = std::move(admitted->members);
   std::erase_if(others, [&](const Member& m) { return m.node == request.member.node; });

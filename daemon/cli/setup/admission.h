@@ -15,7 +15,8 @@ Result<cluster::Invitation> invitation_of(const std::string& word);
 std::vector<std::string> addresses_of(const cluster::Invitation& invitation);
 Member member_of(const cluster::KeyPair& keys, const std::string& name, const std::string& address);
 /// Returns the other members, and leaves the address that has answered in `invitation`. Waits while the cluster is
-/// busy. Fails with kRefused or kUnavailable.
-Result<std::vector<Member>> ask_to_admit(cluster::Invitation& invitation, const cluster::AdmitRequest& request);
+/// busy. `listen` is node.listen of this host. Fails with kRefused or kUnavailable.
+Result<std::vector<Member>> ask_to_admit(cluster::Invitation& invitation, const cluster::AdmitRequest& request,
+                                         const std::string& listen);
 
 }  // namespace kinfs::daemon

@@ -14,13 +14,16 @@
 #include <cstring>
 #include <filesystem>
 #include <iomanip>
+#include <set>
 #include <sstream>
 
 #include "daemon/base/numbers.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
 #include "fs/mount/mount_table.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -65,12 +68,13 @@ std::string obstacle_at(const NeededPlace& place, const std::optional<SystemdSer
     const auto is_it = [&](const std::string& own) { return absolute_path(own) == absolute_path(path); };
     if (std::any_of(service->own.begin(), service->own.end(), is_it)) return "";
     if (service->hides_homes && lies_in_a_home(path)) {
-      return "kinfsd.service hides home directories. Set ProtectHome=no with `systemctl edit kinfsd`";
+      return fmt::format("{0}.service hides home directories. Set ProtectHome=no with `systemctl edit {0}`",
+                         daemon_service());
     }
     const bool is_allowed = lies_in_any(path, service->own) || lies_in_any(path, service->writable);
     if ((place.mode & W_OK) != 0 && service->is_read_only && !is_allowed) {
-      return fmt::format("kinfsd.service may not write there. Add ReadWritePaths={} with `systemctl edit kinfsd`",
-                         (place.mode & X_OK) != 0 ? path : folder_above(path));
+      return fmt::format("{0}.service may not write there. Add ReadWritePaths={1} with `systemctl edit {0}`",
+                         daemon_service(), (place.mode & X_OK) != 0 ? path : folder_above(path));
     }
   }
   const auto user = service ? "user " + service->user : std::string("this user");
@@ -221,6 +225,12 @@ Result<void> check_data_dir(const std::string& path) {
   };
   if (printable(path) != path) return refuse("its path has unprintable characters");
   if (mount_above(path)) return refuse("it lies in a mount of kinfs");
+  for (const auto& other : instances()) {
+    const auto config = load_config(other.config_file);
+    const bool is_own = other.name == (own_instance().empty() ? kDefaultInstance : own_instance());
+    if (!is_own && config && (lies_in(path, config->data_dir) || lies_in(config->data_dir, path)))
+      return refuse(("it overlaps that of the instance " + other.name).c_str());
+  }
   std::error_code ignored;
   if (path_exists(path) && !std::filesystem::is_directory(path, ignored)) return refuse("it is a file");
   return {};
@@ -247,6 +257,18 @@ Result<void> check_import(const std::string& directory, const std::string& aside
   }
   return check_room_for_copy(directory, config.data_dir);
 }
+
+std::uint16_t unused_port() {
+  auto port = parse_address(Config().listen)->second;
+  std::set taken{port};
+  for (const auto& one : instances()) {
+    if (const auto config = load_config(one.config_file)) taken.insert(parse_address(config->listen)->second);
+  }
+  while (taken.contains(port) || listening_error("*", port) == EADDRINUSE) ++port;
+  return port;
+}
+
+bool can_listen_on_ipv6() { return static_cast<bool>(Descriptor(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0))); }
 
 bool is_foreign_address(const std::string& address) {
   const auto parsed = parse_address(address);

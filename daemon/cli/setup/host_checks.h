@@ -8,6 +8,7 @@
 
 #include "daemon/base/config.h"
 #include "daemon/cli/setup/folders.h"
+#include "storage/base/instance.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -17,7 +18,8 @@ struct SystemdService {
   std::string user = "kinfs";
   bool is_read_only = true;  // all but `own` and `writable`
   bool hides_homes = true;
-  std::vector<std::string> own = {"/var/lib/kinfs", "/run/kinfs"};  // systemd makes them, and gives them to the user
+  std::vector<std::string> own = {system_data_dir(),
+                                  of_instance("/run/kinfs", "-")};  // systemd makes them for the user
   std::vector<std::string> writable;
   std::string granted;  // a data directory that the command will give to the service
 };
@@ -38,6 +40,10 @@ Result<void> check_data_dir(const std::string& path);
 /// Checks that the files in `directory` can be set aside as `aside`, and that the data directory has room for them.
 Result<void> check_import(const std::string& directory, const std::string& aside, const Config& config);
 
+/// Returns the first port above the usual one that no program uses, and that no instance has in its configuration.
+std::uint16_t unused_port();
+/// Whether the kernel lets a program listen on IPv6.
+bool can_listen_on_ipv6();
 /// Whether the host in tcp://HOST:PORT is an IP address that this machine does not have.
 bool is_foreign_address(const std::string& address);
 

@@ -4,6 +4,8 @@
 
 #include <sstream>
 
+#include "cluster/net/names.h"
+
 namespace kinfs::daemon {
 namespace {
 
@@ -30,11 +32,12 @@ std::size_t find_node_key(const std::string& text, const std::string& key) {
 }
 
 /// Returns the line for node.listen; empty when the default suits the address.
-std::string listen_line(const std::string& address) {
-  const auto parsed = parse_address(address);
+std::string listen_line(const ClusterPart& part) {
+  const auto parsed = parse_address(part.address);
   if (!parsed) return "";
   // 0.0.0.0 listens only on IPv4; [::] listens on both.
-  const auto listen = fmt::format("tcp://{}:{}", parsed->first.starts_with('[') ? "[::]" : "0.0.0.0", parsed->second);
+  const bool on_both = parsed->first.starts_with('[') || (part.has_ipv6 && !cluster::is_number(parsed->first));
+  const auto listen = cluster::address_of(on_both ? "[::]" : "0.0.0.0", parsed->second);
   return listen == Config().listen ? "" : fmt::format("listen = {}\n", toml_string(listen));
 }
 
@@ -95,7 +98,7 @@ std::string config_text(const std::optional<std::string>& before, const std::str
       fmt::format("# The configuration of kinfsd on this host: kinfs.toml(5). Every other key has a default.\n"
                   "{}\nname = {}\n",
                   kNodeSection, toml_string(name)));
-  text = with_node_line(text, has_node_key(text, "listen") ? "" : listen_line(part.address));
+  text = with_node_line(text, has_node_key(text, "listen") ? "" : listen_line(part));
   text += fmt::format("\n[cluster]\nid = {}\nby_invitation = true\naddress = {}\nadmins = \"owner\"\n",
                       toml_string(part.cluster_id), toml_string(part.address));
   text = with_members(text, part.others);

@@ -17,6 +17,7 @@ struct ClusterPart {
   std::uint32_t copies = 3;    // quorum.n
   std::string address;         // tcp://HOST:PORT of this host
   std::vector<Member> others;  // kinfsd asks them for the members while its data directory is empty
+  bool has_ipv6 = false;       // the machine; a name may then stand for either kind of address
 };
 
 /// Returns HOST or HOST:PORT as tcp://HOST:PORT. HOST may be an IPv6 address without brackets. Checks nothing.

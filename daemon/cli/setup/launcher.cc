@@ -27,13 +27,14 @@ constexpr std::int64_t kLaunchMs = 60'000;
 constexpr std::int64_t kSystemdMs = 16 * 60'000ll;  // longer than the unit's TimeoutStartSec
 constexpr std::int64_t kEarlierLaunchMs = 5000;     // for a daemon that an interrupted run has just started
 constexpr std::size_t kSelfLogLines = 12;
-constexpr const char* kDataDirDropIn = "/etc/systemd/system/kinfsd.service.d/kinfs-data-dir.conf";
+
+std::string drop_in_path() { return "/etc/systemd/system/" + daemon_unit() + ".d/kinfs-data-dir.conf"; }
 
 /// Returns the names of this user's units, that of the daemon last.
 std::vector<std::string> user_units() {
   auto names = volumes_with_units();
   for (auto& name : names) name = mount_unit_of(name);
-  names.emplace_back(kDaemonUnit);
+  names.emplace_back(daemon_unit());
   return names;
 }
 
@@ -62,13 +63,15 @@ Result<Json> daemon_status(const Config& config) {
 }
 
 Launcher::Launcher(std::string file) : file_(std::move(file)) {
-  if ((!is_of_user() && file_ != kDefaultConfigFile) || !path_exists("/run/systemd/system")) return;
+  if ((!is_of_user() && file_ != system_config_file()) || !path_exists("/run/systemd/system")) return;
   kind_ = is_of_user() ? Kind::kUser : Kind::kSystem;
-  if (!(is_of_user() ? systemctl({"show-environment"}) : systemctl({"cat", kDaemonUnit}))) kind_ = Kind::kBackground;
+  if (!(is_of_user() ? systemctl({"show-environment"}) : systemctl({"cat", daemon_unit()}))) kind_ = Kind::kBackground;
 }
 
 Result<std::pair<Launcher, Config>> Launcher::of_host(const std::string& config, const std::string& socket) {
-  const auto file = !config.empty() ? absolute_path(config) : has_user_host() ? user_config_file() : kDefaultConfigFile;
+  const auto file = !config.empty()   ? absolute_path(config)
+                    : has_user_host() ? user_config_file()
+                                      : system_config_file();
   auto loaded = load_config(file);
   if (!loaded && loaded.error().code == Errc::kNotFound) {
     return fail(
@@ -82,8 +85,7 @@ Result<std::pair<Launcher, Config>> Launcher::of_host(const std::string& config,
     return fail(Errc::kRefused, fmt::format("cannot change {}: {}; run this as root", file, std::strerror(errno)));
   }
   const auto named = socket_path_of(socket);
-  if ((!socket.empty() || named != usual_socket(kDefaultSocket)) &&
-      absolute_path(named) != absolute_path(loaded->socket)) {
+  if ((!socket.empty() || named != usual_socket()) && absolute_path(named) != absolute_path(loaded->socket)) {
     return fail(Errc::kRefused, fmt::format("the socket {} is not that of the host in {}; choose the host with "
                                             "--config, and without --socket or KINFS_SOCKET",
                                             printable(named), file));
@@ -94,12 +96,12 @@ Result<std::pair<Launcher, Config>> Launcher::of_host(const std::string& config,
 bool Launcher::is_of_user() const { return ::geteuid() != 0 && file_ == user_config_file(); }
 
 bool Launcher::is_known_to_systemd() const {
-  return is_of_user() ? path_exists(user_unit_path(kDaemonUnit)) : kind_ == Kind::kSystem;
+  return is_of_user() ? path_exists(user_unit_path(daemon_unit())) : kind_ == Kind::kSystem;
 }
 
 std::string Launcher::start_command() const {
   return kind_ == Kind::kBackground ? "kinfsd --config " + pasteable(file_)
-                                    : fmt::format("systemctl{} start kinfsd", scope());
+                                    : fmt::format("systemctl{} start {}", scope(), daemon_service());
 }
 
 Result<std::string> Launcher::systemctl(std::vector<std::string> words) const {
@@ -115,7 +117,7 @@ Result<std::string> Launcher::systemctl(std::vector<std::string> words) const {
 
 std::optional<SystemdService> Launcher::service(const std::string& granted) const {
   if (kind_ != Kind::kSystem) return std::nullopt;
-  auto out = service_of(systemctl({"show", kDaemonUnit}).value_or(""));
+  auto out = service_of(systemctl({"show", daemon_unit()}).value_or(""));
   out.granted = granted;
   return out;
 }
@@ -145,13 +147,13 @@ Result<void> Launcher::make_data_dir(const std::string& path) const {
 
 Result<void> Launcher::use_data_dir(const std::string& path) const {
   if (kind_ != Kind::kSystem) return {};
-  if (path == Config().data_dir) return forget();
-  return install(kDataDirDropIn, data_dir_drop_in(path, lies_in_a_home(path)));
+  if (path == system_data_dir()) return forget();
+  return install(drop_in_path(), data_dir_drop_in(path, lies_in_a_home(path)));
 }
 
 Result<void> Launcher::start_by_systemd(bool is_repeat) const {
   // With its path, systemd also finds a unit below an XDG_CONFIG_HOME that only the shell knows.
-  const auto unit = kind_ == Kind::kUser ? user_unit_path(kDaemonUnit) : kDaemonUnit;
+  const auto unit = kind_ == Kind::kUser ? user_unit_path(daemon_unit()) : daemon_unit();
   if (kind_ == Kind::kUser) {
     const auto write = [&](const std::string& program) {
       return install(unit, user_daemon_unit({program, "--config", file_}));
@@ -159,26 +161,25 @@ Result<void> Launcher::start_by_systemd(bool is_repeat) const {
     if (auto written = find_program("kinfsd").and_then(write); !written) return written;
   }
   // systemd refuses to start a unit that has failed too often.
-  if (is_repeat) (void)systemctl({"reset-failed", kDaemonUnit});
+  if (is_repeat) (void)systemctl({"reset-failed", daemon_unit()});
   if (const auto started = systemctl({"enable", "--now", unit}); !started) {
-    return fail(started.error().code,
-                fmt::format("systemd could not start kinfsd; `journalctl{} -u kinfsd` says why:\n{}", scope(),
-                            started.error().text));
+    return fail(started.error().code, fmt::format("systemd could not start kinfsd; `journalctl{} -u {}` says why:\n{}",
+                                                  scope(), daemon_service(), started.error().text));
   }
   // `systemctl start` also succeeds for a unit that was skipped because a condition does not hold.
-  const auto state = systemctl({"is-active", kDaemonUnit});
+  const auto state = systemctl({"is-active", daemon_unit()});
   if (state) return {};
   return fail(state.error().code, fmt::format("systemd was asked to start kinfsd, but it does not run ({1}); "
-                                              "`systemctl{0} status kinfsd` and `journalctl{0} -u kinfsd` say why",
-                                              scope(), state.error().text));
+                                              "`systemctl{0} status {2}` and `journalctl{0} -u {2}` say why",
+                                              scope(), state.error().text, daemon_service()));
 }
 
 Result<void> Launcher::start_in_background(const Config& config, bool is_repeat) const {
   auto program = find_program("kinfsd");
   if (!program) return pass(std::move(program));
-  const auto log = is_of_user()                  ? user_state_folder() + "/kinfsd.log"
-                   : file_ == kDefaultConfigFile ? "/var/log/kinfsd.log"
-                                                 : file_ + ".log";
+  const auto log = is_of_user()                    ? user_state_folder() + "/kinfsd.log"
+                   : file_ == system_config_file() ? of_instance("/var/log/kinfsd", "-") + ".log"
+                                                   : file_ + ".log";
   if (auto made = make_folders(folder_above(log), 0700); !made) return made;
   auto started = start_program({*program, "--config", file_}, log);
   if (!started) return pass(std::move(started));
@@ -218,7 +219,7 @@ Result<bool> Launcher::wait_for_members(const Config& config) {
 }
 
 Result<void> Launcher::stop(const Config& config) const {
-  if (kind_ != Kind::kBackground) (void)systemctl({"stop", kDaemonUnit});
+  if (kind_ != Kind::kBackground) (void)systemctl({"stop", daemon_unit()});
   const auto process = listener_at(config.socket);
   if (process) end_process(*process, kLaunchMs);
   const int lock = ::open((config.data_dir + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
@@ -233,6 +234,7 @@ Result<void> Launcher::keep_mounted(const Config& config, const std::string& vol
   auto program = find_program("kinfs");
   if (!program) return pass(std::move(program));
   std::vector<std::string> command{*program, "--socket", config.socket, "mount", volume, directory};
+  if (!own_instance().empty()) command.insert(command.end(), {"--instance", own_instance()});
   for (const auto& option : options) command.insert(command.end(), {"-o", option});
   const auto unit = user_unit_path(mount_unit_of(volume));
   (void)systemctl({"stop", mount_unit_of(volume)});  // it may serve another directory
@@ -251,7 +253,7 @@ Result<void> Launcher::start_mount(const std::string& volume) const {
 
 Result<void> Launcher::forget() const {
   std::vector<std::string> files;
-  if (kind_ == Kind::kSystem) files.emplace_back(kDataDirDropIn);
+  if (kind_ == Kind::kSystem) files.emplace_back(drop_in_path());
   if (is_of_user()) {
     forget_user_mounts();
     files.push_back(user_socket_link());

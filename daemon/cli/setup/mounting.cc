@@ -131,9 +131,9 @@ void print_fstab_line(const MountOptions& mount, const std::string& host) {
   // No _netdev: systemd would wait for a network, and a laptop needs its files without one.
   fmt::print(
       "mounted at {}; to mount it at each boot, add this line to /etc/fstab:\n"
-      "  {} {} kinfs {}nofail,{}x-systemd.after=kinfsd.service 0 0\n",
+      "  {} {} kinfs {}nofail,{}x-systemd.after={} 0 0\n",
       mount.directory, mount.volume, fstab_field(mount.directory), fstab_field(options),
-      has_automount ? "x-systemd.automount," : "");
+      has_automount ? "x-systemd.automount," : "", daemon_unit());
 }
 
 int mount(const MountOptions& options) {
@@ -182,7 +182,7 @@ int mount(const MountOptions& options) {
   if (!code) return give_up(code.error());
   if (*code != kExitDone) return *code;
   if (options.keeps) print_fstab_line(whole, node.value("name", own_host_name()));
-  if (!path_exists(user_unit_path(kDaemonUnit))) {
+  if (!path_exists(user_unit_path(daemon_unit()))) {
     if (auto noted = remember_user_mount(socket, options.volume, directory); !noted) complain(noted.error().text);
   }
   return kExitDone;

@@ -2,8 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <ifaddrs.h>
-#include <net/if.h>
 #include <netdb.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,7 +12,8 @@
 #include <cstring>
 #include <filesystem>
 
-#include "cluster/net/guest.h"
+#include "cluster/net/interfaces.h"
+#include "cluster/net/names.h"
 #include "daemon/base/numbers.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
@@ -33,24 +32,9 @@ constexpr std::size_t kMaxConfigBytes = 4 << 20;
 constexpr std::uint32_t kSelfAskMs = 1000;
 constexpr std::int64_t kEarlierStartMs = 5000;  // for a daemon that an interrupted run has just started
 constexpr std::int64_t kFirstReadMs = 3000;
-constexpr const char* kAnywhere = "tcp://192.0.2.1:9";  // RFC 5737: reached by the default route; nothing is sent
-
-/// Returns the machine's first address that other hosts may reach; empty when there is none.
-std::string interface_address() {
-  ifaddrs* all = nullptr;
-  if (::getifaddrs(&all) != 0) return "";
-  std::string found;
-  for (const auto* i = all; i != nullptr && found.empty(); i = i->ifa_next) {
-    if (i->ifa_addr == nullptr || i->ifa_addr->sa_family != AF_INET) continue;
-    if ((i->ifa_flags & IFF_LOOPBACK) != 0 || (i->ifa_flags & IFF_UP) == 0) continue;
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(i->ifa_addr, sizeof(sockaddr_in), text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0) {
-      found = text.data();
-    }
-  }
-  ::freeifaddrs(all);
-  return found;
-}
+// Addresses for examples (RFC 5737, RFC 3849) are reached by the default routes; nothing is sent.
+constexpr const char* kAnywhere = "tcp://192.0.2.1:9";
+constexpr const char* kAnywhereByIpv6 = "tcp://[2001:db8::1]:9";
 
 Result<void> make_folder(const std::string& folder) {
   if (::mkdir(folder.c_str(), 0755) == 0 || errno == EEXIST) return {};
@@ -85,14 +69,20 @@ std::string user_socket_folder() {
   const char* runtime = std::getenv("XDG_RUNTIME_DIR");
   struct stat st {};
   const bool is_own = runtime != nullptr && *runtime == '/' && ::stat(runtime, &st) == 0 && st.st_uid == ::geteuid();
-  return is_own ? std::string(runtime) + "/kinfs" : user_state_folder();
+  return is_own ? runtime + of_instance("/kinfs", "-") : user_state_folder();
 }
 
 }  // namespace
 
 std::string machine_address(const std::string& towards) {
   const auto own = cluster::own_address_towards(towards.empty() ? kAnywhere : towards);
-  return own ? *own : interface_address();
+  if (own) return *own;
+  if (const auto by_ipv6 = cluster::own_address_towards(kAnywhereByIpv6); by_ipv6 && cluster::is_shareable(*by_ipv6))
+    return *by_ipv6;
+  for (const auto& one : cluster::interface_addresses()) {
+    if (!one.is_ipv6() || cluster::is_shareable(one.host)) return one.host;
+  }
+  return "";
 }
 
 Result<NewHost> NewHost::look(const SetUpOptions& options) {
@@ -100,7 +90,7 @@ Result<NewHost> NewHost::look(const SetUpOptions& options) {
     return fail(Errc::kRefused, "--user sets up a host without root; run this without sudo, or leave --user out");
   }
   NewHost host(options, options.user             ? user_config_file()
-                        : options.config.empty() ? kDefaultConfigFile
+                        : options.config.empty() ? system_config_file()
                                                  : absolute_path(options.config));
   // An import may rename the working directory.
   for (auto* path : {&host.options_.mount, &host.options_.data_dir}) {
@@ -117,6 +107,9 @@ Result<NewHost> NewHost::look(const SetUpOptions& options) {
     host.config_ = std::move(*config);
   }
   if (host.is_configured()) return host;
+  if (options.user && !own_instance().empty() && path_exists(system_config_file()))
+    return fail(Errc::kExists,
+                fmt::format("this machine has an instance {} already; choose another name", own_instance()));
   for (const char* section : {"[cluster", "[[cluster", "[quorum", "cluster.", "quorum."}) {
     if (("\n" + host.text_).find(fmt::format("\n{}", section)) == std::string::npos) continue;
     return fail(Errc::kRefused, fmt::format("{} already describes a cluster (a line begins with {}); remove that part, "
@@ -142,33 +135,45 @@ Result<void> NewHost::choose_places() {
     if (auto good = check_data_dir(options_.data_dir); !good) return good;
     places_["data_dir"] = config_.data_dir = options_.data_dir;
   }
-  if (!options_.user) return {};
+  const bool is_named = !own_instance().empty(), is_user = options_.user;
+  if (is_named && !has_node_key(text_, "listen")) config_.listen = cluster::address_of("0.0.0.0", unused_port());
+  if (!is_user && !is_named) return {};
+  const auto user_data_dir = xdg_directory("XDG_DATA_HOME", ".local/share") + of_instance("/kinfs", "-");
   const std::array<std::tuple<const char*, std::string*, std::string>, 3> usual{{
-      {"key_file", &config_.key_file, user_config_folder() + "/node.key"},
-      {"data_dir", &config_.data_dir, xdg_directory("XDG_DATA_HOME", ".local/share") + "/kinfs"},
-      {"socket", &config_.socket, user_socket_folder() + "/kinfsd.sock"},
+      {"key_file", &config_.key_file, (is_user ? user_config_folder() : system_config_folder()) + "/node.key"},
+      {"data_dir", &config_.data_dir, is_user ? user_data_dir : system_data_dir()},
+      {"socket", &config_.socket, is_user ? user_socket_folder() + "/kinfsd.sock" : system_socket()},
   }};
   for (const auto& [key, field, path] : usual) {
     if (places_.contains(key) || has_node_key(text_, key)) continue;
     places_[key] = *field = path;
-    if (auto made = make_folders(folder_above(path), 0700); !made) return made;
+    if (auto made = is_user ? make_folders(folder_above(path), 0700) : Result<void>(); !made) return made;
+  }
+  if (is_user) return {};
+  for (const auto& folder : {system_config_folder(""), folder_above(system_config_folder()), system_config_folder()}) {
+    if (path_exists(folder)) continue;
+    if (auto made = make_folder(folder); !made) return made;
+    ::chmod(folder.c_str(), 0755);  // the user kinfs must enter it, whatever the umask is
   }
   return {};
 }
 
 std::string NewHost::belongs_already() const {
+  const auto kinfs = of_instance("kinfs", " --instance ");
   // The configuration of a host that joined lists other hosts.
-  const auto* alone =
+  const auto alone =
       config_.members.empty()
-          ? "\n  `kinfs init` made that cluster here. To join another one, copy the files out, then run: kinfs reset"
+          ? "\n  `kinfs init` made that cluster here. To join another one, copy the files out, then run: " + kinfs +
+                " reset"
           : "";
   return fmt::format(
-      "this host belongs to cluster {} already; see {}.\n"
-      "  If `kinfs status` finds no daemon, run: {}\n"
+      "this host belongs to cluster {0} already; see {1}.\n"
+      "  To be in a further cluster as well, add --instance with a new name.\n"
+      "  If `{3} status` finds no daemon, run: {2}\n"
       "  If its address is wrong, correct cluster.address in that file, and restart the daemon.\n"
-      "  If its disk is new, run: kinfs replace-disk\n"
-      "  If this host has left the cluster, or is to start over, run: kinfs reset{}",
-      config_.cluster_id, file_, launcher_.start_command(), alone);
+      "  If its disk is new, run: {3} replace-disk\n"
+      "  If this host has left the cluster, or is to start over, run: {3} reset{4}",
+      config_.cluster_id, file_, launcher_.start_command(), kinfs, alone);
 }
 
 bool NewHost::daemon_answers() const { return daemon_status(config_).has_value(); }
@@ -222,7 +227,7 @@ Result<void> NewHost::is_free() const {
   if (auto session = Session::open(config_.socket, kSelfAskMs)) {
     return fail(Errc::kExists,
                 fmt::format("a kinfsd runs on this host already (socket {}); stop it first{}", config_.socket,
-                            launcher_.kind() == Launcher::Kind::kSystem ? ": systemctl stop kinfsd" : ""));
+                            launcher_.kind() == Launcher::Kind::kSystem ? ": systemctl stop " + daemon_service() : ""));
   }
   auto foreign = foreign_entry(config_.data_dir);
   if (!foreign) return pass(std::move(foreign));
@@ -267,10 +272,11 @@ Result<void> NewHost::plan(const std::string& cluster_id, std::uint32_t copies, 
   if (!address) return pass(std::move(address));
   if (auto good = check_dialled(*address); !good) return good;
   if (auto known = check_known(*address); !known) return known;
-  part_ = {cluster_id, copies, *address, {}};
+  part_ = {cluster_id, copies, *address, {}, can_listen_on_ipv6()};
   auto config = planned();
   if (!config) return pass(std::move(config));
   if (auto good = check_family(config->listen, *address); !good) return good;
+  config_.listen = config->listen;
   return check_start(*config);
 }
 
@@ -364,6 +370,8 @@ int NewHost::mount() const {
 
 void NewHost::say_how_it_comes_back() const {
   const auto& directory = options_.mount;
+  if (!own_instance().empty())
+    fmt::print("for this cluster, run kinfs inside its mounted folder, or with --instance {}\n", own_instance());
   if (launcher_.is_of_user()) {
     if (!directory.empty()) fmt::print("mounted at {}\n", printable(directory));
     if (!directory.empty() && ::access(directory.c_str(), W_OK) != 0 && errno == EACCES) {
@@ -374,7 +382,8 @@ void NewHost::say_how_it_comes_back() const {
                            ? "kinfs starts when you log in, and stops after your last logout; to keep it running, run "
                              "`loginctl enable-linger`"
                            : "systemd does not manage this login, so kinfs will not start by itself; after a restart "
-                             "of the machine, run `kinfs mount home DIR`");
+                             "of the machine, run `" +
+                                 of_instance("kinfs", " --instance ") + " mount home DIR`");
     return;
   }
   if (!directory.empty()) print_fstab_line({config_.socket, "home", directory, options_.id_options}, config_.name);

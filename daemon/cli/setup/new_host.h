@@ -18,7 +18,7 @@
 namespace kinfs::daemon {
 
 struct SetUpOptions {
-  std::string config;                        // empty: kDefaultConfigFile
+  std::string config;                        // empty: the instance's usual one
   std::string name;                          // empty: the configuration's, else the host name
   std::string address;                       // HOST, HOST:PORT or tcp://HOST:PORT; empty: found automatically
   std::string mount;                         // where to mount volume home; empty: nowhere

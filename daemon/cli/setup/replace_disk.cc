@@ -151,7 +151,8 @@ Result<void> DiskChange::refill(cluster::Invitation invitation) {
     return fail(Errc::kRefused, "this code is from this host; run `kinfs invite` on another one");
   if (auto good = plan(); !good) return good;
   if (auto sent = check_all_sent(old_); !sent) return sent;
-  auto others = ask_to_admit(invitation, {.member = member_of(*keys, old_.name, old_.address), .only_asks = true});
+  auto others =
+      ask_to_admit(invitation, {.member = member_of(*keys, old_.name, old_.address), .only_asks = true}, old_.listen);
   if (!others) return pass(std::move(others));
   text_ = with_members(text_, *others);
   if (auto config = parse_config(text_, launcher_.file(), old_.name); !config) return pass(std::move(config));

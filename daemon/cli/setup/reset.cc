@@ -121,7 +121,8 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config) {
       config.name);
   if (!kept->empty()) fmt::print("To get the old files: kinfs export {} FOLDER\n", pasteable(*kept));
   if (!launcher.is_of_user() && read_small("/etc/fstab").find("kinfs") != std::string::npos) {
-    fmt::print("Remove the line for kinfs from /etc/fstab, unless you will mount at the same place again.\n");
+    fmt::print("Remove the line with {} from /etc/fstab, unless you will mount at the same place again.\n",
+               daemon_unit());
   }
   return {};
 }

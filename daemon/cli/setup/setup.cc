@@ -10,10 +10,12 @@
 #include "cluster/net/guest.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/numbers.h"
+#include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/admission.h"
 #include "daemon/cli/setup/new_host.h"
+#include "daemon/join/invitations.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {
@@ -31,12 +33,20 @@ std::string new_cluster_id() {
 Result<void> be_admitted(NewHost& host, cluster::Invitation& invitation, bool roaming) {
   const auto addresses = addresses_of(invitation);
   // Find every local problem before the invitation is used.
-  if (auto planned = host.plan(invitation.cluster_id, invitation.copies, addresses.front()); !planned) return planned;
+  if (auto planned = host.plan(invitation.cluster_id, invitation.copies, addresses.front()); !planned) {
+    if (!invitation.dials.empty()) {
+      planned.error().text +=
+          fmt::format("\nkinfs: {} dials {}; for another address or port, invite again with --dial HOST:PORT",
+                      invitation.host, invitation.dials);
+    }
+    return planned;
+  }
   if (auto made = host.make_data_dir(); !made) return made;
   if (auto forbidden = host.forbid_founding(); !forbidden) return forbidden;
   auto keys = host.keys();
   if (!keys) return pass(std::move(keys));
-  auto others = ask_to_admit(invitation, {member_of(*keys, host.config().name, host.address()), roaming});
+  auto others =
+      ask_to_admit(invitation, {member_of(*keys, host.config().name, host.address()), roaming}, host.config().listen);
   return others ? host.write_config(*others) : pass(std::move(others));
 }
 
@@ -45,7 +55,7 @@ Result<void> ask_again(NewHost& host, cluster::Invitation invitation) {
   auto keys = host.keys();
   if (!keys) return pass(std::move(keys));
   const auto member = member_of(*keys, host.config().name, host.config().address);
-  auto admitted = ask_to_admit(invitation, {.member = member, .only_asks = true});
+  auto admitted = ask_to_admit(invitation, {.member = member, .only_asks = true}, host.config().listen);
   if (!admitted && admitted.error().code == Errc::kRefused) return pass(std::move(admitted));
   return {};
 }
@@ -67,6 +77,22 @@ std::string with_own_address(const std::string& code) {
   invitation->own_address = fmt::format("tcp://{}:{}", own, parse_address(invitation->address)->second);
   complain(fmt::format("this host is at {} today, and its cluster.address is {}; the code has both",
                        invitation->own_address, invitation->address));
+  return cluster::encode_invitation(*invitation);
+}
+
+/// Has the daemon dial the new host at `numbers`, which are those of `address`. Returns a code that tells of that.
+Result<std::string> with_dialling(Session& session, const std::string& code, const std::string& address,
+                                  const std::vector<std::string>& numbers) {
+  auto invitation = cluster::decode_invitation(code);
+  if (!invitation) return pass(std::move(invitation));
+  const auto id = Invitations::id_of_key(cluster::key_pair_of(invitation->secret_key).public_key);
+  for (const auto& number : numbers) {
+    auto begun = session.admin("dial-guest", {id, number});
+    if (begun) continue;
+    (void)session.admin("withdraw", {id});
+    return pass(std::move(begun));
+  }
+  invitation->dials = address;
   return cluster::encode_invitation(*invitation);
 }
 
@@ -112,7 +138,8 @@ void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invi
   if (is_to_roam)
     fmt::print(
         "you can work while the files are copied to this host; `kinfs sync` shows its progress, and waits for it\n");
-  const auto line_ms = is_to_roam ? std::nullopt : cluster::round_trip_ms(invitation.address);
+  const auto line_ms =
+      is_to_roam || !invitation.dials.empty() ? std::nullopt : cluster::round_trip_ms(invitation.address);
   if (!line_ms || *line_ms < kSlowLineMs) return;
   fmt::print(
       "the line to {0} is slow, {1:.0f} ms there and back, and programs here wait for it. To work on a local copy at "
@@ -135,7 +162,8 @@ int init(const InitOptions& options) {
   fmt::print("{} is the first host of cluster {}; others reach it at {}\n", config.name, config.cluster_id,
              config.address);
   if (const auto code = host->finish(); code != kExitDone) return stop_half_done(code);
-  fmt::print("to add a host: `kinfs invite` here prints an invitation code; run `kinfs join CODE` there\n");
+  fmt::print("to add a host: `{} invite` here prints an invitation code; run `kinfs join CODE` there\n",
+             of_instance("kinfs", " --instance "));
   return kExitDone;
 }
 
@@ -146,11 +174,21 @@ int invite(const InviteOptions& options) {
                          printable(options.valid)));
     return kExitUsage;
   }
+  const auto guest = options.dial.empty() ? "" : full_address(options.dial, parse_address(Config().listen)->second);
+  const auto numbers = check_dialled(guest) ? cluster::numeric_addresses(guest) : std::vector<std::string>();
+  if (!guest.empty() && numbers.empty()) {
+    complain(fmt::format("--dial {} names no host; give the new host's name or address, as HOST or HOST:PORT",
+                         printable(options.dial)));
+    return kExitUsage;
+  }
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());
   auto invited = session->admin("invite", {std::to_string(*seconds)});
   if (!invited) return give_up(invited.error());
-  fmt::print("{}\n", with_own_address(invited->value("word", "")));
+  const auto word = invited->value("word", "");
+  const auto code = guest.empty() ? with_own_address(word) : with_dialling(*session, word, guest, numbers);
+  if (!code) return give_up(code.error());
+  fmt::print("{}\n", *code);
   fmt::print(stderr,
              "kinfs: with `kinfs join CODE` one host can join, until {}; keep the code secret, like a password\n",
              kinfs::fs::as_local_time(invited->value("expires", "")));
@@ -163,7 +201,9 @@ int join(const JoinOptions& options) {
     complain(invitation.error().text);
     return kExitUsage;
   }
-  auto host = NewHost::look(options.host);
+  auto wanted = options.host;
+  if (wanted.address.empty()) wanted.address = invitation->dials;
+  auto host = NewHost::look(wanted);
   if (!host) return give_up(host.error());
   const auto& config = host->config();
   const auto ready = host->is_configured()
@@ -175,6 +215,7 @@ int join(const JoinOptions& options) {
   fmt::print("{} has joined cluster {} as one of {} hosts; they reach it at {}\n", config.name, config.cluster_id,
              config.members.size() + 1, config.address);
   say_how_it_works(options.roaming, config, *invitation);
+  if (const auto words = size_limit_words(config.members.size() + 1); !words.empty()) fmt::print("{}\n", words);
   const auto names = unseen(config.socket);
   if (!names.empty()) {
     complain(

@@ -19,6 +19,7 @@ int init(const InitOptions& options);
 struct InviteOptions {
   std::string socket;
   std::string valid = "1h";  // see parse_duration_s
+  std::string dial;          // HOST or HOST:PORT of the new host, if that cannot reach this one
 };
 /// Prints an invitation code, with which one host can join.
 int invite(const InviteOptions& options);

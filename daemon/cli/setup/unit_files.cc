@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "daemon/cli/common/session.h"
+#include "storage/base/instance.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -26,7 +27,7 @@ std::string unit_command(const std::vector<std::string>& words) {
 }  // namespace
 
 std::string user_daemon_unit(const std::vector<std::string>& command) {
-  return fmt::format(R"(# Written by kinfs. To change it, run: systemctl --user edit kinfsd
+  return fmt::format(R"(# Written by kinfs. To change it, run: systemctl --user edit {}
 [Unit]
 Description=kinfs: daemon of this user's host
 Documentation=man:kinfsd(8) man:kinfs-howto(7)
@@ -48,7 +49,7 @@ NoNewPrivileges=yes
 [Install]
 WantedBy=default.target
 )",
-                     unit_command(command));
+                     daemon_service(), unit_command(command));
 }
 
 std::string user_mount_unit(const std::vector<std::string>& command, const std::string& directory) {
@@ -58,15 +59,15 @@ std::string user_mount_unit(const std::vector<std::string>& command, const std::
 Description=kinfs: mount of the shared directory
 Documentation=man:mount.kinfs(8) man:kinfs-howto(7)
 # The mount survives a restart of the daemon. At a logout it stops first, and saves its last changes.
-Wants=kinfsd.service
-After=kinfsd.service
+Wants={0}
+After={0}
 StartLimitIntervalSec=15min
 StartLimitBurst=20
 
 [Service]
 Type=forking
-ExecStartPre=-{}
-ExecStart={}
+ExecStartPre=-{1}
+ExecStart={2}
 # The start takes in the files that were put into the directory before.
 TimeoutStartSec=15min
 KillMode=mixed
@@ -76,7 +77,8 @@ RestartSec=15s
 [Install]
 WantedBy=default.target
 )",
-                     unit_command({"/bin/sh", "-c", clear_dead_mount, directory}), unit_command(command));
+                     daemon_unit(), unit_command({"/bin/sh", "-c", clear_dead_mount, directory}),
+                     unit_command(command));
 }
 
 std::string data_dir_drop_in(const std::string& path, bool is_in_a_home) {

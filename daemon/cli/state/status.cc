@@ -7,6 +7,7 @@
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/progress.h"
@@ -16,6 +17,7 @@
 #include "daemon/cli/state/status_watch.h"
 #include "storage/base/base64.h"
 #include "storage/base/bytes.h"
+#include "storage/base/user_paths.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -33,12 +35,15 @@ Result<Json> whole_status(const StatusOptions& options) {
     (*s)["safe"] = false;
     (*s)["attention"].push_back(lost ? "files have lost parts" : "files may have lost parts");
   }
-    (*s)["lost_files"] = lost.value_or(std::vector<std::string>());
-    add_mount_status(*s, session->mount().empty() ? socket_path_of(options.socket)
-                                                  : socket_of_mount(session->mount(), options.socket));
-    add_pin_status(*s);
-    add_history_notices(*s);
-    return s;
+  (*s)["lost_files"] = lost.value_or(std::vector<std::string>());
+  const auto socket =
+      session->mount().empty() ? socket_path_of(options.socket) : socket_of_mount(session->mount(), options.socket);
+  add_mount_status(*s, socket);
+  add_pin_status(*s);
+  add_history_notices(*s);
+  (*s)["instances"] = socket == usual_socket() ? status_of_instances() : Json::array();
+  for (auto& one : (*s)["instances"]) one["is_shown"] = one.at("socket") == socket;
+  return s;
 }
 
 }  // namespace
@@ -47,6 +52,8 @@ int status(const StatusOptions& options) {
   try {
     if (options.watch) return watch_status([&] { return whole_status(options); }, options.json);
     const auto s = whole_status(options);
+    if (!s && !options.json && socket_path_of(options.socket) == usual_socket())
+      print_instances(stdout, status_of_instances());
     if (!s) return give_up(s.error());
     const bool safe = s->at("safe").get<bool>();
     if (options.json) {

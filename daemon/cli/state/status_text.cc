@@ -165,22 +165,33 @@ void print_members(std::FILE* out, const Json& s, const std::string& self) {
                self);
   } else if (!cluster.value("is_member", true)) {
     fmt::print(out, "members           {} is no longer a member, and serves no files\n", self);
+  } else if (!cluster.value("has_all_names", true) && s.value("tasks", Json::array()).empty()) {
+    fmt::print(out, "names             {} has only its share of the names, so it cannot work while it is cut off; {}\n",
+               self,
+               cluster.value("by_invitation", true) ? "upgrade all hosts" : "a cluster that `kinfs init` has made can");
   }
+  if (const auto words = size_limit_words(s.at("hosts").size()); !words.empty())
+    fmt::print(out, "members           {}\n", words);
+}
+
+/// A host that has moved still names the address of its configuration.
+std::string shown_address(const Json& host) {
+  return text_at(host, host.value("reached_at", Json()).is_string() ? "reached_at" : "address");
 }
 
 void print_hosts(std::FILE* out, const Json& s, const std::string& self) {
   std::size_t name_width = 8, address_width = 8;
   for (const auto& h : s.at("hosts")) {
     name_width = std::max(name_width, text_at(h, "name").size() + 3);
-    address_width = std::max(address_width, text_at(h, "address").size() + 1);
+    address_width = std::max(address_width, shown_address(h).size() + 1);
   }
   fmt::print(out, "{:<{}} {:<{}} {:<7} {:<21} {}\n", "HOST", name_width, "ADDRESS", address_width, "STATE", "LAST SEEN",
              "TO SEND");
   for (const auto& h : s.at("hosts")) {
     const auto name = text_at(h, "name");
     const bool is_away = h.value("roaming", false) && text_at(h, "state") == "down";
-    fmt::print(out, "{:<{}} {:<{}} {:<7} {:<21} {}\n", name + (name == self ? " *" : ""), name_width,
-               text_at(h, "address"), address_width,
+    fmt::print(out, "{:<{}} {:<{}} {:<7} {:<21} {}\n", name + (name == self ? " *" : ""), name_width, shown_address(h),
+               address_width,
                h.value("full", false) ? "full"
                : is_away              ? "away"
                                       : text_at(h, "state"),
@@ -207,6 +218,7 @@ void print_own_copy(std::FILE* out, const Json& s, const std::string& self) {
   fmt::print(
       out, "roaming           {} works on its own copy; {} rows and blocks are only here, on their way to the others\n",
       self, s.value("only_here", std::uint64_t{0}));
+  if (const auto words = withheld_words(s); !words.empty()) fmt::print(out, "                  {}\n", words);
   std::uint64_t coming = 0;
   for (const auto& h : s.at("hosts")) {
     if (const auto kept = h.value("keeps_for_this", Json()); kept.is_number()) coming += kept.get<std::uint64_t>();
@@ -233,6 +245,14 @@ void print_verdict(std::FILE* out, const Json& s) {
   if (const auto& count = s.at("conflicts"); s.at("safe").get<bool>() && count.is_number() && count != 0) {
     return fmt::print(out, "\nAll files are safe, but {}.\n", conflicts_words(count.get<int>()));
   }
+  if (s.at("safe").get<bool>() && s.value("alone_since", Json()).is_string())
+    return fmt::print(out, "\nNothing is wrong here, but no other host has answered since {}.\n",
+                      text_at(s, "alone_since"));
+  for (const auto& other : s.value("instances", Json::array())) {
+    if (s.at("safe").get<bool>() && other.at("state") != "safe" && other.at("state") != "unknown")
+      return fmt::print(out, "\nThis instance is well, but see `kinfs status --instance {}`.\n",
+                        text_at(other, "name"));
+  }
   fmt::print(out, "\n{}\n", s.at("safe").get<bool>() ? "Everything is as it should be." : "This needs attention.");
   // An older daemon gives no reasons.
   for (const auto& reason : s.value("attention", std::vector<std::string>()))
@@ -255,6 +275,16 @@ void print_line(std::FILE* out, const Json& s) {
 }
 
 }  // namespace
+
+void print_instances(std::FILE* out, const Json& all) {
+  const char* title = "instances";
+  for (const auto& one : all) {
+    const auto mounts = fmt::format("{}", fmt::join(one.at("mounts").get<std::vector<std::string>>(), ", "));
+    fmt::print(out, "{:<18}{}{}: {}, {}\n", std::exchange(title, ""), one.value("name", ""),
+               one.value("is_shown", false) ? " (shown here)" : "", one.value("state", ""),
+               mounts.empty() ? "not mounted" : "at " + printable(mounts));
+  }
+}
 
 void print_status(std::FILE* out, const Json& s) {
   const auto self = text_at(s.at("node"), "name");
@@ -295,9 +325,12 @@ void print_status(std::FILE* out, const Json& s) {
                "after {} or more\n",
                seconds_words(after_s));
   }
+  if (s.value("alone_since", Json()).is_string())
+    fmt::print(out, "alone             {} has reached no other host since {}\n", self, text_at(s, "alone_since"));
   print_line(out, s);
   print_format(out, s);
   print_mounts(s, out);
+  print_instances(out, s.value("instances", Json::array()));
   print_members(out, s, self);
   print_stolen(s, out);
   if (auto cut = s.at("cut").get<std::vector<std::string>>(); !cut.empty()) {

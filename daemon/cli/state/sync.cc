@@ -20,6 +20,8 @@
 namespace kinfs::daemon {
 namespace {
 
+bool is_roaming(const Json& host) { return host.value("roaming", false); }
+
 /// Returns the first of these hosts whose disk is full; empty if there is none.
 std::string full_among(const Json& status, const std::vector<std::string>& names) {
   for (const auto& h : status.at("hosts")) {
@@ -36,13 +38,23 @@ Left waiting_for(const std::string& words, std::uint64_t count, const std::strin
   return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
 }
 
+Left left_withheld(const Json& status, Session& /*session*/) {
+  auto words = withheld_words(status);
+  return words.empty() ? Left{} : Left{std::move(words), true, true};
+}
+
 /// The last part of `sync`: says what the wait does not cover.
 Left print_limits(const Json& status, Session& /*session*/) {
   ProgressLine::erase();
+  std::vector<std::string> near, away;
   for (const auto& h : status.at("hosts")) {
-    if (h.at("state") == "up") continue;
-    complain(h.at("name").get<std::string>() + " is away; changes are exchanged when it is back");
+    if (h.at("state") != "up") away.push_back(h.at("name"));
+    if (h.at("state") == "up" && h.at("name") != own_name(status) && !is_roaming(h)) near.push_back(h.at("name"));
   }
+  if (!near.empty()) complain(fmt::format("{} is in sync with {}", own_name(status), fmt::join(near, ", ")));
+  if (away.size() == 1) complain(away.front() + " is away; changes are exchanged when it is back");
+  if (away.size() > 1)
+    complain(fmt::format("{} are away; changes are exchanged when they are back", fmt::join(away, ", ")));
   if (status.at("disk").value("full", false)) {
     complain(own_name(status) + " has a full disk; files that programs could not save are not included");
   }
@@ -53,11 +65,37 @@ Left print_limits(const Json& status, Session& /*session*/) {
   return {};
 }
 
+/// A roaming host that reaches only other roaming hosts exchanges its changes with these. That is not all of a sync.
+class AmongLaptops {
+ public:
+  Left operator()(const Json& status, Session& session) {
+    const auto up = others_up(status);
+    if (up.empty() || !is_roaming(status.at("node")) || !std::ranges::all_of(up, is_roaming) ||
+        status.value("format", Json::object()).value("level", 0U) < number_of(FormatLevel::kWriters))
+      return {};
+    const auto answer = session.admin("catch-up", since_);
+    if (!answer) return {answer.error().text, true};
+    since_ = {answer->at("since").get<std::string>()};
+    if (answer->contains("obstacle"))
+      return {"the exchange of changes has failed: " + obstacle_of(*answer), true, true};
+    const auto done = answer->value("carriers", std::vector<std::string>());
+    if (done.size() < up.size())
+      return waiting_for("exchanging changes with other roaming hosts", 0, full_among(status, {own_name(status)}),
+                         line_bytes(status, "bytes_sent"));
+    return {fmt::format("{} is in sync with {}, but reaches no near host; whichever of them reaches one first hands "
+                        "the changes over",
+                        own_name(status), fmt::join(done, ", ")),
+            true};
+  }
+
+ private:
+  std::vector<std::string> since_;
+};
+
 Left left_to_give(const Json& status, Session& /*session*/) {
   if (auto paused = pause_words(status); !paused.empty()) return {std::move(paused), true, true};
   const auto up = others_up(status);
-  const auto roams = [](const Json& h) { return h.value("roaming", false); };
-  const bool is_alone = roams(status.at("node")) ? std::all_of(up.begin(), up.end(), roams) : up.empty();
+  const bool is_alone = is_roaming(status.at("node")) ? std::all_of(up.begin(), up.end(), is_roaming) : up.empty();
   if (is_alone && status.at("hosts").size() > 1) {
     return {fmt::format("{} reaches no {} host, so it cannot exchange changes; {} rows and blocks wait here",
                         own_name(status), up.empty() ? "other" : "near", status.at("hints").get<std::uint64_t>()),
@@ -66,13 +104,13 @@ Left left_to_give(const Json& status, Session& /*session*/) {
   // Those for a host that is away stay until it is back.
   std::uint64_t waiting = status.value("only_here", std::uint64_t{0});
   const bool needs_gate = waiting != 0 && std::all_of(up.begin(), up.end(), [&](const Json& h) {
-                            return roams(h) || h.value("full", false);
+                            return is_roaming(h) || h.value("full", false);
                           });
   std::vector<std::string> needed{own_name(status)};
   for (const auto& h : up) {
     const auto hints = h.value("hints", std::uint64_t{0});
     waiting += hints;
-    if (hints != 0 || (needs_gate && !roams(h))) needed.push_back(h.at("name").get<std::string>());
+    if (hints != 0 || (needs_gate && !is_roaming(h))) needed.push_back(h.at("name").get<std::string>());
   }
   if (waiting == 0) return {};
   return waiting_for("sending changes", waiting, full_among(status, needed), line_bytes(status, "bytes_sent"));
@@ -155,8 +193,9 @@ bool print_mount_troubles(const SyncOptions& options) {
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
   const auto to_get = [&answers](const Json& status, Session&) { return left_to_get(status, answers); };
-  const int code = wait_for_all([&] { return session_for(options); },
-                                {left_to_give, to_get, CatchingUp(), pins_part(), print_limits});
+  const int code =
+      wait_for_all([&] { return session_for(options); },
+                   {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld, print_limits});
   if (code == kExitDone) print_conflict_count(options);
   return print_mount_troubles(options) && code == kExitDone ? kExitAttention : code;
 }

@@ -45,7 +45,9 @@ Heir heir_of(const fs::Facts& old, const Row& after) {
     if (!one.facts.descends_from(old.self)) continue;
     if (version.tombstone && one.facts.place) one.fate = fs::Fate::kMoved;
     if (version.tombstone ? one.facts.is_backup : one.facts.is_same_file(old)) one.fate = fs::Fate::kReplaced;
-    if (out.version == nullptr || weight(out.fate) < weight(one.fate)) out = std::move(one);
+    // The marker of one removed link may have stood beside `old` for long, while other links kept the file.
+    const bool is_outlived = out.fate == one.fate && out.facts.drops_link() && out.version->hlc < version.hlc;
+    if (out.version == nullptr || weight(out.fate) < weight(one.fate) || is_outlived) out = std::move(one);
   }
   return out;
 }
@@ -83,8 +85,9 @@ bool is_passing(const std::string& name, const Version& old, const fs::Facts& fa
 }
 
 /// `is_contested`: it goes together with a sibling, so the next version need not have any of its contents.
-std::optional<Departure> departure_of_file(const std::string& name, const Version& old, const Row& after,
+std::optional<Departure> departure_of_file(const fs::NamePlace& place, const Version& old, const Row& after,
                                            bool is_contested, std::int64_t now_ns) {
+  const auto& name = place.second;
   const auto entry = fs::decode_entry(old.value);
   if (!entry || name.starts_with(".kinfs-copy.")) return std::nullopt;
   const auto facts = fs::facts_of(old);
@@ -92,6 +95,9 @@ std::optional<Departure> departure_of_file(const std::string& name, const Versio
   // A directory that is renamed over another one continues its name, but not its files.
   if (entry->type == fs::FileType::kDirectory && heir.fate == fs::Fate::kReplaced && !heir.version->tombstone &&
       fs::decode_entry(heir.version->value).value_or(*entry).directory_id != entry->directory_id)
+    heir.fate = fs::Fate::kRemoved;
+  // A mender may end an rmdir(2) before its mount does. Its marker leads to the directory's last place: this one.
+  if (entry->type == fs::FileType::kDirectory && heir.fate == fs::Fate::kMoved && heir.facts.place == place)
     heir.fate = fs::Fate::kRemoved;
   const auto came_ns = fs::came_ns(old);
   // An end long before the beginning tells readers that one of the two clocks was wrong.
@@ -124,7 +130,9 @@ std::optional<Departure> departure_of_file(const std::string& name, const Versio
 
 }  // namespace
 
-std::vector<Departure> departures(const std::string& name, const Row& before, const Row& after, std::int64_t now_ns) {
+std::vector<Departure> departures(const fs::NamePlace& place, const Row& before, const Row& after,
+                                  std::int64_t now_ns) {
+  const auto& name = place.second;
   std::vector<Departure> out;
   const auto has = [](const Row& row, const Version& one) {
     return std::ranges::count(row.versions, one.event, &Version::event) > 0;
@@ -136,7 +144,7 @@ std::vector<Departure> departures(const std::string& name, const Row& before, co
     if (name.empty()) {  // the attributes of a directory
       const auto next = std::ranges::find_if(after.versions, [&](const Version& one) { return !has(before, one); });
       out.push_back({{name, old, fs::Fate::kReplaced, next == after.versions.end() ? now_ns : fs::came_ns(*next)}});
-    } else if (auto one = departure_of_file(name, old, after, is_contested, now_ns)) {
+    } else if (auto one = departure_of_file(place, old, after, is_contested, now_ns)) {
       out.push_back(std::move(*one));
     }
   }
@@ -160,7 +168,7 @@ void note_end(const Row& after, fs::PastVersion* record) {
   }
   const auto& next = heir.facts;
   if (next.drops_link()) record->from = *next.unlinked;
-  if (heir.fate == fs::Fate::kMoved) record->from = *next.place;
+  if (heir.fate == fs::Fate::kMoved && record->fate != fs::Fate::kRemoved) record->from = *next.place;
   if (heir.fate != fs::Fate::kRemoved) return;
   // A file that takes the name brings its own rights.
   const bool is_put_over = !heir.version->tombstone && !next.recent.empty() && next.recent[0].event == old.self.event;

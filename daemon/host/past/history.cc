@@ -34,20 +34,14 @@ PastArrival arrival_of(const fs::DirectoryId& directory, Departure one, std::uin
           one.mtime_ns};
 }
 
-bool is_forgotten_in_snapshot(const RowKey& key, const Row& row) {
-  return key.partition_key.starts_with(fs::kSnapshotPrefix) &&
-         std::ranges::any_of(row.versions, [](const Version& one) {
-           return !one.tree && fs::unpack<fs::PastVersion>(one.value).value_or(fs::PastVersion{}).is_gap();
-         });
-}
-
 /// Completes an entry that has markers. Returns whether the history keeps it.
 bool read_fate(PastArrival& arrival) {
   if (arrival.markers.empty()) return true;
   auto& record = arrival.record;
   Row before;
   before.versions.push_back(std::move(record.version));
-  auto all = departures(record.name, before, {.versions = std::move(arrival.markers)}, record.went_ns);
+  auto all =
+      departures({arrival.directory, record.name}, before, {.versions = std::move(arrival.markers)}, record.went_ns);
   if (all.empty()) return false;
   auto& one = all.front();
   one.record.stamp = record.stamp;
@@ -68,6 +62,18 @@ History::History(Store& store) : store_(store), table_(store) {
     from = page.rows.back().first + '\0';
   }
   has_forgotten_ = false;  // PastSums::owes_purge tells of these orders
+  if (!table_.sums().owes_purge) to_sweep_.clear();
+}
+
+void History::note_snapshot_row(const RowKey& key, const Row& row) {
+  const auto found = fs::record_in_snapshot(key.sort_key, row);
+  if (!found) return;
+  const auto& [directory, record] = *found;
+  const bool is_due = !record.is_gap() && is_forgotten(directory, record, key.partition_key);
+  has_forgotten_ |= is_due || record.is_gap();
+  if (!is_due) return;
+  ++to_sweep_[directory].turn;
+  to_sweep_[directory].snapshots.insert(key.partition_key);
 }
 
 Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& changes) {
@@ -76,7 +82,7 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != kVolumeHome) continue;
     if (key.partition_key == fs::kForgottenPartition) learn_order(key.sort_key);
-    has_forgotten_ |= is_forgotten_in_snapshot(key, row);
+    if (key.partition_key.starts_with(fs::kSnapshotPrefix)) note_snapshot_row(key, row);
     const auto directory = fs::directory_of(key.partition_key);
     const auto lost_name = fs::orphaned_name(key);
     if (!lost_name && (!directory || !has_history(key))) continue;
@@ -90,10 +96,10 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
     if (changes) changes(key, before, row);
     const fs::NamePlace place{*directory, fs::name_of(key.sort_key)};
     if (is_off()) {
-      has_forgotten_ |= has_orders(place) &&
-                        std::ranges::any_of(departures(place.second, before, row, wall_ns), [&](const Departure& one) {
-                          return is_forgotten(place.first, one.record);
-                        });
+      has_forgotten_ |=
+          has_orders(place) && std::ranges::any_of(departures(place, before, row, wall_ns), [&](const Departure& one) {
+            return is_forgotten(place.first, one.record);
+          });
       continue;
     }
     if (before.is_live()) take_row(place, before, row, wall_ns, &batch);
@@ -141,7 +147,7 @@ void History::take_row(const fs::NamePlace& place, const Row& before, const Row&
     arrival.record.received_ns = wall_ns;
     return append(std::move(arrival), now_ns, batch);
   }
-  for (auto& one : departures(name, before, after, wall_ns)) {
+  for (auto& one : departures(place, before, after, wall_ns)) {
     one.record.received_ns = wall_ns;
     take_in(directory, std::move(one), now_ns, batch);
   }
@@ -241,6 +247,7 @@ void History::learn_order(ByteView key) {
   const auto order = fs::unpack<fs::Forgetting>(key);
   if (!order || !orders_[order->place].emplace(key, *order).second) return;
   to_obey_[order->place.first] = {{order->place.first, ""}};
+  ++to_sweep_[order->place.first].turn;
   has_forgotten_ = true;
 }
 
@@ -255,7 +262,7 @@ void History::purge() {
     purge_ = nullptr;
     purged_ns_ = trimmed_ns_;
     purge_rest_ns_ = *outcome ? std::clamp(9 * since_ns, kLeastRestNs, fs::kDayNs) : kRetryNs;
-  } else if (owes && !purge_ && to_obey_.empty() && since_ns >= purge_rest_ns_) {
+  } else if (owes && !purge_ && to_obey_.empty() && to_sweep_.empty() && since_ns >= purge_rest_ns_) {
     has_forgotten_ = false;
     purged_ns_ = trimmed_ns_;
     purge_ = store_.purge();
@@ -263,7 +270,7 @@ void History::purge() {
   if (Batch batch; std::exchange(table_.sums().owes_purge, owes) != owes) (void)table_.commit(batch);
 }
 
-bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record) const {
+bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record, ByteView snapshot) const {
   if (orders_.empty() || !has_orders({directory, record.name})) return false;
   // Records without content stay, so that a restore knows what is missing.
   const auto& value = record.version.value;
@@ -272,10 +279,17 @@ bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersi
   const auto own = fs::RunPart::of(record.name, fs::facts_of(record.version).self);
   const auto covers = [&](const std::string& name) {
     const auto found = orders_.find({directory, name});
-    return found != orders_.end() &&
-           std::ranges::any_of(found->second, [&](const auto& one) { return one.second.covers(record, own); });
+    return found != orders_.end() && std::ranges::any_of(found->second, [&](const auto& one) {
+             return one.second.covers(record, own) && (snapshot.empty() || one.second.has_missed(snapshot));
+           });
   };
   return covers(record.name) || covers("");
+}
+
+bool History::has_missed(const fs::DirectoryId& directory, ByteView snapshot) const {
+  const auto found = orders_.find({directory, ""});
+  return found != orders_.end() &&
+         std::ranges::any_of(found->second, [&](const auto& one) { return one.second.has_missed(snapshot); });
 }
 
 Result<void> History::obey_orders() {

@@ -40,6 +40,20 @@ class History {
   /// Drops what the known orders cover, and leaves the rest of a large folder to trim(). An error in one directory does
   /// not stop the others.
   Result<void> obey_orders();
+  /// Whether an order covers `record`. With the partition key of a `snapshot`, only orders that have missed it count.
+  bool is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record, ByteView snapshot = {}) const;
+  /// Whether the directory has such an order.
+  bool has_missed(const fs::DirectoryId& directory, ByteView snapshot) const;
+  struct Sweep {
+    std::uint64_t turn = 0;     // rises with each new reason
+    std::set<Bytes> snapshots;  // that are known to need it; their rows may arrive before they are listed
+  };
+  /// Returns the directories in which a snapshot may have forgotten versions. The purge waits for these.
+  const std::map<fs::DirectoryId, Sweep>& to_sweep() const { return to_sweep_; }
+  /// Takes a directory off that list, unless its turn has changed.
+  void swept(const fs::DirectoryId& directory, std::uint64_t turn) {
+    if (to_sweep_[directory].turn == turn) to_sweep_.erase(directory);
+  }
   /// Fails with kInvalid for limits that are out of range.
   Result<void> set_limits(fs::HistoryLimits limits);
   /// Other hosts have the blocks of this history too, and give them only so much room.
@@ -86,7 +100,7 @@ class History {
   }
   void take_in(const fs::DirectoryId& directory, Departure one, std::int64_t now_ns, Batch* batch);
   Pace& pace_of(const fs::NamePlace& place);
-  bool is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record) const;
+  void note_snapshot_row(const RowKey& key, const Row& row);
   std::uint64_t block_room() const { return std::min(full_room_, others_room_.full_bytes); }
 
   // orphans.cc
@@ -127,6 +141,7 @@ class History {
   std::vector<std::pair<std::uint64_t, std::uint64_t>> new_orphans_;  // the stamps of the last state, or 0, and the new
   std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;
   std::map<fs::DirectoryId, PastAge> to_obey_;  // with the next record to look at
+  std::map<fs::DirectoryId, Sweep> to_sweep_;
   MassChanges mass_changes_{table_.mass_changes()};
   std::vector<fs::NamePlace> restored_;             // since the last update_mass_changes()
   Store::Purge purge_;                              // that is under way

@@ -30,6 +30,7 @@ bool PastPeers::set(const std::vector<PastPeer>& peers, bool is_near) {
       has_news = true;
     }
     if (peer.heard_ms != other.peer.heard_ms && is_near && peer.is_near) other.silent_until_ms = 0;
+    other.has_answered &= !peer.is_up;
     other.peer = peer;
   }
   return has_news;
@@ -45,7 +46,7 @@ std::vector<std::string> PastPeers::names() const {
 
 void PastPeers::ask(const fs::PastQuestion& question, std::int64_t now_ms, Reply reply) {
   for (const auto& [id, other] : others_) {
-    if (other.peer.name == question.host && other.peer.is_up && now_ms >= other.silent_until_ms)
+    if (other.peer.name == question.host && (other.peer.is_up || other.has_answered) && now_ms >= other.silent_until_ms)
       return send(id, question, now_ms, std::move(reply));
   }
   reply(fail(Errc::kUnavailable, question.host + " does not answer"));
@@ -53,8 +54,9 @@ void PastPeers::ask(const fs::PastQuestion& question, std::int64_t now_ms, Reply
 
 void PastPeers::send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply) {
   auto done = [this, to, asked_ms = now_ms, reply = std::move(reply)](std::optional<Result<Bytes>> answer) {
-    if (answer) return reply(std::move(*answer));
     auto& other = others_[to];
+    other.has_answered = answer.has_value();
+    if (answer) return reply(std::move(*answer));
     const auto& peer = other.peer;
     if (is_near_ && peer.is_near && peer.is_up && peer.heard_ms >= asked_ms + kRepeatMs)
       return reply(

@@ -51,6 +51,7 @@ class PastPeers {
     std::optional<PastRoom> room;
     std::uint64_t room_id = 0;  // of its question that told the room last
     bool is_being_told = false;
+    bool has_answered = false;  // since it last counted as up: the answer of a host that is back precedes that news
   };
   void send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply);
 

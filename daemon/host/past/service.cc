@@ -5,6 +5,7 @@
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
 #include "fs/past/fields.h"
+#include "fs/past/snapshots.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -12,8 +13,8 @@ namespace {
 using PastVerb = fs::PastQuestion::Verb;
 
 constexpr std::int64_t kPastLookMs = 250;
+constexpr std::int64_t kSweepRetryMs = 10'000;
 constexpr std::size_t kPastPage = 256;
-constexpr std::size_t kHostsWithAllRows = 8;
 
 }  // namespace
 
@@ -84,9 +85,9 @@ Result<Bytes> PastService::list(const fs::PastQuestion& question) {
   for (auto& record : *page) record.abridge();
   const auto known_ns = history_.table().sums().known_since_ns;
   if (!page->empty() || !question.knows_gaps || known_ns == 0) return fs::pack(*page);
-  // In a large cluster, a host sees only the changes of some directories.
+  // A host that keeps only its share of the rows sees only the changes of some directories.
   const auto own = store_.scan(kVolumeHome, fs::partition_key(question.place.first), {}, {.rows = 1});
-  if (node_.peers().size() <= kHostsWithAllRows || (own && !own->rows.empty()))
+  if (node_.keeps_all_files() || (own && !own->rows.empty()))
     page->push_back({.fate = fs::Fate::kBound, .went_ns = known_ns});
   return fs::pack(*page);
 }
@@ -125,6 +126,28 @@ Task<Result<Bytes>> PastService::fetch_orders() {
   co_return history_.obey_orders().map([] { return Bytes(); });
 }
 
+/// `kinfs forget` cannot know of a snapshot from the other side of a cut.
+Task<Result<Unit>> PastService::sweep_snapshots() {
+  const auto due = history_.to_sweep();
+  fs::Snapshots snapshots(client_, env_);
+  auto all = co_await snapshots.list(std::nullopt);
+  if (!all) co_return pass(std::move(all));
+  for (const auto& next : due) {
+    auto keys = next.second.snapshots;
+    for (const auto& one : *all) keys.insert(one.key);
+    for (const auto& key : keys) {
+      if (!history_.has_missed(next.first, key)) continue;
+      const fs::Snapshots::Choice is_meant = [&](const fs::DirectoryId& directory, const fs::PastVersion& record) {
+        return history_.is_forgotten(directory, record, key);
+      };
+      auto done = co_await snapshots.forget(key, is_meant, next.first);
+      if (!done) co_return pass(std::move(done));
+    }
+    history_.swept(next.first, next.second.turn);
+  }
+  co_return Unit{};
+}
+
 /// A roaming host makes room by evicting blocks.
 PastRoom PastService::room_for_others() const {
   return node_.roams(node_.self()) ? PastRoom{} : PastRoom{history_.room(), history_.full_room()};
@@ -142,7 +165,7 @@ void PastService::look_at_others() {
     if (!is_up) absent.insert(id);
   }
   history_.set_absent(std::move(absent), env_.wall_ns());
-  may_lack_orders_ |= peers_.set(members, !node_.roams(node_.self())) && all.size() >= kHostsWithAllRows;
+  may_lack_orders_ |= peers_.set(members, !node_.roams(node_.self())) && !node_.keeps_all_files();
   const auto now_ms = env_.mono_ms();
   if (may_send()) peers_.tell_room(room_for_others(), now_ms);
   history_.set_others_room(peers_.block_room(), peers_.is_one_full());
@@ -158,6 +181,10 @@ void PastService::tick() {
   history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
   if (std::exchange(may_lack_orders_, false))
     spawn(fetch_orders(), [this](const Result<Bytes>& done) { may_lack_orders_ |= !done; });
+  if (history_.to_sweep().empty() || now_ms < next_sweep_ms_) return;
+  next_sweep_ms_ = INT64_MAX;
+  spawn(sweep_snapshots(),
+        [this](const Result<Unit>& done) { next_sweep_ms_ = done ? 0 : env_.mono_ms() + kSweepRetryMs; });
 }
 
 }  // namespace kinfs::daemon

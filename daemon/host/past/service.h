@@ -30,6 +30,7 @@ class PastService : public Service {
   Result<Bytes> answer_peer(const Call& call, const fs::PastQuestion& question);
   Result<Bytes> answer(const fs::PastQuestion& question);
   Task<Result<Bytes>> fetch_orders();
+  Task<Result<Unit>> sweep_snapshots();
   Result<Bytes> list(const fs::PastQuestion& question);
   std::vector<fs::DirectoryName> way_to(fs::DirectoryId id) const;
   void look_at_others();
@@ -43,7 +44,7 @@ class PastService : public Service {
   const ConflictIndex& index_;
   const Reader& store_;
   PastPeers peers_;
-  std::int64_t next_ms_ = 0;
+  std::int64_t next_ms_ = 0, next_sweep_ms_ = 0;
   bool is_trimming_ = false;
   bool may_lack_orders_ = false;
 };

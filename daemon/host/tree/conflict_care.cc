@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/core/members/layout.h"
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
 #include "fs/settle/permission.h"
@@ -28,14 +27,7 @@ bool ConflictCare::has_all_rows() const {
   const auto& node = access_.node();
   if (!node.knows_members() || node.incomplete() != 0) return false;
   if (node.roams(node.self())) return node.has_first_copy();
-  return std::ranges::all_of(node.layouts().active(), [&](const LayoutRecord* layout) {
-    const auto is_member = [](const auto& role) { return role.second.part == Role::Part::kMember; };
-    const auto hosts = static_cast<std::size_t>(std::ranges::count_if(layout->roles, is_member));
-    const auto own = layout->roles.find(node.self());
-    return own != layout->roles.end() && is_member(*own) &&
-           (hosts <= layout->replicas ||
-            (layout->rule >= PlacementRule::kRowsEverywhere && hosts <= cluster::kMostKeepers));
-  });
+  return node.keeps_all_files();
 }
 
 std::vector<Command> ConflictCare::commands() {
@@ -106,7 +98,7 @@ void ConflictCare::merge() {
   seen_changes_ = index_.changes();
   if (!index_.may_have_merges()) return;
   again_ms_ = env_.mono_ms() + kMergeAgainMs;
-  if (!has_all_rows()) return;
+  if (!has_all_rows() || access_.node().withheld() != 0) return;  // a merge would pass a thief's text on
   const auto began_ms = env_.mono_ms();
   auto found = find_all();
   search_ms_ = env_.mono_ms() - began_ms;

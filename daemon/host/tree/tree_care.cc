@@ -26,21 +26,40 @@ TreeCare::TreeCare(NodeAccess& access, fs::Env& env, ClientId id, std::string ho
   mender_.look_through();
 }
 
+void TreeCare::look_at_peers() {
+  const auto& node = access_.node();
+  silent_.clear();
+  // A mender would pass the files of a stolen host on under its own name.
+  bool is_on_trip = node.knows_members() && node.roams(node.self()) && node.has_first_copy() && node.withheld() == 0 &&
+                    node.format_level() >= FormatLevel::kWriters;
+  bool has_company = false;
+  std::size_t turn = 0;
+  for (const auto& peer : node.peers()) {
+    const auto id = peer.member.node;
+    if (peer.suspected) {
+      silent_.insert(id);
+      continue;
+    }
+    is_on_trip = is_on_trip && node.roams(id);
+    has_company |= peer.last_answered_ms >= 0;
+    turn += id < node.self() ? 1 : 0;
+  }
+  if (!is_on_trip || (!has_company && !turn_on_trip_)) return turn_on_trip_.reset();
+  if (!std::exchange(turn_on_trip_, turn)) mender_.look_through();  // the first rows may have come already
+}
+
 void TreeCare::tick() {
   if (const auto now_ms = env_.mono_ms(); now_ms - looked_ms_ >= kLookMs) {
     looked_ms_ = now_ms;
-    silent_.clear();
-    for (const auto& peer : access_.node().peers()) {
-      if (peer.suspected) silent_.insert(peer.member.node);
-    }
+    look_at_peers();
   }
   mender_.tick();
 }
 
 std::optional<std::size_t> TreeCare::turn(std::uint16_t partition) {
-  const auto owners = access_.node().owners(partition);
+  const auto owners = access_.node().owners(file_shard(partition));
   const auto self = std::find(owners.begin(), owners.end(), access_.node().self());
-  if (self == owners.end()) return std::nullopt;
+  if (self == owners.end()) return turn_on_trip_;
   return static_cast<std::size_t>(
       std::count_if(owners.begin(), self, [this](NodeId owner) { return !silent_.contains(owner); }));
 }

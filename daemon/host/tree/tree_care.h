@@ -1,6 +1,9 @@
 // Runs the mender (fs/mend/mender.h) beside the node of a host. It reads rows from the host's own store where the host
 // owns them, so that looking at what is right costs no messages.
 //
+// A roaming host owns nothing. It mends from the moment that it meets another one away from the near hosts, until a
+// near host answers again.
+//
 // Threading: the thread of the node.
 #pragma once
 
@@ -34,12 +37,14 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   const Reader& store() override { return access_.store(); }
   std::optional<std::size_t> turn(std::uint16_t partition) override;
   void ask_others(bool on) override { asking_others_ += on ? 1 : -1; }
+  void look_at_peers();
   /// Whether this host has the rows of the partition.
   bool has(std::uint16_t partition);
 
   NodeAccess& access_;
   fs::Env& env_;
   std::set<NodeId> silent_;  // hosts that do not answer
+  std::optional<std::size_t> turn_on_trip_;  // among the roaming hosts in reach
   std::int64_t looked_ms_ = 0;
   int asking_others_ = 0;
   fs::Mender mender_;

@@ -64,7 +64,8 @@ TEST_F(AdminTest, CatchingUpNamesADamagedDisk) {
 TEST_F(AdminTest, OtherHostsMayOnlyAskWhetherThisOneIsReady) {
   for (const auto& command : admin->commands()) {
     EXPECT_EQ(may_call(command.access, Caller::kRemoteClient), command.name == "ready") << command.name;
-    EXPECT_EQ(may_call(command.access, Caller::kUser), command.name != "invite" && command.name != "withdraw");
+    EXPECT_EQ(may_call(command.access, Caller::kUser),
+              command.name != "invite" && command.name != "withdraw" && command.name != "dial-guest");
     EXPECT_FALSE(may_call(command.access, Caller::kPeer) || may_call(command.access, Caller::kGuest)) << command.name;
   }
 }

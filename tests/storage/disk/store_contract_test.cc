@@ -298,6 +298,27 @@ TEST_P(StoreContract, TheSumsAreThoseOfTheItemsWhateverIsWritten) {
   EXPECT_EQ(store().leaf_sums(leaf.kind, leaf.partition)[5] - before[5], (ItemSum{3, Digest128{1, 2}}));
 }
 
+TEST_P(StoreContract, FilesAndKeysHaveSumsOfTheirOwn) {
+  Batch added, erased;
+  for (std::uint64_t i = 1; i <= 5000; ++i) {
+    const RowKey key{i % 2 == 0 ? kVolumeHome : kVolumeKv, std::to_string(i), ""};
+    added.rows.emplace_back(key, sample_row(i, "value"));
+    if (i % 5 == 0) erased.erase_rows.push_back(key);
+  }
+  apply(added);
+  apply(erased);
+  reopen();
+  std::size_t files = 0;
+  for (Shard shard = 0; shard < kShards; ++shard) {
+    ItemSum rest = store().sum(ItemKind::kRow, shard);
+    const auto page = store().items(ItemKind::kRow, shard, "", 1000).value();
+    for (const auto& item : page.items) rest = rest - ItemSum{1, item.digest};
+    EXPECT_EQ(rest, ItemSum{}) << shard;
+    files += is_file_shard(shard) ? page.items.size() : 0;
+  }
+  EXPECT_EQ(files, 2000U);
+}
+
 TEST_P(StoreContract, ItemsOfSomeLeavesCanBeAskedFor) {
   Batch batch;
   for (std::uint64_t i = 0; i < 200; ++i)
@@ -372,6 +393,8 @@ TEST_P(StoreContract, OneHintForEachTargetAndKey) {
   apply(batch);
   EXPECT_EQ(pending(2), (Sequences{1, 2, 4}));
   EXPECT_EQ(pending(3), (Sequences{3}));
+  EXPECT_TRUE(store().has_hint(NodeId{2}, hint(2, 2, "b").key));
+  EXPECT_FALSE(store().has_hint(NodeId{3}, hint(2, 2, "b").key));
   EXPECT_EQ(store().hints(NodeId{2}, 0, 100)->front(), hint(2, 1, "a"));
   batch = {};
   batch.add_hints = {hint(2, 5, "a"), hint(2, 6, "a")};  // written twice more

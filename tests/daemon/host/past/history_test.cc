@@ -91,6 +91,44 @@ TEST_F(HistoryTest, TheOwnSideOfASettledConflictIsNotThinnedOut) {
   EXPECT_EQ(kept_after(20 * kDayNs), (Sequences{2, 3}));
 }
 
+TEST_F(HistoryTest, AnRmdirThatAMenderEndsIsARemoval) {
+  for (const std::string last_place : {"file", "elsewhere"}) {
+    const fs::Entry entry{.type = fs::FileType::kDirectory, .directory_id = {1}};
+    auto name = edit(nullptr), marker = edit(nullptr);
+    name.value = fs::encode(entry);
+    marker.value.clear();
+    marker.tombstone = true;
+    const auto past = fs::facts_of(name);
+    const fs::NamePlace place{fs::root_directory(), last_place};
+    writer_.write({.parent = &name, .before = &entry, .past = &past, .place = place}, kLatestLevel, &marker);
+    put({name});
+    put({marker});
+    ASSERT_TRUE(history_->index());
+    EXPECT_EQ(listed().back().fate, last_place == "file" ? fs::Fate::kRemoved : fs::Fate::kMoved);
+  }
+}
+
+TEST_F(HistoryTest, ALinkedFileEndsWithItsLastLink) {
+  const auto file = edit(nullptr);
+  const auto entry = fs::decode_entry(file.value).value();
+  const auto past = fs::facts_of(file);
+  const auto drop = [&](const char* name) {
+    auto marker = edit(nullptr);
+    marker.value.clear();
+    marker.tombstone = true;
+    fs::Step step{.kind = fs::Step::Kind::kRemoval, .parent = &file, .before = &entry, .past = &past};
+    step.unlinked = {fs::root_directory(), name};
+    writer_.write(step, kLatestLevel, &marker);
+    return marker;
+  };
+  const auto first = drop("first"), last = drop("last");
+  put({file, first});
+  put({first, last});
+  ASSERT_TRUE(history_->index());
+  EXPECT_EQ(listed().back().went_ns, fs::came_ns(last));
+  EXPECT_EQ(listed().back().from.second, "last");
+}
+
 TEST_F(HistoryTest, KeepsTheLastStateOfAFileWithoutAName) {
   const auto key = fs::orphan_row(kVolumeHome, {fs::root_directory(), "log"});
   for (int i = 0; i < 500; ++i) {

@@ -97,6 +97,26 @@ TEST(PastQuestions, PlantedBugsAreFound) {
   }
 }
 
+TEST(PastQuestions, AHostThatHasJustAnsweredIsAskedAgain) {
+  std::uint64_t sent = 0;
+  const auto clock = [] { return 0; };
+  PeerCalls calls(0, clock, [&](auto&&...) { ++sent; });
+  PastPeers peers(calls);
+  const auto see = [&](bool is_up) { peers.set({{NodeId{1}, "other", is_up, true}}, true); };
+  const auto ask = [&] { peers.ask({.host = "other"}, 0, [](const auto&) {}); };
+  see(true);
+  ask();
+  see(false);
+  ASSERT_TRUE(calls.answered(NodeId{1}, 1, cluster::AdminAnswer{}));
+  see(false);
+  ask();
+  EXPECT_EQ(sent, 2U);
+  see(true);
+  see(false);
+  ask();
+  EXPECT_EQ(sent, 2U);
+}
+
 TEST(PastRooms, AShortDiskTakesOnlyWhatLiveFilesNeed) {
   Shortage shortage;
   std::uint64_t past_mib = 1000;

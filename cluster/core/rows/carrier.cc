@@ -1,0 +1,82 @@
+#include "cluster/core/rows/carrier.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kinfs::cluster {
+
+std::vector<std::uint32_t> withhold_stolen(const Core& core, std::vector<RowsOfKey>& writes) {
+  std::vector<std::uint32_t> out;
+  auto all = std::exchange(writes, {});
+  for (std::uint32_t i = 0; i < all.size(); ++i) {
+    auto& write = all[i];
+    const auto is_stolen = [&](const auto& entry) {
+      return std::ranges::any_of(entry.second.versions, [&](const Version& version) {
+        if (!core.bans.has(version.dot.node)) return false;
+        const auto here = core.row({write.volume, write.partition_key, entry.first});
+        return here && !here->context.covers(version.dot);
+      });
+    };
+    if (std::ranges::any_of(write.rows, is_stolen) && !core.bug(PlantedBug::kCarryForThieves)) {
+      out.push_back(i);
+    } else {
+      writes.push_back(std::move(write));
+    }
+  }
+  return out;
+}
+
+bool Carrier::refuses(const Message& message) {
+  if (core_.roams() && !core_.awaits_copy()) return false;
+  replica_.refuse(core_.new_id(), {message.from, message.id},
+                  {Errc::kBusy, "this host does not work on a copy of its own, so it carries no changes of others"});
+  return true;
+}
+
+void Carrier::take(const Message& message, HandOver part) {
+  if (refuses(message)) return;
+  const auto origin = core_.new_id();
+  const ReturnTo to{message.from, message.id};
+  withhold_stolen(core_, part.writes);  // the sender keeps its entries in any case
+  if (core_.bug(PlantedBug::kCarryInAnyOrder)) std::ranges::reverse(part.writes);
+  Batch batch;
+  for (const auto& write : part.writes) {
+    auto next = batch.rows.size();
+    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch);
+    if (!merged) return replica_.refuse(origin, to, merged.error());
+    core_.begin_hints_of_put();
+    for (; next < batch.rows.size(); ++next) {
+      const auto& [key, row] = batch.rows[next];
+      if (!row.has_blocks() && core_.row(key)->has_blocks()) journal_.loses_blocks(key);
+      core_.keep_hint(batch, kJournal, key);
+    }
+  }
+  replica_.save_rows(origin, to, /*sync=*/true, std::move(batch), nullptr);
+}
+
+void Carrier::take(const Message& message, WriteBlock write) {
+  if (refuses(message)) return;
+  const bool needs_entry = !core_.store.has_hint(kJournal, write.key) && !core_.bug(PlantedBug::kCarryRowsAlone);
+  write.hint_for.assign(needs_entry ? 1 : 0, kJournal);
+  replica_.write_block(message, write);
+}
+
+void Carrier::take(const Message& message, const SyncBlocks& offer) {
+  if (refuses(message)) return;
+  const auto origin = core_.new_id();
+  const ReturnTo to{message.from, message.id};
+  const bool is_here = has_all(core_, offer.blocks).value_or(false);
+  // A block of the journal cannot be evicted.
+  if (!is_here && core_.is_short_of_room())
+    return replica_.refuse(origin, to, {Errc::kNoSpace, "this host has no room for the large files of others"});
+  Batch batch;
+  for (const auto& hash : offer.blocks.hashes) {
+    const auto key = offer.blocks.key(hash);
+    if (is_here && !core_.store.has_hint(kJournal, key)) core_.keep_hint(batch, kJournal, key);
+  }
+  core_.on_save_failure(origin, [this, origin, to](const Error& error) { replica_.refuse(origin, to, error); });
+  core_.save(origin, std::move(batch));
+  replica_.confirm(origin, to, /*sync=*/is_here, SyncBlocksReply{is_here});
+}
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,42 @@
+// A roaming host as a *carrier*: takes the journal of another roaming host into its own (journal.h).
+//
+// Both then bring the entries to the near hosts, and to further carriers. To take one twice changes nothing. Entries
+// arrive in the sender's order and are appended, so a write stands behind all that its writer had seen.
+//
+// A row that does not change here gets no entry: it has one already, or the near hosts have it. For that, hosts that
+// compare their copies give each other no row of a journal (Core::holds_back). This also ends the echo between two
+// carriers. Blocks do travel by comparing, so one that is here already may still need its entry.
+//
+// Threading: none.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "cluster/core/rows/journal.h"
+#include "cluster/core/rows/replica.h"
+
+namespace kinfs::cluster {
+
+class Carrier {
+ public:
+  Carrier(Core& core, Replica& replica, Journal& journal) : core_(core), replica_(replica), journal_(journal) {}
+  /// These answer once the entries are on disk. They refuse unless this node roams, and has all rows.
+  void take(const Message& message, HandOver part);
+  void take(const Message& message, WriteBlock write);
+  /// Also refuses if the blocks are not here, and there is no room for them.
+  void take(const Message& message, const SyncBlocks& offer);
+
+ private:
+  bool refuses(const Message& message);
+
+  Core& core_;
+  Replica& replica_;
+  Journal& journal_;
+};
+
+/// Takes the writes out of a part of a journal that would bring a new version of a stolen host here, and returns their
+/// indexes. The sender may have met the thief before it heard of the theft.
+std::vector<std::uint32_t> withhold_stolen(const Core& core, std::vector<RowsOfKey>& writes);
+
+}  // namespace kinfs::cluster

@@ -1,0 +1,298 @@
+#include "cluster/core/rows/journal_sender.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "storage/model/record_codec.h"
+
+namespace kinfs::cluster {
+namespace {
+constexpr std::size_t kMostRows = 4096;            // of a batch
+constexpr std::size_t kLeastRowBytes = 256 << 10;  // that a batch may have; twice the last one if the line is fast
+constexpr std::size_t kMostRowBytes = 1 << 20;
+constexpr std::int64_t kGatherMs = 300;
+constexpr std::size_t kMostBlocks = 64;  // under way, if they are small
+constexpr std::int64_t kPauseMs = 500;   // after a refusal
+constexpr std::int64_t kMostHoldMs = 10'000;
+constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
+constexpr std::size_t kManyBlocks = 32;         // that wait
+constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
+}  // namespace
+
+bool JournalSender::idle() const {
+  if (rows_ || !blocks_.empty()) return false;
+  return !core_.roams() || core_.store.hint_count(kJournal) == 0 || !choose_gate() || (carrier_ && has_sent_all());
+}
+
+bool JournalSender::has_sent_all() const {
+  const auto rows = unsent_rows(0, 1);
+  const auto blocks = unsent_blocks(0, 1);
+  return rows && rows->empty() && blocks && blocks->empty();
+}
+
+Result<std::vector<Hint>> JournalSender::unsent_rows(std::uint64_t after, std::size_t limit) const {
+  return row_cursor_.next<Hint>(after, limit, std::bind_front(&Reader::hints, &core_.store, kJournal));
+}
+
+Result<std::vector<BlockHint>> JournalSender::unsent_blocks(std::uint64_t after, std::size_t limit) const {
+  return block_cursor_.next<BlockHint>(after, limit, std::bind_front(&Reader::block_hints, &core_.store, kJournal));
+}
+
+/// Those that can be reached.
+std::vector<NodeId> JournalSender::receivers() const {
+  const auto& layout = core_.placement.head();
+  std::vector<NodeId> out;
+  for (const auto node : layout.preference(0)) {
+    const bool is_meant = carrier_ ? node == *carrier_ : !layout.roams(node);
+    if (node != core_.config.self && is_meant && core_.peers.healthy(node)) out.push_back(node);
+  }
+  return out;
+}
+
+std::optional<NodeId> JournalSender::choose_gate() const {
+  const auto near = receivers();
+  std::optional<NodeId> best;
+  std::ptrdiff_t most = -1;
+  for (const auto node : near) {
+    if (refused_by_.contains(node)) continue;
+    const auto reached = std::count_if(near.begin(), near.end(), [&](NodeId other) {
+      return other != node && contains(core_.peers.reached_by(other), node);
+    });
+    if (reached > most || (reached == most && node == gate_)) best = node;
+    most = std::max(most, reached);
+  }
+  return best;
+}
+
+std::int64_t JournalSender::patience_ms() const {
+  return std::max<std::int64_t>(patience_ms_, core_.patience_ms(gate_.value()));
+}
+
+void JournalSender::tick() {
+  if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
+    rows_.reset();
+    blocks_.clear();
+    window_ = Window(Window::kForBlocks);
+    last_row_bytes_ = 0;
+    return core_.journal_moves();
+  }
+  expire();
+  if (core_.now.mono_ms < next_ms_) return;
+  if (!rows_ && blocks_.empty()) gate_ = choose_gate();
+  if (!gate_) return;
+  send_blocks();
+  if (rows_ || core_.now.mono_ms < next_rows_ms_) return;
+  if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
+}
+
+/// Forgets what is not answered in time, or went to a gate that is away: it goes once more.
+void JournalSender::expire() {
+  const auto now_ms = core_.now.mono_ms;
+  const bool is_gone = gate_ && !core_.peers.healthy(*gate_);
+  const auto before = blocks_.size() + (rows_ ? 1 : 0);
+  if (rows_ && (is_gone || rows_->deadline_ms <= now_ms)) rows_.reset();
+  std::erase_if(blocks_, [&](const auto& entry) {
+    const bool is_late = is_gone || entry.second.deadline_ms <= now_ms;
+    if (is_late) window_.ended(entry.second.bytes);
+    return is_late;
+  });
+  if (blocks_.size() + (rows_ ? 1 : 0) == before) return;
+  blocks_after_ = 0;
+  window_.restart();
+  last_row_bytes_ = 0;
+  if (!is_gone) patience_ms_ = std::min(2 * patience_ms_, LineLag::kMostMs);
+}
+
+void JournalSender::send_blocks() {
+  const auto is_open = [this] { return !core_.is_far(*gate_) || window_.is_open(); };
+  for (auto it = blocks_.begin(); it != blocks_.end() && is_open();) {
+    const auto block = it++;
+    if (block->second.is_wanted) send_block(blocks_.extract(block).mapped().hint);
+  }
+  if (blocks_.empty()) blocks_after_ = 0;
+  const auto page = unsent_blocks(blocks_after_, kMostBlocks - blocks_.size());
+  if (!page) return;
+  if (page->empty() && blocks_.empty()) window_.restart();
+  for (const auto& hint : *page) {
+    if (!carrier_ && !is_open()) break;
+    const bool is_under_way = std::any_of(blocks_.begin(), blocks_.end(),
+                                          [&](const auto& entry) { return entry.second.hint.key == hint.key; });
+    blocks_after_ = hint.sequence;
+    if (!is_under_way) carrier_ ? offer_block(hint) : send_block(hint);
+  }
+}
+
+void JournalSender::offer_block(const BlockHint& hint) {
+  const auto id = core_.new_id();
+  const auto& key = hint.key;
+  core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms()),
+             SyncBlocks{{key.volume, key.file_id, key.span, {key.hash}}, true});
+  blocks_.emplace(id, SentBlock{hint, 0, core_.now.mono_ms, core_.now.mono_ms + patience_ms()});
+}
+
+void JournalSender::wanted(std::uint64_t id, NodeId from) {
+  const auto it = blocks_.find(id);
+  if (from != gate_ || it == blocks_.end()) return;
+  it->second.is_wanted = true;
+  it->second.deadline_ms = INT64_MAX;
+}
+
+void JournalSender::send_block(const BlockHint& hint) {
+  auto block = core_.block_sender.stored(hint.key);
+  if (!block) {
+    if (is_lost(block.error())) core_.save(core_.new_id(), {.drop_block_hints = {hint}});
+    return;
+  }
+  const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
+  if (!carrier_) block->hint_for = core_.placement.keepers(ItemKind::kBlock, partition);
+  std::erase_if(block->hint_for, [&](NodeId node) {
+    return node == core_.config.self || node == *gate_ || !core_.wants_all(node, ItemKind::kBlock, partition);
+  });
+  block->sync = true;
+  block->age_ms = core_.age_of(hint.key);
+  block->carry = carrier_.has_value();
+  const auto id = core_.new_id();
+  const auto bytes = block->payload()->size();
+  core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms()), std::move(*block));
+  blocks_.emplace(id, SentBlock{hint, bytes, core_.now.mono_ms, core_.now.mono_ms + patience_ms()});
+  window_.sent(bytes);
+}
+
+void JournalSender::send_rows() {
+  const auto limit = most_rows_ == 0 ? kMostRows : most_rows_;
+  const auto page = unsent_rows(rows_after_, limit);
+  const auto blocks = unsent_blocks(0, kManyBlocks);
+  if (!page || !blocks) return;
+  if (page->empty() && rows_after_ != 0) {  // those that were refused have their turn again
+    rows_after_ = 0;
+    next_ms_ = core_.now.mono_ms + kPauseMs;
+  }
+  Part part;
+  const auto held = take_in_order(*page, *blocks, part);
+  if (held == 0) held_since_ms_ = 0;
+  if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
+  if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
+    take_passing(held, limit, part);
+  if (part.hints.empty()) {
+    next_rows_ms_ = core_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
+    return;
+  }
+  const auto id = core_.new_id();
+  std::vector<std::uint32_t> writes;
+  for (std::uint32_t i = 0; i < part.writes.size(); ++i) writes.insert(writes.end(), part.writes[i].rows.size(), i);
+  core_.send(
+      id, gate_.value(), id, static_cast<std::uint32_t>(patience_ms()),
+      HandOver{.writes = std::move(part.writes), .sync = true, .relay = !carrier_, .carry = carrier_.has_value()});
+  was_full_ = is_full(part);
+  next_rows_ms_ = core_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
+  last_row_bytes_ = part.bytes;
+  rows_ = SentRows{id, std::move(part.hints), std::move(writes), core_.now.mono_ms + patience_ms()};
+}
+
+bool JournalSender::is_full(const Part& part) const {
+  const auto most_bytes = core_.lags(gate_.value()) ? 0 : std::min(2 * last_row_bytes_, kMostRowBytes);
+  return part.bytes > std::max(most_bytes, kLeastRowBytes) || part.hints.size() >= kMostRows;
+}
+
+void JournalSender::Part::add(Put put) {
+  if (put.hints.empty()) return;
+  for (const auto& [sort_key, row] : put.write.rows) bytes += scan_weight(sort_key, row);
+  writes.push_back(std::move(put.write));
+  hints.insert(hints.end(), put.hints.begin(), put.hints.end());
+}
+
+/// Rows of one put have numbers without a gap (PutCoordinator::hint).
+JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::size_t& at) const {
+  Put put{{page[at].key.volume, page[at].key.partition_key, {}}};
+  bool leaves_a_version = false;
+  do {
+    const auto& hint = page[at++];
+    auto row = core_.store.get(hint.key);
+    if (!row) continue;  // corrupt here: a read of it may yet repair it
+    put.has_blocks |= row->has_blocks();
+    put.is_removal |= notes_.replaced_large.contains(hint.key);
+    leaves_a_version |= row->is_live();
+    put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
+    put.hints.push_back(hint);
+  } while (at < page.size() && page[at].sequence == page[at - 1].sequence + 1);
+  put.is_removal = (put.is_removal || !leaves_a_version) && !put.hints.empty() && !core_.bug(PlantedBug::kRemoveFirst);
+  return put;
+}
+
+std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks,
+                                           Part& part) const {
+  const bool blocks_are_slow =
+      !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || core_.lags(gate_.value()) ||
+                          core_.age_of(blocks.front().key) > kSlowBlockMs);
+  for (std::size_t at = 0; at < page.size() && !is_full(part);) {
+    const auto sequence = page[at].sequence;
+    if (!blocks.empty() && sequence > blocks.front().sequence) return sequence;
+    auto put = read_put(page, at);
+    if (put.is_removal && blocks_are_slow) return sequence;
+    part.add(std::move(put));
+  }
+  return 0;
+}
+
+void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& part) {
+  passing_after_ = std::max(passing_after_, held - 1);
+  const auto page = unsent_rows(passing_after_, limit).value_or(std::vector<Hint>());
+  for (std::size_t at = 0; at < page.size() && !is_full(part);) {
+    auto put = read_put(page, at);
+    if (!put.has_blocks && !put.is_removal) part.add(std::move(put));
+    if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
+  }
+}
+
+void JournalSender::confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld) {
+  if (from != gate_) return;
+  refused_by_.clear();
+  obstacle_.reset();
+  patience_ms_ = core_.config.request_timeout_ms;
+  if (!carrier_) core_.journal_moves();
+  const bool stays = carrier_ && !core_.bug(PlantedBug::kTrustCarrier);
+  Batch batch;
+  if (rows_ && rows_->id == id) {
+    for (std::size_t i = 0; i < rows_->hints.size(); ++i) {
+      auto& hint = rows_->hints[i];
+      if (std::ranges::binary_search(withheld, rows_->writes[i])) core_.keep_hint(batch, kWithheld, hint.key);
+      stays ? row_cursor_.done(hint.sequence) : batch.drop_hints.push_back(std::move(hint));
+    }
+    rows_.reset();
+    most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
+  } else if (const auto block = blocks_.extract(id)) {
+    window_.answered(block.mapped().bytes, core_.now.mono_ms - block.mapped().sent_ms);
+    window_.ended(block.mapped().bytes);
+    stays ? block_cursor_.done(block.mapped().hint.sequence) : batch.drop_block_hints.push_back(block.mapped().hint);
+  }
+  core_.count(&Counters::hints_delivered, batch.drop_hints.size() + batch.drop_block_hints.size());
+  core_.save(core_.new_id(), std::move(batch));
+}
+
+void JournalSender::refused(std::uint64_t id, NodeId from, const Error& error) {
+  if (from != gate_) return;
+  std::size_t rows = 0;
+  std::uint64_t last = 0;
+  if (rows_ && rows_->id == id) {
+    rows = rows_->hints.size();
+    last = rows_->hints.back().sequence;
+    rows_.reset();
+  } else if (const auto block = blocks_.extract(id)) {
+    window_.ended(block.mapped().bytes);
+  } else {
+    return;
+  }
+  refused_by_.insert(from);
+  obstacle_ = Obstacle{from, error};
+  if (choose_gate()) return;
+  refused_by_.clear();
+  next_ms_ = core_.now.mono_ms + kPauseMs;
+  // Fewer rows next time, down to one. If that one can never go, others get their turn.
+  if (rows > 0) most_rows_ = std::max<std::size_t>(1, rows / 8);
+  const bool is_for_good =
+      error.code == Errc::kCorrupt || error.code == Errc::kInvalid || error.code == Errc::kTooLarge;
+  if (rows == 1 && is_for_good) rows_after_ = last;
+}
+
+}  // namespace kinfs::cluster

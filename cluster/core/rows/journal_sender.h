@@ -1,0 +1,132 @@
+// Sends the journal of a roaming host (journal.h) to the near hosts, or to one other roaming host, in its order.
+//
+// All of it goes to one host, the *gate*. That is the near host that reaches most others, which passes it on
+// (relay.h). An entry leaves the journal when the gate and the owners that it reaches have it on their disks.
+//
+// A roaming gate is a carrier (carrier.h). Entries stay in the journal when it has them. It may have many of the blocks
+// already, so each is offered before it is sent.
+//
+// If a gate refuses something, the next near host becomes the gate. If all refuse, it is tried again, and keeps its
+// place. Only what can never be taken, such as a row whose copies are damaged, lets others pass.
+//
+// A batch waits for the end of a save (save_watch.h). While more rows are written, they gather for kGatherMs: many
+// files are written several times in a row, and go once. After a full batch, the next one waits for neither.
+//
+// A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes the
+// blocks from a row. It also waits for later blocks that are slow to go: the removed data may live on in a row that has
+// changed again, and stands behind these blocks now.
+//
+// A large file must not hold up all else: after kMostHoldMs puts without blocks go first. Removals never do, or the
+// near hosts would have neither the old data nor its new form, as after `gzip` or `git gc`. Only the memory knows which
+// rows had blocks, so nothing passes a row from before this start.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "cluster/core/core.h"
+#include "cluster/core/rows/hint_cursor.h"
+#include "cluster/core/rows/save_watch.h"
+#include "cluster/core/window.h"
+
+namespace kinfs::cluster {
+
+/// The facts about the entries of a journal that only the memory has.
+struct JournalNotes {
+  std::uint64_t earlier_until = 0;  // entries up to this one are from before this start
+  std::set<RowKey> replaced_large;  // rows that had blocks before
+};
+
+class JournalSender {
+ public:
+  /// `carrier`: the receiver; nullopt: the near hosts.
+  JournalSender(Core& core, const SaveWatch& saves, const JournalNotes& notes, std::optional<NodeId> carrier)
+      : core_(core), saves_(saves), notes_(notes), carrier_(carrier), patience_ms_(core.config.request_timeout_ms) {}
+  void tick();
+  /// `withheld`: see WriteRowsReply. These entries move to kWithheld.
+  void confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld = {});
+  /// The carrier lacks the block that it was offered.
+  void wanted(std::uint64_t id, NodeId from);
+  void refused(std::uint64_t id, NodeId from, const Error& error);
+  /// Whether nothing is under way, and nothing can be sent.
+  bool idle() const;
+  /// Whether the receiver has answered for all entries.
+  bool has_sent_all() const;
+  /// The last refusal, unless something was taken since.
+  const std::optional<Obstacle>& obstacle() const { return obstacle_; }
+
+ private:
+  struct SentRows {
+    std::uint64_t id = 0;
+    std::vector<Hint> hints;
+    std::vector<std::uint32_t> writes;  // the index of each hint's write in the message
+    std::int64_t deadline_ms = 0;
+  };
+  struct SentBlock {
+    BlockHint hint;
+    std::size_t bytes = 0;
+    std::int64_t sent_ms = 0, deadline_ms = 0;
+    bool is_wanted = false;  // it was offered, and waits to be sent
+  };
+  /// The entries of one put.
+  struct Put {
+    RowsOfKey write;
+    std::vector<Hint> hints;
+    bool has_blocks = false;
+    bool is_removal = false;
+  };
+  /// The rows of one message.
+  struct Part {
+    std::vector<RowsOfKey> writes;
+    std::vector<Hint> hints;
+    std::size_t bytes = 0;
+    void add(Put put);
+  };
+  /// These return the entries that are still to be sent, as Reader::hints does.
+  Result<std::vector<Hint>> unsent_rows(std::uint64_t after, std::size_t limit) const;
+  Result<std::vector<BlockHint>> unsent_blocks(std::uint64_t after, std::size_t limit) const;
+  std::vector<NodeId> receivers() const;
+  std::optional<NodeId> choose_gate() const;
+  void expire();
+  void send_blocks();
+  void offer_block(const BlockHint& hint);
+  void send_block(const BlockHint& hint);
+  void send_rows();
+  /// Reads the put that begins at `page[at]`, and moves `at` past it.
+  Put read_put(const std::vector<Hint>& page, std::size_t& at) const;
+  /// Adds the puts of `page` to `part`, up to the first one that waits for `blocks`, the first blocks of the journal.
+  /// Returns the number of that put; 0 if none waits.
+  std::uint64_t take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks, Part& part) const;
+  /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
+  void take_passing(std::uint64_t held, std::size_t limit, Part& part);
+  bool is_full(const Part& part) const;
+  std::int64_t patience_ms() const;
+
+  Core& core_;
+  const SaveWatch& saves_;
+  const JournalNotes& notes_;
+  const std::optional<NodeId> carrier_;
+  mutable HintCursor row_cursor_, block_cursor_;
+  std::optional<NodeId> gate_;
+  std::set<NodeId> refused_by_;  // that have refused the first of what waits
+  std::optional<Obstacle> obstacle_;
+  std::optional<SentRows> rows_;
+  std::map<std::uint64_t, SentBlock> blocks_;  // by the ids of their messages
+  Window window_{Window::kForBlocks};
+  std::size_t last_row_bytes_ = 0;   // of the last batch
+  bool was_full_ = false;            // the last batch
+  std::uint64_t passing_after_ = 0;  // no row up to this one may pass others
+  std::uint64_t blocks_after_ = 0;   // blocks up to this one are under way, or were refused
+  std::uint64_t rows_after_ = 0;     // rows up to this one were refused, one by one
+  std::size_t most_rows_ = 0;        // of the next batch; 0: as many as usual
+  std::int64_t held_since_ms_ = 0;   // since when rows wait for blocks; 0: none do
+  std::int64_t next_ms_ = 0;
+  std::int64_t next_rows_ms_ = 0;
+  std::optional<std::int64_t> waits_since_ms_;  // for SaveWatch
+  std::int64_t patience_ms_;  // with a message; doubled each time one is late, since it may be lost, or take long
+};
+
+}  // namespace kinfs::cluster
