@@ -113,7 +113,7 @@ class OneAway(Absences):
         joiner = self.hosts.add(3)
         joiner.run("kinfs", "join", server.must("kinfs", "invite").strip(), "--mount", SHARED)
         self.set_keep_time([joiner])
-        self.assertNotEqual(server.status()["tasks"], [])
+        wait_until(lambda: server.status()["tasks"] == [], 30, "the join has ended without the laptop")
         self.save_often(server)
         self.comes_to(server, 2 * SIZE)
 

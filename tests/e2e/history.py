@@ -268,6 +268,19 @@ class Near(Past):
         kinfs("forget", self.path(1, "b"))
         self.assertEqual({read(v["copy"]) for v in self.log(2, "")}, {b"clean\n", b"other\n"})
 
+    def test_the_same_content_is_forgotten_under_later_names(self):
+        self.shell("mkdir d; echo 0 > d/c; echo secret > a; sync a; mv a b; mv b d/c")
+        self.shell("echo old > e; sync e; mv e f; echo edit > f")
+        kinfs("snapshot", "create", "moved", self.path(1))
+        self.addCleanup(kinfs, "snapshot", "remove", "moved", self.path(1))
+        self.shell("for text in 1 secret 2; do echo $text > d/c; done")
+        for name in "ae":
+            self.assertIn("forget their new names too", kinfs("forget", self.path(1, name)))
+        self.assertEqual({read(v["copy"]) for v in self.log(2, "")} - {b""}, {b"0\n", b"1\n", b"2\n", b"edit\n"})
+        self.assertEqual(os.listdir(self.past(2, "at/moved", "d")), [])
+        self.assertEqual(read(self.past(2, "at/moved", "f")), b"edit\n")
+        self.assertNotIn("new names", kinfs("forget", self.path(1, "d/c")))
+
     def test_times_are_right_just_after_a_restart(self):
         self.lab.lab("kill", 2)
         self.lab.lab("start", 2)
@@ -397,6 +410,20 @@ class Roaming(Past):
         os.unlink(self.path(1, sibling))
         self.assertEqual([read(v["copy"]) for v in self.log(1, "text") if v["state"] == "discarded"], [loser])
 
+    def test_a_sibling_that_was_left_keeps_its_name_in_the_past(self):
+        self.shell("echo base > f")
+        self.lab.hold({"f": "base\n"}, self.folder)
+        self.lab.cut(2)
+        for host in (2, 1):
+            self.shell(f"echo {host} > f", host=host)
+        self.lab.heal()
+        wait_until(lambda: len(os.listdir(self.path(1))) == 2, 20, "there is a sibling")
+        left = self.shell("rm f; ls")
+        then = moment()
+        self.shell("echo new > f")
+        kinfs("restore", self.path(1), "--exact", "--at", then)
+        self.assertEqual(self.shell("ls"), left)
+
     def test_a_live_sibling_is_not_forgotten(self):
         self.shell("echo base | tee seen unseen")
         self.lab.hold({"seen": "base\n", "unseen": "base\n"}, self.folder)
@@ -410,6 +437,22 @@ class Roaming(Past):
         kinfs("resolve", "-r", "--host", "host1", self.path(1))
         for name in ("seen", "unseen"):
             wait_until(lambda: {read(v["copy"]) for v in self.log(1, name)} == {b"older\n", b"clean\n"}, 5, name)
+
+    def test_a_secret_leaves_the_snapshots_of_the_other_side(self):
+        secret = os.urandom(12).hex()
+        self.shell(f"echo {secret} | tee key1 key2; echo fine > text")
+        self.lab.hold({"key1": secret + "\n", "key2": secret + "\n", "text": "fine\n"}, self.folder)
+        self.lab.cut(2)
+        for host in (1, 2):
+            kinfs("snapshot", "create", f"side{host}", self.path(host))
+            self.addCleanup(kinfs, "snapshot", "remove", f"side{host}", self.path(1))
+            os.unlink(self.path(host, f"key{host}"))
+            self.assertIn(f"host{3 - host} is away", kinfs("forget", self.path(host, f"key{host}")))
+        self.lab.heal()
+        data = [self.lab.state(f"host{host}", "data") for host in (1, 2)]
+        wait_until(lambda: run("grep", "-rqaF", secret, *data).returncode == 1, 90, "no file there has the secret")
+        for host in (1, 2):
+            self.assertEqual(os.listdir(self.past(host, f"at/side{3 - host}")), ["text"])
 
     def test_a_forgotten_secret_leaves_an_absent_host(self):
         for text in ("secret 1", "secret 2"):

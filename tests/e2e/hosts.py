@@ -12,7 +12,7 @@ import signal
 import subprocess
 import tempfile
 
-from lab import BIN, SLACK, wait_until
+from lab import BIN, SLACK, read, wait_until
 
 # Each host needs its own /run: mounts leave files there that are named by process numbers, which are the same on
 # several hosts, and `kinfs init` would find this machine's systemd there.
@@ -116,7 +116,18 @@ class Host(Namespace):
     def kill(self, *programs):
         """Kills the programs with SIGKILL, and waits until they are gone."""
         self.signal(signal.SIGKILL, *programs)
-        wait_until(lambda: not any(self.pids(p) for p in programs), 10, f"{programs} of {self.name} are gone")
+        mine = os.readlink(f"/proc/{self.pid}/ns/pid")
+
+        def is_left(folder):
+            # A process loses its command line before its last thread lets go of files and locks.
+            try:
+                return (read(folder + "/comm").decode(errors="replace").strip() in programs
+                        and os.readlink(folder + "/ns/pid") == mine
+                        and (len(os.listdir(folder + "/task")) > 1 or b") Z " not in read(folder + "/stat")))
+            except OSError:
+                return False
+        wait_until(lambda: not any(map(self.pids, programs)) and not any(map(is_left, glob.glob("/proc/[0-9]*"))), 10,
+                   f"{programs} of {self.name} are gone")
 
     def start(self):
         """Starts the daemon and the mount at SHARED, also after a crash of either."""

@@ -94,7 +94,9 @@ class Howto(joining.Joining):
                      lambda: self.follow("UPGRADE"), self.files_are_removed, self.night_falls, self.a_host_starts_over):
             self.all_is_well()
             step()
-        self.assertEqual(set(SECTIONS) - self.followed, {"WITHOUT ROOT"})
+        # finding.py and instances.py type the last two.
+        self.assertEqual(set(SECTIONS) - self.followed,
+                         {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE"})
 
     def the_first_disk_fails(self):
         server = self.server

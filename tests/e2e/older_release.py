@@ -26,6 +26,7 @@ import http_lab
 import lab as e2e
 from lab import SLACK, Lab, LabTest, must, read, wait_until, write
 from sample_tree import ACL
+from teams import check_team
 
 RELEASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "releases")
 FAR_AHEAD = 10_413_792_000  # 2300-01-01, which releases up to 747a78c showed as a year before 1901
@@ -436,6 +437,41 @@ class Upgrade(LabTest):
         self.assertRegex(done.stderr, rb"(this version of kinfs does not know|reads only level \d): upgrade")
         self.lab.lab("start", 3)
         self.lab.hold(self.files, self.folder, 30)
+
+
+@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
+class TenHosts(LabTest):
+    programs = OTHER
+    hosts = 10
+    keep_writing = Upgrade.keep_writing
+
+    def test_host_by_host_while_programs_write(self):
+        def is_done():
+            return all(status["safe"] and status["cluster"]["has_all_names"]
+                       for status in map(self.lab.status, self.lab.each()))
+        self.files, self.end = {}, threading.Event()
+        self.locks = {host: threading.Lock() for host in self.lab.each()}
+        for number in range(30):
+            os.mkdir(self.lab.at(1, f"old{number}"))
+            write(self.lab.at(1, f"old{number}", "note"), "old")
+            self.lab.kinfs(1, "put", f"key{number}", "old").check_returncode()
+        with ThreadPoolExecutor() as pool:
+            writers = [pool.submit(self.keep_writing, host) for host in (1, 6)]
+            try:
+                for host in self.lab.each():
+                    with self.locks[host]:
+                        restart(self.lab, host, e2e.BIN)
+                wait_until(is_done, 120, lambda: self.lab.kinfs(1, "status").stdout.decode())
+            finally:
+                self.end.set()
+            for writer in writers:
+                writer.result()
+        self.lab.hold(self.files, self.folder, 30)
+        self.assertEqual({self.lab.kinfs(10, "get", f"key{n}").stdout.strip() for n in range(30)}, {b"old"})
+        self.lab.cut(9)
+        self.assertEqual({read(self.lab.at(9, f"old{n}", "note")) for n in range(30)}, {b"old"})
+        self.lab.heal()
+        check_team(self, self.lab, 10)
 
 
 if __name__ == "__main__":

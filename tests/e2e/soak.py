@@ -137,10 +137,12 @@ class Writer(threading.Thread):
         name = f"{folder}/{own}"
         size = self.random.choices([s for s, _ in NEW_SIZES], [w for _, w in NEW_SIZES])[0]
         value = self.checker.begin(self.host.number, name, size)
+        opened = time.monotonic()
         with open(self.path(name), "xb", buffering=0) as file:
             file.write(record(value, size))
             if self.random.random() < 0.2:
                 os.fsync(file.fileno())
+        self.checker.made[name] = (self.host.number, opened, time.monotonic())
         self.checker.acknowledge(value)
         self.known.append(name)
         self.own[folder].add(own)
@@ -195,6 +197,8 @@ class Writer(threading.Thread):
             if name in self.checker.removing or not closed:
                 return
             raise
+        if not data and self.checker.may_be_empty(name, self.host.number):
+            return
         if closed and not self.checker.is_whole(name, data):
             self.checker.violation(f"{self.host.name} shows {name} with {len(data)} bytes {data[:100]!r}")
 
@@ -212,8 +216,8 @@ class Faults:
     """Causes the faults. Each method returns a function that ends its fault."""
     KINDS = ["cut", "one_way", "daemon", "host", "stop", "full", "all", "clock", "join", "leave"]
 
-    def __init__(self, hosts, guest, seed, kinds):
-        self.hosts, self.guest = hosts, guest
+    def __init__(self, hosts, guest, seed, kinds, strikes):
+        self.hosts, self.guest, self.strikes = hosts, guest, strikes
         self.random = random.Random(seed)
         self.kinds = kinds
         self.seen = collections.Counter()
@@ -241,7 +245,12 @@ class Faults:
                 return lambda: None
             host = host if host.is_member else self.random.choice(members_of(self.hosts))
         say(f"{kind} {host.name if kind not in ('all', 'join', 'leave') else ''}")
-        return getattr(self, kind)(host)
+        strike = [time.monotonic(), float("inf")]
+        if kind not in ("clock", "join", "leave"):
+            self.strikes.append(strike)
+        undo = getattr(self, kind)(host)
+        strike[1] = time.monotonic()
+        return undo
 
     def missing(self) -> list[str]:
         """Returns the kinds of faults that have not occurred yet."""
@@ -417,7 +426,7 @@ def soak(minutes, seed, every, kinds, logs):
         set_up(hosts, checker)
         load = Load(hosts, checker, seed)
         guest = Guest(hosts, seed, disk_mib, logs, load.begin, load.end)
-        faults = Faults(hosts, guest, seed, kinds)
+        faults = Faults(hosts, guest, seed, kinds, checker.strikes)
         try:
             ended = load.run(faults, guest, minutes, every)
             finish_change(hosts, checker, guest)
@@ -491,6 +500,9 @@ def test_writer(folder):
     writer.list("dir1")
     writer.read("dir1/here-1")
     assert not checker.wrong, checker.wrong
+    assert not checker.may_be_empty("dir1/here-1", 2)
+    checker.strikes.append([0, time.monotonic()])
+    assert checker.may_be_empty("dir1/here-1", 2) and not checker.may_be_empty("dir1/here-1", 1)
     at = writer.path("dir1/here-1")
     os.truncate(at, 5)
     writer.read("dir1/here-1")

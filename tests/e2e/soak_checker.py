@@ -42,6 +42,8 @@ class Checker:
         self.closed = set()     # names of files that were closed
         self.removing = set()   # names that a writer tried to remove
         self.removed = set()    # names that were removed
+        self.made = {}          # name of a new file -> (host, time before its open, time after its close)
+        self.strikes = []       # [time before, time after] a fault was caused
         self.errors = collections.Counter()
         self.wrong = []
         self.slowest = (0.0, "")
@@ -75,6 +77,12 @@ class Checker:
         """Whether the content of a closed file is one value, as its writer wrote it."""
         values, whole = values_in(data)
         return whole and all(self.size.get(v) == len(data) for v in values)
+
+    def may_be_empty(self, name: str, reader: int) -> bool:
+        """O_EXCL shows the empty file to all hosts. If a fault strikes before the content has reached another host,
+        that host may go on showing it."""
+        writer, opened, closed = self.made.get(name, (reader, 0, 0))
+        return writer != reader and any(opened <= after and before <= closed + 1 for before, after in self.strikes)
 
     def lost(self, found):
         """Returns (value, name) of the acknowledged values that are lost. A value is not lost if it is in `found`,

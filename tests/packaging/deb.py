@@ -24,6 +24,7 @@ GUIDES = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md",
           *glob.glob("man/internals/*.md", root_dir=SOURCE)]
 EXAMPLE = "usr/share/doc/kinfs/examples/kinfs.toml"
 UNIT = "usr/lib/systemd/system/kinfsd.service"
+TEMPLATE = "usr/lib/systemd/system/kinfsd@.service"
 
 
 def run(*argv, **how):
@@ -71,7 +72,7 @@ class DebTest(unittest.TestCase):
         self.assertFalse(os.path.exists(os.path.join(self.control, "conffiles")))
 
     def test_contents(self):
-        expected = set(PROGRAMS) | {UNIT, EXAMPLE} | {f"usr/share/man/{p}.gz" for p in PAGES} | {
+        expected = set(PROGRAMS) | {UNIT, TEMPLATE, EXAMPLE} | {f"usr/share/man/{p}.gz" for p in PAGES} | {
             f"usr/share/doc/kinfs/{name}" for name in (*GUIDES, "copyright", "changelog.gz")}
         expected |= {"usr/share/kinfs/alerts.yml", "usr/share/kinfs/openapi.yaml"}
         expected.add("usr/share/doc/kinfs/examples/cart.py")
@@ -148,6 +149,14 @@ class DebTest(unittest.TestCase):
         if shutil.which("systemd-analyze"):
             self.assertEqual(self.must("systemd-analyze", "verify", "--man=no", "--recursive-errors=no",
                                        f"--root={self.root}", "kinfsd.service").strip(), "")
+
+    def test_the_unit_of_an_instance_shares_no_place(self):
+        with open(self.at(TEMPLATE), encoding="utf-8") as unit:
+            text = unit.read()
+        for line in ("ExecStart=/usr/sbin/kinfsd --config /etc/kinfs/instances/%i/kinfs.toml", "ProtectSystem=strict",
+                     "ConditionPathExists=/etc/kinfs/instances/%i/node.key", "RuntimeDirectory=kinfs-%i",
+                     "StateDirectory=kinfs-%i"):
+            self.assertIn(line + "\n", text)
 
     def script(self, name, *arguments, root):
         """Runs a maintainer script with paths below `root` and programs that only say how they were called."""
