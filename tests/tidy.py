@@ -85,7 +85,8 @@ PARTS = {
     "daemon/base": {"daemon/base"},
     "daemon/host": {"daemon/host", "daemon/base"},
     "daemon/join": {"daemon/join", "daemon/base"},
-    "daemon/serve": {"daemon/serve", "daemon/host", "daemon/join", "daemon/base"},
+    "daemon/find": {"daemon/find", "daemon/host", "daemon/base"},
+    "daemon/serve": {"daemon/serve", "daemon/find", "daemon/host", "daemon/join", "daemon/base"},
     **{f"daemon/cli/{subject}": {f"daemon/cli/{subject}", "daemon/cli/common", "daemon/join", "daemon/base"}
        for subject in ("common", "setup", "state", "files", "kv", "lab", "help")},
     "daemon/web": {"daemon/web", "daemon/cli/common", "daemon/cli/files", "daemon/base"},
