@@ -267,6 +267,12 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
     if (shared_.rows.is_confirmed(**row)) file->confirm_name();
     const bool is_other = now->version.event != file->shown()->version.event;
     if (is_other && is_later(**row, *file) && has_same_bytes(*file, *now)) file->go_on_with(*row, *now);
+    // A database and its log keep their names only if their next versions know of the siblings and markers.
+    const bool is_contested = (*row)->view.has_siblings() && (now->facts.is_logged || database_beside(at));
+    if (!is_other && is_contested && is_later(**row, *file)) {
+      const auto own = file->shown()->entry;
+      file->stand_on(*row, now->version.event, own);
+    }
     co_return Unit{};
   }
   if (shown_with(**row, file->shown()->version.event) != nullptr) co_return Unit{};

@@ -192,6 +192,7 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   file->go_back_for_writers();
   const auto* shown = file->shown() ? &*file->shown() : nullptr;
   entry = entry_on_top(std::move(entry), &file->base()->view, shown);
+  if (entry.branch) entry.branch->hlc = marked_rank(file->base()->row, *entry.branch);
   // The database keeps the plain name when its log ends: SQLite writes nothing back to a file that has moved.
   if (entry.branch && shown->plain && shown->facts.is_logged) entry.branch->hlc = shared_.client.next_hlc();
   auto version = shared_.rows.version(file->base(), file->dots(), shown, entry,

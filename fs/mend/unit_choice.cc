@@ -61,6 +61,8 @@ std::optional<Anchor> anchor_of_git(const std::string& top, const ViewAt& view_a
 std::optional<Anchor> anchor_of_database(const std::string& path, const ViewAt& view_at) {
   const auto database = view_at(path), journals = view_at(path + "-journal");
   if (database.plain() == nullptr) return std::nullopt;
+  if (const auto& only = *database.plain(); only.facts.is_logged && !database.has_siblings() && only.dots.size() == 1)
+    return Anchor{only.version.host, only.version.hlc, true};
   const auto* journal = journals.has_siblings() ? nullptr : journals.plain();
   const auto* own =
       journal != nullptr && journal->entry.size > 0 ? version_by(database, journal->version.host) : nullptr;
@@ -100,11 +102,25 @@ bool is_branch_marked(const Row& row, const Shown& shown) {
   });
 }
 
+/// Whether a marker from before `clock` ranks another branch above `branch`.
+bool has_lost_before(const Row& row, const Branch& branch, Hlc clock) {
+  return std::ranges::any_of(row.versions, [&](const Version& version) {
+    if (!only_keeps_names(version) || clock <= version.hlc) return false;
+    const auto kept = decode_marker(version.value).value_or(Marker{}).kept;
+    const auto own = std::ranges::find_if(kept, [&](const auto& one) { return one.second.event == branch.event; });
+    return own != kept.end() &&
+           std::ranges::any_of(kept, [&](const auto& other) { return own->second.hlc < other.second.hlc; });
+  });
+}
+
 bool has_lost_for_good(const RowState& state, const Shown& sibling, const Anchor& anchor) {
   if (const auto chosen = chosen_at(state.row, sibling); chosen && *chosen < anchor.clock) return true;
   const auto& of_plain = state.view.plain()->entry.branch;
-  // It was written under its sibling name, unless both continue one branch.
-  if (const auto& own = sibling.entry.branch) return !of_plain || of_plain->event != own->event;
+  if (const auto& own = sibling.entry.branch) {
+    if (of_plain && of_plain->event == own->event) return false;  // both continue one branch
+    // It was written as a sibling. That alone is no loss: a program may have had it open when the hosts met.
+    if (own->host != anchor.host || has_lost_before(state.row, *own, anchor.clock)) return true;
+  }
   // Programs have worked beside the sibling while no mender made such choices.
   return of_plain && anchor.clock.physical_ms() - sibling.version.hlc.physical_ms() > kOneCommandMs;
 }
@@ -151,7 +167,7 @@ std::optional<Marker> marker_for_choice(const RowState& state, const Anchor& anc
     if (view.plain() != nullptr && view.plain()->version.event == wanted->version.event) return marker;
   }
   const auto is_recorded = [&](const Shown& one) { return one.plain || is_branch_marked(state.row, one); };
-  if (std::ranges::all_of(state.view.names, is_recorded)) return std::nullopt;
+  if (anchor.may_change || std::ranges::all_of(state.view.names, is_recorded)) return std::nullopt;
   return marker_of_names(state.view, {});
 }
 

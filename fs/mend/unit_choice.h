@@ -21,6 +21,7 @@ namespace kinfs::fs {
 struct Anchor {
   std::string host;
   Hlc clock;
+  bool may_change = false;  // the other host's version of the database may be on its way
 };
 
 /// Returns the names of the row at a path of the form that the unit's has; none if there is no such row.

@@ -89,6 +89,18 @@ Marker marker_of_names(const View& view, const std::map<EventId, EventId>& put_a
   return marker;
 }
 
+Hlc marked_rank(const Row& row, const Branch& branch) {
+  auto out = branch.hlc;
+  for (const auto& version : row.versions) {
+    if (!only_keeps_names(version)) continue;
+    const auto marker = decode_marker(version.value).value_or(Marker{});
+    for (const auto& [event, kept] : marker.kept) {
+      if (kept.event == branch.event) out = std::max(out, kept.hlc);
+    }
+  }
+  return out;
+}
+
 std::vector<Dot> markers_of_names(const Row& row, const View& view) {
   auto dots = view.hidden;
   std::erase_if(dots, [&](const Dot& dot) { return !only_keeps_names(*row.find(dot)); });
@@ -99,10 +111,20 @@ std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::str
   if (keeps_names(view, view_of(after, plain_name))) return std::nullopt;
   auto marker = marker_of_names(view, {});
   std::erase_if(after.versions, only_keeps_names);
-  auto& version = after.versions.emplace_back();
-  version.tombstone = true;
-  version.value = encode(marker);
-  return keeps_names(view, view_of(after, plain_name)) ? std::optional(std::move(marker)) : std::nullopt;
+  after.versions.emplace_back().tombstone = true;
+  const auto is_enough = [&] {
+    after.versions.back().value = encode(marker);
+    return keeps_names(view, view_of(after, plain_name));
+  };
+  if (is_enough()) return marker;
+  // A database with a log would take the name when the winner's log ends, although its own log is a sibling.
+  for (const auto& shown : view.names) {
+    if (shown.plain || !shown.facts.is_logged) continue;
+    auto& branch = marker.kept.at(shown.version.event);
+    branch.left = true;
+    ++branch.hlc.value;  // so that it counts before the marker of a mender that did not know of it
+  }
+  return is_enough() ? std::optional(std::move(marker)) : std::nullopt;
 }
 
 }  // namespace kinfs::fs

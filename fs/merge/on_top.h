@@ -36,6 +36,10 @@ Marker marker_for(const View& view, const Shown* removed);
 /// of a copy which takes its place.
 Marker marker_of_names(const View& view, const std::map<EventId, EventId>& put_anew);
 
+/// Returns the highest rank that `branch` has, or that a marker of `row` has given to an earlier version of it. A
+/// marker names versions, so it misses a file that is saved without pause.
+Hlc marked_rank(const Row& row, const Branch& branch);
+
 /// Returns the dots of the markers in `row` that only keep names. A new such marker takes their place.
 std::vector<Dot> markers_of_names(const Row& row, const View& view);
 

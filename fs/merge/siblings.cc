@@ -254,6 +254,9 @@ bool is_left(const Part& part, const Marks& marks) {
   if (const auto kept = marks.kept.find(part.version->event); kept != marks.kept.end() && kept->second.left)
     return true;
   if ((written && written->left) || std::ranges::count(marks.left_dots, part.version->dot) != 0) return true;
+  // A program may go on with a database that has lost.
+  const auto leaves_branch = [&](const auto& kept) { return kept.second.left && kept.second.event == written->event; };
+  if (part.facts.is_logged && written && std::ranges::any_of(marks.kept, leaves_branch)) return true;
   // Its writer had it under the plain name, and has begun a log there, which fits no other version.
   if (part.facts.is_logged && !has(marks.left, part.version->event)) return false;
   return branch_left(part, marks) || (written && has(marks.left, written->event));

@@ -1,6 +1,7 @@
 """Files that belong together: after a cut, one host's versions have all their plain names. Lock and swap files leave no
 sibling behind.
 """
+import concurrent.futures
 import contextlib
 import glob
 import os
@@ -46,7 +47,7 @@ class Units(LabTest):
             for name, data in files.items():
                 pattern = self.path(host, ".+*".join(os.path.splitext(name)))
                 wait_until(lambda: len(glob.glob(pattern)) >= siblings and read(self.path(host, name)) == data, 10,
-                           f"the chosen version of {name} on host {host}")
+                           lambda: f"the chosen version of {name} on host {host}; beside it: {glob.glob(pattern)}")
 
     def git(self, host, *arguments):
         return must("git", "-c", "user.name=n", "-c", "user.email=a@b.c", "-c", "gc.auto=0", *arguments,
@@ -166,7 +167,41 @@ class Units(LabTest):
                 self.sql(host, f"pragma journal_mode=wal; insert into t values({host})")
             chosen = self.files(LAPTOP, "a.db", "a.db-wal")
         self.expect(chosen)
-        self.assertEqual(self.rows(), [LAPTOP, LAPTOP])
+        for _ in range(2):  # the first reader ends the log
+            self.assertEqual(self.rows(), [LAPTOP, LAPTOP])
+            self.settle()
+
+    def test_an_idle_log_stays_with_its_database(self):
+        self.test_a_busy_log_stays_with_its_database(is_busy=False)
+
+    def test_a_busy_log_stays_with_its_database(self, is_busy=True):
+        def commit():
+            database.execute("insert into t values(?)", (len(committed),))
+            committed.append(len(committed))
+
+        def has_won():
+            if is_busy:
+                commit()
+            return all(glob.glob(self.path(host, f"a.+host{DESKTOP}-*.{ending}"))
+                       for host in self.lab.each() for ending in ("db", "db-wal"))
+
+        committed = []
+        self.sql(DESKTOP, "create table t(x)")
+        self.settle()
+        self.lab.cut(LAPTOP)
+        self.addCleanup(self.lab.heal)
+        self.sql(DESKTOP, "insert into t values('desktop')")
+        with contextlib.closing(sqlite3.connect(self.path(LAPTOP, "a.db"), isolation_level=None)) as database:
+            database.execute("pragma journal_mode=wal")
+            commit()
+            if not is_busy:  # so the end of the log is the first save after the meeting
+                database.execute("pragma synchronous=off")
+            self.sql(DESKTOP, "pragma journal_mode=wal; insert into t values('desktop')")
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                pool.submit(self.lab.heal)
+                wait_until(has_won, 15, lambda: os.listdir(self.path(LAPTOP)))
+        self.settle()
+        self.assertEqual(self.rows(), committed)
 
     def commit_while(self, command, before=":"):
         self.sql(DESKTOP, "create table t(x); pragma journal_mode=wal")

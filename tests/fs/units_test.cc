@@ -97,6 +97,21 @@ TEST_F(Repository, AnEditedSiblingStaysASibling) {
   everywhere(".git/config", "a");
 }
 
+// A program that has the file open saves or closes it in this way.
+TEST_F(Repository, ASaveOfTheSiblingBeforeTheMenderChangesNoChoice) {
+  save(a, {a.ls(".git").at(4)}, "a, closed");
+  mend();
+  everywhere(".git/index", "a, closed");
+}
+
+TEST_F(Repository, TheWinnersEditOfALoserLeavesItASibling) {
+  mend();
+  save(b, {"index"}, "a, refreshed");
+  save(a, {a.ls(".git").at(4)}, "b, edited");
+  mend();
+  everywhere(".git/index", "a, refreshed");
+}
+
 TEST_F(Repository, AStatusBeforeTheMenderChangesNoChoice) {
   save(a, {"index"}, "b, refreshed");
   mend();
