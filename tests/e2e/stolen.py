@@ -104,6 +104,30 @@ class Theft(Joining):
             self.assertEqual([h["name"] for h in host.status()["hosts"]], ["host1", "host2"])
         self.is_refused_anew(thief, away)
 
+    def test_a_laptop_that_met_the_thief_does_not_leave_with_its_own_edit(self):
+        server, laptop, stolen, _ = self.hosts.all
+        self.found(server, laptop, stolen, roaming=[laptop, stolen])
+        for host in (server, stolen):
+            self.hosts.cut(host)
+        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        write(self.on(stolen, "work/small"), "forged")
+        write(self.on(laptop, "work/small"), "mine")
+        self.hosts.heal(stolen)
+        (sibling,) = wait_until(lambda: set(os.listdir(self.on(laptop, "work"))) - set(FILES), 30, laptop.log)
+        self.hosts.heal(server)
+        wait_until(lambda: laptop.status()["withheld"] == 1, 30, laptop.log)
+        self.says(laptop.run("kinfs", "status"), ATTENTION, "came from a stolen host stay on this host alone")
+        laptop.must("kinfs", "umount", SHARED)
+        self.says(laptop.run("kinfs", "leave"), REFUSED, "some files are on this host alone")
+        laptop.kill("kinfsd")
+        laptop.start()
+        self.assertEqual(read(self.on(laptop, f"work/{sibling}")), b"forged")
+        os.unlink(self.on(laptop, f"work/{sibling}"))
+        wait_until(lambda: laptop.status()["withheld"] == 0, 30, laptop.log)
+        laptop.must("kinfs", "umount", SHARED)
+        self.says(laptop.run("kinfs", "leave"), DONE, "the other hosts have all of its data")
+        self.assertEqual(read(self.on(server, "work/small")), b"mine")
+
     def test_a_lost_host_is_reported_as_stolen_later(self):
         server, desktop, laptop, _ = self.hosts.all
         self.found(server, desktop, laptop, roaming=[laptop])

@@ -279,6 +279,12 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
   // Excusing is allowed while many changes wait: it ends the waiting.
   error = request.change == Change::kExcuse ? objection_to_excuse(*node, request.force) : too_many();
   if (!error && request.change == Change::kLeave && *node == core_.config.self) error = objection_to_leave();
+  if (!error && (goes || (turns && !share.roams)) && *node == core_.config.self &&
+      core_.store.hint_count(kWithheld) != 0) {
+    error = refused(
+        "some files are on this host alone, because a stolen host has changed them. Save, restore or remove them "
+        "first; see `Laptops that meet` in kinfs(7)");
+  }
   if (!error && request.change == Change::kRoam) error = objection_to_roaming();
   if (!error && request.change == Change::kRoam && core_.placement.head().near_hosts() == 1) {
     error = refused(name_of(*node) + " is the only host of this cluster that does not roam, and one has to stay");

@@ -5,6 +5,8 @@
 
 #include <vector>
 
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
@@ -27,6 +29,26 @@ void say_what_lost_allows(const Json& status, const std::string& host) {
 
 bool is_leaving(const Json& cluster) {
   return cluster.at("knows_members") == true && cluster.at("is_member") == false && !cluster.value("is_excused", false);
+}
+
+/// A near host may have refused some changes while this host was leaving. Throws Json::exception.
+int tell_departure(const std::string& socket) {
+  auto session = Session::open(socket);
+  const auto status = session ? session->admin("status") : pass(std::move(session));
+  if (!status) return give_up(status.error());
+  const auto data = status->at("disk").at("path").get<std::string>();
+  const auto has_left = fmt::format("{} has left cluster {}", status->at("node").at("name").get<std::string>(),
+                                    status->at("cluster").at("id").get<std::string>());
+  if (const auto words = withheld_words(*status); !words.empty()) {
+    complain(fmt::format("{}, but {}. Before you delete its data, stop kinfsd and run: kinfs export {} FOLDER",
+                         has_left, words, pasteable(data)));
+    return kExitAttention;
+  }
+  fmt::print(
+      "{}, and the other hosts have all of its data.\nYou can now stop kinfsd and delete {}. "
+      "To use this machine in a cluster again, see `kinfs help reset`.\n",
+      has_left, data);
+  return kExitDone;
 }
 
 }  // namespace
@@ -72,16 +94,9 @@ int leave(const LeaveOptions& options) {
     }
     if (!self_leaves) say_what_lost_allows(*status, options.lost);
     if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());
-    if (self_leaves) {
-      fmt::print(
-          "{} has left cluster {}, and the other hosts have all of its data.\nYou can now stop kinfsd and delete {}. "
-          "To use this machine in a cluster again, see `kinfs help reset`.\n",
-          status->at("node").at("name").get<std::string>(), status->at("cluster").at("id").get<std::string>(),
-          status->at("disk").at("path").get<std::string>());
-    } else {
-      fmt::print("{} is no longer a member. The other hosts have replaced its copies from their own.\n",
-                 printable(options.lost));
-    }
+    if (self_leaves) return tell_departure(socket);
+    fmt::print("{} is no longer a member. The other hosts have replaced its copies from their own.\n",
+               printable(options.lost));
     return kExitDone;
   } catch (const Json::exception& e) {
     return give_up_unreadable(e);

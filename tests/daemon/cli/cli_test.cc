@@ -5,6 +5,7 @@
 
 #include "daemon/base/context_token.h"
 #include "daemon/base/exit_code.h"
+#include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/kv/kv.h"
 #include "daemon/cli/kv/writes.h"
@@ -293,6 +294,11 @@ TEST(HostConfig, WhatAFileSaysStays) {
   // A port that is handed on from elsewhere.
   EXPECT_EQ(after("[node]\n  listen = \"tcp://192.0.2.7:7946\"\n", elsewhere).listen, "tcp://192.0.2.7:7946");
   EXPECT_EQ(after("node.listen = \"tcp://0.0.0.0:7946\"\n", elsewhere).listen, "tcp://0.0.0.0:7946");
+}
+
+TEST(SizeLimit, IsToldBeyond64Hosts) {
+  EXPECT_EQ(size_limit_words(64), "");
+  EXPECT_NE(size_limit_words(65).find("goes to all 65"), std::string::npos);
 }
 
 }  // namespace
