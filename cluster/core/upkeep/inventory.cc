@@ -1,6 +1,7 @@
 #include "cluster/core/upkeep/inventory.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "storage/model/record_codec.h"
@@ -94,11 +95,13 @@ Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, co
   for (Bytes after = walk.question.after;;) {
     auto page = core_.store.tree_refs({}, after, kRefsPerPage);
     if (!page) return pass(std::move(page));
-    for (auto& ref : page->refs) {
-      after = tree_ref_key(ref);
-      if (!last.empty() && after > last) return out;
+    // A key costs a hash, and most references of a large cluster need none.
+    auto& refs = page->refs;
+    const auto end = last.empty() ? refs.end() : std::ranges::upper_bound(refs, last, {}, tree_ref_key);
+    if (!page->complete) after = tree_ref_key(refs.back());
+    for (auto& ref : std::span(refs.begin(), end)) {
       if (is_live(ref)) {
-        add_to(out.live, after);
+        add_to(out.live, tree_ref_key(ref));
         out.live_trees.insert({ref.row.volume, std::move(ref.tree)});
       } else if (ref.named_by == node || (ref.kept_for == node && ref.unused_since < walk.began_at)) {
         out.kept.push_back(std::move(ref));
@@ -106,7 +109,7 @@ Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, co
         std::ranges::copy(contacts_.keepers_of(ref), std::back_inserter(out.keepers[{ref.row.volume, ref.tree}]));
       }
     }
-    if (page->complete) return out;
+    if (page->complete || end != refs.end()) return out;
   }
 }
 
@@ -119,7 +122,8 @@ void Inventory::take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPag
     if (own.live_trees.contains({need.volume, need.tree})) continue;
     ++walk.needs;
     const auto keepers = own.keepers.find({need.volume, need.tree});
-    const bool is_kept = keepers != own.keepers.end() && contains(keepers->second, need.member);
+    const bool is_kept = keepers != own.keepers.end() && contains(keepers->second, need.member) &&
+                         !core_.bug(PlantedBug::kNameNeedsTwice);
     if (!is_of_third || !is_kept || !contacts_.stand_for(*theirs)) walk.named.insert(need);
   }
 }
@@ -162,17 +166,14 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
   const auto page = core_.store.tree_refs({}, question.after, kRefsPerPage);
   if (!page) return answer(Refusal{page.error()});
   ListNeedsReply reply{.contacts = contacts_.clocks()};
-  bool is_complete = page->complete;
+  std::size_t listed = 0;
   const auto& layout = core_.placement.head();
   const bool tells_of_others = !layout.splits_rows() || !layout.roams(message.from);
   for (const auto& ref : page->refs) {
-    if (reply.needs.size() >= kMostNeeds / 2) {
-      is_complete = false;
-      break;
-    }
-    reply.last = tree_ref_key(ref);
+    if (reply.needs.size() >= kMostNeeds / 2) break;
+    ++listed;
     if (is_live(ref)) {
-      add_to(reply.live, reply.last);
+      add_to(reply.live, tree_ref_key(ref));
       if (question.with_live) reply.needs.push_back({ref.row.volume, ref.tree, core_.config.self});
       continue;
     }
@@ -181,7 +182,7 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
         reply.needs.push_back({ref.row.volume, ref.tree, member});
     }
   }
-  if (is_complete) reply.last.clear();
+  if (!page->complete || listed < page->refs.size()) reply.last = tree_ref_key(page->refs.at(listed - 1));
   answer(std::move(reply));
 }
 
