@@ -314,6 +314,7 @@ void MemStore::erase_row(const RowKey& key, SumChanges& sums) {
   sums.note(ItemKind::kRow, name, digest_of(name, it->second), std::nullopt);
   undo_.emplace_back(RowUndo{key, std::move(it->second)});
   rows_.erase(it);
+  row_keys_.erase(name);
 }
 
 void MemStore::erase_block(const BlockKey& key, SumChanges& sums) {
@@ -324,6 +325,7 @@ void MemStore::erase_block(const BlockKey& key, SumChanges& sums) {
   block_bytes_ -= it->second.bytes->size();
   undo_.emplace_back(BlockUndo{key, std::move(it->second)});
   blocks_.erase(it);
+  block_keys_.erase(name);
 }
 
 void MemStore::set_sums(const SumChanges& changes) {
@@ -433,6 +435,7 @@ void MemStore::take_back(Undo& undo) {
   if (auto* row = std::get_if<RowUndo>(&undo)) {
     if (row->before) {
       rows_[row->key] = std::move(*row->before);
+      row_keys_.try_emplace(row_key_bytes(row->key), row->key);
     } else {
       rows_.erase(row->key);
     }
@@ -452,6 +455,7 @@ void MemStore::take_back(Undo& undo) {
     } else {
       block_bytes_ += block->before.bytes->size();
       blocks_[block->key] = block->before;
+      block_keys_.try_emplace(block_key_bytes(block->key), block->key);
     }
   } else if (auto* ref = std::get_if<RefUndo>(&undo)) {
     if (ref->before) {

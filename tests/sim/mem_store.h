@@ -161,7 +161,7 @@ class MemStore : public Store {
   std::map<BlockKey, Block> blocks_;
   std::map<Bytes, TreeRef> refs_;
   std::map<Bytes, Bytes, std::less<>> past_;
-  // Every key that was ever here, in the order of items().
+  // The keys in the order of items(). Those that a crash has lost stay.
   std::map<Bytes, RowKey> row_keys_;
   std::map<Bytes, BlockKey> block_keys_;
   SumTrees sums_;
