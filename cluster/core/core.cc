@@ -248,6 +248,8 @@ Message Core::stamped(Message message) {
   bans.stamp(message);
   message.level = dots.level();
   message.reads = reads_;
+  // If the configuration lists the hosts, a new or older disk may look like one after a power cut.
+  message.lacks_rows = config.members_grow ? dots.lacks_any() : dots.lacks_blocks();
   return message;
 }
 

@@ -416,6 +416,7 @@ struct Message {
   FormatLevel level = {};  // of the cluster, as far as the sender knows (members/level_keeper.h)
   HostLevels reads = {};
   Bytes lane_word = {};  // from one transport to the other (net/lanes.h)
+  bool lacks_rows = false;  // the sender's disk is new, older or damaged, and not filled yet
 };
 
 /// Turns the error of a repeated attempt into one that leaves the outcome open, since an earlier attempt may have been

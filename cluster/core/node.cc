@@ -108,6 +108,7 @@ void Node::receive(Message message, Time now) {
   core.count(&Counters::messages_in);
   parts_->bans.heard(message);
   parts_->heartbeat.note_sender(message);
+  if (message.lacks_rows && !core.bug(PlantedBug::kAgreeAcrossDisks)) parts_->reaper.note_loss();
   const auto serving = parts_->admission.serving(message);
   if (serving == Membership::Serving::kServe) return route(*parts_, message);
   parts_->membership.behind(message.from);

@@ -156,6 +156,11 @@ enum class PlantedBug : std::uint32_t {
   kReapOnlyTogether,      // removed rows stay until all laptops are on at one time
   kReapWithoutAbsent,     // a floor rises without the agreement of a laptop that is away
   kGiveGravesBack,        // a laptop gives back the rows that were reaped while it was away
+  kAgreeAcrossDisks,      // agreements to reap still count after a member has lost rows
+  kSkipLaptopBlocks,      // a near host of a large cluster never takes a block that only a laptop has
+  kPassReclaimed,         // the laptops of a large cluster give reclaimed blocks back
+  kKeepAllOnLaptops,      // they keep all blocks for each other after a member has gone
+  kNameNeedsTwice,        // each host of a large cluster records what all others keep for absent members
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

@@ -78,6 +78,7 @@ Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   m.hlc = {in.hlc()};
   m.body = decoder.body(in);
   m.level = FormatLevel{in.format_level()};
+  m.lacks_rows = in.lacks_rows();
   m.reads = {FormatLevel{in.daemon_reads()}, FormatLevel{in.all_read()}};
   m.lane_word = in.lane_word();
   if (in.has_ban_sum()) m.ban_sum = in.ban_sum();

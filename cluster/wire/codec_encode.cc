@@ -563,6 +563,7 @@ Encoded encode(const Message& message) {
     header.set_hlc(message.hlc.value);
     header.set_ttl_ms(message.ttl_ms);
     header.set_format_level(number_of(message.level));
+    header.set_lacks_rows(message.lacks_rows);
     header.set_daemon_reads(number_of(message.reads.daemon));
     header.set_all_read(number_of(message.reads.all));
     if (!message.lane_word.empty()) header.set_lane_word(message.lane_word);

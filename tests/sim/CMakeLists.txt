@@ -91,6 +91,10 @@ scenario_finds(87_bystanders await-silently)
 scenario_finds(88_the_laptops_server_leaves leave-with-contacts)
 scenario_finds(89_laptops_take_turns reap-only-together give-graves-back)
 scenario_finds(90_a_laptop_has_the_last_copy reap-without-absent)
+scenario_finds(91_a_laptop_has_the_last_block skip-laptop-blocks)
+scenario_finds(92_the_last_carrier agree-across-disks)
+scenario_finds(93_the_gate_keeps_its_share hint-for-all)
+scenario_finds(94_space_comes_back_in_a_team pass-reclaimed name-needs-twice keep-all-on-laptops)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk

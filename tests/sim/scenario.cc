@@ -100,6 +100,7 @@ class Scenario {
   Result<void> fetch(const std::string& block, std::size_t host);
   Result<void> whole(std::size_t host);
   Result<void> catch_up(std::size_t host);
+  Result<void> references(std::size_t host, const std::string& most);
   Result<void> keeps(std::size_t host, const std::string& block);
 
   std::vector<std::size_t> that_have(const RowKey& key) const;
@@ -155,6 +156,10 @@ Result<void> Scenario::line(const Words& w) {
   if (is("whole", 2)) return with_host(w[1], [&](std::size_t host) { return whole(host); });
   if (is("catch-up", 2)) return with_host(w[1], [&](std::size_t host) { return catch_up(host); });
   if (is("keeps", 3)) return with_host(w[1], [&](std::size_t host) { return keeps(host, w[2]); });
+  if (is("lacks", 3)) {
+    return with_host(w[1], [&](std::size_t host) { return keeps(host, w[2]) ? bad("it is there") : Result<void>(); });
+  }
+  if (is("references", 6)) return with_host(w[2], [&](std::size_t host) { return references(host, w[5]); });
   if (is("ban", 4)) return with_hosts(w[1], w[3], [&](std::size_t host, std::size_t by) { return ban(host, by); });
   if (w[0] == "banned") return banned(w);
   if (is("hints", 7)) return hints(w);
@@ -256,7 +261,6 @@ void Scenario::name(const std::string& as, const std::vector<std::size_t>& owner
     names_[called] = owners[i];
     world_->trace(fmt::format("{} is host{}", called, owners[i] + 1));
   }
-  if (as != "owner") return;
   names_.erase("other");
   for (std::size_t h = world_->hosts(); h-- > 0;) {
     if (std::find(owners.begin(), owners.end(), h) == owners.end()) names_["other"] = h;
@@ -739,6 +743,11 @@ Result<void> Scenario::catch_up(std::size_t host) {
 }
 
 // keeps HOST BLOCK
+Result<void> Scenario::references(std::size_t host, const std::string& most) {
+  const auto there = world_->store(host).tree_refs({}, {}, SIZE_MAX).value().refs.size();
+  return there <= std::stoul(most) ? Result<void>() : bad(fmt::format("there are {}", there));
+}
+
 Result<void> Scenario::keeps(std::size_t host, const std::string& block) {
   const auto bytes = world_->store(host).get_block(block_of(block));
   if (bytes) return {};

@@ -25,11 +25,12 @@
 //   replica HOST has V ... of KEY       what lies on its disk; "nothing" for none
 //   hidden KEY on HOST for MS           waits; at no moment does its disk have more of KEY than tombstones
 //   hints on HOST for HOST are N
-//   block BLOCK                         names the owners of BLOCK keeper1, keeper2, ...
+//   references on HOST at most N        to trees of blocks
+//   block BLOCK                         names the owners of BLOCK keeper1, keeper2, ... and the first other host other
 //   store BLOCK via HOST [synced] [is OUTCOME] | fetch BLOCK via HOST
 //                                       a BLOCK whose name begins with "full" has 256 KiB
 //                                       a BLOCK called BASE+MORE goes as a patch of BASE
-//   keeps HOST BLOCK                    the block lies on its disk
+//   keeps HOST BLOCK | lacks HOST BLOCK the block lies on its disk, or not
 //   cut HOST ... | cut HOST to HOST     messages are lost
 //   slow HOST to HOST MS                each message takes MS more
 //   slow-blocks HOST to HOST MS         each message with a block takes MS more

@@ -130,7 +130,8 @@ void Year::save(std::size_t host, const RowKey& key, Content content) {
   version.tombstone = content == Content::kNone;
   if (!version.tombstone) files_[key].insert(version.value = std::to_string(saves_));
   if (content == Content::kLarge) {
-    const BlockKey block{key.volume, version.value, 0, sha256(version.value)};
+    // One id for each seat, as if one file were written over: only its trees tell which of its blocks live.
+    const BlockKey block{key.volume, key.partition_key, 0, sha256(version.value)};
     ask<cluster::BlockStored>(host, cluster::PutBlockRequest{block, share(version.value), {true}});
     version.tree = BlockTree{block.file_id, 0, block.hash};
   }
@@ -188,7 +189,7 @@ void Year::check_end() {
   for (const auto& [key, values] : files_) {
     for (const auto row = world_.store(0).get(key).value(); const auto& version : row.versions) {
       if (!version.tree) continue;
-      ask<cluster::BlockFound>(0, cluster::GetBlockRequest{{key.volume, version.value, 0, sha256(version.value)}});
+      ask<cluster::BlockFound>(0, cluster::GetBlockRequest{{key.volume, key.partition_key, 0, sha256(version.value)}});
     }
   }
 }

@@ -260,6 +260,8 @@ void AntiEntropy::surrender_what_others_have() {
     return keepers.empty() || pass_->unreadable.contains({of.kind, of.partition}) ||
            !std::all_of(keepers.begin(), keepers.end(), [&](NodeId keeper) {
              if (!core_.wants_all(keeper, of.kind, of.partition)) return true;
+             // Among many laptops one is always away, and their gate would keep all that they write.
+             if (core_.is_left_to_compare(keeper) && core_.placement.head().roams(keeper)) return true;
              return is_sure_of(keeper) && !pass_->not_had_by.contains({keeper, {of.kind, of.partition}});
            });
   });

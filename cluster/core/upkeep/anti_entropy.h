@@ -187,6 +187,7 @@ class AntiEntropy {
   void sort_out(Walk& walk, const std::vector<Item>& here, const std::optional<Bytes>& last);
   Hlc reaped(const Place& place) const;
   void forget(const Reap& reap);
+  void leave_reclaimed(NodeId node, Walk& walk);
   void exchange(NodeId node, Walk& walk);
   void fetch(NodeId node, Walk& walk, const Bytes& key);
   void give_rows(NodeId node, Walk& walk);

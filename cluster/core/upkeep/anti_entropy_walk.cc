@@ -3,6 +3,7 @@
 
 #include "cluster/core/upkeep/anti_entropy.h"
 #include "cluster/core/upkeep/reaper.h"
+#include "cluster/core/upkeep/tree_refs.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -54,7 +55,10 @@ void AntiEntropy::go_on(NodeId node, Peer& peer) {
   }
   if (!walk.theirs) return ask_for_items(node, walk);
   const auto compared = compare_page(walk);
-  if (compared) return exchange(node, walk);
+  if (compared) {
+    leave_reclaimed(node, walk);
+    return exchange(node, walk);
+  }
   cannot_list(core_.config.self, compared.error());
   leave_over(node);
   lacks(node, walk.place);
@@ -155,18 +159,37 @@ void AntiEntropy::forget(const Reap& reap) {
   core_.save(core_.new_id(), std::move(batch));
 }
 
+/// Among many laptops, one always has a reclaimed block still, and it would go round for ever. Their new blocks come by
+/// the journal. So a near host takes the others only if a reference leads to them. If it cannot tell, it takes them
+/// once after it may have lost some.
+void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
+  const auto& layout = core_.placement.head();
+  if (walk.place.first == ItemKind::kRow || pass_->only_gives() || !layout.splits_rows() ||
+      core_.config.reclaim_after_ms == 0 || core_.roams() == layout.roams(node) ||
+      core_.bug(PlantedBug::kPassReclaimed))
+    return;
+  if (core_.roams()) return walk.give.clear();
+  if (core_.bug(PlantedBug::kSkipLaptopBlocks)) walk.fetch.clear();
+  if (core_.lacks_blocks()) return;
+  std::optional<BlockKey> span;
+  std::optional<std::set<Digest256>> referenced;
+  const auto left = std::erase_if(walk.fetch, [&](const Bytes& name) {
+    auto key = parse_block_key(name);
+    if (!key) return false;
+    const auto hash = std::exchange(key->hash, {});
+    if (std::exchange(span, *key) != *key) referenced = referenced_blocks(core_.store, *key);
+    return referenced ? !referenced->contains(hash) : taken_since_ms_.contains(node);
+  });
+  if (left == 0) return;
+  // Their rows may come later in this pass, so the next one looks again, also at partitions that are empty here.
+  pass_->not_taken.insert(node);
+  started_ = true;
+}
+
 void AntiEntropy::exchange(NodeId node, Walk& walk) {
   const bool rows = walk.place.first == ItemKind::kRow;
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
   if (!core_.wants_all(node, walk.place.first, walk.place.second)) walk.give.clear();
-  // Among many laptops, one always has a reclaimed block still, and it would go round for ever. Their new blocks come
-  // by the journal. So a near host takes the others only once after it may have lost some.
-  const auto& layout = core_.placement.head();
-  if (!rows && !pass_->only_gives() && layout.splits_rows() && core_.config.reclaim_after_ms != 0 &&
-      core_.roams() != layout.roams(node)) {
-    if (core_.roams()) walk.give.clear();
-    if (!core_.roams() && taken_since_ms_.contains(node) && !core_.lacks_blocks()) walk.fetch.clear();
-  }
   const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
   const auto& window = peers_.at(node).row_window;
   const auto may_send = [&](std::size_t most) { return walk.under_way.size() < most && window.is_open(); };

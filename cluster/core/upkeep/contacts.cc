@@ -66,7 +66,7 @@ void Contacts::begin(Hlc clock, bool has_past) {
 /// Keeps all that the member may have come to need since its last inventory here. The laptops of a large cluster leave
 /// that to the near hosts: one of them has always missed a member, and would keep the others from freeing anything.
 void Contacts::keep_all_for(NodeId node, Hlc clock) {
-  if (core_.roams() && core_.placement.head().splits_rows()) return;
+  if (core_.roams() && core_.placement.head().splits_rows() && !core_.bug(PlantedBug::kKeepAllOnLaptops)) return;
   const auto listed_at = listed_at_[node];
   auto sent_from = earlier_by(listed_at, core_.config.reclaim_after_ms);
   auto& contact = book_.members[node];

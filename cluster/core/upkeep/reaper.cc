@@ -34,13 +34,14 @@ bool Reaper::may_be_absent(NodeId keeper, Shard shard) const {
          !core_.bug(PlantedBug::kReapOnlyTogether);
 }
 
-/// A member that has gone may have given a last copy to a keeper that had agreed before.
+/// A member that has gone, or has lost its rows, may have given a last copy to a keeper that had agreed before.
 void Reaper::follow_members() {
   const auto& hosts = core_.placement.hosts();
-  const bool has_loss = std::erase_if(agreed_, [&](const auto& entry) { return !hosts.contains(entry.first); }) != 0;
+  has_loss_ |= std::erase_if(agreed_, [&](const auto& entry) { return !hosts.contains(entry.first); }) != 0;
   for (const auto node : hosts) {
-    for (auto& [shard, agreement] : agreed_[node]) agreement.until = has_loss ? Hlc{} : agreement.until;
+    for (auto& [shard, agreement] : agreed_[node]) agreement.until = has_loss_ ? Hlc{} : agreement.until;
   }
+  has_loss_ = false;
 }
 
 Reaper::Agreement Reaper::agreed(NodeId keeper, Shard shard) const {
@@ -205,6 +206,7 @@ void Reaper::reap_page() {
   if (pass.next == pass.chosen.size()) return pass_.reset();
   const auto& chosen = pass.chosen[pass.next];
   const auto partition = chosen.sum.partition;
+  if (has_loss_) follow_members();
   auto floor = pass.floor;
   for (const auto keeper : chosen.left_out) floor = std::min(floor, agreed(keeper, partition).until);
   if (const auto* clocks = sums_.clocks(partition); clocks != nullptr && clocks->grave > floor && pass.after.empty()) {

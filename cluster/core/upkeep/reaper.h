@@ -46,6 +46,8 @@ class Reaper {
  public:
   Reaper(Core& core, PartitionSums& sums, const Horizon& horizon) : core_(core), sums_(sums), horizon_(horizon) {}
   void tick();
+  /// A member has lost rows. All keepers must agree anew.
+  void note_loss() { has_loss_ = true; }
   // These return whether the answer was to a question from here.
   bool replied(std::uint64_t id, NodeId from, const ComparePartitionsReply& reply);
   bool replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply);
@@ -108,6 +110,7 @@ class Reaper {
   std::optional<Pass> pass_;
   /// Only of this start, since the disk may have lost rows before it. Each member has an entry.
   std::map<NodeId, std::map<Shard, Agreement>> agreed_;
+  bool has_loss_ = false;  // since follow_members()
   std::int64_t next_ms_ = 0;
   std::size_t first_ = 0;  // partition that the next pass begins with
 };

@@ -23,6 +23,10 @@
 
 namespace kinfs::cluster {
 
+/// Returns the blocks in the span of `key` to which a reference in `store` leads; nullopt if it lacks a node on the
+/// way.
+std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const BlockKey& key);
+
 class TreeRefs {
  public:
   /// The members for which the last sweep found references.
