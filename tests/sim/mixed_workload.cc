@@ -237,7 +237,7 @@ void MixedRun::work() {
 
 void MixedRun::settle() {
   world_.run_until(world_.now_us() + 6'000'000);
-  if (!world_.run_until([this] { return world_.idle() && world_.services_idle(); }, 600'000'000))
+  if (!world_.run_until([this] { return world_.services_idle() && world_.idle(); }, 600'000'000))
     world_.complaints.insert("the hosts do not come to rest:" + world_.why_not_idle());
 }
 

@@ -612,7 +612,7 @@ bool World::idle() const {
     if (h.gone) return true;
     if (!h.joined) return false;
     if (h.node == nullptr || !h.node->idle() || h.node->layouts().changing()) return false;
-    if (!h.node->layouts().is_member(h.node->members().front().node)) return false;
+    if (!h.node->layouts().is_member(h.node->self())) return false;
     if (any_member()->layouts().head().id != h.node->layouts().head().id) return false;
     const auto peers = h.node->peers();
     return std::all_of(peers.begin(), peers.end(),
