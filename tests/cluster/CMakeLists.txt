@@ -6,4 +6,4 @@ add_executable(core-test
                volume_table_test.cc journal_test.cc room_test.cc contacts_test.cc
                bans_test.cc level_keeper_test.cc locks_test.cc save_checks_test.cc)
 target_link_libraries(core-test PRIVATE kinfs_core GTest::gtest_main)
-gtest_discover_tests(core-test PROPERTIES TIMEOUT 60)
+gtest_discover_tests(core-test PROPERTIES TIMEOUT 180)

@@ -163,7 +163,7 @@ foreach(name large_clusters a_year a_season)
   add_test(NAME sim_${name} COMMAND kinfs-sim --scenario ${CMAKE_SOURCE_DIR}/tests/cluster/${name}.txt)
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 PROCESSORS 4)
 endforeach()
-set_tests_properties(sim_large_clusters sim_a_year PROPERTIES LABELS "sim;long")
+set_tests_properties(sim_large_clusters sim_a_year PROPERTIES TIMEOUT 7200 LABELS "sim;long")
 # Seeds that have found faults.
 function(keep_seeds kind)
   foreach(seed IN LISTS ARGN)

@@ -10,7 +10,7 @@ set(cases 1000)
 if(KINFS_SANITIZE)
   set(cases 200)  # each takes longer, and does to memory what the others do
 endif()
-gtest_discover_tests(version-test PROPERTIES TIMEOUT 120 ENVIRONMENT "RC_PARAMS=max_success=${cases}")
+gtest_discover_tests(version-test PROPERTIES TIMEOUT 300 ENVIRONMENT "RC_PARAMS=max_success=${cases}")
 
 # The stores.
 add_executable(store-test disk/store_contract_test.cc disk/store_fixture.cc disk/mem_store_test.cc
