@@ -1,4 +1,6 @@
 // Whose blocks are needed is known with the row that needs them, and for some time after.
+#include "cluster/core/upkeep/tree_refs.h"
+
 #include <algorithm>
 
 #include "core_fixture.h"
@@ -126,6 +128,22 @@ TEST_F(TreeRefsTest, TheTimeThatTheHostDoesNotRunDoesNotCount) {
   EXPECT_EQ(ref("one")->unused_since, before);
   play(20);
   EXPECT_FALSE(ref("one"));
+}
+
+TEST(ReferencedBlocks, AreFoundInALaterSpanUnlessANodeIsMissing) {
+  const auto hash_of = [](const Bytes& block) { return Bytes(bytes_view(sha256(block))); };
+  const auto in_span = [](std::uint64_t span, const Bytes& block) {
+    return BlockKey{kVolumeHome, "file", span, sha256(block)};
+  };
+  const Bytes node = hash_of("live"), root = hash_of("absent node") + hash_of(node);
+  MemStore store;
+  EXPECT_TRUE(referenced_blocks(store, in_span(1, "")).value().empty());
+  ASSERT_TRUE(store.apply({.put_refs = {{{"file", 2, sha256(root)}, {kVolumeHome, "d", "name"}}}}));
+  ASSERT_TRUE(store.put_block(in_span(0, root), share(root), 1));
+  ASSERT_TRUE(store.put_block(in_span(1, node), share(node), 1));
+  EXPECT_TRUE(referenced_blocks(store, in_span(1, "")).value().contains(sha256("live")));
+  EXPECT_FALSE(referenced_blocks(store, in_span(2, "")).value().contains(sha256("live")));
+  EXPECT_FALSE(referenced_blocks(store, in_span(0, "")));
 }
 
 }  // namespace

@@ -117,6 +117,7 @@ class Theft(Joining):
         self.hosts.heal(server)
         wait_until(lambda: laptop.status()["withheld"] == 1, 30, laptop.log)
         self.says(laptop.run("kinfs", "status"), ATTENTION, "came from a stolen host stay on this host alone")
+        self.says(laptop.run("kinfs", "nodes", "host2", "--roaming", "no"), REFUSED, "on this host alone")
         laptop.must("kinfs", "umount", SHARED)
         self.says(laptop.run("kinfs", "leave"), REFUSED, "some files are on this host alone")
         laptop.kill("kinfsd")

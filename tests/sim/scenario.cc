@@ -742,12 +742,13 @@ Result<void> Scenario::catch_up(std::size_t host) {
   return {};
 }
 
-// keeps HOST BLOCK
+// references on HOST at most N
 Result<void> Scenario::references(std::size_t host, const std::string& most) {
   const auto there = world_->store(host).tree_refs({}, {}, SIZE_MAX).value().refs.size();
   return there <= std::stoul(most) ? Result<void>() : bad(fmt::format("there are {}", there));
 }
 
+// keeps HOST BLOCK
 Result<void> Scenario::keeps(std::size_t host, const std::string& block) {
   const auto bytes = world_->store(host).get_block(block_of(block));
   if (bytes) return {};

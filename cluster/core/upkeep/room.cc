@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "cluster/core/upkeep/partition_sums.h"
+#include "cluster/core/upkeep/tree_refs.h"
 #include "cluster/core/upkeep/tree_shape.h"
 #include "storage/model/record_codec.h"
 
@@ -168,21 +169,11 @@ void Room::survey() {
 std::optional<std::set<Digest256>> Room::needed_without_past(const BlockKey& span) const {
   const auto refs = refs_of_file(core_.store, span);
   if (refs.empty()) return std::nullopt;
-  std::vector<Subtree> left;
+  std::set<BlockTree> trees;
   for (const auto& ref : refs) {
-    if (!is_of_past(ref) && ref.tree.root != kHole) left.push_back({ref.tree.level, 0, ref.tree.root});
+    if (!is_of_past(ref)) trees.insert(ref.tree);
   }
-  std::set<Digest256> out;
-  while (!left.empty()) {
-    const auto top = left.back();
-    left.pop_back();
-    out.insert(top.hash);
-    if (top.level == 0 || top.index != span.span / spans_below(top.level)) continue;
-    const auto node = core_.store.get_block({span.volume, span.file_id, span_of(top.level, top.index), top.hash});
-    if (!node) return std::nullopt;
-    std::ranges::copy(children(top, **node), std::back_inserter(left));
-  }
-  return out;
+  return blocks_of_trees(core_.store, trees, span);
 }
 
 /// Takes at most `most` blocks of the first span.

@@ -14,39 +14,34 @@ constexpr std::int64_t kRestPerSweep = 3;  // times as long as the sweep: a larg
 constexpr std::uint64_t kSleptMs = 10'000;   // between two ticks
 constexpr std::int64_t kSettleMs = 300'000;  // mounts hold what they have open each minute
 const Bytes kHolder = "client";  // whichever: they differ in nothing but when they were here last
-
-/// Adds the blocks of `tree` that lie in the span of `key`. Returns false if a node cannot be read.
-bool add_blocks_of(const Reader& store, const BlockTree& tree, const BlockKey& key, std::set<Digest256>* out) {
-  auto hash = tree.root;
-  for (auto level = tree.level; hash != kHole; --level) {
-    const auto index = level == 0 ? key.span : key.span / spans_below(level);
-    if (level == tree.level && index != 0) break;  // the tree ends before that span
-    const auto span = span_of(level, index);
-    if (span == key.span) out->insert(hash);
-    if (level == 0) break;
-    const auto node = store.get_block({key.volume, key.file_id, span, hash});
-    if (!node) return false;
-    if (level == 1) {
-      for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) out->insert(child(**node, i));
-      break;
-    }
-    hash = child(**node, key.span / spans_below(static_cast<std::uint8_t>(level - 1)) % BlockTree::kFanOut);
-  }
-  return true;
-}
-
 }  // namespace
+
+std::optional<std::set<Digest256>> blocks_of_trees(const Reader& store, const std::set<BlockTree>& trees,
+                                                   const BlockKey& span) {
+  std::vector<Subtree> left;
+  for (const auto& tree : trees) {
+    if (tree.root != kHole) left.push_back({tree.level, 0, tree.root});
+  }
+  std::set<Digest256> out;
+  while (!left.empty()) {
+    const auto top = left.back();
+    left.pop_back();
+    out.insert(top.hash);
+    if (top.level == 0 || top.index != span.span / spans_below(top.level)) continue;
+    const auto node = store.get_block({span.volume, span.file_id, span_of(top.level, top.index), top.hash});
+    if (!node) return std::nullopt;
+    std::ranges::copy(children(top, **node), std::back_inserter(left));
+  }
+  return out;
+}
 
 std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const BlockKey& key) {
   constexpr std::size_t kMostRefs = 4096;  // it runs on the daemon's loop
   const auto page = store.tree_refs(tree_ref_prefix(key.volume, key.file_id), {}, kMostRefs);
   if (!page || !page->complete) return std::nullopt;
   std::set<BlockTree> trees;
-  std::set<Digest256> out;
-  for (const auto& ref : page->refs) {
-    if (trees.insert(ref.tree).second && !add_blocks_of(store, ref.tree, key, &out)) return std::nullopt;
-  }
-  return out;
+  for (const auto& ref : page->refs) trees.insert(ref.tree);
+  return blocks_of_trees(store, trees, key);
 }
 
 /// As far as can be told: what cannot be read, or may be missing, may well be.

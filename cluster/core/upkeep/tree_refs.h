@@ -23,8 +23,11 @@
 
 namespace kinfs::cluster {
 
-/// Returns the blocks in the span of `key` to which a reference in `store` leads; nullopt if it lacks a node on the
-/// way.
+/// Returns the hashes that `trees` name on their ways into one span of their file; nullopt if `store` lacks a node
+/// there.
+std::optional<std::set<Digest256>> blocks_of_trees(const Reader& store, const std::set<BlockTree>& trees,
+                                                   const BlockKey& span);
+/// The same for all references to the file of `key`; also nullopt if they are too many, or cannot be read.
 std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const BlockKey& key);
 
 class TreeRefs {
