@@ -14,7 +14,20 @@
 
 #include "cluster/net/event_loop.h"
 
+#ifdef __SANITIZE_THREAD__
+#include <sanitizer/common_interface_defs.h>
+#endif
+
 namespace kinfs::cluster {
+
+#ifdef __SANITIZE_THREAD__
+/// The sanitizer reads all debug symbols when it first checks a race against tests/tsan.supp. That may take a second,
+/// in which a host would miss its time limit. So it reads them before the tests begin.
+[[gnu::constructor]] inline void load_symbols() {
+  std::string name(64, '\0');
+  __sanitizer_symbolize_pc(__builtin_return_address(0), "%f", name.data(), name.size());
+}
+#endif
 
 class LoopThread {
  public:
