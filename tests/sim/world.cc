@@ -110,6 +110,8 @@ std::size_t World::write_quorum() const {
 std::shared_ptr<const cluster::Layout> World::layout_of(const LayoutRecord& record) const {
   // Before a host has been told of any, what it goes by has no id.
   if (record.id == LayoutId{}) return std::make_shared<const cluster::Layout>(record);
+  constexpr std::size_t kKeptLayouts = 8;
+  if (layouts_.size() >= kKeptLayouts && !layouts_.contains(record.id)) layouts_.erase(layouts_.begin());
   auto& layout = layouts_[record.id];
   if (!layout) layout = std::make_shared<const cluster::Layout>(record);
   return layout;

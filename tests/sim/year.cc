@@ -96,6 +96,7 @@ void Year::replace_a_host() {
   if (seat == seats_.end()) return;
   wait_for("a journal was handed over", [&] { return world_.store(seat->host).hint_count(kJournal) == 0; });
   world_.lose_for_good(seat->host);
+  world_.empty_disk(seat->host);  // or it would count as memory
   world_.wake(0);
   wait(kHalfDayUs / 2);
   using Request = cluster::ChangeMemberRequest;
