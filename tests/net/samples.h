@@ -215,6 +215,7 @@ inline std::vector<Message> sample_messages() {
   for (auto& body : bodies) {
     out.push_back(
         {NodeId{11}, NodeId{12}, 1ull << 40 | out.size(), {3, 0xfeedu}, 750, Hlc{1ull << 50}, std::move(body)});
+    out.back().lacks_rows = out.size() % 2 == 0;
   }
   return out;
 }
@@ -395,7 +396,7 @@ struct Dump {
 
   std::string operator()(const Message& v) const {
     return all(v.from, v.to, v.body) +
-           fmt::format("{} {} {} {} {}", v.id, v.layout.number, v.layout.hash, v.ttl_ms, v.hlc.value);
+           fmt::format("{} {} {} {} {} {}", v.id, v.layout.number, v.layout.hash, v.ttl_ms, v.hlc.value, v.lacks_rows);
   }
   std::string operator()(const ClientFrame& v) const {
     return fmt::format("{} {} {} ", v.id, v.ttl_ms, v.hlc.value) + (*this)(v.body);
