@@ -9,6 +9,7 @@
 #   long      only by tests/run --long
 #   waits     only by tests/run --waits and --full, because it spends minutes waiting for real time to pass
 #   sanitize  also under all sanitizers. The address sanitizer runs these and the unit tests.
+#   short     also under the address sanitizer with --short: the unit tests that need none of the programs
 #   threads   also under the thread sanitizer
 #   sockets   also under the thread sanitizer with --short
 #
@@ -25,6 +26,7 @@ set(THREADED_TESTS net_test failover_test store-test daemon_test library_calls)
 
 # Builds exactly the programs and unit tests that tests/run --sanitize and --tsan run.
 add_custom_target(kinfs-sanitized)
+add_custom_target(kinfs-short)
 add_custom_target(kinfs-threads)
 foreach(program kinfsd kinfs mount.kinfs)
   if(TARGET ${program})
@@ -39,6 +41,10 @@ endforeach()
 function(label_unit_tests folder target)
   set(labels unit)
   add_dependencies(kinfs-sanitized ${target})
+  if(folder MATCHES "^(storage|net|cluster|fs)$")
+    list(APPEND labels short)
+    add_dependencies(kinfs-short ${target})
+  endif()
   if(target IN_LIST THREADED_TESTS)
     list(APPEND labels threads)
     add_dependencies(kinfs-threads ${target})
