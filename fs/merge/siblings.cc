@@ -109,7 +109,7 @@ std::vector<Group> make_groups(const std::vector<Part>& live) {
     for (std::size_t j = 0; j < i; ++j) {
       if (live[i].version->event != live[j].version->event && live[i].digest != live[j].digest) continue;
       const auto from = class_of[i], to = class_of[j];
-      std::replace(class_of.begin(), class_of.end(), from, to);
+      if (from != to) std::replace(class_of.begin(), class_of.end(), from, to);
     }
   }
   std::vector<Group> groups;

@@ -226,6 +226,13 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
 Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, const Entry& entry,
                            Step step) {
   step.after = &entry;
+  // Among versions with equal contents, the latest one decides the name. A clock that was ahead must not win that.
+  if (shown && shown->view.has_siblings()) {
+    const auto digest = content_digest(entry);
+    for (const auto& other : shown->view.names) {
+      if (content_digest(other.entry) == digest) step.later_than = std::max(step.later_than, other.version.hlc);
+    }
+  }
   auto out = version(shown, dots, parent, encode(entry), false, std::move(step));
   out.tree = tree_of(entry);
   return out;

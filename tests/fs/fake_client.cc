@@ -301,7 +301,10 @@ Hlc FakeClient::next_hlc() {
 }
 
 void FakeClient::observe(const Row& row) {
-  for (const auto& v : row.versions) last_ = std::max(last_, v.hlc);
+  const auto too_far = Hlc::from_ms(cluster_.now_ms() + 86'400'000);  // a real client does not follow such clocks
+  for (const auto& v : row.versions) {
+    if (v.hlc < too_far) last_ = std::max(last_, v.hlc);
+  }
 }
 
 }  // namespace kinfs::fs::test

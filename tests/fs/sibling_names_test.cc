@@ -99,6 +99,7 @@ TEST_P(SeedsOfSiblings, ACommandChangesOnlyTheNameThatItIsGiven) {
   MUST(a.mkdir("d"));
   MUST(a.write("d/f", "first"));
   later();
+  if (GetParam() >= 200) a.client.skew_ms = c.client.skew_ms = 365 * 86'400'000LL;
   work_apart();
   auto files = files_on(b);
   for (int step = 0; !files.empty(); ++step) {
@@ -116,7 +117,7 @@ TEST_P(SeedsOfSiblings, ACommandChangesOnlyTheNameThatItIsGiven) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(All, SeedsOfSiblings, testing::Range(0, 200));
+INSTANTIATE_TEST_SUITE_P(All, SeedsOfSiblings, testing::Range(0, 300));
 
 }  // namespace
 }  // namespace kinfs::fs::test
