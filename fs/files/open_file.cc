@@ -362,6 +362,7 @@ void OpenFile::mirror_attributes(const Change& change) {
 bool OpenFile::change_log() {
   const auto now_ms = shared_.env.mono_ms();
   touch(shared_.env.wall_ns());
+  if (is_logged_ != true) is_log_synced_ = false;
   if (std::exchange(is_logged_, true) == true && now_ms - logged_ms_ < kLoggedMs) return false;
   logged_ms_ = now_ms;
   return true;

@@ -80,6 +80,9 @@ class OpenFile {
   bool is_synced() const { return is_synced_; }  // the published version is known to be on disk
   /// Whether this mount has commits in the log of the file, which is a database.
   std::optional<bool> is_logged() const { return is_logged_; }
+  /// Whether a power cut could still take all versions which say that this database has a log.
+  bool owes_log_sync() const { return is_logged_ == true && !is_log_synced_; }
+  void confirm_log_sync() { is_log_synced_ = true; }
   /// The file may have lost its name before the last open for writing, unknown to this host. That program means the
   /// name, so its writes count as an edit. A quorum's answer or an own version ends the doubt; no clock does.
   bool may_be_outdated() const { return may_be_outdated_; }
@@ -214,6 +217,7 @@ class OpenFile {
   std::int64_t blocks_ms_, ctime_ns_ = 0, used_ms_ = 0, retry_ms_ = 0;
   std::int64_t unsealed_ms_ = 0;   // when the first write since the last seal began: its blocks may be as old
   std::optional<bool> is_logged_;  // none: no program here has written this version or its log
+  bool is_log_synced_ = false;
   std::int64_t logged_ms_ = 0;     // when change_log() last returned true
   bool is_synced_ = false, is_publishing_ = false, may_be_outdated_ = false;
   mutable bool has_reported_ = false;

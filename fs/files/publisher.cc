@@ -46,7 +46,9 @@ Task<Unit> Publisher::log_ends(RowId at) {
 }
 
 /// If `file` is a log, puts a version of its database before its changes are put. The caller holds no lock of a row.
-Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
+/// The first sync of a log covers that version: without it, a rival database could get the name beside the log.
+Task<Result<Unit>> Publisher::log_changes(FilePtr file, bool sync) {
+  const bool has_changed = file->unpublished();
   auto names = co_await names_of(shared_.rows, file->at());
   if (!names) co_return pass(std::move(names));
   std::erase_if(*names, [](const RowId& name) { return !database_beside(name); });
@@ -55,17 +57,22 @@ Task<Result<Unit>> Publisher::log_changes(FilePtr file) {
     if (!found) co_return pass(std::move(found));
     const auto& database = *found;
     if (!database || database == file) continue;
-    if (file->size() == 0) co_return co_await log_ends(name);
-    if (!database->change_log()) continue;
+    if (has_changed && file->size() == 0) co_return co_await log_ends(name);
+    const bool is_due = has_changed && database->change_log();
     const Use use(database);
-    (void)co_await publish(database, false);  // after an error, tick() tries again
+    if (sync && database->owes_log_sync()) {
+      const auto synced = co_await publish(database, true);
+      if (synced) database->confirm_log_sync();
+    }
+    if (is_due) (void)co_await publish(database, false);  // after an error, tick() tries again
   }
   co_return Unit{};
 }
 
 Task<Result<Unit>> Publisher::publish(FilePtr file, bool sync) {
-  if (file->attached() && file->unpublished() && (database_beside(file->at()) || is_body(file->at()))) {
-    auto logged = co_await log_changes(file);
+  const bool has_work = file->unpublished() || (sync && !file->is_synced());
+  if (file->attached() && has_work && (database_beside(file->at()) || is_body(file->at()))) {
+    auto logged = co_await log_changes(file, sync);
     if (!logged) co_return logged;
   }
   for (;;) {

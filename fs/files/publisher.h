@@ -68,7 +68,7 @@ class Publisher {
 
  private:
   Task<Result<FilePtr>> database_of(RowId log);
-  Task<Result<Unit>> log_changes(FilePtr file);
+  Task<Result<Unit>> log_changes(FilePtr file, bool sync);
   Task<Result<Unit>> publish_orphan(FilePtr file, bool sync);
   Task<Result<Unit>> sync_published(FilePtr file);
   Task<Result<bool>> put_file(FilePtr file, bool sync, bool exclusive = false);

@@ -277,6 +277,17 @@ class DatabaseLogs : public LongWriters {
   }
 };
 
+TEST_F(DatabaseLogs, OnlyTheFirstCommitAlsoSyncsTheDatabase) {
+  const auto db = open(a);
+  cluster.calls = {};
+  commit(db, "+1");
+  EXPECT_EQ(cluster.calls.sync_puts, 2U);
+  later();
+  commit(db, "+2");
+  EXPECT_EQ(cluster.calls.sync_puts, 3U);
+  close(db);
+}
+
 TEST_F(DatabaseLogs, ALogIsNeverAppliedToTheDatabaseOfAnotherHost) {
   cut(c);
   const auto idle = open(a);
