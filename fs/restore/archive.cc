@@ -66,6 +66,7 @@ Task<Result<Things>> Archive::row(const NamePlace& place, const State& state) {
       if (!body) co_return pass(std::move(body));
       auto files = (*body)->names_at(kBodyName, state.is_removed ? name.record->went_ns - 1 : state.time_ns, true);
       if (files.empty() && state.is_removed) files = (*body)->removed(kBodyName);
+      thing.shares_pointer = files.size() > 1;
       for (auto& file : files) {
         if (!file.shown.plain && thing.is_sibling) continue;
         auto& one = file.shown.plain ? thing : out.emplace_back(thing);

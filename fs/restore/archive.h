@@ -16,6 +16,7 @@ struct Thing {
   const PastVersion* record = nullptr;  // that of `entry`; null if a linked file has none
   std::optional<DirectoryId> body;
   bool is_sibling = false;
+  bool shares_pointer = false;  // with the other versions of a linked file that has a conflict
 
   bool is_directory() const { return entry.type == FileType::kDirectory; }
   const Digest128& id() const { return is_directory() ? entry.directory_id : entry.file_id; }

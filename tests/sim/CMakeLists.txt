@@ -132,9 +132,11 @@ set(all_bugs drop-orphans close-early forget-reads trust-past-rights miss-linked
 string(REPLACE ";" "," all_bugs "${all_bugs}")
 add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1001..2000
          --bug ${all_bugs})
-# A linked database must get its name back from a sibling whose clock was far ahead, or the mender never ends.
-add_test(NAME sim_all_404402 COMMAND kinfs-sim --all --seeds 404402..404402)
-set_tests_properties(sim_all_404402 PROPERTIES TIMEOUT 120)
+# Seeds that have found faults: a mender without an end, a restore beside a linked conflict, a log after a power cut.
+foreach(seed 404402 417819 417830)
+  add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
+  set_tests_properties(sim_all_${seed} PROPERTIES TIMEOUT 120)
+endforeach()
 add_test(NAME sim_restores COMMAND kinfs-sim --all --seeds 20001..20060)
 add_test(NAME sim_restores_find_bugs COMMAND kinfs-sim --all --find --seeds 20001..21000
          --bug revive-as-copy,hide-moves,hide-gaps,drop-oldest,trust-writers)
