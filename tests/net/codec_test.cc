@@ -32,7 +32,8 @@ Error refused(Body body) {
 }
 
 TEST(Codec, EveryMessageComesBackWhole) {
-  for (const auto& message : sample_messages()) {
+  for (auto& message : sample_messages()) {
+    message.lacks_rows = message.id % 2 == 0;
     const auto encoded = encode(message);
     const auto decoded = decode_message(encoded.header, encoded.payload);
     ASSERT_TRUE(decoded) << why(decoded);

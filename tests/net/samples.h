@@ -215,7 +215,6 @@ inline std::vector<Message> sample_messages() {
   for (auto& body : bodies) {
     out.push_back(
         {NodeId{11}, NodeId{12}, 1ull << 40 | out.size(), {3, 0xfeedu}, 750, Hlc{1ull << 50}, std::move(body)});
-    out.back().lacks_rows = out.size() % 2 == 0;
   }
   return out;
 }
