@@ -110,8 +110,9 @@ std::size_t World::write_quorum() const {
 std::shared_ptr<const cluster::Layout> World::layout_of(const LayoutRecord& record) const {
   // Before a host has been told of any, what it goes by has no id.
   if (record.id == LayoutId{}) return std::make_shared<const cluster::Layout>(record);
-  constexpr std::size_t kKeptLayouts = 8;
-  if (layouts_.size() >= kKeptLayouts && !layouts_.contains(record.id)) layouts_.erase(layouts_.begin());
+  constexpr std::uint64_t kKeptChanges = 16;  // in a long run, older layouts would count as the hosts' memory
+  if (!layouts_.contains(record.id))
+    std::erase_if(layouts_, [&](const auto& one) { return one.first.number + kKeptChanges < record.id.number; });
   auto& layout = layouts_[record.id];
   if (!layout) layout = std::make_shared<const cluster::Layout>(record);
   return layout;
