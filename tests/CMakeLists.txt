@@ -62,7 +62,9 @@ function(label_unit_tests folder target)
   set(script ${CMAKE_CURRENT_BINARY_DIR}/${target}-labels.cmake)
   file(WRITE ${script} "foreach(name IN LISTS ${target}_TESTS)\n"
        "  set(labels \"${labels}\")\n"
-       "  if(name MATCHES \"^DamagedDatabase|^RocksStore.DamagedFiles\")\n"
+       "  if(name MATCHES \"^DamagedDatabase\")\n"
+       "    set(labels unit short)\n"
+       "  elseif(name MATCHES \"^RocksStore.DamagedFiles\")\n"
        "    set(labels unit)\n"
        "  endif()\n"
        "  set_tests_properties(\"\${name}\" PROPERTIES LABELS \"\${labels}\"${more})\n"

@@ -132,11 +132,6 @@ set(all_bugs drop-orphans close-early forget-reads trust-past-rights miss-linked
 string(REPLACE ";" "," all_bugs "${all_bugs}")
 add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1001..2000
          --bug ${all_bugs})
-# Seeds that have found faults: a mender without an end, a restore beside a linked conflict, a log after a power cut.
-foreach(seed 404402 417819 417830)
-  add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
-  set_tests_properties(sim_all_${seed} PROPERTIES TIMEOUT 120)
-endforeach()
 add_test(NAME sim_restores COMMAND kinfs-sim --all --seeds 20001..20060)
 add_test(NAME sim_restores_find_bugs COMMAND kinfs-sim --all --find --seeds 20001..21000
          --bug revive-as-copy,hide-moves,hide-gaps,drop-oldest,trust-writers)
@@ -187,8 +182,9 @@ foreach(seed 9200183 9201943 9202069 9202238 9202697)
   add_test(NAME sim_power_${seed} COMMAND kinfs-sim --files --power --seeds ${seed}..${seed})
 endforeach()
 foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434 30489 31604
-             32912 32967 33626 34465 50940 58634 69457)
+             32912 32967 33626 34465 50940 58634 69457 404402 417819 417830)
   add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
+  set_tests_properties(sim_all_${seed} PROPERTIES TIMEOUT 120)
 endforeach()
 foreach(seed 30859 36158 38664)
   add_test(NAME sim_coordinator_dies_${seed} COMMAND kinfs-sim --leases --seeds ${seed}..${seed})
