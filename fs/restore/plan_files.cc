@@ -27,8 +27,8 @@ bool Planner::may_end(const Spot& spot, const Wanted* one) {
   if (const auto& last = now.record->version;
       spot.is_of_database && last.host != client.host() && facts_of(last).writer)
     return leave(spot, one, "a program on " + last.host + " has it open for writing; end that program, or use --to");
-  // A removal of the pointer would hide the other versions, until the mender gives them the name again.
-  if ((now.body && now.is_sibling) || (now.shares_pointer && one == nullptr))
+  // To remove or replace the pointer would hide the other versions, until the mender gives them the name again.
+  if ((now.body && now.is_sibling) || (now.shares_pointer && (one == nullptr || one->body != now.body)))
     return leave(spot, one, "it has hard links and a conflict; resolve that first");
   if (reviver.is_written({now.keeper(), now.record->name}))
     return leave(spot, one, "a program has it open for writing; end that program, or use --to");

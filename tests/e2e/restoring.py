@@ -165,6 +165,21 @@ class Plans(Restoring):
         self.lab.heal()
         self.lab.hold({"f": "old\nnew\n", "large": must("seq", "999999")}, self.folder + "/d", 20)
 
+    def test_the_name_of_a_linked_conflict_is_neither_replaced_nor_removed(self):
+        self.shell("mkdir d; echo another > d/f")
+        then = moment()
+        self.shell("rm d/f; echo base > d/f; ln d/f d/later")
+        self.sync()
+        self.lab.cut(3)
+        for host in (1, 3):
+            self.shell(f"echo edit{host} > d/f", host=host)
+        self.lab.heal()
+        wait_until(lambda: len(os.listdir(self.path(1, "d"))) == 4, 20, "both names have a sibling")
+        said = self.says(4, "restore", "d", "--exact", "--at", then)
+        for name in ("f", "later"):
+            self.assertIn(f"d/{name}: it has hard links and a conflict", said)
+        self.assertEqual(self.shell("sort d/*"), ["edit1", "edit1", "edit3", "edit3"])
+
     def test_a_mass_change_is_told_with_its_undo(self):
         self.shell("mkdir -p d/a d/b; for n in $(seq 60); do echo $n | tee d/a/$n d/b/$n; done; : > d/edited")
         before = self.shell("grep -r . d/a d/b | sort")
