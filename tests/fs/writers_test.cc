@@ -288,6 +288,17 @@ TEST_F(DatabaseLogs, OnlyTheFirstCommitAlsoSyncsTheDatabase) {
   close(db);
 }
 
+TEST_F(DatabaseLogs, TheNextCommitRepeatsASyncOfTheDatabaseThatFailed) {
+  const auto db = open(a);
+  cluster.fail_puts(Errc::kNoSpace, 1);
+  commit(db, "+1");
+  cluster.calls = {};
+  commit(db, "+2");
+  EXPECT_EQ(cluster.calls.sync_puts, 2U);
+  close(db);
+  EXPECT_EQ(b.read("db"), "base+1+2");
+}
+
 TEST_F(DatabaseLogs, ALogIsNeverAppliedToTheDatabaseOfAnotherHost) {
   cut(c);
   const auto idle = open(a);
