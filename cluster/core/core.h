@@ -189,8 +189,10 @@ class Core {
   bool holds_back(const RowKey& key, NodeId node) const {
     return has_news() && (!placement.head().roams(node) || store.has_hint(kJournal, key));
   }
-  /// Whether that row is shown to no other host.
-  bool withholds(const RowKey& key) const { return store.hint_count(kWithheld) != 0 && store.has_hint(kWithheld, key); }
+  /// Whether that row is shown to no other host: it has a version of a stolen host that no gate has taken.
+  bool withholds(const RowKey& key) const;
+  /// Whether that holds for a row of `put`.
+  bool withholds(const PutRequest& put) const;
   /// Whether this node roams, and gives its journal to other roaming hosts, since it reaches no near one.
   bool needs_carriers() const {
     const auto is_gate = [this](NodeId node) { return !placement.head().roams(node) && peers.healthy(node); };

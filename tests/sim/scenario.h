@@ -44,6 +44,7 @@
 //   clock HOST MINUTES                  ahead of what time it is
 //   join HOST via HOST | leave HOST via HOST | excuse HOST via HOST   and that change comes to its end
 //   admit HOST via HOST | dismiss HOST via HOST    as join and leave, and the change may still be under way
+//   recall HOST via HOST                           as stay, likewise
 //   join-roaming HOST via HOST | roam HOST via HOST | stay HOST via HOST    with roaming hosts
 //   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
 //   ban HOST via HOST                   reports it as stolen; it goes on running until `recover`

@@ -100,6 +100,15 @@ bool HintReplay::take_rows(NodeId target, Queue& queue, UnderWay& op, Rows& rows
   if (!page || page->empty()) return false;
   std::size_t bytes = 0;
   for (const auto& hint : *page) {
+    if (core_.withholds(hint.key)) {
+      if (!op.rows.empty()) break;
+      queue.rows_after = hint.sequence;
+      Batch moved;
+      moved.drop_hints.push_back(hint);
+      core_.keep_hint(moved, kWithheld, hint.key);
+      core_.save(core_.new_id(), std::move(moved));
+      continue;
+    }
     auto row = core_.store.get(hint.key);
     if (!row) {  // corrupt here: a read of it may yet repair it
       if (!op.rows.empty()) break;

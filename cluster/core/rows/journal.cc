@@ -13,11 +13,9 @@ void Journal::release_withheld() {
   constexpr std::size_t kAtOnce = 32;
   const auto page = core_.store.hints(kWithheld, withheld_after_, kAtOnce).value_or(std::vector<Hint>());
   withheld_after_ = page.size() < kAtOnce ? 0 : page.back().sequence;
-  const auto is_stolen = [this](const Version& version) { return core_.bans.has(version.dot.node); };
   Batch batch;
   for (const auto& hint : page) {
-    const auto row = core_.row(hint.key);
-    if (row && std::ranges::none_of(row->versions, is_stolen)) batch.drop_hints.push_back(hint);
+    if (!core_.withholds(hint.key)) batch.drop_hints.push_back(hint);
   }
   core_.save(core_.new_id(), std::move(batch));
 }

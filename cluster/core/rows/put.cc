@@ -98,7 +98,9 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   }
   const auto id = core_.new_id();
   const auto shard = shard_of(request.volume, request.partition_key);
-  auto plan = replication_.plan(id, ItemKind::kRow, shard, request.options.sync);
+  const bool is_withheld = core_.withholds(request);
+  auto plan = is_withheld ? replication_.plan_alone(id, request.options.sync)
+                          : replication_.plan(id, ItemKind::kRow, shard, request.options.sync);
   if (request.options.w != 0 && !core_.bug(PlantedBug::kUsualQuorums)) {
     for (auto& owners : plan.quorums) owners.quorum = request.options.w;
   }
@@ -132,9 +134,11 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
                       std::make_shared<const States>(std::move(made->states)),
                       writer_of(request)};
   describe(target, plan);
+  if (is_withheld) plan.told.reset();  // the holders of leases get no copy either
   if (!asker.local) plan.forwarded_by = asker.node;
   // 4. Answer after W owners have confirmed, this one among them if it is one.
-  const bool is_unsure = request.options.exclusive && !is_exclusive;  // no owner could be asked to do it
+  // It is degraded in any case if it stays here, or if no owner could be asked to decide on it.
+  const bool is_unsure = is_withheld || (request.options.exclusive && !is_exclusive);
   plan.answer = [this, asker, is_unsure, result = std::move(made->result)](std::uint64_t origin,
                                                                            bool degraded) mutable {
     degraded |= is_unsure;
@@ -143,7 +147,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     core_.answer(origin, asker, result);
   };
   plan.fail = [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); };
-  if (is_exclusive && !core_.works_alone(shard)) {  // alone, the look above has decided
+  if (is_exclusive && !is_withheld && !core_.works_alone(shard)) {  // alone, the look above has decided
     claims_.claim(id, std::move(keys));
     contest(target, plan, asker, std::move(request));
     return replication_.begin(std::move(plan));

@@ -173,9 +173,9 @@ void Replica::read_page(const Message& message, const ReadPage& read) {
   auto page = core_.store.scan(read.volume, read.partition_key, read.from, read.limit);
   if (!page) return refuse(origin, to, std::move(page).error());
   const auto is_withheld = [&](const auto& row) {
-    return core_.withholds({read.volume, read.partition_key, row.first});
+    return core_.withholds(RowKey{read.volume, read.partition_key, row.first});
   };
-  if (core_.store.hint_count(kWithheld) != 0 && std::ranges::any_of(page->rows, is_withheld))
+  if (!core_.bans.all().empty() && std::ranges::any_of(page->rows, is_withheld))
     return refuse(origin, to, not_out_yet());
   auto stat = core_.store.stat(read.volume, read.partition_key);
   if (!stat) return refuse(origin, to, std::move(stat).error());

@@ -5,18 +5,23 @@
 
 namespace kinfs::cluster {
 
-Replication::Plan Replication::plan(std::uint64_t id, ItemKind kind, std::uint16_t partition, bool sync) const {
+Replication::Plan Replication::plan_alone(std::uint64_t id, bool sync) const {
   Plan plan;
   plan.id = id;
   plan.sync = sync;
-  if (core_.works_alone(partition)) {
-    // The journal is like a keeper that is always away: what it is to get is kept here.
-    plan.preference = {core_.config.self, kJournal};
-    plan.keepers = core_.bug(PlantedBug::kForgetJournal) ? 1 : 2;
-    plan.quorums = {{{core_.config.self}, 1}};
-    plan.self_keeps = true;
-    return plan;
-  }
+  // The journal is like a keeper that is always away: what it is to get is kept here.
+  plan.preference = {core_.config.self, kJournal};
+  plan.keepers = core_.bug(PlantedBug::kForgetJournal) ? 1 : 2;
+  plan.quorums = {{{core_.config.self}, 1}};
+  plan.self_keeps = true;
+  return plan;
+}
+
+Replication::Plan Replication::plan(std::uint64_t id, ItemKind kind, std::uint16_t partition, bool sync) const {
+  if (core_.works_alone(partition)) return plan_alone(id, sync);
+  Plan plan;
+  plan.id = id;
+  plan.sync = sync;
   auto preference = core_.placement.preference(kind, partition);
   plan.preference = std::move(preference.nodes);
   plan.keepers = preference.keepers;

@@ -66,6 +66,8 @@ class Replication {
   Replication(Core& core, Outbox& outbox, WriteGate& gate) : core_(core), outbox_(outbox), gate_(gate) {}
   /// Returns a plan by the layouts that are active now. The caller adds the functions.
   Plan plan(std::uint64_t id, ItemKind kind, std::uint16_t partition, bool sync) const;
+  /// Returns a plan by which the write goes to this node and its journal alone.
+  Plan plan_alone(std::uint64_t id, bool sync) const;
   /// Returns the suspected keepers for which this node keeps the hints. The caller saves these with the state, in one
   /// batch.
   std::vector<NodeId> hinted_here(const std::vector<NodeId>& preference, std::size_t keepers) const;
