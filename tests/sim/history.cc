@@ -19,6 +19,16 @@ std::set<WriteId> ids_in(const Row& row) {
   return out;
 }
 
+/// Whether some host has ended the change by which `host` left. Its process may still run.
+bool has_left(const World& world, std::size_t host) {
+  for (std::size_t by = 0; by < world.hosts(); ++by) {
+    if (!world.up(by) || !world.node(by).knows_members()) continue;
+    const auto& base = world.node(by).layouts().base();
+    if (base.roles.contains(world.id_of(host)) && !cluster::is_member(base, world.id_of(host))) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Bytes value_of(WriteId id) { return fmt::format("w{}", id); }
@@ -296,6 +306,12 @@ std::vector<BlockKey> History::leaves_of(WriteId id) const {
   return out;
 }
 
+bool History::was_replaced(WriteId id) const {
+  const auto by = superseded_by_.find(id);
+  return by != superseded_by_.end() &&
+         std::ranges::any_of(by->second, [this](WriteId later) { return writes_[later - 1].acknowledged; });
+}
+
 std::set<BlockKey> History::needed() const {
   std::set<BlockKey> out;
   if (!world_.reclaims()) {
@@ -304,10 +320,12 @@ std::set<BlockKey> History::needed() const {
   }
   for (std::size_t host = 0; host < world_.hosts(); ++host) {
     if (!world_.joined(host) || world_.given_up(host)) continue;
+    const bool is_out = has_left(world_, host);  // then it hears of no change, and nobody reads from it
     for (const auto& [key, ids] : by_key_) {
       const auto row = world_.store(host).get(key);
       if (!row) continue;
       for (const auto& v : row->versions) {
+        if (is_out && was_replaced(id_of(v))) continue;
         const auto& blocks = writes_[id_of(v) - 1].blocks;
         out.insert(blocks.begin(), blocks.end());
       }

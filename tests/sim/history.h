@@ -178,6 +178,8 @@ class History : public World::Observer {
   };
   /// Where blocks are reclaimed, those of versions that live on some disk; else all that there are.
   std::set<BlockKey> needed() const;
+  /// Whether an acknowledged write superseded that one.
+  bool was_replaced(WriteId id) const;
   void check_evicted(std::size_t host, const BlockKey& key);
   bool owns(std::size_t host, const Write& w) const;
   bool owns(std::size_t host, const BlockKey& key) const;
