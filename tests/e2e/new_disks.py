@@ -55,6 +55,15 @@ class NewDisks(LabTest):
             self.assertEqual(wrong, [], f"on host {host}")
         self.lab.lab("start", 1)
 
+    def test_each_block_comes_once(self):
+        for number in range(12):
+            write(self.path(1, f"film{number}"), os.urandom(8 << 20))
+        wait_until(lambda: self.safe(1), 30 * SLACK, lambda: str(self.lab.status(1)))
+        self.replace_disk(3, watcher=3)
+        status = self.lab.status(3)
+        self.assertGreaterEqual(status["disk"]["block_bytes"], 96 << 20)
+        self.assertLess(status["line"]["bytes_received"], 1.5 * status["disk"]["block_bytes"])
+
 
 class LostBlock(LabTest):
     hosts = 1

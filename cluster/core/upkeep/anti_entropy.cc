@@ -513,10 +513,16 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
     core_.send(peer.asked, node, peer.asked, core_.patience_ms(node), ComparePartitions{peer.compared});
   }
   while (!peer.differing.empty() && !concerns(peer.differing.front(), node)) peer.differing.pop_front();
-  if (!peer.walk && !peer.differing.empty()) {
+  // Two walks through the same blocks would fetch each of them twice.
+  const auto is_free = [this](const Place& place) {
+    const auto is_there = [&](const auto& other) { return other.second.walk && other.second.walk->place == place; };
+    return place.first == ItemKind::kRow || pass_->only_gives() || std::ranges::none_of(peers_, is_there);
+  };
+  const auto next = peer.walk ? peer.differing.end() : std::ranges::find_if(peer.differing, is_free);
+  if (next != peer.differing.end() && concerns(*next, node)) {
     peer.walk.emplace();
-    peer.walk->place = peer.differing.front();
-    peer.differing.pop_front();
+    peer.walk->place = *next;
+    peer.differing.erase(next);
   }
   if (peer.walk && peer.walk->asked == 0) go_on(node, peer);
 }
