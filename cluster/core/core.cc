@@ -219,7 +219,7 @@ Result<Row> Core::row(const RowKey& key) const {
 
 bool Core::withholds(const RowKey& key) const {
   const auto is_in = [&](NodeId list) { return store.hint_count(list) != 0 && store.has_hint(list, key); };
-  // What is left of the journal after the end of roaming passes no gate.
+  // No gate checks the entries that are left in the journal when roaming ends.
   if (!is_in(kWithheld) && (roams() || !is_in(kJournal))) return false;
   const auto here = row(key);
   if (!here) return is_in(kWithheld);

@@ -113,7 +113,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   // 1. Make the versions and their dots.
   auto made = make_versions(request);
   const bool is_damaged = !made && (made.error().code == Errc::kCorrupt || made.error().code == Errc::kIo);
-  if (is_damaged && asker.local && !is_last) {
+  if (is_damaged && asker.local && !is_last && !is_withheld) {
     return hand_on_(asker, std::move(request));  // others can read it
   }
   if (!made) {
@@ -134,7 +134,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
                       std::make_shared<const States>(std::move(made->states)),
                       writer_of(request)};
   describe(target, plan);
-  if (is_withheld) plan.told.reset();  // the holders of leases get no copy either
+  plan.is_withheld = is_withheld;
   if (!asker.local) plan.forwarded_by = asker.node;
   // 4. Answer after W owners have confirmed, this one among them if it is one.
   // It is degraded in any case if it stays here, or if no owner could be asked to decide on it.

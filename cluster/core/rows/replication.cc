@@ -280,7 +280,7 @@ void Replication::answer(const UnderWay& op, std::uint64_t origin, bool degraded
   for (const auto& target : op.pending) {
     if (!plan.sync) write.asked.push_back(target.node);  // else a copy is confirmed sooner
   }
-  if (!core_.bug(PlantedBug::kAnswerBeforeHolders)) {
+  if (!plan.is_withheld && !core_.bug(PlantedBug::kAnswerBeforeHolders)) {
     write.rows = [&told = *plan.told] { return std::vector<RowsOfKey>{{told.volume, told.partition_key, *told.rows}}; };
   }
   if (!gate_.holds(write, [then = plan.answer, origin, degraded] { then(origin, degraded); }))
