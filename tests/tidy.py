@@ -50,12 +50,14 @@ PYTHON_SLEEP = ("sleep", r"\btime\.sleep\s*\(", "tests/e2e/lab.py", "wait_until(
 ADAPTERS = {  # start of an include -> the files that may
     "rocksdb/": {f"storage/disk/rocks_{name}" for name in (
         "store.cc", "items.cc", "items.h", "hooks.h", "options.cc", "options.h", "salvage.cc", "salvage.h", "errors.h",
-        "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h", "patches.cc", "patches.h", "offline.cc")} | {
+        "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h", "patches.cc", "patches.h", "offline.cc",
+        "marks.cc", "marks.h")} | {
             "tests/bench/block_bench.cc", "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_call.h"},
     "openssl/": {"cluster/net/lane_cipher.cc"},
     "xxhash.h": {"storage/disk/page_sums.cc"},
+    "zstd.h": {"storage/base/compression.cc"},
     "cryptopp/": {"storage/base/bytes.cc"},
     "prometheus/": {"daemon/serve/metrics.cc"},
     "zlib.h": {"daemon/serve/metrics.cc"},

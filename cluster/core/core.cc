@@ -263,6 +263,10 @@ Message Core::stamped(Message message) {
   bans.stamp(message);
   message.level = dots.level();
   message.reads = reads_;
+  // The other messages stay readable for a release that is too old, which learns the format level from them.
+  const bool has_contents =
+      is_one_of<WriteRows, HandOver, ReadRowReply, ReadPageReply, WriteBlock, ReadBlockReply>(message.body);
+  message.is_compressed = has_contents && dots.level() >= FormatLevel::kWriters && is_far(message.to);
   // If the configuration lists the hosts, a new or older disk may look like one after a power cut.
   message.lacks_rows = config.members_grow ? dots.lacks_any() : dots.lacks_blocks();
   return message;

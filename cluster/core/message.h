@@ -244,16 +244,20 @@ struct WriteBlock {
   std::uint64_t age_ms = 0;  // time since the block was put, as far as the sender knows (reclaimer.h)
   SharedBytes patch = nullptr;  // travels in place of `bytes` (block_sender.h)
   bool carry = false;           // as in HandOver
+  bool is_delta = false;        // `patch` is a delta (storage/disk/block_delta.h)
   const SharedBytes& payload() const { return patch ? patch : bytes; }
 };
 struct WriteBlockReply {};
 struct ReadBlock {
   BlockKey key;
   bool with_age = false;
+  bool takes_delta = false;
 };
 struct ReadBlockReply {
   SharedBytes bytes;         // null: the sender does not have the block
   std::uint64_t age_ms = 0;  // as in WriteBlock, if `with_age` asked for it
+  /// If it is set, `bytes` travel as a delta of that block, until BlockSender::unpack() turns them into the block.
+  std::optional<BlockKey> delta_of = {};
 };
 /// Asks for the blocks to be on disk. Answered once all are, or at once when the receiver lacks one.
 struct SyncBlocks {
@@ -417,6 +421,7 @@ struct Message {
   HostLevels reads = {};
   Bytes lane_word = {};  // from one transport to the other (net/lanes.h)
   bool lacks_rows = false;  // the sender's disk is new, older or damaged, and not filled yet
+  bool is_compressed = false;  // on the line, as far as that pays
 };
 
 /// Turns the error of a repeated attempt into one that leaves the outcome open, since an earlier attempt may have been

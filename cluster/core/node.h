@@ -161,6 +161,8 @@ enum class PlantedBug : std::uint32_t {
   kPassReclaimed,         // the laptops of a large cluster give reclaimed blocks back
   kKeepAllOnLaptops,      // they keep all blocks for each other after a member has gone
   kNameNeedsTwice,        // each host of a large cluster records what all others keep for absent members
+  kOnlyDelta,             // a host that lacks the base of a delta takes the block for missing at its sender
+  kTrustDelta,            // a host confirms a delta whose base it lacks
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

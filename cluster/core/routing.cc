@@ -48,6 +48,7 @@ void take(NodeParts& node, const Message& message, HandOver& rows) {
 
 void take(NodeParts& node, const Message& message, WriteBlock& block) {
   node.contacts.sent_block(message.from, block.age_ms);
+  if (!node.replica.unpack(message, block)) return;
   if (block.carry) return node.carrier.take(message, std::move(block));
   node.replica.write_block(message, block);
 }
@@ -66,7 +67,11 @@ void deliver_confirmation(NodeParts& node, std::uint64_t id, NodeId from,
   node.anti_entropy.confirmed(id, from);
 }
 
-void deliver_block(NodeParts& node, std::uint64_t id, NodeId from, const ReadBlockReply& reply) {
+void deliver_block(NodeParts& node, std::uint64_t id, NodeId from, ReadBlockReply& reply) {
+  if (!node.core.block_sender.unpack(reply)) {
+    node.anti_entropy.ask_for_whole(id, from);
+    return node.blocks.ask_for_whole(id, from);
+  }
   if (node.anti_entropy.replied(id, from, reply) || node.scrub.replied(id, from, reply)) return;
   if (!node.reclaimer.replied(id, from, reply)) node.blocks.replied(id, from, reply);
 }

@@ -9,6 +9,7 @@
 
 #include "cluster/wire/hop.h"
 #include "cluster/wire/node_decoder.h"
+#include "storage/base/compression.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -43,6 +44,21 @@ Hop hop_of(const Header& header) {
   return {header.sender_boot(), static_cast<std::int64_t>(header.sent_us()), header.ttl_ms()};
 }
 
+/// Returns the header that `outer` holds, or else `outer`, and makes `payload` what it was before it was compressed.
+Result<wire::NodeHeader*> unpack(google::protobuf::Arena& arena, wire::NodeHeader* outer, SharedBytes& payload) {
+  const auto parse_inner = [&arena](const Bytes& bytes) { return parse<wire::NodeHeader>(arena, bytes); };
+  auto header = outer->compressed().empty() ? Result<wire::NodeHeader*>(outer)
+                                            : decompress(outer->compressed(), kMaxHeaderBytes).and_then(parse_inner);
+  if (!header || !(*header)->payload_is_compressed()) return header;
+  if (!payload || payload->size() != (*header)->payload_bytes())
+    return fail(Errc::kCorrupt, "a compressed payload of another length than the header announces");
+  auto bytes = decompress(*payload, kMaxBlockBytes);
+  if (!bytes) return pass(std::move(bytes));
+  (*header)->set_payload_bytes(static_cast<std::uint32_t>(bytes->size()));
+  payload = share(std::move(*bytes));
+  return header;
+}
+
 /// Memory of one decoding: on the stack as far as it goes.
 class Scratch {
  public:
@@ -63,18 +79,21 @@ class Scratch {
 
 Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   Scratch scratch;
-  const auto header = parse<wire::NodeHeader>(scratch.arena(), bytes);
+  const auto outer = parse<wire::NodeHeader>(scratch.arena(), bytes);
+  if (!outer) return tl::unexpected(outer.error());
+  const auto header = unpack(scratch.arena(), *outer, payload);
   if (!header) return tl::unexpected(header.error());
   auto& in = **header;
   decoding::NodeDecoder decoder(declared_payload(in), std::move(payload));
   Received<Message> out;
-  out.hop = hop_of(in);
+  out.hop = hop_of(**outer);
   auto& m = out.value;
   m.from = decoder.node(in.from());
   m.to = decoder.node(in.to());
   m.id = in.id();
   m.layout = {in.layout_number(), in.layout_hash()};
-  m.ttl_ms = in.ttl_ms();
+  m.ttl_ms = out.hop.ttl_ms;
+  m.is_compressed = *header != *outer || in.payload_is_compressed();  // a rate limit encodes it again for its size
   m.hlc = {in.hlc()};
   m.body = decoder.body(in);
   m.level = FormatLevel{in.format_level()};

@@ -3,6 +3,7 @@
 
 #include "cluster/wire/hop.h"
 #include "cluster/wire/wire.pb.h"
+#include "storage/base/compression.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -392,16 +393,19 @@ struct BodyWriter {
     for (const auto node : in.hint_for) write->add_hint_for(raw(node));
     write->set_age_ms(in.age_ms);
     write->set_carry(in.carry);
-    write->set_is_patch(in.patch != nullptr);
+    write->set_is_patch(in.patch != nullptr && !in.is_delta);
+    write->set_is_delta(in.patch != nullptr && in.is_delta);
     payload = in.payload();
   }
   void operator()(wire::NodeHeader* out, const WriteBlockReply&) { out->mutable_write_block_reply(); }
   void operator()(wire::NodeHeader* out, const ReadBlock& in) {
     put(out->mutable_read_block()->mutable_key(), in.key);
     out->mutable_read_block()->set_with_age(in.with_age);
+    out->mutable_read_block()->set_takes_delta(in.takes_delta);
   }
   void operator()(wire::NodeHeader* out, const ReadBlockReply& in) {
     out->mutable_read_block_reply()->set_age_ms(in.age_ms);
+    if (in.delta_of) put(out->mutable_read_block_reply()->mutable_delta_of(), *in.delta_of);
     payload = in.bytes;
   }
   void operator()(wire::NodeHeader* out, const Forward& in) {
@@ -551,10 +555,16 @@ Encoded encode_with(F fill) {
   return out;
 }
 
+/// Returns nullopt unless it pays.
+std::optional<Bytes> compress_for(const Message& message, ByteView bytes) {
+  constexpr std::size_t kLeastBytes = 1024;
+  return message.is_compressed && bytes.size() >= kLeastBytes ? compress(bytes) : std::nullopt;
+}
+
 }  // namespace
 
 Encoded encode(const Message& message) {
-  return encode_with<wire::NodeHeader>([&](wire::NodeHeader& header, BodyWriter& writer) {
+  auto out = encode_with<wire::NodeHeader>([&](wire::NodeHeader& header, BodyWriter& writer) {
     header.set_from(raw(message.from));
     header.set_to(raw(message.to));
     header.set_id(message.id);
@@ -570,7 +580,18 @@ Encoded encode(const Message& message) {
     if (message.ban_sum) header.set_ban_sum(*message.ban_sum);
     if (!message.bans.empty()) header.set_bans(encode_bans(message.bans));
     std::visit([&](const auto& body) { writer(&header, body); }, message.body);
+    if (auto packed = compress_for(message, writer.payload ? ByteView(*writer.payload) : ByteView())) {
+      writer.payload = share(std::move(*packed));
+      header.set_payload_is_compressed(true);
+    }
   });
+  if (auto packed = compress_for(message, out.header)) {
+    out.header = encode_with<wire::NodeHeader>([&](wire::NodeHeader& header, BodyWriter&) {
+                   header.set_ttl_ms(message.ttl_ms);
+                   header.set_compressed(std::move(*packed));
+                 }).header;
+  }
+  return out;
 }
 
 Encoded encode(const ClientFrame& frame) {

@@ -37,15 +37,17 @@ class NodeDecoder : public ClientDecoder {
         WriteBlock out{block_key(*write.mutable_key()), needed_payload(), write.sync(), nodes(write.hint_for()),
                        write.age_ms()};
         out.carry = write.carry();
-        if (write.is_patch()) out.patch.swap(out.bytes);
+        out.is_delta = write.is_delta();
+        if (write.is_patch() || out.is_delta) out.patch.swap(out.bytes);
         return out;
       }
       case wire::NodeHeader::kWriteBlockReply:
         return WriteBlockReply{};
       case wire::NodeHeader::kReadBlock:
-        return ReadBlock{block_key(*in.mutable_read_block()->mutable_key()), in.read_block().with_age()};
+        return ReadBlock{block_key(*in.mutable_read_block()->mutable_key()), in.read_block().with_age(),
+                         in.read_block().takes_delta()};
       case wire::NodeHeader::kReadBlockReply:
-        return ReadBlockReply{take_payload(), in.read_block_reply().age_ms()};
+        return read_block_reply(*in.mutable_read_block_reply());
       case wire::NodeHeader::kForward:
         return Forward{request(*in.mutable_forward())};
       case wire::NodeHeader::kForwardReply:
@@ -111,6 +113,11 @@ class NodeDecoder : public ClientDecoder {
             known(in.known()),
             in.knows_lacks(),
             in.to_restore()};
+  }
+
+  ReadBlockReply read_block_reply(wire::ReadBlockReply& in) {
+    if (!in.has_delta_of()) return {take_payload(), in.age_ms()};
+    return {needed_payload(), in.age_ms(), block_key(*in.mutable_delta_of())};
   }
 
   ReadPage read_page(wire::ReadPage& in) {

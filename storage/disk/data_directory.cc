@@ -164,8 +164,9 @@ Result<void> DataDirectory::check_format() {
                           path_, version, newest_, version > version_ ? "new enough" : "old enough"));
 }
 
-Result<void> DataDirectory::raise_format() {
-  older_ |= std::exchange(version_, newest_) != newest_;
+Result<void> DataDirectory::raise_format(int version) {
+  older_ |= version_ < version;
+  version_ = std::max(version_, version);
   return commit();
 }
 

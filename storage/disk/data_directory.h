@@ -37,8 +37,8 @@ class DataDirectory {
   bool fresh() const { return fresh_; }
   /// Marks the contents as complete, on disk. Call it before writing anything that an older format does not have.
   Result<void> commit();
-  /// Gives the directory the newest format, on disk. Releases that do not know it refuse the directory from then on.
-  Result<void> raise_format();
+  /// Gives the directory at least that format, on disk. Releases that do not know it refuse the directory from then on.
+  Result<void> raise_format(int version);
   const std::string& path() const { return path_; }
 
  private:

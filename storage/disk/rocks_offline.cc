@@ -38,7 +38,7 @@ Result<void> check_offline_format(const std::string& path) {
                                            "usual ones are /var/lib/kinfs and ~/.local/share/kinfs",
                                            path));
   }
-  for (int format = RocksStore::kOldestFormat; format <= RocksStore::kPatchFormat; ++format) {
+  for (int format = RocksStore::kOldestFormat; format <= RocksStore::kMarkFormat; ++format) {
     if (*text == fmt::format("kinfs data {}\n", format)) return {};
   }
   return fail(Errc::kFormat, file + " names an unknown format; use the version of kinfs that wrote it, or a later one");

@@ -107,7 +107,7 @@ std::optional<BlockLocation> RocksPatches::add(rocksdb::WriteBatch& out, BlockLo
                                                ByteView patch) const {
   const auto parsed = BlockPatch::parse(patch);
   // A block that has shrunk must not keep a large stem. An empty stem has the place of the block behind it.
-  if (!parsed || base.length == 0 || parsed->size() < base.length / 2) return std::nullopt;
+  if (!parsed || base.is_borrowed || base.length == 0 || parsed->size() < base.length / 2) return std::nullopt;
   std::size_t weight = 0;
   const GroupIterator it(db_, family_, base, base.patch);
   for (; it->Valid(); it->Next()) weight = number_in(view(it->key()));
@@ -120,27 +120,43 @@ std::optional<BlockLocation> RocksPatches::add(rocksdb::WriteBatch& out, BlockLo
   return base;
 }
 
-std::vector<BlockLocation> RocksPatches::release(rocksdb::WriteBatch& out,
-                                                 const std::map<BlockKey, BlockLocation>& gone) const {
-  std::vector<BlockLocation> unused;
+/// Drops the records of the group of `key`, unless it has a block besides those of `gone`.
+std::optional<RocksPatches::Stem> RocksPatches::end_group(rocksdb::WriteBatch& out, BlockKey key,
+                                                          const BlockLocation& group,
+                                                          const std::map<BlockKey, BlockLocation>& gone) const {
+  Stem stem{group, key.hash};
+  bool is_used = false;
+  std::vector<std::uint32_t> numbers;
+  const auto scanned = scan(group, [&](const Record& record) {
+    numbers.push_back(record.number);
+    key.hash = record.hash;
+    if (record.number == 0) stem.hash = record.hash;
+    if (gone.contains(key)) return true;
+    const auto at = index_(key);
+    is_used = !at || (*at && (*at)->has_place_of(group) && !(*at)->is_borrowed);
+    return !is_used;
+  });
+  const bool knows_stem = group.patch == 0 || (!numbers.empty() && numbers.front() == 0);
+  if (!scanned || is_used || !knows_stem) return std::nullopt;
+  for (const auto number : numbers) out.Delete(family_, patch_key(group, number));
+  return stem;
+}
+
+std::vector<RocksPatches::Stem> RocksPatches::release(rocksdb::WriteBatch& out,
+                                                      const std::map<BlockKey, BlockLocation>& gone) const {
+  std::vector<Stem> unused;
   std::set<std::pair<std::uint32_t, std::uint64_t>> seen;
-  for (const auto& entry : gone) {
-    const auto& group = entry.second;
-    if (group.length == 0 || !seen.emplace(group.segment, group.offset).second) continue;
-    bool is_used = false;
-    std::vector<std::uint32_t> numbers;
-    const auto scanned = scan(group, [&, key = entry.first](const Record& record) mutable {
-      numbers.push_back(record.number);
-      key.hash = record.hash;
-      if (gone.contains(key)) return true;
-      const auto at = index_(key);
-      is_used = !at || (*at && (*at)->segment == group.segment && (*at)->offset == group.offset);
-      return !is_used;
-    });
-    const bool knows_stem = group.patch == 0 || (!numbers.empty() && numbers.front() == 0);
-    if (!scanned || is_used || !knows_stem) continue;
-    for (const auto number : numbers) out.Delete(family_, patch_key(group, number));
-    unused.push_back(group);
+  const auto is_new = [&seen](const BlockLocation& at) {
+    return at.length != 0 && seen.emplace(at.segment, at.offset).second;
+  };
+  for (const auto& [key, at] : gone) {
+    if (at.is_borrowed || !is_new(at)) continue;
+    if (auto stem = end_group(out, key, at, gone)) unused.push_back(std::move(*stem));
+  }
+  for (const auto& [key, at] : gone) {
+    if (!is_new(at)) continue;
+    const GroupIterator record(db_, family_, at, 0);
+    if (!record->Valid() && record->status().ok()) unused.push_back({at, key.hash});
   }
   return unused;
 }

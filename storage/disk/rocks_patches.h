@@ -10,6 +10,9 @@
 // The stem and the records stay until the index has no block of the group. No counter says so, since it could be wrong
 // after damage to the database: the index itself is asked.
 //
+// A group belongs to one file, so that its patches go with that file. A block that has borrowed the place of the stem
+// is no part of the group, and takes no patches.
+//
 // Patches are not in segments, because a sync would then have two files to write, and holes cannot free a few bytes.
 //
 // Threading: add() and release() on the thread that writes; the others on any.
@@ -33,6 +36,11 @@ class RocksPatches {
  public:
   /// Looks a block up in the index.
   using Index = std::function<Result<std::optional<BlockLocation>>(const BlockKey&)>;
+  /// The bytes at one place of a segment.
+  struct Stem {
+    BlockLocation at;
+    Digest256 hash{};
+  };
   RocksPatches(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, std::string path, Index index)
       : db_(db), family_(family), path_(std::move(path)), index_(std::move(index)) {}
 
@@ -46,8 +54,8 @@ class RocksPatches {
   std::optional<BlockLocation> add(rocksdb::WriteBatch& out, BlockLocation base, const Digest256& hash,
                                    ByteView patch) const;
   /// `out` erases or replaces the index entries `gone`. Drops the groups that end with these, and returns the places
-  /// in segments that nothing needs any more. A group that cannot be read stays.
-  std::vector<BlockLocation> release(rocksdb::WriteBatch& out, const std::map<BlockKey, BlockLocation>& gone) const;
+  /// of `gone` that no group needs any more. A group that cannot be read stays.
+  std::vector<Stem> release(rocksdb::WriteBatch& out, const std::map<BlockKey, BlockLocation>& gone) const;
 
  private:
   struct Record {
@@ -56,6 +64,8 @@ class RocksPatches {
     ByteView patch;
   };
   Result<void> scan(const BlockLocation& group, const std::function<bool(const Record&)>& goes_on) const;
+  std::optional<Stem> end_group(rocksdb::WriteBatch& out, BlockKey key, const BlockLocation& group,
+                                const std::map<BlockKey, BlockLocation>& gone) const;
   std::optional<Bytes> value_at(const BlockLocation& group, std::uint32_t number) const;
 
   rocksdb::DB& db_;

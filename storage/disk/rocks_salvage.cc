@@ -10,6 +10,7 @@
 #include <set>
 #include <utility>
 
+#include "storage/disk/rocks_marks.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_patches.h"
 #include "storage/model/record_codec.h"
@@ -175,19 +176,22 @@ class Salvage {
     bool may_lack_patches = false;
     for (const auto& [name, family] : made_) {
       if (name == "rows" || name == "blocks" || name == "meta" || name == "sums") continue;
+      const bool is_default = name == rocksdb::kDefaultColumnFamilyName;
       auto lost = copy(name, [&, of = family, hints = name == "hints"](auto& batch, ByteView key, ByteView value) {
+        if (is_default && RocksMarks::is_mark(key)) return;  // made anew from the index of blocks
         batch.Put(of, key, value);
         const auto [twin, of_twin] = hints ? twin_of_hint(key, value) : std::pair<Bytes, Bytes>{};
         if (!twin.empty()) batch.Put(of, twin, of_twin);
       });
       if (!lost) return pass(std::move(lost));
-      if (name == rocksdb::kDefaultColumnFamilyName) may_lack_patches = !lost->empty();
+      if (is_default) may_lack_patches = !lost->empty();
     }
     auto blocks = copy("blocks", [&](auto& batch, ByteView key, ByteView value) {
       if (may_lack_patches && lacks_a_patch(key, value)) {
         broken_blocks_.emplace(key);  // without an entry, anti-entropy brings it back
       } else {
         batch.Put(made_.at("blocks"), key, value);
+        RocksMarks::add(batch, made_.at(rocksdb::kDefaultColumnFamilyName), key, value);
       }
     });
     if (!blocks) return pass(std::move(blocks));

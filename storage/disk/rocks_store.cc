@@ -6,7 +6,6 @@
 #include <rocksdb/options.h>
 #include <rocksdb/write_batch.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <array>
@@ -21,12 +20,14 @@
 #include "storage/disk/block_files.h"
 #include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
+#include "storage/disk/disk_room.h"
 #include "storage/disk/manifest_mark.h"
 #include "storage/disk/page_sums.h"
 #include "storage/disk/rocks_errors.h"
 #include "storage/disk/rocks_hints.h"
 #include "storage/disk/rocks_hooks.h"
 #include "storage/disk/rocks_items.h"
+#include "storage/disk/rocks_marks.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_order.h"
 #include "storage/disk/rocks_patches.h"
@@ -43,12 +44,6 @@ using rocksdb::Slice;
 // Keys in kMeta. Earlier releases read the first alone, and refuse new fields in their records.
 constexpr ByteView kMetaKey = "node", kContactsKey = "contacts", kLevelWordsKey = "levels";
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
-
-// The reserve: enough to flush all buffers; a quarter of a smaller disk.
-constexpr std::uint64_t kReserveBytes = 64 << 20;
-constexpr std::uint64_t kBlockReserves = 2;  // blocks must leave twice the reserve free, so that rows still fit
-
-std::uint64_t reserve_of(std::uint64_t total_bytes) { return std::min(kReserveBytes, total_bytes / 4); }
 
 class Rocks : public Store {
  public:
@@ -82,6 +77,9 @@ class Rocks : public Store {
   Result<SharedBytes> get_block(const BlockKey& key) const override;
   Result<SharedBytes> read_block(const BlockKey& key, BlockRange range) const override;
   SharedBytes patch_of(const BlockKey& key) const override;
+  std::vector<MarkedBlock> marked(BlockMark mark, std::uint64_t before_at) const override {
+    return marks_->marked(mark, before_at);
+  }
   Result<bool> has_block(const BlockKey& key) const override;
   Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
                          const LeafSet& leaves) const override;
@@ -113,16 +111,21 @@ class Rocks : public Store {
   Result<SharedBytes> read_checked(const BlockLocation& at, const Digest256& hash) const;
   void write_failed(const rocksdb::Status& status);
   Result<void> resume();
+  Result<void> mark_all_blocks();
   Result<void> check_log();
   bool has_room_to_go_on() const;
   Result<void> write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums = {});
-  Result<void> check_room(std::uint64_t bytes, std::uint64_t reserves);
 
   Result<void> erase_blocks(rocksdb::WriteBatch& out, const std::vector<BlockKey>& keys, SumChanges& sums,
                             std::vector<BlockLocation>& freed) const;
+  /// `out` erases or replaces the index entries `gone`. Returns the places that no block needs any more.
+  std::vector<BlockLocation> release(rocksdb::WriteBatch& out, const RocksMarks::Entries& gone) const;
   void to_free(const std::vector<BlockLocation>& locations);
   Result<void> append_block(const BlockKey& key, ByteView bytes, const std::optional<BlockLocation>& damaged,
                             std::uint64_t put_at);
+  std::optional<BlockLocation> borrow_place(const Digest256& hash, ByteView bytes) const;
+  Result<void> enter_block(rocksdb::WriteBatch& out, const BlockKey& key, BlockLocation at, ByteView bytes,
+                           std::uint64_t put_at);
   Result<void> renew_block(const BlockKey& key, BlockLocation at, std::uint64_t put_at);
 
   DataDirectory directory_;
@@ -134,6 +137,8 @@ class Rocks : public Store {
   std::unique_ptr<RocksItems> items_;
   std::unique_ptr<RocksHints> hints_;
   std::unique_ptr<RocksPatches> patches_;
+  std::unique_ptr<RocksMarks> marks_;
+  bool keeps_marks_ = false;  // the format level allows it
   mutable PageSums page_sums_;
   // Held while RocksDB writes, and guards these fields.
   std::mutex log_mutex_;
@@ -141,10 +146,7 @@ class Rocks : public Store {
   bool log_failed_ = false;   // a write to the log has failed: a sync of that log would end the process
   std::atomic<bool> must_be_reopened_ = false;  // Resume() cannot help
 
-  // Room on the disk, as the writer last saw it.
-  std::chrono::steady_clock::time_point room_seen_{};
-  std::uint64_t free_ = 0, total_ = 0;
-
+  DiskRoom room_;
   std::shared_future<Result<void>> purge_;
 
   std::mutex freed_mutex_;
@@ -210,8 +212,10 @@ Result<void> Rocks::start() {
       std::make_unique<RocksItems>(*db_, RocksItems::Families{families_[kRows], families_[kBlocks], families_[kSums]});
   if (const auto started = items_->start(); !started.ok()) write_failed(started);
   hints_ = std::make_unique<RocksHints>(*db_, families_[kHints], path());
-  patches_ =
-      std::make_unique<RocksPatches>(*db_, past_, path(), [this](const BlockKey& key) { return location_of(key); });
+  const auto index = [this](const BlockKey& key) { return location_of(key); };
+  patches_ = std::make_unique<RocksPatches>(*db_, past_, path(), index);
+  marks_ = std::make_unique<RocksMarks>(*db_, past_, index);
+  keeps_marks_ = meta().value_or(std::nullopt).value_or(NodeMeta{}).level >= FormatLevel::kWriters;
   mark->renew();
   if (auto ok = mark_what_was_cut(); !ok) return ok;
   return directory_.commit();
@@ -222,6 +226,7 @@ Result<void> Rocks::mark_what_was_cut() {
   if (!has_cut_log(path()) && !log_filter_->has_cut()) return {};
   auto known = meta();
   if (!known) return pass(std::move(known));
+  if (auto ok = has_cut_log(path()) ? mark_all_blocks() : Result<void>(); !ok) return ok;
   if (*known) {
     std::set<std::uint16_t> all;
     for (std::uint16_t p = 0; p < kPartitions; ++p) all.insert(p);
@@ -232,6 +237,20 @@ Result<void> Rocks::mark_what_was_cut() {
     if (auto ok = sync(); !ok) return ok;
   }
   forget_cut_log(path());
+  return {};
+}
+
+/// The index may have reached a table while the marks of its blocks were only in the log. Parts of the index that
+/// cannot be read are left to the salvage.
+Result<void> Rocks::mark_all_blocks() {
+  constexpr std::size_t kBytesAtOnce = 1 << 20;
+  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kBlocks]));
+  for (it->SeekToFirst(); it->Valid();) {
+    rocksdb::WriteBatch out;
+    for (; it->Valid() && out.GetDataSize() < kBytesAtOnce; it->Next())
+      RocksMarks::add(out, past_, view(it->key()), view(it->value()));
+    if (auto ok = write(out, /*frees=*/true); !ok) return ok;
+  }
   return {};
 }
 
@@ -424,39 +443,13 @@ Result<PastEntries> Rocks::past(ByteView prefix, ByteView from, ScanLimit limit)
 }
 
 StoreUsage Rocks::usage() const {
-  StoreUsage usage;
-  struct statvfs fs {};
-  if (::statvfs(path().c_str(), &fs) == 0) {
-    usage.total_bytes = static_cast<std::uint64_t>(fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize;  // not root's
-    usage.free_bytes = static_cast<std::uint64_t>(fs.f_bavail) * fs.f_frsize;
-    usage.full = usage.free_bytes < kBlockReserves * reserve_of(usage.total_bytes) + kMaxBlockBytes;
-  }
+  auto usage = usage_of_disk(path());
   db_->GetIntProperty(families_[kRows], rocksdb::DB::Properties::kEstimateNumKeys, &usage.rows_estimate);
   usage.block_bytes = blocks_->bytes();
   return usage;
 }
 
 // --- Writing ---
-
-Result<void> Rocks::check_room(std::uint64_t bytes, std::uint64_t reserves) {
-  constexpr std::uint64_t kLookAgainBytes = 1 << 20;
-  const auto now = std::chrono::steady_clock::now();
-  const auto needed = [&] { return bytes + reserves * reserve_of(total_); };
-  if (total_ == 0 || now - room_seen_ > std::chrono::milliseconds(100) || free_ < needed() + kLookAgainBytes) {
-    struct statvfs fs {};
-    if (::statvfs(path().c_str(), &fs) != 0) return fail(Errc::kIo, "cannot ask for the free space of " + path());
-    total_ = static_cast<std::uint64_t>(fs.f_blocks) * fs.f_frsize;
-    free_ = static_cast<std::uint64_t>(fs.f_bavail) * fs.f_frsize;
-    room_seen_ = now;
-  }
-  if (free_ < needed()) {
-    return fail(Errc::kNoSpace, fmt::format("{}: {} MiB are left on its disk, and {} MiB must stay free; free some "
-                                            "space there, or add a host",
-                                            path(), free_ >> 20, (needed() - bytes) >> 20));
-  }
-  free_ -= bytes;
-  return {};
-}
 
 /// Notes a failed write. With nothing buffered, Resume() would continue with the failed log, which ends the
 /// process. So the database must then be reopened.
@@ -502,7 +495,7 @@ Result<void> Rocks::check_log() {
 Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums) {
   const auto leaves = items_->add_to(batch, sums);
   // Batches that free space, and the node's record, may use the reserve.
-  if (auto ok = check_room(batch.GetDataSize(), frees ? 0 : 1); !ok) return ok;
+  if (auto ok = room_.take(path(), batch.GetDataSize(), frees ? 0 : 1); !ok) return ok;
   const std::lock_guard lock(log_mutex_);
   if (auto ok = resume(); !ok) return ok;
   if (const auto status = db_->Write(rocksdb::WriteOptions(), &batch); !status.ok()) {
@@ -547,6 +540,7 @@ Result<void> Rocks::apply(const Batch& batch) {
   }
   if (auto ok = write(out, batch.makes_room(), sums); !ok) return ok;
   hints_->note_hints(batch, changes);
+  if (batch.meta) keeps_marks_ = batch.meta->level >= FormatLevel::kWriters;
   to_free(freed);
   return {};
 }
@@ -562,8 +556,17 @@ Result<void> Rocks::erase_blocks(rocksdb::WriteBatch& out, const std::vector<Blo
     RocksItems::note_block(sums, block_key_bytes(key), true, false);
     gone.emplace(key, **at);
   }
-  freed = patches_->release(out, gone);
+  freed = release(out, gone);
   return {};
+}
+
+std::vector<BlockLocation> Rocks::release(rocksdb::WriteBatch& out, const RocksMarks::Entries& gone) const {
+  marks_->drop(out, gone);
+  std::vector<BlockLocation> unused;
+  for (auto& stem : patches_->release(out, gone)) {
+    if (!marks_->is_place_used(stem, gone)) unused.push_back(std::move(stem.at));
+  }
+  return unused;
 }
 
 void Rocks::to_free(const std::vector<BlockLocation>& locations) {
@@ -612,37 +615,66 @@ Result<void> Rocks::put_patch(const BlockKey& key, const SharedBytes& patch, std
     if (get_block(parsed->base_of(key))) return fail(Errc::kInvalid, "a patch does not lead to block " + name);
     return fail(Errc::kNotFound, "the base of block " + name + " is missing or damaged: the whole block is needed");
   }
-  if (auto ok = check_room(patch->size(), kBlockReserves); !ok) return ok;
+  if (auto ok = room_.take(path(), patch->size(), kBlockReserves); !ok) return ok;
   rocksdb::WriteBatch out;
   auto at = *known ? std::nullopt : patches_->add(out, *base, key.hash, *patch);
   if (!at) return append_block(key, *bytes, *known, put_at);
-  if (auto ok = directory_.raise_format(); !ok) return ok;
+  if (auto ok = directory_.raise_format(RocksStore::kPatchFormat); !ok) return ok;
   at->put_at = put_at;
-  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(*at));
+  if (auto ok = enter_block(out, key, *at, {}, put_at); !ok) return ok;
   SumChanges sums;
   RocksItems::note_block(sums, block_key_bytes(key), false, true);
   page_sums_.remember(key.hash, *bytes);
   return write(out, false, sums);
 }
 
+/// Returns the place of an equal block whose bytes are sound. A patch is passed over: it would keep what its file had
+/// before.
+std::optional<BlockLocation> Rocks::borrow_place(const Digest256& hash, ByteView bytes) const {
+  for (const auto& twin : marked(mark_of(hash), UINT64_MAX)) {
+    const auto at = find_block(twin.key);
+    if (!at || at->patch != 0 || twin.key.hash != hash || blocks_->read_unchecked(*at, hash, {}) != bytes) continue;
+    return BlockLocation{.segment = at->segment, .offset = at->offset, .length = at->length, .is_borrowed = true};
+  }
+  return std::nullopt;
+}
+
+/// Adds the index entry `at` to `out`, with the marks of the hash and of `bytes`.
+Result<void> Rocks::enter_block(rocksdb::WriteBatch& out, const BlockKey& key, BlockLocation at, ByteView bytes,
+                                std::uint64_t put_at) {
+  at.first_put_at = keeps_marks_ ? put_at : 0;
+  at.anchors.clear();
+  if (at.first_put_at != 0) {
+    if (auto ok = directory_.raise_format(RocksStore::kMarkFormat); !ok) return ok;
+    at.anchors = outer_anchors(bytes);
+  }
+  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(at));
+  RocksMarks::add(out, past_, key, at);
+  return {};
+}
+
 /// Stores `bytes`, which match the key, in a segment. `damaged`: the entry that the block has so far.
 Result<void> Rocks::append_block(const BlockKey& key, ByteView bytes, const std::optional<BlockLocation>& damaged,
                                  std::uint64_t put_at) {
   page_sums_.remember(key.hash, bytes);
-  if (auto ok = check_room(bytes.size(), kBlockReserves); !ok) return ok;
+  if (auto ok = room_.take(path(), bytes.size(), kBlockReserves); !ok) return ok;
   {
     // Do not append a block whose entry cannot be written: repeated attempts would fill the disk.
     const std::lock_guard lock(log_mutex_);
     if (auto ok = resume(); !ok) return ok;
   }
-  auto at = blocks_->append(bytes);
+  // Only its marks keep a borrowed place from being freed.
+  const auto borrowed = keeps_marks_ && put_at != 0 ? borrow_place(key.hash, bytes) : std::nullopt;
+  auto at = borrowed ? Result<BlockLocation>(*borrowed) : blocks_->append(bytes);
   if (!at) return pass(std::move(at));
   at->put_at = damaged && damaged->put_at == 0 ? 0 : put_at;
   rocksdb::WriteBatch out;
-  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(*at));
+  auto freed = damaged ? release(out, {{key, *damaged}}) : std::vector<BlockLocation>();
+  std::erase_if(freed,
+                [&at](const BlockLocation& place) { return place.has_place_of(*at); });  // a read has failed once
+  if (auto ok = enter_block(out, key, *at, bytes, put_at); !ok) return ok;
   SumChanges sums;
   RocksItems::note_block(sums, block_key_bytes(key), damaged.has_value(), true);
-  const auto freed = damaged ? patches_->release(out, {{key, *damaged}}) : std::vector<BlockLocation>();
   if (auto ok = write(out, false, sums); !ok) return ok;
   to_free(freed);
   return {};
@@ -699,7 +731,7 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
     gone.emplace(*key, *at);
   }
   if (!it->status().ok()) return rocks_fail(it->status(), path());
-  (void)patches_->release(lost, gone);  // the places are freed below
+  (void)release(lost, gone);  // the places are freed below
   if (auto ok = gone.empty() ? Result<void>() : write(lost, true, sums); !ok) return pass(std::move(ok));
   // Damaged parts of the index may point to more blocks, so free nothing then.
   const bool has_all = noted_damage(path()).empty() && !has_damaged_database(path()) && kept_databases(path()).empty();
@@ -727,7 +759,7 @@ Result<Salvaged> Rocks::salvage(const std::function<void()>& goes_on) const {
 }  // namespace
 
 Result<Salvaged> RocksStore::salvage(const std::string& path, const std::function<void()>& goes_on) {
-  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kPatchFormat);
+  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
   if (!directory) return pass(std::move(directory));
   Rocks old(std::move(*directory));
   if (auto ok = old.start(); !ok) return pass(std::move(ok));
@@ -743,7 +775,7 @@ Result<Salvaged> RocksStore::salvage(const std::string& path, const std::functio
 }
 
 Result<std::unique_ptr<Store>> RocksStore::open(const std::string& path) {
-  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kPatchFormat);
+  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
   if (!directory) return pass(std::move(directory));
   auto store = std::make_unique<Rocks>(std::move(*directory));
   if (auto ok = store->start(); !ok) return pass(std::move(ok));

@@ -32,6 +32,7 @@ class RocksStore {
  public:
   static constexpr int kFormatVersion = 3;
   static constexpr int kPatchFormat = 4;   // of a directory from its first patch on
+  static constexpr int kMarkFormat = 5;    // from its first block with marks on (rocks_marks.h)
   static constexpr int kOldestFormat = 2;  // the oldest format that can be opened; its rows have no digests
 
   /// Opens the store, or makes one in an empty or absent directory. Deletes nothing, whatever it finds. Fails

@@ -16,13 +16,21 @@
 #include <vector>
 
 #include "storage/base/result.h"
+#include "storage/model/block_marks.h"
 #include "storage/model/records.h"
 #include "storage/model/shard.h"
 
 namespace kinfs {
 
+struct MarkedBlock {
+  BlockKey key;
+  std::uint64_t first_put_at = 0;  // see Store::put_block
+};
+
 class Reader {
  public:
+  static constexpr std::size_t kMostMarked = 4;
+
   virtual ~Reader() = default;
   /// Returns an empty Row if the row was never written. Fails with kCorrupt if the stored bytes cannot be read.
   virtual Result<Row> get(const RowKey& key) const = 0;
@@ -51,6 +59,9 @@ class Reader {
   virtual Result<SharedBytes> read_block(const BlockKey& key, BlockRange range) const;
   /// Returns the patch as which the block is kept (model/block_patch.h); null if there is none. Checks no hash.
   virtual SharedBytes patch_of(const BlockKey& /*key*/) const { return nullptr; }
+  /// Returns blocks that have `mark` and were first put before `before_at`: the latest first, at most kMostMarked.
+  /// Blocks have marks only if they came with an age, at format level 3 or later. A patch has only that of its hash.
+  virtual std::vector<MarkedBlock> marked(BlockMark /*mark*/, std::uint64_t /*before_at*/) const { return {}; }
   /// Whether the block is here, and safe after the next sync(). A block that an earlier process stored is read and
   /// checked, because a power cut may have taken its bytes.
   virtual Result<bool> has_block(const BlockKey& key) const = 0;
@@ -79,7 +90,7 @@ class Store : public Reader {
   virtual Result<void> apply(const Batch& batch) = 0;
   /// Stores a block. Fails with kInvalid if `bytes` do not hash to key.hash. `put_at` is the age of the node now.
   /// If the block is already here, only its `put_at` is renewed, unless it is 0: the age of such a block is
-  /// unknown, and it is never reclaimed.
+  /// unknown, and it is never reclaimed. Equal blocks may share their bytes on the disk, and so their damage.
   virtual Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) = 0;
   Result<void> put_block(const BlockKey& key, const SharedBytes& bytes) { return put_block(key, bytes, 0); }
   /// As put_block(), for the block that `patch` describes. Fails with kNotFound if its base is not here, or damaged.

@@ -15,7 +15,9 @@ enum class FormatLevel : std::uint32_t {
   kLineages = 0,  // all releases
   kFacts = 1,     // Version::facts
   kComplete = 2,  // hard links, extended attributes, device files, locks between hosts, local folders
-  kWriters = 3,   // versions that their writer has not closed, or that a restore has put; snapshots; large teams
+  /// Versions that their writer has not closed, or that a restore has put; snapshots; large teams; shared blocks,
+  /// deltas and compressed messages.
+  kWriters = 3,
 };
 inline constexpr auto kLatestLevel = FormatLevel::kWriters;
 

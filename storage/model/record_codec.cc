@@ -555,6 +555,9 @@ Bytes encode_location(const BlockLocation& location) {
   p.set_put_at(location.put_at);
   p.set_patch(location.patch);
   p.set_patch_bytes(location.patch_bytes);
+  p.set_first_put_at(location.first_put_at);
+  for (const auto anchor : location.anchors) p.add_anchors(static_cast<std::uint64_t>(anchor));
+  p.set_is_borrowed(location.is_borrowed);
   return serialize(p);
 }
 
@@ -565,7 +568,10 @@ Result<BlockLocation> decode_location(ByteView bytes) {
   if (p.segment() == 0) return corrupt("a block's index entry names no segment");
   if (p.length() > kMaxBlockBytes) return corrupt("a block's index entry names a length over the limit");
   if (p.offset() > std::numeric_limits<std::uint64_t>::max() / 4) return corrupt("a block's index entry is far off");
-  return BlockLocation{p.segment(), p.offset(), p.length(), p.put_at(), p.patch(), p.patch_bytes()};
+  BlockLocation out{p.segment(), p.offset(), p.length(), p.put_at(), p.patch(), p.patch_bytes(), p.first_put_at()};
+  for (const auto anchor : p.anchors()) out.anchors.push_back(BlockMark{anchor});
+  out.is_borrowed = p.is_borrowed();
+  return out;
 }
 
 Bytes encode_stat(const PartitionStat& stat) {

@@ -11,6 +11,7 @@
 #include <cstdint>
 
 #include "storage/base/result.h"
+#include "storage/model/block_marks.h"
 #include "storage/model/key.h"
 #include "storage/model/records.h"
 #include "storage/model/version.h"
@@ -30,6 +31,11 @@ struct BlockLocation {
   /// Not 0: the block is what the patches up to this number make of the bytes at this place (disk/rocks_patches.h).
   std::uint32_t patch = 0;
   std::uint32_t patch_bytes = 0;  // of the last of these
+  /// Not 0: the block can be found by its hash and by `anchors` (disk/rocks_marks.h).
+  std::uint64_t first_put_at = 0;
+  std::vector<BlockMark> anchors = {};
+  bool is_borrowed = false;  // an equal block under another key was at this place first
+  bool has_place_of(const BlockLocation& other) const { return segment == other.segment && offset == other.offset; }
   bool operator==(const BlockLocation&) const = default;
 };
 

@@ -38,6 +38,18 @@ TEST_F(ScrubTest, WhatIsDamagedIsWrittenAnew) {
   EXPECT_FALSE(asks());
 }
 
+TEST_F(ScrubTest, AnEqualBlockOfAnotherFileRepairsOne) {
+  Batch record;
+  record.meta = disk.meta().value().value_or(NodeMeta{});
+  record.meta->level = FormatLevel::kWriters;
+  ASSERT_TRUE(disk.apply(record));
+  ASSERT_TRUE(disk.put_block({VolumeId{2}, "copy", 0, sha256("two")}, share("two"), 1));
+  ASSERT_TRUE(disk.damage_block(key_of("two")));
+  EXPECT_FALSE(asks());
+  EXPECT_TRUE(disk.get_block(key_of("two")));
+  EXPECT_EQ(node->counters().blocks_restored, 1u);
+}
+
 TEST_F(ScrubTest, WhatCouldNotBeWrittenIsNotRestored) {
   ASSERT_TRUE(disk.damage_block(key_of("two")));
   auto asked = asks();

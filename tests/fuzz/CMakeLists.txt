@@ -2,7 +2,7 @@
 if(NOT KINFS_FUZZ)
   # Other builds have a compile command for the linter.
   add_library(kinfs-fuzz OBJECT EXCLUDE_FROM_ALL main.cc parsers.cc)
-  target_link_libraries(kinfs-fuzz PRIVATE kinfs_cli)
+  target_link_libraries(kinfs-fuzz PRIVATE kinfs_cli kinfs_mem_store)
   return()
 endif()
 file(GLOB_RECURSE runtimes /usr/lib/llvm-*/libclang_rt.fuzzer-${CMAKE_SYSTEM_PROCESSOR}.a)
@@ -11,7 +11,7 @@ if(NOT runtimes)
 endif()
 list(GET runtimes -1 runtime)
 add_executable(kinfs-fuzz main.cc parsers.cc ../../daemon/cli/setup/pasted_code.cc)
-target_link_libraries(kinfs-fuzz PRIVATE kinfs_daemon kinfs_control ${runtime})
+target_link_libraries(kinfs-fuzz PRIVATE kinfs_daemon kinfs_control kinfs_mem_store ${runtime})
 target_link_options(kinfs-fuzz PRIVATE -Wl,--wrap=__sanitizer_cov_trace_pc)
 
 # The corpus stays in the build, so each run goes on from the last. An input that fails is written beside it.

@@ -23,9 +23,12 @@
 #include "fs/past/control.h"
 #include "fs/past/times.h"
 #include "fs/watch/name_change.h"
+#include "sim/mem_store.h"
 #include "storage/base/base64.h"
+#include "storage/base/compression.h"
 #include "storage/base/descriptor.h"
 #include "storage/base/printable.h"
+#include "storage/disk/block_delta.h"
 #include "storage/model/bans.h"
 #include "storage/model/block_patch.h"
 #include "storage/model/contact.h"
@@ -89,6 +92,8 @@ void records(const Bytes& input) {
   for (const auto type : {crdt::Type::kCounter, crdt::Type::kSet}) (void)crdt::decode(type, input);
   Bytes block(100, 'x');
   if (const auto patch = BlockPatch::parse(input)) patch->apply(block);
+  (void)apply_delta(MemStore(), {}, input);
+  (void)decompress(input, kMaxBlockBytes, block);
 }
 
 void entries(const Bytes& input) {

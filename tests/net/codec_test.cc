@@ -41,6 +41,34 @@ TEST(Codec, EveryMessageComesBackWhole) {
   }
 }
 
+TEST(Codec, CompressedMessagesComeBackWholeAndKeepTheirHop) {
+  int headers = 0, payloads = 0;
+  auto all = sample_messages();
+  all.push_back(message_of(ReadRow{{VolumeId{1}, Bytes(5000, 'k'), ""}}));
+  for (auto& message : all) {
+    const auto plain = encode(message);
+    message.is_compressed = true;
+    auto encoded = encode(message);
+    headers += 2 * encoded.header.size() < plain.header.size();
+    payloads += encoded.payload != plain.payload;
+    const auto hop = encode_hop({1, 2, message.ttl_ms = 77});
+    const auto received = receive_message(encoded.header.append(hop.data(), hop.size()), encoded.payload);
+    ASSERT_TRUE(received) << why(received);
+    EXPECT_EQ(Dump{}(received->value), Dump{}(message));
+    EXPECT_EQ(received->hop.sent_us, 2);
+  }
+  EXPECT_GT(headers, 0);
+  EXPECT_GT(payloads, 0);
+}
+
+TEST(Codec, ACompressedPayloadHasTheSameLimit) {
+  auto message = message_of(WriteBlock{sample_block_key(), share(Bytes(kMaxBlockBytes + 1, 'b')), false, {}});
+  message.is_compressed = true;
+  const auto encoded = encode(message);
+  EXPECT_EQ(decode_message(encoded.header, encoded.payload).error().code, Errc::kCorrupt);
+  EXPECT_EQ(decode_message(encoded.header, nullptr).error().code, Errc::kCorrupt);
+}
+
 TEST(Codec, EveryClientFrameComesBackWhole) {
   for (const auto& frame : sample_frames()) {
     const auto encoded = encode(frame);

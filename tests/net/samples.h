@@ -144,6 +144,9 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.emplace_back(HandOver{.sync = true, .carry = true});
   bodies.emplace_back(WriteRowsReply{.withheld = {0, 7}});
   bodies.emplace_back(WriteBlock{.key = sample_block_key(), .bytes = share("film"), .carry = true});
+  bodies.emplace_back(WriteBlock{.key = sample_block_key(), .patch = share("delta"), .is_delta = true});
+  bodies.emplace_back(ReadBlock{.key = sample_block_key(), .takes_delta = true});
+  bodies.emplace_back(ReadBlockReply{.bytes = share("delta"), .delta_of = sample_block_key()});
   bodies.emplace_back(SyncBlocks{sample_block_set(), true});
   bodies.emplace_back(CompareItemsReply{.reaped = Hlc{9}});
 }
@@ -367,11 +370,13 @@ struct Dump {
   std::string operator()(const Reclaim& v) const { return all(v.blocks); }
   std::string operator()(const Hlc& v) const { return std::to_string(v.value); }
   std::string operator()(const WriteBlock& v) const {
-    return all(v.key, v.bytes, v.sync, v.hint_for, v.age_ms, v.patch, v.carry);
+    return all(v.key, v.bytes, v.sync, v.hint_for, v.age_ms, v.patch, v.carry, v.is_delta);
   }
   std::string operator()(const WriteBlockReply&) const { return "written"; }
-  std::string operator()(const ReadBlock& v) const { return all(v.key, v.with_age); }
-  std::string operator()(const ReadBlockReply& v) const { return all(v.bytes, v.age_ms); }
+  std::string operator()(const ReadBlock& v) const { return all(v.key, v.with_age, v.takes_delta); }
+  std::string operator()(const ReadBlockReply& v) const {
+    return all(v.bytes, v.age_ms, v.delta_of.value_or(BlockKey{}));
+  }
   std::string operator()(const SyncBlocks& v) const { return all(v.blocks, v.carry); }
   std::string operator()(const SyncBlocksReply& v) const { return all(v.all); }
   std::string operator()(const Forward& v) const { return all(v.request); }

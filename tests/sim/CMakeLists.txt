@@ -95,6 +95,7 @@ scenario_finds(91_a_laptop_has_the_last_block skip-laptop-blocks)
 scenario_finds(92_the_last_carrier agree-across-disks)
 scenario_finds(93_the_gate_keeps_its_share hint-for-all)
 scenario_finds(94_space_comes_back_in_a_team pass-reclaimed name-needs-twice keep-all-on-laptops)
+scenario_finds(95_deltas trust-delta only-delta)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk

@@ -45,6 +45,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"confirm-before-sync", PlantedBug::kConfirmBeforeSync},
     {"replay-unsynced", PlantedBug::kReplayUnsynced},
     {"only-patch", PlantedBug::kOnlyPatch},
+    {"only-delta", PlantedBug::kOnlyDelta},
+    {"trust-delta", PlantedBug::kTrustDelta},
     {"confirm-without-base", PlantedBug::kConfirmWithoutBase},
     {"forget-block-hint", PlantedBug::kForgetBlockHint},
     {"trust-old-disk", PlantedBug::kTrustOldDisk},

@@ -146,6 +146,23 @@ Result<SharedBytes> MemStore::get_block(const BlockKey& key) const {
   return bytes;
 }
 
+std::vector<MarkedBlock> MemStore::marked(BlockMark mark, std::uint64_t before_at) const {
+  const std::lock_guard lock(mutex_);
+  std::vector<MarkedBlock> out;
+  for (auto it = marks_.lower_bound({mark, ~(before_at - 1), {}}); before_at != 0 && it != marks_.end(); ++it) {
+    if (std::get<BlockMark>(*it) != mark || out.size() == kMostMarked) break;
+    out.push_back({std::get<BlockKey>(*it), ~std::get<std::uint64_t>(*it)});
+  }
+  return out;
+}
+
+void MemStore::set_marks(const BlockKey& key, const Block& block, bool is_here) {
+  for (const auto mark : block.marks) {
+    if (is_here) marks_.emplace(mark, ~block.first_put_at, key);
+    if (!is_here) marks_.erase({mark, ~block.first_put_at, key});
+  }
+}
+
 Result<bool> MemStore::has_block(const BlockKey& key) const {
   const std::lock_guard lock(mutex_);
   return blocks_.contains(key);
@@ -197,8 +214,8 @@ Result<ItemPage> MemStore::items(ItemKind kind, std::uint16_t partition, ByteVie
     collect(block_keys_, [&](const Bytes& bytes_of_key, const BlockKey& key) -> std::optional<Item> {
       const auto found = blocks_.find(key);
       if (found == blocks_.end()) return std::nullopt;
-      const auto& [content, put_at, patch] = found->second;
-      return Item{bytes_of_key, item_digest(bytes_of_key), {}, {}, put_at, static_cast<std::uint32_t>(content->size())};
+      const auto size = static_cast<std::uint32_t>(found->second.bytes->size());
+      return Item{bytes_of_key, item_digest(bytes_of_key), {}, {}, found->second.put_at, size};
     });
   }
   return page;
@@ -323,6 +340,7 @@ void MemStore::erase_block(const BlockKey& key, SumChanges& sums) {
   const Bytes name = block_key_bytes(key);
   sums.note(ItemKind::kBlock, name, item_digest(name), std::nullopt);
   block_bytes_ -= it->second.bytes->size();
+  set_marks(key, it->second, false);
   undo_.emplace_back(BlockUndo{key, std::move(it->second)});
   blocks_.erase(it);
   block_keys_.erase(name);
@@ -399,7 +417,12 @@ Result<void> MemStore::put_block(const BlockKey& key, const SharedBytes& bytes, 
     SumChanges sums;
     sums.note(ItemKind::kBlock, name, std::nullopt, item_digest(name));
     set_sums(sums);
-    place.put_at = put_at;
+    place.put_at = place.first_put_at = put_at;
+    if (put_at != 0 && meta_ && meta_->level >= FormatLevel::kWriters) {
+      place.marks = outer_anchors(*bytes);
+      place.marks.push_back(mark_of(key.hash));
+      set_marks(key, place, true);
+    }
   }
   if (place.put_at != 0) place.put_at = std::max(place.put_at, put_at);
   place.bytes = bytes;
@@ -411,7 +434,12 @@ Result<void> MemStore::put_patch(const BlockKey& key, const SharedBytes& patch, 
   const bool is_new = !get_block(key);
   if (auto ok = Store::put_patch(key, patch, put_at); !ok) return ok;
   const std::lock_guard lock(mutex_);
-  if (is_new) blocks_.at(key).patch = patch;
+  if (!is_new) return {};
+  auto& block = blocks_.at(key);
+  block.patch = patch;
+  set_marks(key, block, false);
+  std::erase_if(block.marks, [&key](BlockMark mark) { return mark != mark_of(key.hash); });
+  set_marks(key, block, true);
   return {};
 }
 
@@ -450,6 +478,8 @@ void MemStore::take_back(Undo& undo) {
   } else if (auto* block = std::get_if<BlockUndo>(&undo)) {
     const auto it = blocks_.find(block->key);
     if (it != blocks_.end()) block_bytes_ -= it->second.bytes->size();
+    if (it != blocks_.end()) set_marks(block->key, it->second, false);
+    set_marks(block->key, block->before, true);
     if (block->before.bytes == nullptr) {
       blocks_.erase(it);
     } else {
@@ -561,6 +591,7 @@ std::unique_ptr<MemStore> MemStore::copy() const {
   out->rows_ = rows_;
   out->stats_ = stats_;
   out->blocks_ = blocks_;
+  out->marks_ = marks_;
   out->refs_ = refs_;
   out->past_ = past_;
   out->sums_ = sums_;

@@ -10,6 +10,8 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -39,6 +41,7 @@ class MemStore : public Store {
   Result<std::uint64_t> last_hint_sequence() const override;
   Result<std::optional<NodeMeta>> meta() const override;
   Result<SharedBytes> get_block(const BlockKey& key) const override;
+  std::vector<MarkedBlock> marked(BlockMark mark, std::uint64_t before_at) const override;
   Result<bool> has_block(const BlockKey& key) const override;
   using Reader::items;
   Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
@@ -122,6 +125,8 @@ class MemStore : public Store {
     SharedBytes bytes;
     std::uint64_t put_at = 0;
     SharedBytes patch = nullptr;  // as which it came
+    std::uint64_t first_put_at = 0;
+    std::vector<BlockMark> marks = {};
   };
   struct BlockUndo {
     BlockKey key;
@@ -144,6 +149,7 @@ class MemStore : public Store {
   void put_row(const RowKey& key, const Row& row, SumChanges& sums);
   void erase_row(const RowKey& key, SumChanges& sums);
   void erase_block(const BlockKey& key, SumChanges& sums);
+  void set_marks(const BlockKey& key, const Block& block, bool is_here);
   void set_ref(const Bytes& key, const std::optional<TreeRef>& ref);
   /// Returns the value before.
   std::optional<Bytes> set_past(const Bytes& key, const std::optional<Bytes>& value);
@@ -159,6 +165,7 @@ class MemStore : public Store {
   std::map<RowKey, Row> rows_;  // a damaged row breaks an invariant that all others keep
   std::map<PartitionKey, PartitionStat> stats_;
   std::map<BlockKey, Block> blocks_;
+  std::set<std::tuple<BlockMark, std::uint64_t, BlockKey>> marks_;  // with ~first_put_at
   std::map<Bytes, TreeRef> refs_;
   std::map<Bytes, Bytes, std::less<>> past_;
   // The keys in the order of items(). Those that a crash has lost stay.

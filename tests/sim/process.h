@@ -63,6 +63,9 @@ class World::Process : private daemon::Platform, private Store {
   Result<std::optional<NodeMeta>> meta() const override { return disk_.meta(); }
   Result<SharedBytes> get_block(const BlockKey& key) const override { return disk_.get_block(key); }
   SharedBytes patch_of(const BlockKey& key) const override { return disk_.patch_of(key); }
+  std::vector<MarkedBlock> marked(BlockMark mark, std::uint64_t before_at) const override {
+    return disk_.marked(mark, before_at);
+  }
   Result<bool> has_block(const BlockKey& key) const override { return disk_.has_block(key); }
   Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
                          const LeafSet& leaves) const override {

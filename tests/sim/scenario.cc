@@ -17,6 +17,7 @@
 #include "cluster/core/hlc_clock.h"
 #include "sim/costs.h"
 #include "sim/history.h"
+#include "sim/named_blocks.h"
 #include "sim/recovery.h"
 #include "sim/world.h"
 #include "sim/year.h"
@@ -114,13 +115,6 @@ class Scenario {
     const auto volume = name.starts_with("home") ? kVolumeHome : kVolumeKv;
     if (slash == std::string::npos) return {volume, name, ""};
     return {volume, name.substr(0, slash), name.substr(slash + 1)};
-  }
-  static Bytes content_of(const std::string& block) {
-    return block.starts_with("full") ? block + Bytes(BlockTree::kLeafBytes - block.size(), '.') : block;
-  }
-  /// Its file is called like it, up to the first plus.
-  static BlockKey block_of(const std::string& name) {
-    return {VolumeId{2}, name.substr(0, name.find('+')), 0, sha256(content_of(name))};
   }
   static std::string name_of(const Version& v) { return v.tombstone ? v.host : v.value; }
   static Result<void> same(std::multiset<std::string> expected, const Row& row);

@@ -30,6 +30,8 @@
 //   store BLOCK via HOST [synced] [is OUTCOME] | fetch BLOCK via HOST
 //                                       a BLOCK whose name begins with "full" has 256 KiB
 //                                       a BLOCK called BASE+MORE goes as a patch of BASE
+//                                       one called NAME=OTHER has the bytes of OTHER, in a file of its own
+//                                       one called NAME>OTHER has them behind an insertion
 //   keeps HOST BLOCK | lacks HOST BLOCK the block lies on its disk, or not
 //   cut HOST ... | cut HOST to HOST     messages are lost
 //   slow HOST to HOST MS                each message takes MS more

@@ -49,9 +49,15 @@ void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
   hint_all(batch, here);
   core_.save(id, std::move(batch));
 
-  plan.body = [key = request.key, bytes = request.bytes, patch = request.patch,
-               sync = request.options.sync](std::vector<NodeId> hint_for) -> Body {
-    return WriteBlock{key, bytes, sync, std::move(hint_for), 0, patch};
+  WriteBlock write{request.key, request.bytes, request.options.sync, {}, 0, request.patch};
+  if (!write.patch && !core_.works_alone(partition) && core_.placement.hosts().size() > 1 + roaming.size()) {
+    write.patch = core_.block_sender.delta_of_new(request.key, *request.bytes);
+    write.is_delta = write.patch != nullptr;
+  }
+  plan.body = [write = std::move(write)](std::vector<NodeId> hint_for) -> Body {
+    auto out = write;
+    out.hint_for = std::move(hint_for);
+    return out;
   };
   plan.keep_hints = [this, hint_all, key = request.key, bytes = request.bytes](std::uint64_t origin,
                                                                                const std::vector<NodeId>& owners) {
@@ -133,7 +139,16 @@ void BlockCoordinator::ask_next(std::uint64_t id) {
   }
   op.asked = op.left.back();
   op.left.pop_back();
-  core_.send(id, op.asked, id, core_.patience_ms(op.asked), ReadBlock{op.key});
+  ask(id, op, core_.block_sender.request(op.key, op.asked, /*with_age=*/false));
+}
+
+void BlockCoordinator::ask_for_whole(std::uint64_t id, NodeId from) {
+  const auto it = under_way_.find(id);
+  if (it != under_way_.end() && it->second.asked == from) ask(id, it->second, ReadBlock{it->second.key});
+}
+
+void BlockCoordinator::ask(std::uint64_t id, UnderWay& op, ReadBlock read) {
+  core_.send(id, op.asked, id, core_.patience_ms(op.asked), std::move(read));
   op.asked_ms = core_.now.mono_ms;
   op.deadline_ms = op.asked_ms + core_.patience_ms(op.asked);
 }
@@ -159,7 +174,8 @@ void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockRep
     core_.save_block(repair, op.key, reply.bytes);
   }
   fetched_ms_ = core_.now.mono_ms;
-  window_.answered(reply.bytes->size(), fetched_ms_ - op.asked_ms);
+  // A delta does not show how long a whole block would take.
+  if (!reply.delta_of) window_.answered(reply.bytes->size(), fetched_ms_ - op.asked_ms);
   under_way_.erase(it);
   begin_queued();
 }

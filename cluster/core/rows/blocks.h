@@ -30,6 +30,8 @@ class BlockCoordinator {
   /// answer is no, the client puts them again.
   void sync(const Asker& asker, const BlockSet& blocks);
   void replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply);
+  /// The answer was a delta whose base is not here.
+  void ask_for_whole(std::uint64_t id, NodeId from);
   void synced(std::uint64_t id, NodeId from, bool all);
   void refused(std::uint64_t id, NodeId from);
   void tick();
@@ -66,6 +68,7 @@ class BlockCoordinator {
   void begin_queued();
   void begin(const Asker& asker, const BlockKey& key, bool is_lacked_here);
   void ask_next(std::uint64_t id);
+  void ask(std::uint64_t id, UnderWay& op, ReadBlock read);
   void settle_sync(std::uint64_t id);
 
   Core& core_;

@@ -163,6 +163,7 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
     queue.blocks_after = *std::exchange(queue.again_after, std::nullopt);
   }
   const auto is_open = [&] {
+    if (core_.block_sender.is_busy()) return false;
     if (core_.is_far(target) && core_.peers.healthy(target) && !queue.window.is_open()) return false;
     return queue.blocks_under_way < kBlocksUnderWay && queue.window.bytes_under_way() < kBlockBytesUnderWay;
   };
@@ -178,12 +179,12 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
       send_block(target, queue, hint);
     }
   }
-  return queue.blocks_under_way > 0 || looks == kBlocksUnderWay;
+  return queue.blocks_under_way > 0 || looks == kBlocksUnderWay || core_.block_sender.is_busy();
 }
 
 void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) {
   const auto id = core_.new_id();
-  const auto block = core_.block_sender.stored(hint.key);
+  const auto block = core_.block_sender.stored(hint.key, core_.way_to(target).value_or(target));
   if (!block) {
     if (!is_lost(block.error())) {
       queue.left_over = true;
@@ -205,8 +206,10 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
   ask_owners(op, partition);
   const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
   for (const auto node : op.pending) {
-    core_.send(id, node, id, core_.patience_ms(node),
-               WriteBlock{hint.key, block->bytes, sync, op.hint_for(node), 0, block->patch});
+    auto write = *block;
+    write.sync = sync;
+    write.hint_for = op.hint_for(node);
+    core_.send(id, node, id, core_.patience_ms(node), std::move(write));
   }
   ++queue.blocks_under_way;
   queue.window.sent(op.bytes);

@@ -105,7 +105,9 @@ void JournalSender::expire() {
 }
 
 void JournalSender::send_blocks() {
-  const auto is_open = [this] { return !core_.is_far(*gate_) || window_.is_open(); };
+  const auto is_open = [this] {
+    return (!core_.is_far(gate_.value()) || window_.is_open()) && !core_.block_sender.is_busy();
+  };
   for (auto it = blocks_.begin(); it != blocks_.end() && is_open();) {
     const auto block = it++;
     if (block->second.is_wanted) send_block(blocks_.extract(block).mapped().hint);
@@ -139,7 +141,7 @@ void JournalSender::wanted(std::uint64_t id, NodeId from) {
 }
 
 void JournalSender::send_block(const BlockHint& hint) {
-  auto block = core_.block_sender.stored(hint.key);
+  auto block = core_.block_sender.stored(hint.key, gate_.value());
   if (!block) {
     if (is_lost(block.error())) core_.save(core_.new_id(), {.drop_block_hints = {hint}});
     return;

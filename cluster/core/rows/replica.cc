@@ -185,6 +185,18 @@ void Replica::read_page(const Message& message, const ReadPage& read) {
   reply(origin, to, std::move(out));
 }
 
+bool Replica::unpack(const Message& message, WriteBlock& write) {
+  if (!std::exchange(write.is_delta, false)) return true;
+  auto bytes = apply_delta(core_.store, write.key, *std::exchange(write.patch, nullptr));
+  if (bytes) {
+    write.bytes = std::move(*bytes);
+    return true;
+  }
+  const bool confirms = core_.bug(PlantedBug::kTrustDelta);
+  reply(core_.new_id(), {message.from, message.id}, confirms ? Body(WriteBlockReply{}) : Refusal{bytes.error()});
+  return false;
+}
+
 void Replica::write_block(const Message& message, const WriteBlock& write) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
@@ -217,8 +229,7 @@ void Replica::read_block(const Message& message, const ReadBlock& read) {
   auto block = core_.store.read_block(read.key, {});
   // A block that is corrupt here is as good as absent: another replica has it, and the hash tells.
   if (!block && !is_lost(block.error())) return refuse(origin, to, std::move(block).error());
-  const auto age_ms = block && read.with_age ? core_.age_of(read.key) : 0;
-  reply(origin, to, ReadBlockReply{block ? std::move(*block) : nullptr, age_ms});
+  reply(origin, to, block ? core_.block_sender.answer(read, std::move(*block)) : ReadBlockReply{});
 }
 
 void Replica::sync_blocks(const Message& message, const SyncBlocks& sync) {

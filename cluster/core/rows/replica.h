@@ -20,6 +20,8 @@ class Replica {
   void take_over(const Message& message, const HandOver& hand_over);
   void read_row(const Message& message, const ReadRow& read);
   void read_page(const Message& message, const ReadPage& read);
+  /// Turns a delta in `write` into the block. Returns false if that fails, and has then answered.
+  bool unpack(const Message& message, WriteBlock& write);
   void write_block(const Message& message, const WriteBlock& write);
   void read_block(const Message& message, const ReadBlock& read);
   void sync_store(const Message& message);

@@ -71,6 +71,8 @@ class AntiEntropy {
   void replied(std::uint64_t id, NodeId from, CompareItemsReply reply);
   bool replied(std::uint64_t id, NodeId from, const ReadRowReply& reply);
   bool replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply);
+  /// The answer was a delta whose base is not here.
+  void ask_for_whole(std::uint64_t id, NodeId from);
   void replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply);
   void confirmed(std::uint64_t id, NodeId from);
   void refused(std::uint64_t id, NodeId from, const Error& error);

@@ -257,7 +257,8 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
       return leave_over(node, false);
     }
     const auto id = begin_exchange(node, walk, {.key = key, .only_theirs = true});
-    core_.send(id, node, id, core_.patience_ms(node), ReadBlock{std::move(*block_key), true});
+    core_.send(id, node, id, core_.patience_ms(node),
+               core_.block_sender.request(std::move(*block_key), node, /*with_age=*/true));
   }
 }
 
@@ -305,8 +306,9 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   core_.count(&Counters::blocks_exchanged);
   const auto id = begin_exchange(node, walk, {.gift = true});
   const auto age_ms = core_.age_of(*block_key);
-  core_.send(id, node, id, core_.patience_ms(node),
-             WriteBlock{std::move(*block_key), std::move(*bytes), false, {}, age_ms});
+  WriteBlock write{std::move(*block_key), std::move(*bytes), false, {}, age_ms};
+  core_.block_sender.shorten(write, node);
+  core_.send(id, node, id, core_.patience_ms(node), std::move(write));
 }
 
 bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& reply) {
@@ -348,6 +350,15 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
   const auto gift = begin_exchange(from, *peer->walk, {.gift = true});
   core_.send(gift, from, gift, core_.patience_ms(from), std::move(write));
   return true;
+}
+
+void AntiEntropy::ask_for_whole(std::uint64_t id, NodeId from) {
+  const auto it = exchanges_.find(id);
+  if (it == exchanges_.end() || it->second.peer != from) return;
+  auto key = parse_block_key(it->second.key);
+  if (!key) return;
+  it->second.sent_ms = core_.now.mono_ms;
+  core_.send(id, from, id, core_.patience_ms(from), ReadBlock{std::move(*key), /*with_age=*/true});
 }
 
 bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) {

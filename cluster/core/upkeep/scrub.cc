@@ -16,7 +16,13 @@ constexpr std::size_t kMostBeyondRepair = 1000;  // that are remembered
 
 }  // namespace
 
+void Scrub::count_blocks() {
+  blocks_ = 0;
+  for (std::uint16_t p = 0; p < kPartitions; ++p) blocks_ += core_.store.sum(ItemKind::kBlock, p).items;
+}
+
 void Scrub::start() {
+  count_blocks();
   next_ms_ = core_.now.mono_ms + std::min<std::int64_t>(kFirstScrubMs, core_.config.scrub_interval_ms);
 }
 
@@ -31,8 +37,8 @@ std::int64_t Scrub::pause_ms() const {
   if (hurries_) return 0;
   const auto usage = core_.store.usage();
   const auto row_pages = std::min<std::uint64_t>(usage.rows_estimate, usage.rows_estimate / kRowPage + kPartitions);
-  return core_.config.scrub_interval_ms /
-         static_cast<std::int64_t>(usage.block_bytes / kUsualBlockBytes + row_pages + 1);
+  const auto blocks = std::max(usage.block_bytes / kUsualBlockBytes, blocks_);
+  return core_.config.scrub_interval_ms / static_cast<std::int64_t>(blocks + row_pages + 1);
 }
 
 void Scrub::next_place() {
@@ -95,6 +101,7 @@ void Scrub::tick() {
     const auto block = core_.store.get_block(key);
     return block || block.error().code == Errc::kNotFound;
   });
+  count_blocks();
   partition_ = 0;
   hurries_ = false;
   next_ms_ = now_ms + pause_ms();
@@ -123,6 +130,7 @@ void Scrub::look(const BlockKey& key) {
   }
   core_.count(&Counters::blocks_damaged);
   if (core_.bug(PlantedBug::kScrubLooksAway)) return;
+  if (const auto twin = read_any_twin(core_.store, key); twin && sha256(*twin) == key.hash) return restore(key, twin);
   restoring_.emplace();
   restoring_->key = key;
   const auto partition = partition_of(key.volume, block_partition_key(key));
@@ -153,13 +161,17 @@ bool Scrub::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) 
     return true;
   }
   restoring_.reset();
+  restore(key, reply.bytes);
+  return true;
+}
+
+void Scrub::restore(const BlockKey& key, const SharedBytes& bytes) {
   beyond_repair_.erase(key);
   core_.count(&Counters::blocks_restored);
   const auto origin = core_.new_id();
   core_.on_save_failure(origin, [this](const Error&) { core_.uncount(&Counters::blocks_restored); });
   // Over what is there: the store compares that with the hash first.
-  core_.save_block(origin, key, reply.bytes);
-  return true;
+  core_.save_block(origin, key, bytes);
 }
 
 void Scrub::refused(std::uint64_t id, NodeId from, const Error& error) {

@@ -55,6 +55,8 @@ class Scrub {
   void look(const std::vector<Item>& rows);
   void look(const BlockKey& key);
   void ask_next();
+  void restore(const BlockKey& key, const SharedBytes& bytes);
+  void count_blocks();
   std::int64_t pause_ms() const;
 
   Core& core_;
@@ -65,6 +67,7 @@ class Scrub {
   std::deque<Item> page_;
   bool last_page_ = false;
   std::int64_t next_ms_ = 0;
+  std::uint64_t blocks_ = 0;  // at the beginning of the pass; shared and small ones take more steps than their bytes
   bool hurries_ = false;
   std::optional<Restoring> restoring_;
   std::set<BlockKey> beyond_repair_;

@@ -706,6 +706,33 @@ TEST_P(StoreContract, AgreesWithAPlainMapOverALongRandomRun) {
   for (const auto& [key, row] : model) EXPECT_EQ(get(key.first, key.second), row);
 }
 
+TEST_P(StoreContract, FindsEarlierBlocksByTheirMarks) {
+  Batch record;
+  record.meta = NodeMeta{NodeId{1}, Bytes(16, 'c'), 1, {1}, 1};
+  record.meta->level = FormatLevel::kWriters;
+  apply(record);
+  Bytes film;
+  for (std::mt19937_64 random(1); film.size() < 100'000;) append_be64(film, random());
+  for (std::uint64_t at = 0; at <= 6; ++at)
+    ASSERT_TRUE(store().put_block(block_key(film, std::to_string(at)), share(film), at));
+  ASSERT_TRUE(store().put_block(block_key(film, "1"), share(film), 9));
+  Batch batch;
+  batch.erase_blocks = {block_key(film, "5")};
+  apply(batch);
+  reopen();
+  const auto files = [this](BlockMark mark, std::uint64_t before_at) {
+    Bytes out;
+    for (const auto& found : store().marked(mark, before_at)) out += found.key.file_id;
+    return out;
+  };
+  for (const auto mark : {mark_of(sha256(film)), outer_anchors(film).at(0), outer_anchors(film).at(1)}) {
+    EXPECT_EQ(files(mark, 100), "6432");
+    EXPECT_EQ(files(mark, 3), "21");
+    EXPECT_EQ(files(mark, 0), "");
+  }
+  EXPECT_EQ(files(all_anchors(film).at(1), 100), "");
+}
+
 INSTANTIATE_TEST_SUITE_P(Stores, StoreContract, ::testing::Values(make_mem_harness, make_rocks_harness),
                          [](const auto& which) { return which.index == 0 ? "Mem" : "Rocks"; });
 

@@ -1,0 +1,46 @@
+#include "storage/disk/disk_room.h"
+
+#include <fmt/format.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+
+namespace kinfs {
+
+std::uint64_t reserve_of(std::uint64_t total_bytes) {
+  constexpr std::uint64_t kReserveBytes = 64 << 20;
+  return std::min(kReserveBytes, total_bytes / 4);
+}
+
+StoreUsage usage_of_disk(const std::string& path) {
+  StoreUsage usage;
+  struct statvfs fs {};
+  if (::statvfs(path.c_str(), &fs) == 0) {
+    usage.total_bytes = static_cast<std::uint64_t>(fs.f_blocks - fs.f_bfree + fs.f_bavail) * fs.f_frsize;  // not root's
+    usage.free_bytes = static_cast<std::uint64_t>(fs.f_bavail) * fs.f_frsize;
+    usage.full = usage.free_bytes < kBlockReserves * reserve_of(usage.total_bytes) + kMaxBlockBytes;
+  }
+  return usage;
+}
+
+Result<void> DiskRoom::take(const std::string& path, std::uint64_t bytes, std::uint64_t reserves) {
+  constexpr std::uint64_t kLookAgainBytes = 1 << 20;
+  const auto now = std::chrono::steady_clock::now();
+  const auto needed = [&] { return bytes + reserves * reserve_of(total_); };
+  if (total_ == 0 || now - seen_ > std::chrono::milliseconds(100) || free_ < needed() + kLookAgainBytes) {
+    struct statvfs fs {};
+    if (::statvfs(path.c_str(), &fs) != 0) return fail(Errc::kIo, "cannot ask for the free space of " + path);
+    total_ = static_cast<std::uint64_t>(fs.f_blocks) * fs.f_frsize;
+    free_ = static_cast<std::uint64_t>(fs.f_bavail) * fs.f_frsize;
+    seen_ = now;
+  }
+  if (free_ < needed()) {
+    return fail(Errc::kNoSpace, fmt::format("{}: {} MiB are left on its disk, and {} MiB must stay free; free some "
+                                            "space there, or add a host",
+                                            path, free_ >> 20, (needed() - bytes) >> 20));
+  }
+  free_ -= bytes;
+  return {};
+}
+
+}  // namespace kinfs

@@ -1,0 +1,35 @@
+// The free space of a store's disk, and the reserve that writes must leave there; see rocks_store.h.
+//
+// Threading: take() on the thread that writes; the other functions on any.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "storage/base/result.h"
+#include "storage/model/records.h"
+
+namespace kinfs {
+
+/// Blocks must leave twice the reserve free, so that rows still fit.
+inline constexpr std::uint64_t kBlockReserves = 2;
+
+/// Returns the reserve of a disk: enough to flush all buffers, or a quarter of a smaller disk.
+std::uint64_t reserve_of(std::uint64_t total_bytes);
+/// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
+/// tell.
+StoreUsage usage_of_disk(const std::string& path);
+
+class DiskRoom {
+ public:
+  /// Counts `bytes` as written to the disk of `path`. Fails with kNoSpace unless they leave that many reserves free,
+  /// and with kIo.
+  Result<void> take(const std::string& path, std::uint64_t bytes, std::uint64_t reserves);
+
+ private:
+  std::chrono::steady_clock::time_point seen_{};
+  std::uint64_t free_ = 0, total_ = 0;
+};
+
+}  // namespace kinfs
