@@ -26,7 +26,7 @@ target_link_libraries(kinfs_daemon
   PUBLIC kinfs_host kinfs_cluster Threads::Threads
   PRIVATE spdlog::spdlog nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::SYSTEMD)
 target_sources(kinfs_daemon PRIVATE serve/first_members.cc serve/line.cc serve/rate_limit.cc
-               serve/metrics.cc find/address_book.cc find/beacon.cc find/peer_finder.cc)
+               serve/metrics.cc find/address_book.cc find/beacon.cc find/peer_finder.cc serve/scrub_place.cc)
 target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS PUBLIC kinfs_rocks_store)
 
 # Keys and tokens, as the daemon and the command line both see them.

@@ -85,7 +85,6 @@ Result<void> Node::start(Time now) {
   parts_->anti_entropy.start();
   parts_->horizon.start();
   parts_->scrub.start();
-  if (core.dots.lacks_any()) parts_->scrub.hurry();  // that disk may have damaged more
   const auto origin = core.new_id();
   core.save(origin, {.meta = meta});
   core.on_save_failure(origin, [this](const Error&) {

@@ -206,6 +206,7 @@ struct NodeConfig {
   std::uint32_t hint_interval_ms = 5;             // between two batches of hints for one peer
   std::uint32_t compare_interval_ms = 600'000;    // about, between two passes of anti-entropy; 0: no passes
   std::uint32_t scrub_interval_ms = 604'800'000;  // about, for one scrub of all rows and blocks; 0: no scrubs
+  std::uint16_t scrub_from = 0;                   // the partition at which the last run has left the scrub
   std::uint32_t reap_after_ms = 600'000;  // how far horizons stay behind the clocks (horizon.h); 0: nothing is reaped
   std::uint32_t sync_after_ms = 3000;     // after a write, the store is synced unasked; 0: never
   std::uint32_t rest_after_ms = 0;        // without work, at most, until the node rests (rest.h); 0: it never does

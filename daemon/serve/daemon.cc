@@ -44,6 +44,8 @@
 #include "daemon/serve/notify.h"
 #include "daemon/serve/rebuild.h"
 #include "daemon/serve/run_file.h"
+#include "daemon/serve/scrub_place.h"
+#include "storage/base/heap.h"
 #include "storage/base/printable_log.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
@@ -329,6 +331,7 @@ cluster::NodeConfig Daemon::Impl::node_config(std::vector<Member> members, Bytes
   core.quorum = config.quorum;
   core.reclaim_after_ms = config.reclaim_after_s * 1000;
   if (config.room_mib) core.room_bytes = *config.room_mib << 20;
+  core.scrub_from = ScrubPlace::read(config.data_dir);
   core.leases = true;
   core.rest_after_ms = kRestAfterMs;
   core.run = run_file->name();
@@ -370,6 +373,7 @@ void Daemon::Impl::add_services() {
   key_service = &host->add<KeyService>(loop, *host, host->peers(), config, run_file->name());
   pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
   pin_keeper->pins_changed();
+  host->add<ScrubPlace>(*node, config.data_dir);
 }
 
 void Daemon::Impl::start_metrics() {

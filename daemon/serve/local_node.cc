@@ -7,6 +7,7 @@
 #include "cluster/net/awake_clock.h"
 #include "daemon/host/lone_member.h"
 #include "daemon/serve/rebuild.h"
+#include "daemon/serve/scrub_place.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/rocks_store.h"
 #include "storage/model/local_volume.h"
@@ -44,6 +45,7 @@ Result<void> LocalNode::start(cluster::EventLoop& loop, const Config& config, Ho
   if (auto synced = sync_folder_of(path_); !synced) return synced;
   look_at_log(path_);
   auto core = lone_member(config.reclaim_after_s * 1000);
+  core.scrub_from = ScrubPlace::read(path_);
   core.run = run_file_.name();
   core.last_run = run_file_.believed(*store_);
   if (core.last_run.empty()) {
@@ -62,6 +64,7 @@ Result<void> LocalNode::start(cluster::EventLoop& loop, const Config& config, Ho
       *store_, *platform_);
   if (auto started = host_->start(); !started) return started;
   host_->add<SaveHook>(std::move(hooks.saved));
+  host_->add<ScrubPlace>(host_->node(), path_);
   run_file_.note(store_->written());
   return {};
 }

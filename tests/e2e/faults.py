@@ -167,6 +167,26 @@ class PowerCut(LabTest):
         return read(self.lab.state("host2", "kinfsd.log")).decode()
 
 
+class InterruptedScrub(LabTest):
+    hosts = 1
+
+    def test_it_goes_on_after_a_restart(self):
+        for number in range(64):
+            write(self.path(1, f"film{number}"), os.urandom(2 << 20))
+        env = {**os.environ, "KINFS_SOCKET": self.lab.state("host1", "kinfsd.sock")}
+        with subprocess.Popen([e2e.program("kinfs"), "scrub"], env=env, stdout=subprocess.DEVNULL) as asker:
+            place = self.lab.state("host1", "data", "scrub")
+            wait_until(lambda: os.path.exists(place) and int(read(place)) > 0, 60, "a part is done")
+            self.lab.lab("kill", 1)
+            asker.kill()
+        partition = int(read(place))
+        self.lab.lab("start", 1)
+        self.assertGreater(partition, 0)
+        self.assertEqual(self.lab.status(1)["scrub"]["done"], partition / 1024)
+        self.assertEqual(e2e.kinfs("scrub", env=env, timeout=120).returncode, 0)
+        self.assertGreaterEqual(self.lab.status(1)["scrub"]["blocks"], 64 * 8)  # the command still reads all
+
+
 class FlippedBit(LabTest):
     def test_a_flipped_bit_is_found_and_mended(self):
         content = random.Random(2).randbytes(2 << 20)

@@ -24,6 +24,8 @@ void Scrub::count_blocks() {
 void Scrub::start() {
   count_blocks();
   next_ms_ = core_.now.mono_ms + std::min<std::int64_t>(kFirstScrubMs, core_.config.scrub_interval_ms);
+  if (core_.dots.lacks_any()) return hurry();  // that disk may have damaged more, anywhere
+  partition_ = core_.config.scrub_from;
 }
 
 void Scrub::hurry() {

@@ -6,7 +6,7 @@
 // notes that itself (storage/disk/damage.h).
 //
 // A whole pass takes about NodeConfig::scrub_interval_ms, or longer when that would need more than one block or page of
-// rows in a tick. A restart begins a new pass.
+// rows in a tick. After a restart it goes on at NodeConfig::scrub_from.
 //
 // Threading: none.
 #pragma once
