@@ -20,6 +20,13 @@ class ChangedFiles {
     ids_.clear();
   }
   bool contains(const Bytes& file_id) const { return is_all_ || ids_.contains(file_id); }
+  /// Returns the least of these ids that is not less than `file_id`; null if there is none.
+  const Bytes* first_from(const Bytes& file_id) const {
+    if (is_all_) return &file_id;
+    const auto it = ids_.lower_bound(file_id);
+    return it == ids_.end() ? nullptr : &*it;
+  }
+  bool is_all() const { return is_all_; }
   bool empty() const { return !is_all_ && ids_.empty(); }
   /// Returns the files so far, and begins anew with none.
   ChangedFiles take() {

@@ -30,6 +30,15 @@ std::array<Shard, 2> shards_with(const RowKey& key) {
   return {shard, partition_of(shard)};
 }
 
+bool changes_trees(const Core& core, const Batch& batch) {
+  const auto had_tree = [&core](const RowKey& key) {
+    const auto stored = core.row(key);
+    return !stored || stored->has_blocks();
+  };
+  const auto has_or_had_tree = [&](const auto& entry) { return entry.second.has_blocks() || had_tree(entry.first); };
+  return std::ranges::any_of(batch.rows, has_or_had_tree) || std::ranges::any_of(batch.erase_rows, had_tree);
+}
+
 }  // namespace
 
 NodeMeta Core::start(Only<Node>, const std::optional<NodeMeta>& stored) {
@@ -153,6 +162,7 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
   if (batch.empty() || refused_.contains(origin)) return;
   if (auto checked = check_save(*this, batch); !checked) return refuse_save(origin, std::move(checked).error());
   tick_soon();
+  tree_saves_ += changes_trees(*this, batch);
   for (const auto& [key, row] : batch.rows) {
     note_change(key, writer);
     saved_now_.insert_or_assign(key, row);
@@ -170,7 +180,6 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
     saved_now_.insert_or_assign(key, Row{});
     for (const auto shard : shards_with(key)) ++row_changes_[shard];
   }
-  row_saves_ += !batch.rows.empty() || !batch.erase_rows.empty();
   for (const auto& ref : batch.drop_refs) changed_files_.add(ref.tree.file_id);
   for (const auto& key : batch.erase_blocks) {
     ++block_changes_[partition_of(key.volume, block_partition_key(key))];

@@ -272,8 +272,8 @@ class Core {
   std::uint64_t age_of(const BlockKey& key) const;
   /// Counts the saves and erasures in that partition.
   std::uint64_t changes(ItemKind kind, std::uint16_t partition) const { return changes_of(kind)[partition]; }
-  /// Counts the saves that had rows, or erased some.
-  std::uint64_t row_saves() const { return row_saves_; }
+  /// Counts the saves of rows that name a tree of blocks, or may have named one before.
+  std::uint64_t tree_saves() const { return tree_saves_; }
   /// The lowest clocks of the rows that were saved in that partition since the last call.
   RowClocks take_saved_clocks(std::uint16_t partition) { return std::exchange(saved_clocks_[partition], {}); }
   /// Whether the store shows everything that was saved: false once this round has saved something.
@@ -371,7 +371,7 @@ class Core {
   std::set<NodeId> blocks_compared_;  // see has_their_blocks()
   std::uint64_t last_id_ = 0;
   std::uint64_t round_ = 0;
-  std::uint64_t row_saves_ = 0;
+  std::uint64_t tree_saves_ = 0;
   std::uint64_t last_hint_sequence_ = 0;
   std::int64_t journal_moved_ms_ = 0;
   std::optional<std::int64_t> unsynced_since_ms_;

@@ -102,6 +102,8 @@ Result<RowKey> parse_row_key(ByteView bytes);
 
 /// be16 partition (of the block) | be32 volume | escaped file id | be64 span | hash.
 Bytes block_key_bytes(const BlockKey& key);
+/// Returns the beginning that the keys of a file's blocks have in that partition.
+Bytes block_key_prefix(std::uint16_t partition, VolumeId volume, ByteView file_id);
 Result<BlockKey> parse_block_key(ByteView bytes);
 
 /// be32 volume | escaped file id | 16 bytes of a hash over all fields but `unused_since`, which tell the refs of

@@ -95,12 +95,17 @@ Digest128 item_digest(ByteView block_key) {
   return short_sha256(w.out());
 }
 
-Bytes block_key_bytes(const BlockKey& key) {
+Bytes block_key_prefix(std::uint16_t partition, VolumeId volume, ByteView file_id) {
   Bytes out;
-  out.reserve(kPlaceBytes + key.file_id.size() + 8 + 48);
-  append_be16(out, partition_of(key.volume, block_partition_key(key)));
-  append_be32(out, static_cast<std::uint32_t>(key.volume));
-  append_escaped(out, key.file_id);
+  out.reserve(kPlaceBytes + file_id.size() + 8 + 48);
+  append_be16(out, partition);
+  append_be32(out, static_cast<std::uint32_t>(volume));
+  append_escaped(out, file_id);
+  return out;
+}
+
+Bytes block_key_bytes(const BlockKey& key) {
+  auto out = block_key_prefix(partition_of(key.volume, block_partition_key(key)), key.volume, key.file_id);
   append_be64(out, key.span);
   out.append(bytes_view(key.hash));
   return out;

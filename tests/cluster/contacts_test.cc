@@ -1,4 +1,5 @@
 // While a member is away, the blocks that it may need stay, and all others go.
+#include <algorithm>
 #include <map>
 
 #include "core_fixture.h"
@@ -82,6 +83,29 @@ TEST_F(ContactsTest, OnlyWhatWasLiveWhenItLeftStays) {
   play();
   EXPECT_FALSE(has("when it left"));
   EXPECT_TRUE(node->space().kept_bytes.empty());
+}
+
+TEST_F(ContactsTest, AChangeLeadsToNoWalkThroughOtherFiles) {
+  const auto block = [](const Bytes& file, int number) {
+    return WriteBlock{{VolumeId{2}, file, 0, sha256(std::to_string(number))}, share(std::to_string(number))};
+  };
+  std::vector<Bytes> files;  // of one partition
+  for (int i = 0; files.size() < 7; ++i) {
+    if (partition_of(VolumeId{2}, block_partition_key(block(std::to_string(i), 0).key)) == 0)
+      files.push_back(std::to_string(i));
+  }
+  std::ranges::sort(files);
+  for (const std::size_t old : {0, 2, 3, 6}) {
+    for (int i = 0; i < 1000; ++i) ASSERT_TRUE(disk.put_block(block(files[old], i).key, block(files[old], i).bytes));
+  }
+  play();
+  disk.blocks_listed = 0;
+  for (const std::size_t changed : {1, 4, 5}) {
+    for (int i = 0; i < 20; ++i) receive(kDesktop, 1'000'000 + ++events, block(files[changed], i));
+  }
+  play();
+  EXPECT_EQ(disk.block_keys().size(), 4000U);
+  EXPECT_LT(disk.blocks_listed, 1000U);
 }
 
 TEST_F(ContactsTest, DailyRestartsKeepNoMore) {

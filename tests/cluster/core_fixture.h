@@ -26,6 +26,7 @@ class Disk : public MemStore {
   std::set<Bytes> corrupt;  // sort keys
   bool full = false;
   mutable int looks = 0;
+  mutable std::size_t blocks_listed = 0, refs_listed = 0;
   std::uint64_t size_bytes = 0;  // only blocks fill it; 0: not bounded
 
   StoreUsage usage() const override {
@@ -46,6 +47,18 @@ class Disk : public MemStore {
   Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const override {
     ++looks;
     return MemStore::hints(target, after, limit);
+  }
+  using MemStore::items;
+  Result<ItemPage> items(ItemKind kind, std::uint16_t partition, ByteView after, std::size_t limit,
+                         const LeafSet& leaves) const override {
+    auto page = MemStore::items(kind, partition, after, limit, leaves);
+    if (page && kind == ItemKind::kBlock) blocks_listed += page->items.size();
+    return page;
+  }
+  Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const override {
+    auto page = MemStore::tree_refs(prefix, after, limit);
+    if (page) refs_listed += page->refs.size();
+    return page;
   }
   Result<void> apply(const Batch& batch) override {
     if (full) return fail(Errc::kNoSpace, "as the test says");

@@ -53,6 +53,21 @@ TEST_F(TreeRefsTest, AreThereAsLongAsTheVersionIs) {
   EXPECT_EQ(ref("one")->unused_since, 0u);
 }
 
+TEST_F(TreeRefsTest, AreSweptForASmallVersionOnlyIfItReplacesALargeOne) {
+  const auto large = row_with("large", 1);
+  write(large);
+  play(60);
+  disk.refs_listed = 0;
+  Row small = superseding(large, {large.versions.front().dot});
+  add_version(small, version("small"), {NodeId{2}, 2});
+  receive(NodeId{2}, 1'000'000 + ++events, WriteRows{VolumeId{2}, "p", {{"other", small}}, false, {}});
+  play(60);
+  EXPECT_EQ(disk.refs_listed, 0u);
+  write(small);
+  play(20);
+  EXPECT_FALSE(ref("large"));
+}
+
 TEST_F(TreeRefsTest, StayForSomeTimeAfterIt) {
   const auto one = row_with("one", 1);
   write(one);

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t kStepsPerRound = 16;  // each reads a block that is a node, or a page of keys
 constexpr std::size_t kBlocksPerStep = 32;  // that are erased
+constexpr std::size_t kItemsOfGlance = 8;   // where the blocks may be those of files that have not changed
 constexpr std::size_t kRefsPerAnswer = 512;
 constexpr std::int64_t kHurriedPauseMs = 250;
 constexpr std::int64_t kPassesPerTime = 2;
@@ -139,11 +140,13 @@ bool Reclaimer::next_work() {
     const auto partition = static_cast<std::uint16_t>(partition_);
     const bool looks = looks_at(partition);
     if (looks) --steps_;
-    const auto page = looks ? core_.store.items(ItemKind::kBlock, partition, after_, kPageItems) : ItemPage{};
+    const auto limit = files_->is_all() || is_in_changed_file_ ? kPageItems : kItemsOfGlance;
+    const auto page = looks ? core_.store.items(ItemKind::kBlock, partition, after_, limit) : ItemPage{};
+    is_in_changed_file_ = false;
     if (page) take(page->items);
     if (!page) changed_files_.add_all();
     if (page && !page->complete) {
-      after_ = page->items.back().key;
+      go_on_after(page->items.back().key);
     } else {
       ++partition_;
       after_.clear();
@@ -152,6 +155,18 @@ bool Reclaimer::next_work() {
   begin(std::move(queue_.front()));
   queue_.pop_front();
   return true;
+}
+
+/// Passes over the blocks of the files that have not changed. Keys ascend by partition, volume and file.
+void Reclaimer::go_on_after(const Bytes& last) {
+  after_ = last;
+  const auto key = parse_block_key(last);
+  if (!key) return;
+  const auto* next = files_->first_from(key->file_id);
+  is_in_changed_file_ = next != nullptr && *next == key->file_id;
+  if (is_in_changed_file_) return;
+  const Bytes beyond_all(kMaxFileIdBytes + 1, '\xff');
+  after_ = block_key_prefix(static_cast<std::uint16_t>(partition_), key->volume, next != nullptr ? *next : beyond_all);
 }
 
 /// False: there is nothing to look at now.

@@ -96,6 +96,7 @@ class Reclaimer {
   bool is_old(std::uint64_t put_at) const;
   void go_on();
   bool next_work();
+  void go_on_after(const Bytes& last);
   bool begin_pass();
   void end_pass();
   void take(const std::vector<Item>& items);
@@ -125,6 +126,7 @@ class Reclaimer {
   KeptBytes kept_, kept_in_pass_;
   std::uint32_t partition_ = 0;  // the present one; kPartitions: the pass has ended
   Bytes after_;                  // blocks up to this key of the partition are done
+  bool is_in_changed_file_ = false;  // that key is of a file of the pass
   std::deque<Work> queue_;       // old blocks that wait for their turn
   std::optional<Work> work_;
   std::int64_t next_ms_ = 0;

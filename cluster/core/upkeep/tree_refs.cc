@@ -131,11 +131,11 @@ void TreeRefs::tick() {
     const auto& book = core_.dots.contacts();
     const bool some_run_out = runs_out_at_ && *runs_out_at_ <= tick_at_;
     needs_stamp_ += some_run_out;
-    if (!is_wanted_ && !some_run_out && saves_ == core_.row_saves() && book == swept_book_) return;
+    if (!is_wanted_ && !some_run_out && saves_ == core_.tree_saves() && book == swept_book_) return;
     sweep_ = Sweep{{}, core_.now.mono_ms, book.departures != swept_book_.departures, {}};
     is_wanted_ = false;
     runs_out_at_.reset();
-    saves_ = core_.row_saves();
+    saves_ = core_.tree_saves();
     swept_book_ = book;
   }
   auto page = core_.store.tree_refs({}, sweep_->after, kRefsPerTick);

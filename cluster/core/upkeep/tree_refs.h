@@ -5,7 +5,8 @@
 // after that: a program may have opened the file before, and write on top of the content that it read. So each member
 // has a reference to every tree that one of its versions names, or has named not long ago. The store is synced between
 // the two sweeps, so that no power cut brings the version back without its reference. A reference stays for longer
-// while another member may need it (contacts.h). There are no sweeps while nothing changes and nothing runs out.
+// while another member may need it (contacts.h). There are no sweeps while no large file changes and nothing runs
+// out.
 //
 // Times are of the node's age (NodeMeta::age_ms). Setting the clock does not change it, and it stands still while the
 // node does not run. So a reference may stay for longer than reclaim_after_ms, never for less. The age goes on while
@@ -84,7 +85,7 @@ class TreeRefs {
   std::optional<Sweep> sweep_;
   bool syncs_ = false;       // the rows that the last sweep read are on their way to the disk
   bool is_wanted_ = true;    // a sweep, even if no row has changed
-  std::uint64_t saves_ = 0;  // Core::row_saves when the last sweep began
+  std::uint64_t saves_ = 0;  // Core::tree_saves when the last sweep began
   ContactBook swept_book_;   // the contacts at that time
   std::uint64_t sweeps_ = 0;
   std::uint32_t needs_stamp_ = 1;
