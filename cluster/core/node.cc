@@ -308,6 +308,7 @@ bool Node::idle() const {
 }
 
 std::int64_t Node::next_tick_ms() const { return parts_->core.rest.next_tick_ms(); }
+std::int64_t Node::rested_ms() const { return parts_->core.rest.rested_ms(parts_->core.now.mono_ms); }
 bool Node::knows_peers() const { return parts_->core.peers.is_up_to_date(); }
 NodeId Node::self() const { return parts_->core.config.self; }
 const Counters& Node::counters() const { return parts_->core.counters; }

@@ -377,6 +377,8 @@ class Node {
   void tick(Time now);
   /// The mono_ms at which a tick is due: now while anything is under way, else within a second. Any input changes it.
   std::int64_t next_tick_ms() const;
+  /// The time since the node last worked (rest.h), as of its last input; 0 while it works.
+  std::int64_t rested_ms() const;
   /// Notes that a client which reads up to level `reads` has sent a request, and returns the cluster's format level.
   /// The caller must refuse the request if that is higher. Has no effects.
   FormatLevel meet_client(FormatLevel reads, Time now);

@@ -119,6 +119,7 @@ struct Daemon::Impl {
   std::optional<HostLog> host_log;
   std::unique_ptr<cluster::UnixServer> server;
   std::optional<Metrics> metrics;
+  MemoryAtRest memory;
   int signals = -1;
 
   /// The sender of a request. Caller::kUser stands for any user of the Unix socket.
@@ -165,6 +166,7 @@ struct Daemon::Impl {
   std::string state_in_words() const;
   void stop_when_idle();
   void look_for_damage();
+  void look_at_memory();
   void begin_anew();
 };
 
@@ -551,6 +553,13 @@ void Daemon::Impl::look_for_damage() {
   begin_anew();
 }
 
+void Daemon::Impl::look_at_memory() {
+  memory.tick(std::min(node->rested_ms(), local ? local->rested_ms() : INT64_MAX), [this] {
+    store->release_memory();
+    if (local) local->release_memory();
+  });
+}
+
 void Daemon::Impl::begin_anew() {
   is_to_be_rebuilt = true;
   begin_to_stop();
@@ -592,7 +601,10 @@ Result<void> Daemon::run() {
   });
   d.loop.every(kLookAtPeersMs, [&d] { d.look_at_peers(); });
   d.loop.every(kNoteRunMs, [&d] { d.run_file->note(d.store->written()); });
-  d.loop.every(kLookForDamageMs, [&d] { d.look_for_damage(); });
+  d.loop.every(kLookForDamageMs, [&d] {
+    d.look_for_damage();
+    d.look_at_memory();
+  });
   if (const auto interval_ms = watchdog_interval_ms(); interval_ms > 0) d.loop.every(interval_ms, notify_alive);
   const auto q = d.node->quorum();
   spdlog::info("{} serves: {} members, n {} r {} w {}, listening on {}, socket {}, data in {}", d.config.name,

@@ -158,6 +158,11 @@ class Filesystem {
   Task<Result<StoreUsage>> statfs();
   /// Publishes old changes and drops stale state. Call it several times a second.
   void tick();
+  /// Forgets the blocks and most of the rows that can be fetched again.
+  void shrink_caches() {
+    shared_.blocks.clear();
+    shared_.rows.shrink_cache();
+  }
   /// See Publisher::publish_all.
   Task<Result<Unit>> publish_all();
   /// Bytes of all files that are written and not sent; about kMaxWrittenBytes at most.

@@ -210,8 +210,15 @@ void log_counters(Mount& mount) {
 /// Runs the timer and handles signals, which are blocked in all threads. Returns when the directory is unmounted, or
 /// when a signal asks for that.
 void run_timer(Mount& mount, const sigset_t& signals) {
+  MemoryAtRest memory;
+  std::int64_t worked_ms = 0;
   while (!mount.is_unmounted) {
     const bool rests = mount.ticks_to_rest == 0 || --mount.ticks_to_rest == 0;
+    if (!rests) worked_ms = mount.env.mono_ms();
+    memory.tick(mount.env.mono_ms() - worked_ms, [&mount] {
+      const std::lock_guard lock(mount.strand);
+      mount.filesystem->shrink_caches();
+    });
     const auto pause = rests ? timespec{1, 0} : timespec{0, kTickMs * 1'000'000};
     const int signal = sigtimedwait(&signals, nullptr, &pause);
     if (signal == SIGUSR1) log_counters(mount);

@@ -169,6 +169,11 @@ void RowCache::make_room() {
   while (rows_.bytes() > kMaxCachedBytes || rows_.size() > kMaxCachedRows) evict(rows_.oldest().key);
 }
 
+void RowCache::shrink() {
+  constexpr std::size_t kRestingBytes = 4 << 20;
+  while (rows_.bytes() > kRestingBytes) evict(rows_.oldest().key);
+}
+
 void RowCache::tick() {
   const auto now = fresh_.now();
   const auto is_old = [now](const Known& state) { return !FreshnessRules::is_recent(state.as_of, now); };

@@ -68,6 +68,8 @@ class RowCache {
   void forget(const DirectoryId& id);
   /// Forgets the oldest rows while there are too many.
   void make_room();
+  /// Forgets all but the newest few megabytes of rows.
+  void shrink();
   /// Forgets what is no longer recent.
   void tick();
 

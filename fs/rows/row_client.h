@@ -146,6 +146,7 @@ class RowClient {
   UnsyncedRows& unsynced() { return unsynced_; }
   Undoer& undoer() { return undoer_; }
   void forget_directory(const DirectoryId& id) { cache_.forget(id); }
+  void shrink_cache() { cache_.shrink(); }
   /// Forgets what is too old.
   void tick();
 

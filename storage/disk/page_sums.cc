@@ -51,6 +51,12 @@ PageSums::OfBlock PageSums::find(const Digest256& hash) {
   return old.mapped();
 }
 
+void PageSums::forget() {
+  const std::lock_guard lock(mutex_);
+  newer_.clear();
+  older_.clear();
+}
+
 /// Called with mutex_ held.
 void PageSums::insert(const Digest256& hash, OfBlock sums) {
   if (newer_.size() >= kBlocksOfGeneration) older_ = std::exchange(newer_, {});

@@ -30,6 +30,7 @@ class PageSums {
   /// `block` must have the hash `hash`. Small blocks are passed over.
   void remember(const Digest256& hash, ByteView block);
   OfBlock find(const Digest256& hash);
+  void forget();
 
  private:
   void insert(const Digest256& hash, OfBlock sums);

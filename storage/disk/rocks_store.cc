@@ -97,6 +97,7 @@ class Rocks : public Store {
   Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) override;
   Result<void> sync() override;
   Purge purge() override;
+  void release_memory() override;
   std::uint64_t written() const override { return db_->GetLatestSequenceNumber(); }
   bool must_be_reopened() const override { return must_be_reopened_ && has_room_to_go_on(); }
   Result<std::uint64_t> forget_lost_blocks() override;
@@ -278,6 +279,19 @@ Store::Purge Rocks::purge() {
     if (outcome.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
     return outcome.get();
   };
+}
+
+void Rocks::release_memory() {
+  forget_cached();
+  page_sums_.forget();
+  const std::lock_guard lock(log_mutex_);
+  if (must_resume_ || log_failed_ || usage().full) return;
+  std::vector all(families_.begin(), families_.end());
+  all.push_back(past_);
+  rocksdb::FlushOptions options;
+  options.wait = false;
+  options.allow_write_stall = true;  // or the call would wait
+  (void)db_->Flush(options, all);    // the next write reports a failure
 }
 
 // --- Reading ---

@@ -112,6 +112,8 @@ class Store : public Reader {
   virtual Purge purge() {
     return [] { return std::optional(Result<void>()); };
   }
+  /// Gives up the memory of caches and buffers, within some seconds.
+  virtual void release_memory() {}
   /// Returns a number that grows with each write; 0: not counted. If it is lower than before, the store is an older
   /// copy, or has lost its last writes.
   virtual std::uint64_t written() const { return 0; }

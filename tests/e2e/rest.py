@@ -20,6 +20,7 @@ SECONDS = e2e.number_of("--seconds", 20)
 HOSTS = e2e.number_of("--hosts", 3)
 SETTLE_SECONDS = max(25, SECONDS)
 MOST_WAKE_UPS, MOST_BYTES = 5, 200  # a second
+MOST_RESTING_MIB = 90
 
 
 def processes(lab: Lab, host: int) -> list[int]:
@@ -64,6 +65,26 @@ class Rest(LabTest):
         write(self.path(3, "note"), "after the rest")
         wait_until(lambda: "note" in os.listdir(self.path(1)), 5, "the note on host 1")
         self.assertLess(time.monotonic() - began, 1.5 * SLACK)  # a near host may show a listing for a second
+
+
+class MemoryComesBack(LabTest):
+    def test_after_work(self) -> None:
+        def resident_mib(host: list[int]) -> int:
+            return sum(int(re.search(rb"VmRSS:\s+(\d+)", read(f"/proc/{pid}/status"))[1]) for pid in host) >> 10
+
+        hosts = [processes(self.lab, host) for host in self.lab.each()]
+        for number in range(4000):
+            write(self.path(1, f"note{number}"), os.urandom(6000))
+        write(self.path(1, "film"), os.urandom(200 << 20))
+        for host in (1, 2):
+            for name in os.listdir(self.path(host)):
+                read(self.path(host, name))
+        busy = list(map(resident_mib, hosts))
+        self.assertGreater(max(busy), MOST_RESTING_MIB)
+        if not SANITIZED:  # the sanitizers keep freed memory
+            wait_until(lambda: max(map(resident_mib, hosts)) <= MOST_RESTING_MIB, 60 * SLACK,
+                       lambda: f"less than {list(map(resident_mib, hosts))} MiB")
+        print(f"MiB of each host after the work: {busy}, and at rest: {list(map(resident_mib, hosts))}")
 
 
 class Standstill(LabTest):
