@@ -635,7 +635,7 @@ Result<void> Rocks::put_patch(const BlockKey& key, const SharedBytes& patch, std
   if (!at) return append_block(key, *bytes, *known, put_at);
   if (auto ok = directory_.raise_format(RocksStore::kPatchFormat); !ok) return ok;
   at->put_at = put_at;
-  if (auto ok = enter_block(out, key, *at, {}, put_at); !ok) return ok;
+  if (auto ok = enter_block(out, key, *at, {}, is_marked_as_patch(bytes->size()) ? put_at : 0); !ok) return ok;
   SumChanges sums;
   RocksItems::note_block(sums, block_key_bytes(key), false, true);
   page_sums_.remember(key.hash, *bytes);
@@ -653,7 +653,7 @@ std::optional<BlockLocation> Rocks::borrow_place(const Digest256& hash, ByteView
   return std::nullopt;
 }
 
-/// Adds the index entry `at` to `out`, with the marks of the hash and of `bytes`.
+/// Adds the index entry `at` to `out`, with the marks of the hash and of `bytes` unless `put_at` is 0.
 Result<void> Rocks::enter_block(rocksdb::WriteBatch& out, const BlockKey& key, BlockLocation at, ByteView bytes,
                                 std::uint64_t put_at) {
   at.first_put_at = keeps_marks_ ? put_at : 0;

@@ -60,7 +60,7 @@ class Reader {
   /// Returns the patch as which the block is kept (model/block_patch.h); null if there is none. Checks no hash.
   virtual SharedBytes patch_of(const BlockKey& /*key*/) const { return nullptr; }
   /// Returns blocks that have `mark` and were first put before `before_at`: the latest first, at most kMostMarked.
-  /// Blocks have marks only if they came with an age, at format level 3 or later. A patch has only that of its hash.
+  /// Blocks have marks only if they came with an age, at format level 3 or later. See also is_marked_as_patch().
   virtual std::vector<MarkedBlock> marked(BlockMark /*mark*/, std::uint64_t /*before_at*/) const { return {}; }
   /// Whether the block is here, and safe after the next sync(). A block that an earlier process stored is read and
   /// checked, because a power cut may have taken its bytes.

@@ -21,6 +21,9 @@ enum class BlockMark : std::uint64_t {};
 
 inline BlockMark mark_of(const Digest256& hash) { return BlockMark{read_be64(bytes_view(hash))}; }
 
+/// Whether a block of that size has the mark of its hash if it is stored as a patch; it has no anchors then. The nodes
+/// of a tree and the last block of a log change with each small write, which their marks would make a tenth larger.
+constexpr bool is_marked_as_patch(std::size_t block_bytes) { return block_bytes >= 240 << 10; }
 /// Returns the first and the last anchor, as far as they are near the ends and differ. Small blocks have none.
 std::vector<BlockMark> outer_anchors(ByteView block);
 /// Returns all anchors in their order, without repetitions. Leaves out some in the middle if there are many more than

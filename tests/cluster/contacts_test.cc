@@ -96,7 +96,7 @@ TEST_F(ContactsTest, AChangeLeadsToNoWalkThroughOtherFiles) {
   }
   std::ranges::sort(files);
   for (const std::size_t old : {0, 2, 3, 6}) {
-    for (int i = 0; i < 1000; ++i) ASSERT_TRUE(disk.put_block(block(files[old], i).key, block(files[old], i).bytes));
+    for (int i = 0; i < 5000; ++i) ASSERT_TRUE(disk.put_block(block(files[old], i).key, block(files[old], i).bytes));
   }
   play();
   disk.blocks_listed = 0;
@@ -104,8 +104,8 @@ TEST_F(ContactsTest, AChangeLeadsToNoWalkThroughOtherFiles) {
     for (int i = 0; i < 20; ++i) receive(kDesktop, 1'000'000 + ++events, block(files[changed], i));
   }
   play();
-  EXPECT_EQ(disk.block_keys().size(), 4000U);
-  EXPECT_LT(disk.blocks_listed, 1000U);
+  EXPECT_EQ(disk.block_keys().size(), 20'000U);
+  EXPECT_LT(disk.blocks_listed, 5000U);  // all passes together; each reads a page beyond a changed file
 }
 
 TEST_F(ContactsTest, DailyRestartsKeepNoMore) {

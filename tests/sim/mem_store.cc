@@ -438,7 +438,8 @@ Result<void> MemStore::put_patch(const BlockKey& key, const SharedBytes& patch, 
   auto& block = blocks_.at(key);
   block.patch = patch;
   set_marks(key, block, false);
-  std::erase_if(block.marks, [&key](BlockMark mark) { return mark != mark_of(key.hash); });
+  const bool is_marked = is_marked_as_patch(block.bytes->size());
+  std::erase_if(block.marks, [&](BlockMark mark) { return !is_marked || mark != mark_of(key.hash); });
   set_marks(key, block, true);
   return {};
 }

@@ -126,6 +126,14 @@ TEST_F(SharedBlocks, PatchesGoWithTheirFile) {
   EXPECT_TRUE(store->get_block(copy));
 }
 
+TEST_F(SharedBlocks, ACopyOfAPatchedBlockTravelsAsItsHash) {
+  const auto stem = noise(kFull), changed = "changed" + stem.substr(7);
+  const auto key = put("image", stem);
+  ASSERT_TRUE(store->patch_of(put("image", changed, stem)));
+  erase({key});
+  EXPECT_EQ(sent_for(changed), 33u);
+}
+
 TEST_F(SharedBlocks, MarksThatWentWithATableOrALogAreMadeAnew) {
   auto older = put("original", film);
   for (const bool is_salvaged : {true, false}) {
