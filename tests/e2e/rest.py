@@ -18,7 +18,7 @@ from lab import SANITIZED, SLACK, Lab, LabTest, kinfs, must, read, wait_until, w
 
 SECONDS = e2e.number_of("--seconds", 20)
 HOSTS = e2e.number_of("--hosts", 3)
-SETTLE_SECONDS = max(25, SECONDS)
+SETTLE_SECONDS = max(40, SECONDS)  # a host rests within 15 s, and has returned its memory 20 s later
 MOST_WAKE_UPS, MOST_BYTES = 5, 200  # a second
 MOST_RESTING_MIB = 90
 
