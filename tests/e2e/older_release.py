@@ -434,7 +434,9 @@ class Upgrade(LabTest):
         self.lab.lab("kill", 3)
         done = e2e.run(old, "lab", "start", self.lab.root, "3")
         self.assertNotEqual(done.returncode, 0)
-        self.assertRegex(done.stderr, rb"(this version of kinfs does not know|reads only level \d): upgrade")
+        # It refuses the format of the data if a block has come since the level rose, and else the level.
+        self.assertRegex(done.stderr, rb"(this version of kinfs does not know|reads only level \d): upgrade"
+                                      rb"|written in format 5, this kinfsd knows format 4. Nothing was changed")
         self.lab.lab("start", 3)
         self.lab.hold(self.files, self.folder, 30)
 
