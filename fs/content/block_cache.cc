@@ -25,6 +25,15 @@ Task<Result<SharedBytes>> BlockCache::get_block(Client& client, BlockKey key) {
   }
 }
 
+void BlockCache::keep_only(const std::vector<Digest256>& needed) {
+  for (auto* blocks : {&kept_, &streamed_}) {
+    const auto all = std::exchange(*blocks, {});
+    for (const auto& hash : needed) {
+      if (const auto* bytes = all.find(hash)) blocks->put(hash, *bytes, (*bytes)->size());
+    }
+  }
+}
+
 void BlockCache::insert(const Digest256& hash, SharedBytes bytes, BlockUse use) {
   auto& blocks = use == BlockUse::kStreamed ? streamed_ : kept_;
   const auto most_bytes = use == BlockUse::kStreamed ? limit_bytes_ / 4 : limit_bytes_;

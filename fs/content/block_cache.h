@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
 #include "client/client.h"
 #include "client/task.h"
@@ -29,7 +30,8 @@ class BlockCache {
   void insert(const Digest256& hash, SharedBytes bytes, BlockUse use);
   /// Drops a block that a write has replaced, so that the next one can use its memory.
   void forget(const Digest256& hash) { kept_.erase(hash); }
-  void clear() { kept_ = {}, streamed_ = {}; }
+  /// Drops all blocks but those of `needed`.
+  void keep_only(const std::vector<Digest256>& needed);
   std::size_t bytes() const { return kept_.bytes() + streamed_.bytes(); }
   /// As Client::get_block; does not use the cache. On a thin line a block may wait for others longer than one call
   /// lasts. So a call that times out is repeated, some times, as long as other blocks arrive.

@@ -417,4 +417,11 @@ std::size_t FileContent::held_bytes() const {
   return held;
 }
 
+std::vector<Digest256> FileContent::unsynced_blocks() const {
+  std::vector<Digest256> out;
+  out.reserve(impl_->unsynced.size());
+  for (const auto& [span, hash] : impl_->unsynced) out.push_back(hash);
+  return out;
+}
+
 }  // namespace kinfs::fs

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <vector>
 
 #include "client/client.h"
 #include "fs/content/block_cache.h"
@@ -67,6 +68,9 @@ class FileContent {
   std::size_t written_bytes() const;
   /// Bytes held in memory: part of the bound on memory.
   std::size_t held_bytes() const;
+  /// Returns the blocks that are confirmed and not fsynced. A seal that syncs may have to send them again, and then
+  /// only the cache may have them.
+  std::vector<Digest256> unsynced_blocks() const;
 
  private:
   struct Impl;

@@ -21,6 +21,17 @@ Filesystem::Filesystem(Client& client, Env& env, VolumeId volume) : shared_(clie
 
 Filesystem::~Filesystem() = default;
 
+void Filesystem::shrink_caches() {
+  std::vector<Digest256> unsynced;
+  for (const auto& [node, file] : files_.all()) {
+    if (!file->content()) continue;
+    const auto of_file = file->content()->unsynced_blocks();
+    unsynced.insert(unsynced.end(), of_file.begin(), of_file.end());
+  }
+  shared_.blocks.keep_only(unsynced);
+  shared_.rows.shrink_cache();
+}
+
 void Filesystem::sync_all(bool names, bool data) {
   syncs_names_ = names || data;
   syncs_data_ = data;

@@ -159,10 +159,7 @@ class Filesystem {
   /// Publishes old changes and drops stale state. Call it several times a second.
   void tick();
   /// Forgets the blocks and most of the rows that can be fetched again.
-  void shrink_caches() {
-    shared_.blocks.clear();
-    shared_.rows.shrink_cache();
-  }
+  void shrink_caches();
   /// See Publisher::publish_all.
   Task<Result<Unit>> publish_all();
   /// Bytes of all files that are written and not sent; about kMaxWrittenBytes at most.

@@ -129,6 +129,22 @@ TEST_F(Holding, WhatIsWrittenToAFileWithoutANameIsHeld) {
   EXPECT_EQ(a.read_at(*file), bytes);
 }
 
+TEST_F(Holding, AMountAtRestCanStillSendWhatAPowerCutHasTaken) {
+  const auto file = a.create("f");
+  MUST(file);
+  const auto bytes = bytes_of(1'000'000);
+  MUST(a.write_at(*file, 0, bytes));
+  MUST(a.flush(*file));
+  a.fs.shrink_caches();
+  cluster.blocks.clear();
+  MUST(cluster.wait(a.fs.fsync(file->handle)));
+  const auto there = b.open("f", kReading);
+  MUST(there);
+  EXPECT_TRUE(b.read_at(*there) == bytes);
+  a.fs.shrink_caches();
+  EXPECT_EQ(a.fs.shared().blocks.bytes(), 0u);
+}
+
 TEST_F(Holding, ASmallChangeAfterHoursPutsWhatChanged) {
   MUST(a.write("f", bytes_of(2'000'000)));
   const auto file = a.open("f", kWriting);
