@@ -341,6 +341,7 @@ std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWit
 void Node::scrub() { parts_->scrub.hurry(); }
 void Node::forget_lost() { parts_->blocks.forget_lost(); }
 double Node::scrubbed() const { return parts_->scrub.done(); }
+const ScrubPosition& Node::scrub_position() const { return parts_->scrub.position(); }
 std::size_t Node::beyond_repair() const { return parts_->scrub.beyond_repair(); }
 std::size_t Node::rows_waiting() const { return parts_->scrub.rows_waiting(); }
 std::int64_t Node::time_ms() const { return parts_->horizon.time_ms(); }

@@ -180,6 +180,14 @@ enum class PlantedBug : std::uint32_t {
 
 class Layout;
 
+/// How far a pass of the scrub has come (upkeep/scrub.h).
+struct ScrubPosition {
+  std::uint16_t partition = 0;     // kPartitions: the pass has ended
+  ItemKind kind = ItemKind::kRow;  // the rows of a partition come first, then its blocks
+  Bytes after;                     // the items up to this key are done
+  bool operator==(const ScrubPosition&) const = default;
+};
+
 struct NodeConfig {
   NodeId self{};
   Bytes cluster_id;  // 16 bytes
@@ -206,7 +214,7 @@ struct NodeConfig {
   std::uint32_t hint_interval_ms = 5;             // between two batches of hints for one peer
   std::uint32_t compare_interval_ms = 600'000;    // about, between two passes of anti-entropy; 0: no passes
   std::uint32_t scrub_interval_ms = 604'800'000;  // about, for one scrub of all rows and blocks; 0: no scrubs
-  std::uint16_t scrub_from = 0;                   // the partition at which the last run has left the scrub
+  ScrubPosition scrub_from;                       // where the last run has left the scrub
   std::uint32_t reap_after_ms = 600'000;  // how far horizons stay behind the clocks (horizon.h); 0: nothing is reaped
   std::uint32_t sync_after_ms = 3000;     // after a write, the store is synced unasked; 0: never
   std::uint32_t rest_after_ms = 0;        // without work, at most, until the node rests (rest.h); 0: it never does
@@ -447,6 +455,8 @@ class Node {
   void scrub();
   /// The share of the present scrub that is done, 0 to 1.
   double scrubbed() const;
+  /// For NodeConfig::scrub_from of the next run.
+  const ScrubPosition& scrub_position() const;
   /// Damaged blocks that no other owner could give.
   std::size_t beyond_repair() const;
   /// Parts of files that may be lost, by file id and span: a block was asked for, or is damaged here, and no other

@@ -375,7 +375,7 @@ void Daemon::Impl::add_services() {
   key_service = &host->add<KeyService>(loop, *host, host->peers(), config, run_file->name());
   pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
   pin_keeper->pins_changed();
-  host->add<ScrubPlace>(*node, config.data_dir);
+  host->add<ScrubPlace>(*node, *platform, config.data_dir);
 }
 
 void Daemon::Impl::start_metrics() {

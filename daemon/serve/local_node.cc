@@ -64,7 +64,7 @@ Result<void> LocalNode::start(cluster::EventLoop& loop, const Config& config, Ho
       *store_, *platform_);
   if (auto started = host_->start(); !started) return started;
   host_->add<SaveHook>(std::move(hooks.saved));
-  host_->add<ScrubPlace>(host_->node(), path_);
+  host_->add<ScrubPlace>(host_->node(), *platform_, path_);
   run_file_.note(store_->written());
   return {};
 }

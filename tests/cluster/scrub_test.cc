@@ -25,6 +25,35 @@ TEST_F(ScrubTest, WhatIsWholeIsReadAgainAndAgain) {
   EXPECT_EQ(node->counters().blocks_damaged, 0u);
 }
 
+/// All these blocks lie in one partition, which takes the scrub much longer than a day.
+TEST_F(ScrubTest, ADesktopThatRunsEightHoursADayReadsEachBlockOnce) {
+  constexpr std::uint64_t kBlocks = 256;
+  for (auto number = 3u; number < kBlocks; ++number) store(std::to_string(number));
+  config.scrub_interval_ms = NodeConfig().scrub_interval_ms;
+  std::uint64_t read = 0;
+  int days = 0;
+  for (bool has_ended = false; !has_ended && days < 40; ++days) {
+    start();
+    for (int minutes = 0; minutes < 8 * 60 && !has_ended; minutes += 2) {
+      hear_peers();
+      tick(120'000);
+      has_ended = node->counters().scrub_passes != 0;
+    }
+    read += node->counters().blocks_scrubbed;
+    config.scrub_from = node->scrub_position();
+  }
+  EXPECT_EQ(read, kBlocks);
+  EXPECT_NEAR(days, 21, 4);
+}
+
+/// Otherwise `kinfs scrub` would take the rest of this pass for a whole one.
+TEST_F(ScrubTest, APassThatHasBegunItsFirstPartitionSaysSo) {
+  EXPECT_EQ(node->scrubbed(), 0);
+  config.scrub_from = {.partition = 0, .kind = ItemKind::kRow, .after = "a key"};
+  start();
+  EXPECT_GT(node->scrubbed(), 0);
+}
+
 TEST_F(ScrubTest, WhatIsDamagedIsWrittenAnew) {
   ASSERT_TRUE(disk.damage_block(key_of("two")));
   ASSERT_FALSE(disk.get_block(key_of("two")));

@@ -176,13 +176,13 @@ class InterruptedScrub(LabTest):
         env = {**os.environ, "KINFS_SOCKET": self.lab.state("host1", "kinfsd.sock")}
         with subprocess.Popen([e2e.program("kinfs"), "scrub"], env=env, stdout=subprocess.DEVNULL) as asker:
             place = self.lab.state("host1", "data", "scrub")
-            wait_until(lambda: os.path.exists(place) and int(read(place)) > 0, 60, "a part is done")
+            wait_until(lambda: os.path.exists(place) and int(read(place).split()[0]) > 0, 60, "a part is done")
             self.lab.lab("kill", 1)
             asker.kill()
-        partition = int(read(place))
+        partition = int(read(place).split()[0])
         self.lab.lab("start", 1)
         self.assertGreater(partition, 0)
-        self.assertEqual(self.lab.status(1)["scrub"]["done"], partition / 1024)
+        self.assertEqual(int(self.lab.status(1)["scrub"]["done"] * 1024), partition)
         self.assertEqual(e2e.kinfs("scrub", env=env, timeout=120).returncode, 0)
         self.assertGreaterEqual(self.lab.status(1)["scrub"]["blocks"], 64 * 8)  # the command still reads all
 

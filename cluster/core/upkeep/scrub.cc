@@ -25,7 +25,12 @@ void Scrub::start() {
   count_blocks();
   next_ms_ = core_.now.mono_ms + std::min<std::int64_t>(kFirstScrubMs, core_.config.scrub_interval_ms);
   if (core_.dots.lacks_any()) return hurry();  // that disk may have damaged more, anywhere
-  partition_ = core_.config.scrub_from;
+  at_ = core_.config.scrub_from;
+}
+
+double Scrub::done() const {
+  const bool is_begun = at_.kind == ItemKind::kBlock || !at_.after.empty();
+  return (at_.partition + (is_begun ? 0.5 : 0)) / kPartitions;
 }
 
 void Scrub::hurry() {
@@ -44,36 +49,37 @@ std::int64_t Scrub::pause_ms() const {
 }
 
 void Scrub::next_place() {
-  if (kind_ == ItemKind::kBlock) ++partition_;
-  kind_ = kind_ == ItemKind::kRow ? ItemKind::kBlock : ItemKind::kRow;
-  after_.clear();
+  if (at_.kind == ItemKind::kBlock) ++at_.partition;
+  at_.kind = at_.kind == ItemKind::kRow ? ItemKind::kBlock : ItemKind::kRow;
+  at_.after.clear();
   last_page_ = false;
 }
 
 /// Reads a page of rows, or a block. False: the pass ended, or there is nothing where it looked.
 bool Scrub::step() {
-  for (std::size_t looks = 0; partition_ < kPartitions && looks < kEmptyPlacesPerTick;) {
+  for (std::size_t looks = 0; at_.partition < kPartitions && looks < kEmptyPlacesPerTick;) {
     if (!page_.empty()) {
-      const auto key = parse_block_key(page_.front().key);
+      at_.after = std::move(page_.front().key);
       page_.pop_front();
+      const auto key = parse_block_key(at_.after);
       if (!key) continue;
       look(*key);
       return true;
     }
     ++looks;
-    const auto partition = static_cast<std::uint16_t>(partition_);
+    const auto& [partition, kind, after] = at_;
     // Blocks that are not owned here are left out, since the owners have them. Rows must be readable to be given up.
-    const bool concerned = kind_ == ItemKind::kRow || core_.keeps(ItemKind::kBlock, partition);
+    const bool concerned = kind == ItemKind::kRow || core_.keeps(ItemKind::kBlock, partition);
     auto page = last_page_ || !concerned
                     ? ItemPage{}
-                    : core_.store.items(kind_, partition, after_, kind_ == ItemKind::kRow ? kRowPage : kPage);
+                    : core_.store.items(kind, partition, after, kind == ItemKind::kRow ? kRowPage : kPage);
     if (!page || page->items.empty()) {
       next_place();
       continue;
     }
     last_page_ = page->complete;
-    after_ = page->items.back().key;
-    if (kind_ == ItemKind::kRow) {
+    if (kind == ItemKind::kRow) {
+      at_.after = page->items.back().key;
       look(page->items);
       return true;
     }
@@ -96,7 +102,7 @@ void Scrub::tick() {
     next_ms_ = now_ms + pause_ms();
     return;
   }
-  if (partition_ < kPartitions || !rows_.idle()) return;
+  if (at_.partition < kPartitions || !rows_.idle()) return;
   core_.count(&Counters::scrub_passes);
   // Blocks of removed files have gone meanwhile.
   std::erase_if(beyond_repair_, [this](const BlockKey& key) {
@@ -104,7 +110,7 @@ void Scrub::tick() {
     return block || block.error().code == Errc::kNotFound;
   });
   count_blocks();
-  partition_ = 0;
+  at_ = {};
   hurries_ = false;
   next_ms_ = now_ms + pause_ms();
 }

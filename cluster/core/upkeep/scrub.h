@@ -33,8 +33,9 @@ class Scrub {
   void refused(std::uint64_t id, NodeId from, const Error& error);
   /// Makes the present pass, or a new one, as fast as other work allows.
   void hurry();
-  /// The share of the present pass that is done, 0 to 1.
-  double done() const { return static_cast<double>(partition_) / kPartitions; }
+  /// The share of the present pass that is done, 0 to 1. It is 0 only if the pass has read nothing.
+  double done() const;
+  const ScrubPosition& position() const { return at_; }
   /// The number of damaged blocks that no other owner could give.
   std::size_t beyond_repair() const { return beyond_repair_.size(); }
   const std::set<BlockKey>& blocks_beyond_repair() const { return beyond_repair_; }
@@ -61,10 +62,8 @@ class Scrub {
 
   Core& core_;
   RowRestorer rows_;
-  std::uint32_t partition_ = 0;     // the present one; kPartitions: the pass has ended
-  ItemKind kind_ = ItemKind::kRow;  // the rows of a partition come first, then its blocks
-  Bytes after_;                     // items up to this key are done
-  std::deque<Item> page_;
+  ScrubPosition at_;
+  std::deque<Item> page_;  // the next blocks
   bool last_page_ = false;
   std::int64_t next_ms_ = 0;
   std::uint64_t blocks_ = 0;  // at the beginning of the pass; shared and small ones take more steps than their bytes
