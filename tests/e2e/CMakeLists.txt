@@ -22,6 +22,9 @@ function(kinfs_e2e name seconds)
   if(KINFS_SANITIZE)
     math(EXPR timeout "4 * ${timeout}")
   endif()
+  if(KINFS_SANITIZE STREQUAL thread)  # its daemons are the slowest, and miss their own time limits in a crowd
+    math(EXPR e2e_PROCESSORS "2 * ${e2e_PROCESSORS}")
+  endif()
   add_test(NAME e2e_${name}
            COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${e2e_PROGRAM}.py ${given_ARGS})
   set_tests_properties(e2e_${name} PROPERTIES
