@@ -14,11 +14,11 @@ namespace {
 
 class ScrubPlaceTest : public testing::Test {
  protected:
-  ScrubPlaceTest() {
+  void SetUp() override {
     std::string pattern = testing::TempDir() + "/scrub.XXXXXX";
     folder = ::mkdtemp(pattern.data());
   }
-  ~ScrubPlaceTest() override { std::filesystem::remove_all(folder); }
+  void TearDown() override { std::filesystem::remove_all(folder); }
   /// Runs a node whose scrub stands at `position`, and returns what the next start reads.
   cluster::ScrubPosition after_run(const cluster::ScrubPosition& position, bool is_closed) const {
     cluster::NodeConfig config;
