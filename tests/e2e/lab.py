@@ -190,7 +190,13 @@ class Lab:
         return range(1, self.hosts + 1)
 
     def lab(self, verb, *arguments):
-        return must(program("kinfs"), "lab", verb, self.root, *map(str, arguments))
+        """heal and start wait ten seconds for the hosts to catch up. Repeating them applies SLACK to that limit."""
+        for tries_left in reversed(range(SLACK)):
+            try:
+                return must(program("kinfs"), "lab", verb, self.root, *map(str, arguments))
+            except AssertionError as error:
+                if tries_left == 0 or "is not back yet" not in str(error):
+                    raise
 
     def cut(self, *hosts):
         for host in hosts:
@@ -247,6 +253,16 @@ class Lab:
     def status(self, host):
         """Returns the output of `kinfs status --json` on a host."""
         return json.loads(self.kinfs(host, "status", "--json").stdout)
+
+    def requests(self, host, *kinds):
+        """Returns how many requests of these kinds the mount of a host has got or sent."""
+        def reports():
+            log = read(self.state(f"host{host}", "mount.log")).decode()
+            return re.findall(r"requests of the kernel:.*\n.*round trips:.*\n", log)
+        before = len(reports())
+        os.kill(int(read(self.state(f"host{host}", "mount.pid"))), signal.SIGUSR1)
+        wait_until(lambda: len(reports()) > before, 5, "the mount logs its counters")
+        return sum(int(number) for kind, number in re.findall(r"(\w+)=(\d+)", reports()[-1]) if kind in kinds)
 
     def conflicts(self, host=1, folder=""):
         """Returns (exit code, output) of `kinfs conflicts`."""

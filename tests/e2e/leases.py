@@ -1,7 +1,6 @@
 """Tests the read leases of near hosts: mounts answer from memory, and no look is stale."""
 import json
 import os
-import re
 import signal
 import time
 
@@ -15,13 +14,7 @@ class Leases(LabTest):
 
     def count(self, *kinds):
         """Returns how many requests of these kinds the mount of host 2 has got or sent."""
-        def reports():
-            log = read(self.lab.state("host2", "mount.log")).decode()
-            return re.findall(r"requests of the kernel:.*\n.*round trips:.*\n", log)
-        before = len(reports())
-        os.kill(int(read(self.lab.state("host2", "mount.pid"))), signal.SIGUSR1)
-        wait_until(lambda: len(reports()) > before, 5, "the mount logs its counters")
-        return sum(int(number) for kind, number in re.findall(r"(\w+)=(\d+)", reports()[-1]) if kind in kinds)
+        return self.lab.requests(2, *kinds)
 
     def wait_for_lease(self):
         def is_in_memory():
