@@ -5,9 +5,10 @@ add_library(kinfs_storage STATIC base/result.cc base/base64.cc base/bytes.cc bas
             model/version.cc model/crdt.cc model/crdt_codec.cc model/layouts.cc model/volumes.cc model/volumes_codec.cc
             model/record_codec.cc model/contact.cc model/bans.cc model/record_keys.cc model/format_level.cc
             model/block_patch.cc disk/store.cc disk/sum_trees.cc disk/damage.cc disk/data_directory.cc base/heap.cc
-            base/printable.cc base/standard_streams.cc base/compression.cc model/block_marks.cc disk/block_delta.cc)
+            base/printable.cc base/standard_streams.cc base/compression.cc model/block_marks.cc disk/block_delta.cc
+            base/checksum.cc)
 target_include_directories(kinfs_storage PUBLIC ${storage_ROOT})
-target_link_libraries(kinfs_storage PUBLIC fmt::fmt PRIVATE cryptopp zstd Threads::Threads)
+target_link_libraries(kinfs_storage PUBLIC fmt::fmt PRIVATE cryptopp xxhash zstd Threads::Threads)
 kinfs_proto(kinfs_storage storage/model record)
 kinfs_proto(kinfs_storage storage/model crdt)
 kinfs_proto(kinfs_storage storage/model volumes)
@@ -17,6 +18,6 @@ add_library(kinfs_rocks_store STATIC disk/manifest_mark.cc disk/rocks_items.cc d
             disk/rocks_salvage.cc disk/rocks_store.cc disk/rocks_order.cc disk/block_files.cc disk/page_sums.cc
             disk/rocks_refs.cc disk/rocks_hints.cc disk/rocks_patches.cc disk/rocks_offline.cc
             disk/rocks_marks.cc disk/disk_room.cc)
-target_link_libraries(kinfs_rocks_store PUBLIC kinfs_storage PRIVATE rocksdb xxhash Threads::Threads)
+target_link_libraries(kinfs_rocks_store PUBLIC kinfs_storage PRIVATE rocksdb Threads::Threads)
 
 kinfs_precompile(core kinfs_storage kinfs_rocks_store)

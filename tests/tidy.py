@@ -56,7 +56,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_call.h"},
     "openssl/": {"cluster/net/lane_cipher.cc"},
-    "xxhash.h": {"storage/disk/page_sums.cc"},
+    "xxhash.h": {"storage/base/checksum.cc"},
     "zstd.h": {"storage/base/compression.cc"},
     "cryptopp/": {"storage/base/bytes.cc"},
     "prometheus/": {"daemon/serve/metrics.cc"},

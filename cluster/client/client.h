@@ -34,6 +34,18 @@ struct ScanResult {
   bool degraded = false;
 };
 
+/// A block as its writer has made it.
+struct NewBlock {
+  BlockKey key;
+  SharedBytes bytes;
+  /// Describes the block too (storage/model/block_patch.h), or is null. Hosts may send and keep it instead.
+  SharedBytes patch = nullptr;
+  Checksum checksum = {};  // of key.hash and the bytes, computed together with the hash
+  const SharedBytes& payload() const { return patch ? patch : bytes; }
+};
+
+inline constexpr std::size_t kMaxBlocksOfCommit = 16;
+
 /// One row of a put.
 struct RowPut {
   Bytes sort_key;
@@ -46,6 +58,9 @@ struct RowPut {
   /// when there was none in this boot. Empty: the events vouch for none before them (CausalContext), which is always
   /// right. The Client fills it in.
   std::vector<std::uint64_t> previous;
+  /// Blocks that `add` names and that are not put yet, with the root of their tree among them; at most
+  /// kMaxBlocksOfCommit in one put. Only from format level 3 on.
+  std::vector<NewBlock> blocks = {};
 };
 
 /// Numbers of concurrent versions of one row: from kManySiblings on users are warned, and no write may give a key more
@@ -68,6 +83,7 @@ struct PutResult {
   /// and `rows` is empty.
   std::vector<std::pair<Bytes, Row>> unseen = {};
   bool perhaps_put = false;  // it was refused, and some host may have its versions all the same
+  bool wants_blocks_first = false;  // nothing was done (cluster/core/rows/commit.h); Client::put never returns this
 };
 
 inline constexpr std::size_t kMaxBlocksOfSet = 512;
@@ -105,14 +121,26 @@ class Client {
   virtual Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) = 0;
   /// Returns one page of the rows with sort key >= `from`.
   virtual Task<Result<ScanResult>> scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) = 0;
-  /// Puts rows of one partition key. Each replica applies all of them or none.
+  /// Puts rows of one partition key. Each replica applies all of them or none. Unless the call fails, their blocks
+  /// are synced then, also if an exclusive put is refused.
   virtual Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                       PutOptions options) = 0;
   /// Ends when W owners have the block (or as many as can be reached).
   virtual Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) = 0;
-  /// The same. `patch` describes the block too (storage/model/block_patch.h); hosts may send and keep that instead.
-  virtual Task<Result<Unit>> put_patched(BlockKey key, SharedBytes bytes, SharedBytes /*patch*/, PutOptions options) {
-    co_return co_await put_block(std::move(key), std::move(bytes), options);
+  /// The same, and hosts may save work by the patch and the checksum.
+  virtual Task<Result<Unit>> put_new_block(NewBlock block, PutOptions options) {
+    co_return co_await put_block(std::move(block.key), std::move(block.bytes), options);
+  }
+  /// Puts all of these at once, with sync. Returns the first error.
+  Task<Result<Unit>> put_synced(std::vector<NewBlock> blocks) {
+    std::vector<Task<Result<Unit>>> puts;
+    puts.reserve(blocks.size());
+    for (auto& block : blocks) puts.push_back(put_new_block(std::move(block), {.sync = true}));
+    const auto results = co_await when_all(std::move(puts));
+    for (const auto& result : results) {
+      if (!result) co_return result;
+    }
+    co_return Unit{};
   }
   /// Returns whether each of these blocks, at most kMaxBlocksOfSet, is fsynced at W owners now. If not, the caller must
   /// put them again with sync. Sends no block.

@@ -190,13 +190,20 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
 }
 
 void Core::save_block(std::uint64_t origin, const BlockKey& key, const SharedBytes& bytes, std::uint64_t age_ms,
-                      const SharedBytes& patch) {
+                      const SharedBytes& patch, Checksum checksum) {
   ++block_changes_[partition_of(key.volume, block_partition_key(key))];
   changed_files_.add(key.file_id);
   // 0 would say that it is not known, and keep it for ever.
   const auto put_at = age_ms < this->age_ms() ? this->age_ms() - age_ms : 1;
   if (!unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;
-  add_effect(origin, SaveBlock{key, bytes, put_at, patch});
+  add_effect(origin, SaveBlock{key, bytes, put_at, patch, checksum});
+}
+
+void Core::save_committed(std::uint64_t origin, const NewBlock& block) {
+  save_block(origin, block.key, block.bytes, 0, block.patch, block.checksum);
+  // A journal sends blocks before their rows anyway.
+  const bool is_alone = works_alone(partition_of(block.key.volume, block_partition_key(block.key)));
+  if (!is_alone && !bug(PlantedBug::kShowUnsynced)) barrier_.saved(block.key.hash, last_id_);
 }
 
 std::uint64_t Core::put_at(const BlockKey& key) const {
@@ -263,7 +270,23 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
     peers_.loaded(to, now);
     ttl_ms = std::max(ttl_ms, patience_ms(to));
   }
-  add_effect(origin, Send{stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)})});
+  add_output(origin, Send{stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)})},
+             now.mono_ms + ttl_ms);
+}
+
+/// Adds a Send or a Reply, for which nobody waits after `until_ms`.
+void Core::add_output(std::uint64_t origin, decltype(Effect::what) what, std::int64_t until_ms) {
+  const auto* sent = std::get_if<Send>(&what);
+  const bool waits =
+      sent != nullptr ? barrier_.holds(sent->message.body) : barrier_.holds(std::get<Reply>(what).answer);
+  if (!waits) return add_effect(origin, std::move(what));
+  auto release = [this, what = std::move(what), until_ms]() mutable {
+    if (now.mono_ms >= until_ms) return count(&Counters::dropped_late);
+    if (auto* late = std::get_if<Send>(&what))
+      late->message.ttl_ms = static_cast<std::uint32_t>(until_ms - now.mono_ms);
+    add_effect(new_id(), std::move(what));
+  };
+  after_sync(origin, std::move(release), until_ms);
 }
 
 Message Core::stamped(Message message) {
@@ -288,7 +311,7 @@ void Core::answer(std::uint64_t origin, const Asker& asker, Answer answer) {
   }
   if (asker.tried_before) answer = leave_open(std::move(answer));
   if (asker.local) {
-    add_effect(origin, Reply{asker.client, std::move(answer)});
+    add_output(origin, Reply{asker.client, std::move(answer)}, asker.deadline_ms);
     return;
   }
   const auto ttl_ms = static_cast<std::uint32_t>(asker.deadline_ms - now.mono_ms);
@@ -304,6 +327,7 @@ void Core::after_sync(std::uint64_t origin, std::function<void()> then, std::int
 }
 
 void Core::synced(std::uint64_t token) {
+  barrier_.synced(token);
   if (auto node = syncs_.extract(token)) node.mapped().then();
 }
 

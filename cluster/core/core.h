@@ -17,6 +17,7 @@
 
 #include "cluster/core/block_sender.h"
 #include "cluster/core/changed_files.h"
+#include "cluster/core/commit_barrier.h"
 #include "cluster/core/dot_source.h"
 #include "cluster/core/hlc_clock.h"
 #include "cluster/core/members/ban_list.h"
@@ -264,7 +265,9 @@ class Core {
   std::set<RowKey> take_damaged() { return std::exchange(damaged_, {}); }
   /// `age_ms`: how long ago the block was put, when another host sends it.
   void save_block(std::uint64_t origin, const BlockKey& key, const SharedBytes& bytes, std::uint64_t age_ms = 0,
-                  const SharedBytes& patch = nullptr);
+                  const SharedBytes& patch = nullptr, Checksum checksum = {});
+  /// Saves a block of a commit. Until the next sync, no version with that root leaves this node (commit_barrier.h).
+  void save_committed(std::uint64_t origin, const NewBlock& block);
   /// The time at which the block was put, as given to Store::put_block; 0 when the block is not here or has no time.
   std::uint64_t put_at(const BlockKey& key) const;
   bool has_block(const BlockKey& key) const { return put_at(key) != 0 || store.has_block(key).value_or(false); }
@@ -342,6 +345,7 @@ class Core {
   void add_effect(std::uint64_t origin, decltype(Effect::what) what) {
     if (!refused_.contains(origin)) effects_.push_back({origin, std::move(what)});
   }
+  void add_output(std::uint64_t origin, decltype(Effect::what) what, std::int64_t until_ms);
 
   Time now_;
   Placement placement_;
@@ -350,6 +354,7 @@ class Core {
   HlcClock clock_;
   Counters counters_;
   ChangedFiles changed_files_;
+  CommitBarrier barrier_;
   HostLevels reads_;
   std::mt19937_64 random_;
   std::size_t bytes_held_ = 0;

@@ -4,9 +4,11 @@
 // what it decodes, so every Message is well formed: keys, values, blocks and lists are within their limits.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -42,12 +44,26 @@ struct PutRequest {
   /// Exclusive puts of these rows often meet, so the first owner in reach coordinates all of them. A contest between
   /// coordinators may end in doubt, and leave a gap in the row's context. Not sent: it is for the daemon's own puts.
   bool is_contested = false;
+
+  /// Whether this is a commit (rows/commit.h). On the wire, a block that has a patch goes without its bytes.
+  bool has_blocks() const {
+    return std::ranges::any_of(rows, [](const RowPut& row) { return !row.blocks.empty(); });
+  }
+  /// Moves the blocks out of all rows. They belong to the volume of the rows.
+  std::vector<NewBlock> take_blocks() {
+    std::vector<NewBlock> out;
+    for (auto& row : rows) {
+      for (auto& block : std::exchange(row.blocks, {})) out.emplace_back(std::move(block)).key.volume = volume;
+    }
+    return out;
+  }
 };
 struct PutBlockRequest {
   BlockKey key;
   SharedBytes bytes;  // a frame of its own on the wire
   PutOptions options;
-  SharedBytes patch = nullptr;  // see Client::put_patched
+  SharedBytes patch = nullptr;  // see NewBlock
+  Checksum checksum = {};
 };
 /// Asks whether blocks that were put without sync are on disk now.
 struct SyncBlocksRequest {
@@ -203,6 +219,15 @@ struct ReadPageReply {
   Hlc floor = {};
   bool lacks = false;  // as in ReadRowReply
 };
+inline constexpr std::size_t kMaxValuePatches = 8;  // of one message
+/// Stands for the value of one version in WriteRows (rows/value_patches.h).
+struct ValuePatch {
+  std::uint32_t row = 0, version = 0;  // indexes of that version
+  std::uint32_t base_row = 0;          // index of the row whose stored state has the base
+  Dot base;
+  SharedBytes patch;       // see storage/model/block_patch.h; it names no hash
+  Checksum checksum = {};  // of the value
+};
 /// Whole states of rows. The receiver merges them into its own, all or none. `hint_for`: owners that were away, to
 /// which the receiver must hand the rows later. `exclusive`: the receiver takes the rows only if it has nothing that
 /// they have not seen.
@@ -213,6 +238,9 @@ struct WriteRows {
   bool sync = false;
   std::vector<NodeId> hint_for;
   bool exclusive = false;
+  // From format level 3 on. A receiver that lacks the base of any patch takes nothing, and refuses with kNotFound.
+  std::vector<NewBlock> blocks = {};  // of a commit (rows/commit.h)
+  std::vector<ValuePatch> values = {};
 };
 struct WriteRowsReply {
   std::vector<std::pair<Bytes, Row>> unseen = {};  // kept the receiver from taking an exclusive write
@@ -245,6 +273,7 @@ struct WriteBlock {
   SharedBytes patch = nullptr;  // travels in place of `bytes` (block_sender.h)
   bool carry = false;           // as in HandOver
   bool is_delta = false;        // `patch` is a delta (storage/disk/block_delta.h)
+  Checksum checksum = {};       // see NewBlock
   const SharedBytes& payload() const { return patch ? patch : bytes; }
 };
 struct WriteBlockReply {};
@@ -434,7 +463,7 @@ inline Error leave_open(Error error) {
 /// The same for any answer.
 inline Answer leave_open(Answer answer) {
   if (auto* error = std::get_if<Error>(&answer)) return leave_open(std::move(*error));
-  if (auto* put = std::get_if<PutResult>(&answer)) put->perhaps_put = !put->unseen.empty();
+  if (auto* put = std::get_if<PutResult>(&answer)) put->perhaps_put = !put->unseen.empty() || put->wants_blocks_first;
   return answer;
 }
 

@@ -162,6 +162,9 @@ enum class PlantedBug : std::uint32_t {
   kKeepAllOnLaptops,      // they keep all blocks for each other after a member has gone
   kNameNeedsTwice,        // each host of a large cluster records what all others keep for absent members
   kOnlyDelta,             // a host that lacks the base of a delta takes the block for missing at its sender
+  kShowUnsynced,          // the row of a commit leaves a host before its blocks are synced there
+  kCommitRowsAlone,       // an owner confirms a commit, and drops its blocks
+  kTakeWithoutValue,      // an owner that lacks the base of a value's patch stores the version without the value
   kTrustDelta,            // a host confirms a delta whose base it lacks
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
@@ -242,6 +245,7 @@ struct SaveBlock {
   SharedBytes bytes;
   std::uint64_t put_at = 0;  // see Store::put_block
   SharedBytes patch = nullptr;  // see Store::put_either
+  Checksum checksum = {};
 };
 /// The runner must fsync everything saved before, then call synced(token). It may do several syncs as one.
 struct Sync {

@@ -56,19 +56,53 @@ Task<Result<PutResult>> RequestClient::put(VolumeId volume, Bytes partition_key,
       row.previous.push_back(own_events_.previous(row_name(put, row), version.event, row.base.context));
     }
   }
-  Request request = std::move(put);
-  auto done = part_of<PutResult>(co_await ask(std::move(request)));
+  auto asked = put.has_blocks() ? commit(std::move(put)) : ask(std::move(put));
+  auto done = part_of<PutResult>(co_await asked);
   if (!done) co_return done;
   for (const auto& [sort_key, row] : done->unseen) saw(volume, partition_key, sort_key, row);
   co_return done;
 }
 
-Task<Result<Unit>> RequestClient::put_block(BlockKey key, SharedBytes bytes, PutOptions options) {
-  return put_patched(std::move(key), std::move(bytes), nullptr, options);
+/// Asks for a commit. If the host cannot make one, puts first the blocks and then the rows.
+Task<Answer> RequestClient::commit(PutRequest put) {
+  constexpr std::uint32_t kPutsOfPause = 32;  // in a larger cluster each commit is refused
+  std::optional<Answer> refusal;
+  bool perhaps_put = false;
+  if (commit_pause_ == 0) {
+    Request request = put;
+    std::get<PutRequest>(request).options.sync = true;
+    auto answer = co_await ask(std::move(request));
+    const auto* result = std::get_if<PutResult>(&answer);
+    if (result == nullptr || !result->rows.empty()) co_return answer;
+    perhaps_put = result->perhaps_put;
+    if (result->wants_blocks_first) {
+      commit_pause_ = kPutsOfPause;
+    } else {
+      refusal = std::move(answer);
+    }
+  } else {
+    --commit_pause_;
+  }
+  auto stored = co_await put_synced(put.take_blocks());
+  if (!stored) {
+    // The other codes would tell the caller that its rows are refused for good.
+    const bool is_certain = !perhaps_put && stored.error().code == Errc::kNoSpace;
+    co_return Error{is_certain ? Errc::kNoSpace : Errc::kTimeout, stored.error().text};
+  }
+  if (refusal) co_return std::move(*refusal);
+  Request request = std::move(put);
+  auto answer = co_await ask(std::move(request));
+  if (perhaps_put) co_return leave_open(std::move(answer));
+  co_return answer;
 }
 
-Task<Result<Unit>> RequestClient::put_patched(BlockKey key, SharedBytes bytes, SharedBytes patch, PutOptions options) {
-  Request request = PutBlockRequest{std::move(key), std::move(bytes), options, std::move(patch)};
+Task<Result<Unit>> RequestClient::put_block(BlockKey key, SharedBytes bytes, PutOptions options) {
+  return put_new_block({std::move(key), std::move(bytes)}, options);
+}
+
+Task<Result<Unit>> RequestClient::put_new_block(NewBlock block, PutOptions options) {
+  Request request =
+      PutBlockRequest{std::move(block.key), std::move(block.bytes), options, std::move(block.patch), block.checksum};
   auto stored = part_of<BlockStored>(co_await ask(std::move(request)));
   if (!stored) co_return pass(std::move(stored));
   co_return Unit{};

@@ -29,7 +29,7 @@ class RequestClient : public Client {
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
   Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) override;
-  Task<Result<Unit>> put_patched(BlockKey key, SharedBytes bytes, SharedBytes patch, PutOptions options) override;
+  Task<Result<Unit>> put_new_block(NewBlock block, PutOptions options) override;
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
   Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;
@@ -61,12 +61,15 @@ class RequestClient : public Client {
   virtual void saw(VolumeId volume, const Bytes& partition_key, const Bytes& sort_key, const Row& row);
 
  private:
+  Task<Answer> commit(PutRequest put);
+
   const ClientId id_;
   const std::string host_;
   HlcClock clock_;
   OwnEvents own_events_;
   std::uint64_t boot_;
   std::uint64_t sequence_ = 0;
+  std::uint32_t commit_pause_ = 0;  // puts that send their blocks first, before the next commit is tried
 };
 
 }  // namespace kinfs::cluster

@@ -46,6 +46,11 @@ void take(NodeParts& node, const Message& message, HandOver& rows) {
   node.replica.take_over(message, rows);
 }
 
+void take(NodeParts& node, const Message& message, WriteRows& write) {
+  if (!write.blocks.empty()) node.contacts.sent_block(message.from, 0);
+  if (node.replica.unpack(message, write)) node.replica.write_rows(message, write);
+}
+
 void take(NodeParts& node, const Message& message, WriteBlock& block) {
   node.contacts.sent_block(message.from, block.age_ms);
   if (!node.replica.unpack(message, block)) return;
@@ -78,6 +83,7 @@ void deliver_block(NodeParts& node, std::uint64_t id, NodeId from, ReadBlockRepl
 
 void deliver_refusal(NodeParts& node, std::uint64_t id, NodeId from, const Error& error) {
   if (node.core.block_sender.refused(id, from, error)) return;
+  if (error.code == Errc::kNotFound && node.replication.send_whole(id, from)) return;
   node.replication.refused(id, from);
   node.reads.refused(id, from);
   node.blocks.refused(id, from);
@@ -108,7 +114,7 @@ void route(NodeParts& node, Message& message) {
                  },
                  [&](ReadRow& b) { node.replica.read_row(message, b); },
                  [&](ReadPage& b) { node.replica.read_page(message, b); },
-                 [&](WriteRows& b) { node.replica.write_rows(message, b); },
+                 [&](WriteRows& b) { take(node, message, b); },
                  [&](HandOver& b) { take(node, message, b); },
                  [&](WriteBlock& b) { take(node, message, b); },
                  [&](ReadBlock& b) { node.replica.read_block(message, b); },

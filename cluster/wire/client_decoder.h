@@ -23,10 +23,13 @@ class ClientDecoder : public FieldDecoder {
       }
       case wire::Request::kPut:
         return put(*in.mutable_put());
+      case wire::Request::kCommit:
+        return put(*in.mutable_commit());
       case wire::Request::kPutBlock: {
         auto& put = *in.mutable_put_block();
         auto patch = put.patch().empty() ? nullptr : share(bounded(put.mutable_patch(), kMaxBlockBytes, "a patch"));
-        return PutBlockRequest{block_key(*put.mutable_key()), needed_payload(), {put.sync()}, std::move(patch)};
+        return PutBlockRequest{
+            block_key(*put.mutable_key()), needed_payload(), {put.sync()}, std::move(patch), Checksum{put.checksum()}};
       }
       case wire::Request::kGetBlock: {
         auto& get = *in.mutable_get_block();
@@ -139,6 +142,7 @@ class ClientDecoder : public FieldDecoder {
       }
       require(r.previous_size() == 0 || r.previous_size() == r.add_size(), "previous events for other versions");
       put.previous.assign(r.previous().begin(), r.previous().end());
+      put.blocks = new_blocks(*r.mutable_blocks());
       out.rows.push_back(std::move(put));
     }
     return out;
@@ -162,6 +166,7 @@ class ClientDecoder : public FieldDecoder {
     out.degraded = in.degraded();
     out.unseen = rows(*in.mutable_unseen(), false);
     out.perhaps_put = in.perhaps_put();
+    out.wants_blocks_first = in.wants_blocks_first();
     length(in.rows_size(), kMaxRows, "rows");
     for (const auto& r : in.rows()) {
       if (error()) break;

@@ -10,6 +10,7 @@ namespace kinfs::cluster {
 namespace {
 
 std::uint64_t raw(NodeId id) { return static_cast<std::uint64_t>(id); }
+std::uint64_t raw(Checksum sum) { return static_cast<std::uint64_t>(sum); }
 wire::ItemKind kind_of(ItemKind kind) { return kind == ItemKind::kRow ? wire::ITEM_ROW : wire::ITEM_BLOCK; }
 std::uint32_t raw(VolumeId id) { return static_cast<std::uint32_t>(id); }
 
@@ -117,6 +118,22 @@ void put(wire::Dot* out, const Dot& in) {
   out->set_counter(in.counter);
 }
 
+void put(wire::NewBlock* out, const NewBlock& in) {
+  put(out->mutable_key(), in.key);
+  out->set_payload(*in.payload());
+  out->set_is_patch(in.patch != nullptr);
+  out->set_checksum(raw(in.checksum));
+}
+
+void put(wire::ValuePatch* out, const ValuePatch& in) {
+  out->set_row(in.row);
+  out->set_version(in.version);
+  out->set_base_row(in.base_row);
+  put(out->mutable_base(), in.base);
+  out->set_patch(*in.patch);
+  out->set_checksum(raw(in.checksum));
+}
+
 void put(wire::Item* out, const Item& in) {
   out->set_key(in.key);
   out->set_digest(Bytes(bytes_view(in.digest)));
@@ -167,7 +184,7 @@ struct BodyWriter {
     put(scan->mutable_limit(), in.limit);
   }
   void operator()(wire::Request* out, const PutRequest& in) {
-    auto* to = out->mutable_put();
+    auto* to = in.has_blocks() ? out->mutable_commit() : out->mutable_put();
     put_partition(to, in);
     to->set_sync(in.options.sync);
     to->set_exclusive(in.options.exclusive);
@@ -178,12 +195,14 @@ struct BodyWriter {
       if (!row.base.empty()) r->set_base(encode_row(row.base));
       for (const auto& version : row.add) r->add_add(encode_version(version));
       for (const auto sequence : row.previous) r->add_previous(sequence);
+      for (const auto& block : row.blocks) put(r->add_blocks(), block);
     }
   }
   void operator()(wire::Request* out, const PutBlockRequest& in) {
     put(out->mutable_put_block()->mutable_key(), in.key);
     out->mutable_put_block()->set_sync(in.options.sync);
     if (in.patch) out->mutable_put_block()->set_patch(*in.patch);
+    out->mutable_put_block()->set_checksum(raw(in.checksum));
     payload = in.bytes;
   }
   void operator()(wire::Request* out, const GetBlockRequest& in) {
@@ -254,6 +273,7 @@ struct BodyWriter {
     to->set_degraded(in.degraded);
     put_rows(to->mutable_unseen(), in.unseen);
     to->set_perhaps_put(in.perhaps_put);
+    to->set_wants_blocks_first(in.wants_blocks_first);
     for (const auto& row : in.rows) {
       auto* r = to->add_rows();
       r->set_context(encode_context(row.context));
@@ -360,12 +380,14 @@ struct BodyWriter {
     put(page->mutable_stat(), in.stat);
   }
   void operator()(wire::NodeHeader* out, const WriteRows& in) {
-    auto* write = out->mutable_write_rows();
+    auto* write = in.blocks.empty() && in.values.empty() ? out->mutable_write_rows() : out->mutable_write_changes();
     put_partition(write, in);
     put_rows(write->mutable_rows(), in.rows);
     write->set_sync(in.sync);
     for (const auto node : in.hint_for) write->add_hint_for(raw(node));
     write->set_exclusive(in.exclusive);
+    for (const auto& block : in.blocks) put(write->add_blocks(), block);
+    for (const auto& value : in.values) put(write->add_values(), value);
   }
   void operator()(wire::NodeHeader* out, const WriteRowsReply& in) {
     auto* reply = out->mutable_write_rows_reply();
@@ -395,6 +417,7 @@ struct BodyWriter {
     write->set_carry(in.carry);
     write->set_is_patch(in.patch != nullptr && !in.is_delta);
     write->set_is_delta(in.patch != nullptr && in.is_delta);
+    write->set_checksum(raw(in.checksum));
     payload = in.payload();
   }
   void operator()(wire::NodeHeader* out, const WriteBlockReply&) { out->mutable_write_block_reply(); }

@@ -105,6 +105,18 @@ class FieldDecoder {
     return out;
   }
 
+  std::vector<NewBlock> new_blocks(google::protobuf::RepeatedPtrField<wire::NewBlock>& in) {
+    length(in.size(), static_cast<int>(kMaxBlocksOfCommit), "blocks");
+    std::vector<NewBlock> out;
+    for (auto& one : in) {
+      if (error_) break;
+      NewBlock block{.key = block_key(*one.mutable_key()), .checksum = Checksum{one.checksum()}};
+      (one.is_patch() ? block.patch : block.bytes) = share(bounded(one.mutable_payload(), kMaxBlockBytes, "a block"));
+      out.push_back(std::move(block));
+    }
+    return out;
+  }
+
   BlockSet block_set(wire::BlockSet& in) {
     BlockSet out{VolumeId{in.volume()}, bounded(in.mutable_file_id(), kMaxFileIdBytes, "a file id"), in.span(), {}};
     length(in.hashes_size(), static_cast<int>(kMaxBlocksOfSet), "blocks");

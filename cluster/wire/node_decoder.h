@@ -28,19 +28,14 @@ class NodeDecoder : public ClientDecoder {
         return read_page_reply(*in.mutable_read_page_reply());
       case wire::NodeHeader::kWriteRows:
         return write_rows(*in.mutable_write_rows());
+      case wire::NodeHeader::kWriteChanges:
+        return write_rows(*in.mutable_write_changes());
       case wire::NodeHeader::kWriteRowsReply:
         return write_rows_reply(*in.mutable_write_rows_reply());
       case wire::NodeHeader::kHandOver:
         return hand_over(*in.mutable_hand_over());
-      case wire::NodeHeader::kWriteBlock: {
-        auto& write = *in.mutable_write_block();
-        WriteBlock out{block_key(*write.mutable_key()), needed_payload(), write.sync(), nodes(write.hint_for()),
-                       write.age_ms()};
-        out.carry = write.carry();
-        out.is_delta = write.is_delta();
-        if (write.is_patch() || out.is_delta) out.patch.swap(out.bytes);
-        return out;
-      }
+      case wire::NodeHeader::kWriteBlock:
+        return write_block(*in.mutable_write_block());
       case wire::NodeHeader::kWriteBlockReply:
         return WriteBlockReply{};
       case wire::NodeHeader::kReadBlock:
@@ -198,13 +193,31 @@ class NodeDecoder : public ClientDecoder {
     return out;
   }
 
+  WriteBlock write_block(wire::WriteBlock& in) {
+    WriteBlock out{block_key(*in.mutable_key()), needed_payload(), in.sync(), nodes(in.hint_for()), in.age_ms()};
+    out.carry = in.carry();
+    out.is_delta = in.is_delta();
+    out.checksum = Checksum{in.checksum()};
+    if (in.is_patch() || out.is_delta) out.patch.swap(out.bytes);
+    return out;
+  }
+
   WriteRows write_rows(wire::WriteRows& in) {
-    return {VolumeId{in.volume()},
-            key(in.mutable_partition_key()),
-            rows(*in.mutable_rows(), false),
-            in.sync(),
-            nodes(in.hint_for()),
-            in.exclusive()};
+    WriteRows out{VolumeId{in.volume()}, key(in.mutable_partition_key()), rows(*in.mutable_rows(), false), in.sync()};
+    out.hint_for = nodes(in.hint_for());
+    out.exclusive = in.exclusive();
+    out.blocks = new_blocks(*in.mutable_blocks());
+    length(in.values_size(), static_cast<int>(kMaxValuePatches), "patches");
+    for (auto& one : *in.mutable_values()) {
+      const bool has_rows = std::max(one.row(), one.base_row()) < out.rows.size();
+      require(has_rows && one.version() < out.rows[one.row()].second.versions.size(), "a patch for no version");
+      if (error()) break;
+      const Dot base{node(one.base().node()), one.base().counter()};
+      auto patch = share(bounded(one.mutable_patch(), kMaxBlockBytes, "a patch"));
+      out.values.push_back(
+          {one.row(), one.version(), one.base_row(), base, std::move(patch), Checksum{one.checksum()}});
+    }
+    return out;
   }
 
   WriteRowsReply write_rows_reply(wire::WriteRowsReply& in) {

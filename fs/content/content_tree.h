@@ -33,6 +33,7 @@ struct FileContent::Impl {
   static constexpr std::uint64_t kReadAheadBlocks = 8;
   static constexpr std::uint64_t kReadersAtOnce = 4;
   static constexpr std::size_t kMaxRangeBytes = 64 << 10;  // a longer read fetches whole blocks
+  static constexpr std::size_t kMaxCommitBytes = 96 << 10;  // of the patches and blocks that go with a row
   static constexpr Digest256 kHole{};
 
   using BlockName = std::pair<std::uint64_t, Digest256>;    // span, hash: a block's key within its file
@@ -51,12 +52,15 @@ struct FileContent::Impl {
     Bytes bytes;  // the rest of the block is zero
     std::uint64_t used = 0;
     bool loaded = false;  // read to change a part of the block: more changes are likely
+    std::uint32_t writes = 0;
   };
 
   struct Sending {
     SharedBytes bytes;
     BlockUse use = BlockUse::kKept;
-    bool failed = false;
+    SharedBytes patch = nullptr;
+    Checksum checksum = {};
+    enum State : std::uint8_t { kUnderWay, kFailed, kForRow } state = kUnderWay;
   };
 
   using FetchWaiters = std::vector<Promise<Result<SharedBytes>>>;
@@ -73,7 +77,7 @@ struct FileContent::Impl {
   Digest256 root = kHole;  // the hash of node (height, 0); out of date while that is a dirty node or a buffer
   std::map<NodeName, Node> nodes;
   std::map<std::uint64_t, Buffer> buffers;
-  std::map<BlockName, Sending> sending;  // under way, or failed and waiting for the next seal
+  std::map<BlockName, Sending> sending;  // under way, or waiting for a put or the next seal
   std::map<BlockName, FetchWaiters> fetching;
   std::set<BlockName> ranged;    // a range is asked for; further readers share one fetch
   std::set<BlockName> unsynced;  // confirmed, but not fsynced
@@ -83,6 +87,7 @@ struct FileContent::Impl {
   AsyncSemaphore slots{kBlocksInFlight};
   std::optional<Error> send_error;
   bool send_synced = false;
+  bool keeps_for_row = false;       // send() only notes its block
   std::uint64_t clock = 0;          // orders uses of nodes and buffers
   std::uint64_t next_read = 0;      // where a sequential reader goes on
   std::uint64_t fetched_ahead = 0;  // blocks below this were asked for ahead
@@ -127,21 +132,23 @@ struct FileContent::Impl {
   static Task<std::uint64_t> stored_before(Self self, std::uint64_t block);
 
   // Sending
-  static Task<Unit> send(Self self, BlockName name, SharedBytes bytes, BlockUse use = BlockUse::kKept,
-                         SharedBytes patch = nullptr);
-  static Task<Unit> put_one(Self self, BlockName name, SharedBytes bytes, SharedBytes patch, bool sync);
+  static Task<Unit> send(Self self, BlockName name, Sending block);
+  static Task<Unit> put_one(Self self, NewBlock block, bool sync);
+  void confirm(const NewBlock& block, bool is_synced);
   static Task<Result<Unit>> send_buffer(Self self, std::uint64_t block);
   static Task<Result<Unit>> send_buffers(Self self);
   static Task<Result<Unit>> send_nodes(Self self);
-  static Task<Unit> send_failed(Self self);
+  static Task<Unit> send_waiting(Self self);
+  static Task<Result<Unit>> send_changes(Self self, bool may_keep_for_row);
   static Task<Result<Unit>> sync_set(Self self, BlockSet blocks);
   static Task<Result<Unit>> sync_blocks(Self self);
   static Task<Result<Unit>> sync_tree(Self self, NodeName at, Digest256 hash);
   static Task<Result<Unit>> put_again(Self self);
   static Task<Result<Unit>> seal(Self self, Entry* entry, SyncedBlocks synced);
   static Task<Result<Unit>> seal_inline(Self self, Entry* entry);
-  static Task<Result<Unit>> seal_tree(Self self, Entry* entry, bool syncs_below);
-  std::size_t failed() const;
+  static Task<Result<Unit>> seal_tree(Self self, Entry* entry, SyncedBlocks wanted);
+  std::size_t count(Sending::State state) const;
+  std::size_t failed() const { return count(Sending::kFailed); }
   void note_unsynced(const BlockName& name);
 };
 

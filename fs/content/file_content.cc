@@ -250,8 +250,9 @@ Task<Unit> FileContent::Impl::write_piece(Self self, std::uint64_t offset, ByteV
     self->grow_tree(end);
     self->size = end;
   }
-  // A sequential writer has left this block. After an error it stays a buffer.
-  if (from + data.size() == kBlockBytes) (void)co_await send_buffer(self, block);
+  // A sequential writer has left this block; a single write may end there by chance. After an error it stays a buffer.
+  const bool is_single = ++buffer.writes == 1 && buffer.loaded;
+  if (from + data.size() == kBlockBytes && !is_single) (void)co_await send_buffer(self, block);
   co_return Unit{};
 }
 
@@ -260,7 +261,7 @@ Task<Result<Unit>> FileContent::Impl::write(Self self, std::uint64_t offset, Byt
     co_return fail(Errc::kTooLarge, "a file has at most " + std::to_string(kMaxFileBytes) + " bytes");
   }
   if (self->failed() >= kBlocksInFlight) {
-    co_await send_failed(self);
+    co_await send_waiting(self);
     if (self->failed() >= kBlocksInFlight) co_return tl::unexpected<Error>(*self->send_error);
   }
   auto ready = co_await relieve(self);
@@ -319,7 +320,7 @@ Task<Result<Unit>> FileContent::Impl::truncate(Self self, std::uint64_t to) {
     self->nodes.clear();
     self->buffers.clear();
     self->unsynced.clear();  // no tree names these blocks any more
-    std::erase_if(self->sending, [](const auto& s) { return s.second.failed; });
+    std::erase_if(self->sending, [](const auto& s) { return s.second.state != Sending::kUnderWay; });
     self->root = kHole;
     self->height = 0;
     self->stored = 0;

@@ -1,7 +1,7 @@
 // The bytes of one open file: inline while small, a hash tree of blocks when larger, streamed both ways.
 //
 // Invariants:
-//  - blocks are immutable, and put before anything that names them;
+//  - blocks are immutable, and put before anything that names them, or together with it;
 //  - at most kBlocksInFlight blocks of a file, and kAllBlocksInFlight of all files, are sent and not answered, so
 //    that a file of any size goes through in bounded memory;
 //  - a hole takes no space, and an all-zero block becomes a hole.
@@ -27,6 +27,7 @@ enum class SyncedBlocks : std::uint8_t {
   kNone,
   kWritten,  // those that this FileContent has sent
   kAll,      // also those that another host wrote, unless the entry says that they are synced
+  kWithRow,  // as kAll, but a small change is left to the put of the row: see blocks_for_row()
 };
 
 class FileContent {
@@ -58,6 +59,13 @@ class FileContent {
   Task<Result<Unit>> seal(Entry& entry, bool sync) {
     return seal(entry, sync ? SyncedBlocks::kAll : SyncedBlocks::kNone);
   }
+  /// Returns the blocks that the last seal has left for RowPut::blocks. The next seal sends them, unless they are
+  /// confirmed by then.
+  std::vector<NewBlock> blocks_for_row() const;
+  /// A put has stored and synced these blocks.
+  void confirm_blocks(const std::vector<NewBlock>& blocks);
+  /// Whether the content is dirty, or has blocks that wait to be sent.
+  bool needs_seal() const;
   /// Puts all blocks once more, fsynced at W, as they were sealed last. Needed when no row has named them for long.
   /// Skips those that `live` has at the same place: a version of this file whose blocks are kept, or null.
   Task<Result<Unit>> put_again(const Entry* live = nullptr);

@@ -21,9 +21,9 @@ Bytes FileContent::Impl::encode_node(const Node& node) {
   return out;
 }
 
-std::size_t FileContent::Impl::failed() const {
+std::size_t FileContent::Impl::count(Sending::State state) const {
   return static_cast<std::size_t>(
-      std::count_if(sending.begin(), sending.end(), [](const auto& s) { return s.second.failed; }));
+      std::ranges::count_if(sending, [state](const auto& s) { return s.second.state == state; }));
 }
 
 void FileContent::Impl::note_unsynced(const BlockName& name) {
@@ -33,20 +33,22 @@ void FileContent::Impl::note_unsynced(const BlockName& name) {
   unsynced_below = true;
 }
 
-Task<Unit> FileContent::Impl::put_one(Self self, BlockName name, SharedBytes bytes, SharedBytes patch, bool sync) {
-  auto done = co_await self->client.put_patched(self->key_of(name), bytes, patch, PutOptions{sync});
-  const auto at = self->sending.find(name);
+void FileContent::Impl::confirm(const NewBlock& block, bool is_synced) {
+  const BlockName name{block.key.span, block.key.hash};
+  const auto sent = sending.extract(name);
+  cache.insert(name.second, block.bytes, sent ? sent.mapped().use : BlockUse::kKept);
+  if (!is_synced) return note_unsynced(name);
+  unsynced.erase(name);
+}
+
+Task<Unit> FileContent::Impl::put_one(Self self, NewBlock block, bool sync) {
+  auto done = co_await self->client.put_new_block(block, PutOptions{sync});
   if (done) {
-    self->cache.insert(name.second, bytes, at == self->sending.end() ? BlockUse::kKept : at->second.use);
-    if (sync) {
-      self->unsynced.erase(name);
-    } else {
-      self->note_unsynced(name);
-    }
-    if (at != self->sending.end()) self->sending.erase(at);
+    self->confirm(block, sync);
   } else {
     self->send_error = done.error();
-    if (at != self->sending.end()) at->second.failed = true;
+    const auto at = self->sending.find({block.key.span, block.key.hash});
+    if (at != self->sending.end()) at->second.state = Sending::kFailed;
   }
   self->cache.slots.release();
   self->slots.release();
@@ -54,13 +56,15 @@ Task<Unit> FileContent::Impl::put_one(Self self, BlockName name, SharedBytes byt
 }
 
 /// Starts sending a block, and returns once a slot was free. The caller has put the hash into the tree.
-Task<Unit> FileContent::Impl::send(Self self, BlockName name, SharedBytes bytes, BlockUse use, SharedBytes patch) {
+Task<Unit> FileContent::Impl::send(Self self, BlockName name, Sending block) {
   const auto at = self->sending.find(name);
-  if (at != self->sending.end() && !at->second.failed) co_return Unit{};
-  self->sending[name] = Sending{bytes, use};
+  if (at != self->sending.end() && at->second.state == Sending::kUnderWay) co_return Unit{};
+  block.state = self->keeps_for_row ? Sending::kForRow : Sending::kUnderWay;
+  self->sending[name] = block;
+  if (self->keeps_for_row) co_return Unit{};
   co_await self->slots.acquire();
   co_await self->cache.slots.acquire();
-  spawn(put_one(self, name, bytes, patch, self->send_synced));
+  spawn(put_one(self, {self->key_of(name), block.bytes, block.patch, block.checksum}, self->send_synced));
   co_return Unit{};
 }
 
@@ -79,6 +83,7 @@ Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block
   trim_zeros(bytes);
   if (bytes.size() < bytes.capacity() / 2) bytes.shrink_to_fit();  // the cache counts the size, not the capacity
   const Digest256 hash = bytes.empty() ? kHole : sha256(bytes);
+  const auto checksum = checksum_of(hash, bytes);
   const auto& old = self->height == 0 ? self->root : self->nodes.at(parent).children[block % kFanOut];
   const BlockName replaced{span_of(0, block), old};
   const auto base = self->in_memory(replaced);
@@ -93,7 +98,8 @@ Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block
     node.dirty = node.dirty || node.children[block % kFanOut] != hash;
     node.children[block % kFanOut] = hash;
   }
-  if (hash != kHole) co_await send(self, BlockName{span_of(0, block), hash}, share(std::move(bytes)), use, patch);
+  const Sending made{share(std::move(bytes)), use, patch, checksum};
+  if (hash != kHole) co_await send(self, BlockName{span_of(0, block), hash}, made);
   co_return Unit{};
 }
 
@@ -136,21 +142,33 @@ Task<Result<Unit>> FileContent::Impl::send_nodes(Self self) {
         above.dirty = above.dirty || above.children[index % kFanOut] != hash;
         above.children[index % kFanOut] = hash;
       }
-      if (hash != kHole) co_await send(self, BlockName{span_of(level, index), hash}, bytes, BlockUse::kKept, patch);
+      const Sending made{bytes, BlockUse::kKept, patch, checksum_of(hash, *bytes)};
+      if (hash != kHole) co_await send(self, BlockName{span_of(level, index), hash}, made);
     }
   }
   co_return Unit{};
 }
 
-/// Sends failed blocks again, and waits for all blocks on their way.
-Task<Unit> FileContent::Impl::send_failed(Self self) {
+/// Sends the blocks that have failed or were kept for a row, and waits for all blocks on their way.
+Task<Unit> FileContent::Impl::send_waiting(Self self) {
   self->send_error.reset();
-  std::vector<std::pair<BlockName, SharedBytes>> again;
-  for (const auto& [name, block] : self->sending) {
-    if (block.failed) again.emplace_back(name, block.bytes);
-  }
-  for (const auto& [name, bytes] : again) co_await send(self, name, bytes);
+  auto waiting = self->sending;
+  std::erase_if(waiting, [](const auto& s) { return s.second.state == Sending::kUnderWay; });
+  for (const auto& [name, block] : waiting) co_await send(self, name, block);
   co_await self->slots.drained();
+  co_return Unit{};
+}
+
+/// Sends all buffers and dirty nodes, or keeps all of them for the row if they are small.
+Task<Result<Unit>> FileContent::Impl::send_changes(Self self, bool may_keep_for_row) {
+  self->keeps_for_row = may_keep_for_row && self->buffers.size() < kMaxBlocksOfCommit;
+  auto sent = co_await send_buffers(self);
+  if (sent) sent = co_await send_nodes(self);
+  if (!std::exchange(self->keeps_for_row, false) || !sent) co_return sent;
+  std::size_t bytes = 0;
+  for (const auto& [name, block] : self->sending) bytes += (block.patch ? block.patch : block.bytes)->size();
+  const bool has_root = self->sending.contains({0, self->root});
+  if (!has_root || self->sending.size() > kMaxBlocksOfCommit || bytes > kMaxCommitBytes) co_await send_waiting(self);
   co_return Unit{};
 }
 
@@ -167,7 +185,7 @@ Task<Result<Unit>> FileContent::Impl::sync_set(Self self, BlockSet blocks) {
     }
     auto bytes = co_await fetch(self, name);
     if (!bytes) co_return pass(std::move(bytes));
-    const SharedBytes block = *bytes;
+    const Sending block{*bytes};
     co_await send(self, name, block);
     // Failed blocks stay in memory. Stop here, or they might become the whole file.
     if (self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
@@ -228,10 +246,12 @@ Task<Result<Unit>> FileContent::Impl::sync_tree(Self self, NodeName at, Digest25
   co_return Unit{};
 }
 
-Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry, bool syncs_below) {
-  co_await send_failed(self);
-  auto sent = co_await send_buffers(self);
-  if (sent) sent = co_await send_nodes(self);
+Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry, SyncedBlocks wanted) {
+  bool syncs_below = wanted >= SyncedBlocks::kAll;
+  co_await send_waiting(self);
+  const bool is_rest_synced = self->sending.empty() && self->unsynced.empty() && !self->unsynced_below;
+  const bool has_commits = wanted == SyncedBlocks::kWithRow && self->client.format_level() >= FormatLevel::kWriters;
+  auto sent = co_await send_changes(self, has_commits && is_rest_synced);
   if (!sent) co_return sent;
   co_await self->slots.drained();
   if (self->failed() > 0) co_return tl::unexpected<Error>(*self->send_error);
@@ -266,7 +286,8 @@ Task<Result<Unit>> FileContent::Impl::seal_inline(Self self, Entry* entry) {
   if (!filled) co_return filled;
   // No tree names the blocks that were sent before the file became small: it does not matter whether they arrived.
   co_await self->slots.drained();
-  std::erase_if(self->sending, [&](const auto& s) { return s.second.failed && s.first.second != self->root; });
+  std::erase_if(self->sending,
+                [&](const auto& s) { return s.second.state != Sending::kUnderWay && s.first.second != self->root; });
   entry->content = std::move(content);
   entry->root.reset();
   entry->blocks_synced = false;
@@ -287,7 +308,7 @@ Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, SyncedBlocks
   const bool is_inline = self->size <= kInlineBytes;
   // Blocks sent from here on are synced at once. Blocks streamed earlier are synced in sets afterwards.
   self->send_synced = synced != SyncedBlocks::kNone;
-  auto sealing = is_inline ? seal_inline(self, entry) : seal_tree(self, entry, synced == SyncedBlocks::kAll);
+  auto sealing = is_inline ? seal_inline(self, entry) : seal_tree(self, entry, synced);
   auto sealed = co_await sealing;
   self->send_synced = false;
   if (!sealed) co_return sealed;
@@ -297,6 +318,25 @@ Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, SyncedBlocks
   entry->holes = tells_holes ? blocks - std::min(blocks, self->stored) : 0;
   self->dirty = false;
   co_return Unit{};
+}
+
+std::vector<NewBlock> FileContent::blocks_for_row() const {
+  std::vector<NewBlock> out;
+  for (const auto& [name, block] : impl_->sending) {
+    if (block.state == Impl::Sending::kForRow)
+      out.push_back({impl_->key_of(name), block.bytes, block.patch, block.checksum});
+  }
+  return out;
+}
+
+void FileContent::confirm_blocks(const std::vector<NewBlock>& blocks) {
+  for (const auto& block : blocks) {
+    if (block.key.file_id == impl_->file_id) impl_->confirm(block, /*is_synced=*/true);
+  }
+}
+
+bool FileContent::needs_seal() const {
+  return impl_->dirty || impl_->count(Impl::Sending::kForRow) + impl_->failed() != 0;
 }
 
 }  // namespace kinfs::fs

@@ -42,7 +42,7 @@ Task<Result<Unit>> BlockHolder::hold_open() {
     for (; !files.empty() && trees.size() + 2 <= kMaxTreesHeld; files.pop_back()) {
       const auto& file = files.back();
       // No row has a file without a name, so only holding its sealed tree keeps its new blocks.
-      if (!file->attached() && file->content()->dirty()) {
+      if (!file->attached() && file->content()->needs_seal()) {
         const Use use(file);
         const auto guard = co_await file->lock_content();
         (void)co_await file->seal(SyncedBlocks::kNone);  // after an error, the next round tries again
@@ -64,10 +64,12 @@ Task<Result<Unit>> BlockHolder::hold_open() {
   co_return Unit{};
 }
 
-Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry) {
+Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry, std::vector<NewBlock> unsent) {
   const auto now_ms = shared_.env.mono_ms();
   const std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);
   if (!entry.root || for_ms == 0 || now_ms - file->blocks_ms() <= for_ms / 2) co_return Unit{};
+  auto sent = co_await shared_.client.put_synced(std::move(unsent));
+  if (!sent) co_return sent;
   FileContent whole(shared_.client, shared_.blocks, shared_.volume, entry);
   // The version that was opened keeps its own blocks while the row has it. A roaming host may not have them.
   RowPtr row;

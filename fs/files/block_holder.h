@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "fs/files/open_files.h"
 
@@ -27,8 +28,9 @@ class BlockHolder {
 
   /// Holds the blocks of all open files, when it is time.
   void tick();
-  /// Puts the blocks of `entry` again if some may be gone. Call it before a put of `entry`.
-  Task<Result<Unit>> keep(FilePtr file, Entry entry);
+  /// Puts the blocks of `entry` again if some may be gone. Call it before a put of `entry`, which brings
+  /// `unsent` along.
+  Task<Result<Unit>> keep(FilePtr file, Entry entry, std::vector<NewBlock> unsent = std::vector<NewBlock>());
   /// Which blocks to sync before a put without fsync. `has_had_file`: the name has a file, or had one of late.
   SyncedBlocks synced_before_put(bool has_had_file) const {
     return has_had_file && !shared_.rows.follows() ? SyncedBlocks::kWritten : SyncedBlocks::kNone;

@@ -166,6 +166,8 @@ class OpenFile {
   /// The offered put has failed, and is to be repeated. `is_in_doubt`: some host may have it.
   void fail_put(bool is_in_doubt);
   void withdraw_put() { draft_.withdraw(); }
+  /// The blocks that went with the offered put are synced, whatever has become of its row.
+  void confirm_offered_blocks() { content_->confirm_blocks(draft_.offered()->change.put.blocks); }
   /// The changes do not fit on top of what others have saved, and become a sibling.
   void give_up_fit() { draft_.no_longer_fits(draft_.fit()); }
   /// Drops the changes of a put that was refused for good. The file is then what its row has, as on all hosts. Returns

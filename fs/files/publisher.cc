@@ -107,7 +107,7 @@ Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
     }
   }
   if (file->draft().offered()) {
-    auto kept = co_await holder_.keep(file, file->draft().offered()->entry);
+    auto kept = co_await holder_.keep(file, file->draft().offered()->entry, file->draft().offered()->change.put.blocks);
     if (!kept) co_return pass(std::move(kept));
     auto done = co_await put_pending(file, sync);
     if (!done) co_return pass(std::move(done));
@@ -176,6 +176,7 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   auto known = co_await loader_.know_base(file);  // first, because it may bring attributes
   if (!known) co_return pass(std::move(known));
   Entry entry;
+  std::vector<NewBlock> blocks;
   std::uint64_t changes = 0;
   std::int64_t ctime_ns = 0;
   bool is_open = false;
@@ -186,14 +187,15 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
     is_open = file->writers().is_writing();
     entry = file->entry();
     const bool has_had_file = file->shown() || !file->base() || !file->base()->row.empty();
-    const auto synced = sync ? SyncedBlocks::kAll : holder_.synced_before_put(has_had_file);
-    if (entry.type == FileType::kRegular && (sync || file->content()->dirty())) {
+    const auto synced = sync ? SyncedBlocks::kWithRow : holder_.synced_before_put(has_had_file);
+    if (entry.type == FileType::kRegular && (sync || file->content()->needs_seal())) {
       auto sealed = co_await file->seal(synced);
       if (!sealed) co_return pass(std::move(sealed));
       entry = file->entry();
+      if (entry.root) blocks = file->content()->blocks_for_row();
     }
   }
-  auto kept = co_await holder_.keep(file, entry);
+  auto kept = co_await holder_.keep(file, entry, blocks);
   if (!kept) co_return pass(std::move(kept));
   if (!file->attached()) co_return true;
   file->go_back_for_writers();
@@ -207,6 +209,7 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
   auto change =
       shared_.rows.keeping_names(shared_.rows.row_put(file->base(), file->at().name, file->dots(), std::move(version)));
+  change.put.blocks = std::move(blocks);
   auto offered = file->offer({std::move(change), std::move(entry), changes});
   if (!offered) co_return refuse_put(shared_.env, file->name(), offered.error());
   if (const auto good = check_save(file->draft().offered()->change); !good) {
@@ -225,6 +228,7 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusiv
   auto put = exclusive ? shared_.rows.put_over_known(file->at().directory, std::move(rows), how)
                        : shared_.rows.put(file->at().directory, std::move(rows), sync);
   auto done = co_await put;
+  if (done) file->confirm_offered_blocks();
   if (done && done->empty()) {
     file->withdraw_put();
     auto is_on_top = co_await loader_.go_on_top(file);
@@ -235,6 +239,9 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusiv
   if (!done) {
     file->fail_put(/*is_in_doubt=*/!refused_this_time(done.error().code));
     if (refused_for_good(done.error().code) && file->give_up(done.error())) note_given_up(*file, done.error());
+    // On a disk that has no room for these blocks, the put must not stand in the way of one that empties the file.
+    const auto& draft = file->draft();
+    if (draft.state() == Draft::State::kOffered && !draft.offered()->change.put.blocks.empty()) file->withdraw_put();
     co_return pass(std::move(done));
   }
   file->confirm_put(done->front(), sync);

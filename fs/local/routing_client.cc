@@ -114,12 +114,12 @@ Task<Result<PutResult>> RoutingClient::put_in_both(VolumeId volume, Bytes partit
 }
 
 Task<Result<Unit>> RoutingClient::put_block(BlockKey key, SharedBytes bytes, PutOptions options) {
-  return put_patched(std::move(key), std::move(bytes), nullptr, options);
+  return put_new_block({std::move(key), std::move(bytes)}, options);
 }
 
-Task<Result<Unit>> RoutingClient::put_patched(BlockKey key, SharedBytes bytes, SharedBytes patch, PutOptions options) {
-  if (is_local_file(key.file_id)) key.volume = kVolumeLocal;
-  return inner_.put_patched(std::move(key), std::move(bytes), std::move(patch), options);
+Task<Result<Unit>> RoutingClient::put_new_block(NewBlock block, PutOptions options) {
+  if (is_local_file(block.key.file_id)) block.key.volume = kVolumeLocal;
+  return inner_.put_new_block(std::move(block), options);
 }
 
 Task<Result<bool>> RoutingClient::sync_blocks(BlockSet blocks) {

@@ -28,7 +28,7 @@ class RoutingClient final : public Client {
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
   Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) override;
-  Task<Result<Unit>> put_patched(BlockKey key, SharedBytes bytes, SharedBytes patch, PutOptions options) override;
+  Task<Result<Unit>> put_new_block(NewBlock block, PutOptions options) override;
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
   Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;

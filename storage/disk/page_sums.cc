@@ -1,9 +1,8 @@
-// The only file that includes xxHash.
 #include "storage/disk/page_sums.h"
 
-#include <xxhash.h>
-
 #include <utility>
+
+#include "storage/base/checksum.h"
 
 namespace kinfs {
 namespace {
@@ -13,8 +12,7 @@ constexpr std::size_t kLeastSummedBytes = 16 << 10;
 constexpr std::size_t kBlocksOfGeneration = 16 << 10;
 
 std::uint32_t sum_of_page(ByteView bytes, std::size_t at) {
-  const auto page = bytes.substr(at, kSummedPageBytes);
-  return static_cast<std::uint32_t>(XXH3_64bits(page.data(), page.size()));
+  return static_cast<std::uint32_t>(checksum_of(bytes.substr(at, kSummedPageBytes)));
 }
 
 }  // namespace

@@ -93,8 +93,8 @@ class Rocks : public Store {
     empty_cache(*db_);
   }
   Result<void> apply(const Batch& batch) override;
-  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) override;
-  Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) override;
+  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) override;
+  Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) override;
   Result<void> sync() override;
   Purge purge() override;
   void release_memory() override;
@@ -597,15 +597,8 @@ Result<void> Rocks::renew_block(const BlockKey& key, BlockLocation at, std::uint
   return write(out, false);
 }
 
-Result<void> Rocks::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) {
-  if (auto ok = check_block_key(key); !ok) return ok;
-  if (bytes == nullptr || sha256(*bytes) != key.hash) {
-    return fail(Errc::kInvalid,
-                fmt::format("the bytes given for block {} do not match its hash", to_hex(bytes_view(key.hash))));
-  }
-  if (bytes->size() > kMaxBlockBytes) {
-    return fail(Errc::kTooLarge, fmt::format("a block of {} bytes is over {}", bytes->size(), kMaxBlockBytes));
-  }
+Result<void> Rocks::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) {
+  if (auto ok = check_block(key, bytes, sum); !ok) return ok;
   // A block that is already here is read first: if it is damaged, this put repairs it.
   auto known = location_of(key);
   if (!known) return pass(std::move(known));
@@ -613,7 +606,7 @@ Result<void> Rocks::put_block(const BlockKey& key, const SharedBytes& bytes, std
   return append_block(key, *bytes, *known, put_at);
 }
 
-Result<void> Rocks::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) {
+Result<void> Rocks::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) {
   if (auto ok = check_block_key(key); !ok) return ok;
   const auto parsed = BlockPatch::parse(*patch);
   if (!parsed) return fail(Errc::kInvalid, parsed.error().text);
@@ -623,8 +616,8 @@ Result<void> Rocks::put_patch(const BlockKey& key, const SharedBytes& patch, std
   const auto base = find_block(parsed->base_of(key));
   auto bytes = base.and_then([&](const BlockLocation& at) { return read_unchecked(at, parsed->base(), {}); });
   if (bytes) parsed->apply(*bytes);
-  // This one hash checks the patch, and all that the block takes from its base.
-  if (!bytes || sha256(*bytes) != key.hash) {
+  // This one comparison checks the patch, and all that the block takes from its base.
+  if (!bytes || !has_hash(*bytes, key.hash, sum)) {
     const auto name = to_hex(bytes_view(key.hash));
     if (get_block(parsed->base_of(key))) return fail(Errc::kInvalid, "a patch does not lead to block " + name);
     return fail(Errc::kNotFound, "the base of block " + name + " is missing or damaged: the whole block is needed");

@@ -1,7 +1,10 @@
-// Ranges and patches for a store that keeps only whole blocks.
+// The checks of a new block, and ranges and patches for a store that keeps only whole blocks.
 #include "storage/disk/store.h"
 
+#include <fmt/format.h>
+
 #include "storage/model/block_patch.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs {
 
@@ -12,7 +15,19 @@ Result<SharedBytes> Reader::read_block(const BlockKey& key, BlockRange range) co
   return range.length == (*block)->size() ? *block : share((*block)->substr(range.offset, range.length));
 }
 
-Result<void> Store::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) {
+Result<void> Store::check_block(const BlockKey& key, const SharedBytes& bytes, Checksum sum) {
+  if (auto ok = check_block_key(key); !ok) return ok;
+  if (bytes == nullptr || !has_hash(*bytes, key.hash, sum)) {
+    return fail(Errc::kInvalid,
+                fmt::format("the bytes given for block {} do not match its hash", to_hex(bytes_view(key.hash))));
+  }
+  if (bytes->size() > kMaxBlockBytes) {
+    return fail(Errc::kTooLarge, fmt::format("a block of {} bytes is over {}", bytes->size(), kMaxBlockBytes));
+  }
+  return {};
+}
+
+Result<void> Store::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) {
   const auto parsed = BlockPatch::parse(*patch);
   if (!parsed) return fail(Errc::kInvalid, parsed.error().text);
   if (const auto known = get_block(key)) return put_block(key, *known, put_at);
@@ -20,16 +35,16 @@ Result<void> Store::put_patch(const BlockKey& key, const SharedBytes& patch, std
   if (!base) return fail(Errc::kNotFound, "the base of a patch cannot be read: " + base.error().text);
   Bytes bytes = **base;
   parsed->apply(bytes);
-  return put_block(key, share(std::move(bytes)), put_at);
+  return put_block(key, share(std::move(bytes)), put_at, sum);
 }
 
 Result<void> Store::put_either(const BlockKey& key, const SharedBytes& bytes, const SharedBytes& patch,
-                               std::uint64_t put_at) {
+                               std::uint64_t put_at, Checksum sum) {
   if (patch) {
-    auto done = put_patch(key, patch, put_at);
+    auto done = put_patch(key, patch, put_at, sum);
     if (done || !bytes) return done;
   }
-  return put_block(key, bytes, put_at);
+  return put_block(key, bytes, put_at, sum);
 }
 
 }  // namespace kinfs

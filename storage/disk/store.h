@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "storage/base/checksum.h"
 #include "storage/base/result.h"
 #include "storage/model/block_marks.h"
 #include "storage/model/records.h"
@@ -91,14 +92,17 @@ class Store : public Reader {
   /// Stores a block. Fails with kInvalid if `bytes` do not hash to key.hash. `put_at` is the age of the node now.
   /// If the block is already here, only its `put_at` is renewed, unless it is 0: the age of such a block is
   /// unknown, and it is never reclaimed. Equal blocks may share their bytes on the disk, and so their damage.
-  virtual Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) = 0;
-  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes) { return put_block(key, bytes, 0); }
+  /// `sum`: see has_hash().
+  virtual Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) = 0;
+  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at = 0) {
+    return put_block(key, bytes, put_at, {});
+  }
   /// As put_block(), for the block that `patch` describes. Fails with kNotFound if its base is not here, or damaged.
   /// The block stays when its base is erased.
-  virtual Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at);
+  virtual Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum);
   /// Puts the patch, or else the bytes. One of the two may be null.
-  Result<void> put_either(const BlockKey& key, const SharedBytes& bytes, const SharedBytes& patch,
-                          std::uint64_t put_at);
+  Result<void> put_either(const BlockKey& key, const SharedBytes& bytes, const SharedBytes& patch, std::uint64_t put_at,
+                          Checksum sum = {});
   /// Returns once all earlier writes survive a power cut. kBusy means that a write has failed, the disk takes none
   /// yet, and nothing was tried: call again later. After any other error do not call again: the kernel may have
   /// dropped the data that it could not write, and would report success.
@@ -123,6 +127,10 @@ class Store : public Reader {
   /// Reads the blocks that a power cut may have taken, forgets those that are not on disk, so that anti-entropy
   /// sees them as missing, and returns their number. Call it at a start that may have lost unsynced data.
   virtual Result<std::uint64_t> forget_lost_blocks() { return 0; }
+
+ protected:
+  /// Fails with kInvalid or kTooLarge unless put_block() may store this.
+  static Result<void> check_block(const BlockKey& key, const SharedBytes& bytes, Checksum sum);
 };
 
 }  // namespace kinfs

@@ -101,7 +101,7 @@ class CoreTest : public testing::Test {
             node->save_failed(effect.origin, {Errc::kNoSpace, "as the test says"}, now);
             continue;
           }
-          ASSERT_TRUE(disk.put_block(block->key, block->bytes, block->put_at));
+          ASSERT_TRUE(disk.put_either(block->key, block->bytes, block->patch, block->put_at, block->checksum));
         } else if (const auto* sync = std::get_if<Sync>(&effect.what)) {
           (syncs ? synced : unsynced).push_back(sync->token);
         } else if (const auto* send = std::get_if<Send>(&effect.what)) {

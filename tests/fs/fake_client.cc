@@ -237,6 +237,13 @@ Task<Result<ScanResult>> FakeClient::scan(VolumeId volume, Bytes partition_key, 
 
 Task<Result<PutResult>> FakeClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                         PutOptions options) {
+  for (const auto& row : rows) {
+    if (row.blocks.empty()) continue;
+    auto blocks = row.blocks;
+    for (auto& block : blocks) block.key.volume = volume;
+    auto stored = co_await put_synced(std::move(blocks));
+    if (!stored) co_return pass(std::move(stored));
+  }
   Promise<Result<PutResult>> answer;
   cluster_.post([this, answer, volume, partition_key, rows, options] {
     answer.set(cluster_.put(host_index_, volume, partition_key, rows, options));

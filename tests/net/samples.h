@@ -55,7 +55,11 @@ inline std::vector<Request> sample_requests() {
       PutBlockRequest{sample_block_key(), share({}), {false}},
       GetBlockRequest{sample_block_key()},
       GetBlockRequest{sample_block_key(), {4096, 100}},
-      PutBlockRequest{sample_block_key(), share("block"), {}, share("patch")},
+      PutBlockRequest{sample_block_key(), share("block"), {}, share("patch"), Checksum{7}},
+      PutRequest{VolumeId{1},
+                 "dir",
+                 {{"sort", {}, {}, {}, {{sample_block_key(), nullptr, share("patch"), Checksum{7}}}}},
+                 {true}},
       UsageRequest{},
       AdminRequest{"cut", {"a", "", "c"}},
       AdmitRequest{{NodeId{4}, "host4", "tcp://[::1]:7946", Bytes(32, 'k'), 3, "cellar", 1}, true},
@@ -87,6 +91,7 @@ inline std::vector<Answer> sample_answers() {
   out.push_back(PutResult{{{sample_row().context, {{NodeId{2}, 4}}, {Dot{}, {NodeId{2}, 4}}, {Hlc{}, Hlc{8}}}},
                           false});  // a retry
   out.push_back(PutResult{{}, false, {{"a", sample_row()}}, true});
+  out.push_back(PutResult{.wants_blocks_first = true});
   out.push_back(BlockStored{true});
   out.push_back(BlockFound{share("block")});
   out.push_back(BlockFound{share("range"), true});
@@ -116,6 +121,9 @@ inline std::vector<Body> sample_writes() {
       ReadPageReply{{}, sample_stat(), true, Hlc{9}},
       ReadPageReply{{}, {}, false, {}, true},
       WriteRows{VolumeId{1}, "dir", {{"b", sample_row()}}, false, {}, true},
+      WriteRows{.rows = {{"b", sample_row()}}, .blocks = {{sample_block_key(), share("block"), nullptr, Checksum{7}}}},
+      WriteRows{.rows = {{"a", Row{}}, {"b", sample_row()}},
+                .values = {{1, 1, 1, {NodeId{2}, 3}, share("patch"), Checksum{7}}}},
       WriteRowsReply{},
       WriteRowsReply{{{"a", sample_row()}}, false},
       WriteRowsReply{{}, true},
@@ -144,7 +152,8 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.emplace_back(HandOver{.sync = true, .carry = true});
   bodies.emplace_back(WriteRowsReply{.withheld = {0, 7}});
   bodies.emplace_back(WriteBlock{.key = sample_block_key(), .bytes = share("film"), .carry = true});
-  bodies.emplace_back(WriteBlock{.key = sample_block_key(), .patch = share("delta"), .is_delta = true});
+  bodies.emplace_back(
+      WriteBlock{.key = sample_block_key(), .patch = share("delta"), .is_delta = true, .checksum = Checksum{7}});
   bodies.emplace_back(ReadBlock{.key = sample_block_key(), .takes_delta = true});
   bodies.emplace_back(ReadBlockReply{.bytes = share("delta"), .delta_of = sample_block_key()});
   bodies.emplace_back(SyncBlocks{sample_block_set(), true});
@@ -264,7 +273,12 @@ struct Dump {
   }
   std::string operator()(const Digest256& v) const { return to_hex(bytes_view(v)); }
   std::string operator()(const BlockSet& v) const { return all(v.volume, v.file_id, std::to_string(v.span), v.hashes); }
-  std::string operator()(const RowPut& v) const { return all(v.sort_key, v.base, v.add); }
+  std::string operator()(const RowPut& v) const { return all(v.sort_key, v.base, v.add, v.blocks); }
+  std::string operator()(Checksum v) const { return std::to_string(static_cast<std::uint64_t>(v)); }
+  std::string operator()(const NewBlock& v) const { return all(v.key, v.bytes, v.patch, v.checksum); }
+  std::string operator()(const ValuePatch& v) const {
+    return all(v.row, v.version, v.base_row, v.base, v.patch, v.checksum);
+  }
   std::string operator()(const PutRowResult& v) const {
     return all(encode_context(v.context), v.live, v.added, v.clocks, v.gone);
   }
@@ -277,13 +291,15 @@ struct Dump {
   std::string operator()(const GetRequest& v) const { return all(v.volume, v.partition_key, v.sort_key); }
   std::string operator()(const ScanRequest& v) const { return all(v.volume, v.partition_key, v.from, v.limit); }
   std::string operator()(const PutRequest& v) const { return all(v.volume, v.partition_key, v.rows, v.options); }
-  std::string operator()(const PutBlockRequest& v) const { return all(v.key, v.bytes, v.options, v.patch); }
+  std::string operator()(const PutBlockRequest& v) const { return all(v.key, v.bytes, v.options, v.patch, v.checksum); }
   std::string operator()(const GetBlockRequest& v) const { return all(v.key, v.range.offset, v.range.length); }
   std::string operator()(const UsageRequest&) const { return "usage"; }
   std::string operator()(const AdminRequest& v) const { return all(v.command, v.arguments); }
   std::string operator()(const GetResult& v) const { return all(v.row, v.stat, v.degraded); }
   std::string operator()(const ScanResult& v) const { return all(v.rows, v.complete, v.stat, v.degraded); }
-  std::string operator()(const PutResult& v) const { return all(v.rows, v.degraded, v.unseen, v.perhaps_put); }
+  std::string operator()(const PutResult& v) const {
+    return all(v.rows, v.degraded, v.unseen, v.perhaps_put, v.wants_blocks_first);
+  }
   std::string operator()(const BlockStored& v) const { return all(v.degraded); }
   std::string operator()(const BlockFound& v) const { return all(v.bytes, v.is_range); }
   std::string operator()(const StoreUsage& v) const {
@@ -350,7 +366,7 @@ struct Dump {
     return all(v.page.rows, v.page.complete, v.stat, v.same, v.floor, v.lacks);
   }
   std::string operator()(const WriteRows& v) const {
-    return all(v.volume, v.partition_key, v.rows, v.sync, v.hint_for, v.exclusive);
+    return all(v.volume, v.partition_key, v.rows, v.sync, v.hint_for, v.exclusive, v.blocks, v.values);
   }
   std::string operator()(const RowsOfKey& v) const { return all(v.volume, v.partition_key, v.rows); }
   std::string operator()(const HandOver& v) const {
@@ -370,7 +386,7 @@ struct Dump {
   std::string operator()(const Reclaim& v) const { return all(v.blocks); }
   std::string operator()(const Hlc& v) const { return std::to_string(v.value); }
   std::string operator()(const WriteBlock& v) const {
-    return all(v.key, v.bytes, v.sync, v.hint_for, v.age_ms, v.patch, v.carry, v.is_delta);
+    return all(v.key, v.bytes, v.sync, v.hint_for, v.age_ms, v.patch, v.carry, v.is_delta, v.checksum);
   }
   std::string operator()(const WriteBlockReply&) const { return "written"; }
   std::string operator()(const ReadBlock& v) const { return all(v.key, v.with_age, v.takes_delta); }

@@ -96,6 +96,7 @@ scenario_finds(92_the_last_carrier agree-across-disks)
 scenario_finds(93_the_gate_keeps_its_share hint-for-all)
 scenario_finds(94_space_comes_back_in_a_team pass-reclaimed name-needs-twice keep-all-on-laptops)
 scenario_finds(95_deltas trust-delta only-delta)
+scenario_finds(96_commits commit-rows-alone)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk
@@ -121,6 +122,10 @@ add_test(NAME sim_roaming_find_bugs COMMAND kinfs-sim --files --roaming --find -
 add_test(NAME sim_power COMMAND kinfs-sim --files --power --seeds 1..100)
 add_test(NAME sim_power_find_bugs COMMAND kinfs-sim --files --power --find --seeds 1..800
          --bug rows-outlive-blocks,forget-absent,skip-inventory)
+add_test(NAME sim_commits COMMAND kinfs-sim --files --power --commits --seeds 1..60)
+add_test(NAME sim_commits_find_bugs COMMAND kinfs-sim --files --power --commits --find --seeds 1..800
+         --bug show-unsynced,take-without-value)
+set_tests_properties(sim_commits sim_commits_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs sim_power sim_power_find_bugs
                      sim_days_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 

@@ -78,7 +78,8 @@ Task<Result<std::uint64_t>> read_parts(SimMount& mount, Bytes name, Bytes docume
 
 class Office {
  public:
-  Office(World& world, RunResult& result) : world_(world), result_(result), desks_(world.hosts()) {
+  Office(World& world, RunResult& result, bool has_commits)
+      : world_(world), result_(result), has_commits_(has_commits), desks_(world.hosts()) {
     for (std::size_t host = 0; host < desks_.size(); ++host) mount(host);
   }
   void make_documents();
@@ -96,6 +97,7 @@ class Office {
     std::map<std::uint64_t, std::int64_t> closed;  // saves of its own document since the last power cut, with times
     std::uint64_t safe = 0;                        // the last of its saves that must not be lost
     bool is_harmed = false;
+    std::vector<Bytes> log;  // its synced lines
   };
   static Bytes own_document(std::size_t host) { return fmt::format("own{}", host + 1); }
 
@@ -107,7 +109,10 @@ class Office {
   Task<Unit> work(std::size_t host);
   Task<Result<Unit>> operate(std::size_t host, SimMount& mount);
   Task<Result<Unit>> save_aside(SimMount& mount, std::size_t host, Bytes document, std::uint64_t save);
+  Task<Result<Unit>> append_to_log(SimMount& mount, std::size_t host);
   void strike();
+  void strike_in_commit(std::size_t host, const Batch& batch);
+  void check_logs();
   void cut_power(std::size_t host, std::int64_t for_us);
   void cut_off(std::size_t host, bool is_cut);
   void calm();
@@ -116,6 +121,7 @@ class Office {
 
   World& world_;
   RunResult& result_;
+  const bool has_commits_;
   std::vector<Desk> desks_;
   std::vector<std::unique_ptr<SimMount>> mounts_;  // the dead ones too: their calls may still end
   std::map<Bytes, Bytes> documents_;               // by the names of the files that must be whole
@@ -139,6 +145,13 @@ void Office::make_documents() {
     const auto made = wait_for(write_whole(*desks_[0].mount, name, name, ++saves_, true));
     if (!made) result_.violations.push_back(fmt::format("{} cannot be made: {}", name, made.error().text));
   }
+  for (std::size_t host = 0; has_commits_ && host < desks_.size(); ++host) {
+    // Each second log outgrows its row.
+    const Bytes head(host % 2 == 0 ? 1000 : fs::kInlineBytes - 1000, '#');
+    if (!wait_for(desks_[0].mount->save(fs::kRootNode, fmt::format("log{}", host + 1), head, kWriter)))
+      result_.violations.emplace_back("a log cannot be made");
+  }
+  if (has_commits_) world_.run_until(world_.now_us() + kSyncedAfterUs);
   world_.run_until(world_.now_us() + 2 * kSecondUs);
 }
 
@@ -157,11 +170,12 @@ Task<Unit> Office::work(std::size_t host) {
 }
 
 Task<Result<Unit>> Office::operate(std::size_t host, SimMount& mount) {
+  if (has_commits_ && world_.chance() < 0.2) co_return co_await append_to_log(mount, host);
   const bool is_own = world_.chance() < 0.4;
   const auto name = is_own ? own_document(host) : fmt::format("shared{}", world_.between(0, kSharedDocuments - 1));
   const auto save = ++saves_;
   const auto dice = world_.chance();
-  const bool sync = world_.chance() < 0.1;
+  const bool sync = world_.chance() < (has_commits_ ? 0.9 : 0.1);
   if (world_.tracing())
     world_.trace(fmt::format("host{} works on {}: save {}, dice {:.2f}", host + 1, name, save, dice));
   Result<Unit> done = Unit{};
@@ -185,6 +199,19 @@ Task<Result<Unit>> Office::operate(std::size_t host, SimMount& mount) {
   desk.closed[save] = world_.now_us();
   if (sync && (dice < 0.5 || dice >= 0.7)) desk.safe = save;
   co_return done;
+}
+
+Task<Result<Unit>> Office::append_to_log(SimMount& mount, std::size_t host) {
+  const auto name = fmt::format("log{}", host + 1);
+  const fs::OpenFlags flags{.write = true, .append = true};
+  auto file = co_await mount.open(fs::kRootNode, name, flags, kWriter);
+  if (!file) co_return pass(std::move(file));
+  const auto line = fmt::format("{:<120}\n", part_text(name, 0, ++saves_));
+  const auto written = co_await mount.files().write(file->handle, 0, line, true);
+  auto synced = co_await mount.files().fsync(file->handle);
+  mount.files().release(file->handle);
+  if (written && synced && desks_[host].mount == &mount) desks_[host].log.push_back(line);
+  co_return synced;
 }
 
 /// As editors do it, but without fsync.
@@ -243,6 +270,20 @@ void Office::strike() {
   }
 }
 
+void Office::strike_in_commit(std::size_t host, const Batch& batch) {
+  const auto is_own_tree = [&](const auto& entry) {
+    return std::ranges::any_of(entry.second.versions,
+                               [&](const Version& v) { return v.tree && v.dot.node == world_.id_of(host); });
+  };
+  if (world_.now_us() >= end_us_ || std::ranges::none_of(batch.rows, is_own_tree) || world_.chance() > 0.06) return;
+  const bool share_fuse = !world_.roams(host) && world_.chance() < 0.5;
+  world_.after(world_.between(100, 4000), [this, host, share_fuse] {
+    for (std::size_t h = 0; h < desks_.size(); ++h) {
+      if (h == host || (share_fuse && !world_.roams(h))) cut_power(h, world_.between(100'000, kSecondUs));
+    }
+  });
+}
+
 void Office::work_until(std::int64_t end_us) {
   end_us_ = end_us;
   for (std::size_t host = 0; host < desks_.size(); ++host) {
@@ -250,7 +291,9 @@ void Office::work_until(std::int64_t end_us) {
     spawn(work(host), [this](Unit) { --working_; });
   }
   strike();
+  if (has_commits_) world_.on_save = std::bind_front(&Office::strike_in_commit, this);
   world_.run_until(end_us + 3 * kSecondUs);
+  world_.on_save = nullptr;
   if (!world_.run_until([this] { return working_ == 0; }, 120 * kSecondUs))
     result_.violations.emplace_back("a system call has no end");
   calm();
@@ -350,7 +393,26 @@ void Office::check_mount(std::size_t host) {
   }
 }
 
+void Office::check_logs() {
+  for (const auto& reader : desks_) {
+    Bytes all;
+    for (const auto& listed : wait_for(reader.mount->list(fs::kRootNode)).value_or(std::vector<fs::Listed>())) {
+      if (!listed.name.starts_with("log")) continue;
+      const auto text = wait_for(reader.mount->read(fs::kRootNode, listed.name, kWriter));
+      if (!text)
+        return result_.violations.push_back(fmt::format("{} cannot be read: {}", listed.name, text.error().text));
+      all += *text;
+    }
+    for (const auto& desk : desks_) {
+      const auto lost =
+          std::ranges::find_if(desk.log, [&](const Bytes& line) { return all.find(line) == Bytes::npos; });
+      if (lost != desk.log.end()) return result_.violations.push_back("a synced line is lost: " + *lost);
+    }
+  }
+}
+
 void Office::check_documents() {
+  if (has_commits_) check_logs();
   for (std::size_t host = 0; host < desks_.size() && result_.violations.empty(); ++host) check_mount(host);
 }
 
@@ -365,6 +427,7 @@ std::string Office::unneeded_block() const {
       if (!version.tree) continue;
       const BlockKey root{key.volume, version.tree->file_id, 0, version.tree->root};
       needed.insert(root);
+      if (version.tree->level == 0) continue;
       SharedBytes node;
       for (std::size_t host = 0; host < desks_.size() && !node; ++host)
         node = world_.store(host).get_block(root).value_or(nullptr);
@@ -408,7 +471,7 @@ RunResult run_documents(const RunOptions& options) {
   w.bug = options.bug;
   w.leases = options.takes_leases();
   w.trace = options.trace;
-  w.reads = first_level(options);
+  w.reads = options.commits ? kLatestLevel : first_level(options);
   w.loss = chance() < 0.7 ? 0 : chance() * 0.02;
   w.repeat = chance() < 0.7 ? 0 : chance() * 0.1;
   w.compare_interval_ms = 10'000;
@@ -425,7 +488,7 @@ RunResult run_documents(const RunOptions& options) {
   World world(w = with_hosts(w, options));
   RunResult result;
   result.hosts = w.hosts;
-  Office office(world, result);
+  Office office(world, result, options.commits);
   office.make_documents();
   office.work_until(world.now_us() + world.between(4 * kReclaimAfterUs, 7 * kReclaimAfterUs));
   if (world.chance() < 0.25) office.check_space_while_away();

@@ -46,6 +46,9 @@ const std::map<std::string, PlantedBug> kBugs{
     {"replay-unsynced", PlantedBug::kReplayUnsynced},
     {"only-patch", PlantedBug::kOnlyPatch},
     {"only-delta", PlantedBug::kOnlyDelta},
+    {"show-unsynced", PlantedBug::kShowUnsynced},
+    {"commit-rows-alone", PlantedBug::kCommitRowsAlone},
+    {"take-without-value", PlantedBug::kTakeWithoutValue},
     {"trust-delta", PlantedBug::kTrustDelta},
     {"confirm-without-base", PlantedBug::kConfirmWithoutBase},
     {"forget-block-hint", PlantedBug::kForgetBlockHint},
@@ -343,6 +346,7 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
   app.add_flag("--days", options.days, "with --files: only the last part of each run, two days apart")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
+  app.add_flag("--commits", options.commits, "with --power: cuts in the middle of fsyncs")->needs("--power");
   app.add_flag("--all", options.all, "each seed draws a mix of features and faults")->excludes(files);
   app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);

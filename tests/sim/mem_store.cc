@@ -398,12 +398,8 @@ Result<void> MemStore::apply(const Batch& batch) {
   return {};
 }
 
-Result<void> MemStore::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) {
-  if (auto ok = check_block_key(key); !ok) return ok;
-  if (bytes == nullptr || sha256(*bytes) != key.hash) {
-    return fail(Errc::kInvalid, "the bytes given for " + block_name(key) + " do not match its hash");
-  }
-  if (bytes->size() > kMaxBlockBytes) return fail(Errc::kTooLarge, block_name(key) + " is over the limit");
+Result<void> MemStore::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) {
+  if (auto ok = check_block(key, bytes, sum); !ok) return ok;
   const std::lock_guard lock(mutex_);
   if (refusal_) return tl::unexpected<Error>(*refusal_);
   Block& place = blocks_[key];
@@ -430,9 +426,9 @@ Result<void> MemStore::put_block(const BlockKey& key, const SharedBytes& bytes, 
   return {};
 }
 
-Result<void> MemStore::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) {
+Result<void> MemStore::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) {
   const bool is_new = !get_block(key);
-  if (auto ok = Store::put_patch(key, patch, put_at); !ok) return ok;
+  if (auto ok = Store::put_patch(key, patch, put_at, sum); !ok) return ok;
   const std::lock_guard lock(mutex_);
   if (!is_new) return {};
   auto& block = blocks_.at(key);

@@ -54,9 +54,9 @@ class MemStore : public Store {
 
   Result<void> apply(const Batch& batch) override;
   SharedBytes patch_of(const BlockKey& key) const override;
-  Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) override;
+  Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) override;
   using Store::put_block;
-  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) override;
+  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) override;
   Result<void> sync() override;
 
   // --- What a disk may do; not part of Store. ---

@@ -4,6 +4,7 @@
 #include <random>
 #include <string>
 
+#include "storage/model/block_patch.h"
 #include "storage/model/key.h"
 #include "storage/model/version.h"
 
@@ -20,6 +21,12 @@ inline Bytes content_of(const std::string& block) {
   Bytes out;
   while (out.size() < BlockTree::kLeafBytes) append_be64(out, random());
   return out.replace(0, block.size(), block);
+}
+
+/// Null if the name has no plus.
+inline SharedBytes patch_of(const std::string& block) {
+  const auto base = content_of(block.substr(0, block.rfind('+'))), bytes = content_of(block);
+  return base == bytes ? nullptr : make_patch(sha256(base), base, bytes);
 }
 
 /// Its file is called like it, up to the first plus.

@@ -82,12 +82,14 @@ Result<void> World::Process::apply(const Batch& batch) {
   return done;
 }
 
-Result<void> World::Process::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) {
-  return may_write().and_then([&] { return disk_.put_block(key, bytes, put_at); });
+Result<void> World::Process::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at,
+                                       Checksum sum) {
+  return may_write().and_then([&] { return disk_.put_block(key, bytes, put_at, sum); });
 }
 
-Result<void> World::Process::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) {
-  return may_write().and_then([&] { return disk_.put_patch(key, patch, put_at); });
+Result<void> World::Process::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at,
+                                       Checksum sum) {
+  return may_write().and_then([&] { return disk_.put_patch(key, patch, put_at, sum); });
 }
 
 Result<void> World::Process::sync() {

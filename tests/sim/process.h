@@ -39,8 +39,8 @@ class World::Process : private daemon::Platform, private Store {
   void compute(Work work, std::function<void(Result<Bytes>)> done) override;
 
   Result<void> apply(const Batch& batch) override;
-  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at) override;
-  Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at) override;
+  Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) override;
+  Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) override;
   Result<void> sync() override;
   StoreUsage usage() const override;
 

@@ -21,7 +21,6 @@
 #include "sim/recovery.h"
 #include "sim/world.h"
 #include "sim/year.h"
-#include "storage/model/block_patch.h"
 
 namespace kinfs::sim {
 namespace {
@@ -49,6 +48,7 @@ class Scenario {
     std::string via, block, client, outcome = "ok";
     std::set<std::string> over;
     bool synced = false;
+    bool committed = false;
     bool exclusive = false;
     std::uint32_t w = 0;
   };
@@ -490,7 +490,7 @@ Result<void> Scenario::expect(std::size_t host, cluster::Request request, const 
 }
 
 Result<Scenario::PutWords> Scenario::parse_put(const Words& w) const {
-  static const std::set<std::string> kOptions{"via", "over", "with", "as", "synced", "exclusive", "is"};
+  static const std::set<std::string> kOptions{"via", "over", "with", "as", "synced", "committed", "exclusive", "is"};
   PutWords out;
   std::size_t i = 0;
   do {
@@ -502,6 +502,8 @@ Result<Scenario::PutWords> Scenario::parse_put(const Words& w) const {
     const auto& option = w[i++];
     if (option == "synced") {
       out.synced = true;
+    } else if (option == "committed") {
+      out.synced = out.committed = true;
     } else if (option == "exclusive") {
       out.exclusive = true;
     } else if (option.starts_with("w=")) {
@@ -581,15 +583,20 @@ std::size_t Scenario::add_row(Put& put, const std::string& name, const PutWords&
   put.writes.push_back(id);
   if (words.exclusive) history_->is_exclusive(id, v.event, shown.context);
   put.request.rows.push_back(RowPut{key.sort_key, superseding(shown, dots), {std::move(v)}, {}});
+  if (words.committed) {
+    const NewBlock block{block_of(words.block), share(content_of(words.block)), patch_of(words.block)};
+    history_->begin_block(block.key, block.bytes);
+    put.request.rows.back().blocks.push_back(block);
+  }
   return dots.size();
 }
 
 Result<void> Scenario::send(const Put& put, std::size_t host, const std::string& outcome) {
   return expect(host, put.request, outcome, [this, put](const std::optional<cluster::Answer>& answer) {
     const auto* done = answer ? std::get_if<PutResult>(&*answer) : nullptr;
-    if (done != nullptr && !done->unseen.empty()) {
+    if (done != nullptr && done->rows.empty()) {
       if (!done->perhaps_put) history_->refused(put.writes, {Errc::kExists, "others have changed it"});
-      return "unseen";
+      return done->wants_blocks_first ? "refused" : "unseen";
     }
     if (done != nullptr) {
       history_->acknowledged(put.writes, put.request.options.sync, done->degraded);
@@ -692,8 +699,7 @@ Result<void> Scenario::store(const Words& w) {
     const auto key = block_of(w[1]);
     const auto bytes = share(content_of(w[1]));
     history_->begin_block(key, bytes);
-    const auto base = content_of(w[1].substr(0, w[1].rfind('+')));
-    const auto patch = base == *bytes ? nullptr : make_patch(sha256(base), base, *bytes);
+    const auto patch = patch_of(w[1]);
     return expect(host, cluster::PutBlockRequest{key, bytes, {sync}, patch}, says_outcome ? w.back() : "ok",
                   [this, key, sync](const std::optional<cluster::Answer>& answer) {
                     const auto* stored = answer ? std::get_if<cluster::BlockStored>(&*answer) : nullptr;

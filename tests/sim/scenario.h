@@ -17,6 +17,7 @@
 //                                       over: replaces V of what the last get of KEY showed. with: the version needs
 //                                       that block. OUTCOME: ok, degraded, refused, unknown when no host can say,
 //                                       or pending when the next steps come before the answer
+//   put ... with BLOCK committed        the block goes with the row, and both are synced
 //   remove NAME to KEY via HOST ...     a tombstone, called NAME where versions are named; else as put
 //   many N in DIRECTORY via HOST        puts N rows of 10 kB
 //   again VALUE via HOST [is OUTCOME]   the client sends the put of VALUE once more

@@ -21,6 +21,7 @@ struct RunOptions {
   bool members = false;  // they change; else they do in a quarter of the runs
   bool files = false;    // see file_workload.h
   bool power = false;    // with files: see document_workload.h
+  bool commits = false;  // with power: the same
   bool days = false;     // with files: only day_workload.h
   bool all = false;      // see mixed_workload.h
   bool links = false;    // see link_workload.h

@@ -50,6 +50,8 @@ class Peers {
   /// As the peer said last.
   bool is_short_of_room(NodeId node) const;
   /// As the peer said last.
+  bool is_full(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.full; }
+  /// As the peer said last.
   bool grants_leases(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.grants_leases; }
   /// Pong::needs_stamp, as the peer said last; nullopt: it has sent no pong since this start.
   std::optional<std::uint32_t> needs_stamp(NodeId node) const {

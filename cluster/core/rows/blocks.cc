@@ -44,12 +44,14 @@ void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
   const auto roaming = take_out_roaming(core_, partition, plan);
   auto here = replication_.hinted_here(plan.preference, plan.keepers);
   here.insert(here.end(), roaming.begin(), roaming.end());
-  if (plan.self_keeps || !here.empty()) core_.save_block(id, request.key, request.bytes, 0, request.patch);
+  if (plan.self_keeps || !here.empty())
+    core_.save_block(id, request.key, request.bytes, 0, request.patch, request.checksum);
   Batch batch;
   hint_all(batch, here);
   core_.save(id, std::move(batch));
 
   WriteBlock write{request.key, request.bytes, request.options.sync, {}, 0, request.patch};
+  write.checksum = request.checksum;
   if (!write.patch && !core_.works_alone(partition) && core_.placement.hosts().size() > 1 + roaming.size()) {
     write.patch = core_.block_sender.delta_of_new(request.key, *request.bytes);
     write.is_delta = write.patch != nullptr;

@@ -21,6 +21,7 @@ std::size_t bytes_of(const PutRequest& request) {
 
 void Forwarder::put(const Asker& asker, PutRequest request) {
   const auto id = core_.new_id();
+  if (request.has_blocks()) return core_.answer(id, asker, PutResult{.wants_blocks_first = true});
   const auto bytes = bytes_of(request);
   UnderWay op{asker, std::move(request), {}, {}, 0, core_.hold(kOperationBytes + 2 * bytes)};
   const auto owners = core_.placement.head().owners(shard_of(op.request.volume, op.request.partition_key));

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "cluster/core/rows/replica.h"
+#include "cluster/core/rows/value_patches.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -109,6 +110,8 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     auto found = look(request);
     if (!found.is_taken()) return was_kept_out(asker, std::move(request), {std::move(found)}, false);
   }
+  auto commit = Commit::of(core_, replication_, plan, request);
+  if (!commit) return core_.answer(id, asker, PutResult{.wants_blocks_first = true});
 
   // 1. Make the versions and their dots.
   auto made = make_versions(request);
@@ -126,27 +129,21 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
 
   std::size_t bytes = 0;
   for (const auto& [sort_key, row] : made->states) bytes += scan_weight(sort_key, row);
-  plan.held = core_.hold(kOperationBytes + kCopies * bytes);
+  plan.held = core_.hold(kOperationBytes + kCopies * bytes + commit->bytes());
   const Target target{id,
                       request.volume,
                       request.partition_key,
                       request.options.sync,
                       std::make_shared<const States>(std::move(made->states)),
-                      writer_of(request)};
-  describe(target, plan);
+                      writer_of(request),
+                      std::move(*commit)};
+  describe(target, made->before, plan);
   plan.is_withheld = is_withheld;
   if (!asker.local) plan.forwarded_by = asker.node;
   // 4. Answer after W owners have confirmed, this one among them if it is one.
   // It is degraded in any case if it stays here, or if no owner could be asked to decide on it.
   const bool is_unsure = is_withheld || (request.options.exclusive && !is_exclusive);
-  plan.answer = [this, asker, is_unsure, result = std::move(made->result)](std::uint64_t origin,
-                                                                           bool degraded) mutable {
-    degraded |= is_unsure;
-    if (degraded) core_.count(&Counters::degraded_puts);
-    result.degraded = degraded;
-    core_.answer(origin, asker, result);
-  };
-  plan.fail = [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); };
+  plan_answer(plan, asker, std::move(made->result), is_unsure);
   if (is_exclusive && !is_withheld && !core_.works_alone(shard)) {  // alone, the look above has decided
     claims_.claim(id, std::move(keys));
     contest(target, plan, asker, std::move(request));
@@ -159,14 +156,26 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   confirm(target, id);
 }
 
+void PutCoordinator::plan_answer(Replication::Plan& plan, const Asker& asker, PutResult result, bool is_unsure) {
+  plan.answer = [this, asker, is_unsure, result = std::move(result)](std::uint64_t origin, bool degraded) mutable {
+    degraded |= is_unsure;
+    if (degraded) core_.count(&Counters::degraded_puts);
+    result.degraded = degraded;
+    core_.answer(origin, asker, result);
+  };
+  plan.fail = [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); };
+}
+
 /// Step 2: saves the rows, with the hints that nobody else can keep.
 void PutCoordinator::save(const Target& target, const Replication::Plan& plan, Batch batch, std::uint64_t origin) {
+  target.commit.save(core_, origin, batch);
   hint(target, batch, replication_.hinted_here(plan.preference, plan.keepers));
   core_.save(origin, std::move(batch), target.writer);
 }
 
 void PutCoordinator::hint(const Target& target, Batch& batch, const std::vector<NodeId>& keepers) {
   for (const auto keeper : keepers) {
+    target.commit.hint_owner(core_, keeper, batch);
     core_.begin_hints_of_put();
     core_.keep_hints(batch, keeper, target.volume, target.partition_key, *target.rows);
   }
@@ -178,10 +187,20 @@ void PutCoordinator::confirm(const Target& target, std::uint64_t origin) {
 }
 
 /// Step 3: what is sent to the other hosts, in parallel.
-void PutCoordinator::describe(const Target& target, Replication::Plan& plan) {
+void PutCoordinator::describe(const Target& target, const std::vector<Row>& before, Replication::Plan& plan) {
   plan.body = [target](std::vector<NodeId> hint_for) -> Body {
     return WriteRows{target.volume, target.partition_key, *target.rows, target.sync, std::move(hint_for)};
   };
+  const bool may_patch = core_.dots.level() >= FormatLevel::kWriters && !core_.roams();
+  auto values = may_patch ? make_value_patches(before, *target.rows) : std::vector<ValuePatch>();
+  if (!values.empty() || !target.commit.empty()) {
+    plan.body_for_owner = [target, values = std::move(values)](bool is_whole) -> Body {
+      WriteRows out{target.volume, target.partition_key, *target.rows, target.sync};
+      out.blocks = target.commit.to_send(is_whole);
+      if (!is_whole) pack_values(out, values);
+      return out;
+    };
+  }
   plan.writer = target.writer;
   plan.told = Outbox::Entry{target.volume, target.partition_key, target.rows};
   plan.keep_hints = [this, target](std::uint64_t origin, const std::vector<NodeId>& keepers) {
@@ -234,6 +253,7 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     if (!core_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), core_.now.mono_ms);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);
     made.states.emplace_back(put.sort_key, std::move(row));
+    made.before.push_back(std::move(*stored));
     made.result.rows.push_back(std::move(*result));
   }
   return made;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "cluster/core/rows/claims.h"
+#include "cluster/core/rows/commit.h"
 #include "cluster/core/rows/journal.h"
 #include "cluster/core/rows/replication.h"
 #include "cluster/core/rows/save_watch.h"
@@ -42,16 +43,19 @@ class PutCoordinator {
     bool sync = false;
     std::shared_ptr<const States> rows;
     std::optional<ClientId> writer;  // unknown if the put only discards
+    Commit commit;
     RowKey key(const Bytes& sort_key) const { return {volume, partition_key, sort_key}; }
   };
   struct Made {
     States states;                               // all rows, for the replicas
     std::vector<std::pair<Bytes, Row>> changed;  // the rows that differ from the stored ones
+    std::vector<Row> before;                     // the stored state of each of `states`
     PutResult result;
   };
   Result<Made> make_versions(const PutRequest& request);
   Result<PutRowResult> make_row(VolumeId volume, Shard shard, const RowPut& put, Row& row);
-  void describe(const Target& target, Replication::Plan& plan);
+  void describe(const Target& target, const std::vector<Row>& before, Replication::Plan& plan);
+  void plan_answer(Replication::Plan& plan, const Asker& asker, PutResult result, bool is_unsure);
   void save(const Target& target, const Replication::Plan& plan, Batch batch, std::uint64_t origin);
   void hint(const Target& target, Batch& batch, const std::vector<NodeId>& keepers);
   void confirm(const Target& target, std::uint64_t origin);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/core/rows/value_patches.h"
 #include "storage/model/block_patch.h"
 
 namespace kinfs::cluster {
@@ -10,6 +11,14 @@ Error missing() {
   return {Errc::kUnavailable, "a part of this host's database was lost, and has not been copied back yet"};
 }
 Error not_out_yet() { return {Errc::kBusy, "changes of this host are still on their way to the others"}; }
+Refusal missing_base() { return {{Errc::kNotFound, "the base of a patch is not here: send all of the bytes"}}; }
+
+/// A patch that cannot be parsed is left to the store, which refuses it.
+bool lacks_base(const Core& core, const BlockKey& key, const SharedBytes& bytes_of_patch) {
+  if (!bytes_of_patch) return false;
+  const auto patch = BlockPatch::parse(*bytes_of_patch);
+  return patch && !core.has_block(patch->base_of(key)) && !core.has_block(key);
+}
 }  // namespace
 
 Digest128 digest_of(const RowPage& page) {
@@ -91,6 +100,13 @@ bool Replica::is_kept_out(std::uint64_t origin, const Message& message, const Wr
   return true;
 }
 
+bool Replica::unpack(const Message& message, WriteRows& write) {
+  const auto is_useless = [this](const NewBlock& block) { return lacks_base(core_, block.key, block.patch); };
+  if (std::ranges::none_of(write.blocks, is_useless) && unpack_values(core_, write)) return true;
+  reply(core_.new_id(), {message.from, message.id}, missing_base());
+  return false;
+}
+
 void Replica::write_rows(const Message& message, const WriteRows& write) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
@@ -98,6 +114,10 @@ void Replica::write_rows(const Message& message, const WriteRows& write) {
   Batch batch;
   if (const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch); !merged) {
     return refuse(origin, to, merged.error());
+  }
+  for (const auto& block : write.blocks) {
+    if (!core_.bug(PlantedBug::kCommitRowsAlone)) core_.save_committed(origin, block);
+    hint_block(batch, block.key, write.hint_for);
   }
   if (!core_.bug(PlantedBug::kForgetHint)) {
     // Only rows that changed: otherwise two such owners would hand a row to each other for ever.
@@ -201,24 +221,24 @@ void Replica::write_block(const Message& message, const WriteBlock& write) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
   core_.on_save_failure(origin, [this, origin, to](const Error& error) { refuse(origin, to, error); });
-  if (write.patch) {
-    const auto patch = BlockPatch::parse(*write.patch);
-    if (!patch) return refuse(origin, to, {Errc::kInvalid, patch.error().text});
-    if (!core_.has_block(patch->base_of(write.key)) && !core_.has_block(write.key)) {
-      if (core_.bug(PlantedBug::kConfirmWithoutBase)) return confirm(origin, to, write.sync, WriteBlockReply{});
-      return reply(origin, to, Refusal{{Errc::kNotFound, "the base of a patch is not here: send the whole block"}});
-    }
+  if (lacks_base(core_, write.key, write.patch)) {
+    if (core_.bug(PlantedBug::kConfirmWithoutBase)) return confirm(origin, to, write.sync, WriteBlockReply{});
+    return reply(origin, to, missing_base());
   }
-  core_.save_block(origin, write.key, write.bytes, write.age_ms, write.patch);
+  core_.save_block(origin, write.key, write.bytes, write.age_ms, write.patch, write.checksum);
   Batch batch;
-  if (!core_.bug(PlantedBug::kForgetBlockHint)) {
-    auto heirs = successors(ItemKind::kBlock, partition_of(write.key.volume, block_partition_key(write.key)));
-    if (!heirs.empty() && core_.store.has_block(write.key).value_or(false)) heirs.clear();
-    for (const auto owner : heirs) core_.keep_hint(batch, owner, write.key);
-    for (const auto owner : write.hint_for) core_.keep_hint(batch, owner, write.key);
-  }
+  hint_block(batch, write.key, write.hint_for);
   core_.save(origin, std::move(batch));
   confirm(origin, to, write.sync, WriteBlockReply{});
+}
+
+/// Adds hints for a block that this round saves: for `owners`, and for the successors of this node.
+void Replica::hint_block(Batch& batch, const BlockKey& key, const std::vector<NodeId>& owners) {
+  if (core_.bug(PlantedBug::kForgetBlockHint)) return;
+  auto heirs = successors(ItemKind::kBlock, partition_of(key.volume, block_partition_key(key)));
+  if (!heirs.empty() && core_.store.has_block(key).value_or(false)) heirs.clear();
+  for (const auto owner : heirs) core_.keep_hint(batch, owner, key);
+  for (const auto owner : owners) core_.keep_hint(batch, owner, key);
 }
 
 void Replica::read_block(const Message& message, const ReadBlock& read) {

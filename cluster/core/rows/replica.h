@@ -16,6 +16,9 @@ struct ReturnTo {
 class Replica {
  public:
   Replica(Core& core, Claims& claims, WriteGate& gate) : core_(core), claims_(claims), gate_(gate) {}
+  /// Turns the patches of values in `write` into the values. Returns false if the base of any patch is missing, and has
+  /// then answered.
+  bool unpack(const Message& message, WriteRows& write);
   void write_rows(const Message& message, const WriteRows& write);
   void take_over(const Message& message, const HandOver& hand_over);
   void read_row(const Message& message, const ReadRow& read);
@@ -41,6 +44,7 @@ class Replica {
   std::vector<NodeId> successors(ItemKind kind, std::uint16_t partition) const;
   /// Whether an exclusive write is not taken now: it was refused, or waits for the end of another one.
   bool is_kept_out(std::uint64_t origin, const Message& message, const WriteRows& write);
+  void hint_block(Batch& batch, const BlockKey& key, const std::vector<NodeId>& owners);
   void reply(std::uint64_t origin, ReturnTo to, Body body);
 
   Core& core_;

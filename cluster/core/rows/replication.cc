@@ -177,11 +177,22 @@ void Replication::ask_keeper(UnderWay& op, NodeId keeper) {
   if (core_.bug(PlantedBug::kCountKeepers)) op.confirmed.push_back(keeper);
 }
 
-void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for) {
-  auto body = op.plan.body(hint_for);
+void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for, bool is_whole) {
+  const bool has_own_body = op.plan.body_for_owner && votes(op.plan.quorums, node);
+  auto body = has_own_body ? op.plan.body_for_owner(is_whole) : op.plan.body(hint_for);
   if (auto* write = std::get_if<WriteRows>(&body)) write->exclusive = op.against.has_value();
   core_.send(op.plan.id, node, op.plan.id, core_.timeout_ms(node), std::move(body));
-  op.pending.push_back({node, std::move(hint_for), core_.now.mono_ms + core_.timeout_ms(node)});
+  op.pending.push_back({node, std::move(hint_for), core_.now.mono_ms + core_.timeout_ms(node), is_whole});
+}
+
+bool Replication::send_whole(std::uint64_t id, NodeId from) {
+  const auto it = under_way_.find(id);
+  if (it == under_way_.end()) return false;
+  auto& op = it->second;
+  if (!op.plan.body_for_owner || !votes(op.plan.quorums, from)) return false;
+  const auto has_patches = [from](const Target& target) { return target.node == from && !target.is_whole; };
+  if (std::erase_if(op.pending, has_patches) != 0) ask(op, from, {}, /*is_whole=*/true);
+  return true;
 }
 
 void Replication::stand_in(UnderWay& op, std::vector<NodeId> keepers) {

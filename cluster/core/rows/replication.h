@@ -41,6 +41,8 @@ class Replication {
     HeldBytes held;  // of `body`
     /// Builds the message for a target; `hint_for` is empty for keepers.
     std::function<Body(std::vector<NodeId> hint_for)> body;
+    /// If it is set, it builds the message for owners instead. That may have patches, unless `is_whole`.
+    std::function<Body(bool is_whole)> body_for_owner;
     /// Told to keepers without a vote, and no answer is waited for; nullopt: they are sent `body`, as the owners are.
     std::optional<Outbox::Entry> told;
     std::optional<ClientId> writer;      // of the rows
@@ -82,6 +84,8 @@ class Replication {
   void confirmed(std::uint64_t id, NodeId from);
   /// `from` has refused the state. `is_silent`: it has not answered in time, and may have taken it.
   void refused(std::uint64_t id, NodeId from, bool is_silent = false);
+  /// `from` lacks the base of a patch. Returns whether it gets the whole state: the refusal then counts for nothing.
+  bool send_whole(std::uint64_t id, NodeId from);
   void tick();
   std::size_t size() const { return under_way_.size(); }
   std::size_t unanswered() const { return under_way_.size() - answered_; }
@@ -93,6 +97,7 @@ class Replication {
     NodeId node{};
     std::vector<NodeId> hint_for;  // empty: a keeper
     std::int64_t deadline_ms = 0;
+    bool is_whole = false;  // send_whole() has asked it
   };
   struct UnderWay {
     Plan plan;
@@ -114,7 +119,7 @@ class Replication {
     bool hint_lost = false;           // a hint could not be saved: a keeper may never get the state
   };
   void ask_keeper(UnderWay& op, NodeId keeper);
-  void ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for);
+  void ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for, bool is_whole = false);
   void stand_in(UnderWay& op, std::vector<NodeId> keepers);
   void keep_hints(UnderWay& op, const std::vector<NodeId>& keepers);
   void hint_failed(std::uint64_t id);

@@ -39,7 +39,7 @@ class FakeStore : public Store {
     if (batch.meta) stored_meta = batch.meta;
     return {};
   }
-  Result<void> put_block(const BlockKey& key, const SharedBytes&, std::uint64_t) override {
+  Result<void> put_block(const BlockKey& key, const SharedBytes&, std::uint64_t, Checksum) override {
     log.push_back("block " + key.file_id);
     if (all_full || full.count(key.file_id) != 0) return fail(Errc::kNoSpace, "the disk is full");
     return {};

@@ -50,6 +50,17 @@ class Patches : public testing::Test {
   std::unique_ptr<Store> store = open_rocks(tmp.path());
 };
 
+TEST_F(Patches, TheWritersChecksumFindsWrongBytesAWrongNameAndADamagedBase) {
+  const auto sum = checksum_of(sha256(child), child);
+  const auto patch = make_patch(sha256(stem), stem, child);
+  EXPECT_EQ(store->put_block(block_key(child), share(grandchild), 1, sum).error().code, Errc::kInvalid);
+  EXPECT_EQ(store->put_block(block_key(grandchild), share(child), 1, sum).error().code, Errc::kInvalid);
+  damage_stem(100);
+  EXPECT_EQ(store->put_patch(block_key(child), patch, 1, sum).error().code, Errc::kNotFound);
+  ASSERT_TRUE(store->put_either(block_key(child), share(child), patch, 1, sum));
+  EXPECT_TRUE(has(child));
+}
+
 TEST_F(Patches, ABlockOutlivesItsBasesAndTheLastOneFreesTheStem) {
   EXPECT_EQ(read_file(tmp / "FORMAT"), "kinfs data 3\n");
   const auto before = store->usage().block_bytes;
@@ -143,12 +154,12 @@ TEST_F(Patches, RandomChangesAndErasuresKeepEachBlock) {
 TEST_F(Patches, AWrongPatchIsRefused) {
   EXPECT_EQ(put(child, grandchild).error().code, Errc::kNotFound);
   const auto patch = *make_patch(sha256(stem), stem, child);
-  EXPECT_EQ(store->put_patch(block_key(grandchild), share(patch), 1).error().code, Errc::kInvalid);
+  EXPECT_EQ(store->put_patch(block_key(grandchild), share(patch), 1, {}).error().code, Errc::kInvalid);
   for (std::size_t i = 0; i < patch.size(); ++i) {
     auto changed = patch;
     changed[i] ^= '\x80';
-    EXPECT_FALSE(store->put_patch(block_key(child), share(changed), 1)) << i;
-    EXPECT_FALSE(store->put_patch(block_key(child), share(patch.substr(0, i)), 1)) << i;
+    EXPECT_FALSE(store->put_patch(block_key(child), share(changed), 1, {})) << i;
+    EXPECT_FALSE(store->put_patch(block_key(child), share(patch.substr(0, i)), 1, {})) << i;
   }
 }
 

@@ -1,0 +1,81 @@
+#include "cluster/core/rows/commit.h"
+
+#include <algorithm>
+
+#include "storage/model/block_patch.h"
+
+namespace kinfs::cluster {
+namespace {
+
+/// Whether the write needs just these owners, and has no host that could stand in for one.
+bool goes_to(const Replication::Plan& plan, const std::vector<NodeId>& owners) {
+  return plan.preference.size() == plan.keepers && plan.quorums.size() == 1 &&
+         std::ranges::is_permutation(plan.quorums.front().owners, owners);
+}
+
+/// Gives `block` its bytes, which an owner needs if it lacks the base. Returns false if they cannot be had.
+bool restore_bytes(const Reader& store, NewBlock& block) {
+  if (block.patch) {
+    const auto patch = BlockPatch::parse(*block.patch);
+    if (!patch) return false;
+    const auto base = store.read_block(patch->base_of(block.key), {});
+    if (!base) return false;
+    Bytes bytes = **base;
+    patch->apply(bytes);
+    block.bytes = share(std::move(bytes));
+  }
+  return has_hash(*block.bytes, block.key.hash, block.checksum);
+}
+
+}  // namespace
+
+std::optional<Commit> Commit::of(const Core& core, const Replication& replication, const Replication::Plan& plan,
+                                 const PutRequest& request) {
+  Commit out;
+  if (!request.has_blocks()) return out;
+  if (core.dots.level() < FormatLevel::kWriters || !plan.sync || !votes(plan.quorums, core.config.self))
+    return std::nullopt;
+  out.owners_ = plan.quorums.front().owners;
+  out.blocks_ = PutRequest(request).take_blocks();
+  // A disk that is too full for blocks may still take the rows.
+  const auto is_full = [&core](NodeId owner) { return core.peers.is_full(owner); };
+  if (!goes_to(plan, out.owners_) || out.blocks_.size() > kMaxBlocksOfCommit ||
+      std::ranges::any_of(out.owners_, is_full))
+    return std::nullopt;
+  for (auto& block : out.blocks_) {
+    const auto partition = partition_of(block.key.volume, block_partition_key(block.key));
+    const auto own = replication.plan(plan.id, ItemKind::kBlock, partition, plan.sync);
+    if (!goes_to(own, out.owners_) || !restore_bytes(core.store, block)) return std::nullopt;
+    for (const auto keeper : own.preference) {
+      if (!contains(out.owners_, keeper)) out.hints_.emplace_back(keeper, block.key);
+    }
+  }
+  return out;
+}
+
+void Commit::save(Core& core, std::uint64_t origin, Batch& batch) const {
+  core.count(&Counters::blocks_put, blocks_.size());
+  for (const auto& block : blocks_) core.save_committed(origin, block);
+  for (const auto& [keeper, key] : hints_) core.keep_hint(batch, keeper, key);
+}
+
+void Commit::hint_owner(Core& core, NodeId keeper, Batch& batch) const {
+  if (!contains(owners_, keeper)) return;
+  for (const auto& block : blocks_) core.keep_hint(batch, keeper, block.key);
+}
+
+std::vector<NewBlock> Commit::to_send(bool are_whole) const {
+  auto out = blocks_;
+  for (auto& block : out) {
+    if (block.patch) (are_whole ? block.patch : block.bytes) = nullptr;
+  }
+  return out;
+}
+
+std::size_t Commit::bytes() const {
+  std::size_t out = 0;
+  for (const auto& block : blocks_) out += block.bytes->size();
+  return out;
+}
+
+}  // namespace kinfs::cluster
