@@ -1,4 +1,4 @@
-// The ids of the files whose blocks the reclaimer has to look at again (reclaimer.h). At first these are all files.
+// The ids of the files that upkeep has to look at again (reclaimer.h, tree_refs.h). At first these are all files.
 #pragma once
 
 #include <cstddef>
@@ -15,6 +15,10 @@ class ChangedFiles {
     if (!is_all_) ids_.insert(file_id);
     if (ids_.size() > kMost) add_all();
   }
+  void add(const ChangedFiles& more) {
+    if (more.is_all_) add_all();
+    for (const auto& file_id : more.ids_) add(file_id);
+  }
   void add_all() {
     is_all_ = true;
     ids_.clear();
@@ -27,6 +31,7 @@ class ChangedFiles {
     return it == ids_.end() ? nullptr : &*it;
   }
   bool is_all() const { return is_all_; }
+  bool has_more_than(std::size_t count) const { return is_all_ || ids_.size() > count; }
   bool empty() const { return !is_all_ && ids_.empty(); }
   /// Returns the files so far, and begins anew with none.
   ChangedFiles take() {

@@ -30,15 +30,6 @@ std::array<Shard, 2> shards_with(const RowKey& key) {
   return {shard, partition_of(shard)};
 }
 
-bool changes_trees(const Core& core, const Batch& batch) {
-  const auto had_tree = [&core](const RowKey& key) {
-    const auto stored = core.row(key);
-    return !stored || stored->has_blocks();
-  };
-  const auto has_or_had_tree = [&](const auto& entry) { return entry.second.has_blocks() || had_tree(entry.first); };
-  return std::ranges::any_of(batch.rows, has_or_had_tree) || std::ranges::any_of(batch.erase_rows, had_tree);
-}
-
 }  // namespace
 
 NodeMeta Core::start(Only<Node>, const std::optional<NodeMeta>& stored) {
@@ -148,6 +139,16 @@ TreeRef Core::reference_to(const BlockTree& tree, const RowKey& row) const {
   return ref;
 }
 
+/// The row is about to be replaced or erased, which may end the use of its trees.
+void Core::note_stored_trees(const RowKey& key) {
+  const auto stored = row(key);
+  tree_saves_ += !stored || stored->has_blocks();
+  if (!stored) return unswept_files_.add_all();
+  for (const auto& version : stored->versions) {
+    if (version.tree) unswept_files_.add(tree_ref_prefix(key.volume, version.tree->file_id));
+  }
+}
+
 /// No effect reaches the runner, so nothing else could report the refusal.
 void Core::refuse_save(std::uint64_t origin, Error error) {
   constexpr std::int64_t kLogAgainMs = 1000;
@@ -162,8 +163,9 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
   if (batch.empty() || refused_.contains(origin)) return;
   if (auto checked = check_save(*this, batch); !checked) return refuse_save(origin, std::move(checked).error());
   tick_soon();
-  tree_saves_ += changes_trees(*this, batch);
   for (const auto& [key, row] : batch.rows) {
+    tree_saves_ += row.has_blocks();
+    note_stored_trees(key);
     note_change(key, writer);
     saved_now_.insert_or_assign(key, row);
     for (const auto shard : shards_with(key)) {
@@ -176,10 +178,12 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
     }
   }
   for (const auto& key : batch.erase_rows) {
+    note_stored_trees(key);
     note_change(key, writer);
     saved_now_.insert_or_assign(key, Row{});
     for (const auto shard : shards_with(key)) ++row_changes_[shard];
   }
+  for (const auto& ref : batch.put_refs) unswept_files_.add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
   for (const auto& ref : batch.drop_refs) changed_files_.add(ref.tree.file_id);
   for (const auto& key : batch.erase_blocks) {
     ++block_changes_[partition_of(key.volume, block_partition_key(key))];

@@ -90,6 +90,7 @@ class Heartbeat;
 class HintReplay;
 class Reclaimer;
 class Room;
+class TreeRefs;
 
 class Core {
  public:
@@ -114,6 +115,8 @@ class Core {
   BanList& own_bans(Only<BanKeeper>) { return bans_; }
   ChangedFiles& changed_files(Only<Reclaimer>) { return changed_files_; }
   void note_changed_file(const Bytes& file_id) { changed_files_.add(file_id); }
+  /// The files whose references the next sweep looks at, by tree_ref_prefix().
+  ChangedFiles& unswept_files(Only<TreeRefs>) { return unswept_files_; }
   /// See upkeep/room.h.
   bool is_short_of_room() const { return is_short_of_room_; }
   void set_short_of_room(Only<Room>, bool is_short) { is_short_of_room_ = is_short; }
@@ -341,6 +344,7 @@ class Core {
 
  private:
   TreeRef reference_to(const BlockTree& tree, const RowKey& row) const;
+  void note_stored_trees(const RowKey& key);
   void refuse_save(std::uint64_t origin, Error error);
   void add_effect(std::uint64_t origin, decltype(Effect::what) what) {
     if (!refused_.contains(origin)) effects_.push_back({origin, std::move(what)});
@@ -353,7 +357,7 @@ class Core {
   BanList bans_;
   HlcClock clock_;
   Counters counters_;
-  ChangedFiles changed_files_;
+  ChangedFiles changed_files_, unswept_files_;
   CommitBarrier barrier_;
   HostLevels reads_;
   std::mt19937_64 random_;

@@ -376,6 +376,7 @@ struct ListNeeds {
   Bytes after;               // ListNeedsReply::last of the page before; empty: from the beginning
   std::uint32_t for_ms = 0;  // as in ListTrees
   bool with_live = false;    // the answer names the trees of live versions too
+  std::optional<Digest128> rows = {};  // the sum of the sender's rows of files, if it takes a short answer
 };
 struct Need {
   VolumeId volume{};
@@ -394,6 +395,7 @@ struct ListNeedsReply {
   Digest128 live{};  // over the references of live versions on this page
   Bytes last = {};   // the key at which the page ends; empty: there are no more
   std::vector<ContactClocks> contacts = {};
+  bool is_short = false;  // the sender has the same rows, and leaves out its settled files; `live` says nothing
 };
 /// Tells an owner to erase blocks that nothing needs, but for those that were put there lately. Not answered.
 struct Reclaim {

@@ -285,7 +285,8 @@ std::string Node::name_of(NodeId host) const {
   return fmt::format("{:016x}", static_cast<std::uint64_t>(host));
 }
 
-void Node::past_released(bool is_urgent) {
+void Node::past_released(const std::set<Bytes>& file_ids, bool is_urgent) {
+  for (const auto& file_id : file_ids) parts_->tree_refs.released(file_id);
   parts_->tree_refs.sweep_again(is_urgent);
   if (is_urgent) parts_->reclaimer.hurry();
 }

@@ -165,6 +165,8 @@ enum class PlantedBug : std::uint32_t {
   kShowUnsynced,          // the row of a commit leaves a host before its blocks are synced there
   kCommitRowsAlone,       // an owner confirms a commit, and drops its blocks
   kTakeWithoutValue,      // an owner that lacks the base of a value's patch stores the version without the value
+  kSettleUnused,          // sweeps do not come back to a reference that has not run out yet
+  kShortenInventory,      // a member gives a short inventory although its rows differ from the asker's
   kTrustDelta,            // a host confirms a delta whose base it lacks
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
@@ -442,8 +444,9 @@ class Node {
   SpaceView space() const;
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
   void pin(std::optional<std::set<Bytes>> files);
-  /// The history has marked references as unused (kPastHolder). `is_urgent`: the disk needs their space now.
-  void past_released(bool is_urgent);
+  /// The history has marked references of these files as unused (kPastHolder). `is_urgent`: the disk needs their space
+  /// now.
+  void past_released(const std::set<Bytes>& file_ids, bool is_urgent);
   /// Returns a message of this node, for a question or an answer that the daemon sends itself.
   Message message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) const;
   /// Whether the block is here, without reading it.

@@ -507,6 +507,7 @@ struct BodyWriter {
     list->set_after(in.after);
     list->set_for_ms(in.for_ms);
     list->set_with_live(in.with_live);
+    if (in.rows) list->set_rows(Bytes(bytes_view(*in.rows)));
   }
   void operator()(wire::NodeHeader* out, const ListNeedsReply& in) {
     auto* reply = out->mutable_list_needs_reply();
@@ -518,6 +519,7 @@ struct BodyWriter {
       to->set_root(Bytes(bytes_view(need.tree.root)));
       to->set_member(raw(need.member));
     }
+    reply->set_is_short(in.is_short);
     reply->set_live(Bytes(bytes_view(in.live)));
     reply->set_last(in.last);
     for (const auto& contact : in.contacts) {

@@ -296,12 +296,14 @@ class NodeDecoder : public ClientDecoder {
   }
 
   ListNeeds list_needs(wire::ListNeeds& in) {
-    return {bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(), in.with_live()};
+    return {bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(), in.with_live(),
+            known(in.rows())};
   }
 
   ListNeedsReply list_needs_reply(wire::ListNeedsReply& in) {
     ListNeedsReply out{{}, known(in.live()).value_or(Digest128{})};
     out.last = bounded(in.mutable_last(), kMaxItemKeyBytes, "a place in a list");
+    out.is_short = in.is_short();
     length(in.need_size(), static_cast<int>(kMostNeeds), "trees of blocks");
     length(in.contact_size(), kMaxMembers, "contacts");
     if (error()) return out;

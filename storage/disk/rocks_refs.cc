@@ -18,6 +18,10 @@ Result<TreeRefPage> read_refs(rocksdb::DB& db, RefFamilies families, const std::
                               ByteView after, std::size_t limit) {
   auto options = iteration();
   options.fill_cache = false;
+  // Without a bound, a look at one file would pass over the erased references of all files behind it.
+  const auto end = Bytes(prefix).append(sizeof(Digest128) + 1, '\xff');
+  const rocksdb::Slice upper(end);
+  if (!prefix.empty()) options.iterate_upper_bound = &upper;
   const std::unique_ptr<rocksdb::Iterator> it(db.NewIterator(options, families.refs));
   TreeRefPage page;
   it->Seek(after.empty() ? slice(prefix) : slice(after));

@@ -108,6 +108,85 @@ TEST_F(ContactsTest, AChangeLeadsToNoWalkThroughOtherFiles) {
   EXPECT_LT(disk.blocks_listed, 5000U);  // all passes together; each reads a page beyond a changed file
 }
 
+/// With 5,000 large files that do not change.
+class SettledFilesTest : public ContactsTest {
+ protected:
+  void SetUp() override {
+    ContactsTest::SetUp();
+    for (int i = 0; i < 5000; ++i) write(std::to_string(i), "first");
+    replies[kDesktop].is_short = replies[kLaptop].is_short = true;
+    play();
+    disk.refs_listed = 0;
+  }
+  static BlockTree tree(const Bytes& name, const Bytes& content) { return {name, 0, sha256(content)}; }
+  void write(const Bytes& name, const Bytes& content) {
+    auto next = disk.get({kVolumeHome, "p", name}).value();
+    if (!next.empty()) next = superseding(next, {next.versions.front().dot});
+    auto added = version(content);
+    added.tree = tree(name, content);
+    add_version(next, std::move(added), {kDesktop, ++events});
+    receive(kDesktop, 1'000'000 + events, WriteRows{kVolumeHome, "p", {{name, next}}, false, {}});
+  }
+  std::size_t refs_of(const Bytes& name) {
+    return disk.tree_refs(tree_ref_prefix(kVolumeHome, name), {}, 100)->refs.size();
+  }
+  ListNeedsReply answer_to(const Digest128& rows, const Bytes& after = {}) {
+    receive(kLaptop, 7, ListNeeds{after, config.reclaim_after_ms, false, rows});
+    return std::get<ListNeedsReply>(sent.back().body);
+  }
+  Digest128 own_sum() { return disk.sum(ItemKind::kRow, shard_of(kVolumeHome, "p")).digest; }
+};
+
+TEST_F(SettledFilesTest, ASaveCostsNoLookAtThem) {
+  inventories = 0;
+  write("7", "second");
+  play();
+  EXPECT_GT(inventories, 0);
+  EXPECT_LT(disk.refs_listed, 100U);
+  EXPECT_EQ(refs_of("7"), 1U);
+}
+
+TEST_F(SettledFilesTest, ASweepThatCannotSaveComesBack) {
+  write("7", "second");
+  play(5);
+  disk.full = true;
+  play(20);
+  EXPECT_EQ(refs_of("7"), 2U);
+  disk.full = false;
+  play(60);
+  EXPECT_EQ(refs_of("7"), 1U);
+}
+
+TEST_F(SettledFilesTest, ATreeThatAShortAnswerNamesStays) {
+  replies[kLaptop].needs = {{kVolumeHome, tree("7", "first"), kLaptop}, {kVolumeHome, tree("8", "first"), kLaptop}};
+  write("7", "second");
+  play();
+  EXPECT_EQ(refs_of("7"), 2U);
+  EXPECT_EQ(refs_of("8"), 1U);
+  replies[kLaptop].needs.clear();
+  ++stamps[kLaptop];
+  play();
+  EXPECT_EQ(refs_of("7"), 1U);
+}
+
+TEST_F(SettledFilesTest, OnlyAMemberWithTheSameRowsGetsShortAnswers) {
+  const auto before = own_sum();
+  std::multiset<BlockTree> changed, named;
+  for (int i = 0; i < 400; ++i) {
+    const auto name = std::to_string(i);
+    write(name, "second");
+    write(name, "third");
+    changed.insert({tree(name, "first"), tree(name, "second"), tree(name, "third")});
+  }
+  EXPECT_FALSE(answer_to(before).is_short);
+  for (auto page = answer_to(own_sum());; page = answer_to(own_sum(), page.last)) {
+    EXPECT_TRUE(page.is_short);
+    for (const auto& one : page.needs) named.insert(one.tree);
+    if (page.last.empty()) break;
+  }
+  EXPECT_EQ(named, changed);
+}
+
 TEST_F(ContactsTest, DailyRestartsKeepNoMore) {
   save("when it left");
   leave(kLaptop);

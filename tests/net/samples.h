@@ -136,8 +136,8 @@ inline std::vector<Body> sample_reclaiming() {
           ListTreesReply{},
           ListTrees{VolumeId{1}, "file-id-16-bytes", {}, 300'000, sample_block_set()},
           ListTreesReply{{}, {}, {sha256("kept")}},
-          ListNeeds{"after", 300'000, true},
-          ListNeedsReply{},
+          ListNeeds{"after", 300'000, true, md5("rows")},
+          ListNeedsReply{.is_short = true},
           ListNeedsReply{
               {{VolumeId{1}, {"file", 2, sha256("root")}, NodeId{7}}}, md5("live"), "last", {{NodeId{8}, {5}, {6}}}},
           Reclaim{sample_block_set()}};
@@ -377,11 +377,13 @@ struct Dump {
   std::string operator()(const ListTrees& v) const { return all(v.volume, v.file_id, v.after, v.for_ms, v.blocks); }
   std::string operator()(const BlockTree& v) const { return all(v.file_id, std::uint32_t{v.level}, v.root); }
   std::string operator()(const ListTreesReply& v) const { return all(v.trees, v.after, v.kept); }
-  std::string operator()(const ListNeeds& v) const { return all(v.after, v.for_ms, v.with_live); }
+  std::string operator()(const ListNeeds& v) const {
+    return all(v.after, v.for_ms, v.with_live, v.rows ? Bytes(bytes_view(*v.rows)) : Bytes());
+  }
   std::string operator()(const Need& v) const { return all(v.volume, v.tree, v.member); }
   std::string operator()(const ContactClocks& v) const { return all(v.node, v.listed, v.left); }
   std::string operator()(const ListNeedsReply& v) const {
-    return all(v.needs, Bytes(bytes_view(v.live)), v.last, v.contacts);
+    return all(v.needs, Bytes(bytes_view(v.live)), v.last, v.contacts, v.is_short);
   }
   std::string operator()(const Reclaim& v) const { return all(v.blocks); }
   std::string operator()(const Hlc& v) const { return std::to_string(v.value); }

@@ -97,6 +97,7 @@ scenario_finds(93_the_gate_keeps_its_share hint-for-all)
 scenario_finds(94_space_comes_back_in_a_team pass-reclaimed name-needs-twice keep-all-on-laptops)
 scenario_finds(95_deltas trust-delta only-delta)
 scenario_finds(96_commits commit-rows-alone)
+scenario_finds(97_short_inventories shorten-inventory settle-unused)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk

@@ -49,6 +49,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"show-unsynced", PlantedBug::kShowUnsynced},
     {"commit-rows-alone", PlantedBug::kCommitRowsAlone},
     {"take-without-value", PlantedBug::kTakeWithoutValue},
+    {"settle-unused", PlantedBug::kSettleUnused},
+    {"shorten-inventory", PlantedBug::kShortenInventory},
     {"trust-delta", PlantedBug::kTrustDelta},
     {"confirm-without-base", PlantedBug::kConfirmWithoutBase},
     {"forget-block-hint", PlantedBug::kForgetBlockHint},

@@ -31,7 +31,8 @@ inline SharedBytes patch_of(const std::string& block) {
 
 /// Its file is called like it, up to the first plus.
 inline BlockKey block_of(const std::string& name) {
-  return {VolumeId{2}, name.substr(0, name.find('+')), 0, sha256(content_of(name))};
+  const auto volume = name.starts_with("home") ? kVolumeHome : kVolumeKv;
+  return {volume, name.substr(0, name.find('+')), 0, sha256(content_of(name))};
 }
 
 }  // namespace kinfs::sim

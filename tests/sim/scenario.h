@@ -70,7 +70,7 @@
 //   recover                             ends every fault; then the checkers look at all disks, rows and blocks, as at
 //                                       the end of each random run
 // A HOST is a number, or one of those names. A KEY of the form DIRECTORY/NAME shares its owners with DIRECTORY.
-// A KEY that begins with "home" is a row of a file.
+// A KEY that begins with "home" is a row of a file, and such a BLOCK belongs to a file.
 #pragma once
 
 #include <string>

@@ -21,6 +21,12 @@ void add_to(Digest128& sum, const Bytes& key) {
   for (std::size_t i = 0; i < sum.size(); ++i) sum[i] ^= static_cast<Digest128::value_type>(hash[i]);
 }
 
+Digest128 sum_of_files(const Reader& store) {
+  ItemSum all;
+  for (std::uint16_t p = 0; p < kPartitions; ++p) all.add(store.sum(ItemKind::kRow, file_shard(p)).digest);
+  return all.digest;
+}
+
 }  // namespace
 
 void Inventory::tick() {
@@ -53,6 +59,7 @@ bool Inventory::is_due(NodeId node, const Member& member) const {
 }
 
 void Inventory::ask(NodeId node, Walk& walk) {
+  walk.question.rows = refs_.unsettled() ? std::optional(sum_of_files(core_.store)) : std::nullopt;
   walk.id = core_.new_id();
   walk.deadline_ms = core_.now.mono_ms + core_.patience_ms(node);
   core_.send(walk.id, node, walk.id, core_.patience_ms(node), walk.question);
@@ -74,13 +81,14 @@ void Inventory::replied(const Message& message, const ListNeedsReply& reply) {
   auto& member = it->second;
   auto& walk = *member.walk;
   if (!reply.last.empty() && reply.last <= walk.question.after) return give_up(member);  // it would never end
-  auto own = read_own(message.from, walk, reply.last);
+  auto own = read_own(message.from, walk, reply);
   if (!own) return give_up(member);
   if (walk.clock == Hlc{}) {
     walk.clock = message.hlc;
     walk.contacts = reply.contacts;
   }
-  if (own->live != reply.live && !std::exchange(walk.question.with_live, true)) return ask(message.from, walk);
+  if (!reply.is_short && own->live != reply.live && !std::exchange(walk.question.with_live, true))
+    return ask(message.from, walk);
   take_needs(walk, reply, *own);
   walk.kept.insert(walk.kept.end(), own->kept.begin(), own->kept.end());
   if (reply.last.empty()) return finish(message.from, member);
@@ -89,11 +97,15 @@ void Inventory::replied(const Message& message, const ListNeedsReply& reply) {
   ask(message.from, walk);
 }
 
-/// Reads from the question's place up to the key `last`; empty: to the end.
-Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, const Bytes& last) const {
+/// Reads the range of keys that `reply` covers. For a short one, reads no settled file that it does not name.
+Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, const ListNeedsReply& reply) const {
+  auto files = reply.is_short ? refs_.unsettled() : ChangedFiles();
+  if (!files) return fail(Errc::kBusy, "many files have changed since the question");
+  for (const auto& need : reply.needs) files->add(tree_ref_prefix(need.volume, need.tree.file_id));
+  const auto& last = reply.last;
   OwnPage out;
   for (Bytes after = walk.question.after;;) {
-    auto page = core_.store.tree_refs({}, after, kRefsPerPage);
+    auto page = refs_of_files(core_.store, *files, after, kRefsPerPage);
     if (!page) return pass(std::move(page));
     // A key costs a hash, and most references of a large cluster need none.
     auto& refs = page->refs;
@@ -163,9 +175,12 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
     return answer(Refusal{Error{Errc::kRefused, "references are kept for another time here"}});
   }
   if (refs_.may_have_slept_in_a_write()) return answer(Refusal{Error{Errc::kBusy, "this host has just woken"}});
-  const auto page = core_.store.tree_refs({}, question.after, kRefsPerPage);
+  const bool has_same_rows =
+      question.rows && (question.rows == sum_of_files(core_.store) || core_.bug(PlantedBug::kShortenInventory));
+  const auto files = has_same_rows ? refs_.unsettled().value_or(ChangedFiles()) : ChangedFiles();
+  const auto page = refs_of_files(core_.store, files, question.after, kRefsPerPage);
   if (!page) return answer(Refusal{page.error()});
-  ListNeedsReply reply{.contacts = contacts_.clocks()};
+  ListNeedsReply reply{.contacts = contacts_.clocks(), .is_short = !files.is_all()};
   std::size_t listed = 0;
   const auto& layout = core_.placement.head();
   const bool tells_of_others = !layout.splits_rows() || !layout.roams(message.from);
@@ -174,7 +189,7 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
     ++listed;
     if (is_live(ref)) {
       add_to(reply.live, tree_ref_key(ref));
-      if (question.with_live) reply.needs.push_back({ref.row.volume, ref.tree, core_.config.self});
+      if (question.with_live || reply.is_short) reply.needs.push_back({ref.row.volume, ref.tree, core_.config.self});
       continue;
     }
     for (const auto member : needers_of(ref)) {

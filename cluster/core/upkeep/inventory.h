@@ -6,6 +6,9 @@
 // it keeps for third members. Each named tree that is not live here gets a reference (TreeRef::kept_for), which the
 // next inventory drops again. A member passes on only what was named to it first-hand, so no tree is kept in a circle.
 //
+// Each question also has the sum of the rows of files here. A member with the same sum gives a *short* answer, which
+// leaves out its settled files (tree_refs.h): their trees are in its rows, and so were live here during the inventory.
+//
 // In a large cluster, nearly each member would name each tree for each absent one. There a node makes no reference for
 // a need that its own record covers, and roaming hosts, which own no blocks, are not told the needs of third members.
 //
@@ -66,7 +69,7 @@ class Inventory {
 
   bool is_due(NodeId node, const Member& member) const;
   void ask(NodeId node, Walk& walk);
-  Result<OwnPage> read_own(NodeId node, const Walk& walk, const Bytes& last) const;
+  Result<OwnPage> read_own(NodeId node, const Walk& walk, const ListNeedsReply& reply) const;
   void take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own);
   void finish(NodeId node, Member& member);
   void give_up(Member& member) const;

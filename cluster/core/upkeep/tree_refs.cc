@@ -44,12 +44,28 @@ std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const 
   return blocks_of_trees(store, trees, key);
 }
 
-/// As far as can be told: what cannot be read, or may be missing, may well be.
-bool TreeRefs::in_use(const TreeRef& ref) const {
+Result<TreeRefPage> refs_of_files(const Reader& store, const ChangedFiles& files, ByteView after, std::size_t limit) {
+  if (files.is_all()) return store.tree_refs({}, after, limit);
+  TreeRefPage out;
+  const Bytes first(after.substr(0, after.size() - std::min(after.size(), sizeof(Digest128))));
+  for (const auto* file = files.first_from(first); file != nullptr && out.complete;
+       file = files.first_from(*file + '\0')) {
+    auto page = store.tree_refs(*file, *file == first ? after : ByteView(), limit - out.refs.size());
+    if (!page) return page;
+    std::ranges::move(page->refs, std::back_inserter(out.refs));
+    out.complete = page->complete;
+  }
+  return out;
+}
+
+bool TreeRefs::in_use(const TreeRef& ref) const { return is_named_by_row(ref).value_or(true); }
+
+/// Returns nullopt if the row cannot be read, or may be missing.
+std::optional<bool> TreeRefs::is_named_by_row(const TreeRef& ref) const {
   if (!ref.holder.empty()) return false;
-  if (core_.lacks(shard_of(ref.row.volume, ref.row.partition_key))) return true;
+  if (core_.lacks(shard_of(ref.row.volume, ref.row.partition_key))) return std::nullopt;
   const auto row = core_.row(ref.row);
-  if (!row) return true;
+  if (!row) return std::nullopt;
   return std::any_of(row->versions.begin(), row->versions.end(), [&](const Version& v) { return v.tree == ref.tree; });
 }
 
@@ -117,6 +133,16 @@ void TreeRefs::sweep_again(bool at_once) {
   core_.tick_soon();
 }
 
+void TreeRefs::released(const Bytes& file_id) { unswept_.add(tree_ref_prefix(kVolumeHome, file_id)); }
+
+std::optional<ChangedFiles> TreeRefs::unsettled() const {
+  constexpr std::size_t kMostFiles = 2048;
+  if (unswept_.has_more_than(kMostFiles) || (sweep_ && sweep_->files.has_more_than(kMostFiles))) return std::nullopt;
+  auto out = unswept_;
+  if (sweep_) out.add(sweep_->files);
+  return out;
+}
+
 void TreeRefs::listed(NodeId node, bool has_changed) {
   kept_.replaced.erase(node);
   needs_stamp_ += has_changed;
@@ -132,14 +158,15 @@ void TreeRefs::tick() {
     const bool some_run_out = runs_out_at_ && *runs_out_at_ <= tick_at_;
     needs_stamp_ += some_run_out;
     if (!is_wanted_ && !some_run_out && saves_ == core_.tree_saves() && book == swept_book_) return;
-    sweep_ = Sweep{{}, core_.now.mono_ms, book.departures != swept_book_.departures, {}};
+    sweep_ = Sweep{{}, core_.now.mono_ms, book.departures != swept_book_.departures, {}, unswept_.take()};
     is_wanted_ = false;
     runs_out_at_.reset();
     saves_ = core_.tree_saves();
     swept_book_ = book;
   }
-  auto page = core_.store.tree_refs({}, sweep_->after, kRefsPerTick);
+  auto page = refs_of_files(core_.store, sweep_->files, sweep_->after, kRefsPerTick);
   if (!page) {
+    unswept_.add(sweep_->files);
     is_wanted_ = true;
     return end_sweep();
   }
@@ -148,7 +175,9 @@ void TreeRefs::tick() {
   for (auto& ref : page->refs) sweep(std::move(ref), batch);
   is_wanted_ |= !batch.empty();  // the save may fail
   needs_stamp_ += !batch.empty();
-  core_.save(core_.new_id(), std::move(batch));
+  const auto origin = core_.new_id();
+  core_.on_save_failure(origin, [this](const Error&) { unswept_.add_all(); });
+  core_.save(origin, std::move(batch));
   if (!page->complete) return core_.tick_soon();
   end_sweep();
 }
@@ -158,13 +187,18 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
     if (ref.unused_since != 0) batch.drop_refs.push_back(std::move(ref));
     return;
   }
-  const auto since = in_use(ref) ? 0 : ref.unused_since == 0 ? core_.age_ms() : ref.unused_since;
+  const auto is_used = is_named_by_row(ref);
+  const auto since = is_used.value_or(true) ? 0 : ref.unused_since == 0 ? core_.age_ms() : ref.unused_since;
   const bool has_changed = std::exchange(ref.unused_since, since) != since;
   const bool is_named = ref.kept_for != NodeId{};
   const auto keepers = contacts_.keepers_of(ref);
   const bool has_time = !is_named && !has_run_out(ref, core_.config.reclaim_after_ms);
   if (!has_time && keepers.empty()) return batch.drop_refs.push_back(std::move(ref));
   if (has_time && since != 0) runs_out(ref);
+  // A short inventory compares only the rows of files (inventory.h), so it must name the trees of any other rows.
+  const bool settles = is_used == true && ref.row.volume == kVolumeHome;
+  if (!settles && !core_.bug(PlantedBug::kSettleUnused))
+    unswept_.add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
   // A row that is missing here counts as in use, and may turn out to be removed without any save.
   is_wanted_ |= core_.dots.lacks_any();
   (is_named ? sweep_->kept.named : sweep_->kept.replaced).insert(keepers.begin(), keepers.end());

@@ -8,6 +8,9 @@
 // while another member may need it (contacts.h). There are no sweeps while no large file changes and nothing runs
 // out.
 //
+// A file is *settled* if a sweep has found all of its references in use, and no save has touched them since. Sweeps
+// pass over settled files. That is known only in memory, so the first sweep after a start reads all references.
+//
 // Times are of the node's age (NodeMeta::age_ms). Setting the clock does not change it, and it stands still while the
 // node does not run. So a reference may stay for longer than reclaim_after_ms, never for less. The age goes on while
 // the machine sleeps; nothing runs out then until clients have had the time to renew their references.
@@ -30,6 +33,8 @@ std::optional<std::set<Digest256>> blocks_of_trees(const Reader& store, const st
                                                    const BlockKey& span);
 /// The same for all references to the file of `key`; also nullopt if they are too many, or cannot be read.
 std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const BlockKey& key);
+/// As Reader::tree_refs, for the references of `files`, which are named by tree_ref_prefix().
+Result<TreeRefPage> refs_of_files(const Reader& store, const ChangedFiles& files, ByteView after, std::size_t limit);
 
 class TreeRefs {
  public:
@@ -58,6 +63,10 @@ class TreeRefs {
 
   /// Asks for a sweep although nothing may have changed: at the usual time, or `at_once`.
   void sweep_again(bool at_once);
+  /// The history has marked a reference of this file as unused.
+  void released(const Bytes& file_id);
+  /// Returns the files that are not settled; nullopt if they are too many to read at once.
+  std::optional<ChangedFiles> unsettled() const;
   /// An inventory of `node` is complete. `has_changed`: it has made or dropped references.
   void listed(NodeId node, bool has_changed);
   /// Counts the sweeps that have ended.
@@ -72,7 +81,9 @@ class TreeRefs {
     std::int64_t began_ms = 0;
     bool has_departure = false;  // a member has left since the last sweep
     Kept kept;
+    ChangedFiles files;
   };
+  std::optional<bool> is_named_by_row(const TreeRef& ref) const;
   void notice_sleep();
   std::uint64_t open_for_ms(const TreeRef& ref) const;
   void runs_out(const TreeRef& ref);
@@ -82,6 +93,7 @@ class TreeRefs {
 
   Core& core_;
   const Contacts& contacts_;
+  ChangedFiles& unswept_ = core_.unswept_files(this);
   std::optional<Sweep> sweep_;
   bool syncs_ = false;       // the rows that the last sweep read are on their way to the disk
   bool is_wanted_ = true;    // a sweep, even if no row has changed

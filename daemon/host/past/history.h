@@ -32,8 +32,8 @@ class History {
                                                 bool with_gaps = false);
   /// Drops some of what is forgotten, too old or beyond the room. Returns whether more is to be done at once.
   bool trim(std::int64_t wall_ns);
-  /// Returns whether blocks were released since the last call.
-  bool take_released() { return std::exchange(has_released_, false); }
+  /// Returns the ids of the files whose blocks were released since the last call.
+  std::set<Bytes> take_released() { return std::exchange(released_, {}); }
 
   /// Notes the sort key of a row of fs::kForgottenPartition.
   void learn_order(ByteView key);
@@ -158,7 +158,7 @@ class History {
   std::size_t work_ = 0;             // of the present trim()
   std::uint64_t freed_bytes_ = 0;  // since freed_ns_: the disk may not show them yet
   std::int64_t freed_ns_ = 0;
-  bool has_released_ = false;
+  std::set<Bytes> released_;
 };
 
 }  // namespace kinfs::daemon

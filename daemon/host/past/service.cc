@@ -177,7 +177,7 @@ void PastService::tick() {
   next_ms_ = now_ms + kPastLookMs;
   is_trimming_ = history_.trim(env_.wall_ns());
   look_at_others();
-  if (history_.take_released()) node_.past_released(history_.is_disk_short());
+  if (const auto files = history_.take_released(); !files.empty()) node_.past_released(files, history_.is_disk_short());
   history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
   if (std::exchange(may_lack_orders_, false))
     spawn(fetch_orders(), [this](const Result<Bytes>& done) { may_lack_orders_ |= !done; });

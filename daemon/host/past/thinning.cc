@@ -77,7 +77,7 @@ bool History::trim(std::int64_t wall_ns) {
 
 Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch) {
   table_.drop(age, tree, &batch);
-  has_released_ |= tree.has_value();
+  if (tree) released_.insert(tree->file_id);
   return table_.commit(batch);
 }
 
@@ -170,7 +170,7 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
     if (auto& known_ns = table_.sums().known_since_ns; record.fate != fs::Fate::kOrphaned)
       known_ns = std::max(known_ns, end_of(record));
   }
-  has_released_ |= tree.has_value();
+  if (tree) released_.insert(tree->file_id);
   return table_.commit(batch).map([&] {
     for (const auto& one : {earlier, table_.age_of(age.stamp)}) {
       if (one) by_size_.changed(*one), by_blocks_.changed(*one);
