@@ -291,6 +291,7 @@ void Core::add_output(std::uint64_t origin, decltype(Effect::what) what, std::in
     add_effect(new_id(), std::move(what));
   };
   after_sync(origin, std::move(release), until_ms);
+  held_now_.insert(last_id_);
 }
 
 Message Core::stamped(Message message) {
@@ -343,6 +344,8 @@ bool Core::awaits_sync(std::uint64_t token) {
 }
 
 void Core::save_failed(std::uint64_t origin, const Error& error) {
+  // These outputs may have the version of a commit that has just failed, also under another origin.
+  for (const auto token : held_now_) syncs_.erase(token);
   // The runner skipped this origin's Sync: nobody will report it.
   const auto skipped = std::erase_if(syncs_, [&](const auto& entry) { return entry.second.origin == origin; });
   if (skipped != 0 && !unsynced_since_ms_) unsynced_since_ms_ = now.mono_ms;

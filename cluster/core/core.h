@@ -336,6 +336,7 @@ class Core {
     set_time(node, time);
     ++round_;
     failures_.clear();
+    held_now_.clear();
     saved_now_.clear();
   }
   void synced(std::uint64_t token);
@@ -359,6 +360,7 @@ class Core {
   Counters counters_;
   ChangedFiles changed_files_, unswept_files_;
   CommitBarrier barrier_;
+  std::set<std::uint64_t> held_now_;  // the tokens of the syncs for which outputs of this round wait
   HostLevels reads_;
   std::mt19937_64 random_;
   std::size_t bytes_held_ = 0;

@@ -46,12 +46,19 @@ void take(NodeParts& node, const Message& message, HandOver& rows) {
   node.replica.take_over(message, rows);
 }
 
+/// A laptop may be stolen, and its thief must not get other bytes stored under the hash of a block.
+void distrust_far(const Core& core, const Message& message, Checksum& checksum) {
+  if (core.is_far(message.from)) checksum = {};
+}
+
 void take(NodeParts& node, const Message& message, WriteRows& write) {
+  for (auto& block : write.blocks) distrust_far(node.core, message, block.checksum);
   if (!write.blocks.empty()) node.contacts.sent_block(message.from, 0);
   if (node.replica.unpack(message, write)) node.replica.write_rows(message, write);
 }
 
 void take(NodeParts& node, const Message& message, WriteBlock& block) {
+  distrust_far(node.core, message, block.checksum);
   node.contacts.sent_block(message.from, block.age_ms);
   if (!node.replica.unpack(message, block)) return;
   if (block.carry) return node.carrier.take(message, std::move(block));

@@ -75,6 +75,7 @@ struct FileContent::Impl {
   bool dirty = false;
   std::uint8_t height = 0;
   Digest256 root = kHole;  // the hash of node (height, 0); out of date while that is a dirty node or a buffer
+  std::optional<TreeRoot> sealed_root, stored_root;  // they differ while blocks for a row are not confirmed
   std::map<NodeName, Node> nodes;
   std::map<std::uint64_t, Buffer> buffers;
   std::map<BlockName, Sending> sending;  // under way, or waiting for a put or the next seal

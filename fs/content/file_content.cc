@@ -372,6 +372,7 @@ FileContent::FileContent(Client& client, BlockCache& cache, VolumeId volume, con
     : impl_(std::make_shared<Impl>(client, cache, volume)) {
   impl_->file_id = Bytes(bytes_view(entry.file_id));
   impl_->size = entry.size;
+  impl_->sealed_root = impl_->stored_root = entry.root;
   if (entry.root) {
     impl_->height = entry.root->level;
     impl_->root = entry.root->hash;

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "client/client.h"
@@ -64,6 +65,8 @@ class FileContent {
   std::vector<NewBlock> blocks_for_row() const;
   /// A put has stored and synced these blocks.
   void confirm_blocks(const std::vector<NewBlock>& blocks);
+  /// Returns the root of the last seal whose blocks are all confirmed; nullopt if that content has none.
+  std::optional<TreeRoot> stored_root() const;
   /// Whether the content is dirty, or has blocks that wait to be sent.
   bool needs_seal() const;
   /// Puts all blocks once more, fsynced at W, as they were sealed last. Needed when no row has named them for long.

@@ -312,6 +312,8 @@ Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, SyncedBlocks
   auto sealed = co_await sealing;
   self->send_synced = false;
   if (!sealed) co_return sealed;
+  self->sealed_root = entry->root;
+  if (self->count(Sending::kForRow) == 0) self->stored_root = entry->root;
   entry->size = self->size;
   const auto blocks = blocks_in(self->size);
   const bool tells_holes = !is_inline && self->client.format_level() >= FormatLevel::kComplete;
@@ -331,9 +333,13 @@ std::vector<NewBlock> FileContent::blocks_for_row() const {
 
 void FileContent::confirm_blocks(const std::vector<NewBlock>& blocks) {
   for (const auto& block : blocks) {
-    if (block.key.file_id == impl_->file_id) impl_->confirm(block, /*is_synced=*/true);
+    if (block.key.file_id != impl_->file_id) continue;
+    impl_->confirm(block, /*is_synced=*/true);
+    if (impl_->sealed_root && impl_->sealed_root->hash == block.key.hash) impl_->stored_root = impl_->sealed_root;
   }
 }
+
+std::optional<TreeRoot> FileContent::stored_root() const { return impl_->stored_root; }
 
 bool FileContent::needs_seal() const {
   return impl_->dirty || impl_->count(Impl::Sending::kForRow) + impl_->failed() != 0;

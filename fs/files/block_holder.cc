@@ -47,9 +47,11 @@ Task<Result<Unit>> BlockHolder::hold_open() {
         const auto guard = co_await file->lock_content();
         (void)co_await file->seal(SyncedBlocks::kNone);  // after an error, the next round tries again
       }
-      add(file->entry());
-      if (file->draft().offered()) add(file->draft().offered()->entry);
-      held.emplace_back(file, file->entry().root);
+      // A root that no host has would keep all blocks of its file, since nobody could tell where it leads.
+      const Entry stored{.file_id = file->entry().file_id, .root = file->content()->stored_root()};
+      add(stored);
+      if (const auto* put = file->draft().offered(); put != nullptr && put->change.put.blocks.empty()) add(put->entry);
+      held.emplace_back(file, stored.root);
     }
     if (trees.empty() && held_for_ms_) continue;
     const auto for_ms = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));

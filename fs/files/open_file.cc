@@ -421,6 +421,13 @@ void OpenFile::fail_put(bool is_in_doubt) {
   check();
 }
 
+void OpenFile::withdraw_commit() {
+  if (draft_.offered()->change.put.blocks.empty()) return;
+  // If some host has the version after all, it becomes a sibling. On top of it, the changes would be made twice.
+  if (draft_.state() == Draft::State::kInDoubt) give_up_fit();
+  withdraw_put();
+}
+
 bool OpenFile::give_up(const Error& why) {
   const bool was_in_doubt = draft_.state() == Draft::State::kInDoubt;
   if (draft_.withdraw().changes != draft_.changes() || is_being_written()) return false;

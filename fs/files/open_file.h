@@ -166,6 +166,9 @@ class OpenFile {
   /// The offered put has failed, and is to be repeated. `is_in_doubt`: some host may have it.
   void fail_put(bool is_in_doubt);
   void withdraw_put() { draft_.withdraw(); }
+  /// Withdraws the offered put if it has blocks. The changes stay. On a disk without room for blocks, its repeats would
+  /// keep the file from being removed or emptied.
+  void withdraw_commit();
   /// The blocks that went with the offered put are synced, whatever has become of its row.
   void confirm_offered_blocks() { content_->confirm_blocks(draft_.offered()->change.put.blocks); }
   /// The changes do not fit on top of what others have saved, and become a sibling.

@@ -239,9 +239,7 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusiv
   if (!done) {
     file->fail_put(/*is_in_doubt=*/!refused_this_time(done.error().code));
     if (refused_for_good(done.error().code) && file->give_up(done.error())) note_given_up(*file, done.error());
-    // On a disk that has no room for these blocks, the put must not stand in the way of one that empties the file.
-    const auto& draft = file->draft();
-    if (draft.state() == Draft::State::kOffered && !draft.offered()->change.put.blocks.empty()) file->withdraw_put();
+    if (done.error().code == Errc::kNoSpace) file->withdraw_commit();
     co_return pass(std::move(done));
   }
   file->confirm_put(done->front(), sync);

@@ -61,6 +61,29 @@ TEST_F(Commits, APutInDoubtIsRepeatedWithItsBlocksEvenHoursLater) {
   expect_text();
 }
 
+TEST_F(Commits, APutInDoubtDoesNotKeepTheFileOnAFullDisk) {
+  cluster.fail_block_puts(Errc::kTimeout, 2);
+  REFUSED(fsync(), Errc::kTimeout);
+  cluster.fail_block_puts(Errc::kNoSpace, 1000);
+  REFUSED(a.close(file), Errc::kNoSpace);
+  MUST(a.rm("f"));
+  later();
+  agree({});
+}
+
+TEST_F(Commits, OnlyStoredTreesAreHeld) {
+  for (const auto code : {Errc::kTimeout, Errc::kNoSpace}) {
+    cluster.fail_block_puts(code, 1000);
+    REFUSED(fsync(), code);
+    cluster.held.clear();
+    later(61'000);
+    ASSERT_EQ(cluster.held.size(), 1U);
+    ASSERT_EQ(cluster.held[0].size(), 1U);
+    const auto& tree = cluster.held[0][0];
+    EXPECT_TRUE(cluster.blocks.contains({kVolumeHome, tree.file_id, 0, tree.root}));
+  }
+}
+
 TEST_F(Commits, ConfirmedBlocksAreNotSentAgain) {
   cluster.calls = {};
   for (std::size_t i = 1; i <= 64; ++i) {

@@ -38,7 +38,9 @@ std::optional<Commit> Commit::of(const Core& core, const Replication& replicatio
   out.owners_ = plan.quorums.front().owners;
   out.blocks_ = PutRequest(request).take_blocks();
   // A disk that is too full for blocks may still take the rows.
-  const auto is_full = [&core](NodeId owner) { return core.peers.is_full(owner); };
+  const auto is_full = [&core](NodeId owner) {
+    return owner == core.config.self ? core.store.usage().full : core.peers.is_full(owner);
+  };
   if (!goes_to(plan, out.owners_) || out.blocks_.size() > kMaxBlocksOfCommit ||
       std::ranges::any_of(out.owners_, is_full))
     return std::nullopt;
