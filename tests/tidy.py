@@ -55,7 +55,7 @@ ADAPTERS = {  # start of an include -> the files that may
             "tests/bench/block_bench.cc", "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_call.h"},
-    "openssl/": {"cluster/net/lane_cipher.cc"},
+    "openssl/": {"cluster/net/lane_cipher.cc", "storage/base/sha256.cc"},
     "xxhash.h": {"storage/base/checksum.cc"},
     "zstd.h": {"storage/base/compression.cc"},
     "cryptopp/": {"storage/base/bytes.cc"},

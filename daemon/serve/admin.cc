@@ -20,6 +20,7 @@
 #include "daemon/serve/space.h"
 #include "fs/past/times.h"
 #include "fs/settle/finder.h"
+#include "storage/base/hashed_bytes.h"
 #include "storage/disk/damage.h"
 
 namespace kinfs::daemon {
@@ -559,7 +560,7 @@ Result<std::string> Admin::counters() const {
                       {"malformed", others.malformed},
                       {"dropped_late", others.dropped_late},
                       {"turned_away", others.turned_away}}},
-                    {"daemon", {{"failed_saves", failed_saves_().all}}}};
+                    {"daemon", {{"failed_saves", failed_saves_().all}, {"hashed_bytes", hashed_bytes.load()}}}};
   return text_of(out);
 }
 

@@ -1,12 +1,9 @@
-// Hashes and byte order. The only file that includes Crypto++, which picks the processor's SHA extensions by
-// itself (measured on one core of a machine that has them: 1.7 GB/s, 0.7 us for 1 KiB).
+// MD5 and byte order. The only file that includes Crypto++.
 #include "storage/base/bytes.h"
 
 #define CRYPTOPP_ENABLE_NAMESPACE_WEAK 1
 #include <cryptopp/md5.h>
-#include <cryptopp/sha.h>
 
-#include <algorithm>
 #include <charconv>
 
 namespace kinfs {
@@ -27,19 +24,6 @@ Digest128 md5(ByteView bytes) {
   Digest128 digest;
   CryptoPP::Weak::MD5().CalculateDigest(digest.data(), data_of(bytes), bytes.size());
   return digest;
-}
-
-Digest256 sha256(ByteView bytes) {
-  Digest256 digest;
-  CryptoPP::SHA256().CalculateDigest(digest.data(), data_of(bytes), bytes.size());
-  return digest;
-}
-
-Digest128 short_sha256(ByteView bytes) {
-  const Digest256 full = sha256(bytes);
-  Digest128 out;
-  std::copy_n(full.begin(), out.size(), out.begin());
-  return out;
 }
 
 std::string to_hex(ByteView bytes) {
