@@ -93,6 +93,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(following 20 sanitize)
   kinfs_e2e(laptop 100 PROCESSORS 2)
   kinfs_e2e(small_writes 30 ALONE)  # a slow run sends more batches, and each has its cost
+  kinfs_e2e(write_counts 15 ALONE)
   kinfs_e2e(only_changes 40 PROCESSORS 2 ARGS Near Roaming)
   kinfs_e2e(only_changes_offline 60 waits PROGRAM only_changes ARGS Offline)
   kinfs_e2e(thin_line 120 waits)
