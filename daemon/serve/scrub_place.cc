@@ -6,13 +6,22 @@
 #include <sstream>
 #include <utility>
 
+#include "fs/format/keys.h"
 #include "storage/base/whole_file.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
 namespace {
 constexpr const char* kScrubFile = "/scrub";
 constexpr std::size_t kMostScrubFileBytes = 64 << 10;
 constexpr std::int64_t kScrubFileEveryMs = 300'000;
+
+/// The name of a file would outlast `kinfs forget` here. The hash before it tells the place well enough.
+ByteView key_without_name(const cluster::ScrubPosition& at) {
+  const auto key = parse_row_key(at.after);
+  const bool is_file = at.kind == ItemKind::kRow && key && key->volume == kVolumeHome;
+  return ByteView(at.after).substr(0, at.after.size() - (is_file ? fs::name_of(key->sort_key).size() : 0));
+}
 }  // namespace
 
 struct ScrubPlace::File {
@@ -43,7 +52,7 @@ Platform::Work ScrubPlace::next_write() {
   written_ = node_.scrub_position();
   written_ms_ = platform_.now().mono_ms;
   auto text = fmt::format("{} {} {}\n", written_.partition, written_.kind == ItemKind::kBlock ? "blocks" : "rows",
-                          to_hex(written_.after));
+                          to_hex(key_without_name(written_)));
   return [file = file_, number = ++writes_, text = std::move(text)] {
     const std::lock_guard lock(file->mutex);
     if (number > file->last_write) {

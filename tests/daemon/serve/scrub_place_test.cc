@@ -7,7 +7,9 @@
 #include <fstream>
 
 #include "daemon/serve/loop_platform.h"
+#include "fs/format/keys.h"
 #include "sim/mem_store.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -48,6 +50,11 @@ TEST_F(ScrubPlaceTest, ANewPartitionIsWrittenAtOnceAndAKeyAtTheClose) {
   EXPECT_EQ(after_run(first, false), first);
   EXPECT_EQ(after_run(later, false), first);
   EXPECT_EQ(after_run(later, true), later);
+}
+
+TEST_F(ScrubPlaceTest, TheNameOfAFileIsLeftOut) {
+  const auto key = row_key_bytes({kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("secret")});
+  EXPECT_EQ(after_run({7, ItemKind::kRow, key}, true).after + "secret", key);
 }
 
 TEST_F(ScrubPlaceTest, ADamagedFileLeadsToAnEarlierPosition) {
