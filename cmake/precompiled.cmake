@@ -7,9 +7,9 @@
 # still hold. The targets of a group share one precompiled header. Making it takes seconds, and each file compiles a
 # quarter faster.
 #
-# Six sources are compiled as one, which takes a quarter of the time, because all sources instantiate the same big
-# templates. So names in anonymous namespaces must differ within a target. A change to one source compiles all six
-# again; under the sanitizers, which are built seldom, twelve are compiled as one.
+# Twelve sources are compiled as one, which takes a fraction of the time, because all sources instantiate the same big
+# templates. So names in anonymous namespaces must differ within a target, and a change to one source compiles all
+# twelve again.
 #
 # A build with clang uses neither, and so finds missing includes.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -19,10 +19,7 @@ else()
 endif()
 option(KINFS_PRECOMPILE "precompile third-party headers, and unite sources" ${precompile})
 set(CMAKE_UNITY_BUILD ${KINFS_PRECOMPILE})
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 6)
-if(KINFS_SANITIZE)
-  set(CMAKE_UNITY_BUILD_BATCH_SIZE 12)
-endif()
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 12)
 if(KINFS_PRECOMPILE)
   add_compile_options(-Wno-subobject-linkage)  # it takes the sources of a unity build for headers
 endif()

@@ -18,8 +18,8 @@ namespace kinfs::sim {
 namespace {
 
 constexpr std::int64_t kSecondUs = 1'000'000;
-constexpr std::uint32_t kReclaimAfterMs = 8000;
-constexpr std::int64_t kReclaimAfterUs = std::int64_t{kReclaimAfterMs} * 1000;
+constexpr std::uint32_t kKeepBlocksMs = 8000;
+constexpr std::int64_t kReclaimAfterUs = std::int64_t{kKeepBlocksMs} * 1000;
 constexpr std::int64_t kSyncedAfterUs = 5 * kSecondUs;
 constexpr std::int64_t kSharedDocuments = 3;
 constexpr std::uint64_t kParts = 3;  // each in a block of its own; holes between them keep the blocks small
@@ -475,7 +475,7 @@ RunResult run_documents(const RunOptions& options) {
   w.loss = chance() < 0.7 ? 0 : chance() * 0.02;
   w.repeat = chance() < 0.7 ? 0 : chance() * 0.1;
   w.compare_interval_ms = 10'000;
-  w.reclaim_after_ms = kReclaimAfterMs;
+  w.reclaim_after_ms = kKeepBlocksMs;
   w.sync_after_ms = cluster::NodeConfig().sync_after_ms;
   w.writes_in_any_order = true;
   w.rule = kLatestRule;
