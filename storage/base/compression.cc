@@ -16,9 +16,19 @@ constexpr int kLeastWindowBits = 10;
 using Compressor = std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)>;
 using Decompressor = std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)>;
 
+/// Judges large inputs by a sample. Bytes that shrink a little take zstd long, and the result would be thrown away.
+bool may_shrink(ByteView bytes) {
+  constexpr std::size_t kPieces = 8, kPieceBytes = 2 << 10, kLeastSampledBytes = 128 << 10;
+  if (bytes.size() < kLeastSampledBytes) return true;
+  Bytes sample;
+  for (std::size_t i = 0; i < kPieces; ++i) sample.append(bytes.substr(bytes.size() / kPieces * i, kPieceBytes));
+  return compress(sample).has_value();
+}
+
 }  // namespace
 
 std::optional<Bytes> compress(ByteView bytes, ByteView known) {
+  if (known.empty() && !may_shrink(bytes)) return std::nullopt;
   thread_local const Compressor context(ZSTD_createCCtx(), ZSTD_freeCCtx);
   if (!context) return std::nullopt;
   ZSTD_CCtx_reset(context.get(), ZSTD_reset_session_and_parameters);
