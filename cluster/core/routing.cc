@@ -16,7 +16,7 @@ void take_forwarded(NodeParts& node, const Message& message, Request request) {
   if (!node.forwards_taken.first_time(message.from, message.id) && !core.bug(PlantedBug::kForwardTwice)) return;
   auto* put = std::get_if<PutRequest>(&request);
   const Asker asker{false, 0, message.from, message.id, core.now.mono_ms + message.ttl_ms};
-  if (put == nullptr) {
+  if (put == nullptr || put->has_blocks()) {
     return core.answer(core.new_id(), asker, Error{Errc::kUnsupported, "only puts are forwarded"});
   }
   if (auto error = node.admission.refusal_of_forwarded()) {

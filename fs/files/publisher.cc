@@ -108,6 +108,7 @@ Task<Result<Unit>> Publisher::publish_locked(FilePtr file, bool sync) {
   }
   if (file->draft().offered()) {
     auto kept = co_await holder_.keep(file, file->draft().offered()->entry, file->draft().offered()->change.put.blocks);
+    if (!kept && kept.error().code == Errc::kNoSpace) file->withdraw_commit();
     if (!kept) co_return pass(std::move(kept));
     auto done = co_await put_pending(file, sync);
     if (!done) co_return pass(std::move(done));

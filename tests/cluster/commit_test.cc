@@ -148,6 +148,14 @@ TEST_F(CommitTest, TheBlocksGoFirstWhileAnOwnerIsFull) {
   expect_blocks_first();
 }
 
+TEST_F(CommitTest, AForwardedCommitIsRefused) {
+  store_base();
+  const RowPut row{"k", {}, {with_tree()}, {}, {patched()}};
+  receive(NodeId{2}, 50, Forward{PutRequest{VolumeId{2}, "p", {row}, {.sync = true}}});
+  EXPECT_EQ(code_of(std::get<ForwardReply>(sent.at(0).body).answer), Errc::kUnsupported);
+  EXPECT_FALSE(disk.get_block(key_of(changed)));
+}
+
 TEST_F(CommitTest, AFullCoordinatorSendsNothing) {
   store_base();
   disk.full = true;

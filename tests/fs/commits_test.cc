@@ -71,6 +71,15 @@ TEST_F(Commits, APutInDoubtDoesNotKeepTheFileOnAFullDisk) {
   agree({});
 }
 
+TEST_F(Commits, APutInDoubtDoesNotKeepTheFileHoursLater) {
+  cluster.fail_block_puts(Errc::kTimeout, 2);
+  REFUSED(fsync(), Errc::kTimeout);
+  cluster.advance_ms(36'000'000);
+  cluster.fail_block_puts(Errc::kNoSpace, 1000);
+  REFUSED(a.close(file), Errc::kNoSpace);
+  MUST(a.rm("f"));
+}
+
 TEST_F(Commits, OnlyStoredTreesAreHeld) {
   for (const auto code : {Errc::kTimeout, Errc::kNoSpace}) {
     cluster.fail_block_puts(code, 1000);
