@@ -233,6 +233,13 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
       if (content_digest(other.entry) == digest) step.later_than = std::max(step.later_than, other.version.hlc);
     }
   }
+  // A file that comes back is placed after the markers that took it away. Beside siblings these stay in the row.
+  const auto* arriving = step.kind == Step::Kind::kMoveHere && parent != nullptr ? &parent->facts : step.moved;
+  if (shown && arriving != nullptr) {
+    for (const auto& trail : shown->view.trails) {
+      if (trail.facts.is_same_file(*arriving)) step.later_than = std::max(step.later_than, trail.facts.went_at());
+    }
+  }
   auto out = version(shown, dots, parent, encode(entry), false, std::move(step));
   out.tree = tree_of(entry);
   return out;

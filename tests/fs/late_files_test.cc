@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "fs/merge/on_top.h"
 #include "late_fixture.h"
 
 namespace kinfs::fs::test {
@@ -226,6 +227,26 @@ TEST_F(LateEdits, OfAFileWhoseMoveIsTakenBack) {
   ASSERT_EQ(names.size(), 2u);
   const std::set<std::string> texts{a.read("to/" + names[0]), a.read("to/" + names[1])};
   EXPECT_EQ(texts, (std::set<std::string>{"new", "old"}));
+}
+
+TEST_F(LateEdits, AFileThatComesBackBesideASiblingStaysDespiteAWrongClock) {
+  MUST(a.write("f", "one,"));
+  later();
+  cut(c);
+  append(a, "f", "a,");
+  append(c, "f", "c,");
+  heal();
+  b.client.skew_ms = b.env.skew_ms = 3 * 86'400'000LL;
+  MUST(b.rm("f"));
+  later();
+  MUST(a.write("f", "new"));
+  MUST(a.mv("f", "away"));
+  MUST(a.mv("away", "f"));
+  const auto view = view_of(cluster.rows(0).at({kVolumeHome, partition_key(root_directory()), sort_key("f")}), "f");
+  ASSERT_TRUE(view.has_siblings());
+  EXPECT_TRUE(leading_away(view, view.plain()->facts).empty());
+  mend();
+  everywhere("f", "new");
 }
 
 }  // namespace
