@@ -208,5 +208,13 @@ TEST_F(SharedBlocks, MalformedDeltasAreRefused) {
     EXPECT_EQ(apply_delta(*store, key, delta).error().code, Errc::kInvalid);
 }
 
+TEST_F(SharedBlocks, ASampleDecidesWhetherALargeBlockIsCompressed) {
+  EXPECT_TRUE(compress(noise(kFull / 2) + Bytes(kFull / 2, 'x')));
+  Bytes misleading;
+  while (misleading.size() < kFull) misleading += noise(kFull / 32) + Bytes(kFull / 32 * 3, 'x');
+  EXPECT_FALSE(compress(misleading));
+  EXPECT_TRUE(compress(misleading.substr(0, kFull / 4)));
+}
+
 }  // namespace
 }  // namespace kinfs::test
