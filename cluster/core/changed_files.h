@@ -5,12 +5,17 @@
 #include <set>
 #include <utility>
 
-#include "storage/base/bytes.h"
+#include "cluster/core/upkeep_state.h"
 
 namespace kinfs::cluster {
 
 class ChangedFiles {
  public:
+  ChangedFiles() = default;
+  explicit ChangedFiles(const UpkeepState::Files& saved)
+      : is_all_(saved.is_all), ids_(saved.ids.begin(), saved.ids.end()) {}
+  UpkeepState::Files to_save() const { return {is_all_, {ids_.begin(), ids_.end()}}; }
+
   void add(const Bytes& file_id) {
     if (!is_all_) ids_.insert(file_id);
     if (ids_.size() > kMost) add_all();

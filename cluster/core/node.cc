@@ -98,6 +98,20 @@ Result<void> Node::start(Time now) {
   return {};
 }
 
+void Node::resume(const UpkeepState& state) {
+  parts_->sums.resume(state);
+  parts_->tree_refs.resume(state);
+  parts_->reclaimer.resume(state);
+}
+
+UpkeepState Node::upkeep_state() {
+  UpkeepState out;
+  parts_->sums.add_to(out);
+  parts_->tree_refs.add_to(out);
+  parts_->reclaimer.add_to(out);
+  return out;
+}
+
 void Node::receive(Message message, Time now) {
   auto& core = parts_->core;
   core.begin_round(this, now);

@@ -21,6 +21,7 @@
 
 #include "cluster/core/members/layout_history.h"
 #include "cluster/core/message.h"
+#include "cluster/core/upkeep_state.h"
 
 namespace kinfs::cluster {
 
@@ -168,6 +169,8 @@ enum class PlantedBug : std::uint32_t {
   kSettleUnused,          // sweeps do not come back to a reference that has not run out yet
   kShortenInventory,      // a member gives a short inventory although its rows differ from the asker's
   kTrustDelta,            // a host confirms a delta whose base it lacks
+  kCheckpointNoWork,      // a checkpoint leaves out the files that the reclaimer has yet to look at
+  kSkipRowIndex,          // saves do not reach the index of rows
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file
@@ -376,6 +379,10 @@ class Node {
   /// Reads the record of this node from the disk, or makes one. Call it first, and carry out its effects before any
   /// other input: they reserve counters. Fails with kRefused when the directory belongs to another node or cluster.
   Result<void> start(Time now);
+  /// Goes on from upkeep_state() of the last run, which must still hold. Call it before start().
+  void resume(const UpkeepState& state);
+  /// Call it when all effects are carried out. Has no effects.
+  UpkeepState upkeep_state();
   /// Takes a message of another node.
   void receive(Message message, Time now);
   /// Takes a request of a client; the Reply to it names `client`. Answers an AdminRequest with kUnsupported: the daemon

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 
+#include "daemon/host/checkpoint.h"
 #include "daemon/host/name_feed.h"
 #include "daemon/host/past/service.h"
+#include "daemon/host/rows_before.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/tree_care.h"
@@ -17,6 +19,17 @@ constexpr std::int64_t kSweepMs = 1000;
 
 Error no_answer() { return {Errc::kTimeout, "no answer in time; the outcome is unknown"}; }
 
+/// Has the blocks of the request hashed. A laptop may be stolen, and its thief must not get other bytes stored under
+/// the hash of a block.
+void drop_checksums(cluster::Request& request) {
+  if (auto* block = std::get_if<cluster::PutBlockRequest>(&request)) block->checksum = {};
+  if (auto* put = std::get_if<cluster::PutRequest>(&request)) {
+    for (auto& row : put->rows) {
+      for (auto& block : row.blocks) block.checksum = {};
+    }
+  }
+}
+
 }  // namespace
 
 Host::Host(HostConfig config, Store& store, Platform& platform)
@@ -24,6 +37,7 @@ Host::Host(HostConfig config, Store& store, Platform& platform)
       store_(store),
       platform_(platform),
       node_(config_.node, store, config_.seed),
+      index_(config_.services != HostConfig::Services::kNone ? std::make_unique<RowIndex>(store) : nullptr),
       history_(config_.services == HostConfig::Services::kAll ? std::make_unique<History>(store) : nullptr),
       runner_(node_, store, platform, {std::bind_front(&Host::apply, this), std::bind_front(&Host::answer, this)}) {}
 
@@ -32,8 +46,21 @@ Host::~Host() {
 }
 
 Result<void> Host::start() {
-  return runner_.start().map([this] { add_services(); });
+  const auto last = Checkpoint::read(store_);
+  if (last) node_.resume(last->upkeep);
+  if (auto started = runner_.start(); !started) return started;
+  add_services();
+  if (menders_ != nullptr && !(last && last->is_mended && index_->is_built())) menders_->look_through();
+  add<CheckpointWriter>(store_, platform_, std::bind_front(&Host::checkpoint, this));
+  return {};
 }
+
+Checkpoint Host::checkpoint() {
+  if (history_) pass_on_released(*history_, node_);
+  return {node_.upkeep_state(), menders_ != nullptr && menders_->idle() && !index_->has_gaps()};
+}
+
+Client& Host::client() { return *menders_; }
 
 void Host::add_services() {
   auto& env = platform_.env();
@@ -45,11 +72,11 @@ void Host::add_services() {
   // notes its id among those of forwarded puts, and would take all lower ones for repeats.
   peers_ = &add<PeerCalls>(node_.hlc().value >> 12, now_ms, send);
   if (config_.services == HostConfig::Services::kNone) return;
-  client_ = &add<TreeCare>(*this, env, config_.client, config_.name, config_.node.bug);
+  menders_ = &add<TreeCare>(*this, *index_, env, config_.client, config_.name, config_.node.bug);
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
-  conflicts_ = &add<ConflictCare>(*this, *client_, env, ancestors_from_history(*this, *client_, env), compare);
-  add<PastService>(*history_, node_, *client_, env, *peers_, conflicts_->index(), store_);
+  conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
+  add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
   feed_ = &add<NameFeed>(store_, env);
 }
 
@@ -68,6 +95,7 @@ const Command* Host::command_of(const cluster::Request& request) const {
 void Host::serve(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
   const auto rule = rule_of(request, command_of(request));
   if (!may_call(rule.access, caller)) return reply(refusal_of(rule, caller, config_.name, config_.socket));
+  if (caller == Caller::kRemoteClient) drop_checksums(request);
   if (rule.when == Command::When::kAtOnce || caller == Caller::kRemoteClient)
     return dispatch(caller, std::move(request), ttl_ms, std::move(reply));
   fresh_answers_.ask(node_, platform_.now(), ttl_ms,
@@ -115,10 +143,14 @@ void Host::synced(std::vector<std::uint64_t> tokens, Result<void> outcome) {
 
 Result<void> Host::apply(Batch& batch) {
   for (const auto& one : services_) one.service->saving(batch);
-  const auto changing = [this](const RowKey& key, const Row& before, const Row& after) {
-    for (const auto& one : services_) one.service->changing(key, before, after);
-  };
-  auto done = history_ ? history_->apply(batch, platform_.env().wall_ns(), changing) : store_.apply(batch);
+  const auto before = index_ ? rows_before(store_, batch) : std::vector<Row>();
+  for (std::size_t i = 0; i < before.size(); ++i) {
+    const auto& [key, row] = batch.rows[i];
+    if (key.volume != kVolumeHome) continue;
+    for (const auto& one : services_) one.service->changing(key, before[i], row);
+  }
+  if (index_ && (batch.meta || config_.node.bug != cluster::PlantedBug::kSkipRowIndex)) index_->add_to(batch, before);
+  auto done = history_ ? history_->apply(batch, before, platform_.env().wall_ns()) : store_.apply(batch);
   if (!done) return done;
   for (const auto& one : services_) one.service->saved(batch);
   return {};

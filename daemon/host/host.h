@@ -4,7 +4,7 @@
 // Invariants:
 //  - Each request passes the table of commands and rights (commands.h).
 //  - Each request is answered once, unless the host ends first.
-//  - Each batch of the node passes the history, and each service hears of it.
+//  - Each batch of the node passes the index of rows and the history, and each service hears of it.
 //
 // Threading: one thread, that of the platform.
 #pragma once
@@ -22,9 +22,12 @@
 
 namespace kinfs::daemon {
 
+struct Checkpoint;
 class ConflictCare;
 class History;
 class NameFeed;
+class RowIndex;
+class TreeCare;
 
 struct HostConfig {
   enum class Services : std::uint8_t {
@@ -85,7 +88,7 @@ class Host final : public NodeAccess {
   Task<Result<Bytes>> compute(Platform::Work work);
   /// These five need start(). client() needs the menders, and the last three need all services.
   PeerCalls& peers() { return *peers_; }
-  Client& client() { return *client_; }
+  Client& client();
   const ConflictCare& conflicts() const { return *conflicts_; }
   History& history() { return *history_; }
   NameFeed& feed() { return *feed_; }
@@ -104,6 +107,7 @@ class Host final : public NodeAccess {
     std::int64_t until_ms = 0;
   };
   void add_services();
+  Checkpoint checkpoint();
   Service& adopt(std::unique_ptr<Service> service);
   /// Returns the row of an AdminRequest; null if there is none.
   const Command* command_of(const cluster::Request& request) const;
@@ -118,12 +122,13 @@ class Host final : public NodeAccess {
   Store& store_;
   Platform& platform_;
   cluster::Node node_;
+  std::unique_ptr<RowIndex> index_;   // null with Services::kNone
   std::unique_ptr<History> history_;  // null without Services::kAll
   Runner runner_;
   std::vector<Running> services_;
   std::map<std::string_view, Command> commands_;
   PeerCalls* peers_ = nullptr;
-  Client* client_ = nullptr;
+  TreeCare* menders_ = nullptr;
   ConflictCare* conflicts_ = nullptr;
   NameFeed* feed_ = nullptr;
   FreshAnswers fresh_answers_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "fs/format/keys.h"
+#include "fs/format/links.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -24,6 +25,7 @@ void NameFeed::changing(const RowKey& key, const Row& before, const Row& after) 
   const auto directory = key.volume == kVolumeHome ? fs::directory_of(key.partition_key) : std::nullopt;
   const auto name = fs::name_of(key.sort_key);
   if (!directory || (name.empty() && !key.sort_key.empty()) || name.size() > fs::kMaxNameBytes) return;
+  if (name.starts_with('/') && name != fs::kBodyName) return;
   const auto author = fs::author_of(before, after);
   if (author && mounts_.size() == 1 && mounts_.begin()->second.client == author) return;
   for (auto& change : fs::changes_of({*directory, std::string(name)}, before, after)) {

@@ -20,7 +20,7 @@ class Service {
   // The node is in the middle of its effects during these three, so they must make no request.
   /// The store is about to take `batch`, and may refuse it.
   virtual void saving(const Batch& /*batch*/) {}
-  /// Comes next for each row of a directory that the batch puts, on a host that has a history.
+  /// Comes next for each row of volume home that the batch puts.
   virtual void changing(const RowKey& /*key*/, const Row& /*before*/, const Row& /*after*/) {}
   /// The store has taken the batch.
   virtual void saved(const Batch& /*batch*/) {}

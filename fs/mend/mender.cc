@@ -8,15 +8,12 @@
 #include "fs/format/tops.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/orphan_rows.h"
-#include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
 namespace {
 
 constexpr std::size_t kMostAtOnce = 64;
-constexpr std::size_t kItemsAtOnce = 500;
 constexpr std::size_t kMostSettled = 50'000;
-constexpr std::size_t kMostMovedIn = 50'000;
 constexpr int kDeepest = 4096;  // of a path
 constexpr std::int64_t kMostMakingMs = 10'000;
 
@@ -97,17 +94,17 @@ void Mender::saved(const Batch& batch) {
     const RowId at{*id, std::string(name)};
     if (LateFiles::may_concern(row)) look_at_file(at, turn());
     if (const auto database = database_beside(at); database && row.is_live()) look_at_file(*database, turn());
-    auto named = taken_back(at, row);
     const auto names = directories_in(row);
     tell_units(at, row, names);
-    for (const auto& one : names) named.push_back(one.id);
-    const auto now = named.empty() ? std::nullopt : turn();
-    note_moved_in(at, now ? names : std::vector<Named>());
-    for (const auto& directory : named) {
-      if (now) names_[directory].insert(at);
-      look_at(directory, now);
-    }
+    for (const auto& one : names) look_at_name(one.id, at);
   }
+}
+
+/// Row `at` leads to the directory, or has done so.
+void Mender::look_at_name(const DirectoryId& id, const RowId& at) {
+  const auto turn = host_.turn(partition_of(volume_, partition_key(at.directory)));
+  if (turn) names_[id].insert(at);
+  look_at(id, turn);
 }
 
 std::vector<Mender::Named> Mender::directories_in(const Row& row) {
@@ -122,17 +119,19 @@ std::vector<Mender::Named> Mender::directories_in(const Row& row) {
   return out;
 }
 
-/// Returns the directories that had been moved to the row, and of whose names it has no trace now.
-std::vector<DirectoryId> Mender::taken_back(const RowId& at, const Row& row) const {
-  std::vector<DirectoryId> out;
-  for (auto [it, end] = moved_in_.equal_range(RowHash()(at)); it != end; ++it) {
-    const auto is_trace = [&save = it->second.save](const Version& version) {
+/// A move may be taken back after the directory's own row has learned of it, and then no row says whose name has gone.
+void Mender::changing(const RowKey& key, const Row& before, const Row& after) {
+  const auto parent = key.volume == volume_ ? directory_of(key.partition_key) : std::nullopt;
+  const auto name = name_of(key.sort_key);
+  if (!parent || name.empty()) return;
+  for (const auto& one : directories_in(before)) {
+    const auto is_trace = [&save = one.save](const Version& version) {
       const auto facts = facts_of(version);
       return version.event == save.event || (facts.origin == Facts::Origin::kContinued && facts.has_seen(save));
     };
-    if (std::none_of(row.versions.begin(), row.versions.end(), is_trace)) out.push_back(it->second.id);
+    if (one.was_moved && std::ranges::none_of(after.versions, is_trace))
+      look_at_name(one.id, {*parent, std::string(name)});
   }
-  return out;
 }
 
 void Mender::tell_units(const RowId& at, const Row& row, const std::vector<Named>& names) {
@@ -140,21 +139,6 @@ void Mender::tell_units(const RowId& at, const Row& row, const std::vector<Named
   directories.reserve(names.size());
   for (const auto& one : names) directories.push_back(one.id);
   units_.saw(at, row, directories);
-}
-
-void Mender::note_moved_in(const RowId& at, const std::vector<Named>& names) {
-  const auto hash = RowHash()(at);
-  moved_in_.erase(hash);
-  for (const auto& one : names) {
-    if (one.was_moved) moved_in_.emplace(hash, one);
-  }
-  if (moved_in_.size() <= kMostMovedIn) return;
-  std::vector<Hlc> clocks;
-  clocks.reserve(moved_in_.size());
-  for (const auto& [row, one] : moved_in_) clocks.push_back(one.save.hlc);
-  const auto middle = clocks.begin() + std::ssize(clocks) / 2;
-  std::nth_element(clocks.begin(), middle, clocks.end());
-  std::erase_if(moved_in_, [&](const auto& entry) { return entry.second.save.hlc <= *middle; });
 }
 
 /// Whether a name that is made or removed in the directory may change whether the directory is there.
@@ -191,38 +175,26 @@ Task<bool> Mender::retire(RowKey key) {
   co_return done.has_value();
 }
 
-void Mender::look_through_some() {
-  while (host_.store().sum(ItemKind::kRow, next_partition_).items == 0) {
-    after_.clear();
-    if (++next_partition_ == kPartitions) return;
-  }
-  const auto turn = host_.turn(next_partition_);
-  // The path to an own row may lead through the partitions of others.
-  const auto page = host_.store().items(ItemKind::kRow, next_partition_, after_, kItemsAtOnce);
-  after_ = page ? page->last : Bytes();
-  if (!page || page->complete) ++next_partition_, after_.clear();
-  if (!page) return;
-  for (const auto& item : page->items) {
-    const auto key = parse_row_key(item.key);
-    if (!key || key->volume != volume_) continue;
-    look_at_orphans(*key);
-    const auto id = directory_of(key->partition_key);
-    if (!id) continue;
-    if (key->sort_key == place_key()) look_at(*id, turn);
-    const std::string name(name_of(key->sort_key));
-    if (name.empty()) continue;
-    const auto row = host_.store().get(*key);
-    if (!row) continue;
-    if (LateFiles::may_concern(*row)) look_at_file({*id, name}, turn);
-    const auto names = directories_in(*row);
-    tell_units({*id, name}, *row, names);
-    if (turn) note_moved_in({*id, name}, names);
-  }
+bool Mender::may_concern(const RowKey& key, const Row& row) {
+  if (orphaned_name(key)) return row.is_live();
+  if (row.versions.empty() || !directory_of(key.partition_key)) return false;
+  return name_of(key.sort_key).empty() ? key.sort_key == place_key() : LateFiles::may_concern(row);
+}
+
+void Mender::found(const RowKey& key, const Row& row) {
+  look_at_orphans(key);
+  const auto id = directory_of(key.partition_key);
+  if (!id) return;
+  const auto turn = host_.turn(partition_of(key.volume, key.partition_key));
+  if (key.sort_key == place_key()) look_at(*id, turn);
+  const RowId at{*id, std::string(name_of(key.sort_key))};
+  if (at.name.empty()) return;
+  if (LateFiles::may_concern(row)) look_at_file(at, turn);
+  tell_units(at, row, directories_in(row));
 }
 
 void Mender::tick() {
   rows_.tick();
-  if (next_partition_ < kPartitions) look_through_some();
   units_.tick();
   for (const auto& id : directories_.take_due(env_.mono_ms(), kMostAtOnce)) {
     auto names = names_.extract(id);

@@ -15,7 +15,6 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <unordered_map>
 #include <unordered_set>
 #include <utility>
 #include <vector>
@@ -33,6 +32,8 @@ class MenderHost {
  public:
   virtual ~MenderHost() = default;
   virtual const Reader& store() = 0;
+  /// Returns the rows of the store that lead to `directory`; the one that has changed last comes last.
+  virtual std::vector<RowId> names_of(const DirectoryId& directory) = 0;
   /// Returns how many owners of the partition that answer come before this host; nullopt if it is no owner.
   virtual std::optional<std::size_t> turn(std::uint16_t partition) = 0;
   /// While this is on, rows are asked for at other hosts too, although this one owns them.
@@ -47,17 +48,19 @@ class Mender {
   Mender(Client& client, Env& env, VolumeId volume, MenderHost& host, LeftOut left_out = LeftOut::kNothing)
       : host_(host), env_(env), volume_(volume), left_out_(left_out), rows_(client, env, volume) {}
 
+  /// The store is about to replace a row.
+  void changing(const RowKey& key, const Row& before, const Row& after);
   /// The store has taken `batch`.
   void saved(const Batch& batch);
-  /// Goes through all rows, some at each tick(). Call it after a start: what was to be looked at is forgotten when the
-  /// process ends.
-  void look_through() { next_partition_ = 0; }
+  /// Whether found() may have to correct something for the row. False for nearly all rows.
+  static bool may_concern(const RowKey& key, const Row& row);
+  /// The store has `row` from earlier. After a start, call it for the rows of UnitMender::may_concern(), and for those
+  /// of may_concern() unless the last mender ended idle().
+  void found(const RowKey& key, const Row& row);
   /// Looks at the directories whose time has come. Call it several times a second.
   void tick();
   /// Whether nothing waits to be looked at.
-  bool idle() const {
-    return directories_.idle() && files_.idle() && orphans_.idle() && units_.idle() && next_partition_ == kPartitions;
-  }
+  bool idle() const { return directories_.idle() && files_.idle() && orphans_.idle() && units_.idle(); }
 
  private:
   using Names = std::map<RowId, RowPtr>;
@@ -71,10 +74,8 @@ class Mender {
   /// `turn`: see MenderHost::turn(); nullopt: others look at it.
   void look_at(const DirectoryId& id, std::optional<std::size_t> turn);
   static std::vector<Named> directories_in(const Row& row);
-  std::vector<DirectoryId> taken_back(const RowId& at, const Row& row) const;
-  void note_moved_in(const RowId& at, const std::vector<Named>& names);
+  void look_at_name(const DirectoryId& id, const RowId& at);
   void tell_units(const RowId& at, const Row& row, const std::vector<Named>& names);
-  void look_through_some();
   void look_at_file(const RowId& at, std::optional<std::size_t> turn);
   void look_at_orphans(const RowKey& key);
   Task<bool> retire(RowKey key);
@@ -116,15 +117,9 @@ class Mender {
   Schedule<DirectoryId> directories_;
   std::map<DirectoryId, std::set<RowId>> names_;                // that led to a directory when they were saved
   std::map<DirectoryId, std::pair<Hlc, std::int64_t>> making_;  // directories that programs may be making, since when
-  /// Directories by the RowHash of the name that they were moved to. A move may be taken back after the directory's own
-  /// row has learned of it, and then no row says whose name has gone. Only recent moves are taken back, so the older
-  /// half goes when there are too many.
-  std::unordered_multimap<std::size_t, Named> moved_in_;
   Schedule<RowId> files_;
   Schedule<RowKey> orphans_;
   std::unordered_set<DirectoryId, DirectoryHash> settled_;  // that are not of interest; not all of them
-  std::uint16_t next_partition_ = kPartitions;              // of look_through()
-  Bytes after_;                                             // the last row of it that was looked at
 };
 
 }  // namespace kinfs::fs

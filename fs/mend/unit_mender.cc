@@ -15,13 +15,25 @@ constexpr std::size_t kUnitRowsAtOnce = 16;
 constexpr std::size_t kMostNamesRead = 512;   // of a linked file
 constexpr std::size_t kMostMembersRead = 16;  // for the anchor of one row
 
+/// Returns the rows that lead to `at`, and `at` itself, from the highest one that is known.
+std::vector<RowId> rows_down_to(MenderHost& host, const RowId& at) {
+  constexpr std::size_t kMostDepth = 64;  // also ends a loop
+  std::vector<RowId> out{at};
+  while (out.size() < kMostDepth) {
+    auto names = host.names_of(out.back().directory);
+    if (names.empty()) break;
+    out.push_back(std::move(names.back()));
+  }
+  return {out.rbegin(), out.rend()};
+}
+
 }  // namespace
 
 /// Reads the rows around one row by their paths, and notes which ones it has read.
 class UnitMender::Paths {
  public:
   Paths(UnitMender& mender, const RowId& at, std::set<RowId>* read) : mender_(mender), read_(*read) {
-    for (auto& row : mender.directories_.way_to(at)) {
+    for (auto& row : rows_down_to(mender.host_, at)) {
       folders_[own_] = row.directory;
       own_ += '/' + row.name;
     }
@@ -60,12 +72,15 @@ class UnitMender::Paths {
   std::set<RowId>& read_;
 };
 
-void UnitMender::saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories) {
-  directories_.note(at, directories);
-  const auto live = std::ranges::count(row.versions, false, &Version::tombstone);
-  const auto files = live - std::ssize(directories);
+bool UnitMender::may_concern(const RowId& at, const Row& row, std::size_t directories) {
+  const auto live = static_cast<std::size_t>(std::ranges::count(row.versions, false, &Version::tombstone));
+  const auto files = live - directories;
   const auto is_removal = [](const Version& one) { return one.tombstone && facts_of(one).is_removal; };
-  if (files > 1 || (files == 1 && !is_body(at) && std::ranges::any_of(row.versions, is_removal))) {
+  return files > 1 || (files == 1 && !is_body(at) && std::ranges::any_of(row.versions, is_removal));
+}
+
+void UnitMender::saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories) {
+  if (may_concern(at, row, directories.size())) {
     look_at(at);
   } else {
     forget(at);

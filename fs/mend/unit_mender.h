@@ -12,7 +12,6 @@
 #include <string>
 #include <vector>
 
-#include "fs/mend/directory_names.h"
 #include "fs/mend/packed_refs.h"
 #include "fs/mend/schedule.h"
 #include "fs/mend/unit_choice.h"
@@ -27,6 +26,8 @@ class UnitMender {
   UnitMender(RowClient& rows, Env& env, VolumeId volume, MenderHost& host)
       : rows_(rows), env_(env), volume_(volume), host_(host) {}
 
+  /// Whether the row may need a choice. `directories`: the number of its versions that lead to one.
+  static bool may_concern(const RowId& at, const Row& row, std::size_t directories);
   /// The store has `row`, which leads to `directories`.
   void saw(const RowId& at, const Row& row, const std::vector<DirectoryId>& directories);
   /// Looks at the rows whose time has come. Call it several times a second.
@@ -59,7 +60,6 @@ class UnitMender {
   const VolumeId volume_;
   MenderHost& host_;
   PackedRefs packed_refs_{rows_, volume_};
-  DirectoryNames directories_;
   Schedule<RowId> schedule_;
   std::map<RowId, Contested> contested_;
   std::map<RowId, std::set<RowId>> readers_;  // the reverse of Contested::read

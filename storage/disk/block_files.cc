@@ -252,6 +252,11 @@ bool BlockFiles::may_be_lost(const BlockLocation& at) const {
   return lost_from_ && Position(at.segment, at.offset) >= *lost_from_;
 }
 
+BlockFiles::Position BlockFiles::end() const {
+  const std::lock_guard lock(mutex_);
+  return sizes_.empty() ? Position() : Position(*sizes_.rbegin());
+}
+
 void BlockFiles::doubt_cache() {
   std::vector<std::uint32_t> segments;
   {

@@ -41,6 +41,7 @@ namespace kinfs {
 class BlockFiles {
  public:
   static constexpr std::uint64_t kSegmentBytes = 256ull << 20;
+  using Position = std::pair<std::uint32_t, std::uint64_t>;  // segment and offset
 
   /// Opens the segments in `directory`, which must exist. Fails with kFormat for a segment of another version, and
   /// with kIo if a segment cannot be read.
@@ -63,6 +64,10 @@ class BlockFiles {
   /// Whether the block lies behind the last sync that SYNCED records. If its bytes are wrong then, a power cut has
   /// taken them. False if SYNCED does not say where that sync ended: the block may have been freed.
   bool may_be_lost(const BlockLocation& at) const;
+  /// Returns the end of the newest segment.
+  Position end() const;
+  /// Whether the last sync before open() reached end(), as SYNCED records it.
+  bool was_all_synced() const { return lost_from_ == end(); }
   /// Makes read() fetch bytes in doubt from the disk from now on. After a failed fsync, the kernel may show data
   /// that it could not write, and call the pages clean.
   void doubt_cache();
@@ -84,8 +89,6 @@ class BlockFiles {
   std::uint64_t bytes() const;
 
  private:
-  using Position = std::pair<std::uint32_t, std::uint64_t>;  // segment and offset
-
   BlockFiles(std::string directory, std::uint64_t segment_bytes)
       : directory_(std::move(directory)), segment_bytes_(segment_bytes) {}
 

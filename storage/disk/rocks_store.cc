@@ -18,6 +18,7 @@
 #include <set>
 
 #include "storage/disk/block_files.h"
+#include "storage/disk/checkpoint.h"
 #include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
 #include "storage/disk/disk_room.h"
@@ -30,6 +31,7 @@
 #include "storage/disk/rocks_marks.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_order.h"
+#include "storage/disk/rocks_past.h"
 #include "storage/disk/rocks_patches.h"
 #include "storage/disk/rocks_refs.h"
 #include "storage/disk/rocks_salvage.h"
@@ -86,7 +88,9 @@ class Rocks : public Store {
   ItemSum sum(ItemKind kind, std::uint16_t partition) const override { return items_->sum(kind, partition); }
   LeafSums leaf_sums(ItemKind kind, std::uint16_t p) const override { return items_->leaf_sums(kind, p); }
   Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const override;
-  Result<PastEntries> past(ByteView prefix, ByteView from, ScanLimit limit) const override;
+  Result<PastEntries> past(ByteView prefix, ByteView from, ScanLimit limit) const override {
+    return past_table_->read(prefix, from, limit);
+  }
   StoreUsage usage() const override;
   void forget_cached() const override {
     items_->forget_seen();
@@ -115,7 +119,7 @@ class Rocks : public Store {
   Result<void> mark_all_blocks();
   Result<void> check_log();
   bool has_room_to_go_on() const;
-  Result<void> write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums = {});
+  Result<void> write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums = {}, bool drops_checkpoint = true);
 
   Result<void> erase_blocks(rocksdb::WriteBatch& out, const std::vector<BlockKey>& keys, SumChanges& sums,
                             std::vector<BlockLocation>& freed) const;
@@ -139,6 +143,7 @@ class Rocks : public Store {
   std::unique_ptr<RocksHints> hints_;
   std::unique_ptr<RocksPatches> patches_;
   std::unique_ptr<RocksMarks> marks_;
+  std::unique_ptr<RocksPast> past_table_;
   bool keeps_marks_ = false;  // the format level allows it
   mutable PageSums page_sums_;
   // Held while RocksDB writes, and guards these fields.
@@ -216,6 +221,7 @@ Result<void> Rocks::start() {
   const auto index = [this](const BlockKey& key) { return location_of(key); };
   patches_ = std::make_unique<RocksPatches>(*db_, past_, path(), index);
   marks_ = std::make_unique<RocksMarks>(*db_, past_, index);
+  past_table_ = std::make_unique<RocksPast>(*db_, past_, *blocks_, path());
   keeps_marks_ = meta().value_or(std::nullopt).value_or(NodeMeta{}).level >= FormatLevel::kWriters;
   mark->renew();
   if (auto ok = mark_what_was_cut(); !ok) return ok;
@@ -438,24 +444,6 @@ Result<TreeRefPage> Rocks::tree_refs(ByteView prefix, ByteView after, std::size_
   return read_refs(*db_, {families_[kRefs], families_[kMeta]}, path(), prefix, after, limit);
 }
 
-Result<PastEntries> Rocks::past(ByteView prefix, ByteView from, ScanLimit limit) const {
-  Bytes end(prefix.substr(0, prefix.find_last_not_of('\xff') + 1));
-  if (!end.empty()) ++end.back();
-  const Slice upper = slice(end);
-  auto options = iteration();
-  if (!end.empty()) options.iterate_upper_bound = &upper;  // or a seek would pass over all erased keys that follow
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, past_));
-  PastEntries out;
-  std::size_t bytes = 0;
-  for (it->Seek(slice(std::max(prefix, from))); it->Valid(); it->Next()) {
-    out.emplace_back(view(it->key()), view(it->value()));
-    bytes += it->value().size();
-    if (out.size() >= limit.rows || bytes >= limit.bytes) break;
-  }
-  if (!it->status().ok()) return rocks_fail(it->status(), path());
-  return out;
-}
-
 StoreUsage Rocks::usage() const {
   auto usage = usage_of_disk(path());
   db_->GetIntProperty(families_[kRows], rocksdb::DB::Properties::kEstimateNumKeys, &usage.rows_estimate);
@@ -506,7 +494,8 @@ Result<void> Rocks::check_log() {
   return ok ? ok : fail(Errc::kBusy, ok.error().text);
 }
 
-Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums) {
+Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums, bool drops_checkpoint) {
+  if (drops_checkpoint) past_table_->drop_checkpoint(batch);
   const auto leaves = items_->add_to(batch, sums);
   // Batches that free space, and the node's record, may use the reserve.
   if (auto ok = room_.take(path(), batch.GetDataSize(), frees ? 0 : 1); !ok) return ok;
@@ -517,6 +506,7 @@ Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChang
     return write_fail(status, path());
   }
   items_->written(leaves);
+  if (drops_checkpoint) past_table_->checkpoint_dropped();
   return {};
 }
 
@@ -545,14 +535,13 @@ Result<void> Rocks::apply(const Batch& batch) {
   RocksHints::Changes changes;
   if (auto ok = hints_->gather_hints(out, batch, changes); !ok) return ok;
   write_refs(batch, {families_[kRefs], families_[kMeta]}, out);
-  for (const auto& [key, value] : batch.put_past) out.Put(past_, key, value);
-  for (const auto& key : batch.drop_past) out.Delete(past_, key);
+  past_table_->add(out, batch);
   if (batch.meta) {
     out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
     out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
     out.Put(families_[kMeta], slice(kLevelWordsKey), encode_level_words(batch.meta->level_words));
   }
-  if (auto ok = write(out, batch.makes_room(), sums); !ok) return ok;
+  if (auto ok = write(out, batch.makes_room(), sums, ends_checkpoint(batch)); !ok) return ok;
   hints_->note_hints(batch, changes);
   if (batch.meta) keeps_marks_ = batch.meta->level >= FormatLevel::kWriters;
   to_free(freed);
@@ -709,6 +698,7 @@ Result<void> Rocks::sync() {
 }
 
 Result<std::uint64_t> Rocks::forget_lost_blocks() {
+  if (blocks_->was_all_synced() && past_table_->has_checkpoint_of_blocks()) return 0;
   blocks_->doubt_cache();
   const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kBlocks]));
   rocksdb::WriteBatch lost;

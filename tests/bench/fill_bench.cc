@@ -53,6 +53,8 @@ class Filler {
       if (number % kNamesInFolder == 0) lower = make_folder(upper, std::to_string(folder % kNamesInFolder));
       make_file(lower, number);
     }
+    batch_.meta = must(store_.meta());
+    if (batch_.meta) ++batch_.meta->boot;  // as a run of an older release, which keeps no index of rows
     must(store_.apply(std::exchange(batch_, {})));
     must(store_.sync());
   }

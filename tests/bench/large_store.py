@@ -6,32 +6,39 @@
 
 It needs root. One host gets a tenth of the files, and then another gets all of them (fill_bench.cc); five million
 files have 2 TB, but take little disk. The cost of a step is the processor time of the daemon until it is calm again,
-without what it takes when it is calm. Exits with 1 if the larger store costs more than twice as much in any row, or its
-daemon takes more than 500 MiB.
+without what it takes when it is calm. The first start reads the whole store, as after an upgrade. The daemon is then
+killed, and started as after a reboot. Exits with 1 if any later step costs more than twice as much in the larger store,
+or a daemon takes more than 500 MiB.
 """
 import argparse
-import glob
+import contextlib
 import os
 import re
 import statistics
 import subprocess
 import sys
 import time
-from typing import Callable
+from typing import Callable, Iterator
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 from lab import Lab, must, program, read, wait_until, write  # noqa: E402
 
 KEEP_SECONDS = 10  # the setting reclaim_after_s; no step of the upkeep waits longer than that for the one before
 CALM_SECONDS = 2 * KEEP_SECONDS
+CHECKPOINT_SECONDS = 61 - CALM_SECONDS  # a daemon renews its checkpoint within a minute
 CALM_SHARE = 0.02  # of a core; the scrub takes less
 LEAST_SECONDS = 0.05  # less than that is noise
 MOST_RATIO, MOST_MIB = 2, 500
-MEMORY = "the daemon's peak, MiB"
+FIRST, FIRST_MEMORY, MEMORY = "first start, processor s", "its peak, MiB", "the daemon's peak, MiB"
 
 
 def processor_seconds(pid: int) -> float:
-    return sum(int(read(path).split()[0]) for path in glob.glob(f"/proc/{pid}/task/*/schedstat")) / 1e9
+    """Includes the threads that have ended. The clock is that of clock_getcpuclockid(3)."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def peak_mib(pid: int) -> float:
+    return int(re.findall(rb"VmHWM:\s+(\d+)", read(f"/proc/{pid}/status"))[0]) / 1024
 
 
 def until_calm(pid: int, before: float, began: float) -> float:
@@ -67,8 +74,20 @@ def measure_running(lab: Lab, pid: int) -> dict[str, float]:
     out["save of 200 bytes, processor s"] = cost(pid, lambda: write(f"{folder}/1", os.urandom(200)))
     out["save of 4 MiB, processor s"] = cost(pid, lambda: write(f"{folder}/20", os.urandom(4 << 20)))
     out["kinfs status, s"] = statistics.median(seconds_of(lambda: lab.kinfs(1, "status")) for _ in range(9))
-    out[MEMORY] = int(re.search(rb"VmHWM:\s+(\d+)", read(f"/proc/{pid}/status"))[1]) / 1024
+    out[MEMORY] = peak_mib(pid)
     return out
+
+
+@contextlib.contextmanager
+def running(lab: Lab, config: str) -> Iterator[int]:
+    """Starts the daemon without the file that vouches for its last run, and gives its pid."""
+    os.remove(re.findall(r'^socket = "(.*)"', read(config).decode(), re.M)[0] + ".run")
+    with open(lab.state("host1", "kinfsd.log"), "ab") as log, \
+            subprocess.Popen([program("kinfsd"), "--config", config], stderr=log) as daemon:
+        try:
+            yield daemon.pid
+        finally:
+            daemon.kill()
 
 
 def measure(files: int) -> dict[str, float]:
@@ -78,12 +97,11 @@ def measure(files: int) -> dict[str, float]:
         config = lab.state("host1", "kinfsd.toml")  # `kinfs lab start` would write it anew
         write(config, read(config).decode().replace("[cluster]\n", f"[cluster]\nreclaim_after_s = {KEEP_SECONDS}\n"))
         must(program("kinfsd"), "--config", config, "--check-config")
-        with open(lab.state("host1", "kinfsd.log"), "ab") as log, \
-                subprocess.Popen([program("kinfsd"), "--config", config], stderr=log) as daemon:
-            try:
-                return measure_running(lab, daemon.pid)
-            finally:
-                daemon.terminate()
+        with running(lab, config) as pid:
+            first = {FIRST: until_calm(pid, 0, time.monotonic()), FIRST_MEMORY: peak_mib(pid)}
+            time.sleep(CHECKPOINT_SECONDS)  # tidy: allow sleep, nothing shows that a checkpoint is written
+        with running(lab, config) as pid:
+            return first | measure_running(lab, pid)
 
 
 def main() -> int:
@@ -97,7 +115,8 @@ def main() -> int:
     ratios = {row: max(large[row], LEAST_SECONDS) / max(small[row], LEAST_SECONDS) for row in small}
     for row, ratio in ratios.items():
         print(f"{row:32}{small[row]:11.2f}{large[row]:11.2f}{ratio:7.1f}")
-    return int(large[MEMORY] > MOST_MIB or any(ratios[row] > MOST_RATIO for row in ratios if row != MEMORY))
+    worst = max(ratio for row, ratio in ratios.items() if row not in (FIRST, FIRST_MEMORY, MEMORY))
+    return int(max(large[FIRST_MEMORY], large[MEMORY]) > MOST_MIB or worst > MOST_RATIO)
 
 
 if __name__ == "__main__":

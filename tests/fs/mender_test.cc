@@ -8,21 +8,11 @@
 #include <string>
 #include <vector>
 
+#include "mender_host.h"
 #include "mount_fixture.h"
-#include "sim/mem_store.h"
 
 namespace kinfs::fs::test {
 namespace {
-
-/// The daemon of host c: the first owner of all rows.
-class Daemon : public MenderHost {
- public:
-  const Reader& store() override { return rows; }
-  std::optional<std::size_t> turn(std::uint16_t /*partition*/) override { return 0; }
-  void ask_others(bool /*on*/) override {}
-
-  MemStore rows;
-};
 
 class Mending : public Hosts {
  protected:
@@ -34,8 +24,7 @@ class Mending : public Hosts {
       for (const auto& [key, row] : cluster.rows(2)) {
         if (daemon.rows.get(key) != row) batch.rows.emplace_back(key, row);
       }
-      MUST(daemon.rows.apply(batch));
-      mender->saved(batch);
+      MUST(daemon.save(batch, *mender));
       if (mender->idle()) return;
       cluster.advance_ms(1000);
       mender->tick();
@@ -45,7 +34,10 @@ class Mending : public Hosts {
   }
   void restart_daemon() {
     mender = std::make_unique<Mender>(c.client, c.env, kVolumeHome, daemon);
-    mender->look_through();
+    for (const auto& key : daemon.rows.row_keys()) {
+      if (const auto stored = daemon.rows.get(key).value(); Mender::may_concern(key, stored))
+        mender->found(key, stored);
+    }
     while (!mender->idle()) {
       cluster.advance_ms(1);
       mender->tick();
@@ -135,7 +127,7 @@ class Mending : public Hosts {
   }
 
   RowClient rows{b.client, b.env, kVolumeHome};
-  Daemon daemon;
+  MenderDaemon daemon;
   std::unique_ptr<Mender> mender = std::make_unique<Mender>(c.client, c.env, kVolumeHome, daemon);
 };
 

@@ -6,8 +6,8 @@
 #include "fs/format/keys.h"
 #include "fs/mend/mender.h"
 #include "fs/merge/lock_files.h"
+#include "mender_host.h"
 #include "mount_fixture.h"
-#include "sim/mem_store.h"
 
 namespace kinfs::fs::test {
 namespace {
@@ -29,12 +29,8 @@ TEST(LockNames, AreNoDocuments) {
 }
 
 /// Host a has committed, and host b has saved the index and the configuration later, apart from it.
-class Repository : public Hosts, public MenderHost {
+class Repository : public Hosts {
  protected:
-  const Reader& store() override { return stored; }
-  std::optional<std::size_t> turn(std::uint16_t /*partition*/) override { return 0; }
-  void ask_others(bool /*on*/) override {}
-
   void SetUp() override {
     MUST(b.mkdir(".git"));
     MUST(b.write(".git/HEAD", "ref: main\n"));
@@ -58,10 +54,9 @@ class Repository : public Hosts, public MenderHost {
     for (int second = 0; second < 30; ++second) {
       Batch batch;
       for (const auto& [key, row] : cluster.rows(2)) {
-        if (name_of(key.sort_key) != late && stored.get(key) != row) batch.rows.emplace_back(key, row);
+        if (name_of(key.sort_key) != late && daemon.rows.get(key) != row) batch.rows.emplace_back(key, row);
       }
-      MUST(stored.apply(batch));
-      mender.saved(batch);
+      MUST(daemon.save(batch, mender));
       later();
       if (mender.idle()) return;
       mender.tick();
@@ -70,8 +65,8 @@ class Repository : public Hosts, public MenderHost {
     FAIL() << "mending has no end";
   }
 
-  MemStore stored;
-  Mender mender{c.client, c.env, kVolumeHome, *this};
+  MenderDaemon daemon;
+  Mender mender{c.client, c.env, kVolumeHome, daemon};
 };
 
 TEST_F(Repository, ATipThatArrivesLateOverturnsTheChoice) {

@@ -11,7 +11,7 @@ add_library(kinfs_simulation STATIC
             theft_checker.cc world_disks.cc upgrader.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
-            mixed_rivals.cc local_host.cc album.cc costs.cc year.cc)
+            mixed_rivals.cc local_host.cc album.cc costs.cc year.cc start_checker.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -98,6 +98,7 @@ scenario_finds(94_space_comes_back_in_a_team pass-reclaimed name-needs-twice kee
 scenario_finds(95_deltas trust-delta only-delta)
 scenario_finds(96_commits commit-rows-alone)
 scenario_finds(97_short_inventories shorten-inventory settle-unused)
+scenario_finds(98_checkpoints checkpoint-no-work)
 
 # Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk
@@ -135,7 +136,7 @@ add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..80
          --bug forget-leases,forget-lock-owners,lock-by-one-vote,jump-lock-queue,skip-renewals,take-unseen)
 add_test(NAME sim_all COMMAND kinfs-sim --all --seeds 1001..1100)
 set(all_bugs drop-orphans close-early forget-reads trust-past-rights miss-linked-logs trust-clocks share-local-folders
-             forget-closings)
+             forget-closings skip-row-index)
 string(REPLACE ";" "," all_bugs "${all_bugs}")
 add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1001..2000
          --bug ${all_bugs})

@@ -51,6 +51,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"take-without-value", PlantedBug::kTakeWithoutValue},
     {"settle-unused", PlantedBug::kSettleUnused},
     {"shorten-inventory", PlantedBug::kShortenInventory},
+    {"checkpoint-no-work", PlantedBug::kCheckpointNoWork},
+    {"skip-row-index", PlantedBug::kSkipRowIndex},
     {"trust-delta", PlantedBug::kTrustDelta},
     {"confirm-without-base", PlantedBug::kConfirmWithoutBase},
     {"forget-block-hint", PlantedBug::kForgetBlockHint},

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "storage/disk/checkpoint.h"
 #include "storage/disk/damage.h"
 #include "storage/model/record_codec.h"
 
@@ -296,6 +297,11 @@ std::optional<Bytes> MemStore::set_past(const Bytes& key, const std::optional<By
   return before ? std::optional(std::move(before.mapped())) : std::nullopt;
 }
 
+void MemStore::drop_checkpoint() {
+  const Bytes key(kCheckpointKey);
+  if (auto before = set_past(key, std::nullopt)) undo_.emplace_back(PastUndo{key, std::move(before)});
+}
+
 StoreUsage MemStore::usage() const {
   const std::lock_guard lock(mutex_);
   StoreUsage usage;
@@ -390,6 +396,7 @@ Result<void> MemStore::apply(const Batch& batch) {
   for (const TreeRef& ref : batch.drop_refs) set_ref(tree_ref_key(ref), std::nullopt);
   for (const auto& [key, value] : batch.put_past) undo_.emplace_back(PastUndo{key, set_past(key, value)});
   for (const auto& key : batch.drop_past) undo_.emplace_back(PastUndo{key, set_past(key, std::nullopt)});
+  if (ends_checkpoint(batch)) drop_checkpoint();
   if (batch.meta) {
     undo_.emplace_back(MetaUndo{std::move(meta_)});
     meta_ = batch.meta;
@@ -422,6 +429,7 @@ Result<void> MemStore::put_block(const BlockKey& key, const SharedBytes& bytes, 
   }
   if (place.put_at != 0) place.put_at = std::max(place.put_at, put_at);
   place.bytes = bytes;
+  drop_checkpoint();
   undo_ends_.push_back(undo_.size());
   return {};
 }

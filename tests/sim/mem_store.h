@@ -153,6 +153,7 @@ class MemStore : public Store {
   void set_ref(const Bytes& key, const std::optional<TreeRef>& ref);
   /// Returns the value before.
   std::optional<Bytes> set_past(const Bytes& key, const std::optional<Bytes>& value);
+  void drop_checkpoint();
   void set_sums(const SumChanges& changes);
   template <class Key>
   void set_hint(HintTable<Key>& table, NodeId target, const Key& key, std::uint64_t sequence);

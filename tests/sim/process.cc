@@ -5,6 +5,8 @@
 #include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 
+#include "sim/start_checker.h"
+
 namespace kinfs::sim {
 namespace {
 
@@ -34,6 +36,7 @@ void send_log_to(World* world) {
 World::Process::Process(World& world, std::size_t index, daemon::HostConfig config)
     : world_(world), index_(index), disk_(*world.hosts_[index].store), host_(std::move(config), *this, *this) {
   send_log_to(&world);
+  world.complaints.merge(check_start(disk_));
 }
 
 World::Process::~Process() {

@@ -16,10 +16,26 @@ constexpr std::size_t kPlacesAtOnce = 16;  // where they hold little
 /// Each start begins elsewhere in the interval: hosts that start together must not all read at the same time.
 void PartitionSums::start() {
   const std::int64_t interval_ms = core_.config.scrub_interval_ms;
-  const bool may_have_lost = core_.config.last_run.empty();
+  const bool may_have_lost = core_.config.last_run.empty() && !has_resumed_;
   const auto some_ms = core_.random() % static_cast<std::uint64_t>(interval_ms + 1);
   next_pass_ms_ =
       core_.now.mono_ms + (may_have_lost ? std::min(kFirstLookMs, interval_ms) : static_cast<std::int64_t>(some_ms));
+}
+
+void PartitionSums::resume(const UpkeepState& state) {
+  has_resumed_ = true;
+  for (const auto& [shard, clock] : state.graves) {
+    if (shard < kShards) known_[{ItemKind::kRow, shard}].clocks = RowClocks{.oldest = {}, .grave = {clock}};
+  }
+}
+
+void PartitionSums::add_to(UpkeepState& state) {
+  for (auto& [place, known] : known_) {
+    const auto [kind, shard] = place;
+    if (kind != ItemKind::kRow || !known.clocks || core_.store.sum(kind, shard).items == 0) continue;
+    take_saved(shard, known);
+    state.graves.push_back({shard, known.clocks->grave.value});
+  }
 }
 
 PartitionSum PartitionSums::of(ItemKind kind, std::uint16_t partition) const {

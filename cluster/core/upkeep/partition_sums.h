@@ -2,7 +2,7 @@
 //
 // The store updates the sums with each write; anti-entropy compares them first. The lowest clocks take a look at all
 // rows. A look goes page by page. It also adds up the items, and corrects the store's sums when they are wrong, as
-// after damage to the disk. Each partition is looked at now and then, soon after a start that may have lost something,
+// after damage to the disk. Each partition is looked at now and then, soon after a power cut in the middle of work,
 // and when a peer's sum differed although its items were the same.
 //
 // Threading: none.
@@ -44,6 +44,9 @@ class PartitionSums {
  public:
   explicit PartitionSums(Core& core) : core_(core) {}
   void start();
+  /// See Node::resume() and Node::upkeep_state().
+  void resume(const UpkeepState& state);
+  void add_to(UpkeepState& state);
   /// Call it before anything has saved in this tick.
   void tick();
 
@@ -67,7 +70,7 @@ class PartitionSums {
   };
   struct Known {
     std::optional<RowClocks> clocks;
-    std::uint64_t changes = 0;  // Core::changes() when the look began that found `clocks`
+    std::optional<std::uint64_t> changes;  // Core::changes() when the look of this run began that found `clocks`
     std::optional<Look> look;
   };
   void take_saved(std::uint16_t partition, Known& known);
@@ -77,6 +80,7 @@ class PartitionSums {
   Core& core_;
   std::map<Place, Known> known_;
   std::set<Place> doubted_;
+  bool has_resumed_ = false;
   std::int64_t next_ms_ = 0, next_pass_ms_ = 0;
   std::size_t next_ = 0;                         // index of the next place in the pass
   mutable std::map<Place, PartitionSum> first_;  // for PlantedBug::kStaleSums

@@ -73,13 +73,28 @@ bool Reclaimer::is_old(std::uint64_t put_at) const {
   return put_at != 0 && put_at + core_.config.reclaim_after_ms <= core_.age_ms();
 }
 
+void Reclaimer::resume(const UpkeepState& state) {
+  changed_files_ = ChangedFiles(state.to_reclaim);
+  layouts_ = state.owners;
+}
+
+void Reclaimer::add_to(UpkeepState& state) const {
+  auto files = changed_files_;
+  if (files_) files.add(*files_);
+  for (const auto& file_id : unsettled_) files.add(file_id);
+  for (const auto& [file_id, members] : kept_) files.add(file_id);  // to count them again
+  if (core_.bug(PlantedBug::kCheckpointNoWork)) (void)files.take();
+  state.to_reclaim = files.to_save();
+  state.owners = layouts_;
+}
+
 void Reclaimer::tick() {
   const std::int64_t after_ms = core_.config.reclaim_after_ms;
   if (after_ms == 0) return;
   const bool is_changing = core_.placement.history().changing();
   if (is_changing || !away().empty()) settled_ms_ = core_.now.mono_ms + refs_.settle_ms();
   // Then this host may become the one that looks at a block, without any change to the file.
-  const std::tuple layouts(core_.placement.head().id(), core_.placement.reading().id(), is_changing);
+  const UpkeepState::Owners layouts{core_.placement.head().id(), core_.placement.reading().id(), is_changing};
   if (std::exchange(layouts_, layouts) != layouts || !contacts_.are_kept()) changed_files_.add_all();
   if (book_ != core_.dots.contacts()) {
     book_ = core_.dots.contacts();

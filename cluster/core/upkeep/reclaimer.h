@@ -37,7 +37,6 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <tuple>
 #include <vector>
 
 #include "cluster/core/core.h"
@@ -50,6 +49,9 @@ class Reclaimer {
  public:
   Reclaimer(Core& core, const Contacts& contacts, const TreeRefs& refs)
       : core_(core), contacts_(contacts), refs_(refs) {}
+  /// See Node::resume() and Node::upkeep_state().
+  void resume(const UpkeepState& state);
+  void add_to(UpkeepState& state) const;
   /// Call it before anything has saved in this tick.
   void tick();
   /// Whether that was an answer to a question from here.
@@ -122,7 +124,7 @@ class Reclaimer {
   std::set<Bytes> unsettled_;
   std::int64_t unsettled_ms_ = 0, unsettled_pause_ms_ = 0;
   ContactBook book_;                              // as in the last tick
-  std::tuple<LayoutId, LayoutId, bool> layouts_;  // the same: the head, the one for reads, and whether they change
+  UpkeepState::Owners layouts_;                   // the same
   KeptBytes kept_, kept_in_pass_;
   std::uint32_t partition_ = 0;  // the present one; kPartitions: the pass has ended
   Bytes after_;                  // blocks up to this key of the partition are done

@@ -138,10 +138,18 @@ void TreeRefs::released(const Bytes& file_id) { unswept_.add(tree_ref_prefix(kVo
 std::optional<ChangedFiles> TreeRefs::unsettled() const {
   constexpr std::size_t kMostFiles = 2048;
   if (unswept_.has_more_than(kMostFiles) || (sweep_ && sweep_->files.has_more_than(kMostFiles))) return std::nullopt;
+  return all_unsettled();
+}
+
+ChangedFiles TreeRefs::all_unsettled() const {
   auto out = unswept_;
   if (sweep_) out.add(sweep_->files);
   return out;
 }
+
+void TreeRefs::resume(const UpkeepState& state) { unswept_ = ChangedFiles(state.to_sweep); }
+
+void TreeRefs::add_to(UpkeepState& state) const { state.to_sweep = all_unsettled().to_save(); }
 
 void TreeRefs::listed(NodeId node, bool has_changed) {
   kept_.replaced.erase(node);

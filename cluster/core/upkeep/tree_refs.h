@@ -9,7 +9,7 @@
 // out.
 //
 // A file is *settled* if a sweep has found all of its references in use, and no save has touched them since. Sweeps
-// pass over settled files. That is known only in memory, so the first sweep after a start reads all references.
+// pass over settled files. After a start without an UpkeepState, the first sweep reads all references.
 //
 // Times are of the node's age (NodeMeta::age_ms). Setting the clock does not change it, and it stands still while the
 // node does not run. So a reference may stay for longer than reclaim_after_ms, never for less. The age goes on while
@@ -45,6 +45,9 @@ class TreeRefs {
   };
 
   TreeRefs(Core& core, const Contacts& contacts) : core_(core), contacts_(contacts) {}
+  /// See Node::resume() and Node::upkeep_state().
+  void resume(const UpkeepState& state);
+  void add_to(UpkeepState& state) const;
   /// Call it before anything has saved in this tick.
   void tick();
   /// Keeps the trees of files that a client has open, as if their versions had been replaced now. The client repeats
@@ -84,6 +87,7 @@ class TreeRefs {
     ChangedFiles files;
   };
   std::optional<bool> is_named_by_row(const TreeRef& ref) const;
+  ChangedFiles all_unsettled() const;
   void notice_sleep();
   std::uint64_t open_for_ms(const TreeRef& ref) const;
   void runs_out(const TreeRef& ref);

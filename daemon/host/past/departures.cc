@@ -128,6 +128,12 @@ std::optional<Departure> departure_of_file(const fs::NamePlace& place, const Ver
   return out;
 }
 
+/// Whether another file has the bytes of `leaf` in the same place. A patch shares none, nor does a block without marks.
+bool shares_bytes(const Reader& store, const BlockKey& leaf, const Bytes& other_file) {
+  return store.marked(mark_of(leaf.hash), UINT64_MAX).size() > 1 && !store.patch_of(leaf) &&
+         !store.patch_of({leaf.volume, other_file, leaf.span, leaf.hash});
+}
+
 }  // namespace
 
 std::vector<Departure> departures(const fs::NamePlace& place, const Row& before, const Row& after,
@@ -194,7 +200,8 @@ bool is_quick_save(const Row& before, const Row& after) {
 std::uint64_t bytes_only_in(const Reader& store, const BlockTree& tree, const std::optional<BlockTree>& other,
                             std::uint64_t most) {
   if (tree == other) return 0;
-  if (!other || other->file_id != tree.file_id || other->level != tree.level || tree.level == 0) return most;
+  if (!other || other->level != tree.level || tree.level == 0) return most;
+  const bool is_one_file = other->file_id == tree.file_id;
   std::uint64_t out = 0;
   std::vector<std::pair<cluster::Subtree, Digest256>> left{{{tree.level, 0, tree.root}, other->root}};
   for (int nodes = 0; !left.empty(); ++nodes) {
@@ -202,14 +209,17 @@ std::uint64_t bytes_only_in(const Reader& store, const BlockTree& tree, const st
     left.pop_back();
     const auto span = cluster::span_of(top.level, top.index);
     const auto own = store.get_block({kVolumeHome, tree.file_id, span, top.hash});
-    const auto theirs = store.get_block({kVolumeHome, tree.file_id, span, other_hash});
+    const auto theirs = store.get_block({kVolumeHome, other->file_id, span, other_hash});
     if (!own || !theirs || nodes == kMostNodesCompared) return most;
     out += (*own)->size();
     const auto others = cluster::children(top, **theirs);
     for (const auto& child : cluster::children(top, **own)) {
       const auto same = std::ranges::lower_bound(others, child.index, {}, &cluster::Subtree::index);
       const auto hash = same != others.end() && same->index == child.index ? same->hash : Digest256{};
-      if (hash == child.hash) continue;
+      if (hash == child.hash && is_one_file) continue;
+      if (hash == child.hash && child.level == 0 &&
+          shares_bytes(store, {kVolumeHome, tree.file_id, span, hash}, other->file_id))
+        continue;
       if (child.level == 0) out += BlockTree::kLeafBytes;
       if (child.level > 0) left.emplace_back(child, hash);
     }

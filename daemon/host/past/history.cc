@@ -76,24 +76,21 @@ void History::note_snapshot_row(const RowKey& key, const Row& row) {
   to_sweep_[directory].snapshots.insert(key.partition_key);
 }
 
-Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& changes) {
-  const auto refs = batch.put_refs.size(), orphans = new_orphans_.size();
-  std::map<RowKey, const Row*> states;  // a batch may have several of one row
-  for (const auto& [key, row] : batch.rows) {
+Result<void> History::apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns) {
+  const auto entries = batch.put_past.size(), refs = batch.put_refs.size(), orphans = new_orphans_.size();
+  for (std::size_t i = 0; i < batch.rows.size(); ++i) {
+    const auto& [key, row] = batch.rows[i];
     if (key.volume != kVolumeHome) continue;
     if (key.partition_key == fs::kForgottenPartition) learn_order(key.sort_key);
     if (key.partition_key.starts_with(fs::kSnapshotPrefix)) note_snapshot_row(key, row);
     const auto directory = fs::directory_of(key.partition_key);
     const auto lost_name = fs::orphaned_name(key);
     if (!lost_name && (!directory || !has_history(key))) continue;
-    const auto* earlier = batch.rows.size() > 1 ? std::exchange(states[key], &row) : nullptr;
-    const auto stored = earlier != nullptr ? Row{} : store_.get(key).value_or(Row{});
-    const auto& before = earlier != nullptr ? *earlier : stored;
+    const auto& before = replaced[i];
     if (lost_name) {
       take_orphans(*lost_name, before, row, wall_ns, &batch);
       continue;
     }
-    if (changes) changes(key, before, row);
     const fs::NamePlace place{*directory, fs::name_of(key.sort_key)};
     if (is_off()) {
       has_forgotten_ |=
@@ -106,8 +103,8 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
     note_arrivals(place, before, row, wall_ns, &batch);
   }
   auto done = store_.apply(batch);
-  if (batch.put_past.empty()) return done;
-  batch.put_past.clear();
+  if (batch.put_past.size() == entries) return done;
+  batch.put_past.resize(entries);
   batch.put_refs.resize(refs);
   if (new_orphans_.size() != orphans) return done;  // the row has the only copy, and the mender tries again
   if (done || done.error().code != Errc::kNoSpace) return done;
@@ -117,6 +114,9 @@ Result<void> History::apply(Batch& batch, std::int64_t wall_ns, const Changes& c
 void History::note_arrivals(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns,
                             Batch* batch) {
   for (const auto& version : after.versions) {
+    if (version.tree && !before.has_event(version.event)) {
+      if (const auto stamp = std::exchange(pace_of(place).unshared, 0)) succeeded_.emplace_back(stamp, *version.tree);
+    }
     const bool is_early = fs::came_ns(version) > wall_ns + fs::kSecondNs;
     const bool is_restored = fs::is_restored(version);
     if ((!is_early && !is_restored) || before.has_event(version.event)) continue;
@@ -145,7 +145,8 @@ void History::take_row(const fs::NamePlace& place, const Row& before, const Row&
     PastArrival arrival{directory, {name, before.versions.front(), fs::Fate::kRemoved, wall_ns}};
     arrival.markers = after.versions;
     arrival.record.received_ns = wall_ns;
-    return append(std::move(arrival), now_ns, batch);
+    append(std::move(arrival), now_ns, batch);
+    return;
   }
   for (auto& one : departures(place, before, after, wall_ns)) {
     one.record.received_ns = wall_ns;
@@ -173,6 +174,8 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
   }
   std::uint64_t block_bytes = 0;
   const auto& tree = record.version.tree;
+  // A comparison with another file reads too much for the path of a write, and that file may come later.
+  const auto is_of_file = [&](const auto& other) { return tree && other && other->file_id == tree->file_id; };
   if (one.may_be_thinned) {
     auto& pace = pace_of({directory, record.name});
     const bool is_brief = std::abs(record.went_ns - fs::came_ns(record.version)) < fs::kSecondNs;
@@ -182,20 +185,25 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
     }
     if (is_brief) pace.busy_until_ns = std::max(pace.busy_until_ns, now_ns) + fs::kSecondNs;
     if (const auto skipped = std::exchange(pace.skipped, std::nullopt); skipped && tree)
-      block_bytes = bytes_only_in(store_, *skipped, tree, one.tree_bytes);
+      block_bytes = is_of_file(skipped) ? bytes_only_in(store_, *skipped, tree, one.tree_bytes) : one.tree_bytes;
   }
-  if (tree) block_bytes += bytes_only_in(store_, *tree, one.next_tree, one.tree_bytes - block_bytes);
-  append(arrival_of(directory, std::move(one), block_bytes), now_ns, batch);
+  const bool goes_on = is_of_file(one.next_tree);
+  const bool may_shrink = tree && !goes_on && block_bytes == 0;
+  const auto ended = may_shrink ? std::optional(fs::NamePlace{directory, record.name}) : std::nullopt;
+  const auto left = one.tree_bytes - block_bytes;
+  if (tree) block_bytes += goes_on ? bytes_only_in(store_, *tree, one.next_tree, left) : left;
+  const auto stamp = append(arrival_of(directory, std::move(one), block_bytes), now_ns, batch);
+  if (ended) pace_of(*ended).unshared = stamp;
 }
 
-void History::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
+std::uint64_t History::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {
   // The time of the directory is read once for a run of saves, and once for a run of removals.
   auto& run = pace_of({arrival.directory, arrival.record.fate == fs::Fate::kReplaced ? "" : "/"});
   if (std::exchange(run.busy_until_ns, now_ns + kRunPauseNs) < now_ns) {
     arrival.record.stat = store_.stat(kVolumeHome, fs::partition_key(arrival.directory)).value_or(PartitionStat{});
   }
   appended_ns_ = now_ns;
-  table_.append(std::move(arrival), now_ns, batch);
+  return table_.append(std::move(arrival), now_ns, batch);
 }
 
 Result<void> History::index_some() {

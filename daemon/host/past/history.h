@@ -4,11 +4,11 @@
 // Threading: the thread of the node.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <set>
 #include <unordered_map>
 
-#include <functional>
 #include "daemon/host/past/departures.h"
 #include "daemon/host/past/mass_changes.h"
 #include "daemon/host/past/pressure.h"
@@ -20,10 +20,8 @@ class History {
  public:
   explicit History(Store& store);
 
-  using Changes = std::function<void(const RowKey& key, const Row& before, const Row& after)>;
-  /// Applies `batch` to the store, and adds the versions that it drops. Tells `changes` of each row of a directory
-  /// first, so that nobody else need read these.
-  Result<void> apply(Batch& batch, std::int64_t wall_ns, const Changes& changes = {});
+  /// Applies `batch` to the store, and adds the versions that it drops. `replaced`: see rows_before().
+  Result<void> apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns);
   /// Brings table() and state() up to date with apply().
   Result<void> index();
   /// Returns the next page of a directory's versions, from (place, stamp) on; none at the end. Leaves out those that
@@ -80,6 +78,7 @@ class History {
   struct Pace {
     std::int64_t busy_until_ns = 0;
     std::optional<BlockTree> skipped;  // of the first version that was left out since the last one was kept
+    std::uint64_t unshared = 0;        // the stamp of the last version, if it counts with all of its blocks
     bool is_spent(std::int64_t now_ns) const;
   };
 
@@ -91,7 +90,8 @@ class History {
                      Batch* batch);
   void purge();
   void take_row(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns, Batch* batch);
-  void append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
+  /// Returns the stamp of the new record.
+  std::uint64_t append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
   Result<void> index_some();
   /// Moves `next` on by one page. Returns whether its directory is done.
   Result<bool> obey_page(PastAge* next);
@@ -125,11 +125,25 @@ class History {
   Result<void> renew(const PastAge& age, const fs::PastVersion& record, std::int64_t now_ns);
   /// Leaves a gap. A record that has no content goes whole.
   Result<void> drop_content(const PastAge& age, fs::PastVersion record);
-  /// By their stamps, the trees of the versions that may share blocks with `tree`. A live one has the highest stamp.
-  std::map<std::uint64_t, BlockTree> relatives_of(const BlockTree& tree);
-  std::optional<PastAge> pass_blocks_on(const PastAge& age, const BlockTree& tree, Batch* batch);
-  bool discount_revived();
   Result<void> drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch);
+
+  // shared_blocks.cc
+  /// The trees of versions that follow each other, by their stamps. A live one has the highest stamp.
+  using Series = std::map<std::uint64_t, BlockTree>;
+  Series relatives_of(const BlockTree& tree);
+  Series trees_at(const fs::NamePlace& place, std::uint64_t around);
+  struct Inheritance {
+    PastAge earlier;
+    std::uint64_t block_bytes = 0;  // that it counts from then on
+  };
+  /// Returns the versions before this one, which may have to count some of its blocks when it goes.
+  std::vector<Inheritance> heirs_of(const PastAge& age, const BlockTree& tree);
+  /// If earlier versions have most blocks of this last state, returns the oldest one, which may go in its place.
+  std::optional<PastAge> sharer_of(const PastAge& age, std::int64_t now_ns);
+  bool discount_revived();
+  bool discount_succeeded();
+  static constexpr std::size_t kTrimSteps = 500;  // some milliseconds
+  static constexpr std::size_t kReadsPerStep = 16;
 
   Store& store_;
   PastTable table_;
@@ -153,6 +167,7 @@ class History {
   Shortage own_shortage_, others_shortage_;
   Ranking by_size_{false}, by_blocks_{true};
   std::vector<BlockTree> revived_;   // that the history may still count as its own
+  std::deque<std::pair<std::uint64_t, BlockTree>> succeeded_;  // Pace::unshared, and the next tree of that name
   std::uint64_t indexed_bytes_ = 0;  // of all records since the start
   std::uint64_t oldest_ = 0;         // no lower stamp is there
   std::size_t work_ = 0;             // of the present trim()

@@ -71,7 +71,7 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       return history_.obey_orders().map([] { return Bytes(); });
     case PastVerb::kNames: {
       std::vector<fs::DirectoryName> names;
-      for (auto& place : index_.names_of(question.place.first)) names.push_back({std::move(place)});
+      for (const auto& at : index_.names_of(question.place.first)) names.push_back({{at.directory, at.name}});
       return fs::pack(names);
     }
     default:
@@ -103,10 +103,10 @@ std::vector<fs::DirectoryName> PastService::way_to(fs::DirectoryId id) const {
   while (!fs::is_top(id)) {
     auto names = index_.names_of(id);
     if (const auto place = fs::merge_places(row_at(fs::place_key())); place.now() != nullptr)
-      names.emplace_back(place.now()->parent, place.now()->name);
+      names.push_back({place.now()->parent, place.now()->name});
     if (names.empty() || out.size() == kMostDepth) return {};
-    out.push_back({{id, names.front().second}});
-    id = names.front().first;
+    out.push_back({{id, names.front().name}});
+    id = names.front().directory;
   }
   out.push_back({{id, ""}});
   std::ranges::reverse(out);
@@ -171,13 +171,17 @@ void PastService::look_at_others() {
   history_.set_others_room(peers_.block_room(), peers_.is_one_full());
 }
 
+void pass_on_released(History& history, cluster::Node& node) {
+  if (const auto files = history.take_released(); !files.empty()) node.past_released(files, history.is_disk_short());
+}
+
 void PastService::tick() {
   const auto now_ms = env_.mono_ms();
   if (!is_trimming_ && now_ms < next_ms_) return;
   next_ms_ = now_ms + kPastLookMs;
   is_trimming_ = history_.trim(env_.wall_ns());
   look_at_others();
-  if (const auto files = history_.take_released(); !files.empty()) node_.past_released(files, history_.is_disk_short());
+  pass_on_released(history_, node_);
   history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
   if (std::exchange(may_lack_orders_, false))
     spawn(fetch_orders(), [this](const Result<Bytes>& done) { may_lack_orders_ |= !done; });

@@ -9,15 +9,18 @@
 #include "cluster/core/node.h"
 #include "daemon/host/past/history.h"
 #include "daemon/host/past/peers.h"
-#include "daemon/host/tree/conflict_index.h"
+#include "daemon/host/tree/row_index.h"
 #include "fs/rows/env.h"
 
 namespace kinfs::daemon {
 
+/// Tells the node of the files whose blocks the history has given up since the last call.
+void pass_on_released(History& history, cluster::Node& node);
+
 class PastService : public Service {
  public:
   PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
-              const ConflictIndex& index, const Reader& store)
+              const RowIndex& index, const Reader& store)
       : history_(history), node_(node), client_(client), env_(env), index_(index), store_(store), peers_(calls) {}
 
   /// fs::kPastCommand; see PastPeers::ask for a question to another host.
@@ -41,7 +44,7 @@ class PastService : public Service {
   cluster::Node& node_;
   Client& client_;
   fs::Env& env_;
-  const ConflictIndex& index_;
+  const RowIndex& index_;
   const Reader& store_;
   PastPeers peers_;
   std::int64_t next_ms_ = 0, next_sweep_ms_ = 0;

@@ -9,8 +9,6 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kTrimSteps = 500;  // some milliseconds
-constexpr std::size_t kReadsPerStep = 16;
 constexpr int kIndexSteps = 8;
 constexpr std::uint64_t kMostBacklog = 8192;  // a question waits until these are indexed
 constexpr std::int64_t kFreedAfterNs = 5 * fs::kSecondNs;
@@ -67,7 +65,7 @@ bool History::trim(std::int64_t wall_ns) {
   }
   purge();
   const auto step = [&] {
-    if (discount_revived() || drop_oldest(now_ns)) return true;
+    if (discount_revived() || discount_succeeded() || drop_oldest(now_ns)) return true;
     if (own_shortage_.must_shrink(sums.bytes())) return drop_costliest(by_size_, now_ns);
     return others_shortage_.must_shrink(sums.block_bytes) && drop_costliest(by_blocks_, now_ns);
   };
@@ -140,8 +138,10 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
   if (!unranked || (unranked->empty() && ranking.empty())) return false;
   for (const auto& age : *unranked) ranking.add(age);
   work_ += unranked->size() / kReadsPerStep;
-  const auto age = unranked->empty() ? ranking.take(table_) : std::nullopt;
+  auto age = unranked->empty() ? ranking.take(table_) : std::nullopt;
   if (!age) return true;
+  // The last version of a removed file counts all blocks that it shares, but would free few of them.
+  if (auto earlier = sharer_of(*age, now_ns)) ranking.add(std::exchange(*age, std::move(*earlier)));
   const auto record = table_.version(age->place, age->stamp).value_or(fs::PastVersion{.went_ns = age->went_ns});
   if (!age->is_protected_at(now_ns) && !age->is_gap && is_ancestor(*age, record))
     return renew(*age, record, now_ns).has_value();
@@ -162,7 +162,11 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
 Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   Batch batch;
   const auto tree = record.version.tree;
-  const auto earlier = tree ? pass_blocks_on(age, *tree, &batch) : std::nullopt;
+  std::vector<PastAge> changed;
+  for (const auto& [earlier, bytes] : tree ? heirs_of(age, *tree) : std::vector<Inheritance>()) {
+    table_.set_block_bytes(earlier, bytes, &batch);
+    changed.emplace_back(earlier).block_bytes = bytes;
+  }
   if (record.drop_content()) {
     table_.leave_gap(age, tree, record, &batch);
   } else {
@@ -172,58 +176,9 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   }
   if (tree) released_.insert(tree->file_id);
   return table_.commit(batch).map([&] {
-    for (const auto& one : {earlier, table_.age_of(age.stamp)}) {
-      if (one) by_size_.changed(*one), by_blocks_.changed(*one);
-    }
+    if (const auto gap = table_.age_of(age.stamp)) changed.push_back(*gap);
+    for (const auto& one : changed) by_size_.changed(one), by_blocks_.changed(one);
   });
-}
-
-std::map<std::uint64_t, BlockTree> History::relatives_of(const BlockTree& tree) {
-  const auto page = store_.tree_refs(tree_ref_prefix(kVolumeHome, tree.file_id), {}, SIZE_MAX).value_or(TreeRefPage{});
-  work_ += page.refs.size() / kReadsPerStep;
-  std::map<std::uint64_t, BlockTree> out;
-  std::set<RowKey> rows;
-  for (const auto& ref : page.refs) {
-    if (is_of_past(ref) && ref.unused_since == 0) out[read_be64(ref.holder, kPastHolder.size())] = ref.tree;
-    if (ref.holder.empty() && fs::directory_of(ref.row.partition_key)) rows.insert(ref.row);
-  }
-  for (const auto& key : rows) {
-    const auto row = store_.get(key).value_or(Row{});
-    for (const auto& live : row.versions) {
-      if (live.tree && live.tree->file_id == tree.file_id) out[UINT64_MAX] = *live.tree;
-    }
-  }
-  return out;
-}
-
-/// The version before may have blocks that were counted for this one. Returns its entry if that has changed.
-std::optional<PastAge> History::pass_blocks_on(const PastAge& age, const BlockTree& tree, Batch* batch) {
-  if (age.block_bytes == 0) return std::nullopt;
-  const auto all = relatives_of(tree);
-  const auto own = all.lower_bound(age.stamp), later = all.upper_bound(age.stamp);
-  auto earlier = own == all.begin() ? std::nullopt : table_.age_of(std::prev(own)->first);
-  if (!earlier) return std::nullopt;
-  const auto size = table_.version(earlier->place, earlier->stamp).value_or(fs::PastVersion{}).size;
-  const auto next = later == all.end() ? std::nullopt : std::optional(later->second);
-  const auto bytes =
-      bytes_only_in(store_, std::prev(own)->second, next, std::min(size, earlier->block_bytes + age.block_bytes));
-  table_.set_block_bytes(*earlier, bytes, batch);
-  earlier->block_bytes = bytes;
-  return earlier;
-}
-
-/// Blocks that are live again take none of the history's room.
-bool History::discount_revived() {
-  if (revived_.empty()) return false;
-  Batch batch;
-  std::set<std::uint64_t> done;
-  for (; !revived_.empty() && work_++ < kTrimSteps; revived_.pop_back()) {
-    for (const auto& [stamp, tree] : relatives_of(revived_.back())) {
-      const auto age = tree == revived_.back() && done.insert(stamp).second ? table_.age_of(stamp) : std::nullopt;
-      if (age && age->block_bytes != 0) table_.set_block_bytes(*age, 0, &batch);
-    }
-  }
-  return table_.commit(batch).has_value();
 }
 
 }  // namespace kinfs::daemon

@@ -19,8 +19,9 @@ constexpr std::size_t kMostFindingsBytes = 4 << 20;  // fits a frame
 }  // namespace
 
 void ConflictCare::build_for(std::int64_t duration_ms) {
-  for (const auto end_ms = env_.mono_ms() + duration_ms; !index_.is_built() && env_.mono_ms() < end_ms;)
-    index_.build_some();
+  for (const auto end_ms = env_.mono_ms() + duration_ms; !index_.is_built() && env_.mono_ms() < end_ms;) {
+    if (!index_.build_some()) return;
+  }
 }
 
 bool ConflictCare::has_all_rows() const {

@@ -11,11 +11,11 @@ namespace kinfs::daemon {
 
 class ConflictCare : public Service {
  public:
-  ConflictCare(NodeAccess& access, Client& client, fs::Env& env, AutoMerger::FindAncestor ancestor,
+  ConflictCare(NodeAccess& access, RowIndex& rows, Client& client, fs::Env& env, AutoMerger::FindAncestor ancestor,
                AutoMerger::Compute compute)
       : access_(access),
         env_(env),
-        index_(access.store()),
+        index_(access.store(), rows),
         merger_(client, env, std::move(ancestor), std::move(compute)) {}
 
   /// fs::kConflictsCommand fails with kUnsupported if the asker must read the tree instead.
@@ -24,7 +24,6 @@ class ConflictCare : public Service {
   void tick() override;
   bool idle() const override { return index_.is_built() && !due_ms_ && !has_news() && !is_merging_; }
 
-  const ConflictIndex& index() const { return index_; }
   /// Counts the conflicts of all volumes; nullopt if this host cannot tell. Very many are only estimated.
   std::optional<std::size_t> count() const;
 

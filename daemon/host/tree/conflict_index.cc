@@ -1,13 +1,13 @@
 #include "daemon/host/tree/conflict_index.h"
 
+#include <map>
+
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
-#include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kRowsOfStep = 250;
 constexpr std::size_t kMostContested = 20'000;
 
 struct IndexedRows : fs::SearchedRows {
@@ -37,7 +37,7 @@ void ConflictIndex::note(const RowKey& key, const Row& row) {
   if (!directory || fs::is_local(*directory)) return;
   const fs::RowId at{*directory, std::string(fs::name_of(key.sort_key))};
   if (key.sort_key.empty()) {
-    if (fs::find_xattr(fs::merge_attributes(row).xattrs, fs::kAutoMerge) == nullptr) {
+    if (!asks_for_merges(row)) {
       merging_.erase(*directory);
     } else {
       merging_.insert(*directory);
@@ -45,51 +45,26 @@ void ConflictIndex::note(const RowKey& key, const Row& row) {
     ++changes_;  // other users may have asked, or have got rights
   } else if (at.name.empty()) {
     ++changes_;  // the directory may have moved
+  } else if (fs::is_contested(row, at.name)) {
+    contested_.insert(at);
+    ++changes_;
   } else {
-    note_subdirectories(at, row);
-    if (fs::is_contested(row, at.name)) {
-      contested_.insert(at);
-      ++changes_;
+    contested_.erase(at);
+    if (at.name == fs::kBodyName) ++changes_;  // a sibling may point to it
+  }
+}
+
+bool ConflictIndex::build_some() {
+  const auto keys = rows_.next(cursor_);
+  if (!keys) return false;
+  for (const auto& key : *keys) {
+    if (const auto row = store_.get(key)) {
+      note(key, *row);
     } else {
-      contested_.erase(at);
-      if (at.name == fs::kBodyName) ++changes_;  // a sibling may point to it
+      unreadable_.insert(key);
     }
   }
-}
-
-void ConflictIndex::note_subdirectories(const fs::RowId& at, const Row& row) {
-  for (auto [child, end] = children_.equal_range(at); child != end; child = children_.erase(child)) {
-    auto parent = parents_.lower_bound(child->second);
-    while (parent->second != &child->first) ++parent;
-    parents_.erase(parent);
-  }
-  for (const auto& id : fs::subdirectories_in(row)) parents_.emplace(id, &children_.emplace(at, id)->first);
-}
-
-void ConflictIndex::build_some() {
-  while (!is_built() && store_.sum(ItemKind::kRow, next_partition_).items == 0) ++next_partition_, after_.clear();
-  if (is_built()) return;
-  const auto page = store_.items(ItemKind::kRow, next_partition_, after_, kRowsOfStep);
-  has_missed_pages_ |= !page;
-  after_ = page && !page->complete ? page->last : Bytes();
-  if (after_.empty()) ++next_partition_;
-  if (!page) return;
-  for (const auto& item : page->items) {
-    const auto key = parse_row_key(item.key);
-    if (!key || key->volume != kVolumeHome) continue;
-    if (const auto row = store_.get(*key)) {
-      note(*key, *row);
-    } else {
-      unreadable_.insert(*key);
-    }
-  }
-}
-
-std::vector<fs::NamePlace> ConflictIndex::names_of(const fs::DirectoryId& directory) const {
-  std::vector<fs::NamePlace> out;
-  for (auto [parent, end] = parents_.equal_range(directory); parent != end; ++parent)
-    out.emplace_back(parent->second->directory, parent->second->name);
-  return out;
+  return true;
 }
 
 Result<settle::Findings> ConflictIndex::find(const settle::Search& search) const {
@@ -109,12 +84,10 @@ Result<settle::Findings> ConflictIndex::find(const settle::Search& search) const
     const auto [names, is_new] = rows.names.try_emplace(left.back().directory);
     names->second.insert(left.back().name);
     left.pop_back();
-    if (!is_new) continue;
-    for (auto [parent, end] = parents_.equal_range(names->first); parent != end; ++parent)
-      left.push_back(*parent->second);
+    if (is_new) std::ranges::move(rows_.names_of(names->first), std::back_inserter(left));
   }
   auto found = fs::find_conflicts(rows, search);
-  if (rows.has_failed || has_missed_pages_ || !unreadable_.empty())
+  if (rows.has_failed || rows_.has_gaps() || !unreadable_.empty())
     return fail(Errc::kUnsupported, "this host has damaged rows");
   return found;
 }

@@ -1,33 +1,30 @@
-// Knows which rows of this host's store have conflicts, and which rows lead to them.
+// Knows which rows of this host's store have conflicts, and searches the tree for them.
 //
-// The index lives in memory, and is made anew at each start. So it adds nothing to a write on the disk, and an older
-// release cannot leave it out of date. It may name too many rows: each search reads them from the store.
+// It lives in memory, and a start fills it from the RowIndex. It may name too many rows: each search reads them from
+// the store.
 //
 // Threading: the thread of the node.
 #pragma once
 
-#include <map>
 #include <set>
 
+#include "daemon/host/tree/row_index.h"
 #include "fs/settle/finder.h"
-#include "storage/disk/store.h"
 
 namespace kinfs::daemon {
 
 class ConflictIndex {
  public:
-  explicit ConflictIndex(const Reader& store) : store_(store) {}
+  ConflictIndex(const Reader& store, RowIndex& rows) : store_(store), rows_(rows) {}
 
   /// The store has taken `batch`.
   void saved(const Batch& batch);
-  /// Reads some hundred of the rows that the store had at the start. Call it until is_built().
-  void build_some();
-  bool is_built() const { return next_partition_ == kPartitions; }
+  /// Reads some hundred rows. Call it until is_built(). Returns false if it cannot go on now.
+  bool build_some();
+  bool is_built() const { return cursor_.is_done; }
   /// Fails with kUnsupported until is_built(), if rows could not be read, and if there are so many conflicts that the
   /// search would hold the daemon up.
   Result<settle::Findings> find(const settle::Search& search) const;
-  /// Returns the rows that point to a directory, as far as the index has them.
-  std::vector<fs::NamePlace> names_of(const fs::DirectoryId& directory) const;
   /// Whether there are conflicts, and any directory has fs::kAutoMerge.
   bool may_have_merges() const { return !contested_.empty() && !merging_.empty(); }
   std::size_t contested_rows() const { return contested_.size(); }
@@ -36,18 +33,14 @@ class ConflictIndex {
 
  private:
   void note(const RowKey& key, const Row& row);
-  void note_subdirectories(const fs::RowId& at, const Row& row);
 
   const Reader& store_;
+  RowIndex& rows_;
+  RowIndex::Cursor cursor_{RowIndex::List::kContested};
   std::set<fs::RowId> contested_;
-  std::multimap<fs::RowId, fs::DirectoryId> children_;
-  std::multimap<fs::DirectoryId, const fs::RowId*> parents_;  // the reverse; points to the keys of children_
   std::set<fs::DirectoryId> merging_;
   std::uint64_t changes_ = 0;
-  std::uint16_t next_partition_ = 0;
-  Bytes after_;                  // the last row of that partition that was read
   std::set<RowKey> unreadable_;  // until they are saved anew
-  bool has_missed_pages_ = false;
 };
 
 }  // namespace kinfs::daemon

@@ -18,12 +18,17 @@ fs::LeftOut left_out_by(cluster::PlantedBug bug) {
 
 }  // namespace
 
-TreeCare::TreeCare(NodeAccess& access, fs::Env& env, ClientId id, std::string host, cluster::PlantedBug bug)
+TreeCare::TreeCare(NodeAccess& access, RowIndex& index, fs::Env& env, ClientId id, std::string host,
+                   cluster::PlantedBug bug)
     : RequestClient(id, std::move(host)),
       access_(access),
+      index_(index),
       env_(env),
-      mender_(*this, env, kVolumeHome, *this, left_out_by(bug)) {
-  mender_.look_through();
+      mender_(*this, env, kVolumeHome, *this, left_out_by(bug)) {}
+
+void TreeCare::look_through() {
+  contested_ = {RowIndex::List::kContested};
+  to_mend_ = {RowIndex::List::kToMend};
 }
 
 void TreeCare::look_at_peers() {
@@ -45,13 +50,19 @@ void TreeCare::look_at_peers() {
     turn += id < node.self() ? 1 : 0;
   }
   if (!is_on_trip || (!has_company && !turn_on_trip_)) return turn_on_trip_.reset();
-  if (!std::exchange(turn_on_trip_, turn)) mender_.look_through();  // the first rows may have come already
+  if (!std::exchange(turn_on_trip_, turn)) look_through();  // the first rows may have come already
 }
 
 void TreeCare::tick() {
   if (const auto now_ms = env_.mono_ms(); now_ms - looked_ms_ >= kLookMs) {
     looked_ms_ = now_ms;
     look_at_peers();
+  }
+  for (auto* cursor : {&contested_, &to_mend_}) {
+    if (cursor->is_done) continue;
+    for (const auto& key : index_.next(*cursor).value_or(std::vector<RowKey>())) {
+      if (const auto row = store().get(key)) mender_.found(key, *row);  // the repair of a damaged row is a save
+    }
   }
   mender_.tick();
 }

@@ -14,6 +14,7 @@
 
 #include "cluster/core/request_client.h"
 #include "daemon/host/service.h"
+#include "daemon/host/tree/row_index.h"
 #include "fs/mend/mender.h"
 
 namespace kinfs::daemon {
@@ -21,11 +22,16 @@ namespace kinfs::daemon {
 class TreeCare : public Service, public cluster::RequestClient, private fs::MenderHost {
  public:
   /// `id`: see RequestClient. `bug` may break a rule of the mender.
-  TreeCare(NodeAccess& access, fs::Env& env, ClientId id, std::string host, cluster::PlantedBug bug);
+  TreeCare(NodeAccess& access, RowIndex& index, fs::Env& env, ClientId id, std::string host, cluster::PlantedBug bug);
 
+  /// Looks at all rows that may need mending. Call it after a start, unless the last run ended idle().
+  void look_through();
+  void changing(const RowKey& key, const Row& before, const Row& after) override {
+    mender_.changing(key, before, after);
+  }
   void saved(const Batch& batch) override { mender_.saved(batch); }
   void tick() override;
-  bool idle() const override { return mender_.idle(); }
+  bool idle() const override { return mender_.idle() && contested_.is_done && to_mend_.is_done; }
 
   FormatLevel format_level() const override { return access_.node().format_level(); }
   Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) override;
@@ -35,6 +41,7 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   Task<cluster::Answer> ask(cluster::Request request) override { return access_.ask(std::move(request)); }
   std::int64_t wall_ms() override { return env_.wall_ns() / 1'000'000; }
   const Reader& store() override { return access_.store(); }
+  std::vector<fs::RowId> names_of(const fs::DirectoryId& directory) override { return index_.names_of(directory); }
   std::optional<std::size_t> turn(std::uint16_t partition) override;
   void ask_others(bool on) override { asking_others_ += on ? 1 : -1; }
   void look_at_peers();
@@ -42,6 +49,9 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   bool has(std::uint16_t partition);
 
   NodeAccess& access_;
+  RowIndex& index_;
+  RowIndex::Cursor contested_{RowIndex::List::kContested};
+  RowIndex::Cursor to_mend_{.list = RowIndex::List::kToMend, .is_done = true};
   fs::Env& env_;
   std::set<NodeId> silent_;  // hosts that do not answer
   std::optional<std::size_t> turn_on_trip_;  // among the roaming hosts in reach

@@ -3,26 +3,11 @@
 
 #include <gtest/gtest.h>
 
-#include "fs/mount/system_env.h"
 #include "sim/mem_store.h"
+#include "still_platform.h"
 
 namespace kinfs::daemon {
 namespace {
-
-/// Never syncs, and never ends a computation.
-struct StillPlatform : Platform {
-  cluster::Time time{1000, 1'700'000'000'000};
-  fs::SystemEnv system;
-  std::vector<cluster::Message> sent;
-  cluster::Time now() override { return time; }
-  fs::Env& env() override { return system; }
-  void send(const cluster::Message& message) override { sent.push_back(message); }
-  void set_members(const std::vector<Member>&) override {}
-  void sync(std::uint64_t) override {}
-  void fail(const Error& error) override { ADD_FAILURE() << error.text; }
-  void post(std::function<void()>) override {}
-  void compute(Work, std::function<void(Result<Bytes>)>) override {}
-};
 
 struct Greeter : Service {
   std::vector<Command> commands() override {
@@ -117,6 +102,32 @@ TEST_F(HostTest, ClosingEndsComputationsAndCalls) {
   EXPECT_EQ(ended, 0);
   host.close();
   EXPECT_EQ(ended, 2);
+}
+
+TEST_F(HostTest, AChecksumCountsOnlyFromTheOwnMountsAndNearHosts) {
+  auto with_laptop = config();
+  with_laptop.node.members.push_back({NodeId{3}, "c", "c:1", Bytes(32, 'c')});
+  with_laptop.node.rule = kLatestRule;
+  with_laptop.node.roaming = {NodeId{3}};
+  MemStore store;
+  Host near(with_laptop, store, platform);
+  ASSERT_TRUE(near.start());
+  const auto hash = sha256("right");
+  const auto forged = checksum_of(hash, "wrong");
+  for (const auto caller : {Caller::kRemoteClient, Caller::kUser}) {
+    const BlockKey key{kVolumeHome, "of a client", 0, hash};
+    near.serve(caller, cluster::PutBlockRequest{key, share("wrong"), {}, nullptr, forged}, 1000, [](const auto&) {});
+    EXPECT_EQ(store.has_block(key).value(), caller == Caller::kUser);
+  }
+  for (const auto from : {NodeId{3}, NodeId{2}}) {
+    const cluster::WriteBlock write{
+        .key = {kVolumeHome, "of a host", 0, hash}, .bytes = share("wrong"), .checksum = forged};
+    auto message = near.node().message_to(NodeId{1}, ++last_id, 1000, write);
+    message.from = from;
+    near.receive(std::move(message));
+    EXPECT_EQ(store.has_block(write.key).value(), from == NodeId{2});
+  }
+  near.close();
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "../samples.h"
+#include "storage/disk/checkpoint.h"
 #include "storage/model/block_patch.h"
 #include "store_fixture.h"
 
@@ -189,6 +190,19 @@ TEST_F(Patches, APowerCutThatTakesAStemTakesItsPatches) {
   reopen();
   ASSERT_TRUE(store->forget_lost_blocks());
   EXPECT_EQ(store->get_block(block_key(child)).error().code, Errc::kNotFound);
+}
+
+TEST_F(Patches, AStartLooksForLostBlocksUnlessACheckpointFitsTheSegments) {
+  ASSERT_TRUE(store->sync());
+  ASSERT_TRUE(store->apply({.put_past = {{Bytes(kCheckpointKey), "state"}}}));
+  store.reset();
+  damage_stem(0);  // shows whether the block is read
+  reopen();
+  EXPECT_EQ(store->forget_lost_blocks().value(), 0U);
+  store.reset();
+  std::filesystem::resize_file(tmp / "blocks/0000000001.blocks", 100);
+  reopen();
+  EXPECT_EQ(store->forget_lost_blocks().value(), 1U);
 }
 
 TEST_F(Patches, TheLogEndsBeforeALostStem) {

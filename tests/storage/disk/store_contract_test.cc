@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "../samples.h"
+#include "storage/disk/checkpoint.h"
 #include "storage/model/record_codec.h"
 #include "store_fixture.h"
 
@@ -57,6 +58,22 @@ class StoreContract : public ::testing::TestWithParam<HarnessMaker> {
 };
 
 using Sequences = std::vector<std::uint64_t>;
+
+TEST_P(StoreContract, ACheckpointGoesWithAnyChangeOfRowsReferencesOrBlocks) {
+  const auto outlasts = [this](const std::function<void()>& change) {
+    apply({.put_past = {{Bytes(kCheckpointKey), "state"}}});
+    reopen();
+    change();
+    return !store().past(kCheckpointKey, {}, {}).value().empty();
+  };
+  const TreeRef ref{{"file", 1, sha256("root")}, {kVolume, "p", "s"}};
+  EXPECT_TRUE(outlasts([&] { apply({.add_hints = {{NodeId{2}, 1, ref.row}}, .put_past = {{"j", "other"}}}); }));
+  for (const auto& batch : {Batch{.rows = {{ref.row, {}}}}, Batch{.erase_rows = {ref.row}}, Batch{.put_refs = {ref}},
+                            Batch{.drop_refs = {ref}}, Batch{.erase_blocks = {block_key("b")}}})
+    EXPECT_FALSE(outlasts([&] { apply(batch); }));
+  for (const std::uint64_t put_at : {1U, 2U})
+    EXPECT_FALSE(outlasts([&] { EXPECT_TRUE(store().put_block(block_key("b"), share("b"), put_at)); }));
+}
 
 Hint hint(std::uint64_t target, std::uint64_t sequence, const Bytes& key) {
   return {NodeId{target}, sequence, {kVolume, key, "s"}};

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "daemon/host/rows_before.h"
 #include "fs/format/keys.h"
 #include "fs/format/step.h"
 #include "fs/past/times.h"
@@ -44,7 +45,7 @@ class HistoryTest : public testing::Test {
     Batch batch;
     batch.rows.push_back({{kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("file")}, {}});
     for (const auto& version : versions) add_version(batch.rows[0].second, version, version.dot);
-    ASSERT_TRUE(history_->apply(batch, now_ns_));
+    ASSERT_TRUE(history_->apply(batch, rows_before(*store_, batch), now_ns_));
   }
   Version saves(Version last, int count) {
     for (put({last}); count > 0; --count) put({last = edit(&last)});
@@ -89,6 +90,54 @@ TEST_F(HistoryTest, TheOwnSideOfASettledConflictIsNotThinnedOut) {
   put({own, other});
   put({edit(&own)});
   EXPECT_EQ(kept_after(20 * kDayNs), (Sequences{2, 3}));
+}
+
+class SavesByRename : public HistoryTest {
+ protected:
+  /// Puts a new file of 16 MiB under the name. One of its leaves is new.
+  void save() {
+    auto version = edit(nullptr);
+    leaves_[sequence_ % leaves_.size()] = std::to_string(sequence_);
+    fs::Entry entry{.size = leaves_.size() * BlockTree::kLeafBytes, .file_id = fs::file_id(version.event)};
+    const auto store = [&](const Bytes& bytes) {
+      const BlockKey key{kVolumeHome, Bytes(bytes_view(entry.file_id)), 0, sha256(bytes)};
+      EXPECT_TRUE(store_->put_block(key, share(bytes), sequence_));
+      return key.hash;
+    };
+    Bytes node;
+    for (std::size_t i = 0; i < leaves_.size(); ++i)
+      node.append(bytes_view(*hashes_[sequence_].insert(store(std::to_string(i) + " " + leaves_[i])).first));
+    entry.root = fs::TreeRoot{1, store(node)};
+    version.value = fs::encode(entry);
+    version.tree = fs::tree_of(entry);
+    put({version});
+  }
+  std::uint64_t counted_leaves() const { return history_->table().sums().block_bytes / BlockTree::kLeafBytes; }
+
+  std::vector<Bytes> leaves_ = std::vector<Bytes>(64);
+  std::map<std::uint64_t, std::set<Digest256>> hashes_;  // by sequence
+};
+
+TEST_F(SavesByRename, CountTheirChangedBlocksAndInheritThoseOfDroppedVersions) {
+  ASSERT_TRUE(
+      store_->apply({.meta = NodeMeta{.node = NodeId{1}, .cluster_id = Bytes(16, 'c'), .level = kLatestLevel}}));
+  ASSERT_TRUE(history_->set_limits({.days = 30, .room_mib = 40}));
+  for (int i = 0; i <= 100; ++i) save();
+  EXPECT_EQ(kept_after(kSecondNs).size(), 100U);
+  EXPECT_EQ(counted_leaves(), 100U);
+  put({edit(nullptr)});  // the last large version now counts whole
+  const auto kept = kept_after(kSecondNs);
+  std::set<Digest256> on_disk;
+  for (const auto sequence : kept) on_disk.merge(hashes_[sequence]);
+  ASSERT_TRUE(kept.size() > 10 && kept.size() < 100) << kept.size();
+  EXPECT_EQ(kept.back(), 101U);
+  EXPECT_EQ(counted_leaves(), on_disk.size());
+}
+
+TEST_F(SavesByRename, CountWholeWhileFilesShareNoBlocks) {
+  for (int i = 0; i < 2; ++i) save();
+  EXPECT_EQ(kept_after(kSecondNs).size(), 1U);
+  EXPECT_EQ(counted_leaves(), 64U);
 }
 
 TEST_F(HistoryTest, AnRmdirThatAMenderEndsIsARemoval) {
@@ -137,7 +186,7 @@ TEST_F(HistoryTest, KeepsTheLastStateOfAFileWithoutAName) {
     auto version = edit(nullptr);
     version.value = fs::encode(fs::Entry{.branch = fs::Branch{{client_, 1, i < 200 ? 1U : 2U}}});
     add_version(batch.rows[0].second, version, version.dot);
-    ASSERT_TRUE(history_->apply(batch, now_ns_));
+    ASSERT_TRUE(history_->apply(batch, rows_before(*store_, batch), now_ns_));
   }
   EXPECT_EQ(kept_after(20 * kDayNs), (Sequences{200, 500}));
   EXPECT_EQ(listed().at(0).name, "log");
@@ -187,7 +236,7 @@ TEST_F(HistoryTest, EachStateOfOneBatchCounts) {
   Batch batch;
   batch.rows.resize(2, {{kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("file")}, {}});
   add_version(batch.rows[0].second, second, second.dot);
-  ASSERT_TRUE(history_->apply(batch, now_ns_));
+  ASSERT_TRUE(history_->apply(batch, rows_before(*store_, batch), now_ns_));
   EXPECT_EQ(kept_after(0), (Sequences{1, 2}));
 }
 
