@@ -35,15 +35,15 @@ add_library(kinfs_values STATIC base/access_token.cc base/context_token.cc base/
 target_include_directories(kinfs_values PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_values PUBLIC kinfs_storage PRIVATE nlohmann_json::nlohmann_json)
 
-pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
+pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd gnutls)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS serve/http/openapi.yaml)
 file(READ serve/http/openapi.yaml openapi)
 file(CONFIGURE OUTPUT openapi.inc CONTENT "R\"openapi(@openapi@)openapi\"\n" @ONLY)
 add_library(kinfs_keys STATIC serve/kv/key_change.cc serve/kv/key_writer.cc
             serve/kv/row_events.cc serve/kv/token_check.cc serve/kv/pace.cc serve/http/sockets.cc serve/kv/key_list.cc
             serve/http/api.cc serve/http/key_call.cc serve/http/message.cc serve/http/server.cc serve/key_service.cc
-            serve/http/contexts.cc)
-set_target_properties(kinfs_keys PROPERTIES UNITY_BUILD_BATCH_SIZE 7)
+            serve/http/contexts.cc serve/http/key_pages.cc serve/http/tls.cc)
+set_target_properties(kinfs_keys PROPERTIES UNITY_BUILD_BATCH_SIZE 8)
 target_include_directories(kinfs_keys PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(kinfs_keys PRIVATE kinfs_daemon spdlog::spdlog nlohmann_json::nlohmann_json PkgConfig::MICROHTTPD)
 target_link_libraries(kinfs_daemon PUBLIC kinfs_values kinfs_keys)

@@ -61,6 +61,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "cryptopp/": {"storage/base/bytes.cc"},
     "prometheus/": {"daemon/serve/metrics.cc"},
     "zlib.h": {"daemon/serve/metrics.cc"},
+    "gnutls/": {"daemon/serve/http/tls.cc"},
     "microhttpd.h": {"daemon/serve/http/server.cc"},
     "curl/": {"cluster/client/library/transport.cc"},
     "git2": {"fs/settle/text.cc"},

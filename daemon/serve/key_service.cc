@@ -13,25 +13,25 @@ constexpr std::int64_t kListenAgainMs = 10'000;
 }  // namespace
 
 KeyService::KeyService(cluster::EventLoop& loop, NodeAccess& access, PeerCalls& peers, const Config& config,
-                       ByteView run)
+                       ByteView run, HttpObserver observer)
     : access_(access), url_(http_url_of(config)), peers_(peers) {
   if (url_.empty()) return;
   CanonicalWriter name;
   name.bytes("kinfs http").bytes(run);
   api_ = std::make_unique<HttpApi>(access, peers_, pace_, config, ClientId{read_be64(bytes_view(md5(name.out())))});
-  server_ = std::make_unique<HttpServer>(loop, config.http, *api_);
+  server_ = std::make_unique<HttpServer>(loop, config.http, *api_, std::move(observer));
   listen();
-  loop.every(kListenAgainMs, [this] {
-    if (!trouble_.empty()) listen();
-  });
+  loop.every(kListenAgainMs, [this] { listen(); });
 }
 
 KeyService::~KeyService() = default;
 
 void KeyService::listen() {
+  const bool was_listening = server_->is_listening();
   const auto listens = server_->listen();
-  const auto before = std::exchange(trouble_, listens ? "" : "HTTP is not served: " + listens.error().text);
-  if (listens) spdlog::info("serving keys at {}", url_);
+  const auto* outcome = was_listening ? "HTTP goes on with the certificate from before: " : "HTTP is not served: ";
+  const auto before = std::exchange(trouble_, listens ? "" : outcome + listens.error().text);
+  if (listens && !was_listening) spdlog::info("serving keys at {}", url_);
   if (!listens && trouble_ != before) spdlog::error("{}", trouble_);
 }
 
@@ -41,7 +41,7 @@ void KeyService::saved(const Batch& batch) {
 
 std::vector<Command> KeyService::commands() {
   // Another program may have the port, and must get no tokens.
-  const auto url = [this](const Arguments&) { return trouble_.empty() ? url_ : ""; };
+  const auto url = [this](const Arguments&) { return server_ && server_->is_listening() ? url_ : ""; };
   return {{kKeysCommand, Access::kUsersAndPeers, std::bind_front(&KeyService::list, this)},
           {kHttpUrlCommand, Access::kUsersAndPeers, answer_with(url)}};
 }

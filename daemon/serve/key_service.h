@@ -9,6 +9,7 @@
 #include "cluster/net/event_loop.h"
 #include "daemon/base/config.h"
 #include "daemon/host/peer_calls.h"
+#include "daemon/serve/http/message.h"
 #include "daemon/serve/kv/pace.h"
 
 namespace kinfs::daemon {
@@ -19,8 +20,9 @@ class HttpServer;
 class KeyService : public Service {
  public:
   /// `run`: see RunFile::name. If HTTP cannot be served, the files still are: the service logs the reason, and tries
-  /// again every ten seconds.
-  KeyService(cluster::EventLoop& loop, NodeAccess& access, PeerCalls& peers, const Config& config, ByteView run);
+  /// again every ten seconds. It looks for a new certificate as often.
+  KeyService(cluster::EventLoop& loop, NodeAccess& access, PeerCalls& peers, const Config& config, ByteView run,
+             HttpObserver observer);
   ~KeyService() override;
 
   std::vector<Command> commands() override;
@@ -32,7 +34,7 @@ class KeyService : public Service {
 
   /// Empty if HTTP is turned off.
   const std::string& url() const { return url_; }
-  /// The reason why HTTP is not served although it is turned on; else empty.
+  /// The reason why HTTP is not served, or with an outdated certificate; else empty.
   const std::string& trouble() const { return trouble_; }
 
  private:

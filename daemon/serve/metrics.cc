@@ -27,7 +27,8 @@ using Families = std::vector<MetricFamily>;
 constexpr std::chrono::seconds kScrapePatience{5};
 constexpr HeadLimits kScrapeHeadLimits{16 << 10, 3000};
 constexpr unsigned kScrapeSendTimeoutS = 3;
-constexpr std::array kRequestKinds{"get", "scan", "put", "get_block", "put_block", "sync"};
+constexpr std::array kRequestKinds{"get", "scan", "put", "get_block", "put_block", "sync", "http_read", "http_write"};
+constexpr std::size_t kHttpRead = 6, kHttpWrite = 7;
 
 struct StatusMetric {
   const char* name;
@@ -126,6 +127,7 @@ struct Metrics::Values final : std::enable_shared_from_this<Values> {
   cluster::EventLoop& loop;
   Sources sources;
   std::array<OfKind, kRequestKinds.size()> requests;
+  std::map<unsigned, std::uint64_t> http_responses;  // by status
   mutable std::optional<std::size_t> conflicts;
   mutable std::int64_t count_again_us = 0;
 };
@@ -195,7 +197,7 @@ Families Metrics::Values::collect() const {
 }
 
 Families Metrics::Values::gather() const {
-  auto all = family_of("requests_total", "Requests of mounts and commands.");
+  auto all = family_of("requests_total", "Requests of mounts, of commands and over HTTP.");
   auto failed = family_of("request_errors_total", "Requests that have failed.");
   auto times = family_of("request_duration_seconds", "The time from a request to its answer.");
   times.type = MetricType::Histogram;
@@ -205,7 +207,9 @@ Families Metrics::Values::gather() const {
     add_sample(all, static_cast<double>(sample.histogram.sample_count), sample.label);
     add_sample(failed, static_cast<double>(requests[kind].failed), sample.label);
   }
-  Families out{all, failed, times};
+  Families out{all, failed, times, family_of("http_responses_total", "Responses of the HTTP interface.")};
+  for (const auto& [status, count] : http_responses)
+    add_sample(out.back(), static_cast<double>(count), {{"code", std::to_string(status)}});
   // Counting thousands of conflicts holds the loop up, so it gets a hundredth of the time at most.
   if (const auto began_us = cluster::mono_us(); began_us >= count_again_us) {
     conflicts = sources.conflicts();
@@ -248,13 +252,21 @@ void Metrics::listen() {
 
 std::optional<Metrics::Begun> Metrics::begin(const cluster::Request& request) {
   using std::holds_alternative;
-  const std::array<bool, kRequestKinds.size()> is{
+  const std::array<bool, kHttpRead> is{
       holds_alternative<cluster::GetRequest>(request),      holds_alternative<cluster::ScanRequest>(request),
       holds_alternative<cluster::PutRequest>(request),      holds_alternative<cluster::GetBlockRequest>(request),
       holds_alternative<cluster::PutBlockRequest>(request), holds_alternative<cluster::SyncBlocksRequest>(request)};
   const auto kind = static_cast<std::size_t>(std::ranges::find(is, true) - is.begin());
   if (kind == is.size()) return std::nullopt;
   return Begun{kind, cluster::mono_us()};
+}
+
+void Metrics::count_http(std::string_view method, unsigned status, std::int64_t took_us) {
+  const bool writes = method == "PUT" || method == "POST" || method == "DELETE";
+  auto& of_kind = values_->requests.at(writes ? kHttpWrite : kHttpRead);
+  of_kind.seconds.Observe(static_cast<double>(took_us) / 1e6);
+  if (status >= 500) ++of_kind.failed;
+  ++values_->http_responses[status];
 }
 
 void Metrics::end(const Begun& begun, const cluster::Answer& answer) {

@@ -36,6 +36,8 @@ class Metrics {
   /// Returns nullopt for a request that is not timed, such as one that waits for changes.
   static std::optional<Begun> begin(const cluster::Request& request);
   void end(const Begun& begun, const cluster::Answer& answer);
+  /// Counts a request of the HTTP interface.
+  void count_http(std::string_view method, unsigned status, std::int64_t took_us);
 
  private:
   struct Values;

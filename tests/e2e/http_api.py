@@ -6,7 +6,7 @@ import random
 import resource
 import socket
 from concurrent.futures import ThreadPoolExecutor
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 
 import http_lab
 from http_lab import PORT, call, new_token
@@ -69,6 +69,52 @@ class Api(http_lab.HttpTest):
             tag = now.headers["ETag"]
         self.ask(1, "DELETE", "kv/c", status=412, If_Match=old)
         self.ask(1, "DELETE", "kv/c", status=204, If_Match=tag)
+
+    def test_lists_of_tags_and_conditional_reads(self):
+        old = self.ask(1, "PUT", "kv/t", b"old", status=204).headers["ETag"]
+        tag = self.ask(2, "PUT", "kv/t", b"new", status=204, If_Match=f'"a,b", {old}').headers["ETag"]
+        for tags, with_match, with_none in ((tag, 200, 304), ("*", 200, 304), (f"{old},, {tag}", 200, 304),
+                                            ("W/" + tag, 412, 304), (old, 412, 200), ('"x"', 412, 200)):
+            self.ask(3, "GET", "kv/t", status=with_match, If_Match=tags)
+            self.assertEqual(self.ask(3, "HEAD", "kv/t", status=with_none, If_None_Match=tags).headers["ETag"], tag)
+            self.ask(3, "DELETE", "kv/t", status=412, **{"If_Match" if with_match == 412 else "If_None_Match": tags})
+        self.assertRegex(self.raw("GET /v1/kv/t", f"If-None-Match: {tag}"), rb"(?s)^HTTP/1.1 304.*\r\n\r\n$")
+        self.assertTrue(self.raw("GET HTTP://any:1/v1/kv/t?r=2", "Accept: */*").endswith(b"\r\n\r\nnew"))
+        self.ask(1, "PUT", "kv/t", b"newer", status=204, If_Match=f"{old}, {tag}")
+        self.ask(1, "PUT", "kv/t", b"beside", status=204, If_None_Match=tag)
+        self.assertEqual(self.ask(1, "GET", "kv/t", status=300, If_None_Match="*").values, [b"beside", b"newer"])
+
+    def raw(self, request, header):
+        with socket.create_connection(("127.0.0.1", PORT), timeout=60) as connection:
+            connection.sendall(f"{request} HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {self.token}\r\n"
+                               f"Connection: close\r\n{header}\r\n\r\n".encode())
+            return b"".join(iter(lambda: connection.recv(1000), b""))
+
+    def test_a_malformed_condition_removes_nothing(self):
+        tag = self.ask(1, "PUT", "kv/m", b"x", status=204).headers["ETag"]
+        for header in ('If-Match : "x"', 'If-Match\t: "x"', 'If Match: "x"', "If-Match:", "If-Match: ,", 'If-Match: "x',
+                       "If-Match:\r\n x", f"If-Match: {tag} x", f"If-Match: *, {tag}", "If-None-Match: x",
+                       "Kinfs-Context : none"):
+            self.assertRegex(self.raw("DELETE /v1/kv/m", header), rb"^HTTP/1.1 400", header)
+        self.assertEqual(self.values(1, "kv/m"), [b"x"])
+
+    def test_keys_are_listed_in_pages(self):
+        keys = [b"a b/%d" % i for i in range(2500)] + [b"a b/", b"a b/\0+\xff"]
+        at_once(len(keys), lambda i: self.ask(1, "PUT", f"kv/{quote(keys[i])}?sync=false&w=3", b"v", status=204))
+        self.ask(1, "PUT", "kv/a%20c", b"v", status=204)
+        self.ask(1, "DELETE", f"kv/{quote(keys.pop(7))}?w=3", status=204)
+        for limit in (37, 5000):
+            found, page = [], {"next": ""}
+            while "next" in page:
+                query = urlencode({"prefix": "a b/", "limit": limit, "page": page["next"]})
+                page = json.loads(self.ask(1 + len(found) % 3, "GET", "kv?" + query, status=200).body)
+                self.assertLessEqual(len(page["keys"]), min(limit, 1000))
+                found += map(base64.b64decode, page["keys_base64"])
+            self.assertEqual(sorted(found), sorted(keys))
+        for path, status in (("kv?page=1024", 400), ("kv?prefix=b&page=.YQ~~", 400), ("kv?limit=0", 400),
+                             ("kv?prefx=a", 400), ("kv/", 400), ("home", 403), ("access%20tokens", 403)):
+            self.ask(1, "GET", path, status=status)
+        self.ask(1, "GET", "kv", status=401, token=None)
 
     def test_many_writers_of_one_key(self):
         at_once(900, lambda i: self.ask(1 + i % 3, "POST", "counters/n", str(i - 100), status=204))

@@ -4,6 +4,8 @@
 #include <strings.h>
 #include <nlohmann/json.hpp>
 
+#include "daemon/serve/http/key_pages.h"
+#include "daemon/serve/kv/key_list.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -12,6 +14,12 @@ namespace {
 constexpr const char* kOpenApi =
 #include "openapi.inc"
     ;
+
+bool asks_for_list(const HttpRequest& request) {
+  const auto path = request.path();
+  return (request.method == "GET" || request.method == "HEAD") && path.starts_with(kKeysPath) &&
+         path.find('/', kKeysPath.size()) == std::string_view::npos;
+}
 
 }  // namespace
 
@@ -45,6 +53,11 @@ Task<Result<std::shared_ptr<const AccessToken>>> HttpApi::authenticate(const Htt
 }
 
 Task<OrRefusal<KeyCall>> HttpApi::key_call_in(const HttpRequest& request) {
+  if (const auto path = request.path(); path == "/health" || path == "/layout" || path == "/openapi.yaml") {
+    auto refused = refusal(405, "wrong_method", fmt::format("{} takes only GET, without a body", path));
+    refused.headers.emplace_back("Allow", "GET, HEAD, OPTIONS");
+    co_return tl::unexpected(std::move(refused));
+  }
   if (!request.path().starts_with(kKeysPath)) {
     co_return tl::unexpected(refusal(
         404, "no_route", "there is no such route; keys are at /v1/VOLUME/KEY, and GET /openapi.yaml describes all"));
@@ -66,6 +79,7 @@ Task<HttpResponse> HttpApi::answer(HttpRequest& request) {
     if (request.path() == "/openapi.yaml") co_return HttpResponse{200, kOpenApi, "application/yaml"};
     if (request.path() == "/layout") co_return co_await serve_layout(request);
   }
+  if (asks_for_list(request)) co_return co_await serve_list(request);
   auto response = co_await serve_key(request);
   response.headers.emplace_back("Kinfs-Layout", layout_name());
   co_return response;
@@ -91,6 +105,26 @@ Task<HttpResponse> HttpApi::serve_read(const KeyCall& call) {
   const auto turn = co_await pace_.turn(bytes, until_ms);
   if (!got || !turn) co_return refusal(got ? turn.error() : got.error());
   co_return pace_.charge([&] { return response_to_read(call, *got); });
+}
+
+Task<HttpResponse> HttpApi::serve_list(const HttpRequest& request) {
+  const auto until_ms = cluster::awake_ms() + kQueueMs;
+  const auto token = co_await authenticate(request);
+  if (!token) co_return refusal(token.error());
+  auto volume = open_volume(request.path().substr(kKeysPath.size()), /*reads=*/true, **token, volumes_);
+  if (!volume) co_return refusal(volume.error());
+  auto page = KeyPage::begin(std::move(*volume), request.query());
+  if (!page) co_return refusal(page.error());
+  while (page->wants_more()) {
+    const auto turn = co_await pace_.turn(kMaxValueBytes, until_ms);  // lists give way to files, as large values do
+    if (!turn) co_return refusal(turn.error());
+    cluster::AdminRequest command{std::string(kKeysCommand), page->next_arguments()};
+    auto answer = pace_.charge([&] { return list_own_keys(access_, command.arguments); });
+    if (!answer) answer = co_await list_keys(access_, peers_, std::move(command));
+    if (!answer) co_return refusal({Errc::kUnavailable, answer.error().text});
+    if (const auto taken = page->take(*answer); !taken) co_return refusal(taken.error());
+  }
+  co_return pace_.charge([&] { return page->response(); });
 }
 
 HttpResponse HttpApi::health(std::string_view query) const {

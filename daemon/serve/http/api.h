@@ -37,6 +37,7 @@ class HttpApi : public HttpHandler {
   Task<OrRefusal<KeyCall>> key_call_in(const HttpRequest& request);
   Task<HttpResponse> serve_key(HttpRequest& request);
   Task<HttpResponse> serve_read(const KeyCall& call);
+  Task<HttpResponse> serve_list(const HttpRequest& request);
   Task<HttpResponse> serve_layout(const HttpRequest& request);
   Task<Unit> learn_url(NodeId host, std::map<NodeId, std::string>& urls);
   HttpResponse health(std::string_view query) const;

@@ -46,4 +46,26 @@ Result<ShownValues> shown_by(std::string_view text, const RowKey& row, ByteView 
   return ShownValues{std::move(token->shown), is_sealed ? std::move(token->context) : CausalContext()};
 }
 
+std::optional<TagList> tags_in(std::string_view text, bool takes_weak, const RowKey& row, ByteView seal_key) {
+  if (text == "*") return TagList{.is_any = true};
+  const auto skip = [&](const char* any) { text.remove_prefix(std::min(text.size(), text.find_first_not_of(any))); };
+  skip(", \t");
+  if (text.empty()) return std::nullopt;
+  TagList out;
+  for (; !text.empty(); skip(", \t")) {
+    const bool is_weak = text.starts_with("W/\"");
+    if (is_weak) text.remove_prefix(2);
+    const bool is_quoted = text.starts_with('"');
+    const auto end = is_quoted ? text.find('"', 1) : text.find_first_of(", \t");
+    if (is_quoted && end == std::string_view::npos) return std::nullopt;
+    const auto tag = text.substr(0, is_quoted ? end + 1 : end);
+    text.remove_prefix(tag.size());
+    skip(" \t");
+    auto state = tag == "none" ? Result<ShownValues>() : shown_by(tag, row, seal_key);
+    if ((!state && !is_quoted) || (!text.empty() && !text.starts_with(','))) return std::nullopt;
+    if (state && (takes_weak || !is_weak)) out.states.push_back(std::move(*state));
+  }
+  return out;
+}
+
 }  // namespace kinfs::daemon

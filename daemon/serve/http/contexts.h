@@ -17,4 +17,13 @@ std::string entity_tag(const RowKey& row, const ShownValues& shown);
 /// Takes either text. The past is empty unless it was sealed with `seal_key`. Fails with kInvalid.
 Result<ShownValues> shown_by(std::string_view text, const RowKey& row, ByteView seal_key);
 
+/// The value of If-Match or If-None-Match.
+struct TagList {
+  bool is_any = false;  // *
+  std::vector<ShownValues> states;
+};
+/// Reads a list of entity tags (RFC 9110, section 13.1), among which contexts may stand without quotes. Leaves out the
+/// tags that are not of this key, and weak ones unless `takes_weak`. Returns nullopt if the list is malformed or empty.
+std::optional<TagList> tags_in(std::string_view text, bool takes_weak, const RowKey& row, ByteView seal_key);
+
 }  // namespace kinfs::daemon

@@ -7,7 +7,6 @@
 
 #include "daemon/base/numbers.h"
 #include "daemon/base/values.h"
-#include "daemon/serve/http/contexts.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -16,30 +15,12 @@ using crdt::Type;
 
 bool has_plain_values(Type type) { return type == Type::kSiblings || type == Type::kLww; }
 
-/// Returns the text up to the first `separator`, and removes both from `text`.
-std::string_view take_until(std::string_view& text, char separator) {
-  const auto front = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(text.size(), front.size() + 1));
-  return front;
-}
-
 Result<Bytes> key_in(std::string_view encoded) {
-  Bytes key;
-  for (std::size_t i = 0; i < encoded.size(); ++i) {
-    if (encoded[i] != '%') {
-      key += encoded[i];
-      continue;
-    }
-    const auto byte = from_hex(encoded.substr(i + 1, 2));
-    if (!byte || byte->empty())
-      return fail(Errc::kInvalid, "the key has a % without two hexadecimal digits; write % as %25");
-    key += *byte;
-    i += 2;
-  }
-  if (key.empty()) return fail(Errc::kInvalid, "the key is missing: the path is /v1/VOLUME/KEY");
-  if (key.size() <= kMostUrlKeyBytes) return key;
+  if (encoded.empty()) return fail(Errc::kInvalid, "the key is missing: the path is /v1/VOLUME/KEY");
+  auto key = percent_decoded(encoded, "the key");
+  if (!key || key->size() <= kMostUrlKeyBytes) return key;
   return fail(Errc::kNameTooLong,
-              fmt::format("the key has {} bytes; over HTTP a key has at most {}", key.size(), kMostUrlKeyBytes));
+              fmt::format("the key has {} bytes; over HTTP a key has at most {}", key->size(), kMostUrlKeyBytes));
 }
 
 /// Returns the value of `op`.
@@ -105,31 +86,51 @@ HttpResponse wrong_method(const Volume& volume) {
   return out;
 }
 
+Result<void> read_conditions(const HttpRequest& request, KeyCall& call) {
+  for (const bool is_match : {true, false}) {
+    const auto* text = request.header(is_match ? "if-match" : "if-none-match");
+    if (text == nullptr) continue;
+    auto& tags = is_match ? call.if_match : call.if_none_match;
+    tags = tags_in(*text, /*takes_weak=*/!is_match, call.row, call.seal_key);
+    if (tags) continue;
+    return fail(Errc::kInvalid, fmt::format("{} is no context of this key, nor * or a list of ETags in their quotes",
+                                            is_match ? "If-Match" : "If-None-Match"));
+  }
+  return {};
+}
+
 /// Reads which values the change replaces, and on which condition.
 Result<void> read_context(const HttpRequest& request, KeyCall& call) {
   using enum KeyChange::Condition;
   auto& change = call.change;
-  const auto *context = request.header("kinfs-context"), *match = request.header("if-match"),
-             *none = request.header("if-none-match");
-  if (!has_plain_values(call.type) &&
-      ((context != nullptr && *context != "*") || match != nullptr || none != nullptr)) {
+  const auto* context = request.header("kinfs-context");
+  const auto &match = call.if_match, &none = call.if_none_match;
+  if (!has_plain_values(call.type) && ((context != nullptr && *context != "*") || match || none))
     return fail(Errc::kInvalid, "counters and sets merge by themselves, and take no context and no condition");
+  if (match && none) return fail(Errc::kInvalid, "a write takes If-Match or If-None-Match, but not both");
+  if (none) {
+    change.condition = none->is_any ? kAbsent : kNoneOf;
+    change.states = none->states;
   }
-  if (none != nullptr && (*none != "*" || match != nullptr))
-    return fail(Errc::kInvalid, "a write takes If-None-Match only with *, and without If-Match");
-  if (none != nullptr) change.condition = kAbsent;
-  if (match != nullptr) change.condition = *match == "*" ? kPresent : kUnchanged;
-  if (change.condition == kUnchanged || context == nullptr) context = match;
+  if (match) {
+    change.condition = match->is_any ? kPresent : kOneOf;
+    change.states = match->states;
+    if (change.states.size() == 1) change.shown = change.states.front();  // with its past
+    if (!match->is_any || context == nullptr) return {};                  // it replaces the values that match
+  }
   if (context != nullptr ? *context == "none" : change.verb == KeyChange::Verb::kPut) change.shown.emplace();
   if (context == nullptr || *context == "*" || *context == "none") return {};
   auto shown = shown_by(*context, call.row, call.seal_key);
   if (!shown) {
     return fail(Errc::kInvalid,
-                fmt::format("{} is no context of this key; send the whole Kinfs-Context of a response for the same key",
-                            context == match ? "If-Match" : "Kinfs-Context"));
+                "Kinfs-Context is no context of this key; send the whole Kinfs-Context of a response for the same key");
   }
   change.shown = std::move(*shown);
   return {};
+}
+
+bool matches(const TagList& tags, Type type, const Row& row) {
+  return tags.is_any || (has_plain_values(type) && has_one_state_of(type, row, tags.states));
 }
 
 void add_context(HttpResponse& response, const KeyCall& call, const ShownValues& shown) {
@@ -170,28 +171,32 @@ HttpResponse response_with_merged(Type type, const Row& row) {
 
 }  // namespace
 
+Result<Volume> open_volume(std::string_view name, bool reads, const AccessToken& token, const Volumes& volumes) {
+  if (auto may = check_access(token, name, reads); !may) return pass(std::move(may));
+  const auto volume = std::ranges::find(volumes, name, &Volume::name);
+  if (volume != volumes.end() && volume->type <= Type::kSet) return *volume;
+  return fail(Errc::kUnavailable, fmt::format("this host does not know the volume {} yet; try again", name));
+}
+
 OrRefusal<KeyCall> parse_key_call(const HttpRequest& request, const AccessToken& token, const Volumes& volumes,
                                   std::uint32_t most_hosts) {
   const auto refused = [](const auto& failed) { return tl::unexpected(refusal(failed.error())); };
   KeyCall call;
   call.reads = request.method == "GET" || request.method == "HEAD";
   auto path = request.path().substr(kKeysPath.size());
-  const auto name = take_until(path, '/');
-  if (const auto may = check_access(token, name, call.reads); !may) return refused(may);
+  const auto volume = open_volume(take_until(path, '/'), call.reads, token, volumes);
+  if (!volume) return refused(volume);
   const auto key = key_in(path);
   if (!key) return refused(key);
   const auto op = read_query(request.query(), most_hosts, call.change.quorums);
   if (!op) return refused(op);
-  const auto volume = std::ranges::find(volumes, name, &Volume::name);
-  if (volume == volumes.end() || volume->type > Type::kSet) {
-    return tl::unexpected(
-        refusal({Errc::kUnavailable, fmt::format("this host does not know the volume {} yet; try again", name)}));
-  }
   call.type = volume->type;
   call.seal_key = token.seal_key;
   call.row = row_key_of(*volume, *key);
   if (!op->empty() && request.method != "POST")
     return tl::unexpected(refusal({Errc::kInvalid, "op goes only with POST"}));
+  if (const auto read = read_conditions(request, call); !read)
+    return tl::unexpected(refusal(400, "bad_context", read.error().text));
   if (call.reads) return call;
   if (request.header("content-range") != nullptr || request.header("content-encoding") != nullptr) {
     return tl::unexpected(refusal(
@@ -228,7 +233,12 @@ HttpResponse response_to_read(const KeyCall& call, const GetResult& got) {
   }
   auto out =
       has_plain_values(call.type) ? response_with_values(call.type, got.row) : response_with_merged(call.type, got.row);
+  // Conditions count only where the request would succeed without them (RFC 9110, section 13.2.1).
+  if (out.status == 200 && call.if_match && !matches(*call.if_match, call.type, got.row))
+    return refusal({Errc::kExists, "the key has no value that If-Match names; read it without that header"});
   if (has_plain_values(call.type)) add_context(out, call, {dots_of_values(call.type, got.row), got.row.context});
+  // The body stays for its length, and is not sent.
+  if (out.status == 200 && call.if_none_match && matches(*call.if_none_match, call.type, got.row)) out.status = 304;
   if (got.degraded) out.headers.emplace_back("Kinfs-Degraded", "true");
   out.headers.emplace_back("Cache-Control", "no-store");
   return out;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "daemon/base/access_token.h"
+#include "daemon/serve/http/contexts.h"
 #include "daemon/serve/http/message.h"
 #include "daemon/serve/kv/key_writer.h"
 
@@ -17,7 +18,11 @@ struct KeyCall {
   Bytes seal_key;
   bool reads = false;
   KeyChange change;  // of a read, only the quorums count
+  std::optional<TagList> if_match, if_none_match;
 };
+
+/// Returns the volume of that name, if `token` opens it.
+Result<Volume> open_volume(std::string_view name, bool reads, const AccessToken& token, const Volumes& volumes);
 
 /// Refuses what `token` does not allow, and all that is malformed. Does not look at the body. `most_hosts`: the
 /// greatest R and W that this host can reach.

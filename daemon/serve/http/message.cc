@@ -1,5 +1,9 @@
 #include "daemon/serve/http/message.h"
 
+#include <fmt/format.h>
+#include <strings.h>
+
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace kinfs::daemon {
@@ -7,6 +11,53 @@ namespace kinfs::daemon {
 const std::string* HttpRequest::header(std::string_view name) const {
   const auto found = headers.find(name);
   return found == headers.end() ? nullptr : &found->second;
+}
+
+std::string origin_form_of(std::string_view target) {
+  for (const std::string_view scheme : {"http://", "https://"}) {
+    if (target.size() < scheme.size() || ::strncasecmp(target.data(), scheme.data(), scheme.size()) != 0) continue;
+    const auto rest = target.substr(std::min(target.size(), target.find_first_of("/?", scheme.size())));
+    return fmt::format("{}{}", rest.starts_with('/') ? "" : "/", rest);
+  }
+  return std::string(target);
+}
+
+Result<void> check_header_names(const HttpHeaders& headers) {
+  for (const auto& [name, value] : headers) {
+    bool is_good = !name.empty() &&
+                   name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~") == std::string::npos;
+    // libmicrohttpd 0.9 appends a folded line to the name of its header.
+    for (const auto* guard : {"if-match", "if-none-match", "kinfs-context"})
+      is_good &= name == guard || !name.starts_with(guard);
+    if (!is_good)
+      return fail(
+          Errc::kInvalid,
+          fmt::format("the header '{}' is malformed; write NAME: VALUE on one line, with no space before the colon",
+                      name));
+  }
+  return {};
+}
+
+std::string_view take_until(std::string_view& text, char separator) {
+  const auto front = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(text.size(), front.size() + 1));
+  return front;
+}
+
+Result<Bytes> percent_decoded(std::string_view encoded, std::string_view what) {
+  Bytes out;
+  for (std::size_t i = 0; i < encoded.size(); ++i) {
+    if (encoded[i] != '%') {
+      out += encoded[i];
+      continue;
+    }
+    const auto byte = from_hex(encoded.substr(i + 1, 2));
+    if (!byte || byte->empty())
+      return fail(Errc::kInvalid, fmt::format("{} has a % without two hexadecimal digits; write % as %25", what));
+    out += *byte;
+    i += 2;
+  }
+  return out;
 }
 
 HttpResponse refusal(unsigned status, const char* error, const std::string& message) {

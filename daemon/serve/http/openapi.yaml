@@ -4,9 +4,31 @@ info:
   version: "1"
   description: Keys and values, counters and sets, through any host of a kinfs cluster. The manual is kinfs-http(7).
   license: {name: Apache-2.0}
+servers:
+  - url: /
 security:
   - token: []
 paths:
+  /v1/{volume}:
+    get:
+      operationId: list
+      summary: List one page of the keys of a volume
+      description: The keys have no order. A page may be short or empty, and the list ends when `next` is absent.
+      parameters:
+        - {name: volume, in: path, required: true, schema: {type: string}, example: kv}
+        - {name: prefix, in: query, description: Only keys that begin with it., schema: {type: string}}
+        - name: limit
+          in: query
+          description: The most keys of this page. More than 1000 count as 1000.
+          schema: {type: integer, minimum: 1, default: 1000}
+        - {name: page, in: query, description: The value of `next` in the last page., schema: {type: string}}
+      responses:
+        "200":
+          description: A page.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Keys"}
+        default: {$ref: "#/components/responses/Refused"}
   /v1/{volume}/{key}:
     parameters:
       - {name: volume, in: path, required: true, schema: {type: string}, example: kv}
@@ -22,6 +44,9 @@ paths:
     get:
       operationId: get
       summary: Read a value, a counter or a set
+      parameters:
+        - $ref: "#/components/parameters/IfMatch"
+        - $ref: "#/components/parameters/IfNoneMatch"
       responses:
         "200":
           description: The one value of the key, or the state of a counter or a set.
@@ -46,6 +71,12 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Siblings"}
+        "304":
+          description: If-None-Match names the value that the key has.
+          headers:
+            ETag: {$ref: "#/components/headers/ETag"}
+            Kinfs-Context: {$ref: "#/components/headers/Context"}
+            Kinfs-Degraded: {$ref: "#/components/headers/Degraded"}
         "404":
           description: The key has no value. An absent counter is 0, and an absent set is empty.
           headers:
@@ -64,10 +95,7 @@ paths:
         - $ref: "#/components/parameters/Sync"
         - $ref: "#/components/parameters/Context"
         - $ref: "#/components/parameters/IfMatch"
-        - name: If-None-Match
-          in: header
-          description: Only if the key has no value.
-          schema: {type: string, enum: ["*"]}
+        - $ref: "#/components/parameters/IfNoneMatch"
       requestBody:
         content:
           application/octet-stream:
@@ -102,6 +130,7 @@ paths:
         - $ref: "#/components/parameters/Sync"
         - $ref: "#/components/parameters/Context"
         - $ref: "#/components/parameters/IfMatch"
+        - $ref: "#/components/parameters/IfNoneMatch"
       responses:
         "204": {$ref: "#/components/responses/Written"}
         default: {$ref: "#/components/responses/Refused"}
@@ -171,7 +200,12 @@ components:
     IfMatch:
       name: If-Match
       in: header
-      description: One ETag or context, for "only if unchanged". * stands for "only if the key has a value".
+      description: Only if one of these ETags or contexts fits the key. `*` stands for any value.
+      schema: {type: string}
+    IfNoneMatch:
+      name: If-None-Match
+      in: header
+      description: Only if none of these ETags or contexts fits the key. `*` stands for any value.
       schema: {type: string}
   headers:
     Context:
@@ -212,6 +246,13 @@ components:
           enum: [bad_request, bad_context, bad_token, forbidden, no_key, no_route, wrong_method, idle, changed,
                  too_large, internal, unavailable, unconfirmed, no_space]
         message: {type: string}
+    Keys:
+      type: object
+      required: [keys, keys_base64]
+      properties:
+        keys: {type: array, items: {type: string}, description: Bytes that are not UTF-8 appear as U+FFFD.}
+        keys_base64: {type: array, items: {type: string, format: byte}}
+        next: {type: string}
     Siblings:
       type: object
       required: [siblings]

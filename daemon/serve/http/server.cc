@@ -11,8 +11,9 @@
 #include <unordered_map>
 
 #include "cluster/net/awake_clock.h"
+#include "cluster/wire/hop.h"
 #include "daemon/base/numbers.h"
-#include "storage/base/whole_file.h"
+#include "daemon/serve/http/tls.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -22,7 +23,6 @@ constexpr unsigned kSpareConnections = 32;    // that are accepted while those w
 constexpr std::size_t kHeadBytes = 96 << 10;  // for the request line and the headers
 constexpr std::int64_t kSmallBodyBytes = 16 << 10;
 constexpr std::size_t kMostHeldBytes = 160 << 20;  // of all bodies
-constexpr std::size_t kMostPemBytes = 1 << 20;
 constexpr std::int64_t kFirstRequestMs = 5000, kTransferMs = 30'000, kIdleMs = 120'000;
 
 struct Connection {
@@ -34,9 +34,14 @@ struct Connection {
   bool awaits_handler = false;
   bool is_suspended = false;
   std::size_t held_bytes = 0;
+  std::shared_ptr<const Certificate> certificate;  // null without TLS
+  std::int64_t began_us = 0;                       // the request
   HttpRequest request;
   std::optional<HttpResponse> response;
 
+  void* tls_session() const {
+    return certificate ? MHD_get_connection_info(handle, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session : nullptr;
+  }
   void enter(State next) {
     if (state != State::kDismissed) state = next;
     since_ms = cluster::awake_ms();
@@ -68,19 +73,20 @@ MHD_Result take_header(void* headers, MHD_ValueKind /*kind*/, const char* name, 
 }
 
 /// Sends `response` past the library, as the last bytes of a connection.
-void send_last(int socket, const HttpResponse& response) {
+void send_last(int socket, const HttpResponse& response, void* tls_session = nullptr) {
   auto text = fmt::format("HTTP/1.1 {} {}\r\nConnection: close\r\n", response.status,
                           MHD_get_reason_phrase_for(response.status));
   for (const auto& [name, value] : response.headers) text += fmt::format("{}: {}\r\n", name, value);
   text += fmt::format("Content-Type: {}\r\nContent-Length: {}\r\n\r\n{}", response.type, response.body.size(),
                       response.body);
+  if (tls_session != nullptr) return send_encrypted(tls_session, text);
   ::send(socket, text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 /// Sends `body` with the status and the headers of `head`. Owns `body`, which is null if the library lacked memory.
 MHD_Result queue_response(MHD_Connection* handle, const HttpResponse& head, MHD_Response* body) {
   if (body == nullptr) return MHD_NO;
-  if (head.status != 204) MHD_add_response_header(body, "Content-Type", head.type);
+  if (head.status != 204 && head.status != 304) MHD_add_response_header(body, "Content-Type", head.type);
   for (const auto& [name, value] : head.headers) MHD_add_response_header(body, name, value.c_str());
   const auto queued = MHD_queue_response(handle, head.status, body);
   MHD_destroy_response(body);
@@ -96,8 +102,8 @@ HttpResponse body_too_large() {
 
 class HttpServer::Impl {
  public:
-  Impl(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler)
-      : loop_(loop), config_(std::move(config)), handler_(handler), lingering_(loop) {
+  Impl(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler, HttpObserver observer)
+      : loop_(loop), config_(std::move(config)), handler_(handler), observer_(std::move(observer)), lingering_(loop) {
     loop.before_wait([this] { return is_due_ && run(); });
     loop.every(1000, [this] { sweep(); });
   }
@@ -108,6 +114,7 @@ class HttpServer::Impl {
     MHD_stop_daemon(daemon_);
   }
   Result<void> listen();
+  bool is_listening() const { return daemon_ != nullptr; }
 
  private:
   using State = Connection::State;
@@ -117,7 +124,7 @@ class HttpServer::Impl {
     code == MHD_CONNECTION_NOTIFY_STARTED ? self(impl).opened(handle) : self(impl).closed(handle);
   }
   static void* on_target(void* impl, const char* target, MHD_Connection* handle) {
-    self(impl).connections_[handle].request.target = target != nullptr ? target : "";
+    self(impl).connections_[handle].request.target = origin_form_of(target != nullptr ? target : "");
     return nullptr;
   }
   static MHD_Result on_request(void* impl, MHD_Connection* handle, const char* /*path*/, const char* method,
@@ -152,9 +159,10 @@ class HttpServer::Impl {
   cluster::EventLoop& loop_;
   const HttpConfig config_;
   HttpHandler& handler_;
+  const HttpObserver observer_;
   const std::size_t most_connections_ = room_for_connections();
   LingeringSockets lingering_;
-  std::string certificate_, private_key_;
+  std::shared_ptr<const Certificate> certificate_;  // the latest good one; null without TLS
   MHD_Daemon* daemon_ = nullptr;
   std::unordered_map<MHD_Connection*, Connection> connections_;
   std::size_t held_bytes_ = 0;
@@ -165,16 +173,11 @@ class HttpServer::Impl {
 Result<void> HttpServer::Impl::start() {
   unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME;
   std::vector<MHD_OptionItem> tls;
-  if (!config_.certificate.empty()) {
-    auto certificate = read_whole_file(config_.certificate, kMostPemBytes),
-         key = read_whole_file(config_.private_key, kMostPemBytes);
-    if (!certificate || !key) return pass(std::move(certificate ? key : certificate));
-    certificate_ = std::move(*certificate);
-    private_key_ = std::move(*key);
+  if (certificate_) {
     static char versions[] = "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1";
     flags |= MHD_USE_TLS;
-    tls = {{MHD_OPTION_HTTPS_MEM_CERT, 0, certificate_.data()},
-           {MHD_OPTION_HTTPS_MEM_KEY, 0, private_key_.data()},
+    tls = {{MHD_OPTION_HTTPS_MEM_CERT, 0, const_cast<char*>(certificate_->chain().c_str())},
+           {MHD_OPTION_HTTPS_MEM_KEY, 0, const_cast<char*>(certificate_->key().c_str())},
            {MHD_OPTION_HTTPS_PRIORITIES, 0, versions}};
   }
   tls.push_back({MHD_OPTION_END, 0, nullptr});
@@ -194,13 +197,15 @@ Result<void> HttpServer::Impl::start() {
                        MHD_OPTION_NOTIFY_COMPLETED, on_end, this,                                                  //
                        MHD_OPTION_ARRAY, tls.data(), MHD_OPTION_END);
   if (daemon_ != nullptr) return {};
-  if (config_.certificate.empty())
-    return fail(Errc::kIo, "libmicrohttpd does not start; kinfsd may lack memory or descriptors");
-  return fail(Errc::kInvalid, fmt::format("{} and {} are not a certificate and its key, in PEM and without a password",
-                                          config_.certificate, config_.private_key));
+  return fail(Errc::kIo, "libmicrohttpd does not start; kinfsd may lack memory or descriptors");
 }
 
 Result<void> HttpServer::Impl::listen() {
+  if (!config_.certificate.empty()) {
+    auto latest = Certificate::read(config_.certificate, config_.private_key, certificate_);
+    if (!latest) return pass(std::move(latest));
+    certificate_ = std::move(*latest);
+  }
   if (daemon_ != nullptr) return {};
   if (auto started = start(); !started) return started;
   auto added = loop_.add(MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN,
@@ -223,6 +228,8 @@ bool HttpServer::Impl::run() {
 void HttpServer::Impl::opened(MHD_Connection* handle) {
   auto& added =
       connections_[handle] = {handle, MHD_get_connection_info(handle, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd};
+  added.certificate = certificate_;
+  if (certificate_) certificate_->use_for(added.tls_session());
   if (connections_.size() <= most_connections_) return;
   auto* oldest = &added;
   for (auto& [unused, other] : connections_) {
@@ -270,10 +277,13 @@ MHD_Result HttpServer::Impl::step(Connection& connection, const char* method, By
     begin_request(connection, method);
   } else if (!data.empty()) {
     take_body(connection, data);
-    return MHD_YES;
+    if (!connection.response) return MHD_YES;
+    // The library would send it only after the body, which may have no end.
+    send_last(connection.socket, *connection.response, connection.tls_session());
+    return MHD_NO;
   } else if (connection.state == State::kReceiving) {
     connection.enter(State::kAnswering);
-    if (!connection.response) await(connection, handler_.answer(connection.request));
+    await(connection, handler_.answer(connection.request));
   }
   if (connection.response) return respond(connection);
   if (!connection.awaits_handler) connection.enter(State::kReceiving);
@@ -283,12 +293,15 @@ MHD_Result HttpServer::Impl::step(Connection& connection, const char* method, By
 void HttpServer::Impl::begin_request(Connection& connection, const char* method) {
   auto& request = connection.request;
   connection.enter(State::kScreening);
+  connection.began_us = cluster::mono_us();
   request.method = method;
   MHD_get_connection_values(connection.handle, MHD_HEADER_KIND, take_header, &request.headers);
   const auto* length = request.header("content-length");
   const auto bytes = length != nullptr ? parse_decimal(*length).value_or(-1) : 0;
   const bool is_chunked = request.header("transfer-encoding") != nullptr;
-  if (bytes < 0 || (is_chunked && length != nullptr)) {
+  if (const auto named = check_header_names(request.headers); !named) {
+    connection.response = refusal(named.error());
+  } else if (bytes < 0 || (is_chunked && length != nullptr)) {
     connection.response = refusal({Errc::kInvalid, "the length of the body is unclear; send one Content-Length"});
   } else if (std::cmp_greater(bytes, kMaxValueBytes)) {
     connection.response = body_too_large();
@@ -301,7 +314,6 @@ void HttpServer::Impl::begin_request(Connection& connection, const char* method)
 
 void HttpServer::Impl::take_body(Connection& connection, ByteView data) {
   auto& body = connection.request.body;
-  if (connection.response) return;  // the library sends it only after the body
   if (body.size() + data.size() > kMaxValueBytes) connection.response = body_too_large();
   if (lacks_room_for(body.size() + data.size())) connection.response = too_busy();
   body.append(data);
@@ -336,16 +348,19 @@ MHD_Result HttpServer::Impl::respond(Connection& connection) {
 }
 
 void HttpServer::Impl::end_request(Connection& connection) {
+  if (connection.response && !is_closing_)
+    observer_(connection.request.method, connection.response->status, cluster::mono_us() - connection.began_us);
   hold(connection, 0);
   (void)std::exchange(connection.request, {});  // an assignment would keep the memory of the body
   connection.response.reset();
   connection.enter(State::kIdle);
 }
 
-HttpServer::HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler)
-    : impl_(std::make_unique<Impl>(loop, std::move(config), handler)) {}
+HttpServer::HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler, HttpObserver observer)
+    : impl_(std::make_unique<Impl>(loop, std::move(config), handler, std::move(observer))) {}
 HttpServer::~HttpServer() = default;
 Result<void> HttpServer::listen() { return impl_->listen(); }
+bool HttpServer::is_listening() const { return impl_->is_listening(); }
 
 // --- Requests whose answer blocks ---
 

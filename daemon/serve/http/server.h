@@ -33,10 +33,12 @@ class HttpHandler {
 class HttpServer {
  public:
   /// The loop must not run after this object has gone, and all tasks of `handler` must have ended by then.
-  HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler);
+  HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler, HttpObserver observer);
   ~HttpServer();
-  /// Does nothing if the server listens already. Fails if the port is taken, or the files for TLS are of no use.
+  /// Reads the files for TLS anew, for the next connections, and listens unless it does already. Fails if the port is
+  /// taken, or these files are of no use. A server that listens goes on with its last certificate then.
   Result<void> listen();
+  bool is_listening() const;
 
  private:
   class Impl;

@@ -105,15 +105,23 @@ bool can_replace(const Row& row, const ShownValues& shown) {
                              [&](const Dot& dot) { return row.context.covers(dot) || shown.past.covers(dot); });
 }
 
+bool has_one_state_of(crdt::Type type, const Row& row, std::span<const ShownValues> states) {
+  const auto now = dots_of_values(type, row);
+  return std::ranges::any_of(states, [&](const ShownValues& shown) {
+    const auto is_known = [&](const Dot& dot) { return was_shown(row, shown, *row.find(dot)); };
+    const auto is_there = [&](const Dot& dot) { return row.find(dot) != nullptr; };
+    return now.empty() == shown.dots.empty() && std::ranges::all_of(now, is_known) &&
+           std::ranges::all_of(shown.dots, is_there);
+  });
+}
+
 bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change) {
   using enum KeyChange::Condition;
-  if (change.condition == kNone) return true;
-  const auto now = dots_of_values(type, row);
-  if (change.condition != kUnchanged) return now.empty() == (change.condition == kAbsent);
-  const auto is_known = [&](const Dot& dot) { return was_shown(row, *change.shown, *row.find(dot)); };
-  const auto is_there = [&](const Dot& dot) { return row.find(dot) != nullptr; };
-  return now.empty() == change.shown->dots.empty() && std::ranges::all_of(now, is_known) &&
-         std::ranges::all_of(change.shown->dots, is_there);
+  const auto condition = change.condition;
+  if (condition == kNone) return true;
+  if (condition == kUnchanged) return change.shown && has_one_state_of(type, row, {&*change.shown, 1});
+  if (condition == kAbsent || condition == kPresent) return dots_of_values(type, row).empty() == (condition == kAbsent);
+  return has_one_state_of(type, row, change.states) == (condition == kOneOf);
 }
 
 bool suffices_for(crdt::Type type, const Row& row, const KeyChange& change) {

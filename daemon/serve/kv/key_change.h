@@ -27,7 +27,7 @@ ShownValues shown_after(const PutRowResult& put, std::optional<Dot> own);
 
 struct KeyChange {
   enum class Verb : std::uint8_t { kPut, kRemove, kAdd, kInsert, kErase };
-  enum class Condition : std::uint8_t { kNone, kUnchanged, kAbsent, kPresent };
+  enum class Condition : std::uint8_t { kNone, kUnchanged, kAbsent, kPresent, kOneOf, kNoneOf };
   Verb verb = Verb::kPut;
   Bytes bytes;                       // the value, or the member of a set
   std::int64_t amount = 0;           // of kAdd
@@ -35,10 +35,13 @@ struct KeyChange {
   Condition condition = Condition::kNone;
   Quorums quorums;
   std::optional<EventId> first_try = {};  // of a kAdd that is repeated: the amount counts once, under this event
+  std::vector<ShownValues> states = {};   // of kOneOf and kNoneOf
 };
 
 /// Whether a put over `row` replaces all of `shown`, wherever these values are.
 bool can_replace(const Row& row, const ShownValues& shown);
+/// Whether the values of `row` are just those of one of `states`.
+bool has_one_state_of(crdt::Type type, const Row& row, std::span<const ShownValues> states);
 /// Whether `row` meets the condition of `change`.
 bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change);
 /// Whether `change` does the same on `row` as on any later state, so that no other host must be asked first.

@@ -186,6 +186,8 @@ Task<KeyWriter::Outcome> KeyWriter::write_group(const Group& group) {
     if (!written || !written->empty()) co_return written;
     if (!in_time(group.until_ms)) co_return too_late();
   }
+  if (first.condition == KeyChange::Condition::kNoneOf)
+    co_return fail(Errc::kExists, "the key has a value that If-None-Match names");
   co_return fail(Errc::kExists, first.condition == KeyChange::Condition::kAbsent
                                     ? "the key exists already"
                                     : "the key was changed or removed meanwhile; read it again");
