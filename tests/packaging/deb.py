@@ -217,6 +217,24 @@ class DebTest(unittest.TestCase):
         self.assertTrue(os.path.isdir(f"{root}/var/lib/kinfs/rows"))
         self.assertTrue(os.path.exists(f"{root}/etc/kinfs/node.key"))
 
+    def test_a_purge_knows_of_another_data_directory(self):
+        for folder, unit in (("etc/kinfs", "kinfsd"), ("etc/kinfs/instances/work", "kinfsd@work")):
+            root = self.fresh_root()
+            data, config = f'{root}/my "big" disk', f"{root}/{folder}/kinfs.toml"
+            drop_in = f"{root}/etc/systemd/system/{unit}.service.d/kinfs-data-dir.conf"
+            quoted = data.replace('"', '\\"')
+            for path in (f"{data}/FORMAT", drop_in, config):
+                os.makedirs(os.path.dirname(path), exist_ok=True)
+                with open(path, "w", encoding="utf-8") as out:
+                    out.write(f'[node]\n# data_dir = "/old"\ndata_dir = "{quoted}"  # moved\n')
+            said, _ = self.script("postrm", "purge", root=root)
+            for path in (data, config, drop_in):
+                self.assertIn(path + "  ", said)
+                self.assertTrue(os.path.exists(path))
+            shutil.rmtree(data)
+            self.assertEqual(self.script("postrm", "purge", root=root)[0], "")
+            self.assertFalse(os.path.exists(f"{root}/etc/kinfs") or os.path.exists(drop_in))
+
     def test_lintian(self):
         if not shutil.which("lintian"):
             self.skipTest("lintian is not installed")

@@ -147,7 +147,7 @@ Result<void> Launcher::make_data_dir(const std::string& path) const {
 
 Result<void> Launcher::use_data_dir(const std::string& path) const {
   if (kind_ != Kind::kSystem) return {};
-  if (path == system_data_dir()) return forget();
+  if (path == system_data_dir()) return path_exists(drop_in_path()) ? forget() : Result<void>();
   return install(drop_in_path(), data_dir_drop_in(path, lies_in_a_home(path)));
 }
 

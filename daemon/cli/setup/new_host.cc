@@ -326,8 +326,9 @@ Result<void> NewHost::forbid_founding() const {
 std::string NewHost::founding_mark() const { return config_.data_dir + "/" + kFoundingFile; }
 
 Result<void> NewHost::start() const {
-  if (!options_.data_dir.empty()) {
-    if (auto allowed = launcher_.use_data_dir(options_.data_dir); !allowed) return allowed;
+  // For the usual directory, that removes what an earlier host of this machine has left.
+  if (!options_.data_dir.empty() || config_.data_dir == system_data_dir()) {
+    if (auto allowed = launcher_.use_data_dir(config_.data_dir); !allowed) return allowed;
   }
   if (auto started = launcher_.start(config_, is_resumed_); !started) return started;
   auto is_member = Launcher::wait_for_members(config_);
