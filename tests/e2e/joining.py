@@ -83,7 +83,7 @@ class FromNothing(Joining):
         self.share()
         for host in self.hosts.all:
             text = host.must("kinfs", "status")
-            for name in ("host1", "host2", "host3", "replicas          n 3, r 2, w 2"):
+            for name in ("host1", "host2", "host3", "3 copies of each file; a read asks 2 hosts"):
                 self.assertIn(name, text)
             key = host.path("/etc/kinfs/node.key")
             self.assertEqual(stat.S_IMODE(os.stat(key).st_mode), 0o600)
@@ -349,7 +349,7 @@ class Trouble(Joining):
         for host in (one, two):
             wait_until(lambda: host.run("kinfs", "status").returncode == DONE, 20,
                        lambda: host.run("kinfs", "status").stdout.decode())
-            self.assertIn("replicas          n 2", host.must("kinfs", "status"))
+            self.assertIn("replicas          2 copies", host.must("kinfs", "status"))
 
 
 if __name__ == "__main__":

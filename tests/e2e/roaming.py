@@ -58,10 +58,11 @@ class Roaming(LabTest):
         # The line comes back just after the command has begun, as when a laptop wakes up.
         command = [program("kinfs"), "--socket", self.lab.state("host3", "kinfsd.sock"), "sync"]
         with subprocess.Popen(command, stderr=subprocess.PIPE) as syncs:
-            self.assertIn(b"host3 reaches no other host", syncs.stderr.readline())
+            self.assertIn(b"looking for the other hosts", syncs.stderr.readline())
             self.lab.heal()
             said = syncs.stderr.read()
         self.assertEqual(syncs.returncode, DONE, said)
+        self.assertNotIn(b"reaches no", said)
         self.assertEqual(self.lab.status(3)["only_here"], 0)
         self.agree_on(files)
 

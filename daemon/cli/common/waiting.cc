@@ -76,13 +76,15 @@ int wait_for_all(const OpenSession& open, const std::vector<Part>& parts) {
       }
       if (left.words.empty()) return Stage{};
       if (!left.in_vain) return Stage{"waiting: " + left.words, left.reading, left.notice};
-      return detail::mono_now_ms() - moved >= kObstacleMayLastMs ? Stage{} : Stage{"", {}, left.words};
+      if (detail::mono_now_ms() - moved >= kObstacleMayLastMs) return Stage{};
+      return left.needs_a_person ? Stage{"", {}, left.words} : Stage{"waiting: looking for the other hosts"};
     });
     if (!last) return give_up(last.error());
   } catch (const Json::exception& e) {
     return give_up_unreadable(e);
   }
   if (left.in_vain) {
+    if (!left.needs_a_person) complain(printable(left.words));
     complain(left.needs_a_person ? "not done" : "not done; run this again later");
     return kExitAttention;
   }

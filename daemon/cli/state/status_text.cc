@@ -12,6 +12,7 @@
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/thefts.h"
+#include "daemon/cli/state/counts.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -113,10 +114,10 @@ void print_damage(std::FILE* out, const Json& s, const std::string& self) {
   }
   if (const auto scrub = s.value("scrub", Json::object()); scrub.value("damaged", std::uint64_t{0}) != 0) {
     fmt::print(out,
-               "damaged data      {} rows and blocks found on {} since it started, {} repaired from other hosts, {} "
+               "damaged data      {} found on {} since it started, {} repaired from other hosts, {} "
                "cannot be repaired now. Check the disk\n",
-               scrub.value("damaged", std::uint64_t{0}), self, scrub.value("mended", std::uint64_t{0}),
-               scrub.value("beyond_repair", std::uint64_t{0}));
+               count_words(scrub.value("damaged", std::uint64_t{0}), "piece", "pieces"), self,
+               scrub.value("mended", std::uint64_t{0}), scrub.value("beyond_repair", std::uint64_t{0}));
   }
 }
 
@@ -142,7 +143,7 @@ void print_what_others_say(std::FILE* out, const Json& s) {
   for (const auto& h : s.at("hosts")) {
     const auto name = text_at(h, "name");
     if (const auto n = h.value("keeps_for_others", std::uint64_t{0}); n != 0) {
-      fmt::print(out, "\n{} keeps {} rows and blocks for hosts that lack them, and may have the only copy.\n", name, n);
+      fmt::print(out, "\n{} keeps {} for other hosts, and may have the only copy.\n", name, changes_words(n));
     }
     if (h.value("incomplete", false))
       fmt::print(out, "\n{} may lack some data; the other hosts are copying it back.\n", name);
@@ -215,15 +216,14 @@ void print_own_copy(std::FILE* out, const Json& s, const std::string& self) {
         percent, self);
     return;
   }
-  fmt::print(
-      out, "roaming           {} works on its own copy; {} rows and blocks are only here, on their way to the others\n",
-      self, s.value("only_here", std::uint64_t{0}));
+  fmt::print(out, "roaming           {} works on its own copy, and has {} to send\n", self,
+             changes_words(s.value("only_here", std::uint64_t{0})));
   if (const auto words = withheld_words(s); !words.empty()) fmt::print(out, "                  {}\n", words);
   std::uint64_t coming = 0;
   for (const auto& h : s.at("hosts")) {
     if (const auto kept = h.value("keeps_for_this", Json()); kept.is_number()) coming += kept.get<std::uint64_t>();
   }
-  if (coming != 0) fmt::print(out, "not here          {} rows and blocks, on their way from the others\n", coming);
+  if (coming != 0) fmt::print(out, "not here          {}, on the way from the others\n", changes_words(coming));
   if (copy.value("short_of_room", false)) {
     fmt::print(out, "not here          at least {} large files, since {} has room for {}; see `kinfs not-here`\n",
                number("files_not_here"), self, bytes_words(number("room")));
@@ -293,8 +293,9 @@ void print_status(std::FILE* out, const Json& s) {
   const auto& disk = s.at("disk");
   const auto& q = s.at("quorum");
   fmt::print(out, "\n");
-  fmt::print(out, "replicas          n {}, r {}, w {} (copies; hosts asked to read; to write)\n", q.at("n").get<int>(),
-             q.at("r").get<int>(), q.at("w").get<int>());
+  fmt::print(out, "replicas          {} of each file; a read asks {}, and a write waits for {}\n",
+             count_words(q.at("n").get<std::uint64_t>(), "copy", "copies"),
+             count_words(q.at("r").get<std::uint64_t>(), "host", "hosts"), q.at("w").get<int>());
   const auto roams = [](const Json& h) { return h.value("roaming", false); };
   const auto roaming = std::count_if(s.at("hosts").begin(), s.at("hosts").end(), roams);
   if (const auto wanted = q.value("wanted", 0); wanted > q.at("n").get<int>() + roaming) {
@@ -302,8 +303,8 @@ void print_status(std::FILE* out, const Json& s) {
                wanted, s.at("hosts").size() == 1 ? fmt::format("; all is on {}'s disk alone", self) : "");
   }
   if (roaming != 0)
-    fmt::print(out, "                  n counts only hosts that do not roam; roaming hosts have further copies\n");
-  fmt::print(out, "under-replicated  {} (rows and blocks that {} keeps for hosts that lack them)\n",
+    fmt::print(out, "                  that counts only near hosts; roaming hosts have further copies\n");
+  fmt::print(out, "under-replicated  {} (changes that {} keeps for hosts that lack them)\n",
              s.at("under_replicated").get<std::uint64_t>(), self);
   if (s.at("node").value("roaming", false)) print_own_copy(out, s, self);
   fmt::print(out, "degraded          {} writes and {} reads since {} started, {} ago\n",

@@ -16,6 +16,7 @@
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/waiting.h"
+#include "daemon/cli/state/counts.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -97,8 +98,9 @@ Left left_to_give(const Json& status, Session& /*session*/) {
   const auto up = others_up(status);
   const bool is_alone = is_roaming(status.at("node")) ? std::all_of(up.begin(), up.end(), is_roaming) : up.empty();
   if (is_alone && status.at("hosts").size() > 1) {
-    return {fmt::format("{} reaches no {} host, so it cannot exchange changes; {} rows and blocks wait here",
-                        own_name(status), up.empty() ? "other" : "near", status.at("hints").get<std::uint64_t>()),
+    const auto kept = status.at("hints").get<std::uint64_t>();
+    return {fmt::format("{} reaches no {} host, so it cannot exchange changes{}", own_name(status),
+                        up.empty() ? "other" : "near", kept == 0 ? "" : "; it has " + changes_words(kept) + " to send"),
             true};
   }
   // Those for a host that is away stay until it is back.
