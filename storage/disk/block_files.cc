@@ -365,7 +365,7 @@ void BlockFiles::free(const BlockLocation& at) {
                     static_cast<off_t>(to - from));
 }
 
-void BlockFiles::free_all_but(std::vector<BlockLocation> used) {
+void BlockFiles::free_all_but(std::vector<Extent> used) {
   std::map<std::uint32_t, std::uint64_t> sizes;
   std::uint64_t freed = 0;
   {
@@ -379,7 +379,7 @@ void BlockFiles::free_all_but(std::vector<BlockLocation> used) {
     return sum;
   };
   const auto before = taken();
-  for (const auto& [segment, size] : sizes) used.push_back({segment, size, 0});
+  for (const auto& [segment, size] : sizes) used.emplace_back(BlockLocation{segment, size, 0});
   std::sort(used.begin(), used.end(), [](const auto& a, const auto& b) {
     return std::pair(a.segment, a.offset) < std::pair(b.segment, b.offset);
   });

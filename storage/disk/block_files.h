@@ -83,8 +83,15 @@ class BlockFiles {
   /// Returns the space of a block to the file system, as far as it fills whole blocks of the disk. No index entry
   /// may point to the block any more, on disk neither. Nothing moves. Does nothing where holes are not supported.
   void free(const BlockLocation& at);
+  /// The bytes of a block. It is small, because millions of blocks may be in doubt.
+  struct Extent {
+    std::uint32_t segment = 0, offset = 0, length = 0;
+    explicit Extent(const BlockLocation& at)
+        : segment(at.segment), offset(static_cast<std::uint32_t>(at.offset)), length(at.length) {}
+  };
+  static_assert(kSegmentBytes <= UINT32_MAX);
   /// Frees all blocks in doubt except `used`: a power cut may take an index entry and leave its block.
-  void free_all_but(std::vector<BlockLocation> used);
+  void free_all_but(std::vector<Extent> used);
   /// Size of all segments without freed space. Blocks to which no index entry points are included.
   std::uint64_t bytes() const;
 

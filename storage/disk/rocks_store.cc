@@ -705,7 +705,7 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
   SumChanges sums;
   std::map<BlockKey, BlockLocation> gone;
   std::set<std::pair<std::uint32_t, std::uint64_t>> good_stems;  // one look serves for all blocks of a group
-  std::vector<BlockLocation> there;
+  std::vector<BlockFiles::Extent> there;
   for (it->SeekToFirst(); it->Valid(); it->Next()) {
     const auto key = parse_block_key(view(it->key()));
     const auto at = decode_location(view(it->value()));
@@ -714,13 +714,13 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
       if (good_stems.contains({at->segment, at->offset})) continue;
       if (const auto stem = patches_->stem_of(*at); stem && blocks_->read(*at, *stem)) {
         good_stems.emplace(at->segment, at->offset);
-        there.push_back(*at);
+        there.emplace_back(*at);
         continue;
       }
     }
     const auto bytes = read_checked(*at, key->hash);
     if (bytes || bytes.error().code != Errc::kCorrupt) {
-      there.push_back(*at);
+      there.emplace_back(*at);
       continue;
     }
     lost.Delete(families_[kBlocks], it->key());
