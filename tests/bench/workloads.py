@@ -118,6 +118,11 @@ def read_random(place):
     return fio(place, "--rw=randread", "--bs=4k", f"--number_ios={place.many(8000)}")["read"]["total_ios"]
 
 
+def write_random(place: Place) -> int:
+    job = fio(place, "--rw=randwrite", "--bs=4k", "--fsync=1", f"--number_ios={place.many(1600)}")
+    return job["write"]["total_ios"]
+
+
 # --- system calls ---
 
 def create(place):
@@ -176,6 +181,7 @@ WORKLOADS = [
     ("write-1M", "MiB", False, (), write_big),
     ("read-1M-cold", "MiB", True, ("write-1M",), read_big),
     ("read-4k-random-cold", "reads", True, ("write-1M",), read_random),
+    ("write-4k-random-fsync", "writes", False, ("write-1M",), write_random),
     ("create", "files", False, (), create),
     ("stat", "files", False, ("create",), stat),
     ("rename", "files", False, ("create",), rename),
