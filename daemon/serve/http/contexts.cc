@@ -63,6 +63,7 @@ std::optional<TagList> tags_in(std::string_view text, bool takes_weak, const Row
     skip(" \t");
     auto state = tag == "none" ? Result<ShownValues>() : shown_by(tag, row, seal_key);
     if ((!state && !is_quoted) || (!text.empty() && !text.starts_with(','))) return std::nullopt;
+    out.has_foreign |= !state;
     if (state && (takes_weak || !is_weak)) out.states.push_back(std::move(*state));
   }
   return out;

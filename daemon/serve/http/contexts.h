@@ -21,6 +21,7 @@ Result<ShownValues> shown_by(std::string_view text, const RowKey& row, ByteView 
 struct TagList {
   bool is_any = false;  // *
   std::vector<ShownValues> states;
+  bool has_foreign = false;  // a tag that is not of this key
 };
 /// Reads a list of entity tags (RFC 9110, section 13.1), among which contexts may stand without quotes. Leaves out the
 /// tags that are not of this key, and weak ones unless `takes_weak`. Returns nullopt if the list is malformed or empty.

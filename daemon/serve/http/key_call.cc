@@ -16,7 +16,8 @@ using crdt::Type;
 bool has_plain_values(Type type) { return type == Type::kSiblings || type == Type::kLww; }
 
 Result<Bytes> key_in(std::string_view encoded) {
-  if (encoded.empty()) return fail(Errc::kInvalid, "the key is missing: the path is /v1/VOLUME/KEY");
+  if (encoded.empty())
+    return fail(Errc::kInvalid, "the key is missing: the path is /v1/VOLUME/KEY, or /v1/VOLUME for a list");
   auto key = percent_decoded(encoded, "the key");
   if (!key || key->size() <= kMostUrlKeyBytes) return key;
   return fail(Errc::kNameTooLong,
@@ -89,7 +90,7 @@ HttpResponse wrong_method(const Volume& volume) {
 Result<void> read_conditions(const HttpRequest& request, KeyCall& call) {
   for (const bool is_match : {true, false}) {
     const auto* text = request.header(is_match ? "if-match" : "if-none-match");
-    if (text == nullptr) continue;
+    if (text == nullptr || (call.reads && text->empty())) continue;
     auto& tags = is_match ? call.if_match : call.if_none_match;
     tags = tags_in(*text, /*takes_weak=*/!is_match, call.row, call.seal_key);
     if (tags) continue;
@@ -108,6 +109,9 @@ Result<void> read_context(const HttpRequest& request, KeyCall& call) {
   if (!has_plain_values(call.type) && ((context != nullptr && *context != "*") || match || none))
     return fail(Errc::kInvalid, "counters and sets merge by themselves, and take no context and no condition");
   if (match && none) return fail(Errc::kInvalid, "a write takes If-Match or If-None-Match, but not both");
+  // By RFC 9110 such a condition holds, so a typing error would overwrite the value.
+  if (none && none->has_foreign)
+    return fail(Errc::kInvalid, "If-None-Match of a write takes * without quotes, or whole ETags of this key");
   if (none) {
     change.condition = none->is_any ? kAbsent : kNoneOf;
     change.states = none->states;

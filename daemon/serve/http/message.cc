@@ -26,14 +26,17 @@ Result<void> check_header_names(const HttpHeaders& headers) {
   for (const auto& [name, value] : headers) {
     bool is_good = !name.empty() &&
                    name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~") == std::string::npos;
-    // libmicrohttpd 0.9 appends a folded line to the name of its header.
-    for (const auto* guard : {"if-match", "if-none-match", "kinfs-context"})
-      is_good &= name == guard || !name.starts_with(guard);
+    auto meant = name;
+    std::ranges::replace(meant, '_', '-');
+    for (const auto* guard : {"if-match", "if-none-match", "kinfs-context"}) {
+      const bool is_folded =
+          name.starts_with(guard) && value.empty();  // libmicrohttpd 0.9 appends the line to the name
+      is_good &= name == guard || (meant != guard && !is_folded);
+    }
     if (!is_good)
-      return fail(
-          Errc::kInvalid,
-          fmt::format("the header '{}' is malformed; write NAME: VALUE on one line, with no space before the colon",
-                      name));
+      return fail(Errc::kInvalid, fmt::format("the header '{}' is malformed; write NAME: VALUE on one line, with "
+                                              "hyphens in the name and no space before the colon",
+                                              name));
   }
   return {};
 }
