@@ -4,6 +4,7 @@ import contextlib
 import os
 import random
 import sys
+import time
 
 import lab as e2e
 from small_writes import FRAMING_BYTES, counters
@@ -43,8 +44,9 @@ class Counts(e2e.LabTest):
                     os.fsync(file.fileno())
         self.assertTrue(e2e.read(self.path(3, "file")) == content)
 
-    def test_0_appends_to_small_files(self):
-        """It runs first: a host that has just read holds a lease, and may get a whole copy of each row."""
+    def test_appends_to_small_files(self):
+        """A host that has just read holds a lease, and gets a whole copy of each row that it is slow to sync."""
+        time.sleep(9)  # tidy: allow sleep, the length of these leases; the start of the lab reads too
         lines = [os.urandom(100) for _ in range(125)]
         with self.each_of(4 * len(lines), calls=1.1, line=3000):
             for log in "abcd":
