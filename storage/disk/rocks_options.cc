@@ -75,6 +75,9 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
   rocksdb::ColumnFamilyOptions o;
   o.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   o.level_compaction_dynamic_level_bytes = true;
+  // Each start and each rest writes small tables, and four of them rewrite the first level. At the usual 256 MiB, that
+  // took seven seconds for each family of a large store.
+  o.max_bytes_for_level_base = 16 << 20;
   o.write_buffer_size = family == kRows ? 32 << 20 : 8 << 20;
   o.compression = rocksdb::kNoCompression;
   if (family == kRows) {

@@ -11,7 +11,8 @@
 namespace kinfs {
 namespace {
 
-constexpr ByteView kEndOfBlocksKey = "e";  // comes and goes with the checkpoint
+// Comes and goes with the checkpoint, and lies next to it: a compaction rewrites all keys between those of one table.
+constexpr ByteView kEndOfBlocksKey = "l";
 
 }  // namespace
 

@@ -8,7 +8,7 @@ It needs root. One host gets a tenth of the files, and then another gets all of 
 files have 2 TB, but take little disk. The cost of a step is the processor time of the daemon until it is calm again,
 without what it takes when it is calm. The first start reads the whole store, as after an upgrade. The daemon is then
 killed, and started as after a reboot. Exits with 1 if any later step costs more than twice as much in the larger store,
-or a daemon takes more than 500 MiB.
+or a daemon takes more than 500 MiB. Five million files take about two hours, most of them for the first start.
 """
 import argparse
 import contextlib
@@ -28,6 +28,7 @@ CALM_SECONDS = 2 * KEEP_SECONDS
 CHECKPOINT_SECONDS = 61 - CALM_SECONDS  # a daemon renews its checkpoint within a minute
 CALM_SHARE = 0.02  # of a core; the scrub takes less
 LEAST_SECONDS = 0.05  # less than that is noise
+ROUNDS = 3
 MOST_RATIO, MOST_MIB = 2, 500
 FIRST, FIRST_MEMORY, MEMORY = "first start, processor s", "its peak, MiB", "the daemon's peak, MiB"
 
@@ -63,11 +64,15 @@ def seconds_of(step: Callable[[], object]) -> float:
     return time.monotonic() - began
 
 
-def measure_running(lab: Lab, pid: int) -> dict[str, float]:
+def measure_start(lab: Lab, pid: int) -> dict[str, float]:
     """The daemon has just been started."""
     began = time.monotonic()
     wait_until(lambda: lab.kinfs(1, "status", "--json").stdout, 120, "the daemon serves")
-    out = {"start, until it serves, s": time.monotonic() - began, "start, processor s": until_calm(pid, 0, began)}
+    return {"start, until it serves, s": time.monotonic() - began, "start, processor s": until_calm(pid, 0, began)}
+
+
+def measure_running(lab: Lab, pid: int) -> dict[str, float]:
+    out = measure_start(lab, pid)
     folder = lab.at(1, "files", "0", "1")
     if not read(f"{folder}/10").startswith(b"block 0 of file 110\n") or len(os.listdir(folder)) != 100:
         sys.exit(f"large_store.py: {folder} does not show what was filled in")
@@ -90,6 +95,16 @@ def running(lab: Lab, config: str) -> Iterator[int]:
             daemon.kill()
 
 
+def measure_rounds(lab: Lab, config: str) -> dict[str, float]:
+    """Returns medians, because now and then a step pays for a compaction of what many others have written."""
+    rounds = []
+    for _ in range(ROUNDS):
+        with running(lab, config) as pid:
+            rounds.append(measure_running(lab, pid))
+        print(rounds[-1], file=sys.stderr)
+    return {row: (max if row == MEMORY else statistics.median)(one[row] for one in rounds) for row in rounds[0]}
+
+
 def measure(files: int) -> dict[str, float]:
     with Lab(1) as lab:
         must(program("kinfs"), "lab", "kill", "--daemon", lab.root, "1")
@@ -100,8 +115,7 @@ def measure(files: int) -> dict[str, float]:
         with running(lab, config) as pid:
             first = {FIRST: until_calm(pid, 0, time.monotonic()), FIRST_MEMORY: peak_mib(pid)}
             time.sleep(CHECKPOINT_SECONDS)  # tidy: allow sleep, nothing shows that a checkpoint is written
-        with running(lab, config) as pid:
-            return first | measure_running(lab, pid)
+        return first | measure_rounds(lab, config)
 
 
 def main() -> int:
