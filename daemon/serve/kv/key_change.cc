@@ -119,7 +119,6 @@ bool meets_condition(crdt::Type type, const Row& row, const KeyChange& change) {
   using enum KeyChange::Condition;
   const auto condition = change.condition;
   if (condition == kNone) return true;
-  if (condition == kUnchanged) return change.shown && has_one_state_of(type, row, {&*change.shown, 1});
   if (condition == kAbsent || condition == kPresent) return dots_of_values(type, row).empty() == (condition == kAbsent);
   return has_one_state_of(type, row, change.states) == (condition == kOneOf);
 }

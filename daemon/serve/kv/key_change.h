@@ -27,7 +27,7 @@ ShownValues shown_after(const PutRowResult& put, std::optional<Dot> own);
 
 struct KeyChange {
   enum class Verb : std::uint8_t { kPut, kRemove, kAdd, kInsert, kErase };
-  enum class Condition : std::uint8_t { kNone, kUnchanged, kAbsent, kPresent, kOneOf, kNoneOf };
+  enum class Condition : std::uint8_t { kNone, kAbsent, kPresent, kOneOf, kNoneOf };
   Verb verb = Verb::kPut;
   Bytes bytes;                       // the value, or the member of a set
   std::int64_t amount = 0;           // of kAdd
