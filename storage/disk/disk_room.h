@@ -24,8 +24,10 @@ StoreUsage usage_of_disk(const std::string& path);
 class DiskRoom {
  public:
   /// Counts `bytes` as written to the disk of `path`. Fails with kNoSpace unless they leave that many reserves free,
-  /// and with kIo.
-  Result<void> take(const std::string& path, std::uint64_t bytes, std::uint64_t reserves);
+  /// and with kIo. `buffered`: bytes that the database has yet to write, which must fit beside the reserves.
+  Result<void> take(const std::string& path, std::uint64_t bytes, std::uint64_t reserves, std::uint64_t buffered = 0);
+  /// Whether the disk is so full that `buffered` may matter.
+  bool is_short() const { return free_ <= kBlockReserves * reserve_of(total_); }
 
  private:
   std::chrono::steady_clock::time_point seen_{};

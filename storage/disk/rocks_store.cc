@@ -498,7 +498,10 @@ Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChang
   if (drops_checkpoint) past_table_->drop_checkpoint(batch);
   const auto leaves = items_->add_to(batch, sums);
   // Batches that free space, and the node's record, may use the reserve.
-  if (auto ok = room_.take(path(), batch.GetDataSize(), frees ? 0 : 1); !ok) return ok;
+  std::uint64_t buffered = 0;
+  if (!frees && room_.is_short())
+    db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
+  if (auto ok = room_.take(path(), batch.GetDataSize(), frees ? 0 : 1, buffered); !ok) return ok;
   const std::lock_guard lock(log_mutex_);
   if (auto ok = resume(); !ok) return ok;
   if (const auto status = db_->Write(rocksdb::WriteOptions(), &batch); !status.ok()) {

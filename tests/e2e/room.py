@@ -108,6 +108,18 @@ class FullDisk(Shortly):
         self.says(one.run("kinfs", "umount", SHARED), UNREACHABLE, "lost", "precious")
         self.assertEqual(glob.glob(one.path("/run/kinfs-lost.*")), [])
 
+    def test_the_database_leaves_room_for_removals(self):
+        """It writes each value twice, and the second time only after it has taken the value."""
+        one = self.hosts[1]
+        self.init(one, "--mount", SHARED)
+        for number in range(8):
+            os.mkdir(self.on(one, f"folder {number}"))
+        self.fill()
+        for number in range(8):
+            self.leave_no_room(one)
+            self.assertGreater(one.status()["disk"]["free"], 4 * MIB)
+            os.rmdir(self.on(one, f"folder {number}"))
+
     def test_removing_files_makes_room(self):
         one = self.hosts[1]
         self.init(one, "--mount", SHARED)
