@@ -375,7 +375,7 @@ void Daemon::Impl::add_services() {
   const auto count = [this](std::string_view method, unsigned status, std::int64_t took_us) {
     if (metrics) metrics->count_http(method, status, took_us);
   };
-  key_service = &host->add<KeyService>(loop, *host, host->peers(), config, run_file->name(), count);
+  key_service = &host->add<KeyService>(loop, *host, config, run_file->name(), count);
   pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
   pin_keeper->pins_changed();
   host->add<ScrubPlace>(*node, *platform, config.data_dir);

@@ -3,6 +3,7 @@
 #include <spdlog/spdlog.h>
 
 #include "daemon/serve/http/api.h"
+#include "daemon/serve/http/tls.h"
 #include "daemon/serve/kv/key_list.h"
 
 namespace kinfs::daemon {
@@ -12,23 +13,37 @@ constexpr std::int64_t kListenAgainMs = 10'000;
 
 }  // namespace
 
-KeyService::KeyService(cluster::EventLoop& loop, NodeAccess& access, PeerCalls& peers, const Config& config,
-                       ByteView run, HttpObserver observer)
-    : access_(access), url_(http_url_of(config)), peers_(peers) {
+KeyService::KeyService(cluster::EventLoop& loop, Host& host, const Config& config, ByteView run, HttpObserver observer)
+    : access_(host), config_(config.http), url_(http_url_of(config)), peers_(host.peers()) {
   if (url_.empty()) return;
   CanonicalWriter name;
   name.bytes("kinfs http").bytes(run);
-  api_ = std::make_unique<HttpApi>(access, peers_, pace_, config, ClientId{read_be64(bytes_view(md5(name.out())))});
+  api_ = std::make_unique<HttpApi>(host, peers_, pace_, config, ClientId{read_be64(bytes_view(md5(name.out())))});
   server_ = std::make_unique<HttpServer>(loop, config.http, *api_, std::move(observer));
-  listen();
-  loop.every(kListenAgainMs, [this] { listen(); });
+  listen(config_.certificate.empty() ? certificate_ : Certificate::read(config_.certificate, config_.private_key, {}));
+  loop.every(kListenAgainMs, [this] { listen_again(); });
 }
 
 KeyService::~KeyService() = default;
 
-void KeyService::listen() {
+/// The files may lie on a stalled disk, or in a mount that this very loop serves.
+void KeyService::listen_again() {
+  if (config_.certificate.empty()) return listen(certificate_);
+  if (std::exchange(is_reading_, true)) return;
+  const auto latest = std::make_shared<LatestCertificate>();
+  const auto read = [latest, config = config_, known = certificate_] {
+    *latest = Certificate::read(config.certificate, config.private_key, known);
+    return Bytes();
+  };
+  spawn(access_.compute(read), [this, latest](const Result<Bytes>& has_run) {
+    is_reading_ = false;
+    if (has_run) listen(*latest);
+  });
+}
+
+void KeyService::listen(const LatestCertificate& latest) {
   const bool was_listening = server_->is_listening();
-  const auto listens = server_->listen();
+  const auto listens = latest.and_then([this](const auto& one) { return server_->listen(certificate_ = one); });
   const auto* outcome = was_listening ? "HTTP goes on with the certificate from before: " : "HTTP is not served: ";
   const auto before = std::exchange(trouble_, listens ? "" : outcome + listens.error().text);
   if (listens && !was_listening) spdlog::info("serving keys at {}", url_);

@@ -8,12 +8,13 @@
 
 #include "cluster/net/event_loop.h"
 #include "daemon/base/config.h"
-#include "daemon/host/peer_calls.h"
+#include "daemon/host/host.h"
 #include "daemon/serve/http/message.h"
 #include "daemon/serve/kv/pace.h"
 
 namespace kinfs::daemon {
 
+class Certificate;
 class HttpApi;
 class HttpServer;
 
@@ -21,8 +22,7 @@ class KeyService : public Service {
  public:
   /// `run`: see RunFile::name. If HTTP cannot be served, the files still are: the service logs the reason, and tries
   /// again every ten seconds. It looks for a new certificate as often.
-  KeyService(cluster::EventLoop& loop, NodeAccess& access, PeerCalls& peers, const Config& config, ByteView run,
-             HttpObserver observer);
+  KeyService(cluster::EventLoop& loop, Host& host, const Config& config, ByteView run, HttpObserver observer);
   ~KeyService() override;
 
   std::vector<Command> commands() override;
@@ -38,15 +38,20 @@ class KeyService : public Service {
   const std::string& trouble() const { return trouble_; }
 
  private:
-  void listen();
+  using LatestCertificate = Result<std::shared_ptr<const Certificate>>;
+  void listen(const LatestCertificate& latest);
+  void listen_again();
   void list(const Call& call, const Reply& reply);
 
-  NodeAccess& access_;
+  Host& access_;
+  const HttpConfig config_;
   const std::string url_;
   PeerCalls& peers_;
   KeyPace pace_{access_.node()};
   std::unique_ptr<HttpApi> api_;
   std::unique_ptr<HttpServer> server_;
+  std::shared_ptr<const Certificate> certificate_;  // the latest good one; null without TLS
+  bool is_reading_ = false;
   std::string trouble_;
 };
 

@@ -94,7 +94,8 @@ class Api(http_lab.HttpTest):
         tag = self.ask(1, "PUT", "kv/m", b"x", status=204).headers["ETag"]
         for header in ('If-Match : "x"', 'If-Match\t: "x"', 'If Match: "x"', "If-Match:", "If-Match: ,", 'If-Match: "x',
                        "If-Match:\r\n x", f"If-Match: {tag} x", f"If-Match: *, {tag}", "If-None-Match: x",
-                       "If-Match: ab\r\n cd", "Kinfs-Context: ab\r\n cd",
+                       "If-Match: ab\r\n cd", "Kinfs-Context: ab\r\n cd", "If-Match: ab\r\n -cd",
+                       ': x\r\nIf-Match: "x"', ':\r\nIf-Match: "x"',
                        "Kinfs-Context : none", 'If-None-Match: "*"', f'If-None-Match: {tag[:-4]}"', 'If_Match: "x"'):
             self.assertRegex(self.raw("DELETE /v1/kv/m", header), rb"^HTTP/1.1 400", header)
         self.assertEqual(self.ask(1, "GET", "kv/m", status=200, If_None_Match="", Kinfs_Context_Id="1").body, b"x")

@@ -28,11 +28,8 @@ Result<void> check_header_names(const HttpHeaders& headers) {
                    name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~") == std::string::npos;
     auto meant = name;
     std::ranges::replace(meant, '_', '-');
-    for (const std::string_view guard : {"if-match", "if-none-match", "kinfs-context"}) {
-      // libmicrohttpd 0.9 appends a folded line to the name. The name of another header goes on with a hyphen.
-      const bool is_folded = name.starts_with(guard) && (value.empty() || name[guard.size()] != '-');
-      is_good &= name == guard || (meant != guard && !is_folded);
-    }
+    for (const std::string_view guard : {"if-match", "if-none-match", "kinfs-context"})
+      is_good &= name == guard || meant != guard;
     if (!is_good)
       return fail(Errc::kInvalid, fmt::format("the header '{}' is malformed; write NAME: VALUE on one line, with "
                                               "hyphens in the name and no space before the colon",

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <algorithm>
 #include <cctype>
+#include <cstring>
 #include <unordered_map>
 
 #include "cluster/net/awake_clock.h"
@@ -72,6 +73,25 @@ MHD_Result take_header(void* headers, MHD_ValueKind /*kind*/, const char* name, 
   return MHD_YES;
 }
 
+/// libmicrohttpd 0.9 ends the head at a line that begins with a colon, and joins a folded line to a name. Either would
+/// hide a condition. It parses the head in place, from the method on, and a joined name lies elsewhere.
+bool is_head_misread(MHD_Connection* handle, const char* method, const char* version) {
+  const auto* size = MHD_get_connection_info(handle, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
+  if (*MHD_get_version() != '0' || size == nullptr) return false;
+  using Fields = std::vector<std::pair<const char*, const char*>>;  // where each begins and ends
+  Fields fields;
+  const auto note = [](void* all, MHD_ValueKind, const char* name, const char* value) {
+    static_cast<Fields*>(all)->emplace_back(name, value + std::strlen(value));
+    return MHD_YES;
+  };
+  MHD_get_connection_values(handle, MHD_HEADER_KIND, note, &fields);
+  if (fields.empty()) return false;
+  const auto* end = method + size->header_size;
+  if (std::ranges::any_of(fields, [&](const auto& one) { return one.first < method || one.first >= end; })) return true;
+  const auto line_end_bytes = fields.front().first - (version + std::strlen(version));
+  return end - fields.back().second > 2 * line_end_bytes;
+}
+
 /// Sends `response` past the library, as the last bytes of a connection.
 void send_last(int socket, const HttpResponse& response, void* tls_session = nullptr) {
   auto text = fmt::format("HTTP/1.1 {} {}\r\nConnection: close\r\n", response.status,
@@ -113,7 +133,7 @@ class HttpServer::Impl {
     run();  // the last answers leave
     MHD_stop_daemon(daemon_);
   }
-  Result<void> listen();
+  Result<void> listen(std::shared_ptr<const Certificate> certificate);
   bool is_listening() const { return daemon_ != nullptr; }
 
  private:
@@ -128,8 +148,8 @@ class HttpServer::Impl {
     return nullptr;
   }
   static MHD_Result on_request(void* impl, MHD_Connection* handle, const char* /*path*/, const char* method,
-                               const char* /*version*/, const char* data, std::size_t* size, void** /*unused*/) {
-    return self(impl).step(self(impl).connections_[handle], method, {data, std::exchange(*size, 0)});
+                               const char* version, const char* data, std::size_t* size, void** /*unused*/) {
+    return self(impl).step(self(impl).connections_[handle], method, version, {data, std::exchange(*size, 0)});
   }
   static void on_end(void* impl, MHD_Connection* handle, void** /*unused*/, MHD_RequestTerminationCode /*code*/) {
     self(impl).end_request(self(impl).connections_[handle]);
@@ -141,8 +161,8 @@ class HttpServer::Impl {
   void closed(MHD_Connection* handle);
   void dismiss(Connection& connection, const HttpResponse& why) const;
   void sweep();
-  MHD_Result step(Connection& connection, const char* method, ByteView data);
-  void begin_request(Connection& connection, const char* method);
+  MHD_Result step(Connection& connection, const char* method, const char* version, ByteView data);
+  void begin_request(Connection& connection, const char* method, const char* version);
   void take_body(Connection& connection, ByteView data);
   template <class T>
   void await(Connection& connection, Task<T> task);
@@ -200,12 +220,8 @@ Result<void> HttpServer::Impl::start() {
   return fail(Errc::kIo, "libmicrohttpd does not start; kinfsd may lack memory or descriptors");
 }
 
-Result<void> HttpServer::Impl::listen() {
-  if (!config_.certificate.empty()) {
-    auto latest = Certificate::read(config_.certificate, config_.private_key, certificate_);
-    if (!latest) return pass(std::move(latest));
-    certificate_ = std::move(*latest);
-  }
+Result<void> HttpServer::Impl::listen(std::shared_ptr<const Certificate> certificate) {
+  certificate_ = std::move(certificate);
   if (daemon_ != nullptr) return {};
   if (auto started = start(); !started) return started;
   auto added = loop_.add(MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, EPOLLIN,
@@ -271,10 +287,10 @@ void HttpServer::Impl::sweep() {
 
 /// The library calls this after the headers, for each piece of the body, and after the body. It repeats a call that has
 /// suspended the connection.
-MHD_Result HttpServer::Impl::step(Connection& connection, const char* method, ByteView data) {
+MHD_Result HttpServer::Impl::step(Connection& connection, const char* method, const char* version, ByteView data) {
   if (connection.state == State::kDismissed || (is_closing_ && !connection.response)) return MHD_NO;
   if (connection.is_between_requests()) {
-    begin_request(connection, method);
+    begin_request(connection, method, version);
   } else if (!data.empty()) {
     take_body(connection, data);
     if (!connection.response) return MHD_YES;
@@ -290,7 +306,7 @@ MHD_Result HttpServer::Impl::step(Connection& connection, const char* method, By
   return MHD_YES;
 }
 
-void HttpServer::Impl::begin_request(Connection& connection, const char* method) {
+void HttpServer::Impl::begin_request(Connection& connection, const char* method, const char* version) {
   auto& request = connection.request;
   connection.enter(State::kScreening);
   connection.began_us = cluster::mono_us();
@@ -301,6 +317,8 @@ void HttpServer::Impl::begin_request(Connection& connection, const char* method)
   const bool is_chunked = request.header("transfer-encoding") != nullptr;
   if (const auto named = check_header_names(request.headers); !named) {
     connection.response = refusal(named.error());
+  } else if (is_head_misread(connection.handle, method, version)) {
+    connection.response = refusal({Errc::kInvalid, "a header is malformed; write each as NAME: VALUE on one line"});
   } else if (bytes < 0 || (is_chunked && length != nullptr)) {
     connection.response = refusal({Errc::kInvalid, "the length of the body is unclear; send one Content-Length"});
   } else if (std::cmp_greater(bytes, kMaxValueBytes)) {
@@ -359,7 +377,9 @@ void HttpServer::Impl::end_request(Connection& connection) {
 HttpServer::HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler, HttpObserver observer)
     : impl_(std::make_unique<Impl>(loop, std::move(config), handler, std::move(observer))) {}
 HttpServer::~HttpServer() = default;
-Result<void> HttpServer::listen() { return impl_->listen(); }
+Result<void> HttpServer::listen(std::shared_ptr<const Certificate> certificate) {
+  return impl_->listen(std::move(certificate));
+}
 bool HttpServer::is_listening() const { return impl_->is_listening(); }
 
 // --- Requests whose answer blocks ---

@@ -19,6 +19,8 @@
 
 namespace kinfs::daemon {
 
+class Certificate;
+
 class HttpHandler {
  public:
   virtual ~HttpHandler() = default;
@@ -35,9 +37,9 @@ class HttpServer {
   /// The loop must not run after this object has gone, and all tasks of `handler` must have ended by then.
   HttpServer(cluster::EventLoop& loop, HttpConfig config, HttpHandler& handler, HttpObserver observer);
   ~HttpServer();
-  /// Reads the files for TLS anew, for the next connections, and listens unless it does already. Fails if the port is
-  /// taken, or these files are of no use. A server that listens goes on with its last certificate then.
-  Result<void> listen();
+  /// Shows `certificate` to the next connections, and listens unless it does already. It is null without TLS. Fails if
+  /// the port is taken.
+  Result<void> listen(std::shared_ptr<const Certificate> certificate);
   bool is_listening() const;
 
  private:

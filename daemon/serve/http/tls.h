@@ -1,6 +1,6 @@
 // The certificate of an HTTPS server: the adapter for GnuTLS, whose sessions libmicrohttpd makes.
 //
-// Threading: the loop's thread.
+// Threading: read() on any thread; the rest on the loop's.
 #pragma once
 
 #include <memory>
