@@ -11,7 +11,7 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
             host/past/service.cc host/past/peers.cc host/past/calendar.cc host/past/departures.cc host/past/history.cc
             host/past/orphans.cc host/past/table.cc host/past/thinning.cc host/tree/auto_merger.cc
             host/tree/conflict_care.cc host/tree/conflict_index.cc host/tree/local_holders.cc host/tree/tree_care.cc
-            host/past/mass_changes.cc host/past/pressure.cc host/checkpoint.cc host/tree/row_index.cc
+            host/past/mass_changes.cc host/past/pressure.cc host/checkpoint.cc host/seeding.cc host/tree/row_index.cc
             host/past/shared_blocks.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt

@@ -32,11 +32,15 @@ std::array<Shard, 2> shards_with(const RowKey& key) {
 
 }  // namespace
 
-NodeMeta Core::start(Only<Node>, const std::optional<NodeMeta>& stored) {
+NodeMeta Core::start(Only<Node>, const std::optional<NodeMeta>& stored, bool has_resumed) {
   // The reservation may lie in the future. A high count tells that to the history (fs/past/records.cc).
   constexpr std::uint64_t kCountAfterStart = 64;
   if (stored) clock_ = HlcClock(Hlc{stored->hlc_reserved.value + kCountAfterStart});
-  auto meta = dots.start(stored, config, now);
+  // Such a disk may still be an old copy, which the first comparison mends. No host relies on a roaming one until then.
+  const bool has_blocks = has_resumed && stored && stored->layouts.records.empty() &&
+                          stored->layouts.base.roles.contains(config.self) &&
+                          stored->layouts.base.roles.at(config.self).roams;
+  auto meta = dots.start(stored, config, now, has_blocks);
   if (bug(PlantedBug::kReuseDots)) dots.forget();
   last_id_ = meta.hlc_reserved.value << 4;  // a million each millisecond
   return meta;

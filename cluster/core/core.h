@@ -328,8 +328,9 @@ class Core {
     return refused_.extract(refused_.begin());
   }
   std::vector<Effect> take_effects() { return std::exchange(effects_, {}); }
-  /// Goes on from the record on disk. Returns the record of this start, which the caller saves.
-  NodeMeta start(Only<Node>, const std::optional<NodeMeta>& stored);
+  /// Goes on from the record on disk. Returns the record of this start, which the caller saves. `has_resumed`: the last
+  /// run has ended in order, or at rest (Node::resume).
+  NodeMeta start(Only<Node>, const std::optional<NodeMeta>& stored, bool has_resumed);
   void set_time(Only<Node>, Time time);
   void begin_round(Only<Node> node, Time time) {
     dots.runs(time.real_ms());

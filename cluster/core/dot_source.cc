@@ -15,7 +15,7 @@ constexpr std::uint64_t kClockStep = 1000ull << 16;
 std::uint64_t saturated(std::uint64_t counter) { return std::min(counter, kMaxSequenceNumber); }
 }  // namespace
 
-NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfig& config, Time now) {
+NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfig& config, Time now, bool has_blocks) {
   const auto wall_ms = now.wall_ms;
   if (stored) meta_ = *stored;
   age_before_ = meta_.age_ms = std::max<std::uint64_t>(1, meta_.age_ms);
@@ -25,7 +25,8 @@ NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfi
   meta_.boot += 1;
   nothing_lost_ = stored && meta_.run == config.last_run && !config.last_run.empty();
   // The disk may be new, or an older copy. Only a comparison with the other members tells.
-  if (!nothing_lost_ && config.compare_interval_ms != 0 && meta_.incomplete.empty()) meta_.incomplete = kBlocksAlone;
+  if (!nothing_lost_ && !has_blocks && config.compare_interval_ms != 0 && meta_.incomplete.empty())
+    meta_.incomplete = kBlocksAlone;
   // No further where nothing was lost: a later dot vouches for all before it, and what a copy of this disk has made
   // meanwhile, elsewhere and by the clock, must not be among them.
   const bool trusts_disk = nothing_lost_ || config.bug == PlantedBug::kTrustOldDisk;

@@ -40,8 +40,8 @@ class DotSource {
   }
 
   /// Begins with the record on disk, if there is one. Returns a new record, which must be on disk before next() gives
-  /// a dot.
-  NodeMeta start(const std::optional<NodeMeta>& stored, const NodeConfig& config, Time now);
+  /// a dot. `has_blocks`: they count as complete even if the disk may have lost writes.
+  NodeMeta start(const std::optional<NodeMeta>& stored, const NodeConfig& config, Time now, bool has_blocks = false);
   /// Tells that a record which start() or extend() returned is on disk.
   void reserved(const NodeMeta& record) {
     if (record.counter_floor == meta_.counter_floor) durable_ = std::max(durable_, record.counter_reserved);

@@ -64,6 +64,7 @@ struct PutBlockRequest {
   PutOptions options;
   SharedBytes patch = nullptr;  // see NewBlock
   Checksum checksum = {};
+  bool is_seed = false;  // see Room::seed(); only the host's own services can set it
 };
 /// Asks whether blocks that were put without sync are on disk now.
 struct SyncBlocksRequest {
@@ -108,6 +109,7 @@ struct VolumesRequest {
     kNone = 0,
     kCreate = 1,  // does nothing when the volume exists and has that type
     kSet = 2,     // changes the type from "siblings" to "lww", or back
+    kRemove = 3,  // does nothing when there is no such volume; its rows stay
   };
   Change change = Change::kNone;
   std::string name;

@@ -68,7 +68,7 @@ Result<void> Node::start(Time now) {
   if (*stored) {
     if (auto checked = check_owner(**stored, core.config, membership); !checked) return checked;
   }
-  auto meta = core.start(this, *stored);
+  auto meta = core.start(this, *stored, parts_->has_resumed);
   membership.start(meta);
   parts_->bans.start(meta);
   parts_->volumes.start(meta);
@@ -99,6 +99,7 @@ Result<void> Node::start(Time now) {
 }
 
 void Node::resume(const UpkeepState& state) {
+  parts_->has_resumed = true;
   parts_->sums.resume(state);
   parts_->tree_refs.resume(state);
   parts_->reclaimer.resume(state);
@@ -348,6 +349,7 @@ LevelView Node::levels() const { return parts_->levels.view(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
 RoomView Node::room() const { return parts_->room.view(); }
 void Node::pin(std::optional<std::set<Bytes>> files) { parts_->room.pin(std::move(files)); }
+void Node::defer_blocks(std::int64_t for_ms) { parts_->room.defer(for_ms); }
 bool Node::has_block(const BlockKey& key) const { return parts_->core.has_block(key); }
 bool Node::has_first_copy() const { return parts_->core.placement.reading().roams(self()) && incomplete() == 0; }
 double Node::given() const { return parts_->anti_entropy.given(); }

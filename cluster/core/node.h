@@ -316,6 +316,7 @@ struct RoomView {
   std::uint64_t bytes = 0;
   bool is_short = false;
   std::uint64_t files_not_here = 0;  // at least, as counted last; 0 unless the room is short
+  bool is_deferred = false;          // it counts as short by Node::defer_blocks()
 };
 
 /// Blocks that no file needs any more, and that stay because of members that are away (upkeep/contacts.h).
@@ -449,6 +450,8 @@ class Node {
   LevelView levels() const;
   RoomView room() const;
   SpaceView space() const;
+  /// Lets a roaming host count as short of room for so long, so that it gets no blocks unasked. Has no effects.
+  void defer_blocks(std::int64_t for_ms);
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
   void pin(std::optional<std::set<Bytes>> files);
   /// The history has marked references of these files as unused (kPastHolder). `is_urgent`: the disk needs their space

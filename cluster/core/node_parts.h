@@ -94,6 +94,7 @@ struct NodeParts {
   BackgroundSync background_sync{core};
   LockVoter lock_voter{core};
   LockCoordinator locks{core, lock_voter};
+  bool has_resumed = false;  // by Node::resume()
 };
 
 }  // namespace kinfs::cluster

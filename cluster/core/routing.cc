@@ -186,7 +186,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
             if (coordinates(core, r)) return node.puts.put(asker, std::move(r));
             node.forwarder.put(asker, std::move(r));
           },
-          [&](PutBlockRequest& r) { node.blocks.put(asker, std::move(r)); },
+          [&](PutBlockRequest& r) { r.is_seed ? node.room.seed(asker, r) : node.blocks.put(asker, std::move(r)); },
           [&](GetBlockRequest& r) { node.blocks.get(asker, r); },
           [&](SyncBlocksRequest& r) { node.blocks.sync(asker, r.blocks); },
           [&](HoldTreesRequest& r) { node.tree_refs.hold(asker, std::move(r)); },

@@ -117,7 +117,8 @@ class ClientDecoder : public FieldDecoder {
 
   VolumesRequest ask_volumes(wire::AskVolumes& in) {
     const auto change = static_cast<int>(in.change());
-    require(change >= wire::VOLUME_NONE && change <= wire::VOLUME_SET, "a change of a volume of the kind {}", change);
+    require(change >= wire::VOLUME_NONE && change <= wire::VOLUME_REMOVE, "a change of a volume of the kind {}",
+            change);
     require(in.type() <= static_cast<std::uint32_t>(crdt::Type::kRegister), "a volume of the type {}", in.type());
     return {VolumesRequest::Change(change), bounded(in.mutable_name(), kMaxNameBytes, "a volume's name"),
             crdt::Type(in.type())};

@@ -8,6 +8,7 @@
 #include "daemon/host/name_feed.h"
 #include "daemon/host/past/service.h"
 #include "daemon/host/rows_before.h"
+#include "daemon/host/seeding.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/tree_care.h"
@@ -78,6 +79,7 @@ void Host::add_services() {
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
   add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
   feed_ = &add<NameFeed>(store_, env);
+  add<Seeding>(*this, node_);
 }
 
 Service& Host::adopt(std::unique_ptr<Service> service) {

@@ -162,6 +162,7 @@ Json own_copy_of(const cluster::Node& node, const Pins& pins, const PinProgress&
   return {{"first_copy_percent", percent},
           {"room", room.bytes},
           {"short_of_room", room.is_short},
+          {"awaits_import", room.is_deferred},
           {"files_not_here", room.files_not_here},
           {"pins", std::move(paths)},
           {"pinned_are_here", progress.is_done},

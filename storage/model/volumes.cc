@@ -44,9 +44,10 @@ Volumes merge(const Volumes& a, const Volumes& b) {
       if (is_new) continue;
       auto& v = known->second;
       v.created = std::min(v.created, volume.created);
-      if (std::tie(v.changed, v.type) < std::tie(volume.changed, volume.type)) {
+      if (std::tie(v.changed, v.type, v.is_removed) < std::tie(volume.changed, volume.type, volume.is_removed)) {
         v.changed = volume.changed;
         v.type = volume.type;
+        v.is_removed = volume.is_removed;
       }
     }
   }
@@ -61,7 +62,9 @@ Volumes with_first_volumes(const Volumes& made) {
   static const Volumes kFirst = {{"counters", crdt::Type::kCounter, {}, {}},
                                  {"kv", crdt::Type::kSiblings, {}, {}},
                                  {"sets", crdt::Type::kSet, {}, {}}};
-  return merge(kFirst, made);
+  auto out = merge(kFirst, made);
+  std::erase_if(out, [](const Volume& one) { return one.is_removed; });
+  return out;
 }
 
 RowKey row_key_of(const Volume& volume, ByteView key) {

@@ -3,7 +3,7 @@
 // A volume is defined by its name and the type of its values, which alone decide where its rows lie. So two hosts
 // that make the same volume apart have made one, and a host that has not heard of it yet does no harm. Hosts apart
 // may also make volumes with one name and different types. Each of these keeps its own values, and each command
-// means the volume of its own type. Volumes are never deleted.
+// means the volume of its own type. A removed volume stays in the list, with a mark, and keeps its rows.
 //
 // Threading: pure functions.
 #pragma once
@@ -30,7 +30,8 @@ struct Volume {
   /// changed into each other; every other type is final.
   crdt::Type type = crdt::Type::kSiblings;
   Said created;  // the earliest
-  Said changed;  // the last change of the type; the latest counts
+  Said changed;  // the last change of the type or of `is_removed`; the latest counts
+  bool is_removed = false;  // from format level 3 on
   bool operator==(const Volume&) const = default;
 };
 
@@ -44,7 +45,7 @@ bool is_volume_name(const std::string& name);
 
 /// Commutative, associative, idempotent.
 Volumes merge(const Volumes& a, const Volumes& b);
-/// Returns `made` with the volumes that every cluster has: kv, counters, sets.
+/// Returns `made` without the removed volumes, and with those that every cluster has: kv, counters, sets.
 Volumes with_first_volumes(const Volumes& made);
 
 /// The only encoder and decoder of volumes. Decoding fails with kCorrupt or kFormat.

@@ -30,6 +30,7 @@ Bytes encode_volumes(const Volumes& volumes) {
     to.set_created_by(static_cast<std::uint64_t>(volume.created.by));
     to.set_changed_hlc(volume.changed.hlc.value);
     to.set_changed_by(static_cast<std::uint64_t>(volume.changed.by));
+    to.set_is_removed(volume.is_removed);
   }
   return p.SerializeAsString();
 }
@@ -46,7 +47,8 @@ Result<Volumes> decode_volumes(ByteView bytes) {
     Volume volume{std::move(*v.mutable_name()),
                   crdt::Type{static_cast<std::uint8_t>(v.type())},
                   {Hlc{v.created_hlc()}, NodeId{v.created_by()}},
-                  {Hlc{v.changed_hlc()}, NodeId{v.changed_by()}}};
+                  {Hlc{v.changed_hlc()}, NodeId{v.changed_by()}},
+                  v.is_removed()};
     if (!out.empty() && volume_key(out.back()) >= volume_key(volume)) return corrupt("volumes are out of order");
     out.push_back(std::move(volume));
   }

@@ -440,8 +440,10 @@ Result<void> Scenario::banned(const Words& w) {
 Result<void> Scenario::volume(const Words& w, std::size_t by) {
   using Change = cluster::VolumesRequest::Change;
   const auto type = crdt::type_named(w[2]);
-  if (!type || (w[0] != "create" && w[0] != "set")) return bad("no such command");
-  const auto answer = ask(by, cluster::VolumesRequest{w[0] == "set" ? Change::kSet : Change::kCreate, w[1], *type});
+  const std::map<std::string, Change> changes{
+      {"create", Change::kCreate}, {"set", Change::kSet}, {"drop", Change::kRemove}};
+  if (!type || !changes.contains(w[0])) return bad("no such command");
+  const auto answer = ask(by, cluster::VolumesRequest{changes.at(w[0]), w[1], *type});
   if (answer && std::holds_alternative<cluster::VolumesAre>(*answer)) return {};
   return bad("it was not done");
 }
@@ -455,7 +457,8 @@ Result<void> Scenario::volumes(const Words& w) {
       if (!world_->up(h)) continue;
       there.clear();
       const auto meta = world_->store(h).meta();
-      for (const auto& v : (**meta).volumes) there.emplace_back(v.name, crdt::name_of(v.type));
+      for (const auto& v : (**meta).volumes)
+        there.emplace_back(v.name, v.is_removed ? "removed" : crdt::name_of(v.type));
       if (there != expected) return false;
     }
     return true;

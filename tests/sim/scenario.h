@@ -52,7 +52,7 @@
 //   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
 //   ban HOST via HOST                   reports it as stolen; it goes on running until `recover`
 //   banned HOST ...                     within a minute each other host that runs has banned and excused just these
-//   create NAME TYPE via HOST | set NAME TYPE via HOST   a volume
+//   create|set|drop NAME TYPE via HOST  a volume; a dropped one has the type "removed" below
 //   volumes are NAME TYPE ...           within a minute, on the disks of all hosts that run
 //   reaped KEY                          within a minute no host has anything of it
 //   kept KEY                            in half a minute some host still has something of it

@@ -7,6 +7,17 @@
 
 namespace kinfs::cluster {
 
+Result<Volumes> VolumeTable::without(const Volume& named) {
+  if (std::ranges::count(with_first_volumes({}), volume_key(named), volume_key) != 0)
+    return fail(Errc::kRefused, fmt::format("each cluster has the volume {}, so it cannot be removed", named.name));
+  if (core_.dots.level() < FormatLevel::kWriters)
+    return fail(Errc::kRefused, "that needs all hosts upgraded; `kinfs status` names those that are not");
+  auto out = known_;
+  const auto found = std::ranges::find(out, volume_key(named), volume_key);
+  if (found != out.end() && !std::exchange(found->is_removed, true)) found->changed = core_.now_said(found->changed);
+  return out;
+}
+
 Result<Volumes> VolumeTable::changed(const VolumesRequest& request) {
   const bool creates = request.change == VolumesRequest::Change::kCreate;
   if (!is_volume_name(request.name)) {
@@ -14,6 +25,7 @@ Result<Volumes> VolumeTable::changed(const VolumesRequest& request) {
                                                        : "a volume cannot have that name");
   }
   Volume wanted{request.name, request.type, {}, {}};
+  if (request.change == VolumesRequest::Change::kRemove) return without(wanted);
   const auto all = with_first_volumes(known_);
   const auto same =
       std::find_if(all.begin(), all.end(), [&](const Volume& v) { return volume_key(v) == volume_key(wanted); });
@@ -31,8 +43,13 @@ Result<Volumes> VolumeTable::changed(const VolumesRequest& request) {
         fmt::format("the values in volume {} are of the type {}, which cannot be changed: create another volume",
                     request.name, crdt::name_of(named->type)));
   }
-  if (creates && known_.size() >= kMostVolumes) {
-    return fail(Errc::kRefused, fmt::format("there are {} volumes, the most that can be made", known_.size()));
+  const auto removed = std::ranges::find(known_, volume_key(wanted), volume_key);
+  if (creates && removed != known_.end()) wanted.changed = core_.now_said(removed->changed);
+  if (creates && removed == known_.end() && known_.size() >= kMostVolumes) {
+    return fail(Errc::kRefused,
+                fmt::format("there are {} volumes, the most that can be made; removed ones count, so use "
+                            "one of their names again",
+                            known_.size()));
   }
   // Other hosts may have this volume, unknown here: creating it must not change theirs.
   if (creates) {

@@ -31,6 +31,7 @@ class VolumeTable {
  private:
   /// Returns `known_` with that change, or `known_` itself when there is nothing to change.
   Result<Volumes> changed(const VolumesRequest& request);
+  Result<Volumes> without(const Volume& named);
   /// Saves `known_`, then calls `done`, with the error when that failed.
   void save(const std::function<void(std::optional<Error>)>& done);
 

@@ -59,9 +59,22 @@ void Room::tick() {
   if (core_.now.mono_ms >= deadline_ms_ || std::all_of(questions_.begin(), questions_.end(), is_answered)) evict();
 }
 
+void Room::defer(std::int64_t for_ms) {
+  deferred_until_ms_ = core_.now.mono_ms + for_ms;
+  measure();
+}
+
+void Room::seed(const Asker& asker, const PutBlockRequest& request) {
+  const auto origin = core_.new_id();
+  if (!may_keep(request.key)) return core_.answer(origin, asker, Error{Errc::kNoSpace, "the disk is nearly full"});
+  core_.on_save_failure(origin, [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); });
+  core_.save_block(origin, request.key, request.bytes);
+  core_.answer(origin, asker, BlockStored{});
+}
+
 void Room::measure() {
   if (!core_.roams()) {
-    core_.set_short_of_room(this, false);
+    core_.set_short_of_room(this, is_deferred());  // a new host may not know yet that it roams
     room_bytes_ = to_evict_bytes_ = 0;
     return;
   }
@@ -76,7 +89,7 @@ void Room::measure() {
   const auto goal = room_bytes_ - margin / 2;
   to_evict_bytes_ = used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
   const bool was_short = core_.is_short_of_room();
-  core_.set_short_of_room(this, used >= room_bytes_ - (was_short ? 3 : 1) * margin);
+  core_.set_short_of_room(this, is_deferred() || used >= room_bytes_ - (was_short ? 3 : 1) * margin);
   if (was_short && !core_.is_short_of_room()) anti_entropy_.compare_all();
 }
 

@@ -33,6 +33,10 @@ class Room {
   void tick();
   /// See Node::pin.
   void pin(std::optional<std::set<Bytes>> files) { pinned_ = std::move(files); }
+  /// See Node::defer_blocks.
+  void defer(std::int64_t for_ms);
+  /// Saves a block that other hosts have already, as if one of them had sent it.
+  void seed(const Asker& asker, const PutBlockRequest& request);
   /// Whether a block that was read from another host may be saved. Reading can be faster than evicting, and must leave
   /// space for what programs write.
   bool may_keep(const BlockKey& key) const;
@@ -40,7 +44,9 @@ class Room {
   void was_read(const BlockKey& key);
   /// An owner has answered a SyncBlocks, perhaps one from here.
   void synced(std::uint64_t id, NodeId from, bool all);
-  RoomView view() const { return {room_bytes_, core_.is_short_of_room(), core_.is_short_of_room() ? not_here_ : 0}; }
+  RoomView view() const {
+    return {room_bytes_, core_.is_short_of_room(), core_.is_short_of_room() ? not_here_ : 0, is_deferred()};
+  }
 
  private:
   /// The blocks of one file in one span.
@@ -65,6 +71,7 @@ class Room {
     bool is_past = false;
   };
 
+  bool is_deferred() const { return deferred_until_ms_ && core_.now.mono_ms < *deferred_until_ms_; }
   void measure();
   void count_missing();
   bool is_disk_tight() const;
@@ -83,6 +90,7 @@ class Room {
   std::uint64_t room_bytes_ = 0;
   std::uint64_t to_evict_bytes_ = 0;
   std::int64_t measure_ms_ = 0;
+  std::optional<std::int64_t> deferred_until_ms_;
   std::optional<Survey> survey_;
   std::int64_t survey_ms_ = 0;                   // none begins earlier
   std::deque<Span> spans_;                       // in the order in which they go
