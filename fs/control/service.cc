@@ -1,6 +1,7 @@
 #include "fs/control/service.h"
 
 #include <algorithm>
+#include <array>
 
 #include "fs/control/write_proof.h"
 #include "fs/format/keys.h"
@@ -20,7 +21,8 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
   if (is_read_only && changes_anything(request)) co_return fail(Errc::kRefused, kNoWriteProof);
   if ((request.has_history() || request.has_restore()) != ((node & kPastBit) != 0))
     co_return fail(Errc::kUnsupported, "this folder takes no such request");
-  if (request.has_describe() || request.has_rule()) co_return co_await answer_local(node, request, user);
+  if (request.has_describe() || request.has_rule() || request.has_patterns())
+    co_return co_await answer_local(node, request, user);
   settle::Answer out;
   if (request.has_history()) {
     auto history = co_await answer_history_call(*past_, node, request.history(), user);
@@ -46,6 +48,10 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
   } else if (request.has_decision()) {
     auto done = co_await decide(*directory, std::move(*request.mutable_decision()), user);
     if (!done) co_return pass(std::move(done));
+  } else if (request.has_beside()) {
+    auto done = co_await move_beside(*directory, request.beside(), user);
+    if (!done)
+      co_return fail(done.error().code == Errc::kBusy ? Errc::kNotFound : done.error().code, done.error().text);
   } else if (request.has_status() || request.has_catch_up_since()) {
     const std::vector<std::string> arguments(request.catch_up_since().empty() ? 0 : 1, request.catch_up_since());
     auto asking = daemon_(request.has_status() ? kPublicStatusCommand : "catch-up", arguments);
@@ -61,10 +67,13 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
 Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, settle::Request request,
                                                           settle::User user) {
   settle::Answer out;
-  if (request.has_rule()) {
-    const LocalRule rule{request.rule().name(), request.rule().at_any_depth()};
+  if (!request.has_describe()) {
+    std::vector<LocalRule> rules;
+    if (request.has_rule()) rules.push_back({request.rule().name(), request.rule().at_any_depth()});
+    for (const auto& pattern : request.patterns().patterns()) rules.push_back({.name = pattern, .is_pattern = true});
+    const bool holds = !request.rule().is_withdrawn() && !request.patterns().are_withdrawn();
     const LocalFolders::ActsFor acts_for = std::bind_front(acts_as, user);
-    const auto done = co_await files_.local_folders().set_rule(node, rule, !request.rule().is_withdrawn(), acts_for);
+    const auto done = co_await files_.local_folders().set_rules(node, rules, holds, acts_for);
     if (!done) co_return as_refusal(done.error());
     co_return out;
   }
@@ -76,11 +85,36 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   folder.set_hides_owners(about->hides_owners);
   folder.mutable_holders()->Add(about->holders.begin(), about->holders.end());
   for (const auto& rule : about->rules) {
+    if (rule.is_pattern) {
+      folder.add_patterns(rule.name);
+      continue;
+    }
     auto& told = *folder.add_rules();
     told.set_name(rule.name);
     told.set_at_any_depth(rule.at_any_depth);
   }
   co_return out;
+}
+
+/// It needs the rights of rename(2), since the file may take the plain name.
+Task<Result<Unit>> ControlService::move_beside(DirectoryId directory, settle::MoveBeside names, settle::User user) {
+  auto state = co_await shared_.rows.directory(directory, Freshness::kRecent);
+  if (!state) co_return pass(std::move(state));
+  const Permission folder(user, directory, state->attributes);
+  if (!folder.allows(W_OK | X_OK)) co_return fail(Errc::kAccess, "you may not write to its folder; ask the owner");
+  Revival from{{directory, names.from()}};
+  const std::array<RowId, 2> both{from.at, RowId{directory, names.to()}};
+  for (const auto& at : both) {
+    if (at.name.empty() || at.name.size() > kMaxNameBytes || at.name.find('/') != std::string::npos)
+      co_return fail(Errc::kInvalid, "a move needs two names in one folder");
+    auto row = co_await shared_.rows.row(at, Freshness::kNow);
+    if (!row) co_return pass(std::move(row));
+    const auto* plain = (*row)->view.plain();
+    if (plain == nullptr) co_return fail(Errc::kNotFound, "it has changed meanwhile, or is a sibling; rename it");
+    if (auto allowed = folder.check_decision((*row)->view, false); !allowed) co_return pass(std::move(allowed));
+    if (at == from.at) from.expected = plain->version.event;
+  }
+  co_return co_await files_.reviver().move_beside(from, names.to());
 }
 
 Task<Result<Unit>> ControlService::decide(DirectoryId directory, settle::Decision decision, settle::User user) {

@@ -165,7 +165,7 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   if (change.atime_ns && shared_.client.format_level() >= FormatLevel::kComplete) {
     attributes.atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
   }
-  if (const auto& rule = change.local_rule) attributes.local_rules.set(rule->first, rule->second, version.hlc);
+  for (const auto& [rule, holds] : change.local_rules) attributes.local_rules.set(rule, holds, version.hlc);
   version.value = encode(attributes);
   note_replaced(shown->row, &version);
   auto base = superseding(shown->row, dots);

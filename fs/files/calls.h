@@ -37,7 +37,7 @@ struct Change {
   std::optional<std::int64_t> mtime_ns, atime_ns;
   std::optional<Bytes> acl;                                   // comes with a mode
   Xattrs xattrs;                                              // to set or to remove
-  std::optional<std::pair<LocalRule, bool>> local_rule = {};  // of a directory, and whether it is to hold
+  std::vector<std::pair<LocalRule, bool>> local_rules = {};   // of a directory, and whether each is to hold
 };
 
 /// The arguments of setxattr(2) and removexattr(2).

@@ -535,6 +535,11 @@ Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std:
   auto to_directory = shared_.directory_of(to);
   if (!to_directory) co_return pass(std::move(to_directory));
   RowId source{*from_directory, std::move(name)}, target{*to_directory, std::move(new_name)};
+  if (!flags.exchange && shared_.inodes.directory_at(source)) {
+    auto is_done = co_await local_rename_.rename(source, target, !flags.no_replace, caller);
+    if (!is_done) co_return pass(std::move(is_done));
+    if (*is_done) co_return Unit{};
+  }
   co_return co_await links_.rename(std::move(source), std::move(target), flags, caller);
 }
 

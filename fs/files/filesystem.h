@@ -40,6 +40,7 @@
 #include "fs/files/links.h"
 #include "fs/files/listings.h"
 #include "fs/files/local_folders.h"
+#include "fs/files/local_rename.h"
 #include "fs/files/locks.h"
 #include "fs/files/lookup.h"
 #include "fs/files/name_changes.h"
@@ -234,7 +235,9 @@ class Filesystem {
   Listings listings_{shared_, files_, numbers_, lookup_};
   LocalFolders local_folders_{shared_, lookup_, attributes_};
   Follower follower_{shared_, files_, numbers_};
-  Reviver reviver_{shared_, {files_, lookup_, names_, links_, attributes_, holder_, follower_}};
+  const Reviver::Parts parts_{files_, lookup_, names_, links_, attributes_, holder_, follower_};
+  Reviver reviver_{shared_, parts_};
+  LocalRename local_rename_{shared_, reviver_, parts_};
   std::unordered_map<std::uint64_t, Handle> handles_;
   std::unordered_map<std::uint64_t, std::pair<FilePtr, ProcessId>> editors_;  // by handle, if that reads and writes
   Coherence coherence_{shared_, files_, numbers_, loader_, publisher_};

@@ -168,6 +168,14 @@ void InodeTable::move(std::uint64_t node, const Place& place) {
   tell(inode, true);
 }
 
+void InodeTable::rebind(std::uint64_t node, const Place& place) {
+  if (find(node) == nullptr) return;
+  unbind(node_of(place.id));
+  unbind(node);
+  renumbered_[place.id] = node;
+  move(node, place);
+}
+
 void InodeTable::unbind(std::uint64_t node) {
   const auto it = inodes_.find(node);
   if (it == inodes_.end() || node == kRootNode || !it->second.bound) return;

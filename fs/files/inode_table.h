@@ -10,7 +10,7 @@
 //    removes an inode, so the table is as large as the kernel's own. A process that takes a mount over takes the
 //    table along;
 //  - a number is never given to another file while it is in the table. The inode of a removed or replaced file is
-//    unbound: only its open handles still use it;
+//    unbound: only its open handles still use it. A directory that is replaced by its local copy counts as the same;
 //  - a directory that was removed through this mount gets another number if it comes back: the kernel makes no name in
 //    the old inode any more.
 //
@@ -94,6 +94,8 @@ class InodeTable {
   Inode& remember(std::uint64_t node, const Place& place);
   /// Moves `node` to `place` if it is in the table, without counting a lookup.
   void move(std::uint64_t node, const Place& place);
+  /// Lets the node of a directory stand for another directory from now on.
+  void rebind(std::uint64_t node, const Place& place);
   /// Notes that the file or directory of `node` is gone. The number stays taken until the kernel forgets it.
   void unbind(std::uint64_t node);
   Inode* find(std::uint64_t node);

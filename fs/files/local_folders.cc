@@ -2,17 +2,48 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
 #include "fs/format/keys.h"
+#include "fs/format/path_pattern.h"
 #include "fs/format/tops.h"
 
 namespace kinfs::fs {
+namespace {
+
+Result<void> check_local_rule(const LocalRule& rule, FormatLevel level) {
+  const auto& name = rule.name;
+  if (rule.is_pattern && (name.size() > kMaxNameBytes || !is_valid_pattern(name)))
+    return fail(Errc::kInvalid, "a pattern has at most 255 bytes, and is written as in .gitignore, such as *.egg-info");
+  if (!rule.is_pattern && (name.empty() || name == "." || name == ".." || name.size() > kMaxNameBytes ||
+                           name.find('/') != std::string::npos))
+    return fail(
+        Errc::kInvalid,
+        "a rule needs the name of one folder, without a slash, such as node_modules; or a pattern, such as /doc/build");
+  const auto needed = rule.is_pattern ? FormatLevel::kWriters : FormatLevel::kComplete;
+  if (level >= needed) return {};
+  return fail(Errc::kRefused, fmt::format("{} need format level {}. Upgrade kinfs on all hosts and mount again; `kinfs "
+                                          "status` names the hosts that are behind",
+                                          rule.is_pattern ? "patterns" : "local folders", number_of(needed)));
+}
+
+Result<void> check_rule_counts(const LocalRules& present, const std::vector<LocalRule>& added) {
+  std::set<LocalRule> all(added.begin(), added.end());
+  for (auto& rule : present.all()) all.insert(std::move(rule));
+  const auto patterns = static_cast<std::size_t>(std::ranges::count_if(all, &LocalRule::is_pattern));
+  if (patterns <= LocalRules::kMostPatterns && all.size() - patterns <= LocalRules::kMostNames) return {};
+  return fail(Errc::kTooLarge,
+              fmt::format("a folder can have {} local names and {} patterns; withdraw some with `kinfs local --undo`",
+                          LocalRules::kMostNames, LocalRules::kMostPatterns));
+}
+
+}  // namespace
 
 Task<bool> is_local_by_rule(Shared& shared, RowId at) {
   if (is_local(at.directory) || shared.client.format_level() < FormatLevel::kComplete) co_return false;
-  LocalRule rule{at.name, true};
+  auto path = at.name;
   std::set<DirectoryId> seen;  // moves on two hosts may have made a loop
   for (auto above = at.directory; seen.insert(above).second;) {
     const auto* state = shared.rows.known(above);
@@ -21,14 +52,28 @@ Task<bool> is_local_by_rule(Shared& shared, RowId at) {
       state = shared.rows.known(above);
     }
     if (state != nullptr) {
-      const auto& rules = state->attributes.local_rules;
-      if (rules.has(rule) || (above == at.directory && rules.has({at.name, false}))) co_return true;
+      if (const auto verdict = state->attributes.local_rules.verdict(path)) co_return *verdict;
     }
     const auto* inode = shared.inodes.find(shared.inodes.node_of(above));
     if (is_top(above) || inode == nullptr) break;
     above = inode->at.directory;
+    path.insert(0, inode->at.name + '/');
   }
   co_return false;
+}
+
+Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth) {
+  constexpr int kDeepestReturn = 256;  // moves on two hosts may have made a loop
+  if (inside.only_directories.empty() || depth == kDeepestReturn) co_return false;
+  for (const auto& id : inside.only_directories) {
+    if (is_local(id) && !is_local_top(id)) co_return false;
+    auto below = co_await rows.look_inside(id);
+    if (!below || below->place.place.life.mended == 0) co_return false;
+    if (is_local_top(id) && !below->has_names) continue;
+    const bool has_returned = co_await has_only_returned_folders(rows, std::move(*below), depth + 1);
+    if (!has_returned) co_return false;
+  }
+  co_return true;
 }
 
 bool LocalFolders::has_border_between(std::uint64_t a, std::uint64_t b) const {
@@ -66,34 +111,25 @@ Task<bool> LocalFolders::owns_folder(RowId at, ActsFor acts_for) {
   co_return state.has_value() && acts_for(state->attributes.uid);
 }
 
-Task<Result<Unit>> LocalFolders::set_rule(std::uint64_t node, LocalRule rule, bool holds, ActsFor acts_for) {
-  const auto& name = rule.name;
-  if (name.empty() || name == "." || name == ".." || name.size() > kMaxNameBytes ||
-      name.find('/') != std::string::npos) {
-    co_return fail(Errc::kInvalid, "a rule needs the name of one folder, without a slash, such as node_modules");
-  }
+Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<LocalRule> rules, bool holds,
+                                           ActsFor acts_for) {
   auto id = shared_.directory_of(node);
   if (!id) co_return pass(std::move(id));
   if (is_local(*id)) co_return fail(Errc::kInvalid, "everything in a local folder is local already");
   auto state = co_await shared_.rows.directory(*id, Freshness::kNow);
   if (!state) co_return pass(std::move(state));
-  if (shared_.client.format_level() < FormatLevel::kComplete) {
-    co_return fail(Errc::kRefused,
-                   "local folders need format level 2. Upgrade kinfs on all hosts and mount again; `kinfs status` "
-                   "names the hosts that are behind");
-  }
-  bool is_allowed = acts_for(attributes_.of(node, *state).uid);
-  const RowId at{*id, name};
-  if (!is_allowed && !rule.at_any_depth) is_allowed = co_await owns_folder(at, acts_for);
-  if (!is_allowed) co_return fail(Errc::kAccess, "only the owner of the folder, or root, may change what is local");
-  const auto& rules = state->attributes.local_rules;
-  if (rules.has(rule) == holds) co_return Unit{};
-  if (holds && rules.all().size() >= kMostRules) {
-    co_return fail(Errc::kTooLarge,
-                   fmt::format("a folder can have {} local names; withdraw one with `kinfs local --undo`", kMostRules));
-  }
+  const auto& present = state->attributes.local_rules;
   Change change;
-  change.local_rule.emplace(rule, holds);
+  for (const auto& rule : rules) {
+    if (auto good = check_local_rule(rule, shared_.client.format_level()); !good) co_return pass(std::move(good));
+    bool is_allowed = acts_for(attributes_.of(node, *state).uid);
+    const RowId at{*id, rule.name};
+    if (!is_allowed && !rule.at_any_depth && !rule.is_pattern) is_allowed = co_await owns_folder(at, acts_for);
+    if (!is_allowed) co_return fail(Errc::kAccess, "only the owner of the folder, or root, may change what is local");
+    if (present.has(rule) != holds) change.local_rules.emplace_back(rule, holds);
+  }
+  if (change.local_rules.empty()) co_return Unit{};
+  if (auto fit = holds ? check_rule_counts(present, rules) : Result<void>(); !fit) co_return pass(std::move(fit));
   auto changed = co_await attributes_.change_directory(*id, node, change);
   if (!changed) co_return pass(std::move(changed));
   co_return Unit{};

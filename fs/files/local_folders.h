@@ -15,11 +15,12 @@ namespace kinfs::fs {
 /// Whether a rule makes a new directory at `at` the top of a local folder. If the hosts of a directory above do not
 /// answer, its last known rules count.
 Task<bool> is_local_by_rule(Shared& shared, RowId at);
+/// Whether the directory has only names that were removed, and have come back for the local files of other hosts. No
+/// program here could empty it for good. False after an error.
+Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth = 0);
 
 class LocalFolders {
  public:
-  static constexpr std::size_t kMostRules = 32;  // of one directory
-
   enum class Kind : std::uint8_t { kShared = 0, kTop = 1, kInside = 2 };
   struct Description {
     Kind kind = Kind::kShared;
@@ -39,9 +40,9 @@ class LocalFolders {
   void hide_owners() { hides_owners_ = true; }
   /// Fails with kNotDirectory for a file.
   Task<Result<Description>> describe(std::uint64_t node);
-  /// Sets or withdraws a rule of a shared directory. Fails with kAccess unless the caller owns the directory, or the
-  /// one folder that the rule is about; with kRefused below FormatLevel::kComplete; with kInvalid or kTooLarge.
-  Task<Result<Unit>> set_rule(std::uint64_t node, LocalRule rule, bool holds, ActsFor acts_for);
+  /// Sets or withdraws rules of a shared directory: all or none. Fails with kAccess unless the caller owns the
+  /// directory, or the one folder that a rule is about; with kRefused below a rule's level; with kInvalid or kTooLarge.
+  Task<Result<Unit>> set_rules(std::uint64_t node, std::vector<LocalRule> rules, bool holds, ActsFor acts_for);
 
  private:
   Task<bool> owns_folder(RowId at, ActsFor acts_for);

@@ -195,11 +195,13 @@ Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry e
   co_return *found;
 }
 
-Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string name) {
+Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string name, bool may_return) {
   if (!files_.created_in(id).empty()) co_return fail(Errc::kNotEmpty, name + " is not empty");
   auto inside = co_await shared_.rows.look_inside(id);
   if (!inside) co_return pass(std::move(inside));
-  if (inside->has_names) co_return fail(Errc::kNotEmpty, name + " is not empty");
+  bool is_empty = !inside->has_names;
+  if (!is_empty && may_return) is_empty = co_await has_only_returned_folders(shared_.rows, *inside);
+  if (!is_empty) co_return fail(Errc::kNotEmpty, name + " is not empty");
   if (inside->place.place.of_later_release) {
     co_return fail(Errc::kFormat, name + " was moved or removed by a later version of kinfs: upgrade this host");
   }
@@ -300,7 +302,7 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
 Task<Result<bool>> NameChanges::remove_directory(Located located, std::string name) {
   if (located.shown->entry.unreadable) co_return fail(Errc::kFormat, name + " cannot be read");
   const DirectoryId id = located.shown->entry.directory_id;
-  auto place = co_await check_empty(id, name);
+  auto place = co_await check_empty(id, name, /*may_return=*/true);
   if (!place) co_return pass(std::move(place));
   const auto node = shared_.inodes.node_of(id);
   std::vector<Task<Result<bool>>> puts;

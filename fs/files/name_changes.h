@@ -35,8 +35,8 @@ class NameChanges {
   Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory);
 
   /// Returns what is known of the place of a directory that is to be removed. Fails with kNotEmpty, and calls it
-  /// `name`, if there are names in it.
-  Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name);
+  /// `name`, if there are names in it. `may_return`: has_only_returned_folders() is as good as empty.
+  Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name, bool may_return = false);
   /// Notes that the directory at row `at` is gone. Returns false if others have removed, made or moved it since.
   Task<Result<bool>> bury(DirectoryId id, RowId at, PlaceState before);
   /// Puts the removal of a name. Returns false if others have changed its row.

@@ -209,6 +209,55 @@ Task<Result<EventId>> Reviver::move(Revival from, RowId to) {
   co_return now->shown->version.event;
 }
 
+/// Returns the rank of a new branch: above all of `row`, or below all.
+Task<Result<Hlc>> Reviver::rank_beside(RowPtr row, std::int64_t mtime_ns) {
+  auto highest = row->row.latest();
+  for (const auto& one : row->view.names) highest = std::max(highest, one.branch.hlc);
+  if (const auto* pointer = row->view.plain(); pointer != nullptr && pointer->entry.body) {
+    const auto at = body_of(pointer->entry);
+    auto body = co_await shared_.rows.row(at, Freshness::kNow);
+    if (!body) co_return pass(std::move(body));
+    row = std::move(*body);
+  }
+  const auto* plain = row->view.plain();
+  co_return plain == nullptr || plain->entry.mtime_ns < mtime_ns ? Hlc::from_ms(highest.physical_ms() + 1) : Hlc{1};
+}
+
+Task<Result<Unit>> Reviver::move_beside(Revival from, std::string name) {
+  auto& rows = shared_.rows;
+  if (shared_.client.format_level() < FormatLevel::kWriters)
+    co_return fail(Errc::kRefused, "that needs all hosts upgraded; `kinfs status` names those that are not");
+  const RowId to{from.at.directory, std::move(name)};
+  if (to == from.at) co_return fail(Errc::kInvalid, "a file cannot stand beside itself");
+  const auto first = co_await rows.lock(std::min(from.at, to));
+  const auto second = co_await rows.lock(std::max(from.at, to));
+  auto source = co_await locate(from, Freshness::kRecent);
+  auto target = co_await rows.row(to, Freshness::kNow);
+  if (!source || !target) co_return tl::unexpected(source ? target.error() : source.error());
+  const auto* file = source->shown;
+  if (file == nullptr || !file->plain || file->entry.type == FileType::kDirectory || file->entry.body ||
+      file->entry.unreadable)
+    co_return fail(Errc::kInvalid, "only a file with one name can become a sibling");
+  auto rank = co_await rank_beside(*target, file->entry.mtime_ns);
+  if (!rank) co_return pass(std::move(rank));
+  auto synced = co_await parts_.holder.sync_before_move(*file);
+  if (!synced) co_return pass(std::move(synced));
+  auto entry = entry_on_top(file->entry, &(*target)->view, nullptr);
+  entry.branch = Branch{file->version.event, *rank, shared_.client.host()};
+  const Step step{
+      .kind = Step::Kind::kMoveHere, .later_than = file->version.hlc, .begins_file = true, .is_imported = true};
+  std::vector<RowChange> changes;
+  changes.push_back(rows.row_put(*target, to.name, {}, rows.version(*target, {}, file, entry, step)));
+  changes.push_back(rows.removal(source->row, from.at.name, *file, to));
+  const RowClient::Exclusive how{.sync = true};
+  auto done = co_await rows.put_over_known(to.directory, std::move(changes), how);
+  tell_kernel(from.at, from.at.name);
+  tell_kernel(to, to.name);
+  if (!done) co_return pass(std::move(done));
+  if (done->empty()) co_return changed_since_plan();
+  co_return Unit{};
+}
+
 Task<Result<Entry>> Reviver::copy(Entry entry) {
   return parts_.holder.copy(std::move(entry), file_id(shared_.client.next_event()));
 }

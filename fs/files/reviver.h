@@ -1,4 +1,5 @@
-// Puts earlier versions of files and directories again, for a restore (fs/restore/). It checks no permissions.
+// Puts earlier versions of files and directories again, for a restore (fs/restore/) or an import. It checks no
+// permissions.
 //
 // A call fails with kBusy, and changes nothing, if a name does not show what the caller expects, or a program of this
 // mount has its file open for writing. The kernel knows nothing of these calls, so they tell it what has changed.
@@ -47,6 +48,9 @@ class Reviver {
   Task<Result<Unit>> remove_directory(Revival name);
   /// Renames to a free name. Returns the version that this shows then.
   Task<Result<EventId>> move(Revival from, RowId to);
+  /// Moves a file without hard links beside the versions of `name` in its directory, and replaces none of them. It gets
+  /// the plain name if its time of modification is the later one. Fails with kRefused below FormatLevel::kWriters.
+  Task<Result<Unit>> move_beside(Revival from, std::string name);
   /// Returns `entry` as a file of its own, and copies its blocks.
   Task<Result<Entry>> copy(Entry entry);
 
@@ -54,6 +58,7 @@ class Reviver {
   Task<Result<Located>> locate(const Revival& one, Freshness fresh);
   RowChange change_of(const Revival& one, const Located& now);
   Task<Result<bool>> try_put(const std::vector<Revival>& all, const std::vector<RowId>& rows);
+  Task<Result<Hlc>> rank_beside(RowPtr row, std::int64_t mtime_ns);
   void tell_kernel(const RowId& row, const std::string& name);
 
   Shared& shared_;

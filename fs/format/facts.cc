@@ -131,6 +131,7 @@ Bytes encode(const Facts& facts) {
   out.set_is_logged(facts.is_logged);
   if (facts.logged) write_save(*facts.logged, own, *out.mutable_logged());
   out.set_is_restored(facts.is_restored);
+  out.set_is_imported(facts.is_imported);
   out.set_is_blank(facts.is_blank);
   out.set_is_backup(facts.is_backup);
   out.set_set_aside(facts.set_aside.value);
@@ -170,6 +171,7 @@ Result<Facts> decode_facts(const Version& version) {
   out.is_logged = in.is_logged();
   if (in.has_logged()) out.logged = read_save(in.logged(), own);
   out.is_restored = in.is_restored();
+  out.is_imported = in.is_imported();
   out.is_blank = in.is_blank();
   out.is_backup = in.is_backup();
   out.set_aside = Hlc{in.set_aside()};

@@ -68,6 +68,8 @@ struct Facts {
   std::optional<ClientId> writer;
   /// A restore has put this version or marker. The history keeps the one before, so that the restore can be undone.
   bool is_restored = false;
+  /// An import has put these bytes beside others. Only the times of modification tell which of them are newer.
+  bool is_imported = false;
 
   // Only markers have these.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which

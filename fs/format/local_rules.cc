@@ -4,8 +4,24 @@
 #include <utility>
 
 #include "fs/format/parse.h"
+#include "fs/format/path_pattern.h"
 
 namespace kinfs::fs {
+
+std::optional<bool> LocalRules::verdict(std::string_view path) const {
+  const auto name = path.substr(path.rfind('/') + 1);
+  if (name.starts_with(kUnfinishedPrefix)) return false;
+  // As in git. Else the line logs/ or build/ would take a part of a repository, such as the branch build/fix.
+  const bool is_of_git = ("/" + std::string(path) + "/").find("/.git/") != std::string::npos;
+  std::optional<bool> out;
+  for (const auto& [rule, state] : states_) {
+    if (!state.holds) continue;
+    if (!rule.is_pattern && rule.name == (rule.at_any_depth ? name : path)) return true;
+    if (is_of_git && rule.name != ".git" && rule.name != ".git/") continue;
+    if (rule.is_pattern && out != false && matches_pattern(rule.name, path)) out = !rule.name.starts_with('!');
+  }
+  return out;
+}
 
 bool LocalRules::has(const LocalRule& rule) const {
   const auto it = states_.find(rule);
@@ -32,12 +48,13 @@ void LocalRules::merge(const LocalRules& other) {
 void LocalRules::write(format::DirectoryAttributes& out) const {
   std::vector<std::pair<LocalRule, State>> latest_first(states_.begin(), states_.end());
   std::sort(latest_first.begin(), latest_first.end(), [](const auto& a, const auto& b) { return a.second > b.second; });
-  std::size_t withdrawn = 0;
+  std::size_t names = 0, patterns = 0;  // that are withdrawn
   for (const auto& [rule, state] : latest_first) {
-    if (!state.holds && ++withdrawn > kMostWithdrawn) continue;
+    if (!state.holds && (rule.is_pattern ? ++patterns > kMostPatterns : ++names > kMostNames)) continue;
     auto& to = *out.add_local_rules();
     to.set_name(rule.name);
     to.set_at_any_depth(rule.at_any_depth);
+    to.set_is_pattern(rule.is_pattern);
     to.set_holds(state.holds);
     to.set_clock(state.clock.value);
   }
@@ -46,7 +63,7 @@ void LocalRules::write(format::DirectoryAttributes& out) const {
 bool LocalRules::read(const format::DirectoryAttributes& in) {
   bool knows_all = true;
   for (const auto& rule : in.local_rules()) {
-    set({rule.name(), rule.at_any_depth()}, rule.holds(), Hlc{rule.clock()});
+    set({rule.name(), rule.at_any_depth(), rule.is_pattern()}, rule.holds(), Hlc{rule.clock()});
     knows_all &= !has_unknown(rule);
   }
   return knows_all;

@@ -5,7 +5,9 @@
 #include <compare>
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "storage/model/version.h"
@@ -16,18 +18,27 @@ class DirectoryAttributes;
 
 namespace kinfs::fs {
 
+/// Commands make a copy under a name that begins like this, and rename it. No rule applies to either step.
+inline constexpr std::string_view kUnfinishedPrefix = ".kinfs-copy.";
+
 struct LocalRule {
   std::string name;
   bool at_any_depth = false;  // else the rule holds for the directory's own entry of that name
+  bool is_pattern = false;    // from FormatLevel::kWriters on: `name` is a line of gitignore(5), and sets its depth
   auto operator<=>(const LocalRule&) const = default;
 };
 
 /// Each rule has its own clock, so changes of different rules on two hosts merge.
 class LocalRules {
  public:
-  /// So many withdrawn rules are remembered. A host that was away for longer may bring an older one back.
-  static constexpr std::size_t kMostWithdrawn = 32;
+  /// A directory can have so many rules of each kind, and remembers as many withdrawn ones. A host that was away for
+  /// longer may bring an older one back.
+  static constexpr std::size_t kMostNames = 32, kMostPatterns = 512;
 
+  /// Whether a new folder at `path` below the directory is local; nullopt if no rule speaks of it. Rules have no order,
+  /// so a name wins over all patterns, and a pattern with "!" over the others. Patterns leave .git alone, unless
+  /// they are just that name.
+  std::optional<bool> verdict(std::string_view path) const;
   bool has(const LocalRule& rule) const;
   /// Returns the rules that hold, ascending.
   std::vector<LocalRule> all() const;

@@ -182,6 +182,9 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.is_backup |= step.is_backup;
   if (level >= FormatLevel::kWriters) facts.writer = writer_after(step, version->event.client);
   facts.is_restored = step.is_restored && level >= FormatLevel::kWriters;
+  // A version has a branch only beside siblings, so the fact ends with its conflict.
+  facts.is_imported = step.is_imported ||
+                      (step.past != nullptr && step.past->is_imported && step.after != nullptr && step.after->branch);
   version->facts = encode(facts);
   version->name_made = name_made_before(step);
 }

@@ -44,6 +44,7 @@ struct Step {
   std::optional<bool> is_open;
   std::optional<ClientId> writer;  // of bytes that come back without a parent
   bool is_restored = false;        // see Facts
+  bool is_imported = false;        // likewise
 };
 
 /// Whether `new_name` is one that editors give to the file `name` just before they write that anew, such as `name~`.

@@ -15,13 +15,15 @@ namespace kinfs::fs {
 inline constexpr const char* kHomeName = "home";
 /// Each sort key below this partition key of kVolumeHome is the name of a further volume.
 inline constexpr const char* kTopsPartition = "volumes";
+/// The value of that row after `kinfs volume remove`. Commands hide such a volume for as long as its top is empty.
+inline constexpr std::string_view kRemovedVolume = "removed";
 /// One scan with the usual limits returns many more.
 inline constexpr std::size_t kMostFileVolumes = 100;
 
 /// Returns root_directory() for home.
 DirectoryId top_of(std::string_view volume);
 bool is_top(const DirectoryId& id);
-/// Returns the names of all volumes, home first, from the rows of kTopsPartition.
+/// Returns the names of all volumes, removed ones too, home first, from the rows of kTopsPartition.
 std::vector<std::string> volumes_in(const std::vector<std::pair<Bytes, Row>>& rows);
 
 /// A path that needs no mount is "/a/b" in home, and "photos:/a/b" in another volume. Returns the part before "/".

@@ -158,10 +158,16 @@ Task<Result<RowClient::Inside>> RowClient::look_inside(DirectoryId id) {
     const bool is_first = from.empty();
     auto page = co_await scan(id, std::move(from), began);
     if (!page) co_return pass(std::move(page));
-    const auto has_name = [](const auto& row) { return !row.second->view.names.empty(); };
-    inside.has_names = std::any_of(page->rows.begin(), page->rows.end(), has_name);
-    if (inside.has_names) co_return inside;
     if (is_first) inside.place = std::move(page->place);
+    for (const auto& [name, row] : page->rows) {
+      for (const auto& shown : row->view.names) {
+        inside.has_names = true;
+        inside.only_directories.push_back(shown.entry.directory_id);
+        if (shown.entry.type == FileType::kDirectory && !shown.entry.unreadable) continue;
+        inside.only_directories.clear();
+        co_return inside;
+      }
+    }
     more = !page->complete;
     from = std::move(page->next);
   }

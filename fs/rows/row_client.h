@@ -51,9 +51,10 @@ class RowClient {
   Task<Unit> count_subdirectories(DirectoryId id);
   /// Where a directory is: always asked for.
   Task<Result<PlaceState>> place(DirectoryId id);
-  /// Whether there are names in a directory: always asked for. `place` is set only if there are none.
+  /// Whether there are names in a directory: always asked for.
   struct Inside {
     bool has_names = false;
+    std::vector<DirectoryId> only_directories;  // empty unless all names are directories
     PlaceState place;
   };
   Task<Result<Inside>> look_inside(DirectoryId id);

@@ -186,12 +186,13 @@ void Finder::describe(const Folder& folder, const std::string& name, const Names
   out->set_plain(name);
   out->set_is_mixed(names.is_mixed);
   out->set_may_merge(names.may_merge);
+  const bool has_import = std::ranges::any_of(names.view.names, [](const Shown& one) { return one.facts.is_imported; });
   for (std::size_t i = 0; i < names.view.names.size(); ++i) {
     const auto& shown = names.view.names[i];
     auto* sibling = out->add_siblings();
     sibling->set_name(shown.name);
     sibling->set_host(shown.version.host);
-    sibling->set_time_ns(time_of_edit(shown));
+    sibling->set_time_ns(has_import ? shown.entry.mtime_ns : time_of_edit(shown));
     sibling->set_type(static_cast<std::uint32_t>(shown.entry.type));
     sibling->set_size(shown.entry.size);
     sibling->set_event(event_bytes(shown));

@@ -33,10 +33,14 @@ class Local : public Hosts {
   Result<Unit> set(Mount& host, const std::string& path, const LocalRule& rule, bool holds = true,
                    std::uint32_t user = 0) {
     const auto acts_for = [user](std::uint32_t owner) { return user == 0 || user == owner; };
-    return cluster.wait(host.fs.local_folders().set_rule(host.node_of(path).value(), rule, holds, acts_for));
+    return cluster.wait(host.fs.local_folders().set_rules(host.node_of(path).value(), {rule}, holds, acts_for));
   }
   Kind made(Mount& host, const std::string& path) {
     EXPECT_TRUE(host.mkdir(path));
+    return kind_of(host, path);
+  }
+  static LocalRule pattern(const std::string& text) { return {.name = text, .is_pattern = true}; }
+  Kind kind_of(Mount& host, const std::string& path) {
     return cluster.wait(host.fs.local_folders().describe(host.node_of(path).value())).value().kind;
   }
 };
@@ -51,6 +55,40 @@ TEST_F(Local, ARuleHoldsAtItsDepth) {
   EXPECT_EQ(made(b, "p/q/deep"), Kind::kTop);
   EXPECT_EQ(made(b, "p/own"), Kind::kTop);
   EXPECT_EQ(made(b, "p/own/deep"), Kind::kInside);
+}
+
+TEST_F(Local, TheNearestPatternCountsAndNoneReachesIntoARepository) {
+  for (const auto* text : {"*.egg-info", "/p/out", "logs/", "!keep.*"}) MUST(set(a, "", pattern(text)));
+  MUST(set(a, "", {"a*", true}));  // as an earlier release has stored it
+  for (const auto* path : {"p", "out", "p/p", "p/p/out", "keep.egg-info", "p/.git", "p/.git/logs", "ab"})
+    EXPECT_EQ(made(b, path), Kind::kShared) << path;
+  for (const auto* path : {"p/out", "p/p/x.egg-info", "logs", "a*"}) EXPECT_EQ(made(b, path), Kind::kTop) << path;
+  MUST(set(b, "p", pattern("!logs")));
+  MUST(set(b, "p", pattern(".*")));
+  EXPECT_EQ(made(b, "p/logs"), Kind::kShared);
+  EXPECT_EQ(made(b, "p/p/.git"), Kind::kShared);
+  EXPECT_EQ(made(b, "p/.kinfs-copy.b"), Kind::kShared);
+  for (const auto* bad : {"", "!", "/", "a//b", "../a", "a\\"}) REFUSED(set(a, "", pattern(bad)), Errc::kInvalid);
+  cluster.level = FormatLevel::kComplete;
+  REFUSED(set(a, "", pattern("x*")), Errc::kRefused);
+}
+
+TEST_F(Local, OnlyASmallFolderOfThisMountBecomesLocalByARename) {
+  MUST(set(a, "", pattern("target*")));
+  for (const std::string name : {"small", "large", "foreign", "open"}) {
+    MUST(a.mkdir(name));
+    MUST((name == "foreign" ? b : a).write(name + "/tag", name == "large" ? Bytes(kInlineBytes + 1, 'x') : "x"));
+    later();
+    const auto node = a.node_of(name).value();
+    const auto file = a.open(name + "/tag", {.read = true, .write = name == "open"}).value();
+    MUST(a.mv(name, "target-" + name));
+    EXPECT_EQ(a.read_at(file, 0, 1), "x");
+    MUST(a.close(file));
+    EXPECT_EQ(kind_of(a, "target-" + name), name == "small" ? Kind::kTop : Kind::kShared) << name;
+    EXPECT_EQ(a.node_of("target-" + name).value(), node);
+    EXPECT_TRUE(a.read("target-" + name + "/tag").starts_with('x'));
+    EXPECT_FALSE(a.exists(name));
+  }
 }
 
 TEST_F(Local, RulesMergeAcrossACut) {
@@ -73,7 +111,7 @@ TEST_F(Local, ARuleNeedsTheOwnerAGoodNameAndTheLevel) {
   REFUSED(set(a, "", {"mine", false}, true, 78), Errc::kAccess);
   MUST(set(a, "", {"mine", false}, true, 77));
   for (const auto* bad : {"", "..", "a/b"}) REFUSED(set(a, "", {bad, true}), Errc::kInvalid);
-  for (std::size_t i = 1; i < LocalFolders::kMostRules; ++i) MUST(set(a, "", {std::to_string(i)}));
+  for (std::size_t i = 1; i < LocalRules::kMostNames; ++i) MUST(set(a, "", {std::to_string(i)}));
   REFUSED(set(a, "", {"more"}), Errc::kTooLarge);
   cluster.level = FormatLevel{1};
   REFUSED(set(a, "mine", {"x"}), Errc::kRefused);

@@ -143,6 +143,10 @@ add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1001..200
 add_test(NAME sim_restores COMMAND kinfs-sim --all --seeds 20001..20060)
 add_test(NAME sim_restores_find_bugs COMMAND kinfs-sim --all --find --seeds 20001..21000
          --bug revive-as-copy,hide-moves,hide-gaps,drop-oldest,trust-writers)
+add_test(NAME sim_imports COMMAND kinfs-sim --imports --seeds 1..60)
+add_test(NAME sim_imports_find_bugs COMMAND kinfs-sim --imports --find --seeds 1..100
+         --bug import-over,empty-local-copies)
+set_tests_properties(sim_imports sim_imports_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
 add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
 add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
          --bug drop-other-links,leave-late-edits,forget-xattrs)

@@ -178,6 +178,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"hide-gaps", kHideGaps},
     {"drop-oldest", kDropOldest},
     {"trust-writers", kTrustWriters},
+    {"import-over", kImportOver},
+    {"empty-local-copies", kEmptyLocalCopies},
     {"reuse-events", PlantedBug::kReuseEvents},
 };
 
@@ -197,6 +199,7 @@ RunResult run(const RunOptions& options) {
   if (options.leases) return run_leases(options);
   if (options.mutex) return run_mutex(options);
   if (options.power) return run_documents(options);
+  if (options.imports) return with_writers({}, options);
   if (options.days) return with_days({}, options);
   return options.files ? with_days(with_writers(run_files(options), options), options) : run_seed(options);
 }
@@ -273,7 +276,7 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
-  if (options.all) {
+  if (options.all || options.imports) {
     fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
     return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
   }
@@ -352,6 +355,7 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
   app.add_flag("--commits", options.commits, "with --power: cuts in the middle of fsyncs")->needs("--power");
   app.add_flag("--all", options.all, "each seed draws a mix of features and faults")->excludes(files);
+  app.add_flag("--imports", options.imports, "hosts import files, and rename caches to local names")->excludes(files);
   app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_flag("--leases", options.leases, "programs look at each change of other mounts at once")->excludes(files);

@@ -33,7 +33,7 @@ Result<Unit> Programs::set_up_rivals(SimMount& mount) {
   run(mount.save(fs::kRootNode, kLetter, "letter", kRival));
   run(mount.save(fs::kRootNode, kCatalogue, Bytes(kDatabaseHead), kRival));
   run(mount.mkdir(fs::kRootNode, kSafe, kRival));
-  run(files.local_folders().set_rule(fs::kRootNode, {kBuild}, true, [](std::uint32_t) { return true; }));
+  run(files.local_folders().set_rules(fs::kRootNode, {{kBuild}}, true, [](std::uint32_t) { return true; }));
   run(mount.mkdir(fs::kRootNode, kBuild, kRival));
   run(files.fsync_directory(fs::kRootNode));
   return done;

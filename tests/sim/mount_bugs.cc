@@ -44,6 +44,9 @@ std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std
     if (fs::name_of(put.sort_key).empty() || put.add.empty()) continue;
     if (bug_ == PlantedBug::kDropSiblings) put.base.versions.clear();
     auto& version = put.add.front();
+    if (bug_ == kImportOver && fs::facts_of(version).is_imported) put.base.versions.clear();
+    if (bug_ == kEmptyLocalCopies && fs::is_restored(version) && !version.tombstone)
+      version.value = fs::encode(fs::Entry{});
     if (bug_ == PlantedBug::kDropOrphans && !fs::directory_of(partition_key)) version.value = fs::encode(fs::Entry{});
     if (bug_ == PlantedBug::kDropOtherLinks && fs::facts_of(version).unlinked) {
       std::erase_if(put.base.versions, [](const Version& other) { return other.tombstone; });

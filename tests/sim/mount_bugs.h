@@ -33,6 +33,10 @@ inline constexpr auto kHideGaps = cluster::PlantedBug{1007};
 inline constexpr auto kDropOldest = cluster::PlantedBug{1008};
 /// A restore does not learn when hosts have received versions, and goes by the clocks of the writers.
 inline constexpr auto kTrustWriters = cluster::PlantedBug{1009};
+/// An imported file replaces the versions that the name has.
+inline constexpr auto kImportOver = cluster::PlantedBug{1010};
+/// A folder that becomes local by a rename gets its files without their bytes.
+inline constexpr auto kEmptyLocalCopies = cluster::PlantedBug{1011};
 
 class MountBugs {
  public:

@@ -23,6 +23,7 @@ struct RunOptions {
   bool power = false;    // with files: see document_workload.h
   bool commits = false;  // with power: the same
   bool days = false;     // with files: only day_workload.h
+  bool imports = false;  // only writer_workload.h, with imports and caches
   bool all = false;      // see mixed_workload.h
   bool links = false;    // see link_workload.h
   bool locks = false;    // see lock_workload.h

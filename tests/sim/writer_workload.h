@@ -1,6 +1,7 @@
 // Programs that keep one file open for seconds, and save it again and again from their memory, as a database does.
 // Other programs of their mounts read the file, append to it, rename it and change its mode meanwhile, and an enemy
-// does harm.
+// does harm. With RunOptions::imports, each host also imports versions of the file, and renames folders to names that
+// make them local, while other hosts append in them.
 //
 // Nobody removes a line. Promise held: each line that such a program has saved is in some version in the end.
 #pragma once
