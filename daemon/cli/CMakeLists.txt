@@ -18,6 +18,8 @@ target_sources(kinfs_cli PRIVATE common/meter.cc common/progress_line.cc common/
                state/status_text.cc state/status_watch.cc help/completion.cc help/help.cc help/outline.cc
                common/conflict_stamp.cc kv/keys.cc files/file_attributes.cc common/user_mounts.cc
                common/instances.cc)
+target_sources(kinfs_cli PRIVATE files/ignore_file.cc files/ignored_files.cc files/import_command.cc
+               files/import_plan.cc files/import_seed.cc files/local_calls.cc)
 
 add_executable(kinfs main.cc)
 set_target_properties(kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

@@ -16,6 +16,7 @@
 #include "daemon/cli/files/export.h"
 #include "daemon/cli/files/history.h"
 #include "daemon/cli/files/import.h"
+#include "daemon/cli/files/import_command.h"
 #include "daemon/cli/files/local.h"
 #include "daemon/cli/files/merge.h"
 #include "daemon/cli/files/not_here.h"
@@ -69,6 +70,8 @@ struct Words {
   ResolveOptions resolve;
   MountOptions mount;
   UmountOptions umount;
+  ImportOptions importing;
+  ImportCommand importer{importing};
   InitOptions init;
   InviteOptions invite;
   JoinOptions join;
@@ -127,6 +130,16 @@ void add_id_options(CLI::App* command, SetUpOptions& to) {
   add("-o", "", "the same four as mount options: uidmap=STORED:HERE,…");
 }
 
+CLI::Option* add_import(CLI::App* command, Words& w, std::function<void()> chosen) {
+  auto* flag =
+      command->add_flag_callback("--import", std::move(chosen), "take in the files that the mount's folder has");
+  command->add_flag("-y,--yes", w.importing.yes, "do not ask: keep ignored folders local, and share ignored files")
+      ->needs(flag);
+  command->add_flag("--share-ignored", w.importing.shares_ignored, "share all that .gitignore and .stignore name")
+      ->needs(flag);
+  return flag;
+}
+
 void add_set_up(CLI::App& app, Words& w, Run& run) {
   const auto host = [&w](CLI::App* c, SetUpOptions& o) {
     c->add_option("--name", o.name, "this host's name in the cluster (default: the host name)");
@@ -142,8 +155,7 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
   };
   auto* i = app.add_subcommand("init", "create a cluster with this host as its first member");
   host(i, w.init.host);
-  const auto imports = [&w] { w.init.host.importer = import_folder; };
-  i->add_flag_callback("--import", imports, "take in the files that the folder of --mount has")->needs("--mount");
+  add_import(i, w, [&w] { w.init.host.importer = &w.importer, w.importing.is_first = true; })->needs("--mount");
   i->add_option("--copies", w.init.copies, "how many hosts keep each file (default: 3)")
       ->transform(whole_number(1, kMaxReplicas));
   i->callback([&] { run = [&] { return init(w.init); }; });
@@ -163,6 +175,7 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
   j->add_option("CODE", w.join.word, "the invitation code; without it, or with -, read from standard input");
   j->add_flag("--roaming", w.join.roaming, "for a laptop: work on its own copy at full speed, near the others or not");
   host(j, w.join.host);
+  add_import(j, w, [&w] { w.join.host.importer = &w.importer; })->needs("--mount");
   j->callback([&] { run = [&] { return join(w.join); }; });
   auto* l = app.add_subcommand("leave", "remove this host, or a lost or stolen one, from the cluster");
   auto* lost = l->add_option("--lost", w.leave.lost, "remove the host with this name or id, which will not come back");
@@ -273,14 +286,14 @@ void add_tokens(CLI::App& app, Words& w, Run& run) {
 }
 
 void add_volumes(CLI::App& app, Words& w, Run& run) {
-  auto* volume = app.add_subcommand("volume", "list, create and change volumes");
+  auto* volume = app.add_subcommand("volume", "list, create, change and remove volumes");
   volume->require_subcommand(1);
   auto* list = volume->add_subcommand("list", "all volumes");
   list->add_flag("--json", w.volume.json, "one object a line: name, kind, values, created");
   list->callback([&] { run = [&] { return volume_list(w.volume); }; });
   const auto change = [&](const char* name, const char* words) {
     auto* c = volume->add_subcommand(name, words);
-    c->add_option("NAME", w.volume.name, "the volume")->required();
+    c->add_option(std::string_view(name) == "create" ? "NAME" : "VOLUME", w.volume.name, "the volume")->required();
     return c;
   };
   const auto policy = [&](CLI::App* c) {
@@ -300,6 +313,9 @@ void add_volumes(CLI::App& app, Words& w, Run& run) {
   auto* set = change("set", "change the policy of a volume of plain values");
   policy(set)->required();
   set->callback([&] { run = [&] { return volume_set(w.volume); }; });
+  auto* remove = change("remove", "remove an empty volume from all hosts, so that its name is free");
+  remove->add_flag("--force", w.volume.force, "even if it may have keys; they stay stored, and return with the volume");
+  remove->callback([&] { run = [&] { return volume_remove(w.volume); }; });
 }
 
 void add_typed(CLI::App& app, Words& w, Run& run) {
@@ -377,12 +393,14 @@ void add_conflicts(CLI::App& app, Words& w, Run& run) {
   r->add_option("--keep", w.resolve.keep, "keep the version with this name or path")
       ->check(is_word)
       ->excludes("--newest", "--host");
+  r->add_flag("--both", w.resolve.both, "keep all versions, each sibling as a file such as 'plan (laptop).txt'")
+      ->excludes("--newest", "--host", "--keep");
   r->add_option("--if-unchanged", w.resolve.stamp, if_unchanged)->check(is_word);
   r->add_flag("-r,--recursive", w.resolve.recursive, "all conflicts below a folder");
   r->add_flag("-n,--dry-run", w.resolve.dry_run, "print what would happen, and change nothing");
   r->callback([&w, &run, r] {
-    if (r->count("--newest") + r->count("--host") + r->count("--keep") == 0) {
-      throw CLI::ValidationError("say which version stays: --newest, --host HOST or --keep NAME");
+    if (r->count("--newest") + r->count("--host") + r->count("--keep") + r->count("--both") == 0) {
+      throw CLI::ValidationError("say which version stays: --newest, --host HOST or --keep NAME; or --both");
     }
     if (w.resolve.paths.empty() && w.resolve.keep.empty()) throw CLI::ValidationError("PATH is required");
     run = [&] { return resolve(w.resolve); };
@@ -481,12 +499,15 @@ void add_traffic(CLI::App& app, Words& w, Run& run) {
 void add_local(CLI::App& app, Words& w, Run& run) {
   auto* l = app.add_subcommand("local", "keep a folder's files on each host apart, and never send them");
   l->add_option("DIR", w.local.path, "a folder in a mount");
-  l->add_option("--name", w.local.names, "each new folder of this name below DIR instead; may be repeated")
+  l->add_option("--name", w.local.names, "each new folder with this name or pattern below DIR; may be repeated")
       ->allow_extra_args(false);
-  l->add_flag("--undo", w.local.undo, "share the folder again; with --name, withdraw that rule");
-  auto* list =
-      l->add_flag("--list", w.local.list, "print the local folders and the rules")->excludes("--name", "--undo");
-  l->add_flag("--json", w.local.json, "one object a line: path, kind, hosts or name")->needs(list);
+  l->add_option("--from", w.local.from, "take the patterns of this .gitignore or .stignore, for DIR or its own folder")
+      ->check(is_word)
+      ->excludes("--name");
+  l->add_flag("--undo", w.local.undo, "share the folder again; with --name or --from, withdraw these rules");
+  auto* list = l->add_flag("--list", w.local.list, "print the local folders and the rules")
+                   ->excludes("--name", "--from", "--undo");
+  l->add_flag("--json", w.local.json, "one object a line: path, kind, and hosts, name or pattern")->needs(list);
   l->callback([&] { run = [&] { return local(w.local); }; });
 }
 
@@ -517,7 +538,10 @@ void add_mounts(CLI::App& app, Words& w, Run& run) {
   m->add_option("-o", w.mount.options, "options of mount.kinfs, NAME=VALUE,…")->allow_extra_args(false);
   m->add_flag("--keep", w.mount.keeps, "make DIR, and mount at each login (without root) or print the line for fstab");
   w.mount.importer = import_early_files;
-  m->callback([&] { run = [&] { return mount(w.mount); }; });
+  const auto* imports = add_import(m, w, [] {});
+  m->callback([&w, &run, imports] {
+    run = [&w, imports] { return imports->count() != 0 ? mount_and_import(w.mount, w.importer) : mount(w.mount); };
+  });
   auto* u = app.add_subcommand("umount", "unmount, and wait until the cluster has all changes");
   u->add_option("DIR", w.umount.directory, "the mounted folder")->required();
   u->callback([&] { run = [&] { return umount(w.umount); }; });

@@ -21,11 +21,10 @@ from typing import Callable, Iterator, NamedTuple
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 from lab import Lab, must, read, wait_until, write  # noqa: E402
+from syncthing import syncthing_config  # noqa: E402
 
 QUIET_SECONDS = 2
-SYNCTHING_PORTS = (22001, 22002)
-SYNCTHING_OFF = ("globalAnnounceEnabled", "localAnnounceEnabled", "relaysEnabled", "natEnabled",
-                 "crashReportingEnabled")
+SYNCTHING_ADDRESSES = ("127.0.0.1:22001", "127.0.0.1:22002")
 
 
 class Pair(NamedTuple):
@@ -62,28 +61,18 @@ def with_rsync(work: str) -> Iterator[Pair]:
                    lambda: must("rsync", "-a", "--fuzzy", "--modify-window=-1", f"{writer}/", "127.0.0.1::share"))
 
 
-def syncthing_config(folder: str, port: int, devices: list[str]) -> str:
-    members = "".join(f'<device id="{device}"/>' for device in devices)
-    addresses = "".join(f'<device id="{device}"><address>tcp://127.0.0.1:{at}</address></device>'
-                        for device, at in zip(devices, SYNCTHING_PORTS))
-    switches = "".join(f"<{name}>false</{name}>" for name in SYNCTHING_OFF)
-    return (f'<configuration version="36"><gui enabled="false"/>{addresses}'
-            f'<folder id="share" path="{folder}" fsWatcherEnabled="true" fsWatcherDelayS="1" rescanIntervalS="3600">'
-            f'{members}</folder><options><listenAddress>tcp://127.0.0.1:{port}</listenAddress>'
-            f'<urAccepted>-1</urAccepted>{switches}</options></configuration>')
-
-
 @contextlib.contextmanager
 def with_syncthing(work: str) -> Iterator[Pair]:
-    homes = [tempfile.mkdtemp(dir=work) for _ in SYNCTHING_PORTS]
+    homes = [tempfile.mkdtemp(dir=work) for _ in SYNCTHING_ADDRESSES]
     env = {**os.environ, "HOME": work, "STMONITORED": "yes"}  # no second process that restarts it
     for home in homes:
         must("syncthing", "generate", "--home", home, "--no-default-folder", "--skip-port-probing", env=env)
         os.makedirs(f"{home}/share/.stfolder")
     devices = [must("syncthing", "--home", home, "--device-id", env=env).decode().strip() for home in homes]
     with contextlib.ExitStack() as stack:
-        for home, port in zip(homes, SYNCTHING_PORTS):
-            write(f"{home}/config.xml", syncthing_config(f"{home}/share", port, devices))
+        for home, address in zip(homes, SYNCTHING_ADDRESSES):
+            config = syncthing_config(f"{home}/share", address, dict(zip(devices, SYNCTHING_ADDRESSES)))
+            write(f"{home}/config.xml", config)
             stack.enter_context(running("syncthing", "serve", "--home", home, "--no-browser", env=env))
         yield Pair(*(f"{home}/share" for home in homes))
 

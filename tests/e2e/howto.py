@@ -37,7 +37,7 @@ esac
 """
 
 
-class Howto(joining.Joining):
+class Reader(joining.Joining):
     COUNT = 3
     maxDiff = None
 
@@ -74,6 +74,8 @@ class Howto(joining.Joining):
         host.signal(signal.SIGTERM, "kinfsd")
         wait_until(lambda: not host.pids("kinfsd"), 30, host.log)
 
+
+class Howto(Reader):
     def all_is_well(self):
         for host in self.hosts.all:
             wait_until(lambda: (status := host.status())["safe"] and not status["tasks"] and
@@ -94,9 +96,10 @@ class Howto(joining.Joining):
                      lambda: self.follow("UPGRADE"), self.files_are_removed, self.night_falls, self.a_host_starts_over):
             self.all_is_well()
             step()
-        # finding.py and instances.py type the last two.
+        # finding.py, instances.py and moving_in.py type the last three.
         self.assertEqual(set(SECTIONS) - self.followed,
-                         {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE"})
+                         {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE",
+                          "MOVE FROM SYNCTHING"})
 
     def the_first_disk_fails(self):
         server = self.server

@@ -2,6 +2,7 @@
 import errno
 import json
 import os
+import shlex
 import shutil
 import subprocess
 
@@ -84,6 +85,65 @@ class Near(LabTest):
         self.assertIn("named cache", self.sh(2, "kinfs local --list"))
         self.sh(1, "kinfs local --undo --name cache .; mkdir cache; touch cache/f")
         self.lists(2, "cache", "f")
+
+    def test_patterns_agree_with_git(self):
+        lines = ["*.egg-info", "/top", "doc/out/", "**/deep/er", "a/**/z", "all/**", "v?", "[xy]1", "\\#n", "s\\ ",
+                 "t  ", "!keep.egg-info", "#c", *(f"other{i}/" for i in range(300))]
+        write(self.path(1, ".gitignore"), "\r\n".join(lines))
+        names = ["x.egg-info", "keep.egg-info", "top", "doc/out", "deep/er", "a/z", "a/b/c/z", "all", "all/in", "v1",
+                 "v12", "x1", "z1", "#n", "#c", "s ", "s", "t", "other299"]
+        paths = [above + name for above in ("", "sub/") for name in names]
+        self.assertIn(".gitignore:2: /top", self.sh(1, "git init -q; kinfs local --from .gitignore"))
+        quoted = shlex.join(paths)
+        ignored = self.sh(1, f"mkdir -p {quoted}; HOME=. git check-ignore {quoted}").splitlines()
+        listed = map(json.loads, self.sh(1, "kinfs local --list --json .").splitlines())
+        self.assertCountEqual([os.path.relpath(one["path"], self.path(1)) for one in listed if one["kind"] == "folder"],
+                              ignored)
+        self.assertNotIn("pattern for", self.sh(1, "kinfs local --undo --from .gitignore; kinfs local --list ."))
+
+    def test_lines_that_do_not_hold_are_named(self):
+        write(self.path(1, ".stignore"), "// note\n!x/keep\n(?d)(?i)cache\n{a,b}/out/**\n.env\n../up\n#include more\n"
+                                         "#include ../outside\n")
+        write(self.path(1, "more"), "old\n#include more\n")
+        said = self.sh(1, "mkdir old; touch .env; kinfs local --from .stignore", ATTENTION)
+        for words in (":2: !x/keep (an exception", ":6: ../up (no path", ":8: #include", "\n  old/\n", "\n  .env\n"):
+            self.assertIn(words, said)
+        self.sh(1, "kinfs local --name '*.tmp' .; for d in CaChE p/b/out p/old x.tmp; do mkdir -p $d; touch $d/f; done")
+        for folder in ("CaChE", "p/b/out", "p/old", "x.tmp"):
+            self.is_held_by(folder, "host1")
+
+    def test_an_exception_of_syncthing_holds_below_its_folder(self):
+        write(self.path(1, "token"), "secret")
+        self.sh(1, "printf '!/photos\\n#include token\\n*\\n' >.stignore")
+        self.assertIn("another user", self.sh(1, "kinfs local --from .stignore", ATTENTION, user=0))
+        self.sh(1, "mkdir -p photos/2026 other; touch photos/2026/lake other/f")
+        self.is_held_by("other", "host1")
+        self.lists(2, "photos/2026", "lake")
+
+    def test_a_cache_that_is_renamed_into_place_is_local(self):
+        self.sh(1, "kinfs local target")
+        for build in range(4):  # the first one replaces an empty folder
+            if build > 0:
+                self.sh(1, "rm -r target/*")
+                self.is_held_by("target")
+                self.sh(1, "rmdir target")
+            said = self.sh(1, f"mkdir targetX; cd targetX; echo {build} >TAG; mv -T ../targetX ../target; mkdir debug; "
+                              "echo more >>TAG; cat ../target/TAG")
+            self.assertEqual(said, f"{build}\nmore\n")
+            self.is_held_by("target", "host1")
+        self.lists(1, "target", "TAG", "debug")
+        self.lists(2, "", "target")
+        self.lists(2, "target")
+
+    def test_a_slow_removal_succeeds_although_a_folder_comes_back(self):
+        self.sh(1, "mkdir -p p/q")
+        self.fill_on_both("p/q/d")
+        self.sh(1, "rm -r p/q")
+        self.lists(1, "p/q", "d")
+        self.assertIn("not empty", self.sh(1, "touch p/q/d/new; rmdir p", ATTENTION))
+        self.sh(1, "rm p/q/d/new; rmdir p")
+        self.is_held_by("p/q/d", "host2")
+        self.lists(2, "p/q/d", "two")
 
     def test_a_folder_goes_there_and_back_unchanged(self):
         self.sh(1, "mkdir -m 750 d d/closed; cd d; seq 99999 > big; echo a > closed/f; ln -s nowhere link; "

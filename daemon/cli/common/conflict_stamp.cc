@@ -1,5 +1,8 @@
 #include "daemon/cli/common/conflict_stamp.h"
 
+#include <set>
+#include <sstream>
+
 #include "storage/base/bytes.h"
 
 namespace kinfs::daemon {
@@ -17,12 +20,14 @@ std::string conflict_stamp(const settle::Conflict& conflict) {
 
 Result<settle::Findings> with_stamp(Result<settle::Findings> found, const std::string& stamp) {
   if (!found || stamp.empty()) return found;
+  std::set<std::string> wanted;
+  std::istringstream list(stamp);
+  for (std::string one; std::getline(list, one, ',');) wanted.insert(one);
+  settle::Findings out;
   for (const auto& conflict : found->conflicts()) {
-    if (conflict_stamp(conflict) != stamp) continue;
-    settle::Findings out;
-    *out.add_conflicts() = conflict;
-    return out;
+    if (wanted.erase(conflict_stamp(conflict)) != 0) *out.add_conflicts() = conflict;
   }
+  if (wanted.empty()) return out;
   return fail(Errc::kNotFound, "the conflict has changed meanwhile, so all versions stay; look at it again");
 }
 

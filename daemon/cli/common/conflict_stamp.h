@@ -10,7 +10,8 @@ namespace kinfs::daemon {
 
 /// Returns a word that changes whenever a version of the conflict comes, goes or is saved.
 std::string conflict_stamp(const settle::Conflict& conflict);
-/// Leaves only the conflict with this stamp in `found`; an empty stamp leaves all. Fails with kNotFound if none has it.
+/// Leaves only the conflicts with these stamps, separated by commas, in `found`; an empty text leaves all. Fails with
+/// kNotFound if no conflict has one of them.
 Result<settle::Findings> with_stamp(Result<settle::Findings> found, const std::string& stamp);
 
 }  // namespace kinfs::daemon

@@ -176,7 +176,7 @@ std::vector<std::string> files_outside(const std::string& directory, MountState 
   }
   if (const auto originals = directory + kImportSuffix; ::access(originals.c_str(), F_OK) == 0) {
     out.push_back(
-        fmt::format("the import of {} is not done; if it has stopped, run the same `kinfs init` again", originals));
+        fmt::format("the import of {} is not done; if it has stopped, run the same command again", originals));
   }
   return out;
 }

@@ -13,7 +13,7 @@
 
 namespace kinfs::daemon {
 
-/// `kinfs init --import` keeps the original files beside the mount, under its name with this suffix, until it is done.
+/// An import keeps the original files beside the mount, under its name with this suffix, until it is done.
 inline constexpr const char* kImportSuffix = ".kinfs-import";
 
 struct Mount {

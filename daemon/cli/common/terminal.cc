@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <iostream>
 
 namespace kinfs::daemon {
 namespace {
@@ -25,6 +26,13 @@ std::optional<TerminalSize> terminal_at(int fd) {
   if (::ioctl(fd, TIOCGWINSZ, &size) != 0 || (kind != nullptr && std::string_view(kind) == "dumb")) return std::nullopt;
   if (size.ws_col == 0 || size.ws_row == 0) return TerminalSize{};  // a serial line does not know its size
   return TerminalSize{size.ws_col, size.ws_row};
+}
+
+bool is_confirmed(const std::string& question) {
+  std::cerr << "kinfs: " << question << " [y/N] ";
+  std::string answer;
+  std::getline(std::cin, answer);
+  return answer == "y" || answer == "Y" || answer == "yes";
 }
 
 std::vector<std::string> wrapped(std::string_view line, std::size_t columns, std::size_t indent) {

@@ -1,4 +1,4 @@
-// The size of a terminal, and text that fits into it. Each character counts as one column.
+// The size of a terminal, text that fits into it, and questions. Each character counts as one column.
 #pragma once
 
 #include <cstddef>
@@ -16,6 +16,9 @@ struct TerminalSize {
 
 /// Returns nullopt if `fd` is no terminal, or one that cannot move its cursor.
 std::optional<TerminalSize> terminal_at(int fd);
+
+/// Asks on standard error, and reads a line from standard input. Only y or yes confirms.
+bool is_confirmed(const std::string& question);
 
 /// Breaks one line of UTF-8 into rows of at most `columns`, at spaces where it can. All rows but the first begin with
 /// `indent` spaces. Returns at least one row.

@@ -5,6 +5,7 @@
 #include <vector>
 #include "daemon/base/config.h"
 #include "daemon/cli/common/mounts.h"
+#include "fs/merge/siblings.h"
 #include "fs/mount/mount_table.h"
 
 namespace kinfs::daemon {
@@ -39,9 +40,27 @@ Result<Volumes> ask_volumes(Session& session, cluster::VolumesRequest request) {
   return session.call([&](cluster::SocketClient& c) { return c.volumes(std::move(request)); });
 }
 
+Result<bool> has_files(Session& session, const std::string& volume) {
+  const auto top = kinfs::fs::partition_key(kinfs::fs::top_of(volume));
+  for (Bytes from;;) {
+    auto page = session.call([&](auto& c) { return c.scan(kVolumeHome, top, from, {}); });
+    if (!page) return pass(std::move(page));
+    for (const auto& [key, row] : page->rows) {
+      const auto name = kinfs::fs::name_of(key);
+      if (!name.empty() && !kinfs::fs::view_of(row, name).names.empty()) return true;
+    }
+    if (page->complete || page->rows.empty()) return false;
+    from = page->rows.back().first + '\0';
+  }
+}
+
 Result<std::vector<std::string>> file_volumes(Session& session) {
   auto page = session.call([](auto& c) { return c.scan(kVolumeHome, kinfs::fs::kTopsPartition, "", {}); });
   if (!page) return pass(std::move(page));
+  std::erase_if(page->rows, [&](const auto& row) {
+    const auto removes = [](const Version& one) { return one.value == kinfs::fs::kRemovedVolume; };
+    return std::ranges::all_of(row.second.versions, removes) && !has_files(session, row.first).value_or(true);
+  });
   return kinfs::fs::volumes_in(page->rows);
 }
 

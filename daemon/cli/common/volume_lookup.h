@@ -12,7 +12,10 @@ namespace kinfs::daemon {
 /// Returns the daemon's list of volumes, after the change that `request` asks for.
 Result<Volumes> ask_volumes(Session& session, cluster::VolumesRequest request);
 
-/// Returns the names of the volumes of kind fs, home first. The session must have the socket.
+/// Whether the top directory of a volume of kind fs has a name in it.
+Result<bool> has_files(Session& session, const std::string& volume);
+/// Returns the names of the volumes of kind fs, home first. A removed one counts while it has files: a host may have
+/// written them while it was away. The session must have the socket.
 Result<std::vector<std::string>> file_volumes(Session& session);
 /// Returns the name of the volume that is mounted at `directory`; home if there is no such mount.
 std::string volume_at(const std::string& directory);

@@ -58,7 +58,7 @@ Part pins_part() {
   };
 }
 
-int wait_for_all(const OpenSession& open, const std::vector<Part>& parts) {
+int wait_for_all(const OpenSession& open, const std::vector<Part>& parts, const char* done_words) {
   Left left;
   bool has_waited = false;
   auto moved = detail::mono_now_ms();
@@ -88,7 +88,7 @@ int wait_for_all(const OpenSession& open, const std::vector<Part>& parts) {
     complain(left.needs_a_person ? "not done" : "not done; run this again later");
     return kExitAttention;
   }
-  if (has_waited) complain("done");
+  if (has_waited) complain(done_words);
   return kExitDone;
 }
 

@@ -32,6 +32,7 @@ std::vector<Json> others_up(const Json& status);
 /// The condition that the contents of all pinned files are on the host.
 Part pins_part();
 /// Waits for the conditions in their order, and returns the exit code. Gives up when one is in vain for five seconds.
-int wait_for_all(const OpenSession& open, const std::vector<Part>& parts);
+/// Prints `done_words` if it had to wait.
+int wait_for_all(const OpenSession& open, const std::vector<Part>& parts, const char* done_words = "done");
 
 }  // namespace kinfs::daemon

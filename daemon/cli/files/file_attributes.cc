@@ -97,14 +97,38 @@ Result<std::string> differing_attribute(const OpenPath& original, const OpenPath
   if (a->st_uid != b->st_uid && (is_root || b->st_uid != ::geteuid())) return "owner";
   if (a->st_gid != b->st_gid && (is_root || a->st_gid == ::getegid() || ::group_member(a->st_gid) != 0)) return "group";
   if ((b->st_mode & ALLPERMS) != mode_for_copy(*a, *b)) return "mode";
-  if (fs::stored_time(a->st_mtim) != fs::stored_time(b->st_mtim)) return "time of modification";
   auto wanted = read_xattrs(original), found = read_xattrs(copy);
   if (!wanted || !found) return pass(std::move(wanted ? found : wanted));
   for (auto* xattrs : {&*wanted, &*found}) {
     xattrs->erase("security.selinux");
     if ((a->st_mode & S_IRWXG) != (b->st_mode & S_IRWXG)) xattrs->erase(fs::kAccessAcl);  // it has these bits too
   }
-  return *wanted == *found ? "" : "ACL or extended attributes";
+  if (*wanted != *found) return "ACL or extended attributes";
+  return fs::stored_time(a->st_mtim) == fs::stored_time(b->st_mtim) ? "" : kDifferingTime;
+}
+
+bool is_as_closed(const OpenPath& from, const OpenPath& to) {
+  const auto acl = [](const OpenPath& folder) {
+    std::string value(XATTR_SIZE_MAX, '\0');
+    const auto size = ::fgetxattr(folder.fd(), fs::kAccessAcl, value.data(), value.size());
+    return value.substr(0, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  };
+  const auto a = from.status();
+  const auto b = to.status();
+  return a && b && a->st_uid == b->st_uid && a->st_gid == b->st_gid && (b->st_mode & ~a->st_mode & 077) == 0 &&
+         acl(from) == acl(to);
+}
+
+Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to) {
+  auto all = read_xattrs(from);
+  if (!all) return pass(std::move(all));
+  const auto path = path_by_descriptor(to);
+  for (const auto& [name, value] : *all) {
+    if (!name.starts_with("user.") || ::getxattr(path.c_str(), name.c_str(), nullptr, 0) >= 0) continue;
+    if (::setxattr(path.c_str(), name.c_str(), value.data(), value.size(), XATTR_CREATE) != 0)
+      return failure_at("copy the attributes of", from.path());
+  }
+  return {};
 }
 
 }  // namespace kinfs::daemon

@@ -21,5 +21,11 @@ Result<void> copy_attributes(const OpenPath& from, const FileStatus& st, const O
 /// Names an attribute, such as "mode", that `copy` in a mount does not have as copy_attributes() with kMayChange gives
 /// it; empty if there is none. The time of access and the label of SELinux do not count: the system changes them.
 Result<std::string> differing_attribute(const OpenPath& original, const OpenPath& copy);
+/// That function returns this only if nothing else differs.
+inline constexpr const char* kDifferingTime = "time of modification";
+/// Gives `to` the extended attributes "user.*" of `from` that it lacks.
+Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to);
+/// Whether folder `to` lets nobody in whom `from` keeps out.
+bool is_as_closed(const OpenPath& from, const OpenPath& to);
 
 }  // namespace kinfs::daemon

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/limits.h>
+#include <sys/fsuid.h>
 #include <unistd.h>
 #include <array>
 #include <cerrno>
@@ -60,7 +61,7 @@ Result<void> copy_special(const OpenPath& from, const std::string& name, const F
 }
 
 std::string& name_of_unfinished() {
-  static std::string name = ".kinfs-copy." + own_host_name();
+  static std::string name = std::string(fs::kUnfinishedPrefix) + own_host_name();
   return name;
 }
 
@@ -151,6 +152,23 @@ Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, cons
   if (::mkdirat(parent.fd(), unfinished_name().c_str(), S_IRWXU) != 0) return failure_at("make", parent.path_of(name));
   const auto dress = [&](const OpenPath& made) { return copy_attributes(like, made, owner); };
   return finish_copy(parent.open_folder(unfinished_name()).and_then(dress), parent, name);
+}
+
+/// The id of a directory depends on the user and the mode of its mkdir(2). With those of the owner, the owner's own
+/// mkdir finds the folder again after rm -r, and with it the contents on other hosts.
+Result<void> make_folder_in_place(const OpenPath& like, const OpenPath& parent, const std::string& name, Owner owner) {
+  auto st = like.status();
+  if (!st) return pass(std::move(st));
+  const auto make = [&] { return ::mkdirat(parent.fd(), name.c_str(), (st->st_mode & ALLPERMS) | S_IRWXU) == 0; };
+  const auto mask = ::umask(0);
+  ::setfsgid(st->st_gid);
+  ::setfsuid(st->st_uid);
+  const bool is_made = make();
+  ::setfsuid(::geteuid());
+  ::setfsgid(::getegid());
+  ::umask(mask);
+  if (!is_made && !make()) return failure_at("make", parent.path_of(name));
+  return parent.open_folder(name).and_then([&](const OpenPath& made) { return copy_attributes(like, made, owner); });
 }
 
 Result<void> copy_unfinished(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,

@@ -49,6 +49,10 @@ Result<void> copy_bytes(const OpenPath& from, const OpenPath& to, const std::str
 /// for local folders applies to it.
 Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name,
                               Owner owner = Owner::kMustStay);
+/// Does the same under its own name, as its owner would. So the rules apply, and an equal folder of another host is
+/// the same one. After an interrupt it may lack its ACLs and extended attributes.
+Result<void> make_folder_in_place(const OpenPath& like, const OpenPath& parent, const std::string& name,
+                                  Owner owner = Owner::kMustStay);
 
 /// Links `name` in `to` to the file at `path` below `folder`, and returns whether that succeeded.
 bool link_below(const OpenPath& folder, const std::string& path, const OpenPath& to, const std::string& name);

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <array>
@@ -11,26 +10,39 @@
 #include <map>
 #include <set>
 
-#include "daemon/cli/files/file_copy.h"
-#include "daemon/cli/files/file_count.h"
+#include "daemon/cli/files/local_calls.h"
+#include "fs/control/channel.h"
 
 namespace kinfs::daemon {
 namespace {
 
 class FolderImport {
  public:
-  enum class Target : std::uint8_t { kNew, kInUse };
-  FolderImport(const OpenPath& from, const OpenPath& to, Target target) : from_(from), to_(to), target_(target) {}
+  enum class Target : std::uint8_t { kNew, kInUse, kPlanned };
+  FolderImport(const OpenPath& from, const OpenPath& to, Target target, const IgnoredFiles& local,
+               const ImportPlan* plan)
+      : from_(from), to_(to), target_(target), local_(local), plan_(plan) {}
   int run();
 
  private:
   using Step = Result<void> (FolderImport::*)(const OpenPath&, const std::string&, const FileStatus&, const OpenPath&);
   using Stamp = std::tuple<ino_t, off_t, time_t, long>;
   static Stamp stamp_of(const FileStatus& st) { return {st.st_ino, st.st_size, st.st_mtim.tv_sec, st.st_mtim.tv_nsec}; }
-  static Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name);
-  static Result<bool> is_same(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
+  /// No hard link crosses the border of a local folder, so a file has one copy on each side.
+  using LinkKey = std::pair<ino_t, bool>;
+  static LinkKey link_key(const FileStatus& st, const OpenPath& to) {
+    return {st.st_ino, st.st_nlink > 1 && check_is_local(to).has_value()};
+  }
   static Result<void> check_attributes(const OpenPath& from, const std::string& name, const OpenPath& to);
 
+  /// Returns the path of a name in the mount, as IgnoredFiles has it.
+  std::string below(const OpenPath& to, const std::string& name) const {
+    return to.path_of(name).substr(to_.path_of("").size());
+  }
+  /// Whether the name must have the attributes of its original. Else it may be the cluster's own file.
+  bool is_copy_at(const std::string& path) const { return target_ != Target::kPlanned || made_.contains(path); }
+  Result<void> apply_rules(const OpenPath& to) const;
+  Result<void> copy_folder(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   Result<void> check_links(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   Result<void> walk(const OpenPath& from, const OpenPath& to, Step step);
   Result<void> descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step);
@@ -44,9 +56,12 @@ class FolderImport {
 
   const OpenPath &from_, &to_;
   const Target target_;
-  std::set<std::string> made_;             // paths of the folders that this run has made
-  std::map<ino_t, std::string> linked_;    // the first copy of each file with several names, below `to_`
-  std::map<ino_t, ino_t> linked_inodes_;   // of the same files and their copies
+  const IgnoredFiles& local_;
+  const ImportPlan* const plan_;  // set for kPlanned
+  TwinSearch twins_;
+  std::set<std::string> made_;              // paths that this run has made
+  std::map<LinkKey, std::string> linked_;   // the first copy of each file with several names, below `to_`
+  std::map<LinkKey, ino_t> linked_inodes_;  // of the same files and their copies
   std::map<std::string, Stamp> verified_;  // by the path of the original
   std::set<std::string> failed_;           // paths of originals that stay
   FileCount count_{"copying"};
@@ -60,6 +75,33 @@ void undo_writable(const OpenPath& from, const OpenPath& to) {
   ::fchmod((a->st_mode & S_IWUSR) != 0 ? from.fd() : to.fd(), a->st_mode & b->st_mode);
 }
 
+/// Makes the unfinished copy a sibling of `name`.
+Result<void> finish_beside(const OpenPath& folder, const std::string& name) {
+  constexpr std::int64_t kReleaseMs = 3000;  // the mount hears of a close(2) only after the call has returned
+  settle::Request request;
+  request.mutable_beside()->set_from(unfinished_name());
+  request.mutable_beside()->set_to(name);
+  Result<settle::Answer> answer;
+  wait_until(kReleaseMs, [&] {
+    answer = fs::call_mount(folder.fd(), request);
+    return answer || answer.error().code != Errc::kNotFound;
+  });
+  return answer ? Result<void>() : stays(folder.path_of(name), "cannot get a sibling: " + answer.error().text);
+}
+
+Result<void> FolderImport::apply_rules(const OpenPath& to) const {
+  const auto path = below(to, "");
+  if (std::ranges::binary_search(local_.folders, path)) return check_is_local(to);
+  if (plan_ == nullptr && !local_.patterns.contains(path)) return {};
+  auto about = description_of(to);
+  if (!about) return pass(std::move(about));
+  if (about->is_top()) complain("note: the cluster keeps " + printable(to.path()) + " local, so no other host gets it");
+  if (about->is_local() || !local_.patterns.contains(path)) return {};
+  auto set = set_local_patterns(to, local_.patterns.at(path), /*hold=*/true);
+  if (!set) set.error().text += "; or import with --share-ignored";
+  return set;
+}
+
 Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step step) {
   const bool is_copy = target_ == Target::kNew || made_.contains(to.path());
   if (step == &FolderImport::copy && is_copy) undo_writable(from, to);
@@ -69,7 +111,10 @@ Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step s
   if (!names) return pass(std::move(names));
   std::optional<Writable> writable;
   if (step != &FolderImport::verify) writable.emplace(step == &FolderImport::copy ? to : from);
-  if (step == &FolderImport::copy) remove_unfinished(to);
+  if (step == &FolderImport::copy) {
+    remove_unfinished(to);
+    if (auto applied = apply_rules(to); !applied) return applied;
+  }
   for (const auto& name : *names) {
     if (failed_.contains(from.path_of(name))) continue;
     const auto done = from.status(name).and_then([&](const FileStatus& st) -> Result<void> {
@@ -85,7 +130,8 @@ Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step s
   if (step == &FolderImport::copy && is_copy) ::futimens(to.fd(), std::array{own->st_atim, own->st_mtim}.data());
   if (step != &FolderImport::verify) return {};
   if (::fsync(to.fd()) != 0) return failure_at("sync", to.path());
-  return is_copy ? check_attributes(from, ".", to) : Result<void>();
+  if (is_copy) return check_attributes(from, ".", to);
+  return plan_ != nullptr ? add_user_xattrs(from, to) : Result<void>();
 }
 
 Result<void> FolderImport::descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step) {
@@ -95,58 +141,49 @@ Result<void> FolderImport::descend(const OpenPath& from, const std::string& name
   return walk(*original, *copied, step);
 }
 
-/// Fails if a program has the file open for writing: the kernel then grants no read lease.
-Result<OpenPath> FolderImport::open_unwritten(const OpenPath& folder, const std::string& name) {
-  auto file = folder.open(name, O_RDONLY);
-  if (!file) return file;
-  ::fcntl(file->fd(), F_SETSIG, SIGURG);  // a broken lease must not end this process
-  if (::fcntl(file->fd(), F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN) {
-    return stays(file->path(), "is open for writing; end the program that has it");
+Result<void> FolderImport::copy_folder(const OpenPath& from, const std::string& name, const FileStatus& st,
+                                       const OpenPath& to) {
+  const auto present = to.status(name);
+  if (present && target_ == Target::kInUse && (present->st_mode & ~st.st_mode & (S_IXGRP | S_IXOTH)) != 0)
+    return stays(from.path_of(name), "is more private than " + printable(to.path_of(name)) + "; move it by hand");
+  if (!present) {
+    made_.insert(to.path_of(name));
+    const bool is_in_place = plan_ != nullptr || std::ranges::binary_search(local_.folders, below(to, name + "/"));
+    auto made = from.open_folder(name).and_then([&](const OpenPath& like) {
+      return (is_in_place ? make_folder_in_place : make_folder_like)(like, to, name, Owner::kMayChange);
+    });
+    if (!made) return made;
   }
-  ::fcntl(file->fd(), F_SETLEASE, F_UNLCK);
-  return file;
+  return descend(from, name, to, &FolderImport::copy);
 }
 
 Result<void> FolderImport::copy(const OpenPath& from, const std::string& name, const FileStatus& st,
                                 const OpenPath& to) {
-  const auto present = to.status(name);
-  const bool is_there = present.has_value();
-  if (S_ISDIR(st.st_mode)) {
-    if (is_there && target_ == Target::kInUse && (present->st_mode & ~st.st_mode & (S_IXGRP | S_IXOTH)) != 0) {
-      return stays(from.path_of(name), "is more private than " + printable(to.path_of(name)) + "; move it by hand");
-    }
-    if (!is_there) made_.insert(to.path_of(name));
-    const auto make = [&](const OpenPath& like) { return make_folder_like(like, to, name, Owner::kMayChange); };
-    if (auto made = is_there ? Result<void>() : from.open_folder(name).and_then(make); !made) return made;
-    return descend(from, name, to, &FolderImport::copy);
-  }
+  if (S_ISDIR(st.st_mode)) return copy_folder(from, name, st, to);
   if (S_ISREG(st.st_mode)) {
     if (auto file = open_unwritten(from, name); !file) return pass(std::move(file));
   }
-  const auto first = linked_.find(st.st_ino);
-  if (!is_there && (first == linked_.end() || !link_below(to_, first->second, to, name))) {
+  const bool is_there = to.status(name).has_value();
+  if (is_there && plan_ != nullptr && plan_->differs(below(to, name))) {
+    auto done =
+        copy_unfinished(from, name, st, to, Owner::kMayChange).and_then([&] { return finish_beside(to, name); });
+    if (!done) remove_unfinished(to);
+    count_.add(1, st.st_size);
+    return done;
+  }
+  const auto first = linked_.find(link_key(st, to));
+  const bool is_linked = !is_there && first != linked_.end() && link_below(to_, first->second, to, name);
+  if (!is_there && !is_linked) {
     if (auto done = finish_copy(copy_unfinished(from, name, st, to, Owner::kMayChange), to, name); !done) return done;
   }
-  if (st.st_nlink > 1) linked_.emplace(st.st_ino, to.path_of(name).substr(to_.path_of("").size()));
+  if (!is_there && plan_ != nullptr && (!is_linked || is_copy_at(to_.path_of(first->second))))
+    made_.insert(to.path_of(name));
+  const bool is_copy = is_copy_at(to.path_of(name));
+  if (st.st_nlink > 1 && (is_copy || TwinSearch().find(from, name, st, to) == name))
+    linked_.emplace(link_key(st, to), below(to, name));
+  if (!is_copy) return {};
   count_.add(1, st.st_size);
   return {};
-}
-
-Result<bool> FolderImport::is_same(const OpenPath& from, const std::string& name, const FileStatus& st,
-                                   const OpenPath& to) {
-  auto other = to.status(name);
-  if (!other) return pass(std::move(other));
-  if ((other->st_mode & S_IFMT) != (st.st_mode & S_IFMT)) return false;
-  if (S_ISLNK(st.st_mode)) {
-    const auto target = link_target(from, name);
-    return target && target == link_target(to, name);
-  }
-  if (!S_ISREG(st.st_mode)) return st.st_rdev == other->st_rdev;
-  auto original = open_unwritten(from, name);
-  auto copied = to.open(name, O_RDONLY);
-  if (!original || !copied) return pass(std::move(original ? copied : original));
-  ::posix_fadvise(copied->fd(), 0, 0, POSIX_FADV_DONTNEED);  // kinfs is to answer, and not the kernel's cache
-  return is_safe_copy(*original, *copied);
 }
 
 Result<void> FolderImport::check_attributes(const OpenPath& from, const std::string& name, const OpenPath& to) {
@@ -164,7 +201,7 @@ Result<void> FolderImport::check_links(const OpenPath& from, const std::string& 
   if (st.st_nlink == 1) return {};
   auto copied = to.status(name);
   if (!copied) return pass(std::move(copied));
-  if (linked_inodes_.try_emplace(st.st_ino, copied->st_ino).first->second == copied->st_ino) return {};
+  if (linked_inodes_.try_emplace(link_key(st, to), copied->st_ino).first->second == copied->st_ino) return {};
   return stays(from.path_of(name),
                "is a hard link, but " + printable(to.path_of(name)) + " is a separate copy; remove the copy");
 }
@@ -172,11 +209,21 @@ Result<void> FolderImport::check_links(const OpenPath& from, const std::string& 
 Result<void> FolderImport::verify(const OpenPath& from, const std::string& name, const FileStatus& st,
                                   const OpenPath& to) {
   if (S_ISDIR(st.st_mode)) return descend(from, name, to, &FolderImport::verify);
-  auto same = is_same(from, name, st, to);
-  if (!same) return pass(std::move(same));
-  if (!*same) return stays(from.path_of(name), "differs from " + printable(to.path_of(name)) + "; remove one of them");
-  if (auto kept = check_attributes(from, name, to); !kept) return kept;
-  if (auto kept = check_links(from, name, st, to); !kept) return kept;
+  auto twin = twins_.find(from, name, st, to);
+  if (!twin) return pass(std::move(twin));
+  if (plan_ != nullptr ? twin->empty() : *twin != name) {
+    return stays(from.path_of(name),
+                 fmt::format("differs from {}; {}", printable(to.path_of(name)),
+                             plan_ != nullptr ? "one has changed meanwhile" : "remove one of them"));
+  }
+  if (is_copy_at(to.path_of(name))) {
+    if (auto kept = check_attributes(from, name, to); !kept) return kept;
+    if (auto kept = check_links(from, name, st, to); !kept) return kept;
+  } else {
+    auto original = from.open(name, O_PATH), present = to.open(*twin, O_PATH);
+    if (!original || !present) return pass(std::move(original ? present : original));
+    if (auto added = add_user_xattrs(*original, *present); !added) return added;
+  }
   verified_[from.path_of(name)] = stamp_of(st);
   count_.add(1, st.st_size);
   return {};
@@ -187,7 +234,7 @@ Result<void> FolderImport::remove(const OpenPath& from, const std::string& name,
   const auto path = from.path_of(name);
   if (S_ISDIR(st.st_mode)) {
     if (auto emptied = descend(from, name, to, &FolderImport::remove); !emptied) return emptied;
-  } else if (verified_[path] != stamp_of(st) || !check_attributes(from, name, to)) {
+  } else if (verified_[path] != stamp_of(st) || (is_copy_at(to.path_of(name)) && !check_attributes(from, name, to))) {
     return stays(path, "was changed meanwhile");
   } else if (S_ISREG(st.st_mode)) {
     if (auto file = open_unwritten(from, name); !file) return pass(std::move(file));
@@ -199,12 +246,13 @@ Result<void> FolderImport::remove(const OpenPath& from, const std::string& name,
 int FolderImport::run() {
   const bool is_new = target_ == Target::kNew;
   // The mode comes first, so that the files of a private folder are never open to others.
-  if (const auto names = to_.names(); is_new && names && names->empty())
+  if (const auto names = to_.names();
+      (is_new || (plan_ != nullptr && plan_->is_top_untouched)) && names && names->empty())
     note(copy_attributes(from_, to_, Owner::kMayChange));
   const auto passes = [&](Step step) {
     const auto done = walk(from_, to_, step);
     note(done);
-    return is_new ? !has_failed_ : done.has_value();
+    return target_ == Target::kInUse ? done.has_value() : !has_failed_;
   };
   const bool is_copied = !has_failed_ && passes(&FolderImport::copy);
   count_ = FileCount("verifying");
@@ -219,24 +267,25 @@ int FolderImport::run() {
   return has_failed_ ? kExitAttention : kExitDone;
 }
 
-int import_into(const std::string& originals, const std::string& mount, FolderImport::Target target) {
-  const std::filesystem::path path(originals);
-  const auto from = OpenPath::folder(path.parent_path()).and_then([&](const OpenPath& above) {
-    return above.open_folder(path.filename());
-  });
-  const auto to = OpenPath::folder(mount);
-  if (!from || !to) return give_up((from ? to : from).error());
-  return FolderImport(*from, *to, target).run();
-}
-
 }  // namespace
 
-int import_folder(const std::string& originals, const std::string& mount) {
-  return import_into(originals, mount, FolderImport::Target::kNew);
+Result<OpenPath> open_originals(const std::string& path) {
+  const std::filesystem::path whole(path);
+  return OpenPath::folder(whole.parent_path()).and_then([&](const OpenPath& above) {
+    return above.open_folder(whole.filename());
+  });
+}
+
+int import_folder(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local, const ImportPlan* plan) {
+  using enum FolderImport::Target;
+  return FolderImport(originals, mount, plan != nullptr ? kPlanned : kNew, local, plan).run();
 }
 
 int import_early_files(const std::string& originals, const std::string& mount) {
-  return import_into(originals, mount, FolderImport::Target::kInUse);
+  const auto from = open_originals(originals);
+  const auto to = OpenPath::folder(mount);
+  if (!from || !to) return give_up((from ? to : from).error());
+  return FolderImport(*from, *to, FolderImport::Target::kInUse, {}, nullptr).run();
 }
 
 }  // namespace kinfs::daemon

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <sys/file.h>
-#include <sys/fsuid.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,37 +13,12 @@
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/tree_move.h"
-#include "fs/control/channel.h"
-#include "fs/format/local_rules.h"
 
 namespace kinfs::daemon {
 namespace {
-
-Result<settle::Folder> ask_about(const OpenPath& folder, const std::string& path, const settle::Request& request) {
-  const auto answer = fs::call_mount(folder.fd(), request);
-  if (!answer) return fail(answer.error().code, fmt::format("{}: {}", printable(path), answer.error().text));
-  return answer->folder();
-}
-
-Result<settle::Folder> description_of(const OpenPath& folder) {
-  settle::Request request;
-  request.set_describe(true);
-  return ask_about(folder, folder.path(), request);
-}
-
-Result<void> set_local_rule(const OpenPath& folder, const std::string& path, const fs::LocalRule& rule, bool holds) {
-  settle::Request request;
-  request.mutable_rule()->set_name(rule.name);
-  request.mutable_rule()->set_at_any_depth(rule.at_any_depth);
-  request.mutable_rule()->set_is_withdrawn(!holds);
-  return ask_about(folder, path, request).map([](const auto&) {});
-}
-
-bool has_rule(const settle::Folder& folder, const fs::LocalRule& wanted) {
-  const auto is_it = [&](const auto& one) { return wanted == fs::LocalRule{one.name(), one.at_any_depth()}; };
-  return std::any_of(folder.rules().begin(), folder.rules().end(), is_it);
-}
 
 /// Follows symbolic links. The path need not be there.
 Result<std::string> path_in_mount(const std::string& given) {
@@ -67,6 +41,10 @@ void print_description(const OpenPath& folder, const settle::Folder& about, bool
     const auto contents =
         about.holders().empty() ? "empty" : fmt::format("files on {}", fmt::join(about.holders(), ", "));
     return fmt::print("{} ({})\n", printable(folder.path()), is_top ? printable(contents) : "inside a local folder");
+  }
+  for (const auto& pattern : about.patterns()) {
+    if (json) print_json({{"path", folder.path()}, {"kind", "pattern"}, {"pattern", pattern}});
+    if (!json) fmt::print("{} (pattern for new folders: {})\n", printable(folder.path()), printable(pattern));
   }
   for (const auto& rule : about.rules()) {
     if (rule.at_any_depth()) {
@@ -116,16 +94,54 @@ int change_rules(const std::string& path, const LocalOptions& options) {
   const auto about = folder.and_then(description_of);
   if (!about) return give_up(about.error());
   for (const auto& name : options.names) {
-    if (options.undo && !has_rule(*about, {name, true})) {
+    // Brackets alone make no pattern: web projects have folders such as [id].
+    const bool is_pattern =
+        name.find_first_of("*?") != std::string::npos || name.starts_with('/') || name.ends_with('/');
+    fs::LocalRule rule{name, !is_pattern, is_pattern};
+    if (options.undo && !has_rule(*about, rule)) rule = {name, is_pattern, !is_pattern};
+    if (options.undo && !has_rule(*about, rule)) {
       return give_up({Errc::kNotFound, fmt::format("{} has no rule for {}; `kinfs local --list` shows the rules",
                                                    printable(path), printable(name))});
     }
-    const auto done = set_local_rule(*folder, path, {name, true}, !options.undo);
+    const auto done = set_local_rule(*folder, path, rule, !options.undo);
     if (!done) return give_up(done.error());
-    fmt::print("New folders named {} below {} are {}. To change one that exists, run: kinfs local {}FOLDER\n",
-               printable(name), printable(path), options.undo ? "shared" : "local", options.undo ? "--undo " : "");
+    if (rule.is_pattern && name.starts_with('!')) {
+      fmt::print("The exception {} below {} {}.\n", printable(name), printable(path),
+                 options.undo ? "is gone" : "holds");
+      continue;
+    }
+    fmt::print("New folders {} {} below {} are {}. To change one that exists, run: kinfs local {}FOLDER\n",
+               rule.is_pattern ? "that match" : "named", printable(name), printable(path),
+               options.undo ? "shared" : "local", options.undo ? "--undo " : "");
+    if (!options.undo && !is_pattern && (name.starts_with('!') || name.find('[') != std::string::npos))
+      complain(fmt::format("note: that name counts letter by letter; for a pattern, write '{}/'", printable(name)));
   }
   return kExitDone;
+}
+
+int take_ignore_file(const std::string& path, const LocalOptions& options) {
+  const auto file = read_ignore_file(*options.from);
+  const auto folder = OpenPath::folder(path);
+  if (!file || !folder) return give_up(file ? folder.error() : file.error());
+  const auto patterns = file->patterns();
+  if (const auto set = set_local_patterns(*folder, patterns, !options.undo); !set) return give_up(set.error());
+  fmt::print("{} below {} from {}: {}\n", options.undo ? "Patterns withdrawn" : "Patterns for new local folders",
+             printable(path), printable(*options.from), patterns.size());
+  if (options.undo) return kExitDone;
+  std::vector<std::string> of_files;
+  for (const auto& line : file->lines) {
+    if (!line.pattern.ends_with('/') && !line.pattern.starts_with('!')) of_files.push_back(line.source);
+  }
+  of_files.erase(std::unique(of_files.begin(), of_files.end()), of_files.end());
+  auto found = find_ignored(*folder, &*file);
+  std::erase_if(found.folders, [&](const std::string& below) {
+    return OpenPath::folder(folder->path_of(below)).and_then(description_of).value_or(settle::Folder()).is_local();
+  });
+  print_paths("These lines hold only for folders; a single file that matches is shared", of_files, SIZE_MAX);
+  print_paths("kinfs cannot honour these", found.troubles, SIZE_MAX);
+  print_paths("These folders exist, and stay shared until you run `kinfs local FOLDER`", found.folders);
+  print_paths("These are ignored, but stay shared; move each secret out, or into a local folder", found.others);
+  return found.troubles.empty() && found.folders.empty() && found.others.empty() ? kExitDone : kExitAttention;
 }
 
 /// Makes one folder local or shared. Each step looks at what is there, so a second run continues the first.
@@ -146,7 +162,6 @@ class SideChange {
   Result<void> set_rule(bool holds) const { return set_local_rule(parent_, path_, {name_, false}, holds); }
   Result<void> check_owner(const std::string& name) const;
   Result<void> set_aside(bool had_rule) const;
-  Result<void> make_local_like(const OpenPath& old) const;
   Result<int> make_anew() const;
   Result<int> move_over(const OpenPath& old) const;
 
@@ -180,23 +195,6 @@ Result<void> SideChange::set_aside(bool had_rule) const {
   return failure;
 }
 
-/// The id of a directory depends on the user and the mode of its mkdir(2). With those of the owner, the owner's own
-/// mkdir finds the folder again after rm -r, and with it the contents on other hosts.
-Result<void> SideChange::make_local_like(const OpenPath& old) const {
-  auto st = old.status();
-  if (!st) return pass(std::move(st));
-  const auto make = [&] { return ::mkdirat(parent_.fd(), name_.c_str(), (st->st_mode & ALLPERMS) | S_IRWXU) == 0; };
-  const auto mask = ::umask(0);
-  ::setfsgid(st->st_gid);
-  ::setfsuid(st->st_uid);
-  const bool is_made = make();
-  ::setfsuid(::geteuid());
-  ::setfsgid(::getegid());
-  ::umask(mask);
-  if (!is_made && !make()) return failure_at("make", path_);
-  return parent_.open_folder(name_).and_then([&](const OpenPath& made) { return copy_attributes(old, made); });
-}
-
 /// In the folder of another user, only the owner of an existing folder may set its rule.
 Result<int> SideChange::make_anew() const {
   if (::faccessat(parent_.fd(), ".", W_OK, 0) != 0) return failure_at("make", path_);
@@ -213,7 +211,8 @@ Result<int> SideChange::move_over(const OpenPath& old) const {
                 fmt::format("another `kinfs local` is at work on {}; wait until it has finished", printable(path_)));
   }
   if (!parent_.status(name_)) {
-    if (auto made = to_local_ ? make_local_like(old) : make_folder_like(old, parent_, name_); !made)
+    if (auto made = to_local_ ? make_folder_in_place(old, parent_, name_) : make_folder_like(old, parent_, name_);
+        !made)
       return pass(std::move(made));
   }
   auto folder = parent_.open_folder(name_);
@@ -298,6 +297,10 @@ int change_side(const std::filesystem::path& path, bool to_local) {
 }  // namespace
 
 int local(const LocalOptions& options) {
+  if (options.from) {
+    const auto path = path_in_mount(options.path.value_or(std::filesystem::path(*options.from).parent_path() / "."));
+    return path ? take_ignore_file(*path, options) : give_up(path.error());
+  }
   if (!options.path) {
     if (options.list) return list_without_path(options.json);
     complain("local needs a folder in a mount, or --list");

@@ -14,6 +14,7 @@ namespace kinfs::daemon {
 struct LocalOptions {
   std::optional<std::string> path;  // in a mount
   std::vector<std::string> names;   // for rules below the path; none: the command is about the path itself
+  std::optional<std::string> from;  // an ignore file with such rules; the path is its folder by default
   bool undo = false;
   bool list = false;
   bool json = false;

@@ -59,27 +59,33 @@ int list_pins(const PinnedPlace& place, bool json) {
 
 }  // namespace
 
+Result<std::string> set_pin(const PinOptions& options, bool is_pinned) {
+  auto place = place_of(options);
+  if (!place) return pass(std::move(place));
+  const auto path = options.path.value_or("");
+  if (std::error_code error; is_pinned && !std::filesystem::exists(path, error))
+    return fail(Errc::kNotFound, fmt::format("there is no {}", printable(path)));
+  const auto done = ask_daemon(*place, is_pinned ? "pin" : "unpin", {place->path});
+  if (done) return place->socket;
+  return fail(done.error().code, fmt::format("{}: {}", printable(path), done.error().text));
+}
+
 int pin(const PinOptions& options) {
   if (!options.path && !options.list) {
     complain("pin needs a file or folder in a mount, or --list");
     return kExitUsage;
   }
-  const auto place = place_of(options);
-  if (!place) return give_up(place.error());
-  if (options.list) return list_pins(*place, options.json);
-  if (std::error_code error; !std::filesystem::exists(*options.path, error)) {
-    return give_up({Errc::kNotFound, fmt::format("there is no {}", printable(*options.path))});
+  if (options.list) {
+    const auto place = place_of(options);
+    return place ? list_pins(*place, options.json) : give_up(place.error());
   }
-  if (const auto pinned = ask_daemon(*place, "pin", {place->path}); !pinned) return give_up(pinned.error());
-  return wait_for_all(by_socket(place->socket), {pins_part()});
+  const auto socket = set_pin(options, true);
+  return socket ? wait_for_all(by_socket(*socket), {pins_part()}) : give_up(socket.error());
 }
 
 int unpin(const PinOptions& options) {
-  const auto place = place_of(options);
-  if (!place) return give_up(place.error());
-  const auto done = ask_daemon(*place, "unpin", {place->path});
-  if (done) return kExitDone;
-  return give_up({done.error().code, fmt::format("{}: {}", printable(*options.path), done.error().text)});
+  const auto done = set_pin(options, false);
+  return done ? kExitDone : give_up(done.error());
 }
 
 }  // namespace kinfs::daemon

@@ -4,6 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "storage/base/result.h"
+
 namespace kinfs::daemon {
 
 struct PinOptions {
@@ -16,5 +18,7 @@ struct PinOptions {
 /// Pins the path, and waits until its contents are here; or lists the pins. Both return the exit code.
 int pin(const PinOptions& options);
 int unpin(const PinOptions& options);
+/// Sets or removes the pin of `options.path`, and does not wait. Returns the socket of the daemon that has it.
+Result<std::string> set_pin(const PinOptions& options, bool is_pinned);
 
 }  // namespace kinfs::daemon

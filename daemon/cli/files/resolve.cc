@@ -12,6 +12,7 @@
 #include "daemon/cli/files/choice.h"
 #include "daemon/cli/files/open_path.h"
 #include "daemon/cli/files/siblings.h"
+#include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -91,6 +92,35 @@ Result<void> resolve_conflict(const settle::Conflict& conflict, const Preference
   return {};
 }
 
+/// Returns a name such as "plan (laptop 2).txt". It is no longer than that of a sibling with such a tag.
+std::string separate_name(const settle::File& file, const settle::Sibling& sibling, int number) {
+  const auto host = fs::host_label(sibling.host());
+  const auto tag = number == 1 ? std::string() : fmt::format(" {}", number);
+  const auto label = fmt::format(".+{}-{}", host, tag);
+  auto name = fs::sibling_name(file.plain(), host, tag);
+  return name.replace(name.rfind(label), label.size(), fmt::format(" ({}{})", host, tag));
+}
+
+Result<void> keep_as_separate_files(const settle::Conflict& conflict, bool dry_run) {
+  if (conflict.kind() != settle::Conflict::FILE)
+    return fail(Errc::kRefused, fmt::format("the files of a {} belong together; use --host", kind_name(conflict)));
+  const auto& file = conflict.files(0);
+  auto folder = OpenPath::folder(file.folder());
+  if (!folder) return pass(std::move(folder));
+  for (const auto& sibling : file.siblings()) {
+    if (sibling.name() == file.plain()) continue;
+    int number = 1;
+    while (folder->status(separate_name(file, sibling, number))) ++number;
+    const auto name = separate_name(file, sibling, number);
+    if (!dry_run &&
+        ::renameat2(folder->fd(), sibling.name().c_str(), folder->fd(), name.c_str(), RENAME_NOREPLACE) != 0)
+      return failure_at("rename", path_of(file, sibling));
+    fmt::print("{}  {} {} as {}\n", pasteable(path_of(file)), dry_run ? "would keep" : "kept", sibling_words(sibling),
+               pasteable(name));
+  }
+  return {};
+}
+
 int resolve_at(const std::string& path, const ResolveOptions& options) {
   const auto found = with_stamp(conflicts_at(path), options.stamp);
   if (!found) return give_up(found.error());
@@ -112,7 +142,9 @@ int resolve_at(const std::string& path, const ResolveOptions& options) {
   for (const auto* conflict : order) {
     if (!options.recursive && conflict->path().starts_with(inside)) {
       ++passed;
-    } else if (const auto done = resolve_conflict(*conflict, preference, options.dry_run, discarded); !done) {
+    } else if (const auto done = options.both ? keep_as_separate_files(*conflict, options.dry_run)
+                                              : resolve_conflict(*conflict, preference, options.dry_run, discarded);
+               !done) {
       code = std::max(code, give_up({done.error().code, fmt::format("{} is not resolved: {}",
                                                                     pasteable(conflict->path()), done.error().text)}));
     }

@@ -12,6 +12,7 @@ struct ResolveOptions {
   std::string host;
   std::string keep;
   std::string stamp;  // see with_stamp()
+  bool both = false;  // all versions stay, as separate files
   bool recursive = false;
   bool dry_run = false;
 };

@@ -2,9 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <linux/limits.h>
 #include <signal.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
@@ -60,19 +58,6 @@ bool is_copied(const OpenPath& from, const std::string& name, const OpenPath& to
   const auto original = from.open(name, O_RDONLY);
   const auto copy = to.open(name, O_RDONLY);
   return original && copy && is_safe_copy(*original, *copy).value_or(false);
-}
-
-/// Whether folder `to` lets nobody in whom `from` keeps out.
-bool is_as_closed(const OpenPath& from, const OpenPath& to) {
-  const auto acl = [](const OpenPath& folder) {
-    std::string value(XATTR_SIZE_MAX, '\0');
-    const auto size = ::fgetxattr(folder.fd(), fs::kAccessAcl, value.data(), value.size());
-    return value.substr(0, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
-  };
-  const auto a = from.status();
-  const auto b = to.status();
-  return a && b && a->st_uid == b->st_uid && a->st_gid == b->st_gid && (b->st_mode & ~a->st_mode & 077) == 0 &&
-         acl(from) == acl(to);
 }
 
 /// Copies everything first and removes afterwards, so that the new folder is complete as early as possible.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/common/volume_lookup.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -126,16 +127,21 @@ struct TypedLine {
   }
 };
 
-/// Returns none if the daemon does not answer at once: Tab must not hang.
-std::vector<std::string> host_names_at(const std::string& socket) {
+/// Returns the names of hosts or volumes; none if the daemon does not answer at once: Tab must not hang.
+std::vector<std::string> names_for(const OptionOutline& value, const std::string& command, const std::string& socket) {
   constexpr std::uint32_t kTabPatienceMs = 2000;
-  const auto status = Session::open(socket, kTabPatienceMs).and_then([](Session open) { return open.admin("status"); });
+  auto session = Session::open(socket, kTabPatienceMs);
   std::vector<std::string> names;
-  for (const auto& host : status.value_or(Json::object()).value("hosts", Json::array())) {
-    const auto name = host.value("name", "");
-    const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '.' || c == '_' || c == '-'; };
-    if (std::ranges::all_of(name, is_plain)) names.push_back(name);
+  if (session && value.value == "HOST") {
+    for (const auto& host : session->admin("status").value_or(Json::object()).value("hosts", Json::array()))
+      names.push_back(host.value("name", ""));
+  } else if (session) {
+    if (value.names.empty() && command != "set") names = file_volumes(*session).value_or(names);
+    for (const auto& one : command == "mount" ? Volumes() : ask_volumes(*session, {}).value_or(Volumes()))
+      names.push_back(one.name);
   }
+  const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '.' || c == '_' || c == '-'; };
+  std::erase_if(names, [&](const std::string& name) { return !std::ranges::all_of(name, is_plain); });
   return names;
 }
 
@@ -176,8 +182,9 @@ int print_completions(const CommandOutline& root, std::vector<std::string> words
   const auto* value = line.is_option(begun) ? nullptr : line.next_value();
   fmt::print("{}\n", kind_of_candidates(value));
   if (value != nullptr) {
-    const bool is_host = value->value == "HOST" && !line.is_lab;
-    for (const auto& word : is_host ? host_names_at(socket_path_of(line.given["--socket"])) : value->choices) {
+    const bool is_name = (value->value == "HOST" || value->value == "VOLUME") && !line.is_lab;
+    const auto socket = socket_path_of(line.given["--socket"]);
+    for (const auto& word : is_name ? names_for(*value, line.command->name, socket) : value->choices) {
       offer(word, "");
     }
   } else if (line.is_option(begun)) {

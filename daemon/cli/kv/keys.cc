@@ -49,6 +49,23 @@ Result<std::vector<Bytes>> all_keys(Session& session, const Volume& volume, cons
 
 }  // namespace
 
+Result<void> check_has_no_keys(Session& session, const Volume& volume) {
+  auto status = session.admin("status");
+  if (!status) return pass(std::move(status));
+  const auto is_up = [](const Json& host) { return host.at("state") == "up"; };
+  if (!std::ranges::all_of(status->at("hosts"), is_up) || !has_caught_up(session)) {
+    return fail(Errc::kRefused, fmt::format("hosts that are away or not in sync may have keys in volume {}; wait for "
+                                            "them, or add --force",
+                                            volume.name));
+  }
+  auto keys = all_keys(session, volume, "");
+  if (!keys) return pass(std::move(keys));
+  if (keys->empty()) return {};
+  return fail(Errc::kRefused, fmt::format("volume {0} has keys, which `kinfs keys --volume {0}` lists; delete them, or "
+                                          "add --force",
+                                          volume.name));
+}
+
 int kv_keys(const KvOptions& options) {
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());

@@ -3,12 +3,18 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <unistd.h>
+
+#include <sstream>
 #include <utility>
 #include <vector>
 
 #include "daemon/base/config.h"
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/kv/keys.h"
 #include "daemon/cli/kv/writes.h"
+#include "fs/mount/id_map.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -21,9 +27,39 @@ tl::unexpected<Error> volume_name_taken(const std::string& name, const char* hol
               fmt::format("there is a volume {} already, which holds {}; choose another name", name, holds));
 }
 
+/// Replaces all versions of a row of volume home. With `only_new`, a row that has a value stays as it is.
+Result<void> put_value(Session& session, const RowKey& row, Bytes value, bool only_new = false) {
+  auto begun = session.begin(row);
+  if (!begun) return pass(std::move(begun));
+  if (only_new && begun->got.row.is_live()) return {};
+  auto version = new_version(begun->by, begun->got.row);
+  version.value = std::move(value);
+  std::vector<Dot> all;
+  for (const auto& one : begun->got.row.versions) all.push_back(one.dot);
+  return put_row(session, row, superseding(begun->got.row, all), std::move(version), {.sync = true})
+      .map([](std::size_t) {});
+}
+
+/// Returns the attributes of a new top directory: it belongs to the caller, by the numbers that this host's mount
+/// stores.
+kinfs::fs::DirectoryAttributes top_of_caller(const std::string& socket) {
+  kinfs::fs::IdMap ids;
+  const auto mounted = mounted_through(socket);
+  const auto process = mounted.empty() ? std::nullopt : mount_process_of(mounted.front());
+  for (const auto& argument : process ? process->arguments : std::vector<std::string>()) {
+    std::istringstream options(argument);
+    for (std::string one; std::getline(options, one, ',');) (void)ids.take_option(one);
+  }
+  // Other hosts may have this volume, unknown here. With the lowest clock, each chown(2) of theirs wins.
+  return {.uid = ids.users().stored(::geteuid()), .gid = ids.groups().stored(::getegid()), .owner_set = Hlc{1}};
+}
+
 /// `known`: the volumes of kind fs.
-Result<void> create_for_files(Session& session, const std::string& name, const std::vector<std::string>& known) {
-  if (std::ranges::count(known, name) != 0) return {};
+Result<void> create_for_files(Session& session, const VolumeOptions& options, const std::vector<std::string>& known) {
+  const auto& name = options.name;
+  const RowKey listed{kVolumeHome, kinfs::fs::kTopsPartition, name};
+  if (name == kinfs::fs::kHomeName) return {};
+  if (std::ranges::count(known, name) != 0) return put_value(session, listed, "");  // it may have the mark of a removal
   if (name.starts_with('-'))
     return fail(Errc::kInvalid, "mount would take a name that begins with - for an option; choose another one");
   if (known.size() >= kinfs::fs::kMostFileVolumes) {
@@ -33,11 +69,10 @@ Result<void> create_for_files(Session& session, const std::string& name, const s
   auto others = ask_volumes(session, {});
   if (!others) return pass(std::move(others));
   if (std::ranges::count(*others, name, &Volume::name) != 0) return volume_name_taken(name, "keys");
-  const RowKey row{kVolumeHome, kinfs::fs::kTopsPartition, name};
-  auto begun = session.begin(row);
-  if (!begun) return pass(std::move(begun));
-  auto done = put_row(session, row, begun->got.row, new_version(begun->by, begun->got.row), {.sync = true});
-  if (!done) return pass(std::move(done));
+  const RowKey top{kVolumeHome, kinfs::fs::partition_key(kinfs::fs::top_of(name)), ""};
+  const auto attributes = encode(top_of_caller(socket_path_of(options.socket)));
+  if (auto owned = put_value(session, top, attributes, /*only_new=*/true); !owned) return owned;
+  if (auto done = put_value(session, listed, ""); !done) return done;
   complain(fmt::format("volume {0} is ready. On each host that needs it, run: kinfs mount --keep {0} DIR", name));
   return {};
 }
@@ -52,7 +87,7 @@ int change(const VolumeOptions& options, VolumesRequest::Change what, Type type)
   const auto with_files = file_volumes(*session);
   if (options.files) {
     const auto made =
-        with_files.and_then([&](const auto& known) { return create_for_files(*session, options.name, known); });
+        with_files.and_then([&](const auto& known) { return create_for_files(*session, options, known); });
     return made ? kExitDone : give_up(made.error());
   }
   // The daemon knows of home itself.
@@ -62,6 +97,40 @@ int change(const VolumeOptions& options, VolumesRequest::Change what, Type type)
   }
   auto done = ask_volumes(*session, {what, options.name, type});
   return done ? kExitDone : give_up(done.error());
+}
+
+Result<void> remove_for_files(Session& session, const VolumeOptions& options) {
+  const auto& name = options.name;
+  const auto refuse = [&](const std::string& why) {
+    return fail(Errc::kRefused, fmt::format("volume {} {}", name, why));
+  };
+  if (name == kinfs::fs::kHomeName) return refuse("is part of each cluster, so it cannot be removed");
+  if (session.client().format_level() < FormatLevel::kWriters)
+    return refuse("can be removed once all hosts are upgraded; `kinfs status` names those that are not");
+  auto is_used = has_files(session, name);
+  if (!is_used) return pass(std::move(is_used));
+  if (*is_used) return refuse("has files; remove them in a mount of it first");
+  if (const auto mounted = mounted_volumes(socket_path_of(options.socket)); mounted.contains(name))
+    return refuse(fmt::format("is mounted; run `kinfs umount {}` first", printable(mounted.at(name))));
+  return put_value(session, {kVolumeHome, kinfs::fs::kTopsPartition, name}, Bytes(kinfs::fs::kRemovedVolume));
+}
+
+Result<void> remove_named(Session& session, const VolumeOptions& options) {
+  auto with_files = file_volumes(session);
+  auto with_keys = ask_volumes(session, {});
+  if (!with_files || !with_keys) return tl::unexpected(with_files ? with_keys.error() : with_files.error());
+  std::erase_if(*with_keys, [&](const Volume& one) { return one.name != options.name; });
+  for (const auto& one : *with_keys) {
+    if (auto empty = options.force ? Result<void>() : check_has_no_keys(session, one); !empty) return empty;
+  }
+  const bool is_of_files = std::ranges::count(*with_files, options.name) != 0;
+  if (auto done = is_of_files ? remove_for_files(session, options) : Result<void>(); !done) return done;
+  for (const auto& one : *with_keys) {
+    if (auto done = ask_volumes(session, {VolumesRequest::Change::kRemove, one.name, one.type}); !done)
+      return pass(std::move(done));
+  }
+  if (is_of_files || !with_keys->empty()) return {};
+  return fail(Errc::kNotFound, fmt::format("there is no volume {}; see `kinfs volume list`", printable(options.name)));
 }
 
 std::string created(const Volume& volume) {
@@ -78,6 +147,16 @@ int volume_create(const VolumeOptions& options) {
 
 int volume_set(const VolumeOptions& options) {
   return change(options, VolumesRequest::Change::kSet, crdt::type_named(options.policy).value_or(Type::kSiblings));
+}
+
+int volume_remove(const VolumeOptions& options) {
+  auto session = Session::open(socket_path_of(options.socket));
+  try {
+    const auto done = session.and_then([&](Session& open) { return remove_named(open, options); });
+    return done ? kExitDone : give_up(done.error());
+  } catch (const Json::exception& e) {
+    return give_up_unreadable(e);
+  }
 }
 
 int volume_list(const VolumeOptions& options) {

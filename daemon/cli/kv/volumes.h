@@ -1,4 +1,4 @@
-// kinfs volume create, list and set.
+// kinfs volume create, list, set and remove.
 #pragma once
 
 #include <string>
@@ -15,9 +15,12 @@ struct VolumeOptions {
   std::string type;    // create: counter or set
   bool files = false;  // create: of kind fs
   bool json = false;   // list
+  bool force = false;  // remove: a volume of kind kv need not be empty
 };
 int volume_create(const VolumeOptions& options);
 int volume_set(const VolumeOptions& options);
+/// Removes each volume of that name. It erases no file and no key.
+int volume_remove(const VolumeOptions& options);
 int volume_list(const VolumeOptions& options);
 
 }  // namespace kinfs::daemon

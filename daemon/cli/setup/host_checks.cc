@@ -129,10 +129,8 @@ std::string obstacle_to_mounting(const std::string& directory, bool imports) {
   if (error) return error.message() + ". Correct that";
   if (::geteuid() != 0 && ::access(directory.c_str(), W_OK) != 0) return "you may not write in it. Change its owner";
   if (imports || entry == std::filesystem::directory_iterator()) return "";
-  return fmt::format(
-      "it is not empty, and mounting would hide {}. `kinfs init --import` takes the files into a new cluster. "
-      "Otherwise move them away and copy them in afterwards",
-      printable(entry->path().filename().string()));
+  return fmt::format("it is not empty, and mounting would hide {}. Add --import to take the files in",
+                     printable(entry->path().filename().string()));
 }
 
 }  // namespace
@@ -236,7 +234,7 @@ Result<void> check_data_dir(const std::string& path) {
   return {};
 }
 
-Result<void> check_import(const std::string& directory, const std::string& aside, const Config& config) {
+Result<void> check_import(const std::string& directory, const std::string& aside, const std::string& data_dir) {
   const auto refuse = [&](const std::string& why) {
     return fail(Errc::kRefused, printable(fmt::format("cannot import {}: {}", directory, why)));
   };
@@ -255,7 +253,7 @@ Result<void> check_import(const std::string& directory, const std::string& aside
   if (::access(folder_above(directory).c_str(), W_OK) != 0) {
     return refuse("you may not rename it; mount at an empty folder instead, and copy the files in");
   }
-  return check_room_for_copy(directory, config.data_dir);
+  return check_room_for_copy(directory, data_dir);
 }
 
 std::uint16_t unused_port() {

@@ -13,6 +13,7 @@
 #include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/folders.h"
+#include "daemon/cli/setup/host_checks.h"
 #include "daemon/cli/setup/launcher.h"
 #include "storage/base/bytes.h"
 #include "storage/base/user_paths.h"
@@ -159,8 +160,9 @@ int mount(const MountOptions& options) {
   const MountOptions whole{socket, options.volume, directory, options.options, false, options.importer};
   const bool has_files = has_user_host() && has_early_files(directory);
   if (has_files && !is_wanted) {
-    return give_up({Errc::kRefused,
-                    printable(directory) + " is not empty: mounting would hide its files; use an empty directory"});
+    return give_up(
+        {Errc::kRefused, printable(directory) +
+                             " is not empty: mounting would hide its files; use an empty directory, or add --import"});
   }
   if (options.keeps && has_user_host()) return mount_at_each_login(whole);
   auto status = session->admin("status");
@@ -186,6 +188,42 @@ int mount(const MountOptions& options) {
     if (auto noted = remember_user_mount(socket, options.volume, directory); !noted) complain(noted.error().text);
   }
   return kExitDone;
+}
+
+Result<void> set_originals_aside(const std::string& directory) {
+  return rename_synced(directory, directory + kImportSuffix).map([&] {
+    complain(
+        fmt::format("your files stay in {} until all are copied and verified", printable(directory + kImportSuffix)));
+  });
+}
+
+int mount_and_import(MountOptions options, Importer& importer) {
+  // The import may rename the working directory.
+  const auto& directory = options.directory = absolute_path(options.directory);
+  options.socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
+  const auto originals = directory + kImportSuffix;
+  auto session = start_own_daemon(options.socket).and_then([&] { return Session::open(options.socket); });
+  const auto status = session.and_then([](Session& open) { return open.admin("status"); });
+  if (!status) return give_up(status.error());
+  const bool is_mounted =
+      std::ranges::count(mounted_through(options.socket), directory) != 0 && volume_at(directory) == options.volume;
+  const bool is_begun = path_exists(originals) && (is_mounted || !has_early_files(directory));
+  const auto data_dir = status->value("disk", Json::object()).value("path", "");
+  auto ready = check_has_files(*session, options.volume);
+  if (ready && (lies_in(data_dir, directory) || lies_in(options.socket, directory)))
+    ready = fail(Errc::kRefused, printable(directory) + " has the data of kinfs itself; import a folder beside that");
+  if (ready && !is_begun) ready = check_import(directory, originals, data_dir);
+  if (ready) ready = importer.confirm(is_begun ? originals : directory);
+  if (ready && !is_begun) ready = set_originals_aside(directory);
+  if (ready && !is_mounted) ready = make_folders(directory, 0755);
+  if (!ready) return give_up(ready.error());
+  int code = is_mounted ? kExitDone : mount(options);
+  if (code == kExitDone) {
+    wait_until(kFirstListingMs, [&] { return mount_answers(directory, kFirstListingMs); });
+    code = importer.run(originals, directory);
+  }
+  if (code != kExitDone) complain("the import is not finished; correct that, then run the same command again");
+  return code;
 }
 
 }  // namespace kinfs::daemon

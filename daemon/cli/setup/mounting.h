@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "daemon/cli/common/importer.h"
+
 namespace kinfs::daemon {
 
 struct MountOptions {
@@ -18,6 +20,10 @@ struct MountOptions {
 
 /// Asks the daemon about this host and runs mount.kinfs accordingly. Returns its exit code.
 int mount(const MountOptions& options);
+/// Does the same at a folder that has files, and takes these in. The same call continues after an interrupt.
+int mount_and_import(MountOptions options, Importer& importer);
+/// Renames the folder to its name with kImportSuffix, and says so.
+Result<void> set_originals_aside(const std::string& directory);
 /// Prints the line that repeats this mount of `host` at each boot. The paths must be absolute.
 void print_fstab_line(const MountOptions& mount, const std::string& host);
 

@@ -202,16 +202,23 @@ Result<void> NewHost::resume(bool is_same_job, const std::function<Result<void>(
   is_resumed_ = true;
   if (auto may = may_write_in(folder_above(file_)); !may) return may;
   if (auto good = check_start(config_); !good) return good;
+  if (auto confirmed = confirm_import(); !confirmed) return confirmed;
   complain(
       fmt::format("this host belongs to cluster {} already; going on with what is left to do", config_.cluster_id));
   return make_data_dir();
+}
+
+Result<void> NewHost::confirm_import() const {
+  if (options_.importer == nullptr || (is_resumed_ && is_mounted() && !is_importing())) return {};
+  return options_.importer->confirm(is_importing() ? originals() : options_.mount);
 }
 
 Result<void> NewHost::check_start(const Config& config) const {
   if (!is_resumed_ ? !options_.mount.empty() : !is_mounted()) {
     const bool imports = options_.importer && !(is_resumed_ && is_importing());
     if (auto good = check_mount_point(options_.mount, config, file_, imports); !good) return good;
-    if (auto good = imports ? check_import(options_.mount, originals(), config) : Result<void>(); !good) return good;
+    if (auto good = imports ? check_import(options_.mount, originals(), config.data_dir) : Result<void>(); !good)
+      return good;
   }
   if (is_resumed_ && daemon_answers()) return {};
   const auto service = launcher_.service(options_.data_dir);
@@ -277,7 +284,7 @@ Result<void> NewHost::plan(const std::string& cluster_id, std::uint32_t copies, 
   if (!config) return pass(std::move(config));
   if (auto good = check_family(config->listen, *address); !good) return good;
   config_.listen = config->listen;
-  return check_start(*config);
+  return check_start(*config).and_then([this] { return confirm_import(); });
 }
 
 std::string NewHost::planned_text() const {
@@ -331,6 +338,9 @@ Result<void> NewHost::start() const {
     if (auto allowed = launcher_.use_data_dir(config_.data_dir); !allowed) return allowed;
   }
   if (auto started = launcher_.start(config_, is_resumed_); !started) return started;
+  // The others would begin at once to send the large files that the import has too.
+  if (options_.importer != nullptr && !config_.members.empty() && (is_importing() || !is_mounted()))
+    (void)Session::open(config_.socket).and_then([](Session open) { return open.admin("defer-blocks", {"yes"}); });
   auto is_member = Launcher::wait_for_members(config_);
   if (!is_member) return pass(std::move(is_member));
   if (is_resumed_ && !*is_member) return fail(Errc::kExists, belongs_already());
@@ -350,7 +360,7 @@ int NewHost::finish() const {
     complain(fmt::format("the files in {} are not all imported; run this again with --import", printable(originals())));
     return kExitAttention;
   }
-  const auto code = is_importing() ? options_.importer(originals(), options_.mount) : kExitDone;
+  const auto code = is_importing() ? options_.importer->run(originals(), options_.mount) : kExitDone;
   if (code == kExitDone) ::unlink(launcher_.unfinished_mark().c_str());
   return code;
 }
@@ -359,8 +369,7 @@ int NewHost::mount() const {
   const auto& directory = options_.mount;
   if (directory.empty() || (is_resumed_ && is_mounted())) return kExitDone;
   if (options_.importer && !is_importing()) {
-    if (auto moved = rename_synced(directory, originals()); !moved) return give_up(moved.error());
-    complain(fmt::format("your files stay in {} until all are copied and verified", printable(originals())));
+    if (auto moved = set_originals_aside(directory); !moved) return give_up(moved.error());
   }
   if (auto made = make_folder(directory); !made) return give_up(made.error());
   if (launcher_.kind() != Launcher::Kind::kUser)

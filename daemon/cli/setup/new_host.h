@@ -9,6 +9,7 @@
 
 #include "cluster/wire/key_pair.h"
 #include "daemon/base/config.h"
+#include "daemon/cli/common/importer.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/setup/host_checks.h"
 #include "daemon/cli/setup/host_config.h"
@@ -25,8 +26,7 @@ struct SetUpOptions {
   std::vector<std::string> id_options = {};  // of that mount; see fs/mount/id_map.h
   bool user = false;                         // a host of this user, without root; see storage/base/user_paths.h
   std::string data_dir = {};                 // empty: the configuration's, else the usual one
-  /// If set, `mount` may have files. They are set aside, and this function moves them in and returns an exit code.
-  std::function<int(const std::string& originals, const std::string& mount)> importer = {};
+  Importer* importer = nullptr;              // if it is set, `mount` may have files
 };
 
 /// Returns the IP address from which this machine reaches `towards` (tcp://HOST:PORT; empty: any host), else the first
@@ -81,6 +81,7 @@ class NewHost {
   bool is_mounted() const;
   Result<void> is_free() const;
   Result<void> check_start(const Config& config) const;
+  Result<void> confirm_import() const;
   int mount() const;
   /// Tells the user what to do on a host that belongs to a cluster.
   std::string belongs_already() const;

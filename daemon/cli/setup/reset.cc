@@ -4,10 +4,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <iostream>
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/terminal.h"
 #include "daemon/cli/setup/launcher.h"
 #include "fs/mount/mount_note.h"
 #include "storage/disk/data_directory.h"
@@ -42,10 +42,7 @@ Result<void> confirm_reset(const Config& config) {
   const auto what = fmt::format("this unmounts the shared directory on {}, stops kinfsd, and sets {} aside",
                                 config.name, config.data_dir);
   if (::isatty(STDIN_FILENO) == 0) return fail(Errc::kRefused, what + "; add --yes to do that");
-  fmt::print(stderr, "kinfs: {}. Continue? [y/N] ", what);
-  std::string answer;
-  std::getline(std::cin, answer);
-  if (answer == "y" || answer == "Y" || answer == "yes") return {};
+  if (is_confirmed(what + ". Continue?")) return {};
   return fail(Errc::kCancelled, "nothing was changed");
 }
 

@@ -15,6 +15,7 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/admission.h"
 #include "daemon/cli/setup/new_host.h"
+#include "daemon/cli/setup/nodes.h"
 #include "daemon/join/invitations.h"
 #include "fs/past/times.h"
 
@@ -206,15 +207,17 @@ int join(const JoinOptions& options) {
   auto host = NewHost::look(wanted);
   if (!host) return give_up(host.error());
   const auto& config = host->config();
+  // A near host would be given its share at once, so it roams until it has that from its own files.
+  const bool becomes_near = wanted.importer != nullptr && !options.roaming;
   const auto ready = host->is_configured()
                          ? host->resume(!config.members.empty() && config.cluster_id == invitation->cluster_id,
                                         [&] { return ask_again(*host, *invitation); })
-                         : be_admitted(*host, *invitation, options.roaming);
+                         : be_admitted(*host, *invitation, options.roaming || becomes_near);
   if (!ready) return give_up(ready.error());
   if (auto started = host->start(); !started) return stop_half_done(started.error());
   fmt::print("{} has joined cluster {} as one of {} hosts; they reach it at {}\n", config.name, config.cluster_id,
              config.members.size() + 1, config.address);
-  say_how_it_works(options.roaming, config, *invitation);
+  if (wanted.importer == nullptr || !options.roaming) say_how_it_works(options.roaming, config, *invitation);
   if (const auto words = size_limit_words(config.members.size() + 1); !words.empty()) fmt::print("{}\n", words);
   const auto names = unseen(config.socket);
   if (!names.empty()) {
@@ -224,6 +227,11 @@ int join(const JoinOptions& options) {
                     fmt::join(names, ", "), config.address));
   }
   if (const auto code = host->finish(); code != kExitDone) return stop_half_done(code);
+  if (becomes_near && roams(config)) {
+    complain(fmt::format("{0} has roamed during the import; running `kinfs nodes {0} --roaming no`", config.name));
+    if (const auto code = nodes({.socket = config.socket, .host = config.name, .roaming = false}); code != kExitDone)
+      return code;
+  }
   return names.empty() ? kExitDone : kExitAttention;
 }
 

@@ -224,7 +224,9 @@ void print_own_copy(std::FILE* out, const Json& s, const std::string& self) {
     if (const auto kept = h.value("keeps_for_this", Json()); kept.is_number()) coming += kept.get<std::uint64_t>();
   }
   if (coming != 0) fmt::print(out, "not here          {}, on the way from the others\n", changes_words(coming));
-  if (copy.value("short_of_room", false)) {
+  if (copy.value("awaits_import", false)) {
+    fmt::print(out, "not here          large files, while an import looks for them on {}\n", self);
+  } else if (copy.value("short_of_room", false)) {
     fmt::print(out, "not here          at least {} large files, since {} has room for {}; see `kinfs not-here`\n",
                number("files_not_here"), self, bytes_words(number("room")));
   }

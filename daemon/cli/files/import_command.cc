@@ -1,0 +1,68 @@
+#include "daemon/cli/files/import_command.h"
+
+#include <unistd.h>
+
+#include "daemon/cli/common/terminal.h"
+#include "daemon/cli/files/import.h"
+#include "daemon/cli/files/import_seed.h"
+
+namespace kinfs::daemon {
+
+bool ImportCommand::asks() const { return !options_.yes && ::isatty(STDIN_FILENO) != 0; }
+
+Result<void> ImportCommand::confirm(const std::string& folder) {
+  if (options_.shares_ignored) return {};
+  auto top = OpenPath::folder(folder);
+  if (!top) return pass(std::move(top));
+  auto found = find_ignored(*top);
+  print_paths("kinfs cannot honour these lines of ignore files", found.troubles, SIZE_MAX);
+  print_paths("These ignored folders can stay local, with no copy on other hosts and no history", found.folders,
+              SIZE_MAX);
+  print_paths("These files are ignored, but kinfs would share them with all hosts", found.others, SIZE_MAX);
+  (void)std::fflush(stdout);
+  const bool needs_consent = !found.others.empty() || !found.troubles.empty();
+  if (asks()) {
+    const auto stop = fail(Errc::kCancelled, "nothing was imported; move the files that must not be shared out of " +
+                                                 printable(folder) + ", and run the command again");
+    const bool makes_local = !found.patterns.empty() && is_confirmed("Keep ignored folders local, also new ones?");
+    if ((needs_consent || (!makes_local && !found.folders.empty())) && !is_confirmed("Share all other ignored files?"))
+      return stop;
+    if (makes_local) local_ = std::move(found);
+  } else if (options_.yes) {
+    local_ = std::move(found);
+  } else if (needs_consent || !found.folders.empty()) {
+    if (!options_.is_first) {
+      return fail(Errc::kRefused,
+                  "the folder has ignored files; add --yes to keep the ignored folders local and share "
+                  "the rest, or --share-ignored to share all");
+    }
+    // Scripts of earlier releases answer no question, and no other host exists yet.
+    complain(
+        "note: all of these are imported as shared. Before you invite a host, remove each secret, and run `kinfs "
+        "forget` for it");
+  }
+  return {};
+}
+
+int ImportCommand::run(const std::string& originals, const std::string& mount) {
+  const auto from = open_originals(originals);
+  const auto to = OpenPath::folder(mount);
+  if (!from || !to) return give_up((from ? to : from).error());
+  if (options_.is_first) return import_folder(*from, *to, local_, nullptr);
+  const auto stop = [&](int code) {
+    complain("nothing was removed: the originals are in " + printable(originals));
+    return code;
+  };
+  if (const int code = seed_from(*from, mount); code != kExitDone) return stop(code);
+  const auto plan = plan_import(*from, *to, local_.folders);
+  plan.print();
+  (void)std::fflush(stdout);
+  for (const auto& obstacle : plan.obstacles) complain(obstacle);
+  if (!plan.obstacles.empty() || (asks() && !is_confirmed("Import by this plan?"))) return stop(kExitAttention);
+  const int code = import_folder(*from, *to, local_, &plan);
+  if (code == kExitDone && plan.newer.size() + plan.older.size() != 0)
+    fmt::print("`kinfs conflicts` lists the files that differ, and `kinfs resolve` keeps one version of each\n");
+  return code;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,29 @@
+// The option --import of init, join and mount: its questions, its plan, and the order of its steps.
+#pragma once
+
+#include "daemon/cli/common/importer.h"
+#include "daemon/cli/files/ignored_files.h"
+
+namespace kinfs::daemon {
+
+struct ImportOptions {
+  bool is_first = false;        // the cluster is new
+  bool yes = false;             // ask nothing; ignored folders become local
+  bool shares_ignored = false;  // ask nothing about ignored files, and share all
+};
+
+class ImportCommand : public Importer {
+ public:
+  /// Reads `options` only in the two calls.
+  explicit ImportCommand(const ImportOptions& options) : options_(options) {}
+  Result<void> confirm(const std::string& folder) override;
+  int run(const std::string& originals, const std::string& mount) override;
+
+ private:
+  bool asks() const;
+
+  const ImportOptions& options_;
+  IgnoredFiles local_;  // empty if all is to be shared
+};
+
+}  // namespace kinfs::daemon

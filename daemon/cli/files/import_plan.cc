@@ -1,0 +1,230 @@
+#include "daemon/cli/files/import_plan.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <sstream>
+
+#include "daemon/cli/common/past_path.h"
+#include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/local_calls.h"
+#include "fs/format/file_time.h"
+#include "fs/merge/siblings.h"
+#include "fs/merge/units.h"
+#include "storage/base/whole_file.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kUncutNameBytes = 128;  // no sibling's name loses any of so many first bytes
+
+Result<bool> has_same_bytes(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
+                            const std::string& copy) {
+  auto other = to.status(copy);
+  if (!other) return pass(std::move(other));
+  if ((other->st_mode & S_IFMT) != (st.st_mode & S_IFMT)) return false;
+  if (S_ISLNK(st.st_mode)) {
+    const auto target = link_target(from, name);
+    return target && target == link_target(to, copy);
+  }
+  if (!S_ISREG(st.st_mode)) return st.st_rdev == other->st_rdev;
+  auto original = open_unwritten(from, name);
+  auto copied = to.open(copy, O_RDONLY);
+  if (!original || !copied) return pass(std::move(original ? copied : original));
+  ::posix_fadvise(copied->fd(), 0, 0, POSIX_FADV_DONTNEED);  // kinfs is to answer, and not the kernel's cache
+  return is_safe_copy(*original, *copied);
+}
+
+/// Whether the file is a database of SQLite, or its log, while that log has commits or a transaction.
+bool has_database_log(const OpenPath& folder, const std::string& name) {
+  const std::string database(fs::database_of(name));
+  const auto size_of = [&](const std::string& one) { return folder.status(one).value_or(FileStatus{}).st_size; };
+  return size_of(database) > 0 && fs::may_be_database(fs::FileType::kRegular, size_of(database)) &&
+         size_of(database + "-wal") + size_of(database + "-journal") > 0;
+}
+
+/// Whether the repository `loose` has a ref as a file that `packed` has only in its list, with another commit. Git
+/// prefers the file, so one of the two tips would vanish without a conflict.
+bool hides_packed_ref(const OpenPath& loose, const OpenPath& packed) {
+  constexpr std::size_t kMostRefBytes = 1 << 28;
+  const auto text_of = [](const OpenPath& folder, const std::string& path) {
+    const auto st = folder.status(path);
+    return st && S_ISREG(st->st_mode) ? read_whole_file(folder.path_of(path), kMostRefBytes).value_or("") : "";
+  };
+  std::istringstream lines(text_of(packed, "packed-refs"));
+  for (std::string line; std::getline(lines, line);) {
+    const auto space = line.find(" refs/");
+    if (space == std::string::npos || line.find("..") != std::string::npos) continue;
+    const auto ref = line.substr(space + 1), tip = text_of(loose, ref);
+    if (!tip.empty() && !tip.starts_with(line.substr(0, space)) && !packed.status(ref)) return true;
+  }
+  return false;
+}
+
+/// Whether the top of a mount is as a new volume has it.
+bool is_untouched(const OpenPath& top) {
+  const auto st = top.status();
+  const auto names = top.names();
+  return st && names && names->empty() && (st->st_mode & ALLPERMS) == 0755 && st->st_uid == ::geteuid();
+}
+
+bool can_make_siblings(const OpenPath& mount) {
+  const auto status = Session::through_mount(mount.path()).admin("status").value_or(Json::object());
+  return status.value("format", Json::object()).value("level", 0U) >= number_of(FormatLevel::kWriters);
+}
+
+class ImportPlanner {
+ public:
+  ImportPlanner(ImportPlan& out, const OpenPath& mount, const std::vector<std::string>& local)
+      : out_(out), history_(PastPath{mount.path(), {}}.in("versions")), local_(local) {}
+  /// `to` is null if the mount has no such folder.
+  Result<void> compare_folder(const OpenPath& from, const OpenPath* to, const std::string& below);
+
+ private:
+  Result<void> compare(const OpenPath& from, const std::string& name, const OpenPath* to, const std::string& path);
+  Result<void> compare_file(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
+                            const std::string& path);
+  void compare_rights(const OpenPath& original, const OpenPath& present, const std::string& path);
+
+  ImportPlan& out_;
+  const std::filesystem::path history_;
+  const std::vector<std::string>& local_;
+  TwinSearch twins_;
+  std::uint64_t arrivals_ = 0;  // names so far that would come into the mount
+};
+
+void ImportPlanner::compare_rights(const OpenPath& original, const OpenPath& present, const std::string& path) {
+  const auto attribute = differing_attribute(original, present).value_or("attributes");
+  if (!attribute.empty() && attribute != kDifferingTime)
+    out_.other_rights.push_back(fmt::format("{} ({})", path.empty() ? "./" : path, attribute));
+}
+
+Result<void> ImportPlanner::compare_file(const OpenPath& from, const std::string& name, const FileStatus& st,
+                                         const OpenPath& to, const std::string& path) {
+  auto twin = twins_.find(from, name, st, to);
+  if (!twin) return pass(std::move(twin));
+  // SQLite would apply a log to whichever version has the plain name.
+  if (*twin != name && (has_database_log(from, name) || has_database_log(to, name))) {
+    return stays(from.path_of(name),
+                 "is a part of a database that differs, and has a log here or in the cluster; open "
+                 "and close both with their program, or move this one's files to another folder");
+  }
+  auto original = from.open(name, O_PATH), present = to.open(twin->empty() ? name : *twin, O_PATH);
+  if (!original || !present) return pass(std::move(original ? present : original));
+  if (!twin->empty()) {
+    out_.equal.add(1, st.st_size);
+    compare_rights(*original, *present, path);
+    return {};
+  }
+  ++arrivals_;
+  return present->status().map([&](const FileStatus& other) {
+    (fs::stored_time(other.st_mtim) < fs::stored_time(st.st_mtim) ? out_.newer : out_.older).push_back(path);
+  });
+}
+
+Result<void> ImportPlanner::compare(const OpenPath& from, const std::string& name, const OpenPath* to,
+                                    const std::string& path) {
+  auto st = from.status(name);
+  auto other = to != nullptr ? to->status(name) : fail(Errc::kNotFound, name);
+  if (!st || (!other && other.error().code != Errc::kNotFound)) return pass(std::move(st ? other : st));
+  const bool is_folder = S_ISDIR(st->st_mode);
+  if (other && S_ISDIR(other->st_mode) != is_folder)
+    return stays(from.path_of(name), "and the cluster's thing of that name are a folder and a file; rename one");
+  if (!other) {
+    ++arrivals_;
+    if (to != nullptr && ::access((history_ / path).c_str(), F_OK) == 0)
+      out_.removed.push_back(path + (is_folder ? "/" : ""));
+    if (!is_folder) out_.added.add(1, st->st_size);
+  }
+  if (!is_folder) return other ? compare_file(from, name, *st, *to, path) : Result<void>();
+  auto inner = from.open_folder(name);
+  if (!inner) return pass(std::move(inner));
+  if (!other) return compare_folder(*inner, nullptr, path + "/");
+  return to->open_folder(name).and_then(
+      [&](const OpenPath& there) { return compare_folder(*inner, &there, path + "/"); });
+}
+
+Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath* to, const std::string& below) {
+  if (to != nullptr && std::ranges::binary_search(local_, below)) {
+    if (auto is_local = check_is_local(*to); !is_local) return is_local;
+  }
+  auto names = from.names();
+  if (!names) return pass(std::move(names));
+  const auto before = arrivals_;
+  for (const auto& name : *names) {
+    if (const auto done = compare(from, name, to, below + name); !done) out_.obstacles.push_back(done.error().text);
+  }
+  if (to == nullptr) return {};
+  if (below.empty() && out_.is_top_untouched) return {};
+  compare_rights(from, *to, below);
+  if (std::ranges::binary_search(*names, "HEAD") && (hides_packed_ref(from, *to) || hides_packed_ref(*to, from)))
+    return stays(from.path(),
+                 "has a branch that would hide the cluster's, or be hidden by it; run `git pack-refs --all` "
+                 "in both copies of the repository");
+  auto own = from.status();
+  if (!own) return pass(std::move(own));
+  constexpr mode_t kPublic = S_IROTH | S_IXOTH;
+  if (arrivals_ == before || (own->st_mode & kPublic) == kPublic || is_as_closed(from, *to)) return {};
+  return stays(from.path(),
+               "is more private than " + printable(to->path()) + "; give both the same owner, group, mode and ACL");
+}
+
+}  // namespace
+
+/// The kernel grants no read lease while a file is open for writing.
+Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name) {
+  auto file = folder.open(name, O_RDONLY);
+  if (!file) return file;
+  ::fcntl(file->fd(), F_SETSIG, SIGURG);  // a broken lease must not end this process
+  if (::fcntl(file->fd(), F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN) {
+    return stays(file->path(), "is open for writing; end the program that has it");
+  }
+  ::fcntl(file->fd(), F_SETLEASE, F_UNLCK);
+  return file;
+}
+
+Result<std::string> TwinSearch::find(const OpenPath& from, const std::string& name, const FileStatus& st,
+                                     const OpenPath& to) {
+  const auto is_same = has_same_bytes(from, name, st, to, name);
+  if (!is_same || *is_same) return is_same.map([&](bool) { return name; });
+  const auto [known, is_new] = siblings_.try_emplace(to.path());
+  auto names = is_new ? to.names() : std::vector<std::string>();
+  if (!names) return pass(std::move(names));
+  for (const auto& one : *names) {
+    if (const auto parsed = fs::parse_sibling_name(one))
+      known->second.emplace(parsed->plain_name.substr(0, kUncutNameBytes), one);
+  }
+  const auto [first, end] = known->second.equal_range(name.substr(0, kUncutNameBytes));
+  const auto twin = std::find_if(
+      first, end, [&](const auto& one) { return has_same_bytes(from, name, st, to, one.second).value_or(false); });
+  return twin == end ? std::string() : twin->second;
+}
+
+bool ImportPlan::differs(const std::string& path) const {
+  return std::ranges::binary_search(newer, path) || std::ranges::binary_search(older, path);
+}
+
+void ImportPlan::print() const {
+  fmt::print("Equal here and in the cluster: {}\nOnly here, and to be added: {}\n", equal.words(), added.words());
+  print_paths("Newer here; the cluster's version becomes a sibling", newer);
+  print_paths("Newer in the cluster; this version becomes a sibling", older);
+  print_paths("Removed or moved in the cluster; the import brings them back", removed, SIZE_MAX);
+  print_paths("With other attributes here; the cluster's stay", other_rights);
+}
+
+ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local) {
+  ImportPlan out;
+  out.is_top_untouched = is_untouched(mount);
+  const auto done = ImportPlanner(out, mount, local).compare_folder(originals, &mount, "");
+  if (!done) out.obstacles.push_back(done.error().text);
+  if (out.newer.size() + out.older.size() != 0 && !can_make_siblings(mount))
+    out.obstacles.emplace_back("files that differ need all hosts upgraded; `kinfs status` names those that are not");
+  std::ranges::sort(out.newer);
+  std::ranges::sort(out.older);
+  return out;
+}
+
+}  // namespace kinfs::daemon

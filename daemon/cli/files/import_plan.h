@@ -1,0 +1,42 @@
+// Compares the originals of an import with a mount that has files already. It changes nothing.
+#pragma once
+
+#include <map>
+
+#include "daemon/cli/files/file_copy.h"
+#include "daemon/cli/files/file_count.h"
+
+namespace kinfs::daemon {
+
+/// Opens a file for reading. Fails if a program has it open for writing.
+Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name);
+
+/// Finds the version of a name in a mount that equals an original. It lists each folder once, so it misses later
+/// siblings.
+class TwinSearch {
+ public:
+  /// Returns the name in `to`, itself or a sibling, with the type and the bytes of `name` in `from`; empty if there is
+  /// none. `st` is the original's. Fails if the original or the plain name cannot be read.
+  Result<std::string> find(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
+
+ private:
+  std::map<std::string, std::multimap<std::string, std::string>> siblings_;  // by folder, and by the start of the name
+};
+
+/// Paths are as those of IgnoredFiles.
+struct ImportPlan {
+  FileCount equal{"comparing"}, added{"counting"};
+  std::vector<std::string> newer, older;  // differ, by the time of the original
+  std::vector<std::string> removed;       // are in the cluster's history, but no longer under their names
+  std::vector<std::string> other_rights;  // the cluster's stay
+  std::vector<std::string> obstacles;     // sentences with the way out
+  bool is_top_untouched = false;          // the volume is new, so it is to get the attributes of the originals' folder
+
+  bool differs(const std::string& path) const;
+  void print() const;
+};
+
+/// `local`: the folders that must not be shared, sorted.
+ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local);
+
+}  // namespace kinfs::daemon

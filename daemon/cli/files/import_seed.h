@@ -1,0 +1,13 @@
+// Gives a roaming host the blocks of the cluster's files from an import's originals (daemon/host/seeding.h). That only
+// saves traffic: the import compares the bytes afterwards, wherever they come from.
+#pragma once
+
+#include "daemon/cli/files/open_path.h"
+
+namespace kinfs::daemon {
+
+/// Waits until this host has the cluster's names. Then stores each block that the file at the same path below
+/// `originals` has at the same place. Prints its progress; returns an exit code.
+int seed_from(const OpenPath& originals, const std::string& mount);
+
+}  // namespace kinfs::daemon

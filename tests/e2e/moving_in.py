@@ -1,0 +1,217 @@
+"""Tests hosts that join with files of their own, and the move from Syncthing by kinfs-howto(7).
+
+    moving_in.py [--files 300] [--mib 96]
+"""
+import glob
+import hashlib
+import json
+import os
+import random
+import shutil
+import signal
+import time
+
+import howto
+import lab as e2e
+from hosts import SHARED
+from joining import ATTENTION, DONE, REFUSED
+from lab import read, wait_until, write
+from sample_tree import LARGE, described, plant
+from syncthing import syncthing_config
+from terminal import Running
+
+FILES, MIB = e2e.number_of("--files", 300), e2e.number_of("--mib", 96)
+ASIDE = SHARED + ".kinfs-import"
+
+
+def fill(top, files, days_ago=0):
+    for name, data in files.items():
+        path = os.path.join(top, name)
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        write(path, data)
+        os.utime(path, (time.time() - days_ago * 86400,) * 2)
+
+
+def names_in(top):
+    return {os.path.relpath(os.path.join(folder, name), top) for folder, _, names in os.walk(top) for name in names}
+
+
+def digests(top):
+    return {name: hashlib.md5(read(f"{top}/{name}")).digest() for name in names_in(top)}
+
+
+def sent_by(host):
+    line = next(line for line in read(f"/proc/{host.pid}/net/dev").splitlines() if line.split()[0] == b"eth0:")
+    return int(line.split()[9])
+
+
+class Moving(howto.Reader):
+    def versions(self, host, name, top=SHARED):
+        """Returns the contents of the plain name, and then those of its siblings."""
+        path = host.path(f"{top}/{name}")
+        return [read(path), *sorted(map(read, glob.glob(path + ".+*")))]
+
+
+class FromSyncthing(Moving):
+    def sync_with_syncthing(self, is_done):
+        for host in self.hosts.all:
+            host.must("sh", "-c", "HOME=/srv STMONITORED=yes syncthing serve --home /srv/st --no-browser "
+                                  ">/srv/st/log 2>&1 </dev/null & exit 0")
+        wait_until(lambda: all(is_done(names_in(host.path(SHARED))) for host in reversed(self.hosts.all)),
+                   120 + FILES // 10, lambda: read(self.laptop.path("/srv/st/log")).decode())
+        for host in self.hosts.all:
+            host.signal(signal.SIGTERM, "syncthing")
+        wait_until(lambda: not any(host.pids("syncthing") for host in self.hosts.all), 60, "Syncthing has ended")
+
+    def live_with_syncthing(self):
+        rng, addresses = random.Random(1), {}
+        for host in self.hosts.all:
+            syncthing = ("env", "HOME=/srv", "syncthing")
+            host.must(*syncthing, "generate", "--home", "/srv/st", "--no-default-folder", "--skip-port-probing")
+            addresses[host.must(*syncthing, "--home", "/srv/st", "--device-id").strip()] = f"{host.address}:22000"
+        for host in self.hosts.all:
+            write(host.path("/srv/st/config.xml"), syncthing_config(SHARED, f"{host.address}:22000", addresses))
+            fill(host.path(SHARED), {".stignore": "// built\n(?d)node_modules\n", "app/node_modules/own": host.name})
+            os.mkdir(self.on(host, ".stfolder"))
+        top = self.server.path(SHARED)
+        fill(top, {f"notes/{i // 100}/{i}": rng.randbytes(rng.randrange(1000)) for i in range(FILES)}, 9)
+        sizes = [MIB << 17] * 4 + [1 << 20] * (MIB * 3 // 8) + [1 << 17] * MIB
+        for number, size in enumerate(sizes):
+            fill(top, {f"media/{number}": rng.randbytes(size)}, 9)
+        fill(top, {"plan": "as synced", "list": "of the server"}, 3)
+        fill(self.desktop.path(SHARED), {"list": "of the desktop"}, 2)
+        wanted = names_in(top)
+        self.sync_with_syncthing(lambda names: names > wanted and not any(".syncthing." in name for name in names))
+        write(self.on(self.laptop, "plan"), "not synced")
+
+    def test_three_hosts_move_in(self):
+        self.live_with_syncthing()
+        before = {host: digests(host.path(SHARED)) for host in self.hosts.all}
+        self.assertTrue(glob.glob(self.on(self.laptop, "list.sync-conflict-*")))
+        sent, began = sum(map(sent_by, self.hosts.all)), time.monotonic()
+        self.follow("MOVE FROM SYNCTHING")
+        for host in self.hosts.all:
+            host.must("kinfs", "sync")
+        sent = sum(map(sent_by, self.hosts.all)) - sent
+        print(f"{FILES} small files, {MIB} MiB: {time.monotonic() - began:.0f} s, {sent >> 10} KiB on all lines")
+        self.assertLess(sent, 0.05 * (MIB << 20))
+        self.assertEqual([host.status()["node"]["roaming"] for host in self.hosts.all], [False, False, True])
+        for host in self.hosts.all:
+            self.hosts.cut(host)
+        for host in self.hosts.all:
+            self.assertEqual(self.versions(host, "plan"), [b"not synced", b"as synced"])
+            now = digests(host.path(SHARED))
+            differing = {name for name, _ in now.items() ^ before[host].items()}
+            self.assertEqual({name.split(".+")[0] for name in differing}, {"plan"})
+            self.assertFalse(os.path.exists(host.path(ASIDE)))
+
+
+class Importing(Moving):
+    def joining(self, *options):
+        return ["kinfs", "join", self.invite(self.server), "--mount", SHARED, "--import", *options]
+
+    def test_every_version_stays_and_the_later_one_has_the_name(self):
+        server, laptop = self.server, self.laptop
+        for host in (server, laptop):
+            plant(host.path(SHARED))
+            fill(host.path(SHARED), {"removed": "r", "moved": "m", "gone/inside": "g"})
+        fill(server.path(SHARED), {"newer": "server", "older": "server", "emptied": "server", "video": LARGE}, 5)
+        fill(laptop.path(SHARED), {"older": "laptop", "program": "laptop"}, 6)
+        fill(laptop.path(SHARED), {"newer": "laptop", "emptied": "", "video": LARGE + b"!", "n" * 255: "laptop"}, 4)
+        plant(self.on(laptop, "own"))
+        own = described(self.on(laptop, "own"))
+        os.setxattr(self.on(laptop, "holes"), "user.stars", b"5")
+        self.init(server, "--mount", SHARED, "--import")
+        server.must("sh", "-ec", f"cd {SHARED}; sleep 1; rm -r removed gone; mv moved elsewhere")
+        command, originals = self.joining("--roaming"), described(laptop.path(SHARED))
+        with open(self.on(laptop, "own/thesis/text"), "ab"):
+            self.says(laptop.run(*command), ATTENTION, "brings them back (3):\n  gone/\n  moved\n  removed\n",
+                      "sibling (3):\n  emptied\n  newer\n  video\n", "open for writing", "nothing was removed")
+        self.assertEqual(described(laptop.path(ASIDE)), originals)
+        self.assertNotIn("sibling", self.says(laptop.run(*command), DONE, "to be added: 1 file "))
+        laptop.must("kinfs", "sync")
+        wanted = {"newer": [b"laptop", b"server"], "older": [b"server", b"laptop"], "emptied": [b"", b"server"],
+                  "video": [LARGE + b"!", LARGE], "program": [b"program", b"laptop"], "removed": [b"r"]}
+        for host in (server, laptop):
+            wait_until(lambda: {name: self.versions(host, name) for name in wanted} == wanted, 10,
+                       lambda: os.listdir(host.path(SHARED)))
+        own["thesis"][3] = os.stat(self.on(server, "own/thesis")).st_mtime_ns  # the second run has added a file
+        self.assertEqual(described(self.on(server, "own")), own)
+        self.assertEqual(os.getxattr(self.on(server, "holes"), "user.stars"), b"5")
+        os.chmod(glob.glob(self.on(server, "older.+*"))[0], 0o600)
+        server.must("kinfs", "resolve", "--newest", "-r", SHARED)
+        for name, versions in wanted.items():
+            self.assertTrue(self.versions(server, name) == versions[:1], name)
+
+    def test_the_plan_stops_at_what_needs_a_person(self):
+        server, laptop = self.server, self.laptop
+        fill(server.path(SHARED), {"kind": "", "db": bytes(512), "private/a": "", "cache/a": ""})
+        fill(laptop.path(SHARED), {"kind/a": "", "db": bytes(1024), "db-wal": bytes(32), "private/b": "", "cache/b": "",
+                                   ".gitignore": "cache/"})
+        fill(server.path(SHARED), {".git/HEAD": "", ".git/packed-refs": "b" * 40 + " refs/heads/main\n"})
+        fill(laptop.path(SHARED), {".git/HEAD": "", ".git/refs/heads/main": "a" * 40})
+        for host in (server, laptop):
+            os.chmod(self.on(host, "private"), 0o750)
+            os.chown(self.on(host, "private"), 0, host.number)
+        self.init(server, "--mount", SHARED, "--import")
+        files = described(server.path(SHARED))
+        self.says(laptop.run(*self.joining("--yes")), ATTENTION, "a folder and a file", "db is a part of a database",
+                  "private is more private", "cache is ignored here, but the cluster shares it", "git pack-refs",
+                  "nothing was removed")
+        self.assertEqual(described(laptop.path(SHARED)), files)
+
+    def test_ignored_files_wait_for_consent(self):
+        server, laptop = self.server, self.laptop
+        self.init(server, "--mount", SHARED)
+        fill(laptop.path(SHARED), {"app/.gitignore": ".env\nlogs/\n*.egg-info\n", "app/.env": "secret", "app/src/a": "",
+                                   "app/x.egg-info/a": "built", "app/.git/logs/HEAD": ""})
+        os.link(self.on(laptop, "app/src/a"), self.on(laptop, "app/x.egg-info/linked"))
+        command = self.joining("--roaming")
+        self.says(laptop.run(*command), REFUSED, "(1):\n  app/.env\n", "(1):\n  app/x.egg-info/\n", "--yes")
+        for answers, code in (("yn", REFUSED), ("yyn", ATTENTION), ("yyy", DONE)):
+            self.assertEqual(os.listdir(server.path(SHARED)), [])
+            with Running([*laptop.enter, e2e.program("kinfs"), *command[1:]]) as running:
+                for question, answer in zip(("Keep ignored", "Share all other", "by this plan"), answers):
+                    running.expect(question)
+                    running.type(answer + "\n")
+                self.assertEqual(running.end(), code)
+        fill(laptop.path(SHARED), {"app/src/logs/later": ""})
+        laptop.must("kinfs", "sync")
+        wait_until(lambda: os.path.exists(self.on(server, "app/src/logs")), 10, "the last folder")
+        self.assertEqual(names_in(self.on(server, "app")), {".gitignore", ".env", "src/a", ".git/logs/HEAD"})
+        self.assertEqual(read(self.on(laptop, "app/x.egg-info/a")), b"built")
+
+    def test_a_further_volume(self):
+        server, laptop, top = self.server, self.laptop, "/srv/photos"
+        self.init(server, "--mount", SHARED)
+        self.join(laptop, self.invite(server), "--mount", SHARED, "--roaming")
+        fill(server.path(top), {"film": os.urandom(16 << 20), "tags": "server"}, 2)
+        os.chown(server.path(top), 1234, 100)
+        shutil.copytree(server.path(top), laptop.path(top))
+        fill(laptop.path(top), {"tags": "laptop"})
+        command = ["kinfs", "mount", "photos", top, "--import"]
+        self.says(server.run(*command), REFUSED, "no volume photos")
+        server.must("kinfs", "volume", "create", "photos", "--files")
+        self.says(server.run(*command), DONE, "to be added: 2 files")
+        laptop.must("kinfs", "sync")
+        sent = sent_by(laptop) + sent_by(server)
+        self.says(laptop.run(*command), DONE, "in the cluster: 1 file ")
+        laptop.must("kinfs", "sync")
+        self.assertLess(sent_by(laptop) + sent_by(server) - sent, 800 << 10)
+        wait_until(lambda: self.versions(server, "tags", top) == [b"laptop", b"server"], 10, "both versions")
+        self.assertEqual(os.stat(laptop.path(top)).st_uid, 1234)
+        self.says(laptop.run(*command), REFUSED, "mount point")
+
+        # The laptop is shut down in order, and starts again without a network.
+        laptop.must("kinfs", "umount", top)
+        self.hosts.cut(laptop)
+        for _ in range(2):
+            laptop.must("kinfs", "umount", SHARED)
+            self.stop(laptop)
+            laptop.must("sh", "-c", "rm /run/kinfs/*.run")
+            laptop.start()
+            self.assertNotIn("incomplete", json.dumps(laptop.status()["attention"]))
+
+
+if __name__ == "__main__":
+    e2e.main()
