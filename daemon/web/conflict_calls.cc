@@ -1,6 +1,7 @@
 #include "daemon/web/conflict_calls.h"
 
 #include <algorithm>
+#include <set>
 
 #include "daemon/cli/common/ancestor.h"
 #include "daemon/cli/common/conflict_stamp.h"
@@ -12,13 +13,19 @@ namespace {
 
 Json conflict_summary(const ShownTree& tree, const settle::Conflict& conflict) {
   std::int64_t time_ns = 0;
+  std::set<std::string> writers;
   for (const auto& file : conflict.files()) {
-    for (const auto& one : file.siblings()) time_ns = std::max(time_ns, one.time_ns());
+    for (const auto& one : file.siblings()) {
+      time_ns = std::max(time_ns, one.time_ns());
+      writers.insert(one.host());
+    }
   }
   return {{"path", tree.for_page(conflict.path())},
           {"kind", kind_name(conflict)},
           {"hosts", hosts_words(conflict)},
-          {"time", page_time(time_ns)}};
+          {"writers", writers},
+          {"time", page_time(time_ns)},
+          {"stamp", conflict_stamp(conflict)}};
 }
 
 Json contested_file(const ShownTree& tree, const settle::File& file) {
@@ -100,14 +107,20 @@ void add_comparison(const settle::File& file, Json& out) {
 }  // namespace
 
 Result<Json> list_conflicts(const ShownTree& tree, const WebRequest& /*request*/) {
-  auto found = conflicts_at(tree.top);
-  if (!found) return pass(std::move(found));
+  constexpr std::size_t kMostConflicts = 10'000;
   Json list = Json::array();
   std::size_t count = 0;
-  for (const auto& conflict : found->conflicts()) {
-    if (tree.contains(conflict.path()) && ++count <= kMostListed) list.push_back(conflict_summary(tree, conflict));
+  bool may_be_more = false;
+  for (const auto& one : with_other_volumes(tree)) {
+    auto found = conflicts_at(one.top);
+    if (!found && one.top == tree.top) return pass(std::move(found));
+    may_be_more |= !found || found->is_degraded() || found->is_behind();
+    if (!found) continue;
+    for (const auto& conflict : found->conflicts()) {
+      if (one.contains(conflict.path()) && ++count <= kMostConflicts) list.push_back(conflict_summary(one, conflict));
+    }
   }
-  return Json{{"count", count}, {"may_be_more", found->is_degraded() || found->is_behind()}, {"list", std::move(list)}};
+  return Json{{"count", count}, {"may_be_more", may_be_more}, {"list", std::move(list)}};
 }
 
 Result<Json> show_conflict(const ShownTree& tree, const WebRequest& request) {
@@ -117,7 +130,6 @@ Result<Json> show_conflict(const ShownTree& tree, const WebRequest& request) {
   for (const auto& conflict : found->conflicts()) {
     if (conflict.path() != *path) continue;
     auto out = conflict_summary(tree, conflict);
-    out["stamp"] = conflict_stamp(conflict);
     out["shell_path"] = pasteable(*path);
     for (const auto& file : conflict.files()) out["files"].push_back(contested_file(tree, file));
     for (const auto& log : conflict.logs()) out["files"].push_back(contested_file(tree, log));
@@ -132,15 +144,17 @@ Result<Json> show_conflict(const ShownTree& tree, const WebRequest& request) {
 Result<Json> settle_conflict(const ShownTree& tree, const WebRequest& request) {
   auto path = tree.live(request);
   if (!path) return pass(std::move(path));
-  const auto& query = request.query;
-  if (request["stamp"].empty() || query.count("keep") + query.count("host") + query.count("merge") != 1 ||
-      (request["keep"] + request["host"] + request["merge"]).empty()) {
-    return fail(Errc::kInvalid, "a decision needs the stamp of the conflict, and one of keep, host and merge");
-  }
+  std::vector<std::string> ways;
+  for (const auto* way : {"keep", "host", "newest", "both", "merge"})
+    ways.insert(ways.end(), request.query.count(way), way);
+  if (request["stamp"].empty() || ways.size() != 1 || request[ways.front()].empty())
+    return fail(Errc::kInvalid,
+                "a decision needs the stamp of the conflict, and one of keep, host, newest, both and merge");
+  const auto& way = ways.front();
   const auto guard = "--if-unchanged=" + request["stamp"];
-  if (query.contains("merge")) return run_own_command({"merge", "--no-edit", guard, *path});
-  const auto choice = query.contains("keep") ? "--keep=" + request["keep"] : "--host=" + request["host"];
-  return run_own_command({"resolve", choice, guard, *path});
+  if (way == "merge") return run_own_command({"merge", "--no-edit", guard, *path});
+  const auto choice = "--" + way + (way == "keep" || way == "host" ? "=" + request[way] : "");
+  return run_own_command({"resolve", "--recursive", choice, guard, *path});
 }
 
 }  // namespace kinfs::daemon

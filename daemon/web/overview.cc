@@ -1,31 +1,98 @@
 #include "daemon/web/overview.h"
 
+#include <algorithm>
+
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/volume_lookup.h"
 
 namespace kinfs::daemon {
+namespace {
 
-Result<Json> page_overview(const ShownTree& tree, const RecentChanges& changes) {
+std::string mount_of(const ShownTree& tree) { return mount_above(tree.top).value_or(Mount{}).directory; }
+
+void add_mounted_volumes(const std::vector<ShownTree>& trees, Json& out) {
+  std::string stamps;
+  std::optional<int> count = 0;
+  for (const auto& tree : trees) {
+    auto session = Session::through_mount(tree.top);
+    const auto found = volume_conflicts(session, "", tree.top, /*needs_index=*/true);
+    out["volumes"].push_back({{"name", volume_at(mount_of(tree))},
+                              {"top", printable(tree.top)},
+                              {"path", tree.for_page(tree.top)},
+                              {"conflicts", found ? Json(found->conflicts_size()) : Json()}});
+    count = found && count ? std::optional(*count + found->conflicts_size()) : std::nullopt;
+    if (!found) continue;
+    for (const auto& conflict : found->conflicts()) stamps += conflict.path() + conflict_stamp(conflict);
+  }
+  if (count) out["conflicts"] = {{"count", *count}, {"stamp", to_hex(bytes_view(short_sha256(stamps)))}};
+}
+
+void add_other_volumes(Session& daemon, Json& volumes) {
+  for (const auto& name : file_volumes(daemon).value_or(std::vector<std::string>())) {
+    if (std::ranges::any_of(volumes, [&](const Json& one) { return one.at("name") == name; })) continue;
+    const auto found = volume_conflicts(daemon, name, "", /*needs_index=*/true);
+    volumes.push_back({{"name", name}, {"conflicts", found ? Json(found->conflicts_size()) : Json()}});
+  }
+}
+
+Json pins_for_page(Session& daemon, const std::vector<ShownTree>& trees) {
+  Json out = Json::array();
+  const auto copy = daemon.admin("status").value_or(Json::object()).value("own_copy", Json::object());
+  for (const auto& pin : copy.value("pins", Json::array())) {
+    const auto pinned = fs::split_volume(pin.value("path", ""));
+    for (const auto& tree : trees) {
+      const auto mount = mount_of(tree), path = mount + (pinned.below == "/" ? "" : pinned.below);
+      if (volume_at(mount) == pinned.volume && tree.contains(path)) out.push_back(tree.for_page(path));
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+PageOverview::PageOverview(ShownTree first) : first_(std::move(first)) { changes_in({first_}); }
+
+Json PageOverview::changes_in(const std::vector<ShownTree>& trees) {
+  const std::lock_guard lock(mutex_);
+  std::uint64_t serial = 0;
+  std::string trouble;
+  std::vector<Json> list;
+  for (const auto& tree : trees) {
+    const auto one = changes_.try_emplace({tree.volume, tree.top}, tree).first->second.shown();
+    serial += one.at("serial").get<std::uint64_t>();
+    if (trouble.empty()) trouble = one.at("trouble");
+    list.insert(list.end(), one.at("list").begin(), one.at("list").end());
+  }
+  if (trees.size() > 1)
+    std::ranges::stable_sort(list, std::greater(), [](const Json& one) { return one.at("time").get<std::int64_t>(); });
+  return {{"serial", serial}, {"trouble", trouble}, {"list", list}};
+}
+
+Result<Json> PageOverview::now() {
+  const auto& tree = first_;
   const auto mount = mount_above(tree.top);
   if (!mount) return fail(Errc::kUnavailable, printable(tree.top) + " is not mounted any more; mount it again");
   auto session = Session::through_mount(tree.top);
   auto status = session.admin("status");
   if (!status) return status;
-  add_mount_status(*status, socket_of_mount(mount->directory, ""));
+  const auto socket = socket_of(tree);
+  add_mount_status(*status, socket);
   add_pin_status(*status);
   add_history_notices(*status);
   if (!(*status)["scrub"]["lost_parts"].empty()) {
     (*status)["safe"] = false;
     (*status)["attention"].push_back("files may have lost parts; `kinfs status` names them for root");
   }
-  Json out{{"top", printable(tree.top)}, {"status", std::move(*status)}, {"changes", changes.shown()}};
-  if (const auto found = volume_conflicts(session, "", tree.top, /*needs_index=*/true)) {
-    std::string stamps;
-    for (const auto& conflict : found->conflicts()) stamps += conflict.path() + conflict_stamp(conflict);
-    out["conflicts"] = {{"count", found->conflicts_size()}, {"stamp", to_hex(bytes_view(short_sha256(stamps)))}};
+  const auto trees = with_other_volumes(tree);
+  Json out{{"top", printable(tree.top)}, {"status", std::move(*status)}, {"changes", changes_in(trees)}};
+  add_mounted_volumes(trees, out);
+  if (auto daemon = Session::open(socket)) {
+    if (mount->directory == tree.top) add_other_volumes(*daemon, out["volumes"]);
+    out["pins"] = pins_for_page(*daemon, trees);
   }
   return out;
 }

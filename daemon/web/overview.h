@@ -1,12 +1,28 @@
 // The call that the page repeats to stay up to date. It asks only this host.
 #pragma once
 
+#include <map>
+
 #include "daemon/web/recent_changes.h"
 
 namespace kinfs::daemon {
 
-/// Returns {top, status, changes, conflicts{count, stamp}}; the conflicts only if this host has an index of them.
-/// Fails if the mount or its daemon does not answer.
-Result<Json> page_overview(const ShownTree& tree, const RecentChanges& changes);
+/// Threading: any.
+class PageOverview {
+ public:
+  /// Begins to watch `first` for changes; each other volume follows once it is mounted.
+  explicit PageOverview(ShownTree first);
+  /// Returns {top, status, volumes[{name, top, path, conflicts}], changes, conflicts{count, stamp}, pins}. A volume has
+  /// no top and path unless it is mounted. There are conflicts only if this host has an index of them, and pins only
+  /// for a user of the daemon's socket. Fails if the mount or its daemon does not answer.
+  Result<Json> now();
+
+ private:
+  Json changes_in(const std::vector<ShownTree>& trees);
+
+  const ShownTree first_;
+  std::mutex mutex_;                                                      // guards the next one
+  std::map<std::pair<std::string, std::string>, RecentChanges> changes_;  // by volume and top
+};
 
 }  // namespace kinfs::daemon

@@ -5,6 +5,8 @@
 #include <cctype>
 #include <chrono>
 
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "fs/past/times.h"
 
@@ -35,7 +37,23 @@ std::int64_t wall_clock_ns() {
 }
 
 std::string ShownTree::for_page(const std::string& whole) const {
-  return whole.size() <= top.size() ? "" : percent_encoded(whole.substr(top.size() + 1));
+  const auto prefix = volume.empty() || whole.empty() ? "" : volume + ":";
+  if (whole.size() <= top.size()) return prefix;
+  return prefix + percent_encoded(whole.substr(top.size() + (prefix.empty() ? 1 : 0)));
+}
+
+std::vector<ShownTree> with_other_volumes(const ShownTree& first) {
+  std::vector out{first};
+  if (const auto mount = mount_at(first.top); !mount || !is_kinfs(*mount)) return out;
+  auto session = Session::through_mount(first.top);
+  for (const auto& [volume, top] : volumes_to_search(session).value_or(std::map<std::string, std::string>())) {
+    if (top != first.top) out.push_back({top, volume});
+  }
+  return out;
+}
+
+std::string socket_of(const ShownTree& tree) {
+  return socket_of_mount(mount_above(tree.top).value_or(Mount{tree.top, ""}).directory, "");
 }
 
 Result<std::string> ShownTree::live(const WebRequest& request) const {

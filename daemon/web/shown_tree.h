@@ -1,7 +1,8 @@
-// The folder that the page shows, and what the calls of the page share.
+// The folders that the page shows, and what the calls of the page share.
 //
 // Names may be any bytes, and JSON is UTF-8. So the page gets each path percent-encoded and relative to that folder,
-// and puts it into a query as it is. Times go to the page as milliseconds since 1970.
+// and puts it into a query as it is. A path in a further volume begins with "NAME:", which the page sends as "volume".
+// Times go to the page as milliseconds since 1970.
 #pragma once
 
 #include <string>
@@ -20,6 +21,7 @@ inline constexpr std::size_t kMostShownBytes = 1 << 20;
 
 struct ShownTree {
   std::string top;  // absolute, and without symbolic links
+  std::string volume = {};  // empty for the folder that `kinfs web` was started for
 
   bool contains(const std::string& whole) const { return (whole + "/").starts_with(top + "/"); }
   /// Returns the page's form of a path that the tree contains.
@@ -32,6 +34,11 @@ struct ShownTree {
   /// Returns where "path" can be read: its "version", else its state "at" a time, else the live file.
   Result<std::filesystem::path> source(const WebRequest& request) const;
 };
+
+/// Returns `first`, and if that is a whole mount, a mount of each other volume of its host that this user can read.
+std::vector<ShownTree> with_other_volumes(const ShownTree& first);
+/// Returns the socket of the tree's daemon.
+std::string socket_of(const ShownTree& tree);
 
 std::string percent_encoded(std::string_view bytes);
 inline std::int64_t page_time(std::int64_t time_ns) { return time_ns / 1'000'000; }

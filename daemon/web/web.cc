@@ -11,6 +11,7 @@
 #include "daemon/web/conflict_calls.h"
 #include "daemon/web/downloads.h"
 #include "daemon/web/history_calls.h"
+#include "daemon/web/host_calls.h"
 #include "daemon/web/overview.h"
 #include "daemon/web/page_files.h"
 #include "daemon/web/restore_calls.h"
@@ -21,14 +22,21 @@ namespace {
 
 struct PageCall {
   const char* path;
-  bool changes_files;  // and so needs POST
+  bool changes;  // and so needs POST
   Result<Json> (*answer)(const ShownTree&, const WebRequest&);
 };
 
-constexpr PageCall kPageCalls[] = {{"api/conflicts", false, list_conflicts}, {"api/conflict", false, show_conflict},
-                                   {"api/history", false, browse_history},   {"api/history-size", false, history_size},
-                                   {"api/preview", false, preview_restore},  {"api/settle", true, settle_conflict},
-                                   {"api/restore", true, restore_in_place},  {"api/copy", true, restore_as_copy}};
+constexpr PageCall kPageCalls[] = {{"api/conflicts", false, list_conflicts},
+                                   {"api/conflict", false, show_conflict},
+                                   {"api/history", false, browse_history},
+                                   {"api/history-size", false, history_size},
+                                   {"api/preview", false, preview_restore},
+                                   {"api/settle", true, settle_conflict},
+                                   {"api/restore", true, restore_in_place},
+                                   {"api/copy", true, restore_as_copy},
+                                   {"api/invite", true, invite_host},
+                                   {"api/pause", true, pause_host},
+                                   {"api/pin", true, pin_path}};
 
 int http_status_of(Errc code) {
   if (code == Errc::kInvalid) return 400;
@@ -67,14 +75,18 @@ struct ChangeUnderWay {
   }
 };
 
-WebReply route(const ShownTree& tree, const RecentChanges& changes, const WebRequest& request) {
+WebReply route(const ShownTree& first, PageOverview& overview, const WebRequest& request) {
+  const auto trees = request["volume"].empty() ? std::vector{first} : with_other_volumes(first);
+  const auto named = std::ranges::find(trees, request["volume"], &ShownTree::volume);
+  if (named == trees.end())
+    return json_reply(fail(Errc::kNotFound, "this page shows no volume " + printable(request["volume"])));
+  const auto& tree = *named;
   std::optional<ChangeUnderWay> change;
   if (request.is_post) change.emplace();
   for (const auto& call : kPageCalls) {
-    if (request.path == call.path && request.is_post == call.changes_files)
-      return json_reply(call.answer(tree, request));
+    if (request.path == call.path && request.is_post == call.changes) return json_reply(call.answer(tree, request));
   }
-  if (request.path == "api/overview") return json_reply(page_overview(tree, changes));
+  if (request.path == "api/overview") return json_reply(overview.now());
   if (request.path == "api/file") {
     auto reply = download_file(tree, request);
     return reply ? std::move(*reply) : json_reply(pass(std::move(reply)));
@@ -103,15 +115,15 @@ int web(const WebOptions& options, const std::string& socket_option) {
   // The working directory would keep the mount busy.
   if (::chdir("/") != 0) return give_up(failure_at("enter", "/").value());
   for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, end_page);
-  std::optional<RecentChanges> changes;
+  std::optional<PageOverview> overview;
   const auto on_ready = [&](const std::string& link) {
-    changes.emplace(*tree);
+    overview.emplace(*tree);
     complain(
         fmt::format("open this link to see {}. The page acts with your rights. Ctrl-C ends it.", printable(tree->top)));
     fmt::print("{}\n", link);
     return flush_output() == 0;
   };
-  const auto handler = [&](const WebRequest& request) { return route(*tree, *changes, request); };
+  const auto handler = [&](const WebRequest& request) { return route(*tree, *overview, request); };
   const auto served = serve_http(options.port, handler, on_ready);
   return served ? kExitDone : give_up(served.error());
 }

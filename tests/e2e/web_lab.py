@@ -15,17 +15,20 @@ class WebTest(ConflictTest):
     def setUp(self):
         self.addCleanup(os.umask, os.umask(0))
         super().setUp()
-        self.server = subprocess.Popen([self.for_users, "web", self.path(1)], user=USER, group=USER, extra_groups=[],
+        self.start_server(self.path(1), USER)
+
+    def start_server(self, folder, user):
+        self.server = subprocess.Popen([self.for_users, "web", folder], user=user, group=user, extra_groups=[],
                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        self.addCleanup(self.end_server)
+        self.addCleanup(self.end_server, self.server)
         self.link = self.server.stdout.readline().strip()
         self.assertRegex(self.link, r"^http://127\.0\.0\.1:\d+/[0-9a-f]{32}/$")
         self.url = urlsplit(self.link)
 
-    def end_server(self):
-        self.server.terminate()
-        said = self.server.communicate()[1]
-        self.assertEqual(self.server.returncode, 0, said)
+    def end_server(self, server):
+        server.terminate()
+        said = server.communicate()[1]
+        self.assertEqual(server.returncode, 0, said)
 
     def send(self, method, target, **headers):
         """Returns the status, the headers and the body. A header that is None is left out."""

@@ -17,7 +17,7 @@ MARKUP = "<img src=x onerror=alert(1)>"
 ODD = "-ä \"'&#?+=%41\n\udcff.txt"
 
 
-class Page(web_lab.WebTest):
+class BrowserTest(web_lab.WebTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -58,6 +58,8 @@ class Page(web_lab.WebTest):
                 return self.browser.press("Enter")
         self.fail(f"Tab does not reach {words}")
 
+
+class Page(BrowserTest):
     def test_the_overview_follows_the_cluster(self):
         page = self.browser
         page.open(self.link)
@@ -65,6 +67,9 @@ class Page(web_lab.WebTest):
         for host in json.loads(self.lab.kinfs(1, "ring", "--json").stdout)["hosts"]:
             page.shows("#ring tr", host["name"], f"{int(host['first'] * 100 / 1024 + 0.5)} %", "100 %")
         page.shows(".card", "free of", "30 days")
+        self.assertEqual(page.texts(".verdict button"), [])
+        for call in ("invite", "pause", "pin"):
+            self.assertNotEqual(self.send("POST", self.target(call))[0], 200)
         self.fill(2, [SCRIPT, MARKUP], "new")
         page.shows("#changes", SCRIPT, MARKUP)
         self.cut()

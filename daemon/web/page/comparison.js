@@ -1,6 +1,7 @@
 // Lines several versions of a text up beside their base. The server has made a unified diff for each.
 
 const CONTEXT_LINES = 3;
+const MOST_WORD_PAIRS = 250000;  // beyond that, all between the first and the last change of a line is marked
 
 const linesOf = text => text === '' ? [] : text.replace(/\n$/, '').split('\n');
 
@@ -31,10 +32,51 @@ function editsOf(diff) {
   return {changed, inserted};
 }
 
-/** Returns rows of cells {kind, text, number}, one for each diff. The kinds are same, old, new, gone and gap. */
+const wordsOf = line => line.match(/[\p{L}\p{M}\p{N}_]+|[^]/gu) || [];
+
+/** Returns the indexes of the words of `own` that are not in its longest common subsequence with `other`. */
+function unmatched(own, other) {
+  let [first, end, otherEnd] = [0, own.length, other.length];
+  while (first < Math.min(end, otherEnd) && own[first] === other[first]) first++;
+  while (first < Math.min(end, otherEnd) && own[end - 1] === other[otherEnd - 1]) {
+    end--;
+    otherEnd--;
+  }
+  const [a, b] = [own.slice(first, end), other.slice(first, otherEnd)];
+  const out = new Set(a.map((word, i) => first + i));
+  if (a.length * b.length > MOST_WORD_PAIRS) return out;
+  const common = [...a, null].map(() => new Uint16Array(b.length + 1));
+  a.forEach((word, i) => b.forEach((rival, j) => {
+    common[i + 1][j + 1] = word === rival ? common[i][j] + 1 : Math.max(common[i][j + 1], common[i + 1][j]);
+  }));
+  for (let [i, j] = [a.length, b.length]; i > 0 && j > 0;) {
+    if (common[i][j] === common[i - 1][j]) i--;
+    else if (common[i][j] !== common[i][--j]) out.delete(first + --i);
+  }
+  return out;
+}
+
+/** Cuts `line` into parts, of which each second one differs from one of the `others`. */
+export function changedWords(line, others) {
+  const words = wordsOf(line);
+  const changed = others.map(other => unmatched(words, wordsOf(other)));
+  const differs = i => changed.some(indexes => indexes.has(i));
+  const parts = [''];
+  words.forEach((word, i) => {
+    const isMarked = differs(i) || word === ' ' && differs(i - 1) && differs(i + 1);
+    if (isMarked === (parts.length % 2 === 1)) parts.push('');
+    parts[parts.length - 1] += word;
+  });
+  return parts;
+}
+
+/**
+ * Returns rows of cells {kind, text, number, others}, one for each diff. The kinds are same, old, new, gone and gap.
+ * A changed line has `others`: the texts that it was changed from, or to.
+ */
 export function lineUp(base, diffs) {
   const sides = diffs.map(diff => ({...editsOf(diff), isBase: diff === '', number: 0}));
-  const cell = (side, kind, text) => ({kind, text, number: ++side.number});
+  const cell = (side, kind, text, others) => ({kind, text, others, number: ++side.number});
   const rows = [];
   [...linesOf(base), null].forEach((line, index) => {
     const added = sides.map(side => side.inserted.get(index) || []);
@@ -43,9 +85,11 @@ export function lineUp(base, diffs) {
     }
     if (line === null) return;
     const isTouched = sides.some(side => side.changed.has(index));
+    const successors = sides.map(side => side.changed.get(index)).filter(Boolean);
     rows.push(sides.map(side => {
-      if (!side.changed.has(index)) return cell(side, side.isBase && isTouched ? 'old' : 'same', line);
-      return side.changed.get(index) === null ? {kind: 'gone'} : cell(side, 'new', side.changed.get(index));
+      if (side.isBase && isTouched) return cell(side, 'old', line, successors);
+      if (!side.changed.has(index)) return cell(side, 'same', line);
+      return side.changed.get(index) === null ? {kind: 'gone'} : cell(side, 'new', side.changed.get(index), [line]);
     }));
   });
   return rows;

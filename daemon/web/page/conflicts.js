@@ -1,52 +1,24 @@
-// The list of conflicts, and the view that settles one.
-import {fold, lineUp} from './comparison.js';
-import {empty, h, icon, withCode} from './dom.js';
+// The view that settles one conflict.
+import {changedWords, fold, lineUp} from './comparison.js';
+import {empty, h, withCode} from './dom.js';
 import {act, address, ask} from './server.js';
-import {ago, count, date, isPicture, lastName, nameText, pathLabel, pathText, size} from './words.js';
+import {count, date, isPicture, lastName, nameText, pathLabel, pathText, size} from './words.js';
 
 const MOST_ROWS = 2000;  // more would make the browser slow
 const SIGNS = {new: '+', old: '−', gone: '−'};
 
 /** Without an index, each search reads the whole tree, so it runs only once a minute. */
-const conflictCue = ({conflicts}) => conflicts ? conflicts.stamp : new Date().getMinutes();
-const hostsCue = ({status}) => status.hosts.map(host => `${host.state}${host.keeps_for_this > 0}`).join();
+export const conflictCue = ({conflicts}) => conflicts ? conflicts.stamp : new Date().getMinutes();
 
 /** Lazy, so that a redraw does not fetch the picture again. */
 const picture = (src, alt) => h('img', {loading: 'lazy', src, alt});
 
 /** Says how many versions there are, since some may lie outside of the screen. */
 function advice({kind, files, hosts, merged}) {
-  const choice = kind === 'file' ? `Keep one of ${count(files[0].versions.length, 'version')} (${hosts})` :
-    `Keep the versions of one host (${hosts})`;
-  return `${choice}${merged === undefined ? '' : ', or the merged text below'}. ` +
+  const start = merged === undefined ? 'Keep' : 'Keep all changes, or';
+  const choice = kind === 'file' ? `one of ${count(files[0].versions.length, 'version')}` : 'the versions of one host';
+  return `${start} ${choice} (${hosts}). ` +
     'The others go to the history, unless that is turned off.';
-}
-
-export class ConflictList {
-  cue(overview) {
-    return conflictCue(overview) + hostsCue(overview);
-  }
-
-  async load() {
-    this.found = await ask('conflicts');
-  }
-
-  draw() {
-    const {found} = this;
-    if (!found) return null;
-    if (found.error) return empty('The conflicts cannot be listed', withCode(found.error));
-    return [
-      h('div.title', h('h1', 'Conflicts'),
-        h('p.muted', 'If hosts change a file while they are apart, all versions stay until you choose.')),
-      h('section.card', found.count === 0 ? empty('No conflicts', 'Nothing waits for a decision.') :
-        h('ul.rows', found.list.map(one => h('li', icon('fork'),
-          h('a.grow', {href: `#conflicts/${one.path}`}, h('strong', pathLabel(one.path)),
-            h('p.muted', `Versions of ${one.hosts}`)),
-          one.kind !== 'file' && h('span.pill.calm', one.kind), h('span.muted', ago(one.time)))))),
-      found.count > found.list.length && h('p.muted', `${found.count - found.list.length} more follow after these.`),
-      found.may_be_more && h('p.muted', 'There may be more: hosts are out of reach, or changes are still arriving.'),
-    ];
-  }
 }
 
 /** The versions on the screen never change by themselves, so a click cannot hit one that has just arrived. */
@@ -68,12 +40,13 @@ export class ConflictView {
   }
 
   button(label, choice, success) {
-    const {path, stamp} = this.conflict;
+    const {path, stamp, merged} = this.conflict;
+    const isAdvised = merged === undefined ? !choice.both : choice.merge;
     const onclick = async event => {
       if (event.detail > 1) return;  // the rest of a double click that has opened this view
       if (await act('settle', {path, stamp, ...choice}, success)) location.hash = 'conflicts';
     };
-    return h('button.primary', {onclick, disabled: this.isOutdated}, label);
+    return h(isAdvised ? 'button.primary' : 'button', {onclick, disabled: this.isOutdated}, label);
   }
 
   /** A column is {title, about, actions}, with a `diff` or else a `body`. */
@@ -86,7 +59,8 @@ export class ConflictView {
       this.isFolded = false;
       this.page.draw();
     };
-    const line = ({kind, number, text}) => h(`div.line.${kind}`, h('i', number), h('i', SIGNS[kind]), h('span', text));
+    const line = ({kind, number, text, others}) => h(`div.line.${kind}`, h('i', number), h('i', SIGNS[kind]),
+      h('span', others ? changedWords(text, others).map((part, i) => i % 2 ? h('mark', part) : part) : text));
     const lines = i => rows.map(row => Array.isArray(row) ? line(row[i]) :
       h('button.fold', {onclick: unfold, disabled: all.length > MOST_ROWS}, count(row, 'unchanged line')));
     return [
@@ -130,12 +104,17 @@ export class ConflictView {
     const areTexts = versions.length > 1 && versions.every(version => version.diff !== undefined);
     if (this.conflict.ancestor) columns.unshift(this.ancestorColumn());
     return [
-      this.drawColumns(columns),
-      merged !== undefined ? this.drawColumns([{
+      merged !== undefined && this.drawColumns([{
         title: 'Merged', about: 'The changes do not overlap, so you can keep them all.', diff: merged,
         actions: this.button('Keep all changes', {merge: 'yes'}, 'Merged the versions'),
-      }]) : areTexts && h('p.muted', hasAncestor ? 'The changes overlap. ' : 'No common ancestor was found. ',
-        'To join the versions in your editor, run ', h('code', `kinfs merge ${shellPath}`)),
+      }]),
+      this.drawColumns(columns),
+      versions.length > 1 && h('div.actions',
+        this.button(versions.length > 2 ? 'Keep all as files' : 'Keep both', {both: 'yes'}, 'Kept each version'),
+        h('span.muted', 'Each sibling becomes a file, with its host in its name.')),
+      merged === undefined && areTexts &&
+        h('p.muted', hasAncestor ? 'The changes overlap. ' : 'No common ancestor was found. ',
+          'To join the versions in your editor, run ', h('code', `kinfs merge ${shellPath}`)),
     ];
   }
 

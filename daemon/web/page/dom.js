@@ -50,7 +50,21 @@ function patch(old, fresh) {
       if (old.getAttribute(name) !== value) setAttribute(old, name, value);
     }
     for (const name of HANDLERS) old[name] = fresh[name];
-    patchChildren(old, fresh);
+    if (old.type === 'checkbox') old.checked = fresh.checked;
+    (fresh.hasAttribute('data-keyed') ? patchKeyed : patchChildren)(old, fresh);
+  }
+}
+
+/** Each child keeps its element for as long as its data-key is there, so the browser holds focus and place. */
+function patchKeyed(old, fresh) {
+  const wanted = new Map([...fresh.children].map(node => [node.dataset.key, node]));
+  [...old.childNodes].filter(node => !node.dataset || !wanted.has(node.dataset.key)).forEach(node => node.remove());
+  const kept = new Map([...old.children].map(node => [node.dataset.key, node]));
+  let next = old.firstChild;
+  for (const [key, node] of wanted) {
+    if (kept.has(key)) patch(kept.get(key), node);
+    if (next && kept.get(key) === next) next = next.nextSibling;
+    else old.insertBefore(kept.get(key) || node, next);
   }
 }
 
@@ -79,7 +93,7 @@ export function openDialog(title, content, buttons) {
   const dialog = document.getElementById('dialog');
   dialog.replaceChildren(h('h2', {id: 'dialog-title'}, title), h('div.content', content),
     h('div.actions', {onclick: event => event.target.matches('button') && dialog.close()},
-      h('button', {autofocus: true}, 'Cancel'), buttons));
+      h('button', {autofocus: true}, buttons ? 'Cancel' : 'Close'), buttons));
   if (!dialog.open) dialog.showModal();
 }
 

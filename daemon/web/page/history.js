@@ -1,7 +1,8 @@
 // Browses folders and the versions of files, and restores them.
+import {pinButton} from './controls.js';
 import {empty, h, icon, notify, openDialog, show, withCode} from './dom.js';
 import {act, address, ask} from './server.js';
-import {ago, count, date, isPicture, nameText, pathLabel, size} from './words.js';
+import {ago, count, date, isPicture, nameText, pathLabel, size, topOf} from './words.js';
 
 const MOST_TEXT_BYTES = 1 << 20;
 const STATE_TONES = {
@@ -125,7 +126,8 @@ export class HistoryView {
     return h('ul.rows', rows, total > rows.length && h('li.muted', `${total - rows.length} more are not shown.`));
   }
 
-  draw() {
+  draw(overview) {
+    const volumes = overview.volumes.filter(volume => volume.top);
     const {found, path} = this;
     if (!found) return null;
     const {at, unheard = []} = found;
@@ -136,6 +138,9 @@ export class HistoryView {
           trail.map(step => [h('span.slash', ' / '), h('a', {href: linkTo(step, at)}, nameText(step))])),
         h('p.muted', found.versions ? `${count(found.count, 'version')}, the newest first.` :
           'Open a file for its versions, or choose a time to see this folder as it was.')),
+      h('div.actions', volumes.length > 1 && volumes.map(volume => h('a.button',
+        {href: linkTo(volume.path, at), 'aria-current': volume.path === topOf(path)}, icon('folder'), volume.name)),
+      !at && pinButton(overview, path)),
       !found.versions && this.drawTools(),
       at > 0 && !found.error && h('div.banner.calm.spread', `This is the folder as of ${date(at)}.`,
         h('button.primary', {onclick: () => offerRestore(queryFor(path, at), at)}, 'Restore this folder…')),

@@ -2,7 +2,8 @@
 //
 // A view has draw(overview), which returns its elements, and load(), which fetches its own data. load() runs again
 // whenever the view's cue(overview) changes.
-import {ConflictList, ConflictView} from './conflicts.js';
+import {ConflictList} from './conflict_list.js';
+import {ConflictView} from './conflicts.js';
 import {Copying} from './copying.js';
 import {h, show, withCode} from './dom.js';
 import {HistoryView} from './history.js';
@@ -16,15 +17,16 @@ const TABS = {overview: 'Overview', conflicts: 'Conflicts', history: 'History'};
 class Page {
   constructor() {
     this.copying = new Copying();
+    this.conflictList = new ConflictList(this);
     this.overview = null;
     this.trouble = '';
   }
 
   open() {
-    const [, tab, path, at] = /^#?(\w*)\/?([\w%./-]*)\??(\d{0,13})/.exec(location.hash);
+    const [, tab, path, at] = /^#?(\w*)\/?([\w%./:-]*)\??(\d{0,13})/.exec(location.hash);
     this.tab = Object.keys(TABS).includes(tab) ? tab : 'overview';
     if (tab === 'history') this.view = new HistoryView(this, path, Number(at));
-    else if (tab === 'conflicts') this.view = path ? new ConflictView(this, path) : new ConflictList();
+    else if (tab === 'conflicts') this.view = path ? new ConflictView(this, path) : this.conflictList;
     else this.view = new Overview(this.copying);
     this.loading = {cue: null, isRunning: false};
     document.getElementById('dialog').close();
@@ -86,9 +88,12 @@ class Page {
 }
 
 const page = new Page();
+history.scrollRestoration = 'manual';
 window.addEventListener('hashchange', () => {
+  if (page.view === page.conflictList) page.conflictList.leave();
   page.open();
   window.scrollTo(0, 0);
+  if (page.view === page.conflictList) page.conflictList.comeBack();
   document.getElementById('view').focus({preventScroll: true});
 });
 window.addEventListener('acted', () => {

@@ -1,4 +1,5 @@
-// The first view: verdict, hosts, copying, space, ring and recent changes.
+// The first view: verdict, hosts, volumes, copying, space, ring and recent changes.
+import {hostButtons, pinsCard} from './controls.js';
 import {card, empty, h, icon, withCode} from './dom.js';
 import {ask} from './server.js';
 import {ago, count, date, pathLabel, pathText, percent, size} from './words.js';
@@ -6,7 +7,8 @@ import {ago, count, date, pathLabel, pathText, percent, size} from './words.js';
 const COLOURS = 8;  // in style.css
 const CHANGE_TONES = {created: 'good', removed: 'bad', changed: 'calm', moved: 'calm'};
 
-function verdict({status, conflicts}) {
+function verdict(overview) {
+  const {status, conflicts} = overview;
   const up = status.hosts.filter(host => host.state === 'up').length;
   const waiting = conflicts ? conflicts.count : 0;
   const reach = status.hosts.length === 1 ? 'This is the only host, so each file has one copy; see `kinfs invite`.' :
@@ -15,6 +17,7 @@ function verdict({status, conflicts}) {
   return h('section.verdict', h(`span.seal.${status.safe ? 'good' : 'warn'}`, icon(status.safe ? 'check' : 'alert')),
     h('div.grow', h('h1', status.safe ? good : 'This needs attention'),
       h('p.muted', withCode(status.safe ? reach : status.attention.join(' · ')))),
+    h('div.actions', hostButtons(overview)),
     waiting > 0 && h('a.button.primary', {href: '#conflicts'}, `Settle ${count(waiting, 'conflict')}`));
 }
 
@@ -97,6 +100,13 @@ function spaceCard({disk, space, node}, past) {
     space.kept.map(kept => h('p.muted', `${size(kept.bytes)} stay in use until ${kept.host} is back`)));
 }
 
+function volumesCard(volumes) {
+  return card('Volumes', '', h('ul.rows', {id: 'volumes'}, volumes.map(({name, top, path, conflicts}) => h('li',
+    icon('folder'),
+    h('a.grow', {href: Boolean(top) && `#history/${path}`}, h('strong', name), h('p.muted', top || 'Not mounted here')),
+    conflicts > 0 && h('a.pill.warn', {href: '#conflicts'}, count(conflicts, 'conflict'))))));
+}
+
 function changesCard({list, trouble}) {
   return card('Recent changes', 'by all hosts',
     h('div', trouble && h('p.banner.warn', `New changes are not shown: ${trouble}`)),
@@ -123,10 +133,10 @@ export class Overview {
   }
 
   draw(overview, trouble) {
-    const {status} = overview;
+    const {status, volumes} = overview;
     return [trouble ? h('section.verdict', h('h1', 'Last known state')) : verdict(overview),
       status.notices.map(notice => h('p.banner.warn', withCode(notice))), h('div.board',
-        h('div', hostsCard(status), changesCard(overview.changes)),
-        h('div', this.copying.draw(), spaceCard(status, this.past), ringCard(status)))];
+        h('div', hostsCard(status), volumes.length > 1 && volumesCard(volumes), changesCard(overview.changes)),
+        h('div', this.copying.draw(), pinsCard(overview), spaceCard(status, this.past), ringCard(status)))];
   }
 }

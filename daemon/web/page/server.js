@@ -1,9 +1,12 @@
 // Calls `kinfs web`. Addresses are relative, so each has the token of the page's own address.
 import {notify} from './dom.js';
+import {topOf} from './words.js';
 
 /** The values must be percent-encoded already, as paths are. */
 export function address(call, query = {}) {
-  return `api/${call}?${Object.entries(query).map(pair => pair.join('=')).join('&')}`;
+  const top = topOf(query.path || '');
+  const whole = top ? {...query, volume: top.slice(0, -1), path: query.path.slice(top.length + 1)} : query;
+  return `api/${call}?${Object.entries(whole).map(pair => pair.join('=')).join('&')}`;
 }
 
 /** Returns the answer, or {error} with words for the user. Never throws. */
@@ -17,16 +20,19 @@ export async function ask(call, query, method = 'GET') {
   }
 }
 
-/** Makes a call that changes files, and tells the user how it went. Returns whether it succeeded. */
-export async function act(call, query, success) {
+/** Makes a call that changes something, once for each query, and shows the outcome. Returns whether all succeeded. */
+export async function act(call, queries, success) {
   const view = document.getElementById('view');
   if (view.inert) return false;
   view.inert = true;
   notify('busy', 'Working…');
-  const {error, message} = await ask(call, query, 'POST');
+  const answers = [];
+  for (const query of [queries].flat()) answers.push(await ask(call, query, 'POST'));
   view.inert = false;
   view.focus({preventScroll: true});
-  notify(error ? 'bad' : 'good', error ? 'That did not work' : success, error || message);
+  const error = answers.map(answer => answer.error || '').join('\n').trim();
+  const failure = Array.isArray(queries) ? 'Not all of that has worked' : 'That did not work';
+  notify(error ? 'bad' : 'good', error ? failure : success, error || answers.map(answer => answer.message).join(''));
   window.dispatchEvent(new Event('acted'));
   return !error;
 }

@@ -1,0 +1,15 @@
+// The calls of the page that change this host. The daemon checks the user's rights, as it does for the commands.
+#pragma once
+
+#include "daemon/web/shown_tree.h"
+
+namespace kinfs::daemon {
+
+/// Returns {message} with the output of `kinfs invite`.
+Result<Json> invite_host(const ShownTree& tree, const WebRequest& request);
+/// Pauses the copying, "for" a time if that is given; with "undo", resumes it.
+Result<Json> pause_host(const ShownTree& tree, const WebRequest& request);
+/// Pins "path", and does not wait for its files; with "undo", removes the pin.
+Result<Json> pin_path(const ShownTree& tree, const WebRequest& request);
+
+}  // namespace kinfs::daemon
