@@ -160,13 +160,14 @@ class Machine(Host):
     """A host with its own root, in which packages can be installed: this machine's root with an overlay in memory.
     The host is new even if this machine belongs to a cluster."""
     programs = ""
+    base = "/"  # below the overlay
 
     def own_folders(self):
         at = self.directory + "/root"
         os.makedirs(at)
         # The upper layer must not be below /, the lower one: the kernel refuses such a loop.
         return [f"mount -t tmpfs kinfs-root {self.directory}", f"cd {self.directory}", "mkdir upper work root",
-                "mount -t overlay kinfs-root -o lowerdir=/,upperdir=upper,workdir=work root",
+                f"mount -t overlay kinfs-root -o lowerdir={self.base},upperdir=upper,workdir=work root",
                 "mount --rbind /dev root/dev", "mount --rbind /sys root/sys", "mount -t proc proc root/proc",
                 "mount -t tmpfs run root/run", "cd root", "mkdir -p old-root", "pivot_root . old-root",
                 "umount -l /old-root", "cd /", "test $(stat -f -c %T /) = overlayfs",
