@@ -50,6 +50,22 @@ Task<Result<DirectoryId>> LocalRename::copy(RowId to, DirectoryAttributes attrib
   co_return pass(std::move(copied));
 }
 
+/// The Closer may put an equal version of each file at any moment, but only once.
+Task<Result<Unit>> LocalRename::remove_originals(DirectoryId id, std::vector<Shown> files) {
+  for (std::size_t tries = 0; tries <= files.size(); ++tries) {
+    const auto now = co_await small_files_in(id);
+    if (!now || !std::ranges::equal(*now, files, {}, &Shown::name, &Shown::name) ||
+        !std::ranges::equal(*now, files, {}, &Shown::entry, &Shown::entry))
+      break;
+    if (files.empty()) co_return Unit{};
+    std::vector<Revival> removals;
+    for (const auto& one : *now) removals.push_back({.at = {id, one.name}, .expected = one.version.event});
+    auto done = co_await reviver_.put(std::move(removals));
+    if (done || done.error().code != Errc::kBusy) co_return done;
+  }
+  co_return fail(Errc::kBusy, "the folder has changed since it was copied");
+}
+
 Task<Result<bool>> LocalRename::rename(RowId from, RowId to, bool may_replace, Caller caller) {
   const auto id = shared_.inodes.directory_at(from);
   // `kinfs local` of each release needs these two renames to leave a folder shared.
@@ -73,10 +89,7 @@ Task<Result<bool>> LocalRename::rename(RowId from, RowId to, bool may_replace, C
   const auto node = shared_.inodes.node_of(*id);
   auto made = co_await copy(to, own->attributes, *files, caller);
   if (!made) co_return pass(std::move(made));
-  std::vector<Revival> originals;
-  for (const auto& one : *files) originals.push_back({.at = {*id, one.name}, .expected = one.version.event});
-  Result<Unit> emptied = Unit{};
-  if (!originals.empty()) emptied = co_await reviver_.put(originals);
+  auto emptied = co_await remove_originals(*id, *files);
   if (!emptied && emptied.error().code != Errc::kBusy) co_return pass(std::move(emptied));  // they may be gone
   if (!emptied) {
     for (const auto& one : *files) (void)co_await parts_.names.remove(*made, one.name, /*is_directory=*/false);
@@ -85,8 +98,8 @@ Task<Result<bool>> LocalRename::rename(RowId from, RowId to, bool may_replace, C
   }
   // If another host has added a name meanwhile, the old folder stays for that name.
   (void)co_await parts_.names.remove(from.directory, from.name, /*is_directory=*/true);
-  for (const auto& one : originals) {
-    for (const auto* inode : shared_.inodes.files_at(one.at)) shared_.inodes.unbind(inode->node);
+  for (const auto& one : *files) {
+    for (const auto* inode : shared_.inodes.files_at({*id, one.name})) shared_.inodes.unbind(inode->node);
   }
   shared_.inodes.rebind(node, {FileType::kDirectory, *made, to, to.name});
   co_return true;

@@ -24,6 +24,8 @@ class LocalRename {
   /// Returns nullopt if the directory has anything but such files.
   Task<std::optional<std::vector<Shown>>> small_files_in(DirectoryId id);
   Task<Result<DirectoryId>> copy(RowId to, DirectoryAttributes attributes, std::vector<Shown> files, Caller caller);
+  /// Removes all of `files`, or fails. After kBusy, all are still there.
+  Task<Result<Unit>> remove_originals(DirectoryId id, std::vector<Shown> files);
   bool is_own(const Row& row) const;
 
   Shared& shared_;

@@ -42,31 +42,31 @@ class FileVolumes(e2e.LabTest):
         self.assertIn(words, done.stderr.decode())
 
     def test_a_removal_frees_the_name_and_erases_nothing(self):
-        self.ok(1, "volume", "create", "music")
-        self.ok(1, "put", "--volume", "music", "key", "value")
-        wait_until(lambda: b"has keys" in self.lab.kinfs(1, "volume", "remove", "music").stderr, 30, "a refusal")
+        self.ok(1, "volume", "create", "songs")
+        self.ok(1, "put", "--volume", "songs", "key", "value")
+        wait_until(lambda: b"has keys" in self.lab.kinfs(1, "volume", "remove", "songs").stderr, 30, "a refusal")
         self.refuses("home", "cannot be removed")
         self.refuses("typo", "no volume", 1)
-        self.ok(1, "volume", "remove", "--force", "music")
-        wait_until(lambda: "music" not in self.ok(2, "volume", "list"), 10, "the removal on host 2")
-        self.ok(1, "volume", "create", "music", "--files")
+        self.ok(1, "volume", "remove", "--force", "songs")
+        wait_until(lambda: "songs" not in self.ok(2, "volume", "list"), 10, "the removal on host 2")
+        self.ok(1, "volume", "create", "songs", "--files")
         for words, offered in ((["mount"], True), (["volume", "remove"], True), (["get", "--volume"], False)):
-            said = must(KINFS, "--complete", "--socket", self.lab.state("host1", "kinfsd.sock"), *words, "mu")
-            self.assertEqual(b"music" in said, offered, words)
-        with self.mounted(1, "music"):
-            self.refuses("music", "is mounted")
-        with self.mounted(2, "music") as away:
+            said = must(KINFS, "--complete", "--socket", self.lab.state("host1", "kinfsd.sock"), *words, "son")
+            self.assertEqual(b"songs" in said, offered, words)
+        with self.mounted(1, "songs"):
+            self.refuses("songs", "is mounted")
+        with self.mounted(2, "songs") as away:
             self.addCleanup(self.lab.heal)
             self.lab.cut(2)
             write(f"{away}/late", "song")
-            self.ok(1, "volume", "remove", "music")
-            self.assertNotIn("music", self.ok(1, "volume", "list"))
+            self.ok(1, "volume", "remove", "songs")
+            self.assertNotIn("songs", self.ok(1, "volume", "list"))
             self.lab.heal()
-            with self.mounted(1, "music") as back:
-                self.refuses("music", "has files")
+            with self.mounted(1, "songs") as back:
+                self.refuses("songs", "has files")
                 os.unlink(f"{back}/late")
-        self.ok(1, "volume", "create", "music")
-        self.assertEqual(self.ok(1, "get", "--volume", "music", "key"), "value")
+        self.ok(1, "volume", "create", "songs")
+        self.assertEqual(self.ok(1, "get", "--volume", "songs", "key"), "value")
 
     def test_a_new_volume_belongs_to_its_maker_on_all_hosts(self):
         must("setpriv", "--regid=4321", "--clear-groups", KINFS, "--socket", self.lab.state("host1", "kinfsd.sock"),
