@@ -28,6 +28,15 @@ const settle::Sibling* plain_of(const settle::File& file) {
   return file.siblings(0).name() == file.plain() ? &file.siblings(0) : nullptr;
 }
 
+/// Returns the sibling of `host` if that host has written the plain name too; else null. Any git command may rewrite
+/// the plain name, which then has the other host's state under this host's name.
+const settle::Sibling* outdone_sibling(const settle::File& file, const std::string& host) {
+  if (plain_of(file) == nullptr || plain_of(file)->host() != host) return nullptr;
+  const auto& all = file.siblings();
+  const auto found = std::find_if(all.begin() + 1, all.end(), [&](const auto& one) { return one.host() == host; });
+  return found == all.end() ? nullptr : &*found;
+}
+
 /// Returns the version whose host wins.
 Result<const settle::Sibling*> winner_of(const settle::Conflict& conflict, const Preference& wanted) {
   const settle::Sibling* out = nullptr;
@@ -68,6 +77,14 @@ Result<std::vector<Choice>> choose(const settle::Conflict& conflict, const Prefe
   bool changes_sides = false;
   for (const auto& file : conflict.files()) {
     const auto* kept = newest_of(file, preference) == *winner ? *winner : newest_of(file, side);
+    const auto* outdone = conflict.kind() == settle::Conflict::REPOSITORY ? outdone_sibling(file, side.host) : nullptr;
+    if (outdone != nullptr && !preference.host.empty()) {
+      return fail(Errc::kRefused,
+                  fmt::format("{} has worked on the other host's state since. Use --newest to keep that, or "
+                              "--keep {} for its own state from before",
+                              pasteable(side.host), pasteable(path_of(file, *outdone))));
+    }
+    if (outdone != nullptr && kept == plain_of(file) && fs::parse_sibling_name((*winner)->name())) kept = outdone;
     const bool is_main = path_of(file) == conflict.path();
     if (is_main && kept == nullptr) {
       return fail(Errc::kNotFound,
