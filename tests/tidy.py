@@ -64,7 +64,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "gnutls/": {"daemon/serve/http/tls.cc"},
     "microhttpd.h": {"daemon/serve/http/server.cc"},
     "curl/": {"cluster/client/library/transport.cc"},
-    "git2": {"fs/settle/text.cc"},
+    "git2": {"fs/settle/text.cc", "daemon/cli/files/git_index.cc"},
     "systemd/": {"daemon/serve/notify.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
 }

@@ -19,7 +19,9 @@ target_sources(kinfs_cli PRIVATE common/meter.cc common/progress_line.cc common/
                common/conflict_stamp.cc kv/keys.cc files/file_attributes.cc common/user_mounts.cc
                common/instances.cc)
 target_sources(kinfs_cli PRIVATE files/ignore_file.cc files/ignored_files.cc files/import_command.cc
-               files/import_plan.cc files/import_seed.cc files/local_calls.cc)
+               files/import_plan.cc files/import_seed.cc files/local_calls.cc files/git_index.cc)
+pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
+target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2)
 
 add_executable(kinfs main.cc)
 set_target_properties(kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

@@ -7,6 +7,7 @@ import hashlib
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import time
@@ -180,6 +181,22 @@ class Importing(Moving):
         wait_until(lambda: os.path.exists(self.on(server, "app/src/logs")), 10, "the last folder")
         self.assertEqual(names_in(self.on(server, "app")), {".gitignore", ".env", "src/a", ".git/logs/HEAD"})
         self.assertEqual(read(self.on(laptop, "app/x.egg-info/a")), b"built")
+
+    def test_repositories_that_have_diverged(self):
+        def git(host, line):
+            return host.must("env", "HOME=/srv", "EMAIL=root@host.invalid", "sh", "-ec", f"cd {SHARED}; {line}")
+        server, laptop = self.server, self.laptop
+        for host in (server, laptop):
+            fill(host.path(SHARED), {".gitignore": "b*/", "b[1]/tracked": "1", "b[1]/built/own": "", "f": host.name})
+            git(host, "git init -q; git add -f f b*/tracked; git commit -qm $(hostname); git gc -q")
+        self.init(server, "--mount", SHARED, "--import", "--yes")
+        self.says(laptop.run(*self.joining("--yes")), DONE, "history (1):\n  b[1]/built/\n")
+        git(laptop, "rm b*/tracked; git checkout -q .; echo 2 >'b[1]/tracked'")
+        self.assertEqual(read(self.on(server, "b[1]/tracked")), b"2\n")
+        git(server, "git branch later; git pack-refs --all")
+        said = self.says(server.run("kinfs", "resolve", "--host", "server", SHARED + "/.git"), REFUSED, "has worked on")
+        git(server, "kinfs resolve " + re.search(r"--keep \S+", said)[0])
+        self.assertEqual(git(server, "git log --format=%s; git show :f"), "server\nhost1")
 
     def test_a_further_volume(self):
         server, laptop, top = self.server, self.laptop, "/srv/photos"

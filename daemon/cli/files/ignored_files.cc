@@ -4,17 +4,28 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 
+#include "daemon/cli/files/git_index.h"
 #include "fs/format/local_rules.h"
 #include "storage/base/printable.h"
 
 namespace kinfs::daemon {
 namespace {
 
+/// Returns the pattern that keeps the folder `name`, directly in the pattern's folder, shared.
+std::string exception_for(const std::string& name) {
+  std::string out = "!/";
+  for (const char c : name) out.append(std::string_view("*?[\\").find(c) != std::string::npos ? 1 : 0, '\\') += c;
+  return out + "/";
+}
+
 class IgnoredSearch {
  public:
   IgnoredSearch(IgnoredFiles& out, const IgnoreFile* only) : out_(out), only_(only) {}
-  void search(const OpenPath& folder, const std::string& below);
+  /// `is_inside`: the folder is ignored itself.
+  void search(const OpenPath& folder, const std::string& below, bool is_inside);
+  void read_tracked(const std::filesystem::path& folder);
 
  private:
   /// A folder on the way down.
@@ -26,10 +37,12 @@ class IgnoredSearch {
   void enter(const OpenPath& folder, const std::string& below);
   bool is_ignored(std::string_view path, bool is_folder) const;
   bool becomes_local(std::string_view path) const;
+  bool is_tracked(const std::string& whole_path) const;
 
   IgnoredFiles& out_;
   const IgnoreFile* const only_;
   std::vector<Level> levels_;
+  std::set<std::string> tracked_;  // whole paths, each with a slash at its end
 };
 
 void IgnoredSearch::enter(const OpenPath& folder, const std::string& below) {
@@ -68,21 +81,36 @@ bool IgnoredSearch::becomes_local(std::string_view path) const {
   return out;
 }
 
-void IgnoredSearch::search(const OpenPath& folder, const std::string& below) {
+void IgnoredSearch::read_tracked(const std::filesystem::path& folder) {
+  const auto paths = tracked_by_git(folder);
+  if (!paths) return out_.troubles.push_back(paths.error().text);
+  for (const auto& path : *paths) tracked_.insert((folder / path).string() + "/");
+}
+
+/// Whether git tracks the file, or one below the folder.
+bool IgnoredSearch::is_tracked(const std::string& whole_path) const {
+  const auto next = tracked_.lower_bound(whole_path + "/");
+  return next != tracked_.end() && next->starts_with(whole_path + "/");
+}
+
+void IgnoredSearch::search(const OpenPath& folder, const std::string& below, bool is_inside) {
   const auto names = folder.names();
   if (!names) return out_.troubles.push_back(names.error().text);
   enter(folder, below);
+  if (std::ranges::binary_search(*names, ".git")) read_tracked(folder.path());
   for (const auto& name : *names) {
     const auto st = folder.status(name);
     const auto path = below + name;
-    const bool is_folder = st && S_ISDIR(st->st_mode);
-    if (is_folder && becomes_local(path)) {
-      out_.folders.push_back(path + "/");
-    } else if (is_ignored(path, is_folder)) {
-      out_.others.push_back(path + (is_folder ? "/" : ""));
+    const bool is_folder = st && S_ISDIR(st->st_mode), is_local = is_folder && becomes_local(path);
+    const bool is_named = is_inside || is_ignored(path, is_folder);
+    // The repository is shared. A commit on another host would undo each change to a tracked file that is local.
+    const bool must_be_shared = is_folder && is_tracked(folder.path_of(name));
+    if (is_local && must_be_shared) out_.patterns[below].push_back(exception_for(name));
+    if ((is_local || is_named) && !must_be_shared) {
+      (is_local ? out_.folders : out_.others).push_back(path + (is_folder ? "/" : ""));
     } else if (is_folder && name != ".git") {
       const auto inner = folder.open_folder(name);
-      inner ? search(*inner, path + "/") : out_.troubles.push_back(inner.error().text);
+      inner ? search(*inner, path + "/", is_named) : out_.troubles.push_back(inner.error().text);
     }
   }
   levels_.pop_back();
@@ -92,7 +120,10 @@ void IgnoredSearch::search(const OpenPath& folder, const std::string& below) {
 
 IgnoredFiles find_ignored(const OpenPath& top, const IgnoreFile* only) {
   IgnoredFiles out;
-  IgnoredSearch(out, only).search(top, "");
+  IgnoredSearch search(out, only);
+  for (std::filesystem::path above = top.path(); only != nullptr && above.has_relative_path();)
+    search.read_tracked(above = above.parent_path());
+  search.search(top, "", /*is_inside=*/false);
   std::ranges::sort(out.folders);
   std::ranges::sort(out.others);
   return out;

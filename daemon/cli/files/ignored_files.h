@@ -17,6 +17,7 @@ struct IgnoredFiles {
 };
 
 /// Goes by each .gitignore and .stignore of the tree; or by `only`, as if that were the one ignore file of `top`.
+/// A folder with files that git tracks gets an exception, in the patterns of the folder above it.
 IgnoredFiles find_ignored(const OpenPath& top, const IgnoreFile* only = nullptr);
 
 /// Prints the heading with the number of the paths, and the first `most` of them. Prints nothing if there are none.

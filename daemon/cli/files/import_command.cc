@@ -24,7 +24,8 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
   if (asks()) {
     const auto stop = fail(Errc::kCancelled, "nothing was imported; move the files that must not be shared out of " +
                                                  printable(folder) + ", and run the command again");
-    const bool makes_local = !found.patterns.empty() && is_confirmed("Keep ignored folders local, also new ones?");
+    const bool makes_local =
+        !found.patterns.empty() && is_confirmed("Keep ignored folders local, also new ones on any host?");
     if ((needs_consent || (!makes_local && !found.folders.empty())) && !is_confirmed("Share all other ignored files?"))
       return stop;
     if (makes_local) local_ = std::move(found);
@@ -61,7 +62,9 @@ int ImportCommand::run(const std::string& originals, const std::string& mount) {
   if (!plan.obstacles.empty() || (asks() && !is_confirmed("Import by this plan?"))) return stop(kExitAttention);
   const int code = import_folder(*from, *to, local_, &plan);
   if (code == kExitDone && plan.newer.size() + plan.older.size() != 0)
-    fmt::print("`kinfs conflicts` lists the files that differ, and `kinfs resolve` keeps one version of each\n");
+    fmt::print(
+        "`kinfs conflicts` lists the files that differ, and `kinfs resolve` keeps one version of each. Do that "
+        "before\n`git add`: git does not ignore the sibling of an ignored file.\n");
   return code;
 }
 

@@ -134,6 +134,11 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   }
   of_files.erase(std::unique(of_files.begin(), of_files.end()), of_files.end());
   auto found = find_ignored(*folder, &*file);
+  for (const auto& [below, wanted] : found.patterns) {
+    const auto inner = OpenPath::folder(folder->path_of(below));
+    const auto set = inner ? set_local_patterns(*inner, wanted, /*hold=*/true) : tl::unexpected(inner.error());
+    if (!set) found.troubles.push_back(set.error().text);
+  }
   std::erase_if(found.folders, [&](const std::string& below) {
     return OpenPath::folder(folder->path_of(below)).and_then(description_of).value_or(settle::Folder()).is_local();
   });
