@@ -44,6 +44,18 @@ Task<Result<std::optional<Shown>>> file_at(RowClient& rows, RowId at) {
   co_return plain != nullptr ? std::optional(*plain) : std::nullopt;
 }
 
+/// Whether `body` is a database whose last commits lie in the log beside `name`.
+Task<Result<bool>> has_log_beside(RowClient& rows, RowPtr body, RowId name) {
+  const auto* database = body->view.plain();
+  if (database == nullptr || !database->facts.is_logged) co_return false;
+  const auto is_committers = [&](const Save& save) {
+    return save.event.client == database->facts.logged_by().event.client;
+  };
+  auto log = co_await file_at(rows, log_beside(name));
+  if (!log) co_return pass(std::move(log));
+  co_return log->has_value() && (*log)->entry.size != 0 && std::ranges::any_of((*log)->facts.content, is_committers);
+}
+
 /// Returns the names that other mounts may have taken from `body` without knowing of `commit`. The row remembers only
 /// the last ones, so `left` counts too.
 std::set<RowId> names_lost_unawares(const RowState& body, const Save& commit, const RowId& left) {
@@ -65,7 +77,7 @@ Task<Result<bool>> lacks_database(RowClient& rows, RowId name, RowId body, bool 
   if (!log || !row) co_return pass(std::move(log ? row : log));
   const auto moves_log = [](const Trail& trail) { return trail.facts.place->second != kBodyName; };
   const auto leads_there = [&](const Shown& one) { return one.entry.body == body.directory; };
-  // A link without its pointer is being removed just now.
+  // A link without its pointer is being made or removed; look_at_body() ends that.
   if (std::ranges::any_of((*log)->view.trails, moves_log) ||
       (is_linked && std::ranges::none_of((*row)->view.names, leads_there)))
     co_return false;
@@ -104,14 +116,13 @@ Task<Result<Unit>> LinkCare::return_to_log(RowId body, RowId left) {
   const auto* database = (*row)->view.plain();
   if (database == nullptr || !database->facts.is_logged) co_return Unit{};
   const auto commit = database->facts.logged_by();
-  const auto is_committers = [&](const Save& save) { return save.event.client == commit.event.client; };
   auto names = names_of(body, (*row)->view);
   const auto present = names.size();
   std::ranges::copy(names_lost_unawares(**row, commit, left), std::back_inserter(names));
   for (std::size_t i = 0; i < names.size(); ++i) {
-    auto log = co_await file_at(rows_, log_beside(names[i]));
-    if (!log) co_return pass(std::move(log));
-    if (!*log || (*log)->entry.size == 0 || std::ranges::none_of((*log)->facts.content, is_committers)) continue;
+    auto has_log = co_await has_log_beside(rows_, *row, names[i]);
+    if (!has_log) co_return pass(std::move(has_log));
+    if (!*has_log) continue;
     auto is_lacking = co_await lacks_database(rows_, names[i], body, /*is_linked=*/i < present);
     if (!is_lacking) co_return pass(std::move(is_lacking));
     if (!*is_lacking) break;
@@ -135,9 +146,12 @@ Task<Result<LinkCare::Survey>> LinkCare::survey(RowPtr body) {
     const auto& row = (*name)->row;
     if (std::ranges::count(pointers_among(row, (*name)->view.all_dots()), one.second.id, &Unlinked::link) > 0) {
       ++out.whole;
-    } else {
-      out.loose.push_back({one.first, one.second, has_had_pointer(row, versions[one.first]->event)});
+      continue;
     }
+    auto is_needed = co_await has_log_beside(rows_, body, at);
+    if (!is_needed) co_return pass(std::move(is_needed));
+    out.loose.push_back({one.first, one.second, has_had_pointer(row, versions[one.first]->event),
+                         *is_needed || unfinished_.contains(one.second.id)});
   }
   co_return out;
 }
@@ -164,7 +178,7 @@ Task<Result<Unit>> LinkCare::look_at_body(RowId at) {
   if (!found) co_return pass(std::move(found));
   auto& loose = found->loose;
   if (found->whole > 0) {
-    std::erase_if(loose, [&](const Loose& one) { return !one.is_gone && !unfinished_.contains(one.link.id); });
+    std::erase_if(loose, [](const Loose& one) { return !one.is_gone && !one.is_needed; });
   }
   if (loose.empty()) co_return Unit{};
   const auto newest = loose.front();

@@ -32,6 +32,7 @@ class LinkCare {
     Dot dot;
     Link link;
     bool is_gone = false;  // else the pointer may still arrive
+    bool is_needed = false;  // even if the file has other names: its log lies there, or this mender has begun the name
   };
   struct Survey {
     std::vector<Loose> loose;  // the newest first

@@ -310,6 +310,30 @@ TEST_F(HardLinks, AStrangerCannotReplaceASibling) {
   EXPECT_EQ(b.mv("to/mine", sibling).error().code, Errc::kAccess);
 }
 
+TEST_F(HardLinks, ALogGetsItsDatabaseBackAlthoughAMenderHasDiedHalfway) {
+  link_and_cut();
+  MUST(a.rm("f"));
+  const auto database = c.open("f", {.read = true, .write = true}).value();
+  const auto log = c.create("f-wal").value();
+  MUST(c.write_at(log, 0, "commit"));
+  MUST(cluster.wait(c.fs.fsync(log.handle)));
+  RowClient rows(c.client, c.env, kVolumeHome);
+  const RowId at{root_directory(), "f"};
+  auto pointer = (*cluster.wait(rows.row(at, Freshness::kNow)))->view.plain()->entry;
+  heal();
+  pointer.file_id = file_id(b.client.next_event());
+  RowClient dying(b.client, b.env, kVolumeHome);
+  MUST(cluster.wait(add_link(dying, pointer, at)));
+  LateFiles files(rows);
+  cluster.wait(files.mend(at));
+  cluster.advance_ms(31'000);
+  EXPECT_TRUE(cluster.wait(files.mend(at)));
+  later();
+  EXPECT_EQ(a.read("f"), "one,");
+  MUST(c.close(log));
+  MUST(c.close(database));
+}
+
 TEST_F(HardLinks, ALogKeepsItsDatabaseThatTheLinkingOfARivalHasLeftAsASibling) {
   cut(b);
   append(a, "f", "a,");
