@@ -37,7 +37,7 @@ std::int64_t wall_clock_ns() {
 }
 
 std::string ShownTree::for_page(const std::string& whole) const {
-  const auto prefix = volume.empty() || whole.empty() ? "" : volume + ":";
+  auto prefix = volume.empty() || whole.empty() ? "" : volume + ":";
   if (whole.size() <= top.size()) return prefix;
   return prefix + percent_encoded(whole.substr(top.size() + (prefix.empty() ? 1 : 0)));
 }

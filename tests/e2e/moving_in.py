@@ -1,6 +1,6 @@
 """Tests hosts that join with files of their own, and the move from Syncthing by kinfs-howto(7).
 
-    moving_in.py [--files 300] [--mib 96]
+    moving_in.py [--files 300] [--mib 192]
 """
 import glob
 import hashlib
@@ -21,7 +21,7 @@ from sample_tree import LARGE, described, plant
 from syncthing import syncthing_config
 from terminal import Running
 
-FILES, MIB = e2e.number_of("--files", 300), e2e.number_of("--mib", 96)
+FILES, MIB = e2e.number_of("--files", 300), e2e.number_of("--mib", 192)
 ASIDE = SHARED + ".kinfs-import"
 
 
