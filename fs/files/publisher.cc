@@ -35,7 +35,11 @@ Task<Result<FilePtr>> Publisher::database_of(RowId log) {
   if (auto database = written_at(*name)) co_return database;
   auto row = co_await shared_.rows.row(*name, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
-  co_return written_at(row_of_file(*name, (*row)->view));
+  // A late edit of another host may have taken the plain name from the linked file that the program has open.
+  for (const auto& shown : (*row)->view.names) {
+    if (auto database = written_at(shown.entry.body ? body_of(shown.entry) : *name)) co_return database;
+  }
+  co_return FilePtr();
 }
 
 Task<Unit> Publisher::log_ends(RowId at) {

@@ -334,6 +334,24 @@ TEST_F(HardLinks, ALogGetsItsDatabaseBackAlthoughAMenderHasDiedHalfway) {
   MUST(c.close(database));
 }
 
+TEST_F(HardLinks, ALogKeepsItsLinkedDatabaseWhoseNameALateEditHasTaken) {
+  cut(b);
+  MUST(ln(a, "f", "to/g"));
+  later();
+  const auto database = c.open("f", {.read = true, .write = true}).value();
+  append(b, "f", "b,");
+  heal();
+  ASSERT_EQ(c.read("f"), "one,b,");
+  const auto log = c.create("f-wal").value();
+  MUST(c.write_at(log, 0, "commit"));
+  MUST(cluster.wait(c.fs.fsync(log.handle)));
+  mend();
+  later();
+  EXPECT_EQ(a.read("f"), "one,");
+  MUST(c.close(log));
+  MUST(c.close(database));
+}
+
 TEST_F(HardLinks, ALogKeepsItsDatabaseThatTheLinkingOfARivalHasLeftAsASibling) {
   cut(b);
   append(a, "f", "a,");
