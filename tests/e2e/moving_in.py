@@ -123,7 +123,7 @@ class Importing(Moving):
         own = described(self.on(laptop, "own"))
         os.setxattr(self.on(laptop, "holes"), "user.stars", b"5")
         self.init(server, "--mount", SHARED, "--import")
-        server.must("sh", "-ec", f"cd {SHARED}; sleep 1; rm -r removed gone; mv moved elsewhere")
+        server.must("sh", "-ec", f"cd {SHARED}; rm -r removed gone; mv moved elsewhere")
         command, originals = self.joining("--roaming"), described(laptop.path(SHARED))
         with open(self.on(laptop, "own/thesis/text"), "ab"):
             self.says(laptop.run(*command), ATTENTION, "brings them back (3):\n  gone/\n  moved\n  removed\n",
