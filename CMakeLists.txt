@@ -70,6 +70,9 @@ endif()
 # Less optimization for programs that run only briefly, and none for tests: it would take longer than it saves.
 set(KINFS_RUN_ONCE $<$<CONFIG:Release>:-O1>)
 set(KINFS_TEST $<$<CONFIG:Release>:-O0>)
+if(CMAKE_CROSSCOMPILING)  # in an emulator, it does pay
+  set(KINFS_TEST ${KINFS_RUN_ONCE})
+endif()
 
 include(cmake/layers.cmake)
 include(cmake/precompiled.cmake)

@@ -24,7 +24,8 @@ install(FILES kinfs.toml ${CMAKE_SOURCE_DIR}/examples/cart/cart.py
         DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/examples)
 install(CODE "set(packaging [[${CMAKE_CURRENT_SOURCE_DIR}]])\nset(sbin [[${CMAKE_INSTALL_SBINDIR}]])")
 install(SCRIPT install.cmake)
-install(CODE "set(kinfs [[$<TARGET_FILE:kinfs>]])\nset(share [[${CMAKE_INSTALL_DATAROOTDIR}]])")
+install(CODE "set(kinfs ${CMAKE_CROSSCOMPILING_EMULATOR} [[$<TARGET_FILE:kinfs>]])")
+install(CODE "set(share [[${CMAKE_INSTALL_DATAROOTDIR}]])")
 install(SCRIPT completions.cmake)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME dev)

@@ -103,7 +103,8 @@ add_test(NAME man COMMAND ${MANDOC} -T lint -W warning ${pages})
 add_test(NAME man_html COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/packaging/manual.py)
 add_test(NAME scripts COMMAND ${SHELLCHECK} -x packaging/install-deps packaging/quickstart
          packaging/build-deb packaging/umount.fuse.kinfs packaging/debian/postinst packaging/debian/prerm
-         packaging/debian/postrm packaging/build-archive tests/run tests/build-released
+         packaging/debian/postrm packaging/build-archive packaging/build-release packaging/in-debian
+         tests/run tests/build-released
          tests/bench/peer-script tests/bench/run tests/bench/peers/glusterfs tests/bench/peers/passthrough .ci/run
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy tidy_self_test man man_html scripts PROPERTIES TIMEOUT 300 LABELS text)

@@ -1,6 +1,6 @@
 """A user without root unpacks the archive on a bare Debian 12 and on a bare 13, and shares a file between them.
 
-    archive.py BUILD-FOLDER      needs a mirror of Debian, for debootstrap
+    archive.py BUILD-FOLDER      needs a mirror of Debian, for mmdebstrap
 """
 import os
 import shutil
@@ -27,7 +27,7 @@ class Archive(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="kinfs-archive-", dir="/var/tmp"))
         archive = must(f"{SOURCE}/packaging/build-archive", BUILD, folder, timeout=300).decode().strip()
         for number, release in enumerate(("bookworm", "trixie"), 1):
-            must("unshare", "--mount", "debootstrap", "--variant=minbase", "--include=fuse3,iproute2", release,
+            must("unshare", "--mount", "mmdebstrap", "--variant=minbase", "--include=fuse3,iproute2", release,
                  f"{folder}/{number}", timeout=900)
 
         class Bare(Machine):
