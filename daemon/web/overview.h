@@ -1,4 +1,4 @@
-// The call that the page repeats to stay up to date. It asks only this host.
+// The call that the page repeats to stay up to date. Only its list of volumes may need other hosts.
 #pragma once
 
 #include <map>

@@ -2,6 +2,7 @@
 
     moving_in.py [--files 300] [--mib 192]
 """
+import contextlib
 import glob
 import hashlib
 import json
@@ -181,6 +182,52 @@ class Importing(Moving):
         wait_until(lambda: os.path.exists(self.on(server, "app/src/logs")), 10, "the last folder")
         self.assertEqual(names_in(self.on(server, "app")), {".gitignore", ".env", "src/a", ".git/logs/HEAD"})
         self.assertEqual(read(self.on(laptop, "app/x.egg-info/a")), b"built")
+
+    def test_a_plan_that_has_waited_is_made_again(self):
+        server, laptop = self.server, self.laptop
+        self.init(server, "--mount", SHARED)
+        fill(laptop.path(SHARED), {"diary": "secret", "list": "laptop"}, 1)
+        os.chmod(laptop.path(SHARED), 0o700)
+        command = [*laptop.enter, e2e.program("kinfs"), *self.joining("--roaming")[1:]]
+
+        def answer_after(running, text):
+            running.expect("by this plan")
+            fill(server.path(SHARED), {"list": text})
+            wait_until(lambda: os.listdir(laptop.path(SHARED)) and read(self.on(laptop, "list")) == text, 10, text)
+            running.type("y\n")
+        with Running(command) as running:
+            answer_after(running, b"laptop")
+            self.assertEqual(running.end(), ATTENTION)
+            running.expect(r"more\s+private")
+        self.assertEqual(os.listdir(laptop.path(SHARED)), ["list"])
+        os.chmod(laptop.path(SHARED), 0o700)
+        with Running(command) as running:
+            answer_after(running, b"server")
+            running.expect("(?s)changed meanwhile.*sibling.*by this plan")
+            running.type("y\n")
+            self.assertEqual(running.end(), DONE)
+        self.assertEqual(self.versions(laptop, "list"), [b"server", b"laptop"])
+
+    def test_a_resumed_init_exposes_nothing(self):
+        server, command = self.server, ["kinfs", "init", "--mount", SHARED, "--import"]
+        secrets = {".env", "mode/open/a", "group/a", "acl/a"}
+        fill(server.path(SHARED), {".gitignore": ".env", **dict.fromkeys(secrets, "secret")})
+        server.must("sh", "-ec", f"cd {SHARED}; chmod 700 mode; chmod 705 group; setfacl -m u:1234:- acl")
+        with contextlib.ExitStack() as busy:
+            for name in secrets:
+                busy.enter_context(open(self.on(server, name), "ab"))
+            with Running([*server.enter, "sh", "-c", " ".join(command) + " >/srv/log"]) as script:
+                self.assertEqual(script.end(), ATTENTION)
+                script.expect("imported as shared")
+        server.must("sh", "-ec", f"cd {SHARED}; chmod 755 mode group; setfacl -b acl")
+        with open(server.path(ASIDE + "/.env"), "ab"):
+            self.says(server.run(*command), ATTENTION, *(f"{one} is more private" for one in ("mode", "group", "acl")))
+        server.must("sh", "-ec", f"cd {SHARED}; rmdir mode/open mode group acl")
+        self.join(self.laptop, self.invite(server), "--mount", SHARED)
+        self.says(server.run(*command), REFUSED, "--share-ignored")
+        self.assertEqual(names_in(server.path(SHARED)), {".gitignore"})
+        self.says(server.run(*command, "--share-ignored"), DONE)
+        self.assertEqual(names_in(self.laptop.path(SHARED)), {".gitignore", *secrets})
 
     def test_repositories_that_have_diverged(self):
         def git(host, line):

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/limits.h>
+#include <linux/posix_acl_xattr.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -13,6 +14,7 @@
 
 #include "fs/format/file_time.h"
 #include "fs/format/xattrs.h"
+#include "storage/base/printable.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -70,6 +72,23 @@ Result<void> copy_xattrs(const OpenPath& from, const OpenPath& to) {
   return {};
 }
 
+std::string access_acl_of(const OpenPath& folder) {
+  std::string value(XATTR_SIZE_MAX, '\0');
+  const auto size = ::fgetxattr(folder.fd(), fs::kAccessAcl, value.data(), value.size());
+  return value.substr(0, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+}
+
+bool is_open_to_all(const OpenPath& folder) {
+  constexpr unsigned kListAndEnter = S_IROTH | S_IXOTH;
+  const auto mode = folder.status().value_or(FileStatus{}).st_mode;
+  unsigned of_all = mode & mode >> 3;
+  const auto acl = access_acl_of(folder);
+  for (auto at = sizeof(posix_acl_xattr_header) + offsetof(posix_acl_xattr_entry, e_perm); at < acl.size();
+       at += sizeof(posix_acl_xattr_entry))
+    of_all &= static_cast<unsigned char>(acl[at]);
+  return (of_all & kListAndEnter) == kListAndEnter;
+}
+
 }  // namespace
 
 Result<void> copy_attributes(const OpenPath& from, const OpenPath& to, Owner owner) {
@@ -108,15 +127,19 @@ Result<std::string> differing_attribute(const OpenPath& original, const OpenPath
 }
 
 bool is_as_closed(const OpenPath& from, const OpenPath& to) {
-  const auto acl = [](const OpenPath& folder) {
-    std::string value(XATTR_SIZE_MAX, '\0');
-    const auto size = ::fgetxattr(folder.fd(), fs::kAccessAcl, value.data(), value.size());
-    return value.substr(0, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
-  };
   const auto a = from.status();
   const auto b = to.status();
   return a && b && a->st_uid == b->st_uid && a->st_gid == b->st_gid && (b->st_mode & ~a->st_mode & 077) == 0 &&
-         acl(from) == acl(to);
+         access_acl_of(from) == access_acl_of(to);
+}
+
+Result<void> check_keeps_private(const OpenPath& from, const OpenPath& to) {
+  if (is_open_to_all(from) || is_as_closed(from, to)) return {};
+  // The copy of a user without root has another owner.
+  const auto attribute = differing_attribute(from, to);
+  if (attribute && (attribute->empty() || *attribute == kDifferingTime)) return {};
+  return fail(Errc::kRefused, fmt::format("{} is more private than {}; give both the same owner, group, mode and ACL",
+                                          printable(from.path()), printable(to.path())));
 }
 
 Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to) {

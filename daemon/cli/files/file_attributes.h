@@ -27,5 +27,7 @@ inline constexpr const char* kDifferingTime = "time of modification";
 Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to);
 /// Whether folder `to` lets nobody in whom `from` keeps out.
 bool is_as_closed(const OpenPath& from, const OpenPath& to);
+/// Fails with kRefused if files from folder `from` could reach more users in folder `to`.
+Result<void> check_keeps_private(const OpenPath& from, const OpenPath& to);
 
 }  // namespace kinfs::daemon

@@ -18,10 +18,10 @@ namespace {
 
 class FolderImport {
  public:
-  enum class Target : std::uint8_t { kNew, kInUse, kPlanned };
-  FolderImport(const OpenPath& from, const OpenPath& to, Target target, const IgnoredFiles& local,
+  enum class Source : std::uint8_t { kFolder, kEarlyFiles };
+  FolderImport(const OpenPath& from, const OpenPath& to, Source source, const IgnoredFiles& local,
                const ImportPlan* plan)
-      : from_(from), to_(to), target_(target), local_(local), plan_(plan) {}
+      : from_(from), to_(to), source_(source), local_(local), plan_(plan) {}
   int run();
 
  private:
@@ -40,7 +40,8 @@ class FolderImport {
     return to.path_of(name).substr(to_.path_of("").size());
   }
   /// Whether the name must have the attributes of its original. Else it may be the cluster's own file.
-  bool is_copy_at(const std::string& path) const { return target_ != Target::kPlanned || made_.contains(path); }
+  bool is_copy_at(const std::string& path) const { return plan_ == nullptr || made_.contains(path); }
+  bool is_all_new() const { return source_ == Source::kFolder && plan_ == nullptr; }
   Result<void> apply_rules(const OpenPath& to) const;
   Result<void> copy_folder(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   Result<void> check_links(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
@@ -50,14 +51,14 @@ class FolderImport {
   Result<void> verify(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   Result<void> remove(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   void note(const Result<void>& done) {
-    if (!done) complain(done.error().text);
+    if (!done && std::exchange(last_error_, done.error().text) != done.error().text) complain(last_error_);
     has_failed_ |= !done;
   }
 
   const OpenPath &from_, &to_;
-  const Target target_;
+  const Source source_;
   const IgnoredFiles& local_;
-  const ImportPlan* const plan_;  // set for kPlanned
+  const ImportPlan* const plan_;  // see import_folder()
   TwinSearch twins_;
   std::set<std::string> made_;              // paths that this run has made
   std::map<LinkKey, std::string> linked_;   // the first copy of each file with several names, below `to_`
@@ -65,6 +66,8 @@ class FolderImport {
   std::map<std::string, Stamp> verified_;  // by the path of the original
   std::set<std::string> failed_;           // paths of originals that stay
   FileCount count_{"copying"};
+  Result<void> may_add_;  // fails in and below a folder that is more open in the mount
+  std::string last_error_;
   bool has_failed_ = false;
 };
 
@@ -103,8 +106,11 @@ Result<void> FolderImport::apply_rules(const OpenPath& to) const {
 }
 
 Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step step) {
-  const bool is_copy = target_ == Target::kNew || made_.contains(to.path());
+  const bool is_copy = is_all_new() || made_.contains(to.path());
   if (step == &FolderImport::copy && is_copy) undo_writable(from, to);
+  // The mode of a mount point says nothing about early files.
+  if (step == &FolderImport::copy && may_add_ && (source_ == Source::kFolder || &to != &to_))
+    may_add_ = check_keeps_private(from, to);
   auto own = from.status();
   if (!own) return pass(std::move(own));
   auto names = from.names();
@@ -138,15 +144,16 @@ Result<void> FolderImport::descend(const OpenPath& from, const std::string& name
   auto original = from.open_folder(name);
   auto copied = to.open_folder(name);
   if (!original || !copied) return pass(std::move(original ? copied : original));
-  return walk(*original, *copied, step);
+  auto above = may_add_;
+  auto done = walk(*original, *copied, step);
+  may_add_ = std::move(above);
+  return done;
 }
 
 Result<void> FolderImport::copy_folder(const OpenPath& from, const std::string& name, const FileStatus& st,
                                        const OpenPath& to) {
-  const auto present = to.status(name);
-  if (present && target_ == Target::kInUse && (present->st_mode & ~st.st_mode & (S_IXGRP | S_IXOTH)) != 0)
-    return stays(from.path_of(name), "is more private than " + printable(to.path_of(name)) + "; move it by hand");
-  if (!present) {
+  if (!to.status(name)) {
+    if (!may_add_) return may_add_;
     made_.insert(to.path_of(name));
     const bool is_in_place = plan_ != nullptr || std::ranges::binary_search(local_.folders, below(to, name + "/"));
     auto made = from.open_folder(name).and_then([&](const OpenPath& like) {
@@ -164,7 +171,9 @@ Result<void> FolderImport::copy(const OpenPath& from, const std::string& name, c
     if (auto file = open_unwritten(from, name); !file) return pass(std::move(file));
   }
   const bool is_there = to.status(name).has_value();
-  if (is_there && plan_ != nullptr && plan_->differs(below(to, name))) {
+  const bool is_sibling = is_there && plan_ != nullptr && plan_->differs(below(to, name));
+  if ((!is_there || is_sibling) && !may_add_) return may_add_;
+  if (is_sibling) {
     auto done =
         copy_unfinished(from, name, st, to, Owner::kMayChange).and_then([&] { return finish_beside(to, name); });
     if (!done) remove_unfinished(to);
@@ -244,15 +253,13 @@ Result<void> FolderImport::remove(const OpenPath& from, const std::string& name,
 }
 
 int FolderImport::run() {
-  const bool is_new = target_ == Target::kNew;
   // The mode comes first, so that the files of a private folder are never open to others.
-  if (const auto names = to_.names();
-      (is_new || (plan_ != nullptr && plan_->is_top_untouched)) && names && names->empty())
+  if (const auto names = to_.names(); is_all_new() ? names && names->empty() : plan_ != nullptr && is_untouched(to_))
     note(copy_attributes(from_, to_, Owner::kMayChange));
   const auto passes = [&](Step step) {
     const auto done = walk(from_, to_, step);
     note(done);
-    return target_ == Target::kInUse ? done.has_value() : !has_failed_;
+    return source_ == Source::kEarlyFiles ? done.has_value() : !has_failed_;
   };
   const bool is_copied = !has_failed_ && passes(&FolderImport::copy);
   count_ = FileCount("verifying");
@@ -277,15 +284,14 @@ Result<OpenPath> open_originals(const std::string& path) {
 }
 
 int import_folder(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local, const ImportPlan* plan) {
-  using enum FolderImport::Target;
-  return FolderImport(originals, mount, plan != nullptr ? kPlanned : kNew, local, plan).run();
+  return FolderImport(originals, mount, FolderImport::Source::kFolder, local, plan).run();
 }
 
 int import_early_files(const std::string& originals, const std::string& mount) {
   const auto from = open_originals(originals);
   const auto to = OpenPath::folder(mount);
   if (!from || !to) return give_up((from ? to : from).error());
-  return FolderImport(*from, *to, FolderImport::Target::kInUse, {}, nullptr).run();
+  return FolderImport(*from, *to, FolderImport::Source::kEarlyFiles, {}, nullptr).run();
 }
 
 }  // namespace kinfs::daemon

@@ -4,6 +4,7 @@
 //  - No original is removed before all have a copy on disk that was read back and compared, with its attributes. A file
 //    that the cluster had before counts as the copy if it has the same bytes.
 //  - An original that has changed since the comparison stays, and nothing in the mount is overwritten.
+//  - No copy comes into a folder that more users can enter than that of its original.
 // There is no state on disk, so the same call continues an import that was interrupted.
 #pragma once
 

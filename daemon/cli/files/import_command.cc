@@ -7,8 +7,26 @@
 #include "daemon/cli/files/import_seed.h"
 
 namespace kinfs::daemon {
+namespace {
 
-bool ImportCommand::asks() const { return !options_.yes && ::isatty(STDIN_FILENO) != 0; }
+Error ignored_files_need_consent() {
+  return {Errc::kRefused,
+          "the folder has ignored files; add --yes to keep the ignored folders local and share the rest, or "
+          "--share-ignored to share all"};
+}
+
+bool is_only_host(const std::string& mount) {
+  const auto status = Session::through_mount(mount).admin("status");
+  return status && status->value("hosts", Json::array()).size() == 1;
+}
+
+}  // namespace
+
+bool ImportCommand::asks() const {
+  // A script of an earlier release may send the output of init elsewhere, so that nobody would see a question.
+  const bool is_unseen = options_.is_first && (::isatty(STDOUT_FILENO) == 0 || ::isatty(STDERR_FILENO) == 0);
+  return !options_.yes && ::isatty(STDIN_FILENO) != 0 && !is_unseen;
+}
 
 Result<void> ImportCommand::confirm(const std::string& folder) {
   if (options_.shares_ignored) return {};
@@ -32,36 +50,49 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
   } else if (options_.yes) {
     local_ = std::move(found);
   } else if (needs_consent || !found.folders.empty()) {
-    if (!options_.is_first) {
-      return fail(Errc::kRefused,
-                  "the folder has ignored files; add --yes to keep the ignored folders local and share "
-                  "the rest, or --share-ignored to share all");
-    }
-    // Scripts of earlier releases answer no question, and no other host exists yet.
-    complain(
-        "note: all of these are imported as shared. Before you invite a host, remove each secret, and run `kinfs "
-        "forget` for it");
+    if (!options_.is_first) return tl::unexpected(ignored_files_need_consent());
+    lacks_consent_ = true;
   }
   return {};
+}
+
+std::optional<ImportPlan> ImportCommand::agreed_plan(const OpenPath& from, const OpenPath& to) const {
+  for (auto plan = plan_import(from, to, local_.folders);;) {
+    plan.print();
+    (void)std::fflush(stdout);
+    for (const auto& obstacle : plan.obstacles) complain(obstacle);
+    if (!plan.obstacles.empty()) return std::nullopt;
+    if (!asks()) return plan;
+    if (!is_confirmed("Import by this plan?")) return std::nullopt;
+    // The answer may have taken hours, and another host may have imported its files meanwhile.
+    auto now = plan_import(from, to, local_.folders, std::exchange(plan.equal_pairs, {}));
+    if (now.lists_the_same(plan)) return plan;
+    fmt::print("Files have changed meanwhile, and so has the plan.\n");
+    plan = std::move(now);
+  }
 }
 
 int ImportCommand::run(const std::string& originals, const std::string& mount) {
   const auto from = open_originals(originals);
   const auto to = OpenPath::folder(mount);
   if (!from || !to) return give_up((from ? to : from).error());
-  if (options_.is_first) return import_folder(*from, *to, local_, nullptr);
   const auto stop = [&](int code) {
     complain("nothing was removed: the originals are in " + printable(originals));
     return code;
   };
+  if (lacks_consent_) {
+    // Scripts of earlier releases answer no question. But hosts may have joined since an interrupted run.
+    if (!is_only_host(mount)) return stop(give_up(ignored_files_need_consent()));
+    complain(
+        "note: all ignored files are imported as shared. Before you invite a host, remove each secret, and run `kinfs "
+        "forget` for it");
+  }
+  if (options_.is_first && is_only_host(mount)) return import_folder(*from, *to, local_, nullptr);
   if (const int code = seed_from(*from, mount); code != kExitDone) return stop(code);
-  const auto plan = plan_import(*from, *to, local_.folders);
-  plan.print();
-  (void)std::fflush(stdout);
-  for (const auto& obstacle : plan.obstacles) complain(obstacle);
-  if (!plan.obstacles.empty() || (asks() && !is_confirmed("Import by this plan?"))) return stop(kExitAttention);
-  const int code = import_folder(*from, *to, local_, &plan);
-  if (code == kExitDone && plan.newer.size() + plan.older.size() != 0)
+  const auto plan = agreed_plan(*from, *to);
+  if (!plan) return stop(kExitAttention);
+  const int code = import_folder(*from, *to, local_, &*plan);
+  if (code == kExitDone && plan->newer.size() + plan->older.size() != 0)
     fmt::print(
         "`kinfs conflicts` lists the files that differ, and `kinfs resolve` keeps one version of each. Do that "
         "before\n`git add`: git does not ignore the sibling of an ignored file.\n");

@@ -3,11 +3,12 @@
 
 #include "daemon/cli/common/importer.h"
 #include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/import_plan.h"
 
 namespace kinfs::daemon {
 
 struct ImportOptions {
-  bool is_first = false;        // the cluster is new
+  bool is_first = false;        // the command is init
   bool yes = false;             // ask nothing; ignored folders become local
   bool shares_ignored = false;  // ask nothing about ignored files, and share all
 };
@@ -21,9 +22,12 @@ class ImportCommand : public Importer {
 
  private:
   bool asks() const;
+  /// Prints the plan. Returns it, unless it has an obstacle or the user declines it.
+  std::optional<ImportPlan> agreed_plan(const OpenPath& from, const OpenPath& to) const;
 
   const ImportOptions& options_;
   IgnoredFiles local_;  // empty if all is to be shared
+  bool lacks_consent_ = false;  // to share ignored files
 };
 
 }  // namespace kinfs::daemon

@@ -64,12 +64,7 @@ bool hides_packed_ref(const OpenPath& loose, const OpenPath& packed) {
   return false;
 }
 
-/// Whether the top of a mount is as a new volume has it.
-bool is_untouched(const OpenPath& top) {
-  const auto st = top.status();
-  const auto names = top.names();
-  return st && names && names->empty() && (st->st_mode & ALLPERMS) == 0755 && st->st_uid == ::geteuid();
-}
+ChangeStamp change_stamp_of(const FileStatus& st) { return {st.st_ino, st.st_ctim.tv_sec, st.st_ctim.tv_nsec}; }
 
 bool can_make_siblings(const OpenPath& mount) {
   const auto status = Session::through_mount(mount.path()).admin("status").value_or(Json::object());
@@ -104,8 +99,12 @@ void ImportPlanner::compare_rights(const OpenPath& original, const OpenPath& pre
 
 Result<void> ImportPlanner::compare_file(const OpenPath& from, const std::string& name, const FileStatus& st,
                                          const OpenPath& to, const std::string& path) {
-  auto twin = twins_.find(from, name, st, to);
+  auto plain = to.status(name);
+  if (!plain) return pass(std::move(plain));
+  const std::pair pair(change_stamp_of(st), change_stamp_of(*plain));
+  auto twin = out_.equal_pairs.contains(pair) ? name : twins_.find(from, name, st, to);
   if (!twin) return pass(std::move(twin));
+  if (*twin == name) out_.equal_pairs.insert(pair);
   // SQLite would apply a log to whichever version has the plain name.
   if (*twin != name && (has_database_log(from, name) || has_database_log(to, name))) {
     return stays(from.path_of(name),
@@ -158,21 +157,22 @@ Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath*
     if (const auto done = compare(from, name, to, below + name); !done) out_.obstacles.push_back(done.error().text);
   }
   if (to == nullptr) return {};
-  if (below.empty() && out_.is_top_untouched) return {};
+  if (below.empty() && is_untouched(*to)) return {};
   compare_rights(from, *to, below);
   if (std::ranges::binary_search(*names, "HEAD") && (hides_packed_ref(from, *to) || hides_packed_ref(*to, from)))
     return stays(from.path(),
                  "has a branch that would hide the cluster's, or be hidden by it; run `git pack-refs --all` "
                  "in both copies of the repository");
-  auto own = from.status();
-  if (!own) return pass(std::move(own));
-  constexpr mode_t kPublic = S_IROTH | S_IXOTH;
-  if (arrivals_ == before || (own->st_mode & kPublic) == kPublic || is_as_closed(from, *to)) return {};
-  return stays(from.path(),
-               "is more private than " + printable(to->path()) + "; give both the same owner, group, mode and ACL");
+  return arrivals_ == before ? Result<void>() : check_keeps_private(from, *to);
 }
 
 }  // namespace
+
+bool is_untouched(const OpenPath& top) {
+  const auto st = top.status();
+  const auto names = top.names();
+  return st && names && names->empty() && (st->st_mode & ALLPERMS) == 0755 && st->st_uid == ::geteuid();
+}
 
 /// The kernel grants no read lease while a file is open for writing.
 Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name) {
@@ -207,6 +207,13 @@ bool ImportPlan::differs(const std::string& path) const {
   return std::ranges::binary_search(newer, path) || std::ranges::binary_search(older, path);
 }
 
+bool ImportPlan::lists_the_same(const ImportPlan& other) const {
+  const auto lists = [](const ImportPlan& plan) {
+    return std::tie(plan.newer, plan.older, plan.removed, plan.other_rights, plan.obstacles);
+  };
+  return lists(*this) == lists(other);
+}
+
 void ImportPlan::print() const {
   fmt::print("Equal here and in the cluster: {}\nOnly here, and to be added: {}\n", equal.words(), added.words());
   print_paths("Newer here; the cluster's version becomes a sibling", newer);
@@ -215,9 +222,10 @@ void ImportPlan::print() const {
   print_paths("With other attributes here; the cluster's stay", other_rights);
 }
 
-ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local) {
+ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local,
+                       EqualPairs known) {
   ImportPlan out;
-  out.is_top_untouched = is_untouched(mount);
+  out.equal_pairs = std::move(known);
   const auto done = ImportPlanner(out, mount, local).compare_folder(originals, &mount, "");
   if (!done) out.obstacles.push_back(done.error().text);
   if (out.newer.size() + out.older.size() != 0 && !can_make_siblings(mount))

@@ -2,12 +2,15 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "daemon/cli/files/file_copy.h"
 #include "daemon/cli/files/file_count.h"
 
 namespace kinfs::daemon {
 
+/// Whether the top of a mount is as a new volume has it, so that it may get the attributes of the originals' folder.
+bool is_untouched(const OpenPath& top);
 /// Opens a file for reading. Fails if a program has it open for writing.
 Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name);
 
@@ -23,6 +26,10 @@ class TwinSearch {
   std::map<std::string, std::multimap<std::string, std::string>> siblings_;  // by folder, and by the start of the name
 };
 
+using ChangeStamp = std::tuple<ino_t, time_t, long>;  // with the time of the last change
+/// Originals and files in the mount that had the same bytes.
+using EqualPairs = std::set<std::pair<ChangeStamp, ChangeStamp>>;
+
 /// Paths are as those of IgnoredFiles.
 struct ImportPlan {
   FileCount equal{"comparing"}, added{"counting"};
@@ -30,13 +37,16 @@ struct ImportPlan {
   std::vector<std::string> removed;       // are in the cluster's history, but no longer under their names
   std::vector<std::string> other_rights;  // the cluster's stay
   std::vector<std::string> obstacles;     // sentences with the way out
-  bool is_top_untouched = false;          // the volume is new, so it is to get the attributes of the originals' folder
+  EqualPairs equal_pairs;
 
   bool differs(const std::string& path) const;
+  /// Whether both name the same files and obstacles. The counts may differ.
+  bool lists_the_same(const ImportPlan& other) const;
   void print() const;
 };
 
-/// `local`: the folders that must not be shared, sorted.
-ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local);
+/// `local`: the folders that must not be shared, sorted. `known`: from an earlier plan; these are not read again.
+ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local,
+                       EqualPairs known = {});
 
 }  // namespace kinfs::daemon
