@@ -51,5 +51,17 @@ TEST_F(RoomTest, ANearlyFullDiskKeepsWhatTheOwnersLack) {
   EXPECT_EQ(node.value().only_here(), 2u);
 }
 
+TEST_F(RoomTest, AnInterruptedImportDefersBlocksOnlyForItsTime) {
+  config.room_bytes = 1024 * kMiB;
+  start();
+  node.value().defer_blocks(600'000);
+  now.mono_ms += 590'000;
+  tick();
+  EXPECT_TRUE(node.value().room().is_short);
+  now.mono_ms += 20'000;
+  tick();
+  EXPECT_FALSE(node.value().room().is_short);
+}
+
 }  // namespace
 }  // namespace kinfs::cluster

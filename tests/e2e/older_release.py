@@ -358,6 +358,18 @@ class Commands(LabTest):
                 listed = must(command, "local", "--list", "--json", self.path(1)).splitlines()
                 self.assertEqual([json.loads(line)["kind"] for line in listed], ["rule", "folder"])
 
+    def test_new_commands_wait_for_the_format_level(self):
+        restart(self.lab, 1, e2e.BIN)
+        wait_until(lambda: self.lab.kinfs(1, "volume", "create", "photos", "--files").returncode == 0, 90, "a volume")
+        self.assertIn(b"all hosts are upgraded", self.lab.kinfs(1, "volume", "remove", "photos").stderr)
+        with photos(self.lab, 1) as place:
+            write(place + "/tags", "of the cluster")
+        write(place + "/tags", "of this host")
+        self.addCleanup(self.lab.kinfs, 1, "umount", place)
+        self.assertIn(b"need all hosts upgraded", self.lab.kinfs(1, "mount", "--import", "photos", place).stderr)
+        self.assertEqual([read(top + "/tags") for top in (place, place + ".kinfs-import")],
+                         [b"of the cluster", b"of this host"])
+
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
 class Upgrade(LabTest):

@@ -38,6 +38,11 @@ class Near(joining.Joining):
         os.chown(self.on(two, "d/new"), 1000, 2000)
         self.belongs(one, "d/new", 1001, 2001)
 
+        two.must("setpriv", "--regid=2001", "--clear-groups", "kinfs", "volume", "create", "team", "--files")
+        os.mkdir(one.path("/srv/team"))
+        wait_until(lambda: one.run("kinfs", "mount", "team", "/srv/team").returncode == 0, 10, "the volume")
+        wait_until(lambda: os.stat(one.path("/srv/team")).st_gid == 2000, 10, "the stored group of its maker")
+
         two.must("kinfs", "umount", SHARED)
         self.says(two.run("mount.kinfs", "home", SHARED, "-o", "uid=anna"), USAGE, "uid=anna", "id -u")
         two.must("kinfs", "mount", "home", SHARED, "-o", "uid=1500,gid=2500")
