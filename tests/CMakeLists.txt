@@ -53,7 +53,7 @@ function(label_unit_tests folder target)
     list(APPEND labels sockets)
   endif()
   set(more "")
-  if(KINFS_SANITIZE)
+  if(KINFS_SANITIZE OR CMAKE_CROSSCOMPILING)
     set(more " TIMEOUT 900")
     if(NOT target IN_LIST THREADED_TESTS)
       string(APPEND more " PROCESSORS 4")
@@ -104,7 +104,7 @@ add_test(NAME man_html COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}
 add_test(NAME scripts COMMAND ${SHELLCHECK} -x packaging/install-deps packaging/quickstart
          packaging/build-deb packaging/umount.fuse.kinfs packaging/debian/postinst packaging/debian/prerm
          packaging/debian/postrm packaging/build-archive packaging/build-release packaging/in-debian
-         tests/run tests/build-released
+         tests/run tests/run-emulated tests/build-released
          tests/bench/peer-script tests/bench/run tests/bench/peers/glusterfs tests/bench/peers/passthrough .ci/run
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy tidy_self_test man man_html scripts PROPERTIES TIMEOUT 300 LABELS text)

@@ -312,6 +312,8 @@ def check_dead(tree):
             elsewhere = os.path.join(os.path.basename(folder), name)
             if any(p.endswith("CMakeLists.txt") and elsewhere in t for p, t in tree.text.items()):
                 continue
+            if path in tree.text.get("tests/run", ""):
+                continue
             imported = path.endswith(".py") and any(
                 re.search(rf"^\s*(?:from|import)\s+{re.escape(stem)}\b", t, re.M)
                 for p, t in tree.text.items() if p.endswith(".py") and p != path)

@@ -17,6 +17,9 @@ add_executable(store-test disk/store_contract_test.cc disk/store_fixture.cc disk
                disk/rocks_store_test.cc disk/damage_test.cc disk/older_format_test.cc disk/raw_database.cc disk/child.cc
                disk/power_cut_test.cc disk/patches_test.cc disk/shared_blocks_test.cc)
 target_link_libraries(store-test PRIVATE kinfs_rocks_store GTest::gtest Threads::Threads)
+if(CMAKE_CROSSCOMPILING)  # it starts itself
+  target_compile_definitions(store-test PRIVATE KINFS_EMULATOR="${CMAKE_CROSSCOMPILING_EMULATOR}")
+endif()
 gtest_discover_tests(store-test PROPERTIES TIMEOUT 300)
 
 # Values that merge: pure functions.

@@ -153,6 +153,10 @@ Child::Child(const std::string& role, const std::string& argument) {
     ::close(ends[0]);
     if (ends[1] != kReports && ::dup2(ends[1], kReports) < 0) ::_exit(126);
     ::execl("/proc/self/exe", "store-test", ("--child=" + role).c_str(), argument.c_str(), nullptr);
+#ifdef KINFS_EMULATOR
+    ::execlp(KINFS_EMULATOR, KINFS_EMULATOR, std::filesystem::read_symlink("/proc/self/exe").c_str(),
+             ("--child=" + role).c_str(), argument.c_str(), nullptr);
+#endif
     ::_exit(127);
   }
   ::close(ends[1]);
