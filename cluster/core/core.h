@@ -333,7 +333,7 @@ class Core {
   NodeMeta start(Only<Node>, const std::optional<NodeMeta>& stored, bool has_resumed);
   void set_time(Only<Node>, Time time);
   void begin_round(Only<Node> node, Time time) {
-    dots.runs(time.real_ms());
+    dots.runs(time);
     set_time(node, time);
     ++round_;
     failures_.clear();

@@ -33,8 +33,8 @@ NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfi
   next_ = std::max(trusts_disk ? 1 : least_at(wall_ms), saturated(meta_.counter_reserved));
   next_ =
       std::max(next_, meta_.counter_erased);  // which may be on the disk before a reservation that follows observe()
-  known_before_ = std::max<std::uint64_t>(1, stored ? stored->counter_reserved : 0);
-  first_ = next_;
+  note_skipped(std::max<std::uint64_t>(1, stored ? stored->counter_reserved : 0));
+  wall_ahead_ms_ = wall_ms - now.real_ms();
   vouches_for_erased_ = config.bug == PlantedBug::kVouchForErasedDots;
   vouches_for_all_ = config.bug == PlantedBug::kVouchForLostDots;
   // Also where nothing was lost: others may have taken an exclusive put that was not saved here yet.
@@ -46,9 +46,19 @@ NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfi
   return meta_;
 }
 
-void DotSource::runs(std::int64_t mono_ms) {
-  const auto ran_ms = std::max<std::int64_t>(0, mono_ms - started_ms_);
+void DotSource::note_skipped(std::uint64_t first) {
+  if (first < next_) skipped_.add({meta_.node, first - 1, next_ - 1});
+}
+
+void DotSource::runs(Time now) {
+  const auto ran_ms = std::max<std::int64_t>(0, now.real_ms() - started_ms_);
   meta_.age_ms = std::max(meta_.age_ms, age_before_ + static_cast<std::uint64_t>(ran_ms));
+  const bool has_started = next_ != 0;
+  if (!has_started || now.wall_ms - now.real_ms() < wall_ahead_ms_ + kClockAheadMs) return;
+  wall_ahead_ms_ = now.wall_ms - now.real_ms();
+  const auto unused = next_;
+  observe(least_at(now.wall_ms));
+  note_skipped(unused);
 }
 
 NodeMeta DotSource::erases(Shard shard) {

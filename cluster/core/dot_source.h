@@ -5,6 +5,9 @@
 // that the wall clock gives (least_at). So a directory that was emptied, or restored from an older copy, does not use
 // the numbers of its former life again, as long as the clock did not go back. If the clock did, a counter of this node
 // that a peer has seen, and this node has not made, moves it past that counter (observe).
+//
+// A machine without a battery for its clock starts at about the time of its disk, also with an older copy. So the
+// counters also follow a wall clock that is set forward later.
 #pragma once
 
 #include <algorithm>
@@ -77,7 +80,7 @@ class DotSource {
   /// record.
   void lacks_all();
   /// Whether an earlier start made the dot with that counter, and this disk does not know it.
-  bool is_of_lost_start(std::uint64_t counter) const { return counter >= known_before_ && counter < first_; }
+  bool is_of_lost_start(std::uint64_t counter) const { return skipped_.covers(meta_.node, counter); }
   /// Sets the partitions in which rows may be missing, and returns the record to save. Blocks may be missing still.
   NodeMeta with_incomplete(Only<Core>, const Bytes& partitions) {
     meta_.incomplete = partitions.empty() ? kBlocksAlone : partitions;
@@ -98,7 +101,8 @@ class DotSource {
   }
   /// How long this node has run on its directory (NodeMeta). Never 0; a start that was not clean loses a little of it.
   std::uint64_t age_ms() const { return meta_.age_ms; }
-  void runs(std::int64_t mono_ms);
+  /// Tells the time. After a step of the wall clock, there is no dot until the record of extend() is on disk.
+  void runs(Time now);
   /// Sets the members, and returns the record to save.
   NodeMeta with_members(Only<Membership>, Layouts layouts, std::vector<Member> members) {
     meta_.layouts = std::move(layouts);
@@ -138,12 +142,15 @@ class DotSource {
  private:
   inline static const Bytes kBlocksAlone = Bytes(1, '\0');  // of NodeMeta::incomplete
 
+  void note_skipped(std::uint64_t first);
+
   NodeMeta meta_;
   std::uint64_t next_ = 0;
 
   std::unordered_map<std::uint16_t, std::uint64_t> erased_;
   std::uint64_t durable_ = 0;
-  std::uint64_t known_before_ = 0, first_ = 0;  // this disk knows no dots from the first up to the second
+  IntervalSet<NodeId> skipped_;     // counters that this start has passed over for the clock
+  std::int64_t wall_ahead_ms_ = 0;  // of real_ms(), when the counters last followed the clock
   bool lacked_all_ = false;
   bool nothing_lost_ = false;
   std::uint64_t age_before_ = 1;     // age_ms at the start
