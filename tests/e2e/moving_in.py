@@ -208,6 +208,27 @@ class Importing(Moving):
             self.assertEqual(running.end(), DONE)
         self.assertEqual(self.versions(laptop, "list"), [b"server", b"laptop"])
 
+    def test_late_ignored_files_and_private_attributes_stay_here(self):
+        server, laptop = self.server, self.laptop
+        for host in (server, laptop):
+            fill(host.path(SHARED), {".gitignore": ".env", "folder/equal": ""})
+        self.init(server, "--mount", SHARED, "--import")
+        laptop.must("sh", "-ec", f"cd {SHARED}/folder; chmod 700 .; chgrp 7 .; setfattr -n user.origin -v secret equal")
+        command = self.joining()
+        with Running([*laptop.enter, *command]) as running:
+            running.expect("Keep ignored")
+            running.type("n\n")
+            running.expect("by this plan")
+            write(laptop.path(ASIDE + "/.env"), "secret")
+            running.type("y\n")
+            self.assertEqual(running.end(), ATTENTION)
+        self.assertNotIn(".env", os.listdir(laptop.path(SHARED)))
+        self.says(laptop.run(*command, "--share-ignored"), ATTENTION, "folder is more private")
+        self.assertEqual(os.listxattr(self.on(laptop, "folder/equal")), [])
+        os.chmod(self.on(laptop, "folder"), 0o700)
+        self.says(laptop.run(*command, "--share-ignored"), DONE)
+        self.assertEqual(os.listxattr(self.on(laptop, "folder/equal")), ["user.origin"])
+
     def test_a_resumed_init_exposes_nothing(self):
         server, command = self.server, ["kinfs", "init", "--mount", SHARED, "--import"]
         secrets = {".env", "mode/open/a", "group/a", "acl/a"}
@@ -216,9 +237,9 @@ class Importing(Moving):
         with contextlib.ExitStack() as busy:
             for name in secrets:
                 busy.enter_context(open(self.on(server, name), "ab"))
-            with Running([*server.enter, "sh", "-c", " ".join(command) + " >/srv/log"]) as script:
+            with Running([*server.enter, "sh", "-c", " ".join(command) + " 2>/srv/log"]) as script:
                 self.assertEqual(script.end(), ATTENTION)
-                script.expect("imported as shared")
+        self.assertIn(b"imported as shared", read(server.path("/srv/log")))
         server.must("sh", "-ec", f"cd {SHARED}; chmod 755 mode group; setfacl -b acl")
         with open(server.path(ASIDE + "/.env"), "ab"):
             self.says(server.run(*command), ATTENTION, *(f"{one} is more private" for one in ("mode", "group", "acl")))

@@ -12,6 +12,7 @@
 #include <map>
 #include <sstream>
 
+#include "fs/format/acl.h"
 #include "fs/format/file_time.h"
 #include "fs/format/xattrs.h"
 #include "storage/base/printable.h"
@@ -72,10 +73,11 @@ Result<void> copy_xattrs(const OpenPath& from, const OpenPath& to) {
   return {};
 }
 
+/// Returns the ACL as it would be with mode 0777; empty if there is none.
 std::string access_acl_of(const OpenPath& folder) {
   std::string value(XATTR_SIZE_MAX, '\0');
   const auto size = ::fgetxattr(folder.fd(), fs::kAccessAcl, value.data(), value.size());
-  return value.substr(0, static_cast<std::size_t>(std::max<ssize_t>(size, 0)));
+  return size > 0 ? fs::acl_of({ACCESSPERMS, value.substr(0, static_cast<std::size_t>(size))}) : "";
 }
 
 bool is_open_to_all(const OpenPath& folder) {
@@ -129,25 +131,28 @@ Result<std::string> differing_attribute(const OpenPath& original, const OpenPath
 bool is_as_closed(const OpenPath& from, const OpenPath& to) {
   const auto a = from.status();
   const auto b = to.status();
-  return a && b && a->st_uid == b->st_uid && a->st_gid == b->st_gid && (b->st_mode & ~a->st_mode & 077) == 0 &&
-         access_acl_of(from) == access_acl_of(to);
+  if (!a || !b || a->st_uid != b->st_uid) return false;
+  return (b->st_mode & 077) == 0 ||
+         (a->st_gid == b->st_gid && (b->st_mode & ~a->st_mode & 077) == 0 && access_acl_of(from) == access_acl_of(to));
 }
 
 Result<void> check_keeps_private(const OpenPath& from, const OpenPath& to) {
   if (is_open_to_all(from) || is_as_closed(from, to)) return {};
   // The copy of a user without root has another owner.
   const auto attribute = differing_attribute(from, to);
-  if (attribute && (attribute->empty() || *attribute == kDifferingTime)) return {};
+  if (attribute && (attribute->empty() || *attribute == kDifferingTime) && access_acl_of(from) == access_acl_of(to))
+    return {};
   return fail(Errc::kRefused, fmt::format("{} is more private than {}; give both the same owner, group, mode and ACL",
                                           printable(from.path()), printable(to.path())));
 }
 
-Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to) {
+Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to, const Result<void>& allowed) {
   auto all = read_xattrs(from);
   if (!all) return pass(std::move(all));
   const auto path = path_by_descriptor(to);
   for (const auto& [name, value] : *all) {
     if (!name.starts_with("user.") || ::getxattr(path.c_str(), name.c_str(), nullptr, 0) >= 0) continue;
+    if (!allowed) return allowed;
     if (::setxattr(path.c_str(), name.c_str(), value.data(), value.size(), XATTR_CREATE) != 0)
       return failure_at("copy the attributes of", from.path());
   }

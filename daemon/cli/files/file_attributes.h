@@ -23,8 +23,9 @@ Result<void> copy_attributes(const OpenPath& from, const FileStatus& st, const O
 Result<std::string> differing_attribute(const OpenPath& original, const OpenPath& copy);
 /// That function returns this only if nothing else differs.
 inline constexpr const char* kDifferingTime = "time of modification";
-/// Gives `to` the extended attributes "user.*" of `from` that it lacks.
-Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to);
+/// Gives `to` the extended attributes "user.*" of `from` that it lacks. If there are any, an error in `allowed` is
+/// returned instead.
+Result<void> add_user_xattrs(const OpenPath& from, const OpenPath& to, const Result<void>& allowed);
 /// Whether folder `to` lets nobody in whom `from` keeps out.
 bool is_as_closed(const OpenPath& from, const OpenPath& to);
 /// Fails with kRefused if files from folder `from` could reach more users in folder `to`.

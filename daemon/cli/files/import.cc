@@ -109,7 +109,7 @@ Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step s
   const bool is_copy = is_all_new() || made_.contains(to.path());
   if (step == &FolderImport::copy && is_copy) undo_writable(from, to);
   // The mode of a mount point says nothing about early files.
-  if (step == &FolderImport::copy && may_add_ && (source_ == Source::kFolder || &to != &to_))
+  if (step != &FolderImport::remove && may_add_ && (source_ == Source::kFolder || &to != &to_))
     may_add_ = check_keeps_private(from, to);
   auto own = from.status();
   if (!own) return pass(std::move(own));
@@ -137,7 +137,7 @@ Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step s
   if (step != &FolderImport::verify) return {};
   if (::fsync(to.fd()) != 0) return failure_at("sync", to.path());
   if (is_copy) return check_attributes(from, ".", to);
-  return plan_ != nullptr ? add_user_xattrs(from, to) : Result<void>();
+  return plan_ != nullptr ? add_user_xattrs(from, to, may_add_) : Result<void>();
 }
 
 Result<void> FolderImport::descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step) {
@@ -231,7 +231,7 @@ Result<void> FolderImport::verify(const OpenPath& from, const std::string& name,
   } else {
     auto original = from.open(name, O_PATH), present = to.open(*twin, O_PATH);
     if (!original || !present) return pass(std::move(original ? present : original));
-    if (auto added = add_user_xattrs(*original, *present); !added) return added;
+    if (auto added = add_user_xattrs(*original, *present, may_add_); !added) return added;
   }
   verified_[from.path_of(name)] = stamp_of(st);
   count_.add(1, st.st_size);

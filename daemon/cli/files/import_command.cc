@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "daemon/cli/common/terminal.h"
 #include "daemon/cli/files/import.h"
 #include "daemon/cli/files/import_seed.h"
@@ -15,6 +17,12 @@ Error ignored_files_need_consent() {
           "--share-ignored to share all"};
 }
 
+std::set<std::string> paths_of(const IgnoredFiles& ignored) {
+  std::set<std::string> out(ignored.others.begin(), ignored.others.end());
+  out.insert(ignored.folders.begin(), ignored.folders.end());
+  return out;
+}
+
 bool is_only_host(const std::string& mount) {
   const auto status = Session::through_mount(mount).admin("status");
   return status && status->value("hosts", Json::array()).size() == 1;
@@ -22,11 +30,7 @@ bool is_only_host(const std::string& mount) {
 
 }  // namespace
 
-bool ImportCommand::asks() const {
-  // A script of an earlier release may send the output of init elsewhere, so that nobody would see a question.
-  const bool is_unseen = options_.is_first && (::isatty(STDOUT_FILENO) == 0 || ::isatty(STDERR_FILENO) == 0);
-  return !options_.yes && ::isatty(STDIN_FILENO) != 0 && !is_unseen;
-}
+bool ImportCommand::asks() const { return !options_.yes && ::isatty(STDIN_FILENO) != 0; }
 
 Result<void> ImportCommand::confirm(const std::string& folder) {
   if (options_.shares_ignored) return {};
@@ -39,7 +43,9 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
   print_paths("These files are ignored, but kinfs would share them with all hosts", found.others, SIZE_MAX);
   (void)std::fflush(stdout);
   const bool needs_consent = !found.others.empty() || !found.troubles.empty();
-  if (asks()) {
+  listed_ = paths_of(found);
+  // A script of an earlier release may send the messages of init elsewhere, so that nobody would see a question.
+  if (asks() && (!options_.is_first || ::isatty(STDERR_FILENO) != 0)) {
     const auto stop = fail(Errc::kCancelled, "nothing was imported; move the files that must not be shared out of " +
                                                  printable(folder) + ", and run the command again");
     const bool makes_local =
@@ -87,12 +93,18 @@ int ImportCommand::run(const std::string& originals, const std::string& mount) {
         "note: all ignored files are imported as shared. Before you invite a host, remove each secret, and run `kinfs "
         "forget` for it");
   }
-  if (options_.is_first && is_only_host(mount)) return import_folder(*from, *to, local_, nullptr);
-  if (const int code = seed_from(*from, mount); code != kExitDone) return stop(code);
-  const auto plan = agreed_plan(*from, *to);
-  if (!plan) return stop(kExitAttention);
-  const int code = import_folder(*from, *to, local_, &*plan);
-  if (code == kExitDone && plan->newer.size() + plan->older.size() != 0)
+  std::optional<ImportPlan> plan;
+  if (!options_.is_first || !is_only_host(mount)) {
+    if (const int code = seed_from(*from, mount); code != kExitDone) return stop(code);
+    plan = agreed_plan(*from, *to);
+    if (!plan) return stop(kExitAttention);
+  }
+  if (!options_.shares_ignored && !lacks_consent_ && !std::ranges::includes(listed_, paths_of(find_ignored(*from)))) {
+    complain("the folder has got more ignored files meanwhile; the next run lists them");
+    return stop(kExitAttention);
+  }
+  const int code = import_folder(*from, *to, local_, plan ? &*plan : nullptr);
+  if (code == kExitDone && plan && plan->newer.size() + plan->older.size() != 0)
     fmt::print(
         "`kinfs conflicts` lists the files that differ, and `kinfs resolve` keeps one version of each. Do that "
         "before\n`git add`: git does not ignore the sibling of an ignored file.\n");

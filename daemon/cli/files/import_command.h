@@ -27,7 +27,8 @@ class ImportCommand : public Importer {
 
   const ImportOptions& options_;
   IgnoredFiles local_;  // empty if all is to be shared
-  bool lacks_consent_ = false;  // to share ignored files
+  std::set<std::string> listed_;  // the ignored paths that confirm() has printed
+  bool lacks_consent_ = false;    // to share ignored files
 };
 
 }  // namespace kinfs::daemon
