@@ -6,6 +6,7 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  workflow_dispatch:  # builds the files too, but makes no draft
 
 permissions:
   contents: read
@@ -25,6 +26,7 @@ jobs:
         include:
           - {debian: 12, command: .ci/run}
           - {debian: 13, command: tests/run}
+          - {debian: 12, command: tests/run --sanitize}  # .ci/run leaves the sanitizers out on a slow machine
     container:
       image: debian:${{ matrix.debian }}
       # The tests need FUSE, namespaces and new loop devices, and a process that reaps orphans.
@@ -35,6 +37,8 @@ jobs:
           apt-get -q update
           apt-get -qy install --no-install-recommends ca-certificates git
           git config --system safe.directory "$PWD"
+      - name: Randomize addresses no more than the sanitizers of g++ 12 can bear
+        run: echo 28 >/proc/sys/vm/mmap_rnd_bits
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0  # tests/lint compares with an earlier commit
@@ -42,7 +46,7 @@ jobs:
       - run: ${{ matrix.command }}
 
   build:
-    if: github.ref_type == 'tag'
+    if: github.ref_type == 'tag' || github.event_name == 'workflow_dispatch'
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 120
@@ -51,7 +55,9 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5
-      - run: packaging/build-release --tag "$GITHUB_REF_NAME"
+      - run: packaging/build-release ${TAG:+--tag "$TAG"}
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
       - uses: actions/upload-artifact@v4
         with:
           name: dist
@@ -59,6 +65,7 @@ jobs:
           if-no-files-found: error
 
   draft:
+    if: github.ref_type == 'tag'
     needs: build
     runs-on: ubuntu-24.04
     permissions:

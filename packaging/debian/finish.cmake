@@ -2,7 +2,8 @@
 # become the packages.
 function(finish component package)
   set(root "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/${component}/usr/share")
-  configure_file("${CPACK_KINFS_PACKAGING}/debian/changelog" "${root}/doc/${package}/changelog" COPYONLY)
+  configure_file("${CPACK_KINFS_PACKAGING}/debian/changelog" "${root}/doc/${package}/changelog" COPYONLY
+                 NO_SOURCE_PERMISSIONS)
   file(GLOB_RECURSE pages "${root}/man/*" "${root}/doc/${package}/changelog")
   execute_process(COMMAND gzip -9 -n ${pages} COMMAND_ERROR_IS_FATAL ANY)
 endfunction()
