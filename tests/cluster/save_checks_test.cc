@@ -77,7 +77,7 @@ TEST_F(SaveChecks, AKeeperErasesOnlyRemovedRows) {
 
 TEST_F(SaveChecks, AnOwnerKeepsABlockThatIsYoungOrHasNoAge) {
   const std::uint64_t after_ms = config.reclaim_after_ms;
-  core.dots.runs(static_cast<std::int64_t>(2 * after_ms));
+  core.dots.runs({.mono_ms = static_cast<std::int64_t>(2 * after_ms)});
   const auto old_at = core.age_ms() - after_ms;
   expect_refused({.erase_blocks = {add_block("young", old_at + 1)}}, "put lately");
   expect_refused({.erase_blocks = {add_block("no age", 0)}}, "put lately");
@@ -85,7 +85,7 @@ TEST_F(SaveChecks, AnOwnerKeepsABlockThatIsYoungOrHasNoAge) {
 }
 
 TEST_F(SaveChecks, AnOwnerKeepsARootThatARowNames) {
-  core.dots.runs(std::int64_t{2} * config.reclaim_after_ms);
+  core.dots.runs({.mono_ms = std::int64_t{2} * config.reclaim_after_ms});
   const auto root = add_block("root", 1);
   TreeRef ref{{root.file_id, 0, root.hash}, key};
   ASSERT_TRUE(disk.apply({.put_refs = {ref}}));
