@@ -54,11 +54,17 @@ void DotSource::runs(Time now) {
   const auto ran_ms = std::max<std::int64_t>(0, now.real_ms() - started_ms_);
   meta_.age_ms = std::max(meta_.age_ms, age_before_ + static_cast<std::uint64_t>(ran_ms));
   const bool has_started = next_ != 0;
-  if (!has_started || now.wall_ms - now.real_ms() < wall_ahead_ms_ + kClockAheadMs) return;
-  wall_ahead_ms_ = now.wall_ms - now.real_ms();
-  const auto unused = next_;
-  observe(least_at(now.wall_ms));
-  note_skipped(unused);
+  if (has_started && now.wall_ms - now.real_ms() >= wall_ahead_ms_ + kClockAheadMs) {
+    wall_ahead_ms_ = now.wall_ms - now.real_ms();
+    skip_to_ = least_at(now.wall_ms);
+    meta_.counter_reserved = std::max(meta_.counter_reserved, skip_to_ + kBlock);
+    moved_ = true;
+  }
+  // The reservation comes first, so that no put is refused meanwhile.
+  if (next_ >= skip_to_ || durable_ <= skip_to_) return;
+  note_skipped(std::exchange(next_, skip_to_));
+  if (!vouches_for_all_) meta_.counter_floor = next_;
+  moved_ = true;
 }
 
 NodeMeta DotSource::erases(Shard shard) {

@@ -101,7 +101,7 @@ class DotSource {
   }
   /// How long this node has run on its directory (NodeMeta). Never 0; a start that was not clean loses a little of it.
   std::uint64_t age_ms() const { return meta_.age_ms; }
-  /// Tells the time. After a step of the wall clock, there is no dot until the record of extend() is on disk.
+  /// Tells the time. After a step of the wall clock, the counters follow once the record of extend() is on disk.
   void runs(Time now);
   /// Sets the members, and returns the record to save.
   NodeMeta with_members(Only<Membership>, Layouts layouts, std::vector<Member> members) {
@@ -151,6 +151,7 @@ class DotSource {
   std::uint64_t durable_ = 0;
   IntervalSet<NodeId> skipped_;     // counters that this start has passed over for the clock
   std::int64_t wall_ahead_ms_ = 0;  // of real_ms(), when the counters last followed the clock
+  std::uint64_t skip_to_ = 0;       // the counter of that moment
   bool lacked_all_ = false;
   bool nothing_lost_ = false;
   std::uint64_t age_before_ = 1;     // age_ms at the start
