@@ -27,7 +27,7 @@ target_link_libraries(kinfs_past PUBLIC kinfs_settle)
 add_library(kinfs_restore STATIC restore/archive.cc restore/last_removal.cc restore/wanted.cc restore/rights.cc
             restore/plan.cc restore/plan_files.cc restore/plan_removals.cc restore/restore.cc)
 target_link_libraries(kinfs_restore PUBLIC kinfs_past)
-target_compile_options(kinfs_restore PRIVATE ${KINFS_RUN_ONCE})
+target_compile_options(kinfs_restore PRIVATE ${KINFS_RUN_ONCE})  # so g++ 14 refuses the precompiled header
 
 # The calls of commands to a mount.
 add_library(kinfs_control STATIC control/channel.cc control/older_calls.cc control/service.cc)
@@ -52,4 +52,4 @@ target_sources(kinfs_fs PRIVATE merge/lock_files.cc mend/unit_choice.cc mend/uni
 target_sources(mount.kinfs PRIVATE mount/replay_gate.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_watch kinfs_malloc)
 
-kinfs_precompile(core kinfs_fs kinfs_past kinfs_restore kinfs_control kinfs_fuse mount.kinfs)
+kinfs_precompile(core kinfs_fs kinfs_past kinfs_control kinfs_fuse mount.kinfs)
