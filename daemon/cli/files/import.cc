@@ -43,7 +43,7 @@ class FolderImport {
   bool is_copy_at(const std::string& path) const { return plan_ == nullptr || made_.contains(path); }
   bool is_all_new() const { return source_ == Source::kFolder && plan_ == nullptr; }
   Result<void> apply_rules(const OpenPath& to) const;
-  Result<void> copy_folder(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
+  Result<void> copy_folder(const OpenPath& from, const std::string& name, const OpenPath& to);
   Result<void> check_links(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to);
   Result<void> walk(const OpenPath& from, const OpenPath& to, Step step);
   Result<void> descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step);
@@ -150,8 +150,7 @@ Result<void> FolderImport::descend(const OpenPath& from, const std::string& name
   return done;
 }
 
-Result<void> FolderImport::copy_folder(const OpenPath& from, const std::string& name, const FileStatus& st,
-                                       const OpenPath& to) {
+Result<void> FolderImport::copy_folder(const OpenPath& from, const std::string& name, const OpenPath& to) {
   if (!to.status(name)) {
     if (!may_add_) return may_add_;
     made_.insert(to.path_of(name));
@@ -166,7 +165,7 @@ Result<void> FolderImport::copy_folder(const OpenPath& from, const std::string& 
 
 Result<void> FolderImport::copy(const OpenPath& from, const std::string& name, const FileStatus& st,
                                 const OpenPath& to) {
-  if (S_ISDIR(st.st_mode)) return copy_folder(from, name, st, to);
+  if (S_ISDIR(st.st_mode)) return copy_folder(from, name, to);
   if (S_ISREG(st.st_mode)) {
     if (auto file = open_unwritten(from, name); !file) return pass(std::move(file));
   }
