@@ -7,6 +7,7 @@ The emulator of single programs would not do: it passes no unknown ioctl on, and
 """
 import glob
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -54,8 +55,10 @@ class Arm64(unittest.TestCase):
         """Only unpacks the packages, since this machine cannot run their scripts. Returns the kernel's file."""
         (package,) = glob.glob(f"{DIST}/kinfs_*_{system}_arm64.deb")
         (archive,) = glob.glob(f"{DIST}/kinfs-*-arm64.tar.gz")
+        needed = re.sub(r"\(.*?\)|\s", "", must("dpkg-deb", "--field", package, "Depends").decode())
         must("unshare", "--mount", "mmdebstrap", "--variant=extract", "--architectures=arm64",
-             f"--include={TOOLS},{kernel}", f"--include={package}", release, root, timeout=900)
+             f"--include={TOOLS},{kernel},{needed}", release, root, timeout=900)
+        must("dpkg-deb", "--extract", package, root)
         (modules,) = glob.glob(root + "/lib/modules/*")
         for module in glob.glob(modules + "/**/*.ko*", recursive=True):
             if not os.path.basename(module).startswith(MODULES):
