@@ -1,9 +1,12 @@
 """Boots Debian for arm64 in qemu. There the package opens the data of each release and answers system calls, and the
 archive shares files with a host of this machine.
 
-    arm64.py DIST      DIST has the files of packaging/build-release; needs a mirror of Debian
+    arm64.py DIST NET-TEST      needs a mirror of Debian
 
-The emulator of single programs would not do: it passes no unknown ioctl on, and has the page size of this machine.
+DIST has the files of packaging/build-release. NET-TEST is the program net_test, built for Debian 13 on arm64.
+
+The emulator of single programs would not do: it passes no unknown ioctl or socket option on, and has the page size of
+this machine.
 """
 import glob
 import os
@@ -18,7 +21,7 @@ from hosts import SHARED, Hosts
 from lab import must, read, write
 from sample_tree import described, plant
 
-DIST = os.path.abspath(sys.argv.pop(1))
+DIST, NET_TEST = os.path.abspath(sys.argv.pop(1)), sys.argv.pop(1)
 TOOLS = "base-files,bash,coreutils,dash,diffutils,iproute2,kmod,libc-bin,mount,python3,util-linux"
 MODULES = ("fuse.", "virtio", "net_failover.", "failover.")
 INIT = f"""#!/bin/sh
@@ -35,11 +38,13 @@ ip route add default via 10.0.2.2
 uname -rm
 test "$(getconf PAGESIZE)" = "$PAGE_BYTES"
 
+test ! -e /net_test || /net_test --gtest_filter='TwoWithLanes.*'
 python3 /e2e/older_release.py OlderData
-python3 /e2e/calls.py
+python3 /e2e/calls.py -k contents -k attributes -k siblings  # many programs at once would take too long here
 
 rm /usr/bin/kinfs /usr/sbin/kinfsd /usr/sbin/mount.kinfs
 PATH=/opt/bin:$PATH
+mkdir -p /srv
 kinfs join "$(cat /invitation)" --name arm --mount {SHARED}
 cd {SHARED}
 cp -a tree copy
@@ -67,6 +72,8 @@ class Arm64(unittest.TestCase):
         os.makedirs(root + "/opt", exist_ok=True)
         must("tar", "-C", root + "/opt", "--strip-components=1", "-xf", archive)
         shutil.copytree(os.path.dirname(os.path.abspath(__file__)), root + "/e2e")
+        if system == "debian13":
+            shutil.copy(NET_TEST, root + "/net_test")
         write(root + "/etc/passwd", "root:x:0:0::/root:/bin/sh\n")
         write(root + "/init", INIT)
         os.chmod(root + "/init", 0o755)
@@ -94,7 +101,8 @@ class Arm64(unittest.TestCase):
                 lines.append(line.decode(errors="replace").rstrip())
                 print(lines[-1], flush=True)
         self.assertTrue("all steps have passed" in lines, "a step has failed; see above")
-        self.assertEqual(described(top + "/copy"), described(top + "/tree"))
+        # A host that has joined later knows the times of folders only roughly.
+        self.assertEqual(described(top + "/copy", folder_times=False), described(top + "/tree", folder_times=False))
         self.assertTrue(read(top + "/large") == large[:300_000] + b"patch" + large[300_005:])
         host.must("sh", "-c", f"cd {SHARED} && sha256sum -c sum")
 
