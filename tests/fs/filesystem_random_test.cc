@@ -6,6 +6,7 @@
 // is played too: it goes on using a cached name's number until its time is over, or until it is told.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <map>
 #include <random>
@@ -187,7 +188,10 @@ class Random : public Hosts {
       may_go(before);
       tell(host, "mv " + from + " " + to + ": " + flat(moving) + ", over " + flat(before));
       for (auto& [who, lines] : host.seen) {
-        if (who.second == to) lines.insert(moving.begin(), moving.end());
+        // The saves of a process may have gone to this sibling. Then the move is a change on top of its version.
+        const bool is_on_top = row_of(who.second) == row_of(to) && to != row_of(to) && !before.empty() &&
+                               std::ranges::includes(lines, before);
+        if (who.second == to || is_on_top) lines.insert(moving.begin(), moving.end());
       }
     }
     host.dentries.erase(from);
@@ -202,7 +206,10 @@ class Random : public Hosts {
       case 2: case 3: case 4: return save(host, some_name(host));
       case 5: case 6: return append(host, some_name(host));
       case 7: return remove(host, some_name(host));
-      case 8: return move(host, some_name(host), some_name(host));
+      case 8: {
+        const auto from = some_name(host);  // the order of two arguments would depend on the processor
+        return move(host, from, some_name(host));
+      }
       case 9: return later(static_cast<std::int64_t>(draw(1500)));
       case 10:
         if (draw(2) != 0) return;
