@@ -88,7 +88,7 @@ class TwoWithLanes : public testing::Test {
       ASSERT_LT(EventLoop::mono_ms(), until_ms);
       const auto answers = a.count();
       for (int i = 0; i < 16; ++i) send_block();
-      ASSERT_TRUE(a.wait_for(answers + 16));
+      ASSERT_TRUE(a.wait_for(answers + 16, std::chrono::milliseconds(until_ms - EventLoop::mono_ms())));
     }
   }
   void expect_silence() {
