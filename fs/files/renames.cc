@@ -283,6 +283,12 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
 
 /// Says under the old name where the file is, whatever is there now: a mender takes that to the new name.
 Task<Result<bool>> Renames::leave_to_menders(Ends ends) {
+  // Another program may have removed or replaced this call's first pointer, and dropped its link. A second one would
+  // bring the name back without a link.
+  if (const auto body = ends.linking ? shared_.rows.known(ends.to.at) : nullptr;
+      body && body->view.has_link(ends.linking->new_pointer.file_id) &&
+      !body->view.has_link(ends.linking->old_pointer.file_id))
+    ends.linking.reset();
   auto removal = this->removal(ends);
   // If this call has taken an earlier marker back, the moved version is here again. It may be so as a new file, which
   // menders leave. No other call of this mount can have put it: this one has the row's lock.
