@@ -84,11 +84,13 @@ class TwoWithLanes : public testing::Test {
   void use_lane() {
     const auto wanted = a.counters().sent_on_lanes + 32;
     const auto until_ms = EventLoop::mono_ms() + 40'000;
+    const char* slack = std::getenv("KINFS_SLACK");  // an emulated machine sets it
+    const auto most = std::chrono::seconds(10) * (slack != nullptr ? std::stoi(slack) : 1);
     while (a.counters().sent_on_lanes < wanted) {
       ASSERT_LT(EventLoop::mono_ms(), until_ms);
       const auto answers = a.count();
       for (int i = 0; i < 16; ++i) send_block();
-      ASSERT_TRUE(a.wait_for(answers + 16, std::chrono::milliseconds(until_ms - EventLoop::mono_ms())));
+      ASSERT_TRUE(a.wait_for(answers + 16, most));
     }
   }
   void expect_silence() {
