@@ -95,9 +95,12 @@ class Api(http_lab.HttpTest):
         for header in ('If-Match : "x"', 'If-Match\t: "x"', 'If Match: "x"', "If-Match:", "If-Match: ,", 'If-Match: "x',
                        "If-Match:\r\n x", f"If-Match: {tag} x", f"If-Match: *, {tag}", "If-None-Match: x",
                        "If-Match: ab\r\n cd", "Kinfs-Context: ab\r\n cd", "If-Match: ab\r\n -cd",
-                       ': x\r\nIf-Match: "x"', ':\r\nIf-Match: "x"',
+                       ': x\r\nIf-Match: "x"', ':\r\nIf-Match: "x"', ':\nIf-Match: "x"', 'A: b\n:\r\nIf-Match: "x"',
+                       '\0x\r\nIf-Match: "x"',
                        "Kinfs-Context : none", 'If-None-Match: "*"', f'If-None-Match: {tag[:-4]}"', 'If_Match: "x"'):
             self.assertRegex(self.raw("DELETE /v1/kv/m", header), rb"^HTTP/1.1 400", header)
+        for header in ("A:", "A: b  ", "A: b\nC: d"):
+            self.assertRegex(self.raw("GET /v1/kv/m", header), rb"^HTTP/1.1 200", header)
         self.assertEqual(self.ask(1, "GET", "kv/m", status=200, If_None_Match="", Kinfs_Context_Id="1").body, b"x")
 
     def test_keys_are_listed_in_pages(self):

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <malloc.h>
 #include <microhttpd.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
@@ -89,7 +90,11 @@ bool is_head_misread(MHD_Connection* handle, const char* method, const char* ver
   const auto* end = method + size->header_size;
   if (std::ranges::any_of(fields, [&](const auto& one) { return one.first < method || one.first >= end; })) return true;
   const auto line_end_bytes = fields.front().first - (version + std::strlen(version));
-  return end - fields.back().second > 2 * line_end_bytes;
+  if (end - fields.back().second > 2 * line_end_bytes) return true;
+  // A colon becomes a zero, as CR and LF do. The only trace of ":\n" is a pointer to it in the library's connection.
+  std::vector<const char*> words(::malloc_usable_size(handle) / sizeof(const char*));
+  std::memcpy(words.data(), handle, words.size() * sizeof(const char*));
+  return std::ranges::any_of(words, [&](const char* word) { return word > fields.back().second && word < end; });
 }
 
 /// Sends `response` past the library, as the last bytes of a connection.
