@@ -85,6 +85,12 @@ bool has_full_group(ByteView acl) {
   return false;
 }
 
+std::uint32_t permissions_of_all(const Rights& rights) {
+  auto out = rights.mode & 07;
+  for (const auto& [who, permissions] : group_class_of(rights)) out &= permissions;
+  return out;
+}
+
 Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask) {
   Rights out{~umask & 0777, {}};
   if (default_acl != nullptr) out = rights_of(*default_acl).value_or(out);

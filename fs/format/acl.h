@@ -21,6 +21,8 @@ Result<Rights> rights_of(ByteView acl);
 Bytes acl_of(const Rights& rights);
 /// Whether some group has all permissions in `acl`, before its mask.
 bool has_full_group(ByteView acl);
+/// Returns the permissions, from 0 to 7, that everybody but the owner has.
+std::uint32_t permissions_of_all(const Rights& rights);
 /// Returns the rights of a file that is made with `mode`. `default_acl` is that of its directory, or null.
 Rights inherit(const Bytes* default_acl, std::uint32_t mode, std::uint32_t umask);
 /// Returns `rights` with no more permissions for the file's group than others have. Named entries stay.

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/limits.h>
-#include <linux/posix_acl_xattr.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -83,12 +82,7 @@ std::string access_acl_of(const OpenPath& folder) {
 bool is_open_to_all(const OpenPath& folder) {
   constexpr unsigned kListAndEnter = S_IROTH | S_IXOTH;
   const auto mode = folder.status().value_or(FileStatus{}).st_mode;
-  unsigned of_all = mode & mode >> 3;
-  const auto acl = access_acl_of(folder);
-  for (auto at = sizeof(posix_acl_xattr_header) + offsetof(posix_acl_xattr_entry, e_perm); at < acl.size();
-       at += sizeof(posix_acl_xattr_entry))
-    of_all &= static_cast<unsigned char>(acl[at]);
-  return (of_all & kListAndEnter) == kListAndEnter;
+  return (fs::permissions_of_all({mode, access_acl_of(folder)}) & kListAndEnter) == kListAndEnter;
 }
 
 }  // namespace
