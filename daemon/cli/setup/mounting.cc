@@ -114,7 +114,8 @@ Result<int> mount_over_early_files(const std::vector<std::string>& command, cons
   if (code && *code == kExitDone) {
     complain(fmt::format("taking in the files that were put into {} while it was not mounted", printable(directory)));
     wait_until(kFirstListingMs, [&] { return mount_answers(directory, kFirstListingMs); });
-    options.importer(*aside, directory);
+    if (options.importer(*aside, directory) != kExitDone)
+      complain(fmt::format("no later mount takes these files in; move them out of {} yourself", printable(*aside)));
   } else if (::rename(aside->c_str(), directory.c_str()) != 0) {
     complain(fmt::format("the files of {} are now in {}", printable(directory), printable(*aside)));
   }
