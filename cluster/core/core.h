@@ -95,7 +95,13 @@ class TreeRefs;
 class Core {
  public:
   Core(NodeConfig c, const Reader& s, std::uint64_t seed)
-      : config(std::move(c)), store(s), rest(config.rest_after_ms), placement_(config), peers_(config), random_(seed) {}
+      : config(std::move(c)),
+        store(s),
+        rest(config.rest_after_ms),
+        dots(~seed),
+        placement_(config),
+        peers_(config),
+        random_(seed) {}
 
   const NodeConfig config;
   const Reader& store;

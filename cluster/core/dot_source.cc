@@ -12,7 +12,7 @@ namespace {
 constexpr std::uint64_t kClockRoom = 16ull << 16;
 constexpr std::uint64_t kClockStep = 1000ull << 16;
 
-std::uint64_t saturated(std::uint64_t counter) { return std::min(counter, kMaxSequenceNumber); }
+std::uint64_t saturated(std::uint64_t counter) { return std::min(counter, Dot::kFirstUndated); }
 }  // namespace
 
 NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfig& config, Time now, bool has_blocks) {
@@ -33,8 +33,11 @@ NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfi
   next_ = std::max(trusts_disk ? 1 : least_at(wall_ms), saturated(meta_.counter_reserved));
   next_ =
       std::max(next_, meta_.counter_erased);  // which may be on the disk before a reservation that follows observe()
-  note_skipped(std::max<std::uint64_t>(1, stored ? stored->counter_reserved : 0));
-  wall_ahead_ms_ = wall_ms - now.real_ms();
+  const bool trusts_clock =
+      (now.is_wall_set && next_ == least_at(wall_ms)) || config.bug == PlantedBug::kCountByUnsetClock;
+  if (!trusts_disk && !trusts_clock) leap();
+  skipped_from_ = std::max<std::uint64_t>(1, meta_.counter_reserved);
+  started_at_ = next_;
   vouches_for_erased_ = config.bug == PlantedBug::kVouchForErasedDots;
   vouches_for_all_ = config.bug == PlantedBug::kVouchForLostDots;
   // Also where nothing was lost: others may have taken an exclusive put that was not saved here yet.
@@ -46,25 +49,11 @@ NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfi
   return meta_;
 }
 
-void DotSource::note_skipped(std::uint64_t first) {
-  if (first < next_) skipped_.add({meta_.node, first - 1, next_ - 1});
-}
+void DotSource::leap() { next_ = saturated(next_ + random_() % kLongestLeap); }
 
 void DotSource::runs(Time now) {
   const auto ran_ms = std::max<std::int64_t>(0, now.real_ms() - started_ms_);
   meta_.age_ms = std::max(meta_.age_ms, age_before_ + static_cast<std::uint64_t>(ran_ms));
-  const bool has_started = next_ != 0;
-  if (has_started && now.wall_ms - now.real_ms() >= wall_ahead_ms_ + kClockAheadMs) {
-    wall_ahead_ms_ = now.wall_ms - now.real_ms();
-    skip_to_ = least_at(now.wall_ms);
-    meta_.counter_reserved = std::max(meta_.counter_reserved, skip_to_ + kBlock);
-    moved_ = true;
-  }
-  // The reservation comes first, so that no put is refused meanwhile.
-  if (next_ >= skip_to_ || durable_ <= skip_to_) return;
-  note_skipped(std::exchange(next_, skip_to_));
-  if (!vouches_for_all_) meta_.counter_floor = next_;
-  moved_ = true;
 }
 
 NodeMeta DotSource::erases(Shard shard) {
@@ -116,7 +105,7 @@ std::optional<Dot> DotSource::next() {
 }
 
 std::optional<NodeMeta> DotSource::extend(Hlc clock, std::int64_t wall_ms) {
-  const bool counters_low = next_ + kBlock / 2 > meta_.counter_reserved && meta_.counter_reserved < kMaxSequenceNumber;
+  const bool counters_low = next_ + kBlock / 2 > meta_.counter_reserved && meta_.counter_reserved < Dot::kFirstUndated;
   const bool clock_low = clock.value + kClockRoom / 2 > meta_.hlc_reserved.value ||
                          Hlc::from_ms(wall_ms + kClockAheadMs / 2) > meta_.hlc_reserved;
   if (!counters_low && !clock_low && !moved_) return std::nullopt;
@@ -130,7 +119,8 @@ std::optional<NodeMeta> DotSource::extend(Hlc clock, std::int64_t wall_ms) {
 
 bool DotSource::observe(std::uint64_t counter) {
   if (counter < next_) return false;
-  next_ = saturated(counter + 1);
+  next_ = counter + 1;
+  leap();  // other rows may have the counters that follow
   durable_ = 0;
   moved_ = true;
   if (!vouches_for_all_) meta_.counter_floor = next_;

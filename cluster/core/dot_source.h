@@ -1,18 +1,19 @@
-// Makes dots, and never the same one twice, whatever happens to this node.
+// Makes dots, and never the same one twice.
 //
 // Counters are reserved in blocks, by a record that is fsynced before the first of them is used. Every start begins at
 // the end of the last reservation. Unless the disk is sure to have lost nothing, it also begins at least at the number
 // that the wall clock gives (least_at). So a directory that was emptied, or restored from an older copy, does not use
-// the numbers of its former life again, as long as the clock did not go back. If the clock did, a counter of this node
-// that a peer has seen, and this node has not made, moves it past that counter (observe).
+// the numbers of its former life again.
 //
-// A machine without a battery for its clock starts at about the time of its disk, also with an older copy. So the
-// counters also follow a wall clock that is set forward later.
+// The clock cannot ensure that if it is not set, if it is behind the reservation, or if a peer has seen a counter that
+// this node has not made yet (observe). Then the counters *leap* by a random distance. A former life with a million
+// writes is hit in one of eight million leaps, and there is room for half a million of them.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <random>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -37,6 +38,10 @@ class DotSource {
  public:
   static constexpr std::uint64_t kBlock = 1 << 16;  // a burst does not outrun the fsync that reserves the next
   static constexpr std::int64_t kClockAheadMs = 60'000;
+  static constexpr std::uint64_t kLongestLeap = std::uint64_t{1} << 43;
+
+  /// `seed` must differ at each start, whatever the disk and the clock say.
+  explicit DotSource(std::uint64_t seed) : random_(seed) {}
   /// The lowest counter of a start at this time. It grows by 1024 each millisecond; no node makes dots faster for long.
   static std::uint64_t least_at(std::int64_t wall_ms) {
     return static_cast<std::uint64_t>(std::clamp<std::int64_t>(wall_ms, 0, 1ll << 44)) << 10 | 1;
@@ -56,7 +61,7 @@ class DotSource {
   /// Returns a record to save when half of the block is used, the clock nears its reservation, or observe() moved on.
   std::optional<NodeMeta> extend(Hlc clock, std::int64_t wall_ms);
   /// `counter` is of a dot of this node. Returns true when this node does not know that dot: then its disk is an older
-  /// one, and other nodes may have what it made since. It moves past the counter, and makes no dot until that is on
+  /// one, and other nodes may have what it made since. It leaps past the counter, and makes no dot until that is on
   /// disk.
   bool observe(std::uint64_t counter);
   /// Returns the record to save together with the erasure of rows in that partition.
@@ -80,7 +85,7 @@ class DotSource {
   /// record.
   void lacks_all();
   /// Whether an earlier start made the dot with that counter, and this disk does not know it.
-  bool is_of_lost_start(std::uint64_t counter) const { return skipped_.covers(meta_.node, counter); }
+  bool is_of_lost_start(std::uint64_t counter) const { return counter >= skipped_from_ && counter < started_at_; }
   /// Sets the partitions in which rows may be missing, and returns the record to save. Blocks may be missing still.
   NodeMeta with_incomplete(Only<Core>, const Bytes& partitions) {
     meta_.incomplete = partitions.empty() ? kBlocksAlone : partitions;
@@ -101,7 +106,7 @@ class DotSource {
   }
   /// How long this node has run on its directory (NodeMeta). Never 0; a start that was not clean loses a little of it.
   std::uint64_t age_ms() const { return meta_.age_ms; }
-  /// Tells the time. After a step of the wall clock, the counters follow once the record of extend() is on disk.
+  /// Tells the time, for age_ms().
   void runs(Time now);
   /// Sets the members, and returns the record to save.
   NodeMeta with_members(Only<Membership>, Layouts layouts, std::vector<Member> members) {
@@ -142,16 +147,15 @@ class DotSource {
  private:
   inline static const Bytes kBlocksAlone = Bytes(1, '\0');  // of NodeMeta::incomplete
 
-  void note_skipped(std::uint64_t first);
+  void leap();
 
+  std::mt19937_64 random_;
   NodeMeta meta_;
   std::uint64_t next_ = 0;
 
   std::unordered_map<std::uint16_t, std::uint64_t> erased_;
   std::uint64_t durable_ = 0;
-  IntervalSet<NodeId> skipped_;     // counters that this start has passed over for the clock
-  std::int64_t wall_ahead_ms_ = 0;  // of real_ms(), when the counters last followed the clock
-  std::uint64_t skip_to_ = 0;       // the counter of that moment
+  std::uint64_t skipped_from_ = 0, started_at_ = 0;  // this start has passed over the counters between
   bool lacked_all_ = false;
   bool nothing_lost_ = false;
   std::uint64_t age_before_ = 1;     // age_ms at the start

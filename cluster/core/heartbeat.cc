@@ -55,7 +55,7 @@ void Heartbeat::heard(const Message& message, const Ping& ping) {
 }
 
 void Heartbeat::heard(const Message& message, const Gossip& gossip) {
-  horizon_.heard(gossip.horizons, gossip.limit, message.hlc);
+  horizon_.heard(message.from, gossip, message.hlc);
   membership_.heard(message.from, gossip);
   volumes_.heard(gossip.volumes);
   if (gossip.reply) return;

@@ -30,6 +30,7 @@ struct Time {
   std::int64_t mono_ms = 0;  // stands still while the process does, as in a suspend
   std::int64_t wall_ms = 0;
   std::int64_t slept_ms = 0;  // the sum of these standstills
+  bool is_wall_set = true;    // false: wall_ms may come from the disk, and be as old as that
   /// Goes on during a standstill: for ages, and for what other hosts may have done meanwhile.
   std::int64_t real_ms() const { return mono_ms + slept_ms; }
 };
@@ -171,6 +172,8 @@ enum class PlantedBug : std::uint32_t {
   kTrustDelta,            // a host confirms a delta whose base it lacks
   kCheckpointNoWork,      // a checkpoint leaves out the files that the reclaimer has yet to look at
   kSkipRowIndex,          // saves do not reach the index of rows
+  kCountByUnsetClock,     // a host without a battery for its clock takes its counters from that clock
+  kDateByUnsetClock,      // such a host makes no undated dots
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

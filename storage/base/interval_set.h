@@ -47,10 +47,9 @@ class IntervalSet {
   const Interval<Key>* find(const Key& key, std::uint64_t number) const {
     return covers(key, number) ? &*reaching(key, number) : nullptr;
   }
-  /// Returns the greatest number seen of `key`; 0 if there is none.
-  std::uint64_t last_of(const Key& key) const {
-    const auto it = std::upper_bound(entries_.begin(), entries_.end(), key,
-                                     [](const Key& k, const Interval<Key>& e) { return k < e.key; });
+  /// Returns the greatest number below `limit` that ends an interval of `key`; 0 if there is none.
+  std::uint64_t last_of(const Key& key, std::uint64_t limit = UINT64_MAX) const {
+    const auto it = reaching(key, limit);
     return it == entries_.begin() || std::prev(it)->key != key ? 0 : std::prev(it)->last;
   }
   void add(Interval<Key> i) {

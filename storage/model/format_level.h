@@ -16,7 +16,7 @@ enum class FormatLevel : std::uint32_t {
   kFacts = 1,     // Version::facts
   kComplete = 2,  // hard links, extended attributes, device files, locks between hosts, local folders
   /// Versions that their writer has not closed, or that a restore has put; snapshots; large teams; shared blocks,
-  /// deltas and compressed messages.
+  /// deltas and compressed messages; undated dots.
   kWriters = 3,
 };
 inline constexpr auto kLatestLevel = FormatLevel::kWriters;

@@ -16,7 +16,8 @@ bool has_dot(const Row& row, const Dot& dot) { return row.find(dot) != nullptr; 
 /// idempotent.
 bool stays(const Version& v, const FlooredRow& other) {
   const auto& [row, floor] = other;
-  if (!row.context.covers(v.dot) && !row.context.covers(v.event) && (floor == Hlc{} || v.hlc > floor)) return true;
+  const bool is_below_floor = floor != Hlc{} && v.hlc <= floor && !v.dot.is_undated();
+  if (!row.context.covers(v.dot) && !row.context.covers(v.event) && !is_below_floor) return true;
   return has_dot(row, v.dot) || row.has_event(v.event);
 }
 
@@ -62,6 +63,10 @@ Digest256 Version::digest() const {
   return sha256(w.out());
 }
 
+bool CausalContext::has_undated() const {
+  return std::ranges::any_of(nodes(), [](const Interval<NodeId>& seen) { return seen.last >= Dot::kFirstUndated; });
+}
+
 std::partial_ordering CausalContext::compare(const CausalContext& other) const {
   const bool le = other.nodes_.includes(nodes_);
   const bool ge = nodes_.includes(other.nodes_);
@@ -103,7 +108,7 @@ bool Row::has_blocks() const {
 }
 
 bool Row::is_grave() const {
-  return !empty() &&
+  return !empty() && !context.has_undated() &&
          std::all_of(versions.begin(), versions.end(), [](const Version& v) { return v.tombstone && v.value.empty(); });
 }
 

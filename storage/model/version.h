@@ -39,9 +39,14 @@ struct Hlc {
 
 /// One write by one node. The counter is node-wide and never used twice, whatever happens to the node.
 struct Dot {
+  /// Counters from here on are reserved for *undated* writes, whose node did not know the time (format level 3). No
+  /// floor applies to them, so their rows are never reaped. The mark is in the dot because contexts keep dots for good.
+  static constexpr std::uint64_t kFirstUndated = kMaxSequenceNumber / 2;
+
   NodeId node{};
   std::uint64_t counter = 0;  // 0: not assigned yet
   auto operator<=>(const Dot&) const = default;
+  bool is_undated() const { return counter >= kFirstUndated; }
 };
 
 /// One intention of one client. A retry carries the same id and is the same event. Within one client events
@@ -128,8 +133,10 @@ class CausalContext {
     clients_.merge(other.clients_);
   }
   bool empty() const { return nodes_.empty() && clients_.empty(); }
-  /// Returns the greatest counter seen of `node`; 0 if there is none.
-  std::uint64_t counter_of(NodeId node) const { return nodes_.last_of(node); }
+  /// Returns the greatest counter seen of `node`, apart from undated ones; 0 if there is none.
+  std::uint64_t counter_of(NodeId node) const { return nodes_.last_of(node, Dot::kFirstUndated); }
+  /// Whether an undated dot is covered.
+  bool has_undated() const;
 
   /// Returns less if `other` has seen everything that this context has, and more. Events are not compared: equal
   /// dots mean equal histories.
@@ -156,7 +163,7 @@ struct Row {
   /// Returns the least clock of the row's versions; latest() if it has none.
   Hlc oldest() const;
   /// Whether the row holds only the fact of a removal. Such a row can be dropped once no host can bring the removed
-  /// versions back. A tombstone with a value says more, and is kept.
+  /// versions back. A tombstone with a value says more, and is kept; so is a row that has seen an undated dot.
   bool is_grave() const;
   /// Whether a version is no tombstone.
   bool is_live() const;
@@ -177,7 +184,7 @@ Row merge(const Row& a, const Row& b);
 
 /// Merges the states of two hosts with floors. A host has also seen every version with a clock at or below its
 /// floor: if such a version is neither in its row nor in its context, it was removed there
-/// (cluster/core/upkeep/reaper.h).
+/// (cluster/core/upkeep/reaper.h). Undated versions are exempt.
 struct FlooredRow {
   const Row& row;
   Hlc floor;

@@ -638,7 +638,8 @@ TEST_F(CoreTest, ADotOfOursThatWeDoNotKnowEndsWhatWeVouchFor) {
   tick();
   put_here({});
   EXPECT_EQ(code_of(answers.front()), Errc::kBusy);
-  EXPECT_EQ(disk.meta()->value().counter_floor, known.counter + 1'000'001);
+  // The former life has used the next counters too, on other rows.
+  EXPECT_GT(disk.meta()->value().counter_floor, known.counter + 100'000'000);
   syncs = true;
   start();
   put_here({});

@@ -73,7 +73,7 @@ void Enemy::strike() {
       }
     });
   }
-  // Not together: a host that lost its disk and its clock would use its old numbers again.
+  // Not together: a host with an old disk relies on a clock that claims to be set.
   if (world_.disk_faults()) return lose_disk(host);
   ++world_.faults.clock_jumps;
   world_.set_clock(host, world_.between(-kinds_.most_clock_error_ms, kinds_.most_clock_error_ms));
@@ -93,10 +93,14 @@ void Enemy::lose_rows(std::size_t host) {
 }
 
 void Enemy::lose_disk(std::size_t host) {
-  if (world_.chance() < 0.4) {
+  const auto dice = world_.chance();
+  world_.set_clock(host, 0);
+  if (dice < 0.4) {
     world_.empty_disk(host);
   } else {
     world_.restore_disk(host);
+    const auto level = world_.store(host).meta().value_or(std::nullopt).value_or(NodeMeta{}).level;
+    if (dice < 0.7 && !world_.up(host) && level >= FormatLevel::kWriters) world_.restore_clock(host);
   }
   if (!world_.up(host)) world_.after(world_.between(50'000, 5'000'000), [this, host] { world_.restart(host); });
 }

@@ -147,6 +147,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"carry-in-any-order", PlantedBug::kCarryInAnyOrder},
     {"carry-rows-alone", PlantedBug::kCarryRowsAlone},
     {"carry-for-thieves", PlantedBug::kCarryForThieves},
+    {"count-by-unset-clock", PlantedBug::kCountByUnsetClock},
+    {"date-by-unset-clock", PlantedBug::kDateByUnsetClock},
     {"agree-across-disks", PlantedBug::kAgreeAcrossDisks},
     {"skip-laptop-blocks", PlantedBug::kSkipLaptopBlocks},
     {"pass-reclaimed", PlantedBug::kPassReclaimed},

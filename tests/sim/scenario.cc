@@ -319,6 +319,9 @@ Result<void> Scenario::fault(const std::string& what, std::size_t host) {
     world_->back_up(host);
   } else if (what == "restore") {
     world_->restore_disk(host);
+  } else if (what == "restore-clock") {
+    world_->restore_clock(host);
+    clock_ = cluster::HlcClock();  // the programs of that host start anew too
   } else if (what == "empty") {
     world_->empty_disk(host);
   } else {

@@ -45,6 +45,7 @@
 //   damage KEY on HOST                  its copy of the row cannot be read any more
 //   back-up HOST | restore HOST | empty HOST   its disk; the process is to be started anew on it
 //   clock HOST MINUTES                  ahead of what time it is
+//   restore-clock HOST                  to the time of its backup; it has no battery, and `clock HOST 0` is its NTP
 //   join HOST via HOST | leave HOST via HOST | excuse HOST via HOST   and that change comes to its end
 //   admit HOST via HOST | dismiss HOST via HOST    as join and leave, and the change may still be under way
 //   recall HOST via HOST                           as stay, likewise

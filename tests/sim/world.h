@@ -241,6 +241,8 @@ class World {
   void back_up(std::size_t host);
   /// These two end the process first.
   void restore_disk(std::size_t host);
+  /// Sets the clock back to the time of that copy, as on a machine without a battery. set_clock(host, 0) sets it again.
+  void restore_clock(std::size_t host);
   void empty_disk(std::size_t host);
   std::int64_t wall_ms(std::size_t host) const { return time_of(hosts_[host]).wall_ms; }
   /// The steady clock of a host.
@@ -294,6 +296,8 @@ class World {
     bool full = false;
     std::int64_t full_until_us = -1;
     std::int64_t wall_offset_ms = 0;
+    bool lacks_battery = false;  // its clock counts as set only while it is right
+    std::int64_t backed_up_us = 0;
     std::int64_t drift_percent = 0;
     std::int64_t clock_us(std::int64_t true_us) const { return true_us + true_us * drift_percent / 100; }
     std::deque<std::function<void()>> waiting;  // inputs that arrived while it was paused

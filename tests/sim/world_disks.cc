@@ -69,6 +69,13 @@ bool World::damage_row(std::size_t host, const RowKey& key) {
 void World::back_up(std::size_t host) {
   if (tracing()) trace(fmt::format("host{} is backed up", host + 1));
   hosts_[host].backup = hosts_[host].store->copy();
+  hosts_[host].backed_up_us = now_us_;
+}
+
+void World::restore_clock(std::size_t host) {
+  if (tracing()) trace(fmt::format("host{}: its clock goes back to the time of the backup", host + 1));
+  hosts_[host].lacks_battery = true;
+  set_clock(host, hosts_[host].backed_up_us / 1000 - now_us_ / 1000);
 }
 
 void World::restore_disk(std::size_t host) {

@@ -324,7 +324,7 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
       result.clocks.push_back(it == row.versions.end() ? Hlc{} : it->hlc);
       continue;
     }
-    const auto dot = core_.dots.next();
+    auto dot = core_.dots.next();
     if (!dot) return fail(Errc::kBusy, "this host is still preparing its disk for writes; try again");
     auto made = version;
     // One that was tried again for that long: with its old clock it would be taken for what was removed long ago.
@@ -332,7 +332,11 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
       made.hlc = std::max({core_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
     }
     if (core_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
-    const auto dot_after = core_.dots.vouches_from(shard, row.context.counter_of(core_.config.self));
+    auto dot_after = core_.dots.vouches_from(shard, row.context.counter_of(core_.config.self));
+    if (!horizon_.can_date(made.hlc) && core_.dots.level() >= FormatLevel::kWriters) {
+      dot->counter += Dot::kFirstUndated;
+      dot_after += Dot::kFirstUndated;
+    }
     auto event_after = made.event.sequence - 1;
     if (i < put.previous.size()) event_after = std::min(event_after, put.previous[i]);
     if (core_.bug(PlantedBug::kVouchForUnseenEvents)) event_after = 0;

@@ -105,10 +105,17 @@ void Horizon::add_to(Gossip& gossip) const {
   gossip.limit = core_.bug(PlantedBug::kKeepLimit) ? Hlc{} : std::max(core_.dots.horizon(), learned_);
 }
 
-void Horizon::heard(const std::vector<std::pair<NodeId, Hlc>>& horizons, Hlc limit, Hlc clock) {
+bool Horizon::can_date(Hlc clock) const {
+  if (core_.now.is_wall_set && clock > behind(Hlc::from_ms(core_.now.wall_ms))) return true;
+  // The limit of any member is above all floors, unless that member was restored too.
+  return std::ranges::includes(limits_from_, core_.placement.hosts()) || core_.bug(PlantedBug::kDateByUnsetClock);
+}
+
+void Horizon::heard(NodeId from, const Gossip& gossip, Hlc clock) {
+  if (!gossip.members.empty()) limits_from_.insert(from);  // news of volumes has no limit
   // Whatever the sender's clock is: it may have the floors of another, which was ahead.
-  if (limit.physical_ms() < kMaxLimitMs) learned_ = std::max(learned_, limit);
-  for (const auto& [node, horizon] : horizons) {
+  if (gossip.limit.physical_ms() < kMaxLimitMs) learned_ = std::max(learned_, gossip.limit);
+  for (const auto& [node, horizon] : gossip.horizons) {
     if (horizon > clock) continue;
     guess_ = {};
     learned_ = std::max(learned_, horizon);

@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -34,6 +35,9 @@ class Horizon {
   void start();
   /// Puts with a clock up to the limit get a new clock.
   Hlc limit() const { return std::max({core_.dots.horizon(), learned_, guess_}); }
+  /// Whether `clock`, which is above limit(), is known to be above all floors. An old copy of a disk knows no later
+  /// floor, so this needs a wall clock that is set, or the limits of all members. Else the put is undated (Dot).
+  bool can_date(Hlc clock) const;
   /// Returns a floor that another node has sent, or 0 when it is above the limit here, and so cannot be true.
   Hlc believed(Hlc floor) const { return floor <= limit() ? floor : Hlc{}; }
   /// `node` has sent a message with that clock.
@@ -49,8 +53,8 @@ class Horizon {
   /// The look has ended; `to_the_end`: it has covered all partitions.
   void look_ended(bool to_the_end);
 
-  /// Takes over the horizons and the limit that another node has sent. Ignores horizons above that node's `clock`.
-  void heard(const std::vector<std::pair<NodeId, Hlc>>& horizons, Hlc limit, Hlc clock);
+  /// Takes over the horizons and the limit that `from` has sent. Ignores horizons above that node's `clock`.
+  void heard(NodeId from, const Gossip& gossip, Hlc clock);
   /// Enters the known horizons of all members, with this node's, and the limit for other nodes, whose own limits
   /// must not be below it. Floors may be above all horizons, since a start lowers these when the clock was set back.
   void add_to(Gossip& gossip) const;
@@ -77,6 +81,7 @@ class Horizon {
   // Upper bounds for all floors (reaper.h), for a disk that is new or may be an older one: the highest limit that other
   // nodes have sent, and a guess by the wall clock until they have.
   Hlc learned_, guess_;
+  std::set<NodeId> limits_from_{core_.config.self};  // learned_ covers the floors of these
   std::optional<Hlc> look_from_;
 };
 

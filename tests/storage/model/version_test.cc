@@ -103,6 +103,20 @@ TEST(Merge, WhatIsBelowTheOtherSidesFloorAndNotThereIsDead) {
   EXPECT_EQ(merge(dead, old), dead);
 }
 
+TEST(Merge, AnUndatedVersionOutlivesAnyFloorAndItsRowIsNeverReaped) {
+  const Dot undated{kA1.node, Dot::kFirstUndated + 7};
+  Row row = row_of(event(1, 1), "removed long ago", kA1);
+  add_version(row, version(event(2, 1), "new"), undated);
+  EXPECT_EQ(row.context.counter_of(kA1.node), kA1.counter);
+  const Row none;
+  const Row merged = merge({row, {}}, {none, Hlc{row.latest().value + 1}});
+  ASSERT_EQ(merged.versions.size(), 1U);
+  EXPECT_EQ(merged.versions.front().dot, undated);
+  const Row removed = superseding(merged, {undated});
+  EXPECT_FALSE(removed.is_grave());
+  EXPECT_EQ(merge(removed, row), removed);
+}
+
 TEST(Row, KnowsTheLatestClockOfWhatIsGone) {
   auto early = version(event(1, 1), "x"), late = version(event(2, 1), "y");
   early.hlc = Hlc{5};
