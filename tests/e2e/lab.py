@@ -25,7 +25,7 @@ SLACK = 6 if SANITIZED else int(os.environ.get("KINFS_SLACK", "1"))
 MAX_RESIDENT_MIB = 300  # for each daemon and each mount
 
 
-def wait_until(holds, seconds, what):
+def wait_until(holds, seconds, what, pause_s=0.05):
     """Calls holds() until it returns something true, and returns that; fails with `what` after `seconds` * SLACK."""
     deadline, last = time.monotonic() + seconds * SLACK, None
     while True:
@@ -37,7 +37,7 @@ def wait_until(holds, seconds, what):
         if time.monotonic() > deadline:
             raise AssertionError(f"after {seconds * SLACK} s still not: {what() if callable(what) else what}" +
                                  (f" ({last})" if last else ""))
-        time.sleep(0.05)
+        time.sleep(pause_s)
 
 
 def run(*command, stdin=b"", cwd=None, timeout=60, env=None):

@@ -1,7 +1,6 @@
 """A host without a battery for its clock boots from an old image, and writes before it reaches any other host."""
 import os
 import signal
-import time
 import unittest
 
 import lab as e2e
@@ -41,7 +40,7 @@ class OldImage(unittest.TestCase):
         os.unlink(desktop.path(f"{SHARED}/removed"))
         for host in hosts.all:
             host.clock.set(40 * DAY_S)
-        wait_until(lambda: desktop.status()["removals"]["forgotten"] or time.sleep(3), 500, "the tombstone is reaped")
+        wait_until(lambda: desktop.status()["removals"]["forgotten"], 500, "the tombstone is reaped", pause_s=3)
 
         hosts.cut(server)
         server.reboot(f"rm -r /var/lib/kinfs/*; cp -a /srv/image/. /var/lib/kinfs; echo +0 >{server.clock.file}")
