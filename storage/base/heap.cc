@@ -40,7 +40,10 @@ void release_free_memory() {
 }  // namespace
 
 void MemoryAtRest::tick(std::int64_t rested_ms, const std::function<void()>& drop_caches) {
-  if (rested_ms < kRestBeforeDropMs) next_ms_ = kRestBeforeDropMs;
+  if (rested_ms < kRestBeforeDropMs) {
+    next_ms_ = kRestBeforeDropMs;
+    has_dropped_ = false;  // the work has filled the caches again
+  }
   if (rested_ms < next_ms_) return;
   next_ms_ = rested_ms + kLookAtMemoryMs;
   if (std::exchange(has_dropped_, false)) {

@@ -82,7 +82,7 @@ class MemoryComesBack(LabTest):
         busy = list(map(resident_mib, hosts))
         self.assertGreater(max(busy), MOST_RESTING_MIB)
         if not SANITIZED:  # the sanitizers keep freed memory
-            wait_until(lambda: max(map(resident_mib, hosts)) <= MOST_RESTING_MIB, 60 * SLACK,
+            wait_until(lambda: max(map(resident_mib, hosts)) <= MOST_RESTING_MIB, 60,
                        lambda: f"less than {list(map(resident_mib, hosts))} MiB")
         print(f"MiB of each host after the work: {busy}, and at rest: {list(map(resident_mib, hosts))}")
 

@@ -26,3 +26,7 @@ gtest_discover_tests(store-test PROPERTIES TIMEOUT 300)
 add_executable(crdt-test model/crdt_test.cc model/crdt_property_test.cc model/volumes_test.cc)
 target_link_libraries(crdt-test PRIVATE kinfs_storage GTest::gtest_main)
 gtest_discover_tests(crdt-test PROPERTIES TIMEOUT 120)
+
+add_executable(heap-test base/heap_test.cc)
+target_link_libraries(heap-test PRIVATE kinfs_storage GTest::gtest_main)
+gtest_discover_tests(heap-test PROPERTIES TIMEOUT 60)
