@@ -205,7 +205,7 @@ class Howto(Reader):
         says('cd "$D"; mkdir both; mkdir -m 700 open; echo early | tee both/new both/taken open/secret busy', DONE)
         says("kinfs sync", ATTENTION, "takes them in")
         with open(host.path(folder + "/busy"), "ab") as busy:
-            says(mount, DONE, "taken differs", "busy is open for writing", "more private")
+            says(mount, DONE, "taken differs", "busy is open for writing", "more private", "no later mount takes")
             busy.write(b"late")
         says('cd "$D"; cat both/new both/taken; rmdir open', DONE, "early\nshared\n")
         says('cd "$D.kinfs-early-1"; test ! -e both/new; cat */* busy', DONE, "early\nearly\nearly\nlate")

@@ -241,9 +241,9 @@ class World {
   void back_up(std::size_t host);
   /// These two end the process first.
   void restore_disk(std::size_t host);
+  void empty_disk(std::size_t host);
   /// Sets the clock back to the time of that copy, as on a machine without a battery. set_clock(host, 0) sets it again.
   void restore_clock(std::size_t host);
-  void empty_disk(std::size_t host);
   std::int64_t wall_ms(std::size_t host) const { return time_of(hosts_[host]).wall_ms; }
   /// The steady clock of a host.
   std::int64_t clock_us(std::size_t host) const { return hosts_[host].clock_us(now_us_); }
