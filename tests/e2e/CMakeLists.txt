@@ -25,8 +25,9 @@ function(kinfs_e2e name seconds)
   if(KINFS_SANITIZE STREQUAL thread)  # its daemons are the slowest, and miss their own time limits in a crowd
     math(EXPR e2e_PROCESSORS "2 * ${e2e_PROCESSORS}")
   endif()
-  add_test(NAME e2e_${name}
-           COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${e2e_PROGRAM}.py ${given_ARGS})
+  # Each test hides its mounts. A namespace that another test makes would copy them, and keep them alive after umount.
+  add_test(NAME e2e_${name} COMMAND unshare --mount
+           ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${e2e_PROGRAM}.py ${given_ARGS})
   set_tests_properties(e2e_${name} PROPERTIES
     TIMEOUT ${timeout} COST ${seconds} PROCESSORS ${e2e_PROCESSORS} RUN_SERIAL ${given_ALONE}
     LABELS "${labels}"
