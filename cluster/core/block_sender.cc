@@ -8,6 +8,7 @@ namespace kinfs::cluster {
 namespace {
 constexpr std::uint64_t kLongQueueHints = 128;
 constexpr std::int64_t kQueueMovesMs = 3000;  // after it has become shorter
+constexpr std::int64_t kFarQueueMovesMs = 30'000;  // a roaming host hears of the queues at home only now and then
 constexpr std::int64_t kMostLeftToHintsMs = 600'000;
 constexpr std::uint64_t kDeltasOfRound = 8;
 constexpr std::uint32_t kMissesBeforePause = 4, kBlocksOfPause = 16;
@@ -141,7 +142,7 @@ void BlockSender::send_refused(NodeId to) {
 bool BlockSender::is_left_to_hints(const BlockKey& key) const {
   const auto now_ms = core_.now.mono_ms;
   return now_ms < moves_until_ms_ && now_ms - moves_since_ms_ < kMostLeftToHintsMs &&
-         !core_.placement.history().changing() && core_.store.patch_of(key) != nullptr;
+         !core_.placement.history().changing() && (core_.roams() || core_.store.patch_of(key) != nullptr);
 }
 
 void BlockSender::tick() {
@@ -149,7 +150,7 @@ void BlockSender::tick() {
   for (const auto target : core_.store.hint_targets()) queued += core_.store.hint_count(target);
   if (queued < std::exchange(queued_, queued) && queued >= kLongQueueHints) {
     if (core_.now.mono_ms >= moves_until_ms_) moves_since_ms_ = core_.now.mono_ms;
-    moves_until_ms_ = core_.now.mono_ms + kQueueMovesMs;
+    moves_until_ms_ = core_.now.mono_ms + (core_.roams() ? kFarQueueMovesMs : kQueueMovesMs);
   }
   std::erase_if(sent_, [this](const auto& entry) { return entry.second.deadline_ms <= core_.now.mono_ms; });
 }

@@ -49,9 +49,9 @@ class BlockSender {
   /// Turns a delta in `reply` into the block. Returns false if that fails: the asker must ask for the whole block.
   bool unpack(ReadBlockReply& reply);
 
-  /// Whether anti-entropy should leave this block to a later pass. It would send all of a block that is a patch here,
-  /// while a long queue of hints, here or at a peer, is moving and probably brings the patch. That ends after ten
-  /// minutes, and never holds up a change of members.
+  /// Whether anti-entropy should leave this block to a long queue of hints that is moving, here or at a peer. It would
+  /// send all of a block that is a patch here, and send those of a roaming host ahead of their bases, so whole too.
+  /// That ends after ten minutes, and never holds up a change of members.
   bool is_left_to_hints(const BlockKey& key) const;
   void tick();
 
