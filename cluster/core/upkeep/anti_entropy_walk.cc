@@ -299,7 +299,7 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   if (!block_key) return lacks(node, walk.place);
   if (core_.block_sender.is_left_to_hints(*block_key)) {
     lacks(node, walk.place);
-    return leave_over(node, true, true);
+    return leave_over(node);  // `kinfs sync` waits, since this may be the last copy
   }
   auto bytes = core_.store.get_block(*block_key);
   if (!bytes) return cannot_give(node, walk.place, bytes.error());
