@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fs/files/name_lease.h"
+#include "fs/format/keys.h"
 #include "fs/rows/orphan_rows.h"
 #include "fs/rows/put_checks.h"
 
@@ -19,6 +20,23 @@ constexpr std::size_t kClosedFileBytes = 4 << 10;  // memory of a closed file wi
 /// Whether a put that failed with `code` has taken effect nowhere.
 bool refused_this_time(Errc code) {
   return refused_for_good(code) || code == Errc::kNoSpace || code == Errc::kBusy || code == Errc::kRefused;
+}
+
+/// Whether the database `file` gives its name to a sibling now that its log ends. That sibling has a log, but none that
+/// is a sibling too. So its program's next commit brings the log back under the plain name.
+Task<Result<bool>> yields_to_rival(RowClient& rows, FilePtr file) {
+  const auto base = file->base();
+  const auto is_rival = [](const Shown& one) { return !one.plain && !one.left && one.facts.is_logged; };
+  const bool ends_log = file->is_logged() == false && file->shown() && file->shown()->facts.is_logged;
+  if (!ends_log || !std::ranges::any_of(base->view.names, is_rival)) co_return false;
+  for (auto log : names_of(file->at(), base->view)) {
+    log.name += "-wal";
+    if (log.name.size() > kMaxNameBytes) continue;
+    auto row = co_await rows.row(log, Freshness::kRecent);
+    if (!row) co_return pass(std::move(row));
+    if ((*row)->view.has_siblings() || row_of_file(log, (*row)->view) != log) co_return false;
+  }
+  co_return true;
 }
 
 }  // namespace
@@ -180,6 +198,8 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
 Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) {
   auto known = co_await loader_.know_base(file);  // first, because it may bring attributes
   if (!known) co_return pass(std::move(known));
+  auto yields = co_await yields_to_rival(shared_.rows, file);
+  if (!yields) co_return yields;
   Entry entry;
   std::vector<NewBlock> blocks;
   std::uint64_t changes = 0;
@@ -212,8 +232,8 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   auto version = shared_.rows.version(file->base(), file->dots(), shown, entry,
                                       {.is_logged = file->is_logged(), .is_open = is_open});
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
-  auto change =
-      shared_.rows.keeping_names(shared_.rows.row_put(file->base(), file->at().name, file->dots(), std::move(version)));
+  auto change = shared_.rows.row_put(file->base(), file->at().name, file->dots(), std::move(version));
+  if (!*yields) change = shared_.rows.keeping_names(std::move(change));
   change.put.blocks = std::move(blocks);
   auto offered = file->offer({std::move(change), std::move(entry), changes});
   if (!offered) co_return refuse_put(shared_.env, file->name(), offered.error());

@@ -345,6 +345,27 @@ TEST_F(DatabaseLogs, ALogThatGrowsDuringACutKeepsItsDatabase) {
   EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+c"}));
 }
 
+TEST_F(DatabaseLogs, ALogThatAnotherHostHasEndedComesBackBesideItsOwnDatabase) {
+  const auto idle = open(a);
+  commit(idle, "+a");
+  commit(idle, "+1");
+  cut(a);
+  later(5000);  // only now is the database put for the second commit
+  const auto other = open(c);
+  commit(other, "+c");
+  MUST(c.write_at(other.file, 4, "+a+1+c"));
+  MUST(cluster.wait(c.fs.fsync(other.file.handle)));
+  heal();
+  close(other);
+  later();
+  commit(idle, "+2");
+  later();
+  EXPECT_EQ(b.read("db-wal"), "+a+1+2");
+  EXPECT_EQ(b.read("db"), "base");
+  close(idle);
+  EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+1+c"}));
+}
+
 TEST_F(DatabaseLogs, HostsThatTakeTurnsOrOnlyReadMakeNoSiblings) {
   use(a, "+a");
   use(c, "+c");
