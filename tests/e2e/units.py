@@ -270,6 +270,9 @@ class Units(LabTest):
             self.assertEqual(read(self.path(host, ".~lock.c.odt#")), f"of {host}".encode())
             os.unlink(self.path(host, ".~lock.c.odt#"))
             write(self.path(host, ".~lock.c.odt#"), f"again {host}", mode="x")  # as LibreOffice does with each save
+            # A lock that arrives between these two calls of the other host would take the free name there.
+            wait_until(lambda h=host: all(f"again {h}".encode() in map(read, glob.glob(self.path(other, ".~lock*")))
+                                          for other in self.lab.each()), 15, "all hosts show the new lock")
         for host in (DESKTOP, LAPTOP):
             self.assertEqual(read(self.path(host, ".~lock.c.odt#")), f"again {host}".encode())
             os.unlink(self.path(host, ".~lock.c.odt#"))
