@@ -29,8 +29,8 @@ Task<Result<bool>> yields_to_rival(RowClient& rows, FilePtr file) {
   const auto is_rival = [](const Shown& one) { return !one.plain && !one.left && one.facts.is_logged; };
   const bool ends_log = file->is_logged() == false && file->shown() && file->shown()->facts.is_logged;
   if (!ends_log || !std::ranges::any_of(base->view.names, is_rival)) co_return false;
-  for (auto log : names_of(file->at(), base->view)) {
-    log.name += "-wal";
+  for (const auto& name : names_of(file->at(), base->view)) {
+    const auto log = log_beside(name);
     if (log.name.size() > kMaxNameBytes) continue;
     auto row = co_await rows.row(log, Freshness::kRecent);
     if (!row) co_return pass(std::move(row));
