@@ -22,21 +22,32 @@ bool refused_this_time(Errc code) {
   return refused_for_good(code) || code == Errc::kNoSpace || code == Errc::kBusy || code == Errc::kRefused;
 }
 
-/// Whether the database `file` gives its name to a sibling now that its log ends. That sibling has a log, but none that
-/// is a sibling too. So its program's next commit brings the log back under the plain name.
-Task<Result<bool>> yields_to_rival(RowClient& rows, FilePtr file) {
-  const auto base = file->base();
+/// The log of a database whose next version would lack Facts::is_logged, while a sibling has that fact.
+enum class LogState {
+  kUncontested,  // there is no such sibling, or its log is a sibling too
+  kInUse,        // a program here has only made a checkpoint of it
+  kEnded,        // the next commit to the sibling brings a log under this name, so the sibling needs the plain name
+};
+
+Task<Result<LogState>> state_of_log(RowClient& rows, const OpenFiles& files, FilePtr database) {
+  const auto base = database->base();
   const auto is_rival = [](const Shown& one) { return !one.plain && !one.left && one.facts.is_logged; };
-  const bool ends_log = file->is_logged() == false && file->shown() && file->shown()->facts.is_logged;
-  if (!ends_log || !std::ranges::any_of(base->view.names, is_rival)) co_return false;
-  for (const auto& name : names_of(file->at(), base->view)) {
-    const auto log = log_beside(name);
+  const bool ends_log = database->is_logged() == false && database->shown() && database->shown()->facts.is_logged;
+  if (!ends_log || !std::ranges::any_of(base->view.names, is_rival)) co_return LogState::kUncontested;
+  for (const auto& name : names_of(database->at(), base->view)) {
+    auto log = log_beside(name);
     if (log.name.size() > kMaxNameBytes) continue;
     auto row = co_await rows.row(log, Freshness::kRecent);
+    if (row && !(*row)->view.has_siblings() && row_of_file(log, (*row)->view) != log) {
+      log = row_of_file(log, (*row)->view);
+      row = co_await rows.row(log, Freshness::kRecent);
+    }
     if (!row) co_return pass(std::move(row));
-    if ((*row)->view.has_siblings() || row_of_file(log, (*row)->view) != log) co_return false;
+    if ((*row)->view.has_siblings()) co_return LogState::kUncontested;
+    const auto is_in_use = [](const FilePtr& open) { return open->size() != 0 && !open->writers().empty(); };
+    if (std::ranges::any_of(files.at(log), is_in_use)) co_return LogState::kInUse;
   }
-  co_return true;
+  co_return LogState::kEnded;
 }
 
 }  // namespace
@@ -198,8 +209,9 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
 Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) {
   auto known = co_await loader_.know_base(file);  // first, because it may bring attributes
   if (!known) co_return pass(std::move(known));
-  auto yields = co_await yields_to_rival(shared_.rows, file);
-  if (!yields) co_return yields;
+  auto log = co_await state_of_log(shared_.rows, files_, file);
+  if (!log) co_return pass(std::move(log));
+  if (*log == LogState::kInUse) file->change_log();
   Entry entry;
   std::vector<NewBlock> blocks;
   std::uint64_t changes = 0;
@@ -233,7 +245,7 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
                                       {.is_logged = file->is_logged(), .is_open = is_open});
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it
   auto change = shared_.rows.row_put(file->base(), file->at().name, file->dots(), std::move(version));
-  if (!*yields) change = shared_.rows.keeping_names(std::move(change));
+  if (*log != LogState::kEnded) change = shared_.rows.keeping_names(std::move(change));
   change.put.blocks = std::move(blocks);
   auto offered = file->offer({std::move(change), std::move(entry), changes});
   if (!offered) co_return refuse_put(shared_.env, file->name(), offered.error());

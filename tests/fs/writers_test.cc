@@ -345,25 +345,67 @@ TEST_F(DatabaseLogs, ALogThatGrowsDuringACutKeepsItsDatabase) {
   EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+c"}));
 }
 
-TEST_F(DatabaseLogs, ALogThatAnotherHostHasEndedComesBackBesideItsOwnDatabase) {
-  const auto idle = open(a);
-  commit(idle, "+a");
-  commit(idle, "+1");
-  cut(a);
-  later(5000);  // only now is the database put for the second commit
-  const auto other = open(c);
-  commit(other, "+c");
-  MUST(c.write_at(other.file, 4, "+a+1+c"));
-  MUST(cluster.wait(c.fs.fsync(other.file.handle)));
-  heal();
+/// The database of `c` has the plain name and the only log. That of `a` is a sibling, and its program is still there.
+class RivalLogs : public DatabaseLogs {
+ protected:
+  std::pair<Database, Database> meet() {
+    const auto idle = open(a);
+    commit(idle, "+a");
+    commit(idle, "+1");
+    cut(a);
+    later(5000);  // only now is the database put for the second commit
+    const auto other = open(c);
+    commit(other, "+c");
+    checkpoint(other);
+    heal();
+    return {idle, other};
+  }
+  void checkpoint(const Database& db) {
+    MUST(db.host.write_at(db.file, 4, db.host.read_at(db.log)));
+    MUST(cluster.wait(db.host.fs.fsync(db.file.handle)));
+  }
+  void expect_log_returns(const Database& idle) {
+    later();
+    commit(idle, "+2");
+    later();
+    EXPECT_EQ(b.read("db-wal"), "+a+1+2");
+    EXPECT_EQ(b.read("db"), "base");
+    close(idle);
+    EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+1+c"}));
+  }
+};
+
+TEST_F(RivalLogs, ALogThatAnotherHostHasEndedComesBackBesideItsOwnDatabase) {
+  const auto [idle, other] = meet();
   close(other);
-  later();
+  expect_log_returns(idle);
+}
+
+TEST_F(RivalLogs, ACheckpointByAReaderDoesNotEndTheLog) {
+  const auto [idle, other] = meet();
+  MUST(c.close(other.log));
+  MUST(c.close(other.file));
+  later(5000);
+  const auto reader = open(b);
+  checkpoint(reader);
+  later(5000);
+  EXPECT_EQ(c.read("db-wal"), "+a+1+c");
+  EXPECT_EQ(c.read("db"), "base+a+1+c");
+  close(reader);
+  expect_log_returns(idle);
+}
+
+TEST_F(RivalLogs, ALinkedLogEndsWhenItIsEmptied) {
+  const auto [idle, other] = meet();
+  MUST(cluster.wait(c.fs.link(other.log.node, kRootNode, "copy", c.caller)));
+  MUST(cluster.wait(c.fs.setattr(other.log.node, {.size = 0}, other.log.handle, c.caller)));
+  MUST(c.close(other.log));
+  MUST(c.close(other.file));
+  later(5000);
   commit(idle, "+2");
-  later();
+  later(5000);
   EXPECT_EQ(b.read("db-wal"), "+a+1+2");
   EXPECT_EQ(b.read("db"), "base");
-  close(idle);
-  EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+1+c"}));
 }
 
 TEST_F(DatabaseLogs, HostsThatTakeTurnsOrOnlyReadMakeNoSiblings) {
