@@ -333,7 +333,7 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
     }
     if (core_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
     auto dot_after = core_.dots.vouches_from(shard, row.context.counter_of(core_.config.self));
-    if (!horizon_.can_date(made.hlc) && core_.dots.level() >= FormatLevel::kWriters) {
+    if (!horizon_.can_date(volume, made.hlc) && core_.dots.level() >= FormatLevel::kWriters) {
       dot->counter += Dot::kFirstUndated;
       dot_after += Dot::kFirstUndated;
     }

@@ -105,8 +105,9 @@ void Horizon::add_to(Gossip& gossip) const {
   gossip.limit = core_.bug(PlantedBug::kKeepLimit) ? Hlc{} : std::max(core_.dots.horizon(), learned_);
 }
 
-bool Horizon::can_date(Hlc clock) const {
-  if (core_.now.is_wall_set && clock > behind(Hlc::from_ms(core_.now.wall_ms))) return true;
+bool Horizon::can_date(VolumeId volume, Hlc clock) const {
+  const bool trusts_clock = core_.now.is_wall_set && (volume == kVolumeHome || limits_from_.size() > 1);
+  if (trusts_clock && clock > behind(Hlc::from_ms(core_.now.wall_ms))) return true;
   // The limit of any member is above all floors, unless that member was restored too.
   return std::ranges::includes(limits_from_, core_.placement.hosts()) || core_.bug(PlantedBug::kDateByUnsetClock);
 }
@@ -122,7 +123,12 @@ void Horizon::heard(NodeId from, const Gossip& gossip, Hlc clock) {
     if (node == core_.config.self || !core_.placement.hosts().contains(node)) continue;
     auto& known = horizons_[node];
     known = std::max(known, horizon);
+    if (node == from && horizon != Hlc{}) first_told_.try_emplace(node, known);
   }
+}
+
+bool Horizon::has_risen(NodeId node) const {
+  return first_told_.contains(node) && horizons_.contains(node) && horizons_.at(node) > first_told_.at(node);
 }
 
 Hlc Horizon::least() const {

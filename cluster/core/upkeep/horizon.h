@@ -37,7 +37,8 @@ class Horizon {
   Hlc limit() const { return std::max({core_.dots.horizon(), learned_, guess_}); }
   /// Whether `clock`, which is above limit(), is known to be above all floors. An old copy of a disk knows no later
   /// floor, so this needs a wall clock that is set, or the limits of all members. Else the put is undated (Dot).
-  bool can_date(Hlc clock) const;
+  /// Keys have no history that would keep them if a set clock is wrong, so they also need the limit of another member.
+  bool can_date(VolumeId volume, Hlc clock) const;
   /// Returns a floor that another node has sent, or 0 when it is above the limit here, and so cannot be true.
   Hlc believed(Hlc floor) const { return floor <= limit() ? floor : Hlc{}; }
   /// `node` has sent a message with that clock.
@@ -60,6 +61,10 @@ class Horizon {
   void add_to(Gossip& gossip) const;
   /// The lowest horizon of all members; 0 while one is unknown.
   Hlc least() const;
+  /// Whether the horizon of `node` has risen since this start and since forget_rises(). Gossip through other nodes may
+  /// be old, so the rise counts from a horizon that `node` has told itself.
+  bool has_risen(NodeId node) const;
+  void forget_rises() { first_told_.clear(); }
 
  private:
   Hlc behind(Hlc clock) const;
@@ -76,6 +81,7 @@ class Horizon {
   };
   std::map<NodeId, Heard> clocks_;
   std::map<NodeId, Hlc> horizons_;
+  std::map<NodeId, Hlc> first_told_;  // see has_risen()
   std::int64_t next_ms_ = 0;
   Hlc durable_;  // limit that is on the disk
   // Upper bounds for all floors (reaper.h), for a disk that is new or may be an older one: the highest limit that other

@@ -41,7 +41,16 @@ void Reaper::follow_members() {
   for (const auto node : hosts) {
     for (auto& [shard, agreement] : agreed_[node]) agreement.until = has_loss_ ? Hlc{} : agreement.until;
   }
-  has_loss_ = false;
+  if (std::exchange(has_loss_, false)) horizon_.forget_rises();
+}
+
+/// A stand-in may take a version that its horizon has passed, when a put is sent again. After a loss, that may be the
+/// last copy. Its horizon rises no further until it has handed the version over.
+bool Reaper::waits_for_stand_in(Shard shard) const {
+  if (core_.bug(PlantedBug::kAgreeAcrossDisks) || core_.bug(PlantedBug::kReapWithoutHorizon)) return false;
+  const auto& head = core_.placement.head();
+  const auto stand_ins = head.preference(shard).subspan(head.keepers(ItemKind::kRow, shard).size());
+  return !std::ranges::all_of(stand_ins, [this](NodeId node) { return horizon_.has_risen(node); });
 }
 
 Reaper::Agreement Reaper::agreed(NodeId keeper, Shard shard) const {
@@ -207,7 +216,7 @@ void Reaper::reap_page() {
   const auto& chosen = pass.chosen[pass.next];
   const auto partition = chosen.sum.partition;
   if (has_loss_) follow_members();
-  auto floor = pass.floor;
+  auto floor = waits_for_stand_in(partition) ? Hlc{} : pass.floor;
   for (const auto keeper : chosen.left_out) floor = std::min(floor, agreed(keeper, partition).until);
   if (const auto* clocks = sums_.clocks(partition); clocks != nullptr && clocks->grave > floor && pass.after.empty()) {
     ++pass.next;

@@ -44,7 +44,7 @@ std::vector<RowKey> rows_to_reap(Core& core, const Reap& reap);
 
 class Reaper {
  public:
-  Reaper(Core& core, PartitionSums& sums, const Horizon& horizon) : core_(core), sums_(sums), horizon_(horizon) {}
+  Reaper(Core& core, PartitionSums& sums, Horizon& horizon) : core_(core), sums_(sums), horizon_(horizon) {}
   void tick();
   /// A member has lost rows. All keepers must agree anew.
   void note_loss() { has_loss_ = true; }
@@ -92,6 +92,7 @@ class Reaper {
   void follow_members();
   Agreement agreed(NodeId keeper, Shard shard) const;
   bool can_get_on(Shard shard, Hlc grave) const;
+  bool waits_for_stand_in(Shard shard) const;
   void note_agreements();
   void look();
   void number_chosen();
@@ -106,7 +107,7 @@ class Reaper {
 
   Core& core_;
   PartitionSums& sums_;
-  const Horizon& horizon_;
+  Horizon& horizon_;
   std::optional<Pass> pass_;
   /// Only of this start, since the disk may have lost rows before it. Each member has an entry.
   std::map<NodeId, std::map<Shard, Agreement>> agreed_;
