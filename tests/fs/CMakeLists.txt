@@ -17,7 +17,8 @@ foreach(part RANGE 2)
   set_tests_properties(filesystem_seeds_${part} PROPERTIES TIMEOUT 300 PROCESSORS 4 LABELS unit
                        ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
 endforeach()
-add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_filter=-All/Seeds*:LongApart.* --gtest_brief=1)
+add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_brief=1
+                                            --gtest_filter=-All/Seeds*:LongApart.*:RivalLogs.ALinkedLog*)
 set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
                      ENVIRONMENT KINFS_TEST_LEVEL_0=1)
 
