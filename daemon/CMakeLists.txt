@@ -19,7 +19,6 @@ target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs
 
 add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server.cc serve/local_node.cc
             serve/loop_platform.cc host/tree/pin_keeper.cc serve/attention.cc serve/clocks.cc base/config.cc
-            serve/clock_source.cc
             base/exit_code.cc host/tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/rebuild.cc
             serve/notify.cc host/tree/pins.cc join/reception.cc serve/run_file.cc serve/space.cc serve/host_log.cc
             base/numbers.cc serve/levels.cc host/tree/folder_trail.cc)

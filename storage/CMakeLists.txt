@@ -6,7 +6,7 @@ add_library(kinfs_storage STATIC base/result.cc base/base64.cc base/bytes.cc bas
             model/record_codec.cc model/contact.cc model/bans.cc model/record_keys.cc model/format_level.cc
             model/block_patch.cc disk/store.cc disk/sum_trees.cc disk/damage.cc disk/data_directory.cc base/heap.cc
             base/printable.cc base/standard_streams.cc base/compression.cc model/block_marks.cc disk/block_delta.cc
-            base/checksum.cc base/sha256.cc)
+            base/checksum.cc base/sha256.cc model/dot_dates.cc)
 target_include_directories(kinfs_storage PUBLIC ${storage_ROOT})
 target_link_libraries(kinfs_storage PUBLIC fmt::fmt PRIVATE crypto cryptopp xxhash zstd Threads::Threads)
 kinfs_proto(kinfs_storage storage/model record)

@@ -33,9 +33,7 @@ NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfi
   next_ = std::max(trusts_disk ? 1 : least_at(wall_ms), saturated(meta_.counter_reserved));
   next_ =
       std::max(next_, meta_.counter_erased);  // which may be on the disk before a reservation that follows observe()
-  const bool trusts_clock =
-      (now.is_wall_set && next_ == least_at(wall_ms)) || config.bug == PlantedBug::kCountByUnsetClock;
-  if (!trusts_disk && !trusts_clock) leap();
+  if (!trusts_disk && config.bug != PlantedBug::kCountByClock) leap();
   skipped_from_ = std::max<std::uint64_t>(1, meta_.counter_reserved);
   started_at_ = next_;
   vouches_for_erased_ = config.bug == PlantedBug::kVouchForErasedDots;
@@ -102,6 +100,15 @@ std::uint64_t DotSource::vouches_from(Shard shard, std::uint64_t last) const {
 std::optional<Dot> DotSource::next() {
   if (next_ >= durable_) return std::nullopt;
   return Dot{meta_.node, next_++};
+}
+
+/// The range takes in the whole reservation, so that it seldom changes. No later start uses the rest of that.
+std::optional<NodeMeta> DotSource::note_undated() {
+  const auto first = std::max<std::uint64_t>(1, meta_.counter_floor);
+  const DotDates::Range range{{meta_.node, Dot::kFirstUndated + first - 1, Dot::kFirstUndated + durable_ - 1}};
+  if (dates().find(range.dots) != nullptr || dates().ranges().size() >= DotDates::kMostRanges) return std::nullopt;
+  add_dates(this, {&range, 1});
+  return meta_;
 }
 
 std::optional<NodeMeta> DotSource::extend(Hlc clock, std::int64_t wall_ms) {

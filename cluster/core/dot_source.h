@@ -2,11 +2,11 @@
 //
 // Counters are reserved in blocks, by a record that is fsynced before the first of them is used. Every start begins at
 // the end of the last reservation. Unless the disk is sure to have lost nothing, it also begins at least at the number
-// that the wall clock gives (least_at). So a directory that was emptied, or restored from an older copy, does not use
-// the numbers of its former life again.
+// that the wall clock gives (least_at), and *leaps* from there by a random distance, since the clock may be as old as
+// the disk. So a directory that was emptied, or restored from an older copy, does not use the numbers of its former
+// life again.
 //
-// The clock cannot ensure that if it is not set, if it is behind the reservation, or if a peer has seen a counter that
-// this node has not made yet (observe). Then the counters *leap* by a random distance. A former life with a million
+// The counters also leap if a peer has seen one that this node has not made yet (observe). A former life with a million
 // writes is hit in one of eight million leaps, and there is room for half a million of them.
 #pragma once
 
@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <optional>
 #include <random>
+#include <span>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -58,6 +59,14 @@ class DotSource {
   void not_reserved() { moved_ = true; }
   /// Returns a new dot; nullopt while the reservation is not on disk, when the caller refuses with kBusy.
   std::optional<Dot> next();
+  /// Notes that the last dot of next() is used as an undated one. Returns a record to save if its range is new.
+  std::optional<NodeMeta> note_undated();
+  /// The ranges of undated dots of all nodes.
+  const DotDates& dates() const { return meta_.dates; }
+  /// Merges `ranges` into dates(). extend() returns the record if they are new.
+  void add_dates(Only<Horizon, DotSource> /*caller*/, std::span<const DotDates::Range> ranges) {
+    moved_ |= meta_.dates.merge(ranges);
+  }
   /// Returns a record to save when half of the block is used, the clock nears its reservation, or observe() moved on.
   std::optional<NodeMeta> extend(Hlc clock, std::int64_t wall_ms);
   /// `counter` is of a dot of this node. Returns true when this node does not know that dot: then its disk is an older

@@ -57,9 +57,20 @@ void Heartbeat::heard(const Message& message, const Ping& ping) {
 void Heartbeat::heard(const Message& message, const Gossip& gossip) {
   horizon_.heard(message.from, gossip, message.hlc);
   membership_.heard(message.from, gossip);
+  horizon_.give_dates();  // with the members that this gossip has named
   volumes_.heard(gossip.volumes);
-  if (gossip.reply) return;
-  core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), this->gossip(true));
+  const auto& dates = core_.dots.dates();
+  auto& again_ms = dates_again_ms_[message.from];
+  const bool sends_dates = gossip.is_whole() && gossip.dates_sum != dates.sum() && core_.now.mono_ms >= again_ms;
+  if (gossip.reply && !sends_dates) return;
+  auto reply = this->gossip(true);
+  if (sends_dates) {
+    constexpr std::int64_t kRangeMs = 10;  // so that copies of a large table do not queue up on a thin line
+    again_ms = core_.now.mono_ms + kRangeMs * std::ssize(dates.ranges());
+    reply.dates = dates;
+  }
+  const auto id = gossip.reply ? core_.new_id() : message.id;
+  core_.send(core_.new_id(), message.from, id, core_.patience_ms(message.from), std::move(reply));
 }
 
 Pong Heartbeat::pong(NodeId to) const {

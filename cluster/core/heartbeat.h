@@ -4,6 +4,8 @@
 // Threading: none.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <utility>
 
 #include "cluster/core/core.h"
@@ -37,6 +39,7 @@ class Heartbeat {
   /// Answers with how this node is, and takes over what the sender says of itself.
   void heard(const Message& message, const Ping& ping);
   /// Takes over what the sender knows, and answers with what this node knows unless the gossip is an answer itself.
+  /// Even an answer is answered if the dates of its sender differ (DotDates).
   void heard(const Message& message, const Gossip& gossip);
 
  private:
@@ -52,6 +55,7 @@ class Heartbeat {
   Contacts& contacts_;
   const TreeRefs& refs_;
   Peers& peers_ = core_.own_peers(this);
+  std::map<NodeId, std::int64_t> dates_again_ms_;  // when that peer may get the table of dates again
 };
 
 }  // namespace kinfs::cluster

@@ -190,6 +190,12 @@ struct Gossip {
   Volumes volumes = {};
   Hlc limit = {};  // no floor of the sender is above this clock
   LevelWords level_words = {};
+  bool covers_all_floors = false;  // no floor of any host is above `limit` (Horizon::can_date)
+  std::uint64_t dates_sum = 0;     // DotDates::sum() of the sender's table
+  DotDates dates = {};             // that table, in reply to another sum
+
+  /// False for news of volumes, which has nothing else.
+  bool is_whole() const { return !members.empty(); }
 };
 
 /// `known`: the fingerprint of the asker's row. When the receiver has the same row, its answer leaves the row out.

@@ -30,7 +30,6 @@ struct Time {
   std::int64_t mono_ms = 0;  // stands still while the process does, as in a suspend
   std::int64_t wall_ms = 0;
   std::int64_t slept_ms = 0;  // the sum of these standstills
-  bool is_wall_set = true;    // false: wall_ms may come from the disk, and be as old as that
   /// Goes on during a standstill: for ages, and for what other hosts may have done meanwhile.
   std::int64_t real_ms() const { return mono_ms + slept_ms; }
 };
@@ -172,8 +171,12 @@ enum class PlantedBug : std::uint32_t {
   kTrustDelta,            // a host confirms a delta whose base it lacks
   kCheckpointNoWork,      // a checkpoint leaves out the files that the reclaimer has yet to look at
   kSkipRowIndex,          // saves do not reach the index of rows
-  kCountByUnsetClock,     // a host without a battery for its clock takes its counters from that clock
-  kDateByUnsetClock,      // such a host makes no undated dots
+  kCountByClock,          // the counters of an old disk go by the clock, and do not leap
+  kDateByClock,           // a host makes no undated dots after its start
+  kGiveNoDates,           // undated dots never get a date
+  kDateBelowLimit,        // they get the time of the wall clock
+  kReapUndated,           // their rows are reaped before the floor has reached that date
+  kTrustAnyLimit,         // a host dates its puts once it has heard any one member
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

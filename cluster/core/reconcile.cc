@@ -6,7 +6,7 @@
 
 namespace kinfs::cluster {
 
-RowPage reconcile(const std::vector<FlooredPage>& pages) {
+RowPage reconcile(const std::vector<FlooredPage>& pages, const DotDates& dates) {
   RowPage out;
   const Bytes* bound = nullptr;  // beyond it, a page that was cut short says nothing
   for (const auto& [page, floor] : pages) {
@@ -24,11 +24,11 @@ RowPage reconcile(const std::vector<FlooredPage>& pages) {
       if (bound != nullptr && sort_key > *bound) break;
       named.insert(sort_key);
       auto [it, is_new] = rows.try_emplace(sort_key, floor == Hlc{} ? other : Row{});
-      if (it->second != other) it->second = merge(FlooredRow{it->second, floor}, FlooredRow{other, page_floor});
+      if (it->second != other) it->second = merge(FlooredRow{it->second, floor}, FlooredRow{other, page_floor}, dates);
     }
     for (auto& [sort_key, row] : rows) {
       if (page_floor != Hlc{} && !named.contains(sort_key))
-        row = merge(FlooredRow{row, floor}, FlooredRow{none, page_floor});
+        row = merge(FlooredRow{row, floor}, FlooredRow{none, page_floor}, dates);
     }
     floor = std::max(floor, page_floor);
   }

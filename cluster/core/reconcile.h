@@ -13,6 +13,6 @@ struct FlooredPage {
   Hlc floor;
 };
 /// Merges the pages of several replicas into one, which ends where the shortest incomplete page ends.
-RowPage reconcile(const std::vector<FlooredPage>& pages);
+RowPage reconcile(const std::vector<FlooredPage>& pages, const DotDates& dates);
 
 }  // namespace kinfs::cluster

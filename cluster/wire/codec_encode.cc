@@ -347,6 +347,9 @@ struct BodyWriter {
     out->mutable_gossip()->set_volumes(encode_volumes(in.volumes));
     out->mutable_gossip()->set_limit(in.limit.value);
     out->mutable_gossip()->set_level_words(encode_level_words(in.level_words));
+    out->mutable_gossip()->set_covers_all_floors(in.covers_all_floors);
+    out->mutable_gossip()->set_dates_sum(in.dates_sum);
+    out->mutable_gossip()->set_dates(encode_dot_dates(in.dates));
   }
   void operator()(wire::NodeHeader* out, const ReadRow& in) {
     put_partition(out->mutable_read_row(), in.key);

@@ -331,7 +331,10 @@ class NodeDecoder : public ClientDecoder {
             horizons(in),
             taken(decode_volumes(in.volumes())),
             Hlc{in.limit()},
-            decode_level_words(in.level_words())};
+            decode_level_words(in.level_words()),
+            in.covers_all_floors(),
+            in.dates_sum(),
+            taken(decode_dot_dates(in.dates()))};
   }
 
   std::vector<std::pair<NodeId, Hlc>> horizons(const wire::Gossip& in) {

@@ -1,23 +1,14 @@
 #include "daemon/serve/loop_platform.h"
 
-#include <atomic>
 #include <utility>
 
 #include "cluster/net/awake_clock.h"
-#include "daemon/serve/clock_source.h"
 
 namespace kinfs::daemon {
 
 cluster::Time machine_time() {
-  constexpr std::int64_t kLookAgainMs = 10'000;
-  static std::atomic<bool> is_wall_set = false;
-  static std::atomic<std::int64_t> next_look_ms = 0;
   const auto awake = cluster::awake_time();
-  if (!is_wall_set && awake.ms >= next_look_ms) {
-    next_look_ms = awake.ms + kLookAgainMs;
-    is_wall_set = is_wall_clock_set(cluster::EventLoop::wall_ms());
-  }
-  return {awake.ms, cluster::EventLoop::wall_ms(), awake.slept_ms, is_wall_set};
+  return {awake.ms, cluster::EventLoop::wall_ms(), awake.slept_ms};
 }
 
 SyncThread::SyncThread(cluster::EventLoop& loop, Store& store,

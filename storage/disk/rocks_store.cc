@@ -45,6 +45,7 @@ using rocksdb::Slice;
 
 // Keys in kMeta. Earlier releases read the first alone, and refuse new fields in their records.
 constexpr ByteView kMetaKey = "node", kContactsKey = "contacts", kLevelWordsKey = "levels";
+constexpr ByteView kDatesKey = "dates", kDatesSumKey = "dates-sum";
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
 
 class Rocks : public Store {
@@ -365,6 +366,8 @@ Result<std::optional<NodeMeta>> Rocks::meta() const {
   const auto contacts = read(kMeta, kContactsKey).value_or(std::nullopt);
   meta->contacts = decode_contacts(contacts.value_or(Bytes()), meta->boot);
   meta->level_words = decode_level_words(read(kMeta, kLevelWordsKey).value_or(std::nullopt).value_or(Bytes()));
+  const auto dates = read(kMeta, kDatesKey).value_or(std::nullopt);
+  meta->dates = decode_dot_dates(dates.value_or(Bytes())).value_or(DotDates());  // gossip brings them again
   return std::move(*meta);
 }
 
@@ -543,6 +546,12 @@ Result<void> Rocks::apply(const Batch& batch) {
     out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
     out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
     out.Put(families_[kMeta], slice(kLevelWordsKey), encode_level_words(batch.meta->level_words));
+    // The dates may be many, and seldom change.
+    const auto sum = std::to_string(batch.meta->dates.sum());
+    if (read(kMeta, kDatesSumKey).value_or(Bytes()).value_or("0") != sum) {
+      out.Put(families_[kMeta], slice(kDatesSumKey), sum);
+      out.Put(families_[kMeta], slice(kDatesKey), encode_dot_dates(batch.meta->dates));
+    }
   }
   if (auto ok = write(out, batch.makes_room(), sums, ends_checkpoint(batch)); !ok) return ok;
   hints_->note_hints(batch, changes);

@@ -9,6 +9,7 @@
 
 #include "storage/model/bans.h"
 #include "storage/model/contact.h"
+#include "storage/model/dot_dates.h"
 #include "storage/model/format_level.h"
 #include "storage/model/item_sum.h"
 #include "storage/model/key.h"
@@ -97,6 +98,7 @@ struct NodeMeta {
   Bans bans;  // see cluster/core/members/bans.h
   FormatLevel level = FormatLevel::kLineages;
   LevelWords level_words;
+  DotDates dates;
   bool operator==(const NodeMeta&) const = default;
 };
 

@@ -6,6 +6,8 @@
 
 #include <algorithm>
 
+#include "storage/model/dot_dates.h"
+
 namespace kinfs {
 namespace {
 
@@ -14,9 +16,9 @@ bool has_dot(const Row& row, const Dot& dot) { return row.find(dot) != nullptr; 
 /// Whether a version of one side survives the merge with the other. For each event, the states are ordered "never
 /// seen < live under some dots < superseded". Merge takes the greater state, so it is commutative, associative and
 /// idempotent.
-bool stays(const Version& v, const FlooredRow& other) {
+bool stays(const Version& v, const FlooredRow& other, const DotDates& dates) {
   const auto& [row, floor] = other;
-  const bool is_below_floor = floor != Hlc{} && v.hlc <= floor && !v.dot.is_undated();
+  const bool is_below_floor = floor != Hlc{} && dates.date_of(v) <= floor;
   if (!row.context.covers(v.dot) && !row.context.covers(v.event) && !is_below_floor) return true;
   return has_dot(row, v.dot) || row.has_event(v.event);
 }
@@ -63,8 +65,8 @@ Digest256 Version::digest() const {
   return sha256(w.out());
 }
 
-bool CausalContext::has_undated() const {
-  return std::ranges::any_of(nodes(), [](const Interval<NodeId>& seen) { return seen.last >= Dot::kFirstUndated; });
+std::uint64_t CausalContext::counter_of(NodeId node) const {
+  return std::max(nodes_.last_of(node, Dot::kFirstUndated), nodes_.last_of(node) % Dot::kFirstUndated);
 }
 
 std::partial_ordering CausalContext::compare(const CausalContext& other) const {
@@ -108,7 +110,7 @@ bool Row::has_blocks() const {
 }
 
 bool Row::is_grave() const {
-  return !empty() && !context.has_undated() &&
+  return !empty() &&
          std::all_of(versions.begin(), versions.end(), [](const Version& v) { return v.tombstone && v.value.empty(); });
 }
 
@@ -128,17 +130,17 @@ Digest128 Row::fingerprint() const {
   return short_sha256(w.out());
 }
 
-Row merge(const Row& a, const Row& b) { return merge(FlooredRow{a, {}}, FlooredRow{b, {}}); }
+Row merge(const Row& a, const Row& b) { return merge(FlooredRow{a, {}}, FlooredRow{b, {}}, {}); }
 
-Row merge(const FlooredRow& first, const FlooredRow& second) {
+Row merge(const FlooredRow& first, const FlooredRow& second, const DotDates& dates) {
   const Row& a = first.row;
   const Row& b = second.row;
   std::vector<const Version*> from_a, from_b, all;
   for (const Version& v : a.versions) {
-    if (stays(v, second)) from_a.push_back(&v);
+    if (stays(v, second, dates)) from_a.push_back(&v);
   }
   for (const Version& v : b.versions) {
-    if (stays(v, first)) from_b.push_back(&v);
+    if (stays(v, first, dates)) from_b.push_back(&v);
   }
   all.reserve(from_a.size() + from_b.size());
   std::merge(from_a.begin(), from_a.end(), from_b.begin(), from_b.end(), std::back_inserter(all), dot_less);

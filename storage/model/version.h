@@ -39,14 +39,13 @@ struct Hlc {
 
 /// One write by one node. The counter is node-wide and never used twice, whatever happens to the node.
 struct Dot {
-  /// Counters from here on are reserved for *undated* writes, whose node did not know the time (format level 3). No
-  /// floor applies to them, so their rows are never reaped. The mark is in the dot because contexts keep dots for good.
+  /// Added to the counter of an *undated* write, whose clock may be below a floor (format level 3). No floor applies to
+  /// it until it has got a date (dot_dates.h). The mark is in the dot because contexts keep dots for good.
   static constexpr std::uint64_t kFirstUndated = kMaxSequenceNumber / 2;
 
   NodeId node{};
   std::uint64_t counter = 0;  // 0: not assigned yet
   auto operator<=>(const Dot&) const = default;
-  bool is_undated() const { return counter >= kFirstUndated; }
 };
 
 /// One intention of one client. A retry carries the same id and is the same event. Within one client events
@@ -133,10 +132,8 @@ class CausalContext {
     clients_.merge(other.clients_);
   }
   bool empty() const { return nodes_.empty() && clients_.empty(); }
-  /// Returns the greatest counter seen of `node`, apart from undated ones; 0 if there is none.
-  std::uint64_t counter_of(NodeId node) const { return nodes_.last_of(node, Dot::kFirstUndated); }
-  /// Whether an undated dot is covered.
-  bool has_undated() const;
+  /// Returns the greatest counter seen of `node`, without the mark of undated dots; 0 if there is none.
+  std::uint64_t counter_of(NodeId node) const;
 
   /// Returns less if `other` has seen everything that this context has, and more. Events are not compared: equal
   /// dots mean equal histories.
@@ -163,7 +160,7 @@ struct Row {
   /// Returns the least clock of the row's versions; latest() if it has none.
   Hlc oldest() const;
   /// Whether the row holds only the fact of a removal. Such a row can be dropped once no host can bring the removed
-  /// versions back. A tombstone with a value says more, and is kept; so is a row that has seen an undated dot.
+  /// versions back. A tombstone with a value says more, and is kept.
   bool is_grave() const;
   /// Whether a version is no tombstone.
   bool is_live() const;
@@ -182,14 +179,16 @@ struct Row {
 /// node), both stay.
 Row merge(const Row& a, const Row& b);
 
+class DotDates;
+
 /// Merges the states of two hosts with floors. A host has also seen every version with a clock at or below its
 /// floor: if such a version is neither in its row nor in its context, it was removed there
-/// (cluster/core/upkeep/reaper.h). Undated versions are exempt.
+/// (cluster/core/upkeep/reaper.h). For an undated version, the floor must also have reached its date in `dates`.
 struct FlooredRow {
   const Row& row;
   Hlc floor;
 };
-Row merge(const FlooredRow& a, const FlooredRow& b);
+Row merge(const FlooredRow& a, const FlooredRow& b, const DotDates& dates);
 
 /// Returns `shown` as a writer sends it: the same context, without the versions whose dots are in `superseded`.
 /// Merging this into any replica removes exactly those versions, wherever and whenever it arrives.

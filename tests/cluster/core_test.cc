@@ -653,7 +653,7 @@ TEST_F(CoreTest, ADotOfOursThatWeDoNotKnowEndsWhatWeVouchFor) {
 TEST_F(CoreTest, AReservationThatCouldNotBeSavedIsTriedAgain) {
   start();
   Row shown;
-  shown.context.add(Dot{config.self, DotSource::least_at(kWallMs) + 1'000'000});
+  shown.context.add(Dot{config.self, disk.meta()->value().counter_floor + 1'000'000});
   EXPECT_EQ(code_of(put("a", shown, {version("v")})), Errc::kBusy);
   disk.full = true;
   tick();

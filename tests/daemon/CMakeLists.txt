@@ -1,7 +1,6 @@
 add_executable(daemon_test serve/admin_test.cc serve/attention_test.cc cli/cli_test.cc serve/clocks_test.cc
                base/config_test.cc host/tree/held_blocks_test.cc serve/identity_test.cc join/invitations_test.cc
                host/tree/pin_keeper_test.cc cli/process_test.cc serve/run_file_test.cc serve/runner_test.cc
-               serve/clock_source_test.cc
                cli/session_test.cc serve/host_log_test.cc cli/typed_input_test.cc host/past/history_test.cc
                host/past/peers_test.cc cli/meter_test.cc serve/key_change_test.cc host/host_test.cc
                find/address_book_test.cc serve/scrub_place_test.cc host/restart_test.cc)

@@ -78,6 +78,13 @@ inline Volumes sample_volumes() {
           {"notes", crdt::Type::kLww, {}, {}}};
 }
 
+inline DotDates sample_dates() {
+  const DotDates::Range range{{NodeId{7}, Dot::kFirstUndated + 3, Dot::kFirstUndated + 9}, Hlc{5}};
+  DotDates out;
+  out.merge({&range, 1});
+  return out;
+}
+
 inline std::vector<Answer> sample_answers() {
   std::vector<Answer> out;
   for (int code = 0; code <= static_cast<int>(Errc::kInternal); ++code) {
@@ -177,7 +184,7 @@ inline std::vector<Message> sample_messages() {
       Gossip{},
       Gossip{{member}, false, sample_layouts()},
       Gossip{{member}, true, {}, {{NodeId{7}, Hlc{1ull << 50}}, {NodeId{8}, Hlc{}}}},
-      Gossip{{}, false, {}, {}, sample_volumes()},
+      Gossip{{}, false, {}, {}, sample_volumes(), {}, {}, true, 77, sample_dates()},
       ReadRow{{VolumeId{1}, "dir", "name"}},
       ReadRow{{VolumeId{1}, "dir", "name"}, Digest128{1, 2, 3}, false, true},
       ReadRowReply{sample_row(), sample_stat()},
@@ -354,7 +361,8 @@ struct Dump {
                v.needs_stamp);
   }
   std::string operator()(const Gossip& v) const {
-    return all(v.members, v.reply, v.horizons) + encode_layouts(v.layouts) + encode_volumes(v.volumes);
+    return all(v.members, v.reply, v.horizons, v.covers_all_floors, v.dates_sum, v.dates.sum()) +
+           encode_layouts(v.layouts) + encode_volumes(v.volumes);
   }
   std::string operator()(const std::pair<NodeId, Hlc>& v) const { return all(v.first, v.second); }
   std::string operator()(const ReadRow& v) const { return all(v.key, v.knows_lacks, v.to_restore); }

@@ -414,11 +414,24 @@ void History::check_stays_dead(const Write& w, const std::set<WriteId>& live) {
   }
 }
 
+namespace {
+
+/// Such dots sort in the order in which their node has made them.
+Dot unmarked(const Dot& dot) { return {dot.node, dot.counter % Dot::kFirstUndated}; }
+
+/// A row stays for good if a range of its undated dots was lost with a disk or a member.
+Hlc due_at(const Row& row, const Reader& store) {
+  return store.meta().value_or(std::nullopt).value_or(NodeMeta{}).dates.date_of(row);
+}
+
+}  // namespace
+
 std::string History::not_reaped() const {
   for (const auto& [key, ids] : by_key_) {
     for (const auto host : world_.keepers(key)) {
       const auto row = world_.store(host).get(key);
-      if (!row || !row->is_grave() || row->latest().physical_ms() > world_.wall_ms(host) - 10'000) continue;
+      if (!row || !row->is_grave() || due_at(*row, world_.store(host)).physical_ms() > world_.wall_ms(host) - 10'000)
+        continue;
       return fmt::format("host{} keeps what was removed of {}", host + 1, name_of(key));
     }
   }
@@ -520,7 +533,7 @@ void History::saved(std::size_t host, const Batch& batch) {
         if (w.hlc != v.hlc) check_clock(w, id, v.hlc);
       }
       if (expects_order_ && !world_.roams(host) && world_.roams(world_.host_of(v.dot.node))) check_order(v);
-      const auto [it, is_new] = dots_.emplace(v.dot, id);
+      const auto [it, is_new] = dots_.emplace(unmarked(v.dot), id);
       if (!is_new && it->second != id) {
         violation(fmt::format("host{} saved {} under the dot of {} ({}.{})", host + 1, value_of(id),
                               value_of(it->second), static_cast<std::uint64_t>(v.dot.node), v.dot.counter));
@@ -561,7 +574,7 @@ void History::check_order(const Version& v) {
   const auto has_blocks = [this](WriteId write) { return !writes_[write - 1].blocks.empty(); };
   const bool may_pass = !v.tombstone && !v.tree && std::none_of(replaced.begin(), replaced.end(), has_blocks) &&
                         !world_.store(world_.host_of(v.dot.node)).block_hints(kJournal, 0, 1)->empty();
-  for (auto it = dots_.lower_bound({v.dot.node, 0}); it != dots_.lower_bound(v.dot); ++it) {
+  for (auto it = dots_.lower_bound({v.dot.node, 0}); it != dots_.lower_bound(unmarked(v.dot)); ++it) {
     const auto before = it->second;
     const auto& w = writes_[before - 1];
     if (w.begun_us == writes_[id - 1].begun_us || superseded_by_.contains(before)) continue;

@@ -204,7 +204,7 @@ bool World::are_quorum(VolumeId volume, const Bytes& partition_key, const std::s
 
 cluster::Time World::time_of(const Host& host) const {
   return {host.clock_us(now_us_) / 1000 - host.slept_ms, kStartWallMs + now_us_ / 1000 + host.wall_offset_ms,
-          host.slept_ms, !host.lacks_battery || host.wall_offset_ms == 0};
+          host.slept_ms};
 }
 
 void World::after(std::int64_t delay_us, std::function<void()> what) {

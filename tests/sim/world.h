@@ -296,7 +296,6 @@ class World {
     bool full = false;
     std::int64_t full_until_us = -1;
     std::int64_t wall_offset_ms = 0;
-    bool lacks_battery = false;  // its clock counts as set only while it is right
     std::int64_t backed_up_us = 0;
     std::int64_t drift_percent = 0;
     std::int64_t clock_us(std::int64_t true_us) const { return true_us + true_us * drift_percent / 100; }

@@ -74,7 +74,6 @@ void World::back_up(std::size_t host) {
 
 void World::restore_clock(std::size_t host) {
   if (tracing()) trace(fmt::format("host{}: its clock goes back to the time of the backup", host + 1));
-  hosts_[host].lacks_battery = true;
   set_clock(host, hosts_[host].backed_up_us / 1000 - now_us_ / 1000);
 }
 

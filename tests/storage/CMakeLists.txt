@@ -4,7 +4,8 @@ find_package(Threads REQUIRED)
 include(GoogleTest)
 
 # Rows, versions, hashes, encodings: pure functions.
-add_executable(version-test model/version_test.cc model/version_property_test.cc model/record_codec_test.cc)
+add_executable(version-test model/version_test.cc model/version_property_test.cc model/record_codec_test.cc
+               model/dot_dates_test.cc)
 target_link_libraries(version-test PRIVATE kinfs_storage GTest::gtest_main rapidcheck)
 set(cases 1000)
 if(KINFS_SANITIZE)

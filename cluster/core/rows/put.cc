@@ -310,7 +310,7 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
   before.versions = std::max(before.versions, put.base.versions.size() + std::min<std::size_t>(1, put.add.size()));
   Row base = put.base;
   if (core_.bug(PlantedBug::kPrefixSupersede)) base.versions.clear();
-  row = merge(FlooredRow{row, core_.floor(shard)}, FlooredRow{base, {}});
+  row = merge(FlooredRow{row, core_.floor(shard)}, FlooredRow{base, {}}, core_.dots.dates());
   core_.observe(row);
   PutRowResult result;
   for (std::size_t i = 0; i < put.add.size(); ++i) {
@@ -333,7 +333,8 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
     }
     if (core_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
     auto dot_after = core_.dots.vouches_from(shard, row.context.counter_of(core_.config.self));
-    if (!horizon_.can_date(volume, made.hlc) && core_.dots.level() >= FormatLevel::kWriters) {
+    if (!horizon_.can_date() && core_.dots.level() >= FormatLevel::kWriters) {
+      core_.save(core_.new_id(), {.meta = core_.dots.note_undated()});
       dot->counter += Dot::kFirstUndated;
       dot_after += Dot::kFirstUndated;
     }

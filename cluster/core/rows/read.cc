@@ -295,7 +295,7 @@ void ReadCoordinator::answer(std::uint64_t id, UnderWay& op, bool degraded) {
   // When all replicas have answered alike, the first page can be moved out: repair needs it no more.
   const auto pages = differing(op);
   const bool last = pages.size() == 1 && op.pending.empty();
-  auto page = last ? std::move(op.found.front().page) : reconcile(pages);
+  auto page = last ? std::move(op.found.front().page) : reconcile(pages, core_.dots.dates());
   for (const auto& [sort_key, row] : page.rows) core_.observe(row);
   const bool may_conclude_absence = !degraded || has_replica(op) || core_.bug(PlantedBug::kConcludeAbsence);
   if (std::holds_alternative<GetRequest>(op.request)) {
@@ -334,7 +334,7 @@ std::vector<FlooredPage> ReadCoordinator::differing(const UnderWay& op) const {
 void ReadCoordinator::repair(const UnderWay& op, std::optional<NodeId> only) {
   const auto pages = differing(op);
   if (pages.size() < 2) return;
-  const auto merged = reconcile(pages);
+  const auto merged = reconcile(pages, core_.dots.dates());
   for (const auto& found : op.found) {
     const bool keeps_here = op.keeps && !core_.bug(PlantedBug::kSuccessorForgets);
     const bool keeps =

@@ -39,7 +39,7 @@ Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partitio
       return tl::unexpected(stored.error());
     }
     core.observe(state);
-    Row merged = merge(FlooredRow{*stored, floor}, FlooredRow{state, {}});
+    Row merged = merge(FlooredRow{*stored, floor}, FlooredRow{state, {}}, core.dots.dates());
     if (has_dot_clash(merged)) core.count(&Counters::dot_clashes);
     if (merged != *stored) batch.rows.emplace_back(std::move(key), std::move(merged));
   }

@@ -132,7 +132,7 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
     if (!differs) continue;
     walk.found = true;
     if (absent && skips_absent) continue;
-    if (absent && item.grave != Hlc{} && item.grave <= missed.floor) {
+    if (absent && item.grave != Hlc{} && item.grave <= missed.floor && may_reap(core_, item, missed.floor)) {
       missed.items.push_back(item);
       continue;
     }
@@ -322,13 +322,15 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
     leave_over(from, true, true);  // damaged here: an error, and not absent
     return true;
   }
-  const bool was_reaped = stored->empty() && reply.row.is_grave() && reply.row.latest() <= reaped(exchange->place);
+  const bool was_reaped =
+      stored->empty() && reply.row.is_grave() && core_.dots.dates().date_of(reply.row) <= reaped(exchange->place);
   if (was_reaped && !core_.placement.owns(from, exchange->place.second)) return true;  // that keeper will forget it too
   core_.observe(reply.row);
   const auto floor = core_.floor(exchange->place.second);
   Row merged = core_.bug(PlantedBug::kAdoptPeersRow)
                    ? reply.row
-                   : merge(FlooredRow{*stored, floor}, FlooredRow{reply.row, horizon_.believed(reply.floor)});
+                   : merge(FlooredRow{*stored, floor}, FlooredRow{reply.row, horizon_.believed(reply.floor)},
+                           core_.dots.dates());
   if (merged != *stored) {
     core_.count(&Counters::rows_exchanged);
     if (has_dot_clash(merged)) core_.count(&Counters::dot_clashes);

@@ -15,6 +15,7 @@ void Horizon::start() {
   if (!core_.dots.nothing_lost()) guess_ = behind(Hlc::from_ms(core_.now.wall_ms));
   // Those that were given during a change of members may be on the disk before the limit over them.
   for (Shard shard = 0; shard < kShards; ++shard) learned_ = std::max(learned_, core_.dots.floor(shard));
+  give_dates();
 }
 
 Hlc Horizon::behind(Hlc clock) const {
@@ -59,6 +60,7 @@ bool Horizon::is_ahead() const {
 }
 
 void Horizon::tick() {
+  give_dates();
   const std::int64_t lag_ms = core_.config.reap_after_ms;
   if (lag_ms == 0 || (core_.now.mono_ms < next_ms_ && !is_ahead())) return;
   next_ms_ = core_.now.mono_ms + std::max<std::int64_t>(1, lag_ms / kStepsPerLag);
@@ -103,17 +105,34 @@ void Horizon::reached(Hlc clock) {
 void Horizon::add_to(Gossip& gossip) const {
   gossip.horizons.assign(horizons_.begin(), horizons_.end());
   gossip.limit = core_.bug(PlantedBug::kKeepLimit) ? Hlc{} : std::max(core_.dots.horizon(), learned_);
+  // Floors do not wait for the horizon of a host that is no member.
+  gossip.covers_all_floors = can_date_ && core_.placement.history().is_member(core_.config.self);
+  gossip.dates_sum = core_.dots.dates().sum();
 }
 
-bool Horizon::can_date(VolumeId volume, Hlc clock) const {
-  const bool trusts_clock = core_.now.is_wall_set && (volume == kVolumeHome || limits_from_.size() > 1);
-  if (trusts_clock && clock > behind(Hlc::from_ms(core_.now.wall_ms))) return true;
+void Horizon::give_dates() {
+  const auto self = core_.config.self;
   // The limit of any member is above all floors, unless that member was restored too.
-  return std::ranges::includes(limits_from_, core_.placement.hosts()) || core_.bug(PlantedBug::kDateByUnsetClock);
+  can_date_ = can_date_ || core_.bug(PlantedBug::kDateByClock) ||
+              (core_.placement.head().id().number != 0 && std::ranges::includes(limits_from_, core_.placement.hosts()));
+  if (!can_date_ || dated_sum_ == core_.dots.dates().sum() || core_.bug(PlantedBug::kGiveNoDates)) return;
+  auto date = std::max(core_.next_clock(), Hlc{limit().value + 1});
+  if (core_.bug(PlantedBug::kDateBelowLimit)) date = Hlc::from_ms(core_.now.wall_ms);
+  std::vector<DotDates::Range> dated;
+  for (const auto& range : core_.dots.dates().ranges()) {
+    if (range.dots.key == self && range.date == DotDates::kNone) dated.push_back({range.dots, date});
+  }
+  core_.dots.add_dates(this, dated);
+  dated_sum_ = core_.dots.dates().sum();
 }
 
 void Horizon::heard(NodeId from, const Gossip& gossip, Hlc clock) {
-  if (!gossip.members.empty()) limits_from_.insert(from);  // news of volumes has no limit
+  if (gossip.is_whole()) limits_from_.insert(from);
+  // Floors may still rise to a horizon of this node's former life that the sender has not heard. That lies behind the
+  // sender's clock. So do the floors that have risen since the sender was excused, if it does not know of that yet.
+  const bool is_behind = Hlc::from_ms(core_.now.wall_ms) <= behind(clock);
+  can_date_ |= (gossip.covers_all_floors && !is_behind) || core_.bug(PlantedBug::kTrustAnyLimit);
+  core_.dots.add_dates(this, gossip.dates.ranges());
   // Whatever the sender's clock is: it may have the floors of another, which was ahead.
   if (gossip.limit.physical_ms() < kMaxLimitMs) learned_ = std::max(learned_, gossip.limit);
   for (const auto& [node, horizon] : gossip.horizons) {

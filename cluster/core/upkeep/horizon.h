@@ -11,6 +11,12 @@
 // horizon of a host that is away stays as it is until the host is back or excused. The other horizons stay too, since
 // they go by that host's clock.
 //
+// The promise has one exception: a put that is sent again may reach a stand-in whose horizon has passed it. The owners
+// have that version already, unless they have lost it (Reaper::waits_for_stand_in).
+//
+// After a start, a node cannot tell whether its disk and its clock are of today. So its puts are undated (Dot) until
+// its limit is known to be above all floors. Then it gives them a date above that limit (DotDates).
+//
 // The paper has no such thing: Dynamo forgets removals after some time, and a version that was away for longer comes
 // back (so do Cassandra's gc_grace_seconds and Riak's delete_mode).
 //
@@ -35,10 +41,11 @@ class Horizon {
   void start();
   /// Puts with a clock up to the limit get a new clock.
   Hlc limit() const { return std::max({core_.dots.horizon(), learned_, guess_}); }
-  /// Whether `clock`, which is above limit(), is known to be above all floors. An old copy of a disk knows no later
-  /// floor, so this needs a wall clock that is set, or the limits of all members. Else the put is undated (Dot).
-  /// Keys have no history that would keep them if a set clock is wrong, so they also need the limit of another member.
-  bool can_date(VolumeId volume, Hlc clock) const;
+  /// Whether limit() is above all floors: since its start, this node has heard each member, or one for which this held
+  /// and whose clock is not far ahead. Once true, it stays so.
+  bool can_date() const { return can_date_; }
+  /// Brings can_date() up to date, and then gives a date to each range of this node that has none.
+  void give_dates();
   /// Returns a floor that another node has sent, or 0 when it is above the limit here, and so cannot be true.
   Hlc believed(Hlc floor) const { return floor <= limit() ? floor : Hlc{}; }
   /// `node` has sent a message with that clock.
@@ -54,7 +61,7 @@ class Horizon {
   /// The look has ended; `to_the_end`: it has covered all partitions.
   void look_ended(bool to_the_end);
 
-  /// Takes over the horizons and the limit that `from` has sent. Ignores horizons above that node's `clock`.
+  /// Takes over the horizons, the limit and the dates that `from` has sent. Ignores horizons above that node's `clock`.
   void heard(NodeId from, const Gossip& gossip, Hlc clock);
   /// Enters the known horizons of all members, with this node's, and the limit for other nodes, whose own limits
   /// must not be below it. Floors may be above all horizons, since a start lowers these when the clock was set back.
@@ -88,6 +95,8 @@ class Horizon {
   // nodes have sent, and a guess by the wall clock until they have.
   Hlc learned_, guess_;
   std::set<NodeId> limits_from_{core_.config.self};  // learned_ covers the floors of these
+  bool can_date_ = false;
+  std::uint64_t dated_sum_ = 0;  // DotDates::sum() after the last give_dates()
   std::optional<Hlc> look_from_;
 };
 

@@ -231,7 +231,9 @@ void Reaper::reap_page() {
     ++pass.next;
   }
   if (!page) return;
-  std::erase_if(page->items, [&](const Item& item) { return item.grave == Hlc{} || item.grave > floor; });
+  std::erase_if(page->items, [&](const Item& item) {
+    return item.grave == Hlc{} || item.grave > floor || !may_reap(core_, item, floor);
+  });
   if (!page->items.empty()) tell(chosen, {partition, {}, floor, std::move(page->items)});
 }
 
@@ -310,15 +312,21 @@ void Reaper::given(const Message& message, const SyncStore& sync) {
   if (batch.meta) core_.save(core_.new_id(), std::move(batch));
 }
 
+bool may_reap(Core& core, const Item& item, Hlc floor) {
+  const auto key = parse_row_key(item.key);
+  if (!key) return false;
+  const auto row = core.row_for_round(*key);
+  if (!row || !row->is_grave() || item_digest(item.key, *row) != item.digest) return false;
+  return (core.bug(PlantedBug::kReapUndated) ? row->latest() : core.dots.dates().date_of(*row)) <= floor;
+}
+
 std::vector<RowKey> rows_to_reap(Core& core, const Reap& reap) {
   std::vector<RowKey> out;
   const ShardRange range(reap.partition);
   for (const auto& item : reap.items) {
     auto key = parse_row_key(item.key);
     if (!key || item.key < range.begin || item.key >= range.end) continue;
-    const auto row = core.row_for_round(*key);
-    if (!row || !row->is_grave() || row->latest() > reap.floor || item_digest(item.key, *row) != item.digest) continue;
-    out.push_back(std::move(*key));
+    if (may_reap(core, item, reap.floor)) out.push_back(std::move(*key));
   }
   return out;
 }

@@ -39,6 +39,8 @@
 
 namespace kinfs::cluster {
 
+/// Whether the row is still as `item` names it, is removed, and `floor` applies to all versions that it has seen.
+bool may_reap(Core& core, const Item& item, Hlc floor);
 /// Returns the keys of the rows of `reap` that are still as it names them, and are removed up to its floor.
 std::vector<RowKey> rows_to_reap(Core& core, const Reap& reap);
 

@@ -105,7 +105,7 @@ void RowRestorer::refused(std::uint64_t id, NodeId from, const Error& error) {
 void RowRestorer::end() {
   std::vector<FlooredPage> pages;
   for (const auto& [page, floor] : restoring_->states) pages.push_back({&page, floor});
-  auto merged = reconcile(pages);
+  auto merged = reconcile(pages, core_.dots.dates());
   const auto restored = std::move(*restoring_);
   restoring_.reset();
   const auto stored = core_.row(restored.key);

@@ -17,7 +17,11 @@ Digest128 seal_of(const RowKey& row, const CausalContext& past, ByteView seal_ke
 std::string context_text(const RowKey& row, const ShownValues& shown, ByteView seal_key) {
   constexpr std::size_t kPartsOfNode = 3, kMostParts = 32;
   ContextToken token{shown.dots};
-  const auto& parts = shown.past.nodes();
+  auto parts = shown.past.nodes();
+  // The latest of each node come last, whether they are undated or not.
+  std::ranges::sort(parts, {}, [](const Interval<NodeId>& part) {
+    return Dot{part.key, part.last % Dot::kFirstUndated};
+  });
   for (const auto& part : parts) {
     const auto is_inside = [&](const Dot& d) {
       return d.node == part.key && d.counter > part.after && d.counter <= part.last;

@@ -76,6 +76,7 @@ TEST_F(OneKey, OnlyASealedPastEntersTheRow) {
 TEST_F(OneKey, AContextStaysSmallAfterManyStarts) {
   ShownValues shown{{{NodeId{1}, 10}}};
   for (std::uint64_t start = 1; start <= 3000; ++start) shown.past.add(Dot{NodeId{start % 3}, 10 * start});
+  for (std::uint64_t start = 1; start <= 300; ++start) shown.past.add(Dot{NodeId{0}, Dot::kFirstUndated + 10 * start});
   const auto text = context_text({}, shown, "");
   EXPECT_LT(text.size(), 500U);
   EXPECT_TRUE(shown_by(text, {}, "").value().past.covers(Dot{NodeId{0}, 30'000}));

@@ -495,6 +495,17 @@ TEST_P(StoreContract, MetaIsKept) {
   EXPECT_EQ(store().meta().value(), meta);
 }
 
+TEST_P(StoreContract, TheDatesOfDotsAreKept) {
+  NodeMeta meta{NodeId{5}, Bytes(16, '\xc1')};
+  for (const auto date : {DotDates::kNone, Hlc{7}, Hlc{7}}) {
+    const DotDates::Range range{{NodeId{6}, Dot::kFirstUndated, Dot::kFirstUndated + 9}, date};
+    meta.dates.merge({&range, 1});
+    apply({.meta = meta});
+    reopen();
+    EXPECT_EQ(store().meta().value(), meta);
+  }
+}
+
 TEST_P(StoreContract, BlocksComeBackByTheirHash) {
   std::mt19937_64 random(2);
   for (const std::size_t size : {std::size_t{0}, std::size_t{1}, std::size_t{4097}, kMaxBlockBytes}) {

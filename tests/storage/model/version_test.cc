@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "storage/model/dot_dates.h"
+
 #include "storage/model/key.h"
 
 namespace kinfs {
@@ -93,28 +95,35 @@ TEST(Merge, WhatIsBelowTheOtherSidesFloorAndNotThereIsDead) {
   Row old;
   add_version(old, v, kA1);
   const Row none;
-  EXPECT_EQ(merge({old, {}}, {none, Hlc{4}}), old);
-  const Row dead = merge({old, {}}, {none, Hlc{5}});
+  EXPECT_EQ(merge({old, {}}, {none, Hlc{4}}, {}), old);
+  const Row dead = merge({old, {}}, {none, Hlc{5}}, {});
   EXPECT_TRUE(dead.versions.empty());
   EXPECT_TRUE(dead.context.covers(kA1));
   EXPECT_EQ(dead.latest(), Hlc{5});
   EXPECT_TRUE(dead.is_grave());
-  EXPECT_EQ(merge({old, Hlc{9}}, {old, Hlc{9}}), old);  // both have it: it lives
+  EXPECT_EQ(merge({old, Hlc{9}}, {old, Hlc{9}}, {}), old);  // both have it: it lives
   EXPECT_EQ(merge(dead, old), dead);
 }
 
-TEST(Merge, AnUndatedVersionOutlivesAnyFloorAndItsRowIsNeverReaped) {
+TEST(Merge, AnUndatedVersionOutlivesEachFloorBelowItsDate) {
   const Dot undated{kA1.node, Dot::kFirstUndated + 7};
   Row row = row_of(event(1, 1), "removed long ago", kA1);
   add_version(row, version(event(2, 1), "new"), undated);
-  EXPECT_EQ(row.context.counter_of(kA1.node), kA1.counter);
+  EXPECT_EQ(row.context.counter_of(kA1.node), 7U);
   const Row none;
-  const Row merged = merge({row, {}}, {none, Hlc{row.latest().value + 1}});
+  const Hlc date{row.latest().value + 100};
+  DotDates dates;
+  const Row merged = merge({row, {}}, {none, date}, dates);
   ASSERT_EQ(merged.versions.size(), 1U);
   EXPECT_EQ(merged.versions.front().dot, undated);
   const Row removed = superseding(merged, {undated});
-  EXPECT_FALSE(removed.is_grave());
-  EXPECT_EQ(merge(removed, row), removed);
+  EXPECT_EQ(dates.date_of(removed), DotDates::kNone);
+
+  const DotDates::Range range{{kA1.node, Dot::kFirstUndated, undated.counter}, date};
+  dates.merge({&range, 1});
+  EXPECT_EQ(merge({row, {}}, {none, Hlc{date.value - 1}}, dates), merged);
+  EXPECT_EQ(merge({row, {}}, {none, date}, dates), removed);
+  EXPECT_EQ(dates.date_of(removed), date);
 }
 
 TEST(Row, KnowsTheLatestClockOfWhatIsGone) {
