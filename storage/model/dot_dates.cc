@@ -15,7 +15,7 @@ bool DotDates::merge(std::span<const Range> more) {
   if (more.empty()) return false;
   std::vector<Range> all(ranges().begin(), ranges().end());
   all.insert(all.end(), more.begin(), more.end());
-  // Of the ranges with one start, the earliest comes first, and then the longest.
+  // Ranges with the same first dot sort by date, and then with the longest first.
   std::ranges::sort(all, {}, [](const Range& r) { return std::tuple(start_of_range(r), r.date, ~r.dots.last); });
   std::vector<Range> kept;
   CanonicalWriter text;

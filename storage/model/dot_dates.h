@@ -32,8 +32,8 @@ class DotDates {
     bool operator==(const Range&) const = default;
   };
 
-  /// Adds ranges. Of those that begin at one dot, drops each that another covers with a date that is no later. Returns
-  /// whether the table has changed.
+  /// Adds ranges, and returns whether the table has changed. A range is dropped if another one has the same first dot,
+  /// is at least as long, and has no later date.
   bool merge(std::span<const Range> more);
   /// Sorted by node and first dot.
   std::span<const Range> ranges() const { return ranges_ ? *ranges_ : std::span<const Range>(); }
