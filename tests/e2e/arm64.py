@@ -20,19 +20,11 @@ import lab as e2e
 from hosts import SHARED, Hosts
 from lab import must, read, write
 from sample_tree import described, plant
+from virtual_machine import make_root, pack
 
 DIST, NET_TEST = os.path.abspath(sys.argv.pop(1)), sys.argv.pop(1)
-TOOLS = "base-files,bash,coreutils,dash,diffutils,iproute2,kmod,libc-bin,mount,python3,util-linux"
-MODULES = ("fuse.", "virtio", "net_failover.", "failover.")
-INIT = f"""#!/bin/sh
-set -ex
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 KINFS_SLACK=20
-mount -t proc proc /proc
-mount -t sysfs sys /sys
-mount -t devtmpfs dev /dev
-modprobe -a fuse virtio_pci virtio_net virtio_rng
-ip link set lo up
-ip link set eth0 up
+INIT = f"""set -x
+export KINFS_SLACK=20
 ip address add 10.0.2.15/24 dev eth0
 ip route add default via 10.0.2.2
 uname -rm
@@ -44,7 +36,6 @@ python3 /e2e/calls.py -k contents -k attributes -k siblings  # many programs at 
 
 rm /usr/bin/kinfs /usr/sbin/kinfsd /usr/sbin/mount.kinfs
 PATH=/opt/bin:$PATH
-mkdir -p /srv
 kinfs join "$(cat /invitation)" --name arm --mount {SHARED}
 cd {SHARED}
 cp -a tree copy
@@ -57,27 +48,18 @@ echo all steps have passed
 
 class Arm64(unittest.TestCase):
     def make_root(self, root, system, release, kernel):
-        """Only unpacks the packages, since this machine cannot run their scripts. Returns the kernel's file."""
+        """Returns the kernel's file."""
         (package,) = glob.glob(f"{DIST}/kinfs_*_{system}_arm64.deb")
         (archive,) = glob.glob(f"{DIST}/kinfs-*-arm64.tar.gz")
         needed = re.sub(r"\(.*?\)|\s", "", must("dpkg-deb", "--field", package, "Depends").decode())
-        must("unshare", "--mount", "mmdebstrap", "--variant=extract", "--architectures=arm64",
-             f"--include={TOOLS},{kernel},{needed}", release, root, timeout=900)
+        kernel = make_root(root, release, "arm64", f"python3,{kernel},{needed}", INIT)
         must("dpkg-deb", "--extract", package, root)
-        (modules,) = glob.glob(root + "/lib/modules/*")
-        for module in glob.glob(modules + "/**/*.ko*", recursive=True):
-            if not os.path.basename(module).startswith(MODULES):
-                os.unlink(module)
-        must("depmod", "-b", root, os.path.basename(modules))
         os.makedirs(root + "/opt", exist_ok=True)
         must("tar", "-C", root + "/opt", "--strip-components=1", "-xf", archive)
         shutil.copytree(os.path.dirname(os.path.abspath(__file__)), root + "/e2e")
         if system == "debian13":
             shutil.copy(NET_TEST, root + "/net_test")
-        write(root + "/etc/passwd", "root:x:0:0::/root:/bin/sh\n")
-        write(root + "/init", INIT)
-        os.chmod(root + "/init", 0o755)
-        return f"{root}/boot/vmlinuz-{os.path.basename(modules)}"
+        return kernel
 
     def check(self, system, release, kernel, processor, page_bytes):
         hosts = self.enterContext(Hosts(1))
@@ -88,11 +70,10 @@ class Arm64(unittest.TestCase):
         plant(top + "/tree")
         write(top + "/large", large)
         write(root + "/invitation", host.must("kinfs", "invite"))
-        must("sh", "-c", "find . | cpio -o -H newc >../arm.cpio", cwd=root)
 
         # The machine ends with its first process. Its network reaches only that of the host.
         qemu = ["timeout", "3000", "qemu-system-aarch64", "-machine", "virt", "-cpu", processor, "-smp", "2",
-                "-m", "6G", "-nographic", "-no-reboot", "-kernel", kernel, "-initrd", root + ".cpio", "-append",
+                "-m", "6G", "-nographic", "-no-reboot", "-kernel", kernel, "-initrd", pack(root), "-append",
                 f"loglevel=0 panic=-1 PAGE_BYTES={page_bytes}", "-netdev", "user,id=net", "-device",
                 "virtio-net-pci,netdev=net,romfile=", "-device", "virtio-rng-pci"]
         lines = []
