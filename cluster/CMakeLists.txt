@@ -40,7 +40,8 @@ add_library(kinfs_cluster STATIC
             net/event_loop.cc net/frame_stream.cc net/names.cc net/unix_path.cc net/unix_server.cc net/zmq_socket.cc
             net/zmq_line.cc net/guest.cc net/remote_clients.cc net/zmq_transport.cc net/introduction.cc
             net/call_table.cc net/eager_wait.cc net/elsewhere.cc net/socket_client.cc net/socket_client_io.cc
-            net/awake_clock.cc net/lane.cc net/lane_cipher.cc net/lanes.cc net/dialler.cc net/interfaces.cc
+            net/awake_clock.cc net/pause_watch.cc
+            net/lane.cc net/lane_cipher.cc net/lanes.cc net/dialler.cc net/interfaces.cc
             net/shared_port.cc)
 target_link_libraries(kinfs_cluster PUBLIC kinfs_codec PRIVATE zmq crypto spdlog::spdlog fmt::fmt Threads::Threads
                       nlohmann_json::nlohmann_json)

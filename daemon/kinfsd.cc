@@ -107,7 +107,7 @@ int serve(const Config& config) {
       spdlog::critical("{}", ran.error().text);
       return kExitInternal;
     }
-    again = (*daemon)->is_to_be_rebuilt();
+    again = (*daemon)->restarts();
   }
   return kExitDone;
 }

@@ -11,6 +11,12 @@ Bytes row_name(const PutRequest& put, const RowPut& row) {
   return name + put.partition_key + row.sort_key;
 }
 
+bool is_used_up(const EventId& event, const Row& row) {
+  return std::ranges::any_of(row.context.clients(), [&](const auto& seen) {
+    return seen.key == ClientBoot{event.client, event.boot} && seen.last >= event.sequence;
+  });
+}
+
 // g++ 12 destroys an aggregate twice that is made inside a co_await expression. So each request has a name.
 
 /// A clock that stayed a year ahead would give this client's edits the plain name in all conflicts of that year.
@@ -24,12 +30,7 @@ Hlc RequestClient::next_hlc() {
 void RequestClient::saw(VolumeId, const Bytes&, const Bytes&, const Row& row) {
   const auto now_ms = wall_ms();
   for (const auto& version : row.versions) clock_.observe(version.hlc, now_ms);
-  // The next number has been used: this machine was put back to a snapshot, with its memory. A new event with that
-  // number would count as a retry, and be dropped.
-  if (!row.context.covers(EventId{id_, boot_, sequence_ + 1})) return;
-  boot_ = std::max(boot_ + 1, static_cast<std::uint64_t>(now_ms));
-  sequence_ = 0;
-  own_events_ = OwnEvents();
+  if (is_used_up({id_, boot_, sequence_ + 1}, row)) boot_ = std::max(boot_ + 1, static_cast<std::uint64_t>(now_ms));
 }
 
 Task<Result<GetResult>> RequestClient::get(VolumeId volume, Bytes partition_key, Bytes sort_key) {

@@ -19,6 +19,10 @@ namespace kinfs::cluster {
 /// Names the row in `put`. The same row has the same name in other puts.
 Bytes row_name(const PutRequest& put, const RowPut& row);
 
+/// Whether `row` has seen `event`, or a later one of that boot. For an event that is not put yet, this shows that the
+/// machine was put back to a snapshot with its memory. Its put would count as a retry, and be dropped.
+bool is_used_up(const EventId& event, const Row& row);
+
 class RequestClient : public Client {
  public:
   /// No other client has `id`. `boot` is greater at each start of this one.
@@ -55,6 +59,8 @@ class RequestClient : public Client {
     if (auto* error = std::get_if<Error>(&answer)) return tl::unexpected(std::move(*error));
     return fail(Errc::kInternal, "kinfsd answered with something that was not asked for");
   }
+  /// Goes on under a boot that is greater by `distance`, since the next events of this one may have been used.
+  void leap(std::uint64_t distance) { boot_ += distance; }
   HlcClock& clock() { return clock_; }
   virtual std::int64_t wall_ms() = 0;
   /// An answer shows `row`. The clock of this client moves past those of its versions.

@@ -61,6 +61,7 @@ struct EventLoop::Impl {
   std::uint64_t next_serial = 1;  // 0 is wake_fd
   std::vector<std::shared_ptr<Timer>> timers;
   std::function<std::int64_t()> quiet_ms;
+  std::function<bool()> must_end;
   std::deque<std::function<bool()>> hooks;  // a hook may add hooks: those that are there stay where they are
 
   std::mutex posted_mutex;
@@ -184,6 +185,8 @@ void EventLoop::rest_by(std::function<std::int64_t()> quiet_ms) { impl_->quiet_m
 
 void EventLoop::before_wait(std::function<bool()> f) { impl_->hooks.push_back(std::move(f)); }
 
+void EventLoop::end_when(std::function<bool()> f) { impl_->must_end = std::move(f); }
+
 void EventLoop::post(std::function<void()> f) {
   bool first = false;
   {
@@ -212,6 +215,7 @@ void EventLoop::run() {
     will_wait(is_long ? wait_ms : 0);
     const int n = ::epoll_wait(impl_->epoll_fd, events.data(), kEventsPerWait, wait_ms);
     if (is_long) will_wait(0);
+    if (impl_->must_end && impl_->must_end()) break;
     for (int i = 0; i < n; ++i) impl_->dispatch(events[static_cast<std::size_t>(i)]);
     impl_->run_timers();
   }

@@ -32,6 +32,8 @@ class EventLoop {
   /// Called before each wait: what the callbacks of one round gathered is sent together. Returns true to ask for
   /// another round without waiting.
   void before_wait(std::function<bool()> f);
+  /// Called after each wait. If `f` returns true, run() ends before any event or timer is handled.
+  void end_when(std::function<bool()> f);
   /// From any thread: runs `f` on the loop's thread.
   void post(std::function<void()> f);
   void run();

@@ -5,12 +5,16 @@
 
 #include <utility>
 
+#include "cluster/net/pause_watch.h"
+
 namespace kinfs::cluster {
 namespace {
 unsigned char* octets(char* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
 }  // namespace
 
 std::optional<Bytes> LaneCipher::make_key() {
+  const auto fresh = fresh_random();  // a snapshot of the machine holds the state of OpenSSL's generator
+  RAND_add(&fresh, sizeof fresh, 0);
   Bytes key(kSecretBytes, '\0');
   if (RAND_priv_bytes(octets(key.data()), kSecretBytes) != 1) return std::nullopt;
   return key;

@@ -340,6 +340,17 @@ Result<std::unique_ptr<SocketClient>> SocketClient::connect(SocketClientOptions 
   return client;
 }
 
+std::int64_t SocketClient::missed_ms() {
+  const auto more_ms = pauses_.missed_ms(EventLoop::mono_ms());
+  if (more_ms != 0) leap(1 + fresh_random() % UINT32_MAX);
+  return missed_ms_ += more_ms;
+}
+
+EventId SocketClient::next_event() {
+  missed_ms();
+  return RequestClient::next_event();
+}
+
 Task<Answer> SocketClient::ask(Request request) {
   const auto promise = impl_->call(std::move(request));
   co_return co_await promise;

@@ -25,6 +25,7 @@
 #include <string>
 
 #include "cluster/core/request_client.h"
+#include "cluster/net/pause_watch.h"
 
 namespace kinfs::cluster {
 
@@ -61,6 +62,10 @@ class SocketClient : public RequestClient {
   /// Returns when `readable` does not run, and will not be called again. The caller must not hold the strand.
   void unwatch();
 
+  /// Returns all time that this virtual machine has missed (pause_watch.h). Each pause begins a new boot of the events.
+  /// Call it inside the strand, and also at rest: the kernel may set the hypervisor's clock back after some minutes.
+  std::int64_t missed_ms();
+  EventId next_event() override;
   bool roams() const override;
   std::uint64_t detours() const override;
   FormatLevel format_level() const override;
@@ -80,6 +85,8 @@ class SocketClient : public RequestClient {
   Task<Answer> ask(Request request) override;
   std::int64_t wall_ms() override;
 
+  PauseWatch pauses_;
+  std::int64_t missed_ms_ = 0;
   std::unique_ptr<Impl> impl_;
 };
 

@@ -9,11 +9,11 @@
 #include <charconv>
 #include <deque>
 #include <optional>
-#include <random>
 #include <unordered_map>
 
 #include "cluster/net/dialler.h"
 #include "cluster/net/lanes.h"
+#include "cluster/net/pause_watch.h"
 #include "cluster/net/refusal_log.h"
 #include "cluster/net/remote_clients.h"
 #include "cluster/net/zmq_line.h"
@@ -103,7 +103,7 @@ struct ZmqTransport::Impl {
   RefusalLog refusals;
   LogPace liars;
   LogPace garbled;
-  const std::uint64_t boot = std::random_device{}() | static_cast<std::uint64_t>(std::random_device{}()) << 32;
+  const std::uint64_t boot = fresh_random();
   bool unread = false;                                         // the ROUTER is to be read without being told
   std::set<NodeId> on_lines;                                   // who sends on the connection that was made from here
   bool routes_full = false;                                    // what is queued may go by the ROUTER later

@@ -18,10 +18,10 @@
 #include <fstream>
 #include <map>
 #include <optional>
-#include <random>
 
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/introduction.h"
+#include "cluster/net/pause_watch.h"
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/find/peer_finder.h"
@@ -89,11 +89,6 @@ Bytes machine_boot_id() {
   return id;
 }
 
-std::uint64_t random_seed() {
-  std::random_device device;
-  return static_cast<std::uint64_t>(device()) << 32 | device();
-}
-
 }  // namespace
 
 /// The members are destroyed from last to first, so the loop outlives everything registered with it.
@@ -101,6 +96,7 @@ struct Daemon::Impl {
   Config config;
   NodeId self{};
   EventLoop loop;
+  cluster::PauseWatch pauses;
   std::unique_ptr<Store> store;
   std::optional<RunFile> run_file;
   std::optional<Line> line;
@@ -134,7 +130,7 @@ struct Daemon::Impl {
   std::optional<Error> fatal;
   Rebuilt rebuilt = Rebuilt::kNothing;  // at the start
   bool has_damaged_database = false;  // kept beside the one in use
-  bool is_to_be_rebuilt = false;
+  bool restarts = false;
   std::int64_t opened_ms = EventLoop::mono_ms();
 
   ~Impl() {
@@ -168,6 +164,7 @@ struct Daemon::Impl {
   void look_for_damage();
   void look_at_memory();
   void begin_anew();
+  bool must_end_after_pause();
 };
 
 Result<void> Daemon::Impl::open_all() {
@@ -221,8 +218,8 @@ Result<Bytes> Daemon::Impl::look_at_last_run() {
   if (!lost) return pass(std::move(lost));
   if (rebuilt == Rebuilt::kDone) return believed;
   spdlog::info(
-      "the machine has restarted since kinfsd last ran, or its disk has failed or was restored: what was not synced to "
-      "the disk comes back from the other hosts that have it{}",
+      "the machine has restarted or was paused since kinfsd last ran, or its disk has failed or was restored: what was "
+      "not synced to the disk comes back from the other hosts that have it{}",
       *lost == 0 ? "" : fmt::format("; {} blocks are missing", *lost));
   return believed;
 }
@@ -358,9 +355,9 @@ void Daemon::Impl::make_host(cluster::NodeConfig core) {
   CanonicalWriter w;
   w.bytes("kinfs tree care").bytes(run_file->name());
   const ClientId client{read_be64(bytes_view(md5(w.out())))};
-  host.emplace(
-      HostConfig{std::move(core), random_seed(), HostConfig::Services::kAll, client, config.name, config.socket},
-      *store, *platform);
+  host.emplace(HostConfig{std::move(core), cluster::fresh_random(), HostConfig::Services::kAll, client, config.name,
+                          config.socket},
+               *store, *platform);
   node = &host->node();
 }
 
@@ -515,7 +512,7 @@ void Daemon::Impl::on_signal() {
   signalfd_siginfo info{};
   if (::read(signals, &info, sizeof info) != static_cast<ssize_t>(sizeof info)) return;
   spdlog::info("{} received: stopping", info.ssi_signo == SIGTERM ? "SIGTERM" : "SIGINT");
-  is_to_be_rebuilt = false;
+  restarts = false;
   if (stopping_since) return loop.stop();
   begin_to_stop();
   notify_stopping();
@@ -564,8 +561,20 @@ void Daemon::Impl::look_at_memory() {
 }
 
 void Daemon::Impl::begin_anew() {
-  is_to_be_rebuilt = true;
+  restarts = true;
   begin_to_stop();
+}
+
+/// The memory may be that of a snapshot, so no further write may get its number from it. A start copes with an old
+/// disk.
+bool Daemon::Impl::must_end_after_pause() {
+  const auto missed_ms = pauses.missed_ms(EventLoop::mono_ms());
+  if (missed_ms == 0) return false;
+  restarts |= !stopping_since;
+  spdlog::info("this virtual machine has missed {} seconds, in a pause or by a return to a snapshot: {}",
+               missed_ms / 1000, restarts ? "restarting" : "stopping at once");
+  run_file->forget();
+  return true;
 }
 
 Daemon::Daemon(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -584,7 +593,7 @@ Result<std::unique_ptr<Daemon>> Daemon::open(Config config) {
   return std::unique_ptr<Daemon>(new Daemon(std::move(impl)));
 }
 
-bool Daemon::is_to_be_rebuilt() const { return impl_->is_to_be_rebuilt; }
+bool Daemon::restarts() const { return impl_->restarts; }
 
 Result<void> Daemon::run() {
   auto& d = *impl_;
@@ -595,6 +604,7 @@ Result<void> Daemon::run() {
   d.signals = ::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
   if (d.signals < 0) return fail(Errc::kIo, fmt::format("signalfd: {}", std::strerror(errno)));
   if (auto ok = d.loop.add(d.signals, EPOLLIN, [&d](std::uint32_t) { d.on_signal(); }); !ok) return ok;
+  d.loop.end_when([&d] { return d.must_end_after_pause(); });
   d.loop.rest_by([&d] { return d.quiet_ms(); });
   d.loop.every(Host::kTickMs, [&d] {
     d.line->tick();
@@ -619,10 +629,12 @@ Result<void> Daemon::run() {
   }
   d.start_metrics();
   notify_ready(d.state_in_words());
+  notify_alive();  // a restart begins the timer anew, and may take a while
   d.loop.run();
+  notify_alive();
   d.host->close();
   if (const auto closed = d.local ? d.local->close() : Result<void>(); !closed && !d.fatal) d.fatal = closed.error();
-  if (d.fatal && !d.is_to_be_rebuilt) {
+  if (d.fatal && !d.restarts) {
     return fail(Errc::kIo, fmt::format("{} cannot be synced any more: {}. Nothing that was confirmed is lost; look at "
                                        "the disk, then start kinfsd again",
                                        d.config.data_dir, d.fatal->text));
@@ -631,7 +643,7 @@ Result<void> Daemon::run() {
   d.transport.reset();
   if (auto synced = d.store->sync(); !synced) {
     d.run_file->forget();
-    if (d.is_to_be_rebuilt) return {};
+    if (d.restarts) return {};
     return synced;
   }
   d.run_file->note(d.store->written());

@@ -23,8 +23,8 @@ class Daemon {
   /// Serves until SIGTERM or SIGINT, which must be blocked in every thread of the process before open(). Fails when
   /// the store can no longer be used.
   Result<void> run();
-  /// Whether run() ended because the database needs repair. The next open() repairs it.
-  bool is_to_be_rebuilt() const;
+  /// Whether run() ended in order to be opened again: to repair the database, or after a pause of the machine.
+  bool restarts() const;
 
  private:
   struct Impl;

@@ -4,7 +4,8 @@
 // latest writes that were not synced, and a data directory restored from a copy is an older one. A node that does
 // not notice claims to have writes of its own that are gone, and other hosts would drop their copies. So each run
 // keeps a file beside its socket, outside the data directory, with its name and how much it has written. The next
-// run trusts its store only if the store names the same run and has at least as much.
+// run trusts its store only if the store names the same run and has at least as much. A snapshot of a virtual machine
+// holds that file too, so the machine must not have missed any time either (cluster/net/pause_watch.h).
 //
 // Threading: one thread at a time.
 #pragma once
@@ -35,6 +36,7 @@ class RunFile {
   const std::string path_;
   const Bytes machine_boot_;
   const Bytes name_;
+  const std::int64_t lead_ms_;  // hypervisor_lead_ms() at the start; 0 without one
   std::uint64_t noted_ = 0;
   bool forgotten_ = false;
 };

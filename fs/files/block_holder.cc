@@ -19,16 +19,16 @@ std::int64_t BlockHolder::hold_every_ms() const {
 }
 
 void BlockHolder::tick() {
-  if (holding_ || next_hold_ms_ > shared_.env.mono_ms()) return;
+  if (holding_ || next_hold_ms_ > shared_.env.real_ms()) return;
   holding_ = true;
   spawn(hold_open(), [this](Result<Unit>&& done) {
     holding_ = false;
-    next_hold_ms_ = shared_.env.mono_ms() + (done && held_for_ms_ ? hold_every_ms() : kHoldAgainMs);
+    next_hold_ms_ = shared_.env.real_ms() + (done && held_for_ms_ ? hold_every_ms() : kHoldAgainMs);
   });
 }
 
 Task<Result<Unit>> BlockHolder::hold_open() {
-  const auto from_ms = shared_.env.mono_ms();
+  const auto from_ms = shared_.env.real_ms();
   std::vector<FilePtr> files;
   for (const auto& [node, file] : files_.all()) {
     if (file->entry().type == FileType::kRegular) files.push_back(file);
@@ -67,7 +67,7 @@ Task<Result<Unit>> BlockHolder::hold_open() {
 }
 
 Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry, std::vector<NewBlock> unsent) {
-  const auto now_ms = shared_.env.mono_ms();
+  const auto now_ms = shared_.env.real_ms();
   const std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);
   if (!entry.root || for_ms == 0 || now_ms - file->blocks_ms() <= for_ms / 2) co_return Unit{};
   auto sent = co_await shared_.client.put_synced(std::move(unsent));
@@ -117,10 +117,10 @@ Task<Result<Entry>> BlockHolder::copy(Entry entry, FileId id) {
   const Entry nothing = entry;
   FileContent source(shared_.client, shared_.blocks, shared_.volume, from);
   FileContent blocks(shared_.client, shared_.blocks, shared_.volume, nothing);
-  auto held_ms = shared_.env.mono_ms();
+  auto held_ms = shared_.env.real_ms();
   std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);  // 0: the ring never reclaims blocks
   // Whether some blocks may be gone, for example because this process was stopped.
-  const auto is_late = [&] { return for_ms != 0 && shared_.env.mono_ms() - held_ms > for_ms / 2; };
+  const auto is_late = [&] { return for_ms != 0 && shared_.env.real_ms() - held_ms > for_ms / 2; };
   for (std::uint64_t at = 0;;) {
     if (at < source.size()) {
       auto bytes = co_await source.read(at, kCopyBytes);
@@ -132,14 +132,14 @@ Task<Result<Entry>> BlockHolder::copy(Entry entry, FileId id) {
       at += size;
     }
     const bool is_whole = at >= source.size();
-    if (!is_whole && shared_.env.mono_ms() - held_ms < hold_every_ms()) continue;
+    if (!is_whole && shared_.env.real_ms() - held_ms < hold_every_ms()) continue;
     auto sealed = co_await blocks.seal(entry, synced_before_put(true));  // the copy replaces the sibling
     if (!sealed) co_return pass(std::move(sealed));
     if (is_whole && !is_late()) break;
     std::vector<BlockTree> trees;
     if (auto tree = tree_of(from)) trees.push_back(std::move(*tree));
     if (auto tree = tree_of(entry)) trees.push_back(std::move(*tree));
-    const auto asked_ms = shared_.env.mono_ms();
+    const auto asked_ms = shared_.env.real_ms();
     const auto held = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));
     if (!held) co_return tl::unexpected<Error>(held.error());
     for_ms = *held;

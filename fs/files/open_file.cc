@@ -113,7 +113,7 @@ void OpenFile::take_version(const RowPtr& row, const Shown& now) {
 }
 
 void OpenFile::adopt(const RowPtr& row, const Shown& now) {
-  blocks_ms_ = shared_.env.mono_ms();
+  blocks_ms_ = shared_.env.real_ms();
   take_version(row, now);
 }
 
@@ -280,7 +280,7 @@ void OpenFile::count_written() {
 void OpenFile::begin_change(std::uint64_t handle, Write how) {
   expect(is_being_written() && !content_lock_.idle(), "its content changes without the lock");
   writers_.change(handle, how == Write::kAppend);
-  if (!content_->dirty()) unsealed_ms_ = shared_.env.mono_ms();
+  if (!content_->dirty()) unsealed_ms_ = shared_.env.real_ms();
   if (how != Write::kAppend) draft_.no_longer_fits(Draft::Fit::kAtTheEnd);
   if (how != Write::kPatch) draft_.no_longer_fits(Draft::Fit::kInLockedRanges);
 }
@@ -391,7 +391,7 @@ void OpenFile::confirm_put(const RowPtr& row, bool with_sync) {
 }
 
 void OpenFile::published(const RowPtr& row, const Entry& entry, const Version& version) {
-  blocks_ms_ = shared_.env.mono_ms();
+  blocks_ms_ = shared_.env.real_ms();
   may_be_outdated_ = false;  // a removal of this version comes after the open
   // The kernel's pages belong to the new version if they belonged to the one before it.
   const auto before = shown_ ? shown_->version.event : EventId{};

@@ -45,7 +45,7 @@ class OpenFile {
 
   /// The first transition must be create() or adopt().
   OpenFile(Shared& shared, std::uint64_t node, RowId at)
-      : shared_(shared), node_(node), at_(std::move(at)), blocks_ms_(shared.env.mono_ms()) {}
+      : shared_(shared), node_(node), at_(std::move(at)), blocks_ms_(shared.env.real_ms()) {}
 
   State state() const;
   bool attached() const { return draft_.state() != Draft::State::kDetached; }
@@ -67,7 +67,7 @@ class OpenFile {
   std::int64_t used_ms() const { return used_ms_; }                 // the time of the last open or read
   std::int64_t retry_ms() const { return retry_ms_; }               // the timer does not try again before this time
   /// All blocks of entry() and of the offer were named by the row, held (Client::hold_trees) or put at this time or
-  /// later.
+  /// later, by Env::real_ms().
   std::int64_t blocks_ms() const { return blocks_ms_; }
 
   bool unpublished() const { return draft_.is_unpublished(); }

@@ -15,7 +15,6 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/sinks/syslog_sink.h>
 #include <spdlog/spdlog.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -171,18 +170,16 @@ class Launch {
   int fd_;
 };
 
-std::uint64_t random_client() {
-  std::uint64_t out = 0;
-  while (::getrandom(&out, sizeof out, 0) != static_cast<ssize_t>(sizeof out)) {
-  }
-  return out;
-}
+struct MountEnv : SystemEnv {
+  cluster::SocketClient* client = nullptr;  // set before the file system is made
+  std::int64_t real_ms() override { return mono_ms() + client->missed_ms(); }
+};
 
 struct Mount {
   std::mutex strand;
   std::unique_ptr<cluster::SocketClient> client;
   std::optional<RoutingClient> routes;
-  SystemEnv env;
+  MountEnv env;
   std::unique_ptr<DirectoryLog> directories;
   std::unique_ptr<Filesystem> filesystem;
   std::optional<ControlService> control;
@@ -331,7 +328,7 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
 std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& shift) {
   cluster::SocketClientOptions how;
   how.socket_path = options.socket;
-  how.client = ClientId{options.client ? *options.client : random_client()};
+  how.client = ClientId{options.client ? *options.client : cluster::fresh_random()};
   how.boot = static_cast<std::uint64_t>(mount.env.wall_ns() / 1'000'000);
   how.host = options.host;
   // Another host stands in during each restart of kinfsd. Only the lack of one deserves a warning.
@@ -353,6 +350,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
     if (auto refusal = find_volume(options.volume, *mount.client, mount.strand)) return refusal;
   }
   mount.routes.emplace(*mount.client, [inner = mount.client.get()] { return inner->is_elsewhere(); });
+  mount.env.client = mount.client.get();
   mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
   const auto uid = options.ids.users().stored(::geteuid()), gid = options.ids.groups().stored(::getegid());
   mount.filesystem->own_top(uid, gid);

@@ -32,7 +32,7 @@ class Restores::Run {
   Task<Result<settle::Restoring>> plan(settle::RestoreCall call);
   Task<Result<settle::Restoring>> go_on();
   bool is_of(const Viewer& user) const { return user.uid() == user_.uid() && user.is_root() == user_.is_root(); }
-  bool is_left() const { return shared_.env.mono_ms() - asked_ms_ > kPlanKeptMs; }
+  bool is_left() const { return shared_.env.real_ms() - asked_ms_ > kPlanKeptMs; }
 
  private:
   using Steps = std::span<const RestoreStep>;
@@ -67,7 +67,7 @@ class Restores::Run {
 
 /// The files that this restore replaces may push its own versions out of the history.
 Task<Result<Unit>> Restores::Run::hold_trees() {
-  if (shared_.env.mono_ms() < hold_ms_) co_return Unit{};
+  if (shared_.env.real_ms() < hold_ms_) co_return Unit{};
   hold_ms_ = INT64_MAX;
   for (auto i = next_; i < plan_.steps.size();) {
     std::vector<BlockTree> trees;
@@ -78,7 +78,7 @@ Task<Result<Unit>> Restores::Run::hold_trees() {
     if (trees.empty()) break;
     auto for_ms = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));
     if (!for_ms) co_return pass(std::move(for_ms));
-    if (*for_ms != 0) hold_ms_ = std::min(hold_ms_, shared_.env.mono_ms() + *for_ms / 4);
+    if (*for_ms != 0) hold_ms_ = std::min(hold_ms_, shared_.env.real_ms() + *for_ms / 4);
   }
   co_return Unit{};
 }
@@ -155,7 +155,7 @@ Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
   }
   for (auto& line : plan_.lines) *out.add_lines() = std::move(line);
   out.set_stamp(to_hex(bytes_view(short_sha256(stamp.out()))));
-  asked_ms_ = shared_.env.mono_ms();
+  asked_ms_ = shared_.env.real_ms();
   co_return out;
 }
 
@@ -306,7 +306,7 @@ Task<Result<settle::Restoring>> Restores::Run::go_on() {
   }
   past_.reader().refresh();
   state_.set_steps_done(next_);
-  asked_ms_ = shared_.env.mono_ms();
+  asked_ms_ = shared_.env.real_ms();
   co_return state_;
 }
 

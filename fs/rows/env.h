@@ -20,6 +20,9 @@ class Env {
   virtual ~Env() = default;
   virtual std::int64_t mono_us() = 0;  // CLOCK_BOOTTIME
   std::int64_t mono_ms() { return mono_us() / 1000; }
+  /// Also counts the time that a virtual machine has missed, in which other hosts may have reclaimed blocks. Only
+  /// differences within one process have a meaning. Call it inside the strand.
+  virtual std::int64_t real_ms() { return mono_ms(); }
   virtual std::int64_t wall_ns() = 0;  // since 1970
   /// Returns the process of a thread; nullopt if the thread has ended, or is hidden.
   virtual std::optional<ProcessId> process_of(std::uint32_t thread) = 0;

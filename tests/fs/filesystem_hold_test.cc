@@ -156,6 +156,22 @@ TEST_F(Holding, ASmallChangeAfterHoursPutsWhatChanged) {
   EXPECT_EQ(cluster.calls.blocks_put, 2u) << "a leaf and the node over it";
 }
 
+TEST_F(Holding, AllIsPutAgainAfterTheMachineHasMissedHours) {
+  const auto bytes = bytes_of(2'000'000);
+  MUST(a.write("f", bytes));
+  const auto file = a.open("f", kWriting);
+  MUST(file);
+  EXPECT_EQ(a.read_at(*file, 0, bytes.size()), bytes);
+  a.env.missed_ms = 10 * kHour;
+  reclaim();
+  MUST(a.write_at(*file, bytes.size(), "more"));
+  MUST(a.close(*file));
+  const auto elsewhere = c.open("f", kReading);
+  MUST(elsewhere);
+  EXPECT_TRUE(c.read_at(*elsewhere, 0, bytes.size() + 4) == bytes + "more");
+  MUST(c.close(*elsewhere));
+}
+
 TEST_F(Holding, AfterHoursWithoutItAllIsPutAgainBeforeTheVersion) {
   auto bytes = bytes_of(2'000'000);
   MUST(a.write("f", bytes));

@@ -37,12 +37,14 @@ class TestEnv : public Env {
  public:
   explicit TestEnv(FakeCluster& cluster) : cluster_(cluster) {}
   std::int64_t mono_us() override { return cluster_.now_ms() * 1000 + ++calls_; }  // never the same twice
+  std::int64_t real_ms() override { return mono_ms() + missed_ms; }
   std::int64_t wall_ns() override { return (cluster_.now_ms() + skew_ms) * 1'000'000 + ++calls_; }
   std::optional<ProcessId> process_of(std::uint32_t thread) override { return ProcessId{thread / 10}; }
   bool has_ended(const ProcessId& process) override { return process.number >= first_ended; }
   void report(const std::string& words) override { reports.push_back(words); }
   ~TestEnv() override { EXPECT_EQ(reports, std::vector<std::string>()); }
 
+  std::int64_t missed_ms = 0;
   std::vector<std::string> reports;  // a test that expects some takes them out
   std::uint32_t first_ended = UINT32_MAX;  // of the processes
   std::int64_t skew_ms = 0;                // of the wall clock

@@ -53,7 +53,7 @@ TEST(SocketClientOrder, AClientWhoseNextEventsAreKnownToOthersBeginsAnew) {
     auto asked = t.start(t.client->get(kVolumeKv, "p", "a"));
     ASSERT_TRUE(daemon.wait_for_open(1));
     Row row;
-    row.context.add(EventId{last.client, last.boot, known}, 0);
+    row.context.add(EventId{last.client, last.boot, known});
     daemon.answer(0, GetResult{std::move(row), {}, false});
     ASSERT_TRUE(ready(asked));
   };

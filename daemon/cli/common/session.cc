@@ -157,7 +157,8 @@ Result<Session::Begun> Session::begin(const RowKey& row) {
     auto got = call([&](auto& c) { return c.get(row.volume, row.partition_key, row.sort_key); });
     if (!got) return pass(std::move(got));
     const EventId last{by->event.client, by->event.boot, by->previous};
-    if (last.sequence == 0 || tries == kMostTries || got->row.context.covers(last)) {
+    const bool goes_on = last.sequence == 0 || tries >= kMostTries || got->row.context.covers(last);
+    if (goes_on && !cluster::is_used_up(by->event, got->row)) {
       const std::lock_guard lock(*strand_);
       client_->vouch_from(last.sequence);
       return Begun{std::move(*by), std::move(*got)};

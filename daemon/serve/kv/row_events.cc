@@ -1,5 +1,7 @@
 #include "daemon/serve/kv/row_events.h"
 
+#include <algorithm>
+
 namespace kinfs::daemon {
 
 crdt::Writer RowEvents::next(const RowKey& key, const Row& row, bool is_whole, std::size_t count) {
@@ -7,6 +9,9 @@ crdt::Writer RowEvents::next(const RowKey& key, const Row& row, bool is_whole, s
   for (const auto& seen : row.context.clients()) {
     if (seen.key.client == client_) last = {client_, seen.key.boot, seen.last};
   }
+  // The row is ahead if this machine was put back to a snapshot. An event that it knows would be dropped as a retry.
+  last_boot_ = std::max(last_boot_, last.boot);
+  sequence_ = std::max(sequence_, last.sequence);
   const auto doubt = doubts_.find(key);
   const bool goes_on = last.boot > doubted_boot_ && (doubt == doubts_.end() ? is_whole : doubt->second == last);
   const EventId first{client_, goes_on ? last.boot : ++last_boot_, sequence_ + 1};

@@ -43,6 +43,18 @@ TEST_F(OneKey, ACounterCountsEachAdditionOnce) {
   EXPECT_EQ(crdt::value(crdt::merged(crdt::Type::kCounter, everything).value()).value(), added);
 }
 
+TEST_F(OneKey, AWriterThatIsPutBackToASnapshotUsesNoEventAgain) {
+  const std::vector<KeyChange> one{{.verb = KeyChange::Verb::kAdd, .amount = 1}};
+  write(crdt::Type::kCounter, one, true);
+  const auto snapshot = events;
+  for (int i = 0; i < 500; ++i) {
+    if (i % 100 == 99) events.doubt_all();
+    write(crdt::Type::kCounter, one, true);
+    for (const bool is_whole : {false, true})
+      ASSERT_FALSE(row.context.covers(RowEvents(snapshot).next({}, row, is_whole, 1).event));
+  }
+}
+
 TEST_F(OneKey, AValueThatWasNotSeenIsNotReplaced) {
   for (int i = 0; i < 50; ++i) {
     write(crdt::Type::kSiblings, {{.bytes = "unseen"}}, false);

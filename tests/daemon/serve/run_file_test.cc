@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "cluster/net/pause_watch.h"
 #include "sim/mem_store.h"
 
 namespace kinfs::daemon {
@@ -64,6 +65,15 @@ TEST_F(RunFileTest, AnotherStartOfTheMachineBelievesNothing) {
   EXPECT_EQ(believed("boo"), "");
   EXPECT_EQ(believed(""), "");
   EXPECT_EQ(believed(), run.name());
+}
+
+TEST_F(RunFileTest, ARunBeforeAPauseOfTheMachineIsNotBelieved) {
+  const auto lead_ms = cluster::hypervisor_lead_ms().value_or(0);
+  store.names("boot:1");
+  std::ofstream(path()) << "boot:1 10 . " << lead_ms - 1000;
+  EXPECT_EQ(believed(), "boot:1");
+  std::ofstream(path()) << "boot:1 10 . " << lead_ms - 5000;
+  EXPECT_EQ(believed(), "");
 }
 
 TEST_F(RunFileTest, ADiskThatFailedIsNotBelieved) {
