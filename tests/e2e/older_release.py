@@ -238,6 +238,7 @@ class OlderData(unittest.TestCase):
                 os.rename(lab.at(1, sibling), lab.at(1, "report.txt"))
                 write(lab.at(2, "folder", "deep", "new"), "new\n")
                 write(lab.at(3, "large.bin"), b"changed" * 50_000)
+                lab.hold({"new": "new\n"}, "folder/deep", seconds=30, only=False)
                 must("rm", "-r", lab.at(3, "folder"))
                 lab.agree(set(os.listdir(lab.at(1))) - {"folder"})
                 lab.hold({"large.bin": b"changed" * 50_000}, only=False)
