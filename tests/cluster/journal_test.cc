@@ -96,6 +96,18 @@ TEST_F(JournalTest, WhatOneHostRefusesTheOtherGets) {
   EXPECT_NE(second->to, first->to);
 }
 
+TEST_F(JournalTest, AHostThatHasRefusedIsAskedAgainWhenTheOtherGoesAway) {
+  put("k", {}, {version("v")});
+  const auto first = part().value();
+  receive(first.to, first.id, Refusal{{Errc::kNoSpace, "the disk is full"}});
+  for (int ticks = 0; ticks < 600; ++ticks) {
+    receive(first.to, 0, Pong{});
+    tick(100);
+    if (const auto again = part(0); again && again->to == first.to) receive(again->to, again->id, WriteRowsReply{});
+  }
+  EXPECT_EQ(node->only_here(), 0U);
+}
+
 TEST_F(JournalTest, WhatNobodyTakesNowKeepsItsPlace) {
   put("a", {}, {version("v")});
   put("b", {}, {version("v")});

@@ -50,12 +50,14 @@ std::vector<NodeId> JournalSender::receivers() const {
   return out;
 }
 
+/// A host that has refused is the last choice, but it is one: the others may be away for weeks.
 std::optional<NodeId> JournalSender::choose_gate() const {
   const auto near = receivers();
+  const bool all_refuse = std::ranges::all_of(near, [this](NodeId node) { return refused_by_.contains(node); });
   std::optional<NodeId> best;
   std::ptrdiff_t most = -1;
   for (const auto node : near) {
-    if (refused_by_.contains(node)) continue;
+    if (refused_by_.contains(node) && !all_refuse) continue;
     const auto reached = std::count_if(near.begin(), near.end(), [&](NodeId other) {
       return other != node && contains(core_.peers.reached_by(other), node);
     });
@@ -287,7 +289,7 @@ void JournalSender::refused(std::uint64_t id, NodeId from, const Error& error) {
   }
   refused_by_.insert(from);
   obstacle_ = Obstacle{from, error};
-  if (choose_gate()) return;
+  if (!refused_by_.contains(choose_gate().value_or(from))) return;
   refused_by_.clear();
   next_ms_ = core_.now.mono_ms + kPauseMs;
   // Fewer rows next time, down to one. If that one can never go, others get their turn.
