@@ -6,6 +6,7 @@
 
 #include "fs/files/patches.h"
 #include "fs/format/facts.h"
+#include "fs/merge/parts.h"
 #include "fs/rows/link_rows.h"
 
 namespace kinfs::fs {
@@ -52,9 +53,7 @@ Task<bool> is_log_of_living(RowClient& rows, RowId name) {
 /// Whether `file` can go on with `shown`: the same file with the same bytes, perhaps with other attributes. A commit
 /// to its log is an edit.
 bool has_same_bytes(const OpenFile& file, const Shown& shown) {
-  const auto& own = file.shown()->facts;
-  if (shown.facts.is_logged && shown.facts.logged_by() != own.self && !own.has_seen(shown.facts.logged_by()))
-    return false;
+  if (has_new_commit(shown.facts, file.shown()->facts)) return false;
   return !shown.entry.unreadable && shown.entry.file_id == file.entry().file_id &&
          content_digest(shown.entry) == content_digest(file.shown()->entry);
 }

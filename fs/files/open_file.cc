@@ -33,7 +33,7 @@ OpenFile::State OpenFile::state() const {
 
 bool OpenFile::stays_behind(const Shown& now) const {
   // A read may miss what was written a moment ago.
-  return shown_ && writers_.keep_base() && !has_same_content(shown_->entry, now.entry) &&
+  return shown_ && writers_.keep_base() && is_edited_since(now, *shown_) &&
          !shown_->facts.descends_from(now.facts.self) && shown_->version.event != now.version.event;
 }
 
@@ -125,7 +125,7 @@ void OpenFile::become(const RowPtr& row, const Shown& now) {
 
 void OpenFile::go_to(const RowPtr& row, const Shown& now) {
   const auto& next = now.entry;
-  if (!shown_ || !writers_.keep_base() || has_same_content(shown_->entry, next)) return adopt(row, now);
+  if (!shown_ || !writers_.keep_base() || !is_edited_since(now, *shown_)) return adopt(row, now);
   if (stays_behind(now)) mirror_attributes({.mode = next.mode, .uid = next.uid, .gid = next.gid, .acl = next.acl});
 }
 
@@ -176,8 +176,10 @@ bool OpenFile::stand_on(const RowPtr& row, const EventId& event, const Entry& ow
   if (now == nullptr) return false;
   auto next = *now;
   dots_ = superseded_by_write(row->view, now);
-  if (!has_same_content(now->entry, own)) {
-    // The version has changed only attributes, and the name shows them with the bytes of another host.
+  const bool has_other_log =
+      shown_ && has_new_commit(now->facts, shown_->facts) && now->facts.logged_by().event.client != event.client;
+  if (!has_same_content(now->entry, own) || has_other_log) {
+    // The version has changed only attributes, and the name shows them with the bytes or the log of another host.
     std::erase_if(next.dots, [&](const Dot& dot) { return row->row.find(dot)->event != event; });
     next.version = *row->row.find(next.dots.front());
     next.facts = facts_of(next.version);

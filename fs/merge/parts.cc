@@ -75,6 +75,15 @@ bool has_seen_content(const Facts& newer, const Facts& older) {
          (older.is_logged ? is_seen(older.logged_by()) : std::ranges::any_of(older.content, is_seen));
 }
 
+bool has_new_commit(const Facts& now, const Facts& known) {
+  const auto commit = now.logged_by();
+  return now.is_logged && commit != known.self && commit != known.logged && !known.has_seen(commit);
+}
+
+bool is_edited_since(const Shown& now, const Shown& known) {
+  return !has_same_content(now.entry, known.entry) || has_new_commit(now.facts, known.facts);
+}
+
 const Part* with_log(const std::vector<const Part*>& parts) {
   const auto found = std::ranges::find_if(parts, [&](const Part* part) {
     const auto goes_on = [&](const Part* other) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/merge/on_top.h"
+#include "fs/merge/parts.h"
 
 namespace kinfs::fs {
 
@@ -84,7 +85,7 @@ Task<Result<bool>> drop_link(RowClient& rows, Unlinked gone) {
   }
   if (!step.unlinked || view.names.empty()) co_return fail(Errc::kNotFound, "the link has not arrived, or is gone");
   const auto& file = view.names.front();
-  const auto& seen = gone.seen && !has_same_content(gone.seen->entry, file.entry) ? *gone.seen : file;
+  const auto& seen = gone.seen && is_edited_since(file, *gone.seen) ? *gone.seen : file;
   if (is_last && &seen == &file) dots.insert(dots.end(), file.dots.begin(), file.dots.end());
   if (is_last) dots.insert(dots.end(), view.hidden.begin(), view.hidden.end());
   auto change =

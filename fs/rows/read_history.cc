@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/format/facts.h"
+#include "fs/merge/parts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -140,7 +141,7 @@ const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::stri
 ReadHistory::Seen ReadHistory::seen_elsewhere(const Open& open, const Shown& now) const {
   const bool is_own =
       std::ranges::any_of(now.facts.content, [&](const Save& save) { return save.event.client == own_.client; });
-  if (is_own || has_same_content(open.shown.entry, now.entry)) return {now, now.dots};
+  if (is_own || !is_edited_since(now, open.shown)) return {now, now.dots};
   return {open.shown, {}};
 }
 
@@ -160,8 +161,8 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, cons
              open->shown.facts.has_seen(save);
     };
     const auto is_own_save = [&](const Save& save) { return open->saved == save.event; };
-    const bool is_seen = has_same_content(open->shown.entry, now.entry) ||
-                         std::ranges::any_of(now.facts.content, is_own_save) ||
+    const bool is_seen = !is_edited_since(now, open->shown) ||
+                         (!now.facts.is_logged && std::ranges::any_of(now.facts.content, is_own_save)) ||
                          (is_known(now.facts.self) && std::ranges::all_of(now.facts.seen, is_known));
     auto out = is_seen ? Seen{now, now.dots} : Seen{open->shown, {}};
     opened(id, now.name, out.shown, caller);  // so that put() follows the save that is about to come

@@ -1,5 +1,6 @@
 // A program keeps a file open for writing while another host saves it. Nothing that happens on its mount meanwhile lets
 // it overwrite that save.
+#include <functional>
 #include <set>
 #include <string>
 
@@ -343,6 +344,45 @@ TEST_F(DatabaseLogs, ALogThatGrowsDuringACutKeepsItsDatabase) {
   use(c, "");
   close(busy);
   EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+c"}));
+}
+
+/// A program on `c` has the database open, and knows nothing of the log that `a` begins.
+class UnseenLogs : public DatabaseLogs {
+ protected:
+  void expect_log_keeps_database(const std::function<void()>& meanwhile) {
+    file = c.open("db", kInPlace).value();
+    const auto busy = open(a);
+    commit(busy, "+a");
+    meanwhile();
+    MUST(c.write_at(file, 4, "+c"));
+    MUST(c.close(file));
+    later();
+    EXPECT_EQ(b.read("db"), "base");
+    close(busy);
+    EXPECT_EQ(texts(), (Texts{"base+a", "base+c"}));
+  }
+};
+
+TEST_F(UnseenLogs, AreNotOverwrittenAfterAPutOfTheSameBytes) {
+  expect_log_keeps_database([this] {
+    MUST(cluster.wait(c.fs.setattr(file.node, {.mode = 0664}, file.handle, c.caller)));
+    MUST(cluster.wait(c.fs.fsync(file.handle)));
+  });
+}
+
+TEST_F(UnseenLogs, AreNotOverwrittenAfterASecondOpen) {
+  expect_log_keeps_database([this] {
+    later();
+    EXPECT_EQ(c.read("db"), "base");
+  });
+}
+
+TEST_F(UnseenLogs, AreNotOverwrittenAfterALink) {
+  expect_log_keeps_database([this] {
+    later();
+    MUST(cluster.wait(c.fs.link(file.node, kRootNode, "copy", c.caller)));
+    MUST(c.rm("copy"));
+  });
 }
 
 /// The database of `c` has the plain name and the only log. That of `a` is a sibling, and its program is still there.

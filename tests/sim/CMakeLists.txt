@@ -198,6 +198,7 @@ add_test(NAME sim_relay_to_a_holder_of_some_rows COMMAND kinfs-sim --files --see
 add_test(NAME sim_unconfirmed_branch COMMAND kinfs-sim --files --seeds 8902601..8902601)
 keep_seeds(links 100380 101104 102086 102117 102586 102746 103402 106938 107612 107688 200765 205144
            313806 314262 334450 339641 403032 411360)
+add_test(NAME sim_journal_after_a_refusal COMMAND kinfs-sim --hosts 5 --seeds 9175567..9175567)
 add_test(NAME sim_two_creates_in_one_mount COMMAND kinfs-sim --locks --seeds 702236..702236)
 add_test(NAME sim_lock_during_a_claim COMMAND kinfs-sim --locks --seeds 703452..703452)
 add_test(NAME sim_lease_while_a_fourth_host_joins COMMAND kinfs-sim --leases --seeds 24379..24379)
@@ -205,7 +206,7 @@ foreach(seed 9200183 9201943 9202069 9202238 9202697)
   add_test(NAME sim_power_${seed} COMMAND kinfs-sim --files --power --seeds ${seed}..${seed})
 endforeach()
 foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434 30489 31604
-             32912 32967 33626 34465 50940 58634 69457 404402 417819 417830)
+             32912 32967 33626 34465 50940 58634 69457 404402 417819 417830 446601)
   add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
   set_tests_properties(sim_all_${seed} PROPERTIES TIMEOUT 120)
 endforeach()
