@@ -7,7 +7,9 @@ namespace kinfs::daemon {
 crdt::Writer RowEvents::next(const RowKey& key, const Row& row, bool is_whole, std::size_t count) {
   EventId last;
   for (const auto& seen : row.context.clients()) {
-    if (seen.key.client == client_) last = {client_, seen.key.boot, seen.last};
+    // No client counts that far. Such a number in one row would leave none for the writes to all others.
+    const bool is_plausible = std::max(seen.key.boot, seen.last) < kMaxSequenceNumber / 2;
+    if (seen.key.client == client_ && is_plausible) last = {client_, seen.key.boot, seen.last};
   }
   // The row is ahead if this machine was put back to a snapshot. An event that it knows would be dropped as a retry.
   last_boot_ = std::max(last_boot_, last.boot);

@@ -55,6 +55,12 @@ TEST_F(OneKey, AWriterThatIsPutBackToASnapshotUsesNoEventAgain) {
   }
 }
 
+TEST_F(OneKey, AnAbsurdEventInOneRowLeavesNumbersForTheOthers) {
+  row.context.add(EventId{ClientId{7}, 1, kMaxSequenceNumber});
+  events.next({}, row, true, 1);
+  EXPECT_EQ(events.next({kVolumeKv, "other"}, {}, true, 1).event.sequence, 2U);
+}
+
 TEST_F(OneKey, AValueThatWasNotSeenIsNotReplaced) {
   for (int i = 0; i < 50; ++i) {
     write(crdt::Type::kSiblings, {{.bytes = "unseen"}}, false);
