@@ -12,8 +12,7 @@ class JournalTest : public CoreTest {
     start();
     hear_peers();
   }
-  BlockKey store_block() {
-    const Bytes bytes = "many bytes";
+  BlockKey store_block(const Bytes& bytes = "many bytes") {
     BlockKey key{VolumeId{2}, "file", 0, sha256(bytes)};
     node.value().request(1, PutBlockRequest{key, share(bytes), {}}, 4000, now);
     run();
@@ -106,6 +105,18 @@ TEST_F(JournalTest, AHostThatHasRefusedIsAskedAgainWhenTheOtherGoesAway) {
     if (const auto again = part(0); again && again->to == first.to) receive(again->to, again->id, WriteRowsReply{});
   }
   EXPECT_EQ(node->only_here(), 0U);
+}
+
+TEST_F(JournalTest, AFullHostIsNotSentAllBlocksBeforeTheOtherIsTried) {
+  for (int i = 0; i < 500; ++i) store_block(std::to_string(i));
+  auto block = next<WriteBlock>().value();
+  int refused = 0;
+  for (const auto full = block.to; block.to == full && refused < 500; ++refused) {
+    receive(full, block.id, Refusal{{Errc::kNoSpace, "the disk is full"}});
+    tick(1);
+    block = next<WriteBlock>().value();
+  }
+  EXPECT_LT(refused, 100);
 }
 
 TEST_F(JournalTest, WhatNobodyTakesNowKeepsItsPlace) {

@@ -82,7 +82,8 @@ void JournalSender::tick() {
   expire();
   if (core_.now.mono_ms < next_ms_) return;
   if (!rows_ && blocks_.empty()) gate_ = choose_gate();
-  if (!gate_) return;
+  // The next gate gets its turn only when nothing is under way.
+  if (!gate_ || (refused_by_.contains(*gate_) && choose_gate() != gate_)) return;
   send_blocks();
   if (rows_ || core_.now.mono_ms < next_rows_ms_) return;
   if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
