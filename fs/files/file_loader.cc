@@ -147,7 +147,7 @@ std::optional<ReadHistory::Seen> FileLoader::seen_by(const OpenFile& file, const
 
 bool FileLoader::has_read_older(const OpenFile& file, const Caller& caller) {
   const auto seen = file.shown() && file.base() ? seen_by(file, caller) : std::nullopt;
-  return seen && !has_same_content(seen->shown.entry, file.shown()->entry);
+  return seen && is_edited_since(*file.shown(), seen->shown);
 }
 
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {

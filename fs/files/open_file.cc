@@ -24,6 +24,15 @@ void copy_sealed_content(const Entry& from, Entry* to) {
   to->blocks_synced = from.blocks_synced;
 }
 
+/// Whether a version behind `now`, other than `own`, has a commit that is new to `known`. Two hosts may have begun logs
+/// on the same bytes, and the facts of `now` name only one of them.
+bool has_other_log(const Row& row, const Shown& now, const Facts& known, const EventId& own) {
+  return now.facts.is_logged && std::ranges::any_of(now.dots, [&](const Dot& dot) {
+           const auto& version = *row.find(dot);
+           return version.event != own && has_new_commit(facts_of(version), known);
+         });
+}
+
 }  // namespace
 
 OpenFile::State OpenFile::state() const {
@@ -32,9 +41,10 @@ OpenFile::State OpenFile::state() const {
 }
 
 bool OpenFile::stays_behind(const Shown& now) const {
+  if (!shown_ || !writers_.keep_base()) return false;
   // A read may miss what was written a moment ago.
-  return shown_ && writers_.keep_base() && is_edited_since(now, *shown_) &&
-         !shown_->facts.descends_from(now.facts.self) && shown_->version.event != now.version.event;
+  const bool is_known = shown_->facts.descends_from(now.facts.self) || shown_->version.event == now.version.event;
+  return has_new_commit(now.facts, shown_->facts) || (!is_known && !has_same_content(shown_->entry, now.entry));
 }
 
 bool OpenFile::is_locked_whole() const {
@@ -125,7 +135,9 @@ void OpenFile::become(const RowPtr& row, const Shown& now) {
 
 void OpenFile::go_to(const RowPtr& row, const Shown& now) {
   const auto& next = now.entry;
-  if (!shown_ || !writers_.keep_base() || !is_edited_since(now, *shown_)) return adopt(row, now);
+  if (!shown_ || !writers_.keep_base()) return adopt(row, now);
+  if (has_same_content(shown_->entry, next) && !has_other_log(row->row, now, shown_->facts, shown_->version.event))
+    return adopt(row, now);
   if (stays_behind(now)) mirror_attributes({.mode = next.mode, .uid = next.uid, .gid = next.gid, .acl = next.acl});
 }
 
@@ -176,9 +188,7 @@ bool OpenFile::stand_on(const RowPtr& row, const EventId& event, const Entry& ow
   if (now == nullptr) return false;
   auto next = *now;
   dots_ = superseded_by_write(row->view, now);
-  const bool has_other_log =
-      shown_ && has_new_commit(now->facts, shown_->facts) && now->facts.logged_by().event.client != event.client;
-  if (!has_same_content(now->entry, own) || has_other_log) {
+  if (!has_same_content(now->entry, own) || (shown_ && has_other_log(row->row, *now, shown_->facts, event))) {
     // The version has changed only attributes, and the name shows them with the bytes or the log of another host.
     std::erase_if(next.dots, [&](const Dot& dot) { return row->row.find(dot)->event != event; });
     next.version = *row->row.find(next.dots.front());
@@ -219,7 +229,7 @@ void OpenFile::follow_rename(const Shown& from, const RowPtr& row, const Entry& 
   is_synced_ = false;
   // The moved version may be newer than the open one, or may have got an id of its own.
   const bool same_bytes = entry_.file_id == entry.file_id && shown_ && shown_->version.event == from.version.event;
-  if (same_bytes) return published(row, entry, version);
+  if (same_bytes && !stays_behind(from)) return published(row, entry, version);
   if (being_changed() || stays_behind(from)) return stand_beside(row);
   leave_bytes_for(entry);
   published(row, entry, version);

@@ -296,7 +296,9 @@ Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
   auto entry = entry_on_top(newer->entry, &(*row)->view, newer);
   set_attributes(change, &entry);
   const auto dots = superseded_by_write((*row)->view, newer);
-  auto put = shared_.rows.row_put(*row, at.name, dots, shared_.rows.version(*row, dots, newer, entry));
+  Step step;
+  if (shared_.client.format_level() < FormatLevel::kWriters) step.is_open = false;  // else it would count as a commit
+  auto put = shared_.rows.row_put(*row, at.name, dots, shared_.rows.version(*row, dots, newer, entry, std::move(step)));
   auto done = co_await shared_.rows.put_row(at.directory, shared_.rows.keeping_names(std::move(put)));
   if (!done) co_return pass(std::move(done));
   file->mirror_attributes(change);

@@ -52,6 +52,7 @@ std::optional<Shown> OlderReads::base_for(const RowId& name, const View& view, c
   if (found == reads_.end() && (marks_.empty() || !marks_[hash % marks_.size()])) return std::nullopt;
   const auto read = found != reads_.end() ? found->second : Read{};
   for (const auto& one : view.names) {
+    if (one.facts.is_logged && digest_of_others(one.facts, own) != read.others) continue;
     if (std::ranges::count(one.facts.content, read.content, digest_of_save) != 0) return one;
   }
   // Among siblings, a version of this mount may lie on another branch than the one that was read.

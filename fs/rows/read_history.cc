@@ -23,6 +23,7 @@ bool takes_plain_name(const Version& version) {
 
 /// Whether `version` stands behind the name of `shown` although an edit has replaced its bytes. It may be null.
 bool gives_only_attributes(const Version* version, const Shown& shown) {
+  if (version != nullptr && shown.facts.is_logged && has_new_commit(shown.facts, facts_of(*version))) return true;
   if (version == nullptr || version->event == shown.version.event) return false;
   const auto entry = decode_entry(version->value);
   return entry && content_digest(*entry) != content_digest(shown.entry);
@@ -139,9 +140,10 @@ const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::stri
 
 /// `open` has read another row than that of `now`, so only the bytes and their writer can be compared.
 ReadHistory::Seen ReadHistory::seen_elsewhere(const Open& open, const Shown& now) const {
-  const bool is_own =
-      std::ranges::any_of(now.facts.content, [&](const Save& save) { return save.event.client == own_.client; });
-  if (is_own || !is_edited_since(now, open.shown)) return {now, now.dots};
+  const auto is_own_save = [this](const Save& save) { return save.event.client == own_.client; };
+  const bool has_own_bytes = std::ranges::any_of(now.facts.content, is_own_save);
+  if (has_new_commit(now.facts, open.shown.facts) && !is_own_save(now.facts.logged_by())) return {open.shown, {}};
+  if (has_own_bytes || has_same_content(open.shown.entry, now.entry)) return {now, now.dots};
   return {open.shown, {}};
 }
 

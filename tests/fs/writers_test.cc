@@ -1,9 +1,9 @@
 // A program keeps a file open for writing while another host saves it. Nothing that happens on its mount meanwhile lets
 // it overwrite that save.
-#include <functional>
 #include <set>
 #include <string>
 
+#include "fs/rows/older_reads.h"
 #include "mount_fixture.h"
 
 namespace kinfs::fs::test {
@@ -346,15 +346,28 @@ TEST_F(DatabaseLogs, ALogThatGrowsDuringACutKeepsItsDatabase) {
   EXPECT_EQ(texts(), (Texts{"base+a+1+2", "base+a+c"}));
 }
 
-/// A program on `c` has the database open, and knows nothing of the log that `a` begins.
+/// A program on `c` has read the database and has it open. It knows nothing of the log that `a` has begun since.
 class UnseenLogs : public DatabaseLogs {
  protected:
-  void expect_log_keeps_database(const std::function<void()>& meanwhile) {
+  Database begin() {
     file = c.open("db", kInPlace).value();
+    EXPECT_EQ(c.read_at(file), "base");
     const auto busy = open(a);
     commit(busy, "+a");
-    meanwhile();
-    MUST(c.write_at(file, 4, "+c"));
+    return busy;
+  }
+  void change_mode() {
+    MUST(cluster.wait(c.fs.setattr(file.node, mode_of(0664), file.handle, c.caller)));
+    MUST(cluster.wait(c.fs.fsync(file.handle)));
+  }
+  void link() {
+    later();
+    MUST(cluster.wait(c.fs.link(file.node, kRootNode, "copy", c.caller)));
+    MUST(c.rm("copy"));
+  }
+  void expect_write_makes_sibling(const Database& busy) {
+    MUST(c.write_at(file, 0, "base+c"));
+    MUST(cluster.wait(c.fs.setattr(file.node, size_of(6), file.handle, c.caller)));
     MUST(c.close(file));
     later();
     EXPECT_EQ(b.read("db"), "base");
@@ -363,26 +376,83 @@ class UnseenLogs : public DatabaseLogs {
   }
 };
 
-TEST_F(UnseenLogs, AreNotOverwrittenAfterAPutOfTheSameBytes) {
-  expect_log_keeps_database([this] {
-    MUST(cluster.wait(c.fs.setattr(file.node, {.mode = 0664}, file.handle, c.caller)));
-    MUST(cluster.wait(c.fs.fsync(file.handle)));
-  });
+TEST_F(UnseenLogs, KeepTheirDatabaseAfterAPutOfTheSameBytes) {
+  const auto busy = begin();
+  change_mode();
+  expect_write_makes_sibling(busy);
 }
 
-TEST_F(UnseenLogs, AreNotOverwrittenAfterASecondOpen) {
-  expect_log_keeps_database([this] {
-    later();
-    EXPECT_EQ(c.read("db"), "base");
-  });
+TEST_F(UnseenLogs, KeepTheirDatabaseAfterASecondOpen) {
+  const auto busy = begin();
+  later();
+  EXPECT_EQ(c.read("db"), "base");
+  expect_write_makes_sibling(busy);
 }
 
-TEST_F(UnseenLogs, AreNotOverwrittenAfterALink) {
-  expect_log_keeps_database([this] {
+TEST_F(UnseenLogs, KeepTheirDatabaseAfterALink) {
+  const auto busy = begin();
+  link();
+  expect_write_makes_sibling(busy);
+}
+
+TEST_F(UnseenLogs, KeepTheirDatabaseAfterAPutAndALink) {
+  const auto busy = begin();
+  change_mode();
+  link();
+  expect_write_makes_sibling(busy);
+}
+
+TEST_F(UnseenLogs, KeepTheirDatabaseFromAProgramThatSavesWhatItReadBefore) {
+  const auto busy = begin();
+  change_mode();
+  MUST(c.close(file));
+  later();
+  file = c.open("db", kInPlace).value();
+  expect_write_makes_sibling(busy);
+}
+
+TEST_F(UnseenLogs, GetNoSiblingFromAChangeOfTheMode) {
+  for (const auto level : {FormatLevel::kComplete, kLatestLevel}) {
+    cluster.level = level;
+    const auto busy = begin();
     later();
-    MUST(cluster.wait(c.fs.link(file.node, kRootNode, "copy", c.caller)));
-    MUST(c.rm("copy"));
-  });
+    change_mode();
+    close(busy);
+    MUST(c.close(file));
+    EXPECT_EQ(texts(), Texts{"base+a"});
+    MUST(c.rm("db"));
+    MUST(c.write("db", "base"));
+    later();
+  }
+}
+
+TEST(OlderReads, DoNotKnowALaterLogOfAnotherMount) {
+  const Save made{{ClientId{1}, 1, 1}, 1, Hlc{1}}, commit{{ClientId{2}, 1, 1}, 1, Hlc{2}};
+  const ClientBoot own{ClientId{3}, 1};
+  const RowId name{{}, "db"};
+  Shown now{.plain = true, .facts = {.self = made, .content = {made}}};
+  OlderReads reads;
+  reads.add(name, now.facts, {}, own);
+  now.facts.self = commit;
+  for (const bool is_logged : {false, true}) {
+    now.facts.is_logged = is_logged;
+    EXPECT_EQ(reads.base_for(name, {.names = {now}}, now, own).value().facts.self, is_logged ? made : commit);
+  }
+}
+
+TEST_F(DatabaseLogs, TheLaterOfTwoLogsOnTheSameBytesLeavesTheOtherItsDatabase) {
+  cut(c);
+  const auto idle = open(a), busy = open(c);
+  commit(idle, "+a");
+  later();
+  commit(busy, "+c");
+  heal();
+  commit(busy, "+1");
+  later(5000);
+  EXPECT_EQ(c.read("db"), "base");
+  close(busy);
+  EXPECT_EQ(texts(), (Texts{"base", "+a", "base+c+1"}));
+  close(idle);
 }
 
 /// The database of `c` has the plain name and the only log. That of `a` is a sibling, and its program is still there.
