@@ -189,7 +189,7 @@ bool OpenFile::stand_on(const RowPtr& row, const EventId& event, const Entry& ow
   auto next = *now;
   dots_ = superseded_by_write(row->view, now);
   if (!has_same_content(now->entry, own) || (shown_ && has_other_log(row->row, *now, shown_->facts, event))) {
-    // The version has changed only attributes, and the name shows them with the bytes or the log of another host.
+    // The name shows this version together with the bytes or the log of another host.
     std::erase_if(next.dots, [&](const Dot& dot) { return row->row.find(dot)->event != event; });
     next.version = *row->row.find(next.dots.front());
     next.facts = facts_of(next.version);

@@ -23,7 +23,7 @@ bool has_seen_content(const Facts& newer, const Facts& older);
 
 /// Whether `now` tells of a commit to the log of a database, and `known` does not know that commit.
 bool has_new_commit(const Facts& now, const Facts& known);
-/// Whether `now` has other bytes than `known`, or a new commit. Whoever has read only `known` must not replace it.
+/// Whether `now` has other bytes than `known`, or a new commit. A reader of `known` alone must not replace it.
 bool is_edited_since(const Shown& now, const Shown& known);
 
 /// Returns the set-id bits of `giver` that may hold for `merged`, which has the same bytes: those for the same owner or

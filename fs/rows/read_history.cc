@@ -21,7 +21,7 @@ bool takes_plain_name(const Version& version) {
   return entry && !entry->branch;
 }
 
-/// Whether `version` stands behind the name of `shown` although an edit has replaced its bytes. It may be null.
+/// Whether `version` stands behind the name of `shown` although it lacks the last edit or commit. It may be null.
 bool gives_only_attributes(const Version* version, const Shown& shown) {
   if (version != nullptr && shown.facts.is_logged && has_new_commit(shown.facts, facts_of(*version))) return true;
   if (version == nullptr || version->event == shown.version.event) return false;
