@@ -24,15 +24,6 @@ void copy_sealed_content(const Entry& from, Entry* to) {
   to->blocks_synced = from.blocks_synced;
 }
 
-/// Whether a version behind `now`, other than `own`, has a commit that is new to `known`. Two hosts may have begun logs
-/// on the same bytes, and the facts of `now` name only one of them.
-bool has_other_log(const Row& row, const Shown& now, const Facts& known, const EventId& own) {
-  return now.facts.is_logged && std::ranges::any_of(now.dots, [&](const Dot& dot) {
-           const auto& version = *row.find(dot);
-           return version.event != own && has_new_commit(facts_of(version), known);
-         });
-}
-
 }  // namespace
 
 OpenFile::State OpenFile::state() const {
@@ -135,9 +126,7 @@ void OpenFile::become(const RowPtr& row, const Shown& now) {
 
 void OpenFile::go_to(const RowPtr& row, const Shown& now) {
   const auto& next = now.entry;
-  if (!shown_ || !writers_.keep_base()) return adopt(row, now);
-  if (has_same_content(shown_->entry, next) && !has_other_log(row->row, now, shown_->facts, shown_->version.event))
-    return adopt(row, now);
+  if (!shown_ || !writers_.keep_base() || !is_edited_since(now, *shown_)) return adopt(row, now);
   if (stays_behind(now)) mirror_attributes({.mode = next.mode, .uid = next.uid, .gid = next.gid, .acl = next.acl});
 }
 
@@ -188,7 +177,9 @@ bool OpenFile::stand_on(const RowPtr& row, const EventId& event, const Entry& ow
   if (now == nullptr) return false;
   auto next = *now;
   dots_ = superseded_by_write(row->view, now);
-  if (!has_same_content(now->entry, own) || (shown_ && has_other_log(row->row, *now, shown_->facts, event))) {
+  const bool has_other_log =
+      shown_ && now->facts.logged_by().event != event && has_new_commit(now->facts, shown_->facts);
+  if (!has_same_content(now->entry, own) || has_other_log) {
     // The name shows this version together with the bytes or the log of another host.
     std::erase_if(next.dots, [&](const Dot& dot) { return row->row.find(dot)->event != event; });
     next.version = *row->row.find(next.dots.front());

@@ -101,6 +101,35 @@ bool has(const std::vector<EventId>& sorted, const EventId& event) {
   return std::binary_search(sorted.begin(), sorted.end(), event);
 }
 
+/// Below level 3, the copy that a mender makes names no commit, but keeps the host and the time.
+bool is_same_log(const Part& a, const Part& b) {
+  return a.facts.logged_by().event.client == b.facts.logged_by().event.client ||
+         (a.version->host == b.version->host && a.version->time_ns == b.version->time_ns);
+}
+
+/// Two mounts may have begun logs on the same bytes. These are two edits, and each log needs a database of its own.
+/// Returns a group for each log of `equal`; none if there are no such rivals.
+std::vector<Group> rival_logs(const Group& equal) {
+  std::vector<Group> logs;
+  if (with_log(equal.members) == nullptr) return logs;
+  std::vector<const Part*> rest;
+  for (const auto* part : equal.members) {
+    if (std::ranges::any_of(equal.members, [&](const Part* other) { return with_log({part, other}) != part; })) {
+      rest.push_back(part);
+      continue;
+    }
+    const auto log = std::ranges::find_if(logs, [&](const Group& one) { return is_same_log(one.latest(), *part); });
+    (log != logs.end() ? *log : logs.emplace_back()).members.push_back(part);
+  }
+  if (logs.size() < 2) return {};
+  for (const auto* part : rest) {
+    const auto goes_on = [&](const Group& one) { return one.latest().facts.has_seen(part->facts.logged_by()); };
+    const auto log = std::ranges::find_if(logs, goes_on);
+    (log != logs.end() ? *log : logs.front()).older.push_back(part);
+  }
+  return logs;
+}
+
 /// Groups versions with equal events or equal bytes. Joining the classes makes the relation transitive.
 std::vector<Group> make_groups(const std::vector<Part>& live) {
   std::vector<std::size_t> class_of(live.size());
@@ -116,16 +145,21 @@ std::vector<Group> make_groups(const std::vector<Part>& live) {
   for (std::size_t c = 0; c < live.size(); ++c) {
     Group g;
     for (std::size_t i = 0; i < live.size(); ++i) {
-      if (class_of[i] != c) continue;
-      g.members.push_back(&live[i]);
-      g.events.push_back(live[i].version->event);
-      for (const auto& a : live[i].facts.recent) g.events.push_back(a.event);
+      if (class_of[i] == c) g.members.push_back(&live[i]);
     }
     if (g.members.empty()) continue;
     std::sort(g.members.begin(), g.members.end(),
               [](const Part* a, const Part* b) { return rank(*b->version) < rank(*a->version); });
+    const auto rivals = rival_logs(g);
+    if (rivals.empty()) groups.push_back(std::move(g));
+    groups.insert(groups.end(), rivals.begin(), rivals.end());
+  }
+  for (auto& g : groups) {
+    for (const auto* member : g.all()) {
+      g.events.push_back(member->version->event);
+      for (const auto& a : member->facts.recent) g.events.push_back(a.event);
+    }
     std::sort(g.events.begin(), g.events.end());
-    groups.push_back(std::move(g));
   }
   return groups;
 }

@@ -17,7 +17,7 @@ namespace kinfs::fs {
 inline constexpr std::size_t kMaxNameBytes = 255;
 
 /// One name that a row shows, and the versions behind it. Several versions share a name if they have the same event
-/// or equal bytes, or if they are the same directory, made twice.
+/// or equal bytes, or if they are the same directory, made twice. Databases with different logs do not.
 struct Shown {
   std::string name;
   bool plain = false;         // the row's own name

@@ -138,8 +138,8 @@ class Units(LabTest):
         must(sys.executable, "-c", "import os, sqlite3, sys\nc = sqlite3.connect(sys.argv[1])\n"
              "c.executescript(sys.argv[2])\nos._exit(0)", self.path(host, "a.db"), script)
 
-    def rows(self):
-        with contextlib.closing(sqlite3.connect(self.path(DESKTOP, "a.db"))) as database:
+    def rows(self, host=DESKTOP):
+        with contextlib.closing(sqlite3.connect(self.path(host, "a.db"))) as database:
             self.assertEqual(database.execute("pragma integrity_check").fetchall(), [("ok",)])
             return [row[0] for row in database.execute("select * from t")]
 
@@ -170,6 +170,32 @@ class Units(LabTest):
         for _ in range(2):  # the first reader ends the log
             self.assertEqual(self.rows(), [LAPTOP, LAPTOP])
             self.settle()
+
+    def begin_two_logs(self):
+        self.sql(DESKTOP, "create table t(x); pragma journal_mode=wal")
+        with self.apart():
+            for host in (DESKTOP, LAPTOP):
+                self.sql(host, f"insert into t values({host})")
+            chosen = self.files(LAPTOP, "a.db", "a.db-wal")
+            self.assertEqual(read(self.path(DESKTOP, "a.db")), chosen["a.db"])
+        self.expect(chosen)
+
+    def choose_the_first_log(self):
+        self.lab.kinfs(DESKTOP, "resolve", "--host", f"host{DESKTOP}", self.path(DESKTOP, "a.db"))
+        self.assertEqual(self.rows(), [DESKTOP])
+        self.settle()
+        self.assertEqual(os.listdir(self.path(LAPTOP)), ["a.db"])
+
+    def test_either_of_two_logs_on_the_same_bytes_can_be_chosen(self):
+        self.begin_two_logs()
+        self.choose_the_first_log()
+
+    def test_a_log_keeps_its_database_when_another_log_on_the_same_bytes_ends(self):
+        self.begin_two_logs()
+        for _ in range(2):  # the first reader ends the log
+            self.assertEqual(self.rows(LAPTOP), [LAPTOP])
+            self.settle()
+        self.choose_the_first_log()
 
     def test_an_idle_log_stays_with_its_database(self):
         self.test_a_busy_log_stays_with_its_database(is_busy=False)

@@ -411,6 +411,14 @@ TEST_F(UnseenLogs, KeepTheirDatabaseFromAProgramThatSavesWhatItReadBefore) {
   expect_write_makes_sibling(busy);
 }
 
+TEST_F(UnseenLogs, KeepTheirDatabaseAfterAChangeOfTheModeDuringAnUpgrade) {
+  cluster.level = FormatLevel::kComplete;
+  const auto busy = begin();
+  later();
+  change_mode();
+  expect_write_makes_sibling(busy);
+}
+
 TEST_F(UnseenLogs, GetNoSiblingFromAChangeOfTheMode) {
   for (const auto level : {FormatLevel::kComplete, kLatestLevel}) {
     cluster.level = level;
@@ -440,19 +448,66 @@ TEST(OlderReads, DoNotKnowALaterLogOfAnotherMount) {
   }
 }
 
-TEST_F(DatabaseLogs, TheLaterOfTwoLogsOnTheSameBytesLeavesTheOtherItsDatabase) {
-  cut(c);
-  const auto idle = open(a), busy = open(c);
-  commit(idle, "+a");
-  later();
-  commit(busy, "+c");
-  heal();
-  commit(busy, "+1");
-  later(5000);
-  EXPECT_EQ(c.read("db"), "base");
+/// Two hosts have begun logs on the same bytes. That of `c` is the later one, and has the plain name.
+class TwoLogs : public DatabaseLogs {
+ protected:
+  Database meet() {
+    cut(c);
+    const auto idle = open(a), busy = open(c);
+    commit(idle, "+a");
+    later();
+    commit(busy, "+c");
+    heal();
+    commit(busy, "+1");
+    later(5000);
+    EXPECT_EQ(c.read("db"), "base");
+    return busy;
+  }
+};
+
+TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseAfterACheckpoint) {
+  close(meet());
+  EXPECT_EQ(texts(), (Texts{"base", "+a", "base+c+1"}));
+}
+
+TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseAfterALink) {
+  const auto busy = meet();
+  MUST(cluster.wait(c.fs.link(busy.file.node, kRootNode, "copy", c.caller)));
+  MUST(c.rm("copy"));
   close(busy);
   EXPECT_EQ(texts(), (Texts{"base", "+a", "base+c+1"}));
-  close(idle);
+}
+
+TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseAfterARemoval) {
+  meet();
+  MUST(c.rm("db"));
+  MUST(c.rm("db-wal"));
+  EXPECT_EQ(texts(), (Texts{"base", "+a"}));
+}
+
+TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseFromAThirdProgram) {
+  const auto killed = meet();
+  MUST(c.close(killed.log));
+  MUST(c.close(killed.file));
+  later(5000);
+  use(b, "");
+  EXPECT_EQ(texts(), (Texts{"base", "+a", "base+c+1"}));
+}
+
+TEST_F(TwoLogs, StayApartBesideALateChangeOfTheMode) {
+  cut(c);
+  const auto first = open(a), second = open(c);
+  commit(first, "+a");
+  later();
+  const auto node = b.node_of("db").value();
+  cut(b);
+  commit(first, "+1");
+  later(5000);
+  commit(second, "+c");
+  later(5000);
+  MUST(cluster.wait(b.fs.setattr(node, mode_of(0664), 0, b.caller)));
+  heal();
+  EXPECT_EQ(texts(), (Texts{"base", "+a+1", "base", "+c"}));
 }
 
 /// The database of `c` has the plain name and the only log. That of `a` is a sibling, and its program is still there.
