@@ -41,6 +41,7 @@ class OldImage(unittest.TestCase):
         for host in hosts.all:
             host.reboot(r"sed -i '/^\[cluster\]/a reclaim_after_s = 10' /etc/kinfs/kinfs.toml")
         wait_until(lambda: server.status()["format"]["level"] >= level, 60, "the format level has risen")
+        wait_until(lambda: server.is_settled(hosts.all), 60, "the join has ended")
         if level >= 3:
             self.end_history(hosts)
         return hosts, server, desktop
