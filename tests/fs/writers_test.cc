@@ -451,7 +451,7 @@ TEST(OlderReads, DoNotKnowALaterLogOfAnotherMount) {
 /// Two hosts have begun logs on the same bytes. That of `c` is the later one, and has the plain name.
 class TwoLogs : public DatabaseLogs {
  protected:
-  Database meet() {
+  std::pair<Database, Database> meet() {
     cut(c);
     const auto idle = open(a), busy = open(c);
     commit(idle, "+a");
@@ -461,17 +461,39 @@ class TwoLogs : public DatabaseLogs {
     commit(busy, "+1");
     later(5000);
     EXPECT_EQ(c.read("db"), "base");
-    return busy;
+    return {idle, busy};
   }
 };
 
 TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseAfterACheckpoint) {
-  close(meet());
+  const auto [idle, busy] = meet();
+  close(busy);
   EXPECT_EQ(texts(), (Texts{"base", "+a", "base+c+1"}));
+  close(idle);  // its log has only a sibling name now, so the program cannot remove it
+  EXPECT_EQ(texts(), (Texts{"base+a", "+a", "base+c+1"}));
+  for (auto* host : {&a, &b, &c}) EXPECT_FALSE(host->exists("db-wal"));
+}
+
+TEST_F(TwoLogs, TheLaterKeepsItsCommitsIfTheEarlierEndsFirst) {
+  const auto [idle, busy] = meet();
+  close(idle);
+  EXPECT_EQ(texts(), (Texts{"base+a", "base", "+c+1"}));
+  EXPECT_EQ(b.read("db"), "base");
+  EXPECT_EQ(b.read("db-wal"), "+c+1");
+  close(busy);
+  EXPECT_EQ(texts(), (Texts{"base+a", "base+c+1"}));
+}
+
+TEST_F(TwoLogs, AThirdHasADatabaseOfItsOwnToo) {
+  cut(b);
+  commit(open(b), "+b");
+  later();
+  meet();
+  EXPECT_EQ(texts(), (Texts{"base", "+b", "base", "+a", "base", "+c+1"}));
 }
 
 TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseAfterALink) {
-  const auto busy = meet();
+  const auto busy = meet().second;
   MUST(cluster.wait(c.fs.link(busy.file.node, kRootNode, "copy", c.caller)));
   MUST(c.rm("copy"));
   close(busy);
@@ -486,7 +508,7 @@ TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseAfterARemoval) {
 }
 
 TEST_F(TwoLogs, TheEarlierKeepsItsDatabaseFromAThirdProgram) {
-  const auto killed = meet();
+  const auto killed = meet().second;
   MUST(c.close(killed.log));
   MUST(c.close(killed.file));
   later(5000);
