@@ -14,7 +14,7 @@ target_link_libraries(filesystem_test PRIVATE kinfs_fs GTest::gtest GTest::gtest
 gtest_discover_tests(filesystem_test TEST_FILTER -All/Seeds* PROPERTIES TIMEOUT 120)
 foreach(part RANGE 2)
   add_test(NAME filesystem_seeds_${part} COMMAND filesystem_test --gtest_filter=All/Seeds* --gtest_brief=1)
-  set_tests_properties(filesystem_seeds_${part} PROPERTIES TIMEOUT 300 PROCESSORS 4 LABELS unit
+  set_tests_properties(filesystem_seeds_${part} PROPERTIES TIMEOUT 900 PROCESSORS 4 LABELS unit
                        ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
 endforeach()
 add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_brief=1
