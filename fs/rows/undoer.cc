@@ -10,6 +10,37 @@
 #include "fs/rows/undo.h"
 
 namespace kinfs::fs {
+namespace {
+
+/// Whether `change` has left the file of a row without siblings its name and its bytes, as a close does. A write or a
+/// move is repeated after its undoing, and must find its file under the plain name.
+bool changes_no_bytes(const RowChange& change) {
+  const auto* file = change.before ? change.before->view.plain() : nullptr;
+  return file != nullptr && std::ranges::all_of(change.put.add, [&](const Version& added) {
+           const auto entry = decode_entry(added.value);
+           return !added.tombstone && entry && has_same_content(*entry, file->entry);
+         });
+}
+
+/// A version comes back with a new clock, so it would take the plain name from a save that has come meanwhile. Gives it
+/// the branch that it would have in `now` without the put. A marker would count as a choice (fs/mend/unit_choice.h).
+void keep_branches(Row now, const std::string& name, Undo* undo) {
+  std::erase_if(now.versions, [&](const Version& version) { return std::ranges::count(undo->gone, version.dot) != 0; });
+  for (const auto& again : undo->again) now.versions.push_back(again.version);
+  std::ranges::sort(now.versions, {}, &Version::dot);
+  const auto view = view_of(now, name);
+  if (!view.has_siblings()) return;
+  for (auto& again : undo->again) {
+    auto& old = again.version;
+    const auto has_it = [&](const Shown& one) { return std::ranges::count(one.dots, old.dot) != 0; };
+    const auto shown = std::ranges::find_if(view.names, has_it);
+    const auto entry = decode_entry(old.value);
+    if (old.tombstone || !entry || shown == view.names.end() || !has_same_content(*entry, shown->entry)) continue;
+    old.value = encode(entry_on_top(*entry, &view, &*shown));
+  }
+}
+
+}  // namespace
 
 Task<bool> Undoer::take_back(DirectoryId id, RowChange change) {
   Owed owed{id, std::move(change), false, false, {}, {}};
@@ -67,6 +98,8 @@ Task<Undoer::Settled> Undoer::settle(Owed* owed) {
       std::erase_if(undo.again, [](const Undo::Again& again) { return only_keeps_names(again.version); });
       const auto earlier = markers_of_names(change.before->row, change.before->view);
       undo.gone.insert(undo.gone.end(), earlier.begin(), earlier.end());
+    } else if (changes_no_bytes(change)) {
+      keep_branches((*now)->row, name, &undo);
     }
     auto back = rows_.row_put(*now, name, undo.gone, std::nullopt);
     for (const auto& again : undo.again) {

@@ -67,6 +67,42 @@ TEST_F(Undone, TwoPutsThatAreBothTakenBackLeaveTheFile) {
   }
 }
 
+/// Host c has made the file's last common version, and has saved it after host b. A put on b's save is undone.
+class UndoneBesideASave : public Undone {
+ protected:
+  void expect_same_names(bool was_put, bool saves_again) {
+    later();
+    MUST(c.write("f", "base"));
+    later();
+    cut(c);
+    MUST(b.write("f", "earlier"));
+    later();
+    const auto open = c.open("f", {.write = true}).value();
+    MUST(c.write_at(open, 0, "later"));
+    MUST(cluster.wait(c.fs.fsync(open.handle)));
+    const auto before = row();
+    const auto& file = before->view.names.front();
+    const auto change = rows.row_put(before, "f", file.dots, rows.version(before, file.dots, &file, file.entry));
+    heal();
+    const auto names = a.ls();
+    ASSERT_EQ(names.size(), 2U);
+    if (was_put) MUST(cluster.wait(rows.put_row(root_directory(), change)));
+    later();
+    RowClient other{a.client, a.env, kVolumeHome};
+    cluster.wait(other.undoer().take_back_always(root_directory(), change));
+    EXPECT_EQ(row()->row.versions.size(), 2U) << "a marker would count as a mender's choice";
+    if (saves_again) MUST(c.write_at(open, 5, "+"));
+    MUST(c.close(open));
+    agree(names);
+    everywhere("f", saves_again ? "later+" : "later");
+    everywhere(names.back(), "earlier");
+  }
+};
+
+TEST_F(UndoneBesideASave, TheLaterSaveKeepsThePlainName) { expect_same_names(true, false); }
+TEST_F(UndoneBesideASave, AlsoIfItsProgramWritesOn) { expect_same_names(true, true); }
+TEST_F(UndoneBesideASave, AlsoIfThePutHasNotArrived) { expect_same_names(false, false); }
+
 TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
   make_sibling();
   const auto names = a.ls();
