@@ -24,11 +24,11 @@ bool changes_no_bytes(const RowChange& change) {
 
 /// A version comes back with a new clock, so it would take the plain name from a save that has come meanwhile. Gives it
 /// the branch that it would have in `now` without the put. A marker would count as a choice (fs/mend/unit_choice.h).
-void keep_branches(Row now, const std::string& name, Undo* undo) {
-  std::erase_if(now.versions, [&](const Version& version) { return std::ranges::count(undo->gone, version.dot) != 0; });
-  for (const auto& again : undo->again) now.versions.push_back(again.version);
-  std::ranges::sort(now.versions, {}, &Version::dot);
-  const auto view = view_of(now, name);
+void keep_branches(const Row& now, const std::string& name, Undo* undo) {
+  auto without = superseding(now, undo->gone);
+  for (const auto& again : undo->again) without.versions.push_back(again.version);
+  std::ranges::sort(without.versions, {}, &Version::dot);
+  const auto view = view_of(without, name);
   if (!view.has_siblings()) return;
   for (auto& again : undo->again) {
     auto& old = again.version;

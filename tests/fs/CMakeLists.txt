@@ -12,9 +12,13 @@ add_executable(filesystem_test fake_client.cc filesystem_test.cc filesystem_sibl
                writers_test.cc private_folders_test.cc facts_test.cc put_checks_test.cc)
 target_link_libraries(filesystem_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(filesystem_test TEST_FILTER -All/Seeds* PROPERTIES TIMEOUT 120)
+set(seeds_timeout 300)
+if(KINFS_SANITIZE OR CMAKE_CROSSCOMPILING)
+  set(seeds_timeout 900)
+endif()
 foreach(part RANGE 2)
   add_test(NAME filesystem_seeds_${part} COMMAND filesystem_test --gtest_filter=All/Seeds* --gtest_brief=1)
-  set_tests_properties(filesystem_seeds_${part} PROPERTIES TIMEOUT 900 PROCESSORS 4 LABELS unit
+  set_tests_properties(filesystem_seeds_${part} PROPERTIES TIMEOUT ${seeds_timeout} PROCESSORS 4 LABELS unit
                        ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
 endforeach()
 add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_brief=1

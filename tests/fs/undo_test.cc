@@ -70,7 +70,7 @@ TEST_F(Undone, TwoPutsThatAreBothTakenBackLeaveTheFile) {
 /// Host c has made the file's last common version, and has saved it after host b. A put on b's save is undone.
 class UndoneBesideASave : public Undone {
  protected:
-  void expect_same_names(bool was_put, bool saves_again) {
+  void expect_same_names(bool was_put, bool saves_again, int lost_answers = 0) {
     later();
     MUST(c.write("f", "base"));
     later();
@@ -89,7 +89,11 @@ class UndoneBesideASave : public Undone {
     if (was_put) MUST(cluster.wait(rows.put_row(root_directory(), change)));
     later();
     RowClient other{a.client, a.env, kVolumeHome};
+    cluster.lose_put_answers(lost_answers);
     cluster.wait(other.undoer().take_back_always(root_directory(), change));
+    EXPECT_EQ(other.undoer().owed().empty(), lost_answers == 0);
+    for (int i = 0; i < lost_answers; ++i) cluster.wait(other.undoer().settle());
+    EXPECT_TRUE(other.undoer().owed().empty());
     EXPECT_EQ(row()->row.versions.size(), 2U) << "a marker would count as a mender's choice";
     if (saves_again) MUST(c.write_at(open, 5, "+"));
     MUST(c.close(open));
@@ -102,6 +106,7 @@ class UndoneBesideASave : public Undone {
 TEST_F(UndoneBesideASave, TheLaterSaveKeepsThePlainName) { expect_same_names(true, false); }
 TEST_F(UndoneBesideASave, AlsoIfItsProgramWritesOn) { expect_same_names(true, true); }
 TEST_F(UndoneBesideASave, AlsoIfThePutHasNotArrived) { expect_same_names(false, false); }
+TEST_F(UndoneBesideASave, AlsoIfTheUndoIsRepeated) { expect_same_names(true, false, 5); }
 
 TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
   make_sibling();
