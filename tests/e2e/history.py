@@ -237,9 +237,17 @@ class Near(Past):
         self.shell("mkdir d; echo 1 | tee d/a d/b; rm d/a d/b", host=3)
         pid, = (pid for pid, line in e2e.processes_of(self.lab.root)
                 if line.split()[0].endswith("kinfsd") and "/host3/" in line)
-        os.kill(pid, signal.SIGSTOP)
-        threading.Timer(3.5, os.kill, (pid, signal.SIGCONT)).start()
-        kinfs("restore", self.path(1, "d/a"))
+        for _ in range(3):  # if the command starts a second late, the host counts as away and is named at once
+            wait_until(lambda: self.log(1, "d/a"), 10, "host 3 tells its history")
+            os.kill(pid, signal.SIGSTOP)
+            pause = threading.Timer(3.5, os.kill, (pid, signal.SIGCONT))
+            pause.start()
+            done = e2e.kinfs("restore", self.path(1, "d/a"))
+            if not pause.is_alive():
+                break
+            pause.join()
+            self.assertIn(b"no answer from host3", done.stderr)
+        self.assertEqual(done.returncode, 0, done.stderr)
         trace = self.lab.directory + "/trace"
         write(trace, "")
         slowly = ["strace", "-o", trace, "-e", "trace=ioctl", "-e", "inject=ioctl:delay_exit=2s"]
