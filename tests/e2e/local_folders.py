@@ -120,6 +120,12 @@ class Near(LabTest):
         self.is_held_by("other", "host1")
         self.lists(2, "photos/2026", "lake")
 
+    def test_a_pattern_for_every_name_spares_shared_folders(self):
+        said = self.sh(1, "mkdir photos; echo '*' >.stignore; kinfs local --from .stignore", REFUSED)
+        self.assertIn(".stignore:1: * matches every name", said)
+        self.assertNotIn("pattern for", self.sh(1, "kinfs local --list ."))
+        self.assertIn("every name", self.sh(1, "rmdir photos; kinfs local --from .stignore", ATTENTION))
+
     def test_a_cache_that_is_renamed_into_place_is_local(self):
         self.sh(1, "kinfs local target")
         for build in range(4):  # the first one replaces an empty folder

@@ -162,6 +162,33 @@ class Importing(Moving):
                   "nothing was removed")
         self.assertEqual(described(laptop.path(SHARED)), files)
 
+    def test_a_pattern_for_every_name_stops_the_import(self):
+        server, command = self.server, ["kinfs", "init", "--mount", SHARED, "--import", "--yes"]
+        fill(server.path(SHARED), {"docs/a": "", "docs/.venv/.gitignore": "*", "docs/.venv/lib/a": ""})
+        for name, line in ((".stignore", "*"), (".stignore", "(?d)/**"), ("docs/.stignore", "*/*"),
+                           (".gitignore", "/*/")):
+            write(self.on(server, name), f"!/docs\n{line}\n")
+            self.says(server.run(*command), REFUSED, f"{SHARED}/{name}:2: {line} matches every name", "--share-ignored")
+            self.assertEqual((os.listdir(server.path("/srv")), os.listdir(server.path("/etc/kinfs"))), (["shared"], []))
+            os.remove(self.on(server, name))
+        write(self.on(server, ".gitignore"), "*\n!*/\n")  # ignores files alone
+        self.says(server.run(*command), DONE, "history (1):\n  docs/.venv/lib/\n")
+
+    def test_a_pattern_for_a_shared_folder_stops_the_import(self):
+        server, laptop = self.server, self.laptop
+        fill(server.path(SHARED), {"media/photos/a": "", "films/a": "", "old/a": "", "kept/a": "", "app/out/a": ""})
+        self.init(server, "--mount", SHARED, "--import")
+        server.must("sh", "-ec", f"cd {SHARED}; kinfs local --name old --name '!kept/' .; kinfs local app/out")
+        rules, harmless = server.must("kinfs", "local", "--list").count("pattern"), "old\nkept\nout\nabsent\n"
+        fill(laptop.path(SHARED), {".stignore": "(?i)Photos\n/films/*\n" + harmless, "own": ""})
+        command = self.joining("--yes")
+        self.says(laptop.run(*command), ATTENTION, f"{ASIDE}/.stignore:1: (?i)Photos matches {SHARED}/media/photos,",
+                  f":2: /films/* matches every name in {SHARED}/films,", "remove that line")
+        self.assertEqual(laptop.must("kinfs", "local", "--list").count("pattern"), rules)
+        self.assertNotIn("own", os.listdir(laptop.path(SHARED)))
+        write(laptop.path(ASIDE + "/.stignore"), harmless)
+        self.says(laptop.run(*command), DONE)
+
     def test_ignored_files_wait_for_consent(self):
         server, laptop = self.server, self.laptop
         self.init(server, "--mount", SHARED)

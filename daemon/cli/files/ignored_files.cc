@@ -6,6 +6,7 @@
 #include <array>
 #include <filesystem>
 
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/files/git_index.h"
 #include "fs/format/local_rules.h"
 #include "storage/base/printable.h"
@@ -35,6 +36,7 @@ class IgnoredSearch {
     fs::LocalRules rules;
   };
   void enter(const OpenPath& folder, const std::string& below);
+  void find_catch_all(bool is_top_of_volume);
   bool is_ignored(std::string_view path, bool is_folder) const;
   bool becomes_local(std::string_view path) const;
   bool is_tracked(const std::string& whole_path) const;
@@ -59,6 +61,22 @@ void IgnoredSearch::enter(const OpenPath& folder, const std::string& below) {
     for (auto& pattern : file.patterns()) {
       level.rules.set({.name = pattern, .is_pattern = true}, true, {});
       out_.patterns[below].push_back(std::move(pattern));
+    }
+    out_.files.emplace(below, file);
+  }
+  find_catch_all(below.empty() && (only_ == nullptr || mount_at(folder.path())));
+}
+
+void IgnoredSearch::find_catch_all(bool is_top_of_volume) {
+  const auto& level = levels_.back();
+  for (const auto& file : level.files) {
+    if (!file.is_of_syncthing && !is_top_of_volume) continue;
+    for (const auto& path : {std::string(kAnyFolderName), fmt::format("{0}/{0}", kAnyFolderName)}) {
+      const auto* line = file.line_against(path);
+      if (line == nullptr || !level.rules.verdict(path).value_or(false)) continue;
+      out_.catch_all =
+          printable(line->source) +
+          " matches every name, which keeps the new folders of all hosts local, with no copy and no history";
     }
   }
 }
@@ -124,6 +142,12 @@ IgnoredFiles find_ignored(const OpenPath& top, const IgnoreFile* only) {
   for (std::filesystem::path above = top.path(); only != nullptr && above.has_relative_path();)
     search.read_tracked(above = above.parent_path());
   search.search(top, "", /*is_inside=*/false);
+  const auto prefix = top.path_of("");
+  for (auto& [below, file] : out.files) {
+    for (auto& line : file.lines) {
+      if (line.source.starts_with(prefix)) line.source.erase(0, prefix.size());
+    }
+  }
   std::ranges::sort(out.folders);
   std::ranges::sort(out.others);
   return out;

@@ -59,11 +59,14 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
     if (!options_.is_first) return tl::unexpected(ignored_files_need_consent());
     lacks_consent_ = true;
   }
-  return {};
+  if (local_.catch_all.empty()) return {};
+  return fail(Errc::kRefused, local_.catch_all +
+                                  ". Nothing was imported; replace that line by the names of the folders that are to "
+                                  "be local, or add --share-ignored to share all");
 }
 
 std::optional<ImportPlan> ImportCommand::agreed_plan(const OpenPath& from, const OpenPath& to) const {
-  for (auto plan = plan_import(from, to, local_.folders);;) {
+  for (auto plan = plan_import(from, to, local_);;) {
     plan.print();
     (void)std::fflush(stdout);
     for (const auto& obstacle : plan.obstacles) complain(obstacle);
@@ -71,7 +74,7 @@ std::optional<ImportPlan> ImportCommand::agreed_plan(const OpenPath& from, const
     if (!asks()) return plan;
     if (!is_confirmed("Import by this plan?")) return std::nullopt;
     // The answer may have taken hours, and another host may have imported its files meanwhile.
-    auto now = plan_import(from, to, local_.folders, std::exchange(plan.equal_pairs, {}));
+    auto now = plan_import(from, to, local_, std::exchange(plan.equal_pairs, {}));
     if (now.lists_the_same(plan)) return plan;
     fmt::print("Files have changed meanwhile, and so has the plan.\n");
     plan = std::move(now);

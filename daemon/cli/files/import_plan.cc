@@ -9,8 +9,8 @@
 #include <sstream>
 
 #include "daemon/cli/common/past_path.h"
-#include "daemon/cli/files/ignored_files.h"
 #include "daemon/cli/files/local_calls.h"
+#include "daemon/cli/files/pattern_check.h"
 #include "fs/format/file_time.h"
 #include "fs/merge/siblings.h"
 #include "fs/merge/units.h"
@@ -222,11 +222,11 @@ void ImportPlan::print() const {
   print_paths("With other attributes here; the cluster's stay", other_rights);
 }
 
-ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local,
-                       EqualPairs known) {
+ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local, EqualPairs known) {
   ImportPlan out;
   out.equal_pairs = std::move(known);
-  const auto done = ImportPlanner(out, mount, local).compare_folder(originals, &mount, "");
+  out.obstacles = pattern_obstacles(local, originals, mount);
+  const auto done = ImportPlanner(out, mount, local.folders).compare_folder(originals, &mount, "");
   if (!done) out.obstacles.push_back(done.error().text);
   if (out.newer.size() + out.older.size() != 0 && !can_make_siblings(mount))
     out.obstacles.emplace_back("files that differ need all hosts upgraded; `kinfs status` names those that are not");

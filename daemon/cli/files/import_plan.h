@@ -6,6 +6,7 @@
 
 #include "daemon/cli/files/file_copy.h"
 #include "daemon/cli/files/file_count.h"
+#include "daemon/cli/files/ignored_files.h"
 
 namespace kinfs::daemon {
 
@@ -45,8 +46,8 @@ struct ImportPlan {
   void print() const;
 };
 
-/// `local`: the folders that must not be shared, sorted. `known`: from an earlier plan; these are not read again.
-ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const std::vector<std::string>& local,
+/// `local`: the folders and patterns to keep local. `known`: from an earlier plan; these are not read again.
+ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local,
                        EqualPairs known = {});
 
 }  // namespace kinfs::daemon

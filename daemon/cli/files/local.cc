@@ -123,25 +123,31 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   const auto file = read_ignore_file(*options.from);
   const auto folder = OpenPath::folder(path);
   if (!file || !folder) return give_up(file ? folder.error() : file.error());
+  auto found = options.undo ? IgnoredFiles() : find_ignored(*folder, &*file);
+  std::erase_if(found.folders, [&](const std::string& below) {
+    return OpenPath::folder(folder->path_of(below)).and_then(description_of).value_or(settle::Folder()).is_local();
+  });
+  if (!found.catch_all.empty() && !found.folders.empty()) {
+    return give_up({Errc::kRefused, fmt::format("{}, also in the shared folder {}. No pattern was set; remove that "
+                                                "line. If you do want such a rule, set it with `kinfs local --name`",
+                                                found.catch_all, printable(found.folders.front()))});
+  }
   const auto patterns = file->patterns();
   if (const auto set = set_local_patterns(*folder, patterns, !options.undo); !set) return give_up(set.error());
   fmt::print("{} below {} from {}: {}\n", options.undo ? "Patterns withdrawn" : "Patterns for new local folders",
              printable(path), printable(*options.from), patterns.size());
   if (options.undo) return kExitDone;
+  if (!found.catch_all.empty()) complain("note: " + found.catch_all + "; --undo withdraws the patterns");
   std::vector<std::string> of_files;
   for (const auto& line : file->lines) {
     if (!line.pattern.ends_with('/') && !line.pattern.starts_with('!')) of_files.push_back(line.source);
   }
   of_files.erase(std::unique(of_files.begin(), of_files.end()), of_files.end());
-  auto found = find_ignored(*folder, &*file);
   for (const auto& [below, wanted] : found.patterns) {
     const auto inner = OpenPath::folder(folder->path_of(below));
     const auto set = inner ? set_local_patterns(*inner, wanted, /*hold=*/true) : tl::unexpected(inner.error());
     if (!set) found.troubles.push_back(set.error().text);
   }
-  std::erase_if(found.folders, [&](const std::string& below) {
-    return OpenPath::folder(folder->path_of(below)).and_then(description_of).value_or(settle::Folder()).is_local();
-  });
   print_paths("These lines hold only for folders; a single file that matches is shared", of_files, SIZE_MAX);
   print_paths("kinfs cannot honour these", found.troubles, SIZE_MAX);
   print_paths("These folders exist, and stay shared until you run `kinfs local FOLDER`", found.folders);
