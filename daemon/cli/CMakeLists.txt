@@ -21,6 +21,7 @@ target_sources(kinfs_cli PRIVATE common/meter.cc common/progress_line.cc common/
 target_sources(kinfs_cli PRIVATE files/ignore_file.cc files/ignored_files.cc files/import_command.cc
                files/import_plan.cc files/import_seed.cc files/local_calls.cc files/git_index.cc)
 target_sources(kinfs_cli PRIVATE files/pattern_check.cc)
+target_sources(kinfs_cli PRIVATE setup/last_copies.cc)
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
 target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2)
 

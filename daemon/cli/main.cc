@@ -194,6 +194,7 @@ void add_recovery(CLI::App& app, Words& w, Run& run) {
   d->add_option("CODE", w.disk.code, "if the old disk is lost: a code from `kinfs invite` on another host")
       ->check(is_word);
   d->add_option("--data-dir", w.disk.data_dir, "the new data directory (the same path as before)")->check(is_word);
+  d->add_flag("--force", w.disk.force, "with CODE: even if this host may have the only copy of a file");
   d->add_option("--config", w.disk.config, "the configuration of the host")->check(is_word);
   d->callback([&] { run = [&] { return replace_disk(w.disk, w.socket); }; });
   auto* r = app.add_subcommand("reset", "start over: stop this host, and set its data, key and configuration aside");

@@ -169,6 +169,32 @@ class Howto(Reader):
         self.follow("GET FILES OUT OF A DATA DIRECTORY")
         self.assertEqual(described(self.server.path("/srv/rescued"), False), self.files)
 
+    def test_a_new_disk_leaves_no_last_copy_behind(self):
+        server, desktop, laptop = self.hosts.all
+
+        def replace(*options):
+            return server.run("kinfs", "replace-disk", self.invite(laptop), "--data-dir", "/mnt/new/a", *options)
+
+        def is_refused(why):
+            self.says(replace(), REFUSED, "only copy", why, "leave the code out", "--force")
+            self.assertEqual((server.pids("kinfsd"), os.listdir(server.path("/mnt/new"))), (daemon, []))
+        self.init(server, "--mount", SHARED)
+        daemon = server.pids("kinfsd")
+        self.join(laptop, self.invite(server), "--roaming")
+        wait_until(lambda: not server.status()["tasks"], 30, server.status)
+        is_refused("the only near host")
+        self.join(desktop, self.invite(server))
+        wait_until(lambda: server.status()["safe"], 30, server.status)
+        server.signal(signal.SIGSTOP, "kinfsd")
+        is_refused("kinfsd runs, but does not answer")
+        server.signal(signal.SIGCONT, "kinfsd")
+        self.stop(desktop)
+        self.wait_for_absence("desktop")
+        write(self.on(server, "film"), LARGE)
+        is_refused("desktop does not answer")
+        self.says(replace("--force"), DONE, "/var/lib/kinfs may have the only copy")
+        self.assertEqual(server.status()["disk"]["path"], "/mnt/new/a")
+
     def test_an_import_removes_nothing_until_all_is_verified(self):
         host, command = self.server, ["kinfs", "init", "--mount", SHARED, "--import"]
         self.says(host.run(*command), REFUSED, "no such folder")

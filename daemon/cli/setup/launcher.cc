@@ -62,6 +62,8 @@ Result<Json> daemon_status(const Config& config) {
   return session ? session->admin("status") : pass(std::move(session));
 }
 
+bool daemon_listens(const Config& config) { return listener_at(config.socket).has_value(); }
+
 Launcher::Launcher(std::string file) : file_(std::move(file)) {
   if ((!is_of_user() && file_ != system_config_file()) || !path_exists("/run/systemd/system")) return;
   kind_ = is_of_user() ? Kind::kUser : Kind::kSystem;

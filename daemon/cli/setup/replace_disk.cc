@@ -13,6 +13,7 @@
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/admission.h"
 #include "daemon/cli/setup/host_config.h"
+#include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/launcher.h"
 #include "daemon/join/key_file.h"
 #include "storage/base/whole_file.h"
@@ -32,18 +33,20 @@ bool is_unused_store(const std::string& path) {
   return !meta && meta.error().code == Errc::kNotFound;
 }
 
-/// Fails if the daemon says that it has changes which a refill would leave behind.
-Result<void> check_all_sent(const Config& config) {
-  const auto status = daemon_status(config).value_or(Json::object());
-  const auto hosts = status.value("hosts", Json::array());
-  const bool is_alone =
-      std::count_if(hosts.begin(), hosts.end(), [](const Json& host) { return host["state"] == "up"; }) == 1;
-  const bool is_paused = status.value("line", Json::object()).value("paused", false);
-  if (status.value("only_here", 0) == 0 && !is_paused && !(is_alone && status.value("hints", 0) != 0)) return {};
+/// Fails while a running daemon may have files that a refill would leave behind. With `force` it only warns.
+Result<void> check_no_last_copy(const Config& config, bool force) {
+  const auto status = daemon_status(config);
+  if (!status && !daemon_listens(config)) return {};
+  const auto why = status ? last_copy_words(*status) : "kinfsd runs, but does not answer";
+  if (why.empty()) return {};
+  if (force) {
+    complain(fmt::format("warning: {} may have the only copy of some files; keep it", config.data_dir));
+    return {};
+  }
   return fail(Errc::kRefused,
-              fmt::format("this host may have changes that no other host has. Run {}`kinfs sync` first, or leave the "
-                          "code out to copy the old disk. If the disk fails both, stop kinfsd and run this again",
-                          is_paused ? "`kinfs resume` and " : ""));
+              fmt::format("this host may have the only copy of some files: {}\nkinfs: to keep all files, leave the "
+                          "code out, which copies the old disk. If that fails, add --force, and keep the old disk",
+                          printable(why)));
 }
 
 /// Gives the new daemon the rate limits that lie on the old disk, if that can be read (daemon/serve/line.h).
@@ -67,7 +70,7 @@ class DiskChange {
     return !moves() && read_small(launcher_.unfinished_mark()) == to_ && path_exists(to_ + "/FORMAT") &&
            !is_unused_store(to_);
   }
-  Result<void> refill(cluster::Invitation invitation);
+  Result<void> refill(cluster::Invitation invitation, bool force);
   Result<void> move();
   Result<void> start() const;
 
@@ -134,7 +137,7 @@ Result<void> DiskChange::commit() const {
   return write_whole_file(absolute_path(launcher_.file()), text_, 0644);
 }
 
-Result<void> DiskChange::refill(cluster::Invitation invitation) {
+Result<void> DiskChange::refill(cluster::Invitation invitation, bool force) {
   if (invitation.cluster_id != old_.cluster_id) {
     return fail(Errc::kRefused,
                 fmt::format("this code is for another cluster; run `kinfs invite` on another host of cluster {}",
@@ -150,7 +153,7 @@ Result<void> DiskChange::refill(cluster::Invitation invitation) {
   if (keys->public_key == invitation.public_key)
     return fail(Errc::kRefused, "this code is from this host; run `kinfs invite` on another one");
   if (auto good = plan(); !good) return good;
-  if (auto sent = check_all_sent(old_); !sent) return sent;
+  if (auto safe = check_no_last_copy(old_, force); !safe) return safe;
   auto others =
       ask_to_admit(invitation, {.member = member_of(*keys, old_.name, old_.address), .only_asks = true}, old_.listen);
   if (!others) return pass(std::move(others));
@@ -244,7 +247,7 @@ int replace_disk(const ReplaceDiskOptions& options, const std::string& socket) {
   } else if (options.code.empty()) {
     done = change.move();
   } else if (const auto invitation = invitation_of(options.code)) {
-    done = change.refill(*invitation);
+    done = change.refill(*invitation, options.force);
   } else {
     return complain(invitation.error().text), kExitUsage;
   }

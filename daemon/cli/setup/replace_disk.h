@@ -12,6 +12,7 @@ struct ReplaceDiskOptions {
   /// the old directory is copied.
   std::string code;
   std::string data_dir;  // empty: the same path as before
+  bool force = false;    // use the code even if the running daemon may have the only copy of a file
 };
 
 int replace_disk(const ReplaceDiskOptions& options, const std::string& socket);
