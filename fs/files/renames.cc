@@ -9,6 +9,7 @@
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
+#include "fs/merge/plain_name.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
@@ -379,7 +380,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
     if (open && open->is_locked_whole() && open->shown() && has_same_content(open->shown()->entry, to->entry))
       seen.reset();
     if (ends.to.is_unseen()) seen = ReadHistory::Seen{*ends.to.file->shown(), {}};
-    if (seen && seen->claims_name) seen->shown.branch.hlc = Hlc{to->branch.hlc.value + 1};
+    if (seen && seen->claims_name) seen->shown.branch.hlc = rank_for(Claim::kWins, to->branch.hlc);
     if (seen && (seen->shown.name != to->name || seen->dots.size() < to->dots.size())) {
       dots = seen->dots;
       to = &seen->shown;

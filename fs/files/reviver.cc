@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/format/keys.h"
+#include "fs/merge/plain_name.h"
 
 namespace kinfs::fs {
 namespace {
@@ -211,8 +212,7 @@ Task<Result<EventId>> Reviver::move(Revival from, RowId to) {
 
 /// Returns the rank of a new branch: above all of `row`, or below all.
 Task<Result<Hlc>> Reviver::rank_beside(RowPtr row, std::int64_t mtime_ns) {
-  auto highest = row->row.latest();
-  for (const auto& one : row->view.names) highest = std::max(highest, one.branch.hlc);
+  const auto highest = std::max(row->row.latest(), highest_rank(row->view));
   if (const auto* pointer = row->view.plain(); pointer != nullptr && pointer->entry.body) {
     const auto at = body_of(pointer->entry);
     auto body = co_await shared_.rows.row(at, Freshness::kNow);
@@ -220,7 +220,8 @@ Task<Result<Hlc>> Reviver::rank_beside(RowPtr row, std::int64_t mtime_ns) {
     row = std::move(*body);
   }
   const auto* plain = row->view.plain();
-  co_return plain == nullptr || plain->entry.mtime_ns < mtime_ns ? Hlc::from_ms(highest.physical_ms() + 1) : Hlc{1};
+  const bool is_newer = plain == nullptr || plain->entry.mtime_ns < mtime_ns;
+  co_return rank_for(is_newer ? Claim::kWinsWithForks : Claim::kLoses, highest);
 }
 
 Task<Result<Unit>> Reviver::move_beside(Revival from, std::string name) {

@@ -5,6 +5,7 @@
 #include "fs/format/keys.h"
 #include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
+#include "fs/merge/plain_name.h"
 
 namespace kinfs::fs {
 namespace {
@@ -248,7 +249,8 @@ Task<Result<Unit>> LinkCare::put_pointer(Entry pointer, RowId at, std::string ho
   pointer = entry_on_top(std::move(pointer), &(*row)->view, nullptr);
   // As a rule, a file that a program has put there keeps the plain name.
   const auto* plain = (*row)->view.plain();
-  const auto rank = takes_plain_name && plain != nullptr ? Hlc{plain->branch.hlc.value + 1} : Hlc{};
+  const auto rank =
+      takes_plain_name && plain != nullptr ? rank_for(Claim::kWins, plain->branch.hlc) : rank_for(Claim::kLosesToAll);
   if (!(*row)->view.names.empty()) pointer.branch = Branch{rows_.next_event(), rank, host};
   auto change = rows_.row_put(*row, at.name, {}, rows_.version(*row, {}, nullptr, pointer));
   change.put.add.front().host = std::move(host);

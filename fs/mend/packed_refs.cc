@@ -6,6 +6,7 @@
 #include "fs/content/file_content.h"
 #include "fs/format/keys.h"
 #include "fs/merge/parts.h"
+#include "fs/merge/plain_name.h"
 
 namespace kinfs::fs {
 namespace {
@@ -82,7 +83,7 @@ Task<Result<Unit>> PackedRefs::put_tip(const RowId& at, const RowPtr& row, const
   std::vector<Dot> dots;
   if (removal != nullptr) {
     dots.push_back(removal->dot);
-    entry.branch = {removal->event, Hlc{1}, removal->host};  // the lowest rank: git may be using the plain name
+    entry.branch = {removal->event, rank_for(Claim::kLoses), removal->host};  // git may be using the plain name
   }
   auto version = rows_.version(row, {}, nullptr, entry, {.later_than = row->row.latest()});
   version.host = removal != nullptr ? removal->host : packed.version.host;

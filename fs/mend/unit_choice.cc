@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/merge/on_top.h"
+#include "fs/merge/plain_name.h"
 
 namespace kinfs::fs {
 namespace {
@@ -156,8 +157,7 @@ std::optional<Marker> marker_for_choice(const RowState& state, const Anchor& anc
   const auto* wanted = wanted_in(state.view, anchor);
   if (wanted != nullptr && wanted != plain && !has_lost_for_good(state, *wanted, anchor)) {
     auto marker = marker_of_names(state.view, {});
-    // A branch that forks from this one later ranks one below it, and must still be above the loser.
-    marker.kept.at(wanted->version.event).hlc = Hlc::from_ms(plain->branch.hlc.physical_ms() + 2);
+    marker.kept.at(wanted->version.event).hlc = rank_for(Claim::kWinsWithForks, plain->branch.hlc);
     Row after = state.row;
     auto& version = after.versions.emplace_back();
     version.tombstone = true;

@@ -17,6 +17,7 @@
 #include "fs/format/links.h"
 #include "fs/merge/lock_files.h"
 #include "fs/merge/parts.h"
+#include "fs/merge/plain_name.h"
 
 namespace kinfs::fs {
 namespace {
@@ -334,7 +335,7 @@ void split_forked(std::vector<Group>& groups) {
     });
     if (goes_on) continue;
     groups[i].branch = before[i].own;
-    groups[i].branch.hlc = Hlc{std::max<std::uint64_t>(before[i].branch.hlc.value, 1) - 1};
+    groups[i].branch.hlc = rank_for(Claim::kForks, before[i].branch.hlc);
   }
   // Two branches may still have one first event. The event of a version is unique, so each changes at most once.
   const auto claim = [](const Group& g) {

@@ -8,6 +8,8 @@
 #include <random>
 #include <set>
 
+#include "fs/merge/plain_name.h"
+
 namespace kinfs::fs::test {
 namespace {
 
@@ -382,6 +384,62 @@ TEST(Siblings, WhatThisReleaseCannotReadHasANameAndStaysWhole) {
   EXPECT_EQ(shown.entry.type, FileType::kRegular);
   EXPECT_EQ(encode(shown.entry), bad.value);
   EXPECT_EQ(view.all_dots().size(), 2u) << "the marker that cannot be read stays";
+}
+
+// --- claims ---
+
+/// Adds a version of host `n` on a new branch of the given rank.
+Version add_ranked(History& h, std::uint64_t n, const std::string& content, Hlc rank) {
+  auto entry = History::file(content);
+  entry.branch = Branch{{ClientId{n}, 2, 1}, rank, "host" + std::to_string(n)};
+  return h.add(n, entry);
+}
+
+TEST(PlainName, GoesToTheClaimsInTheirOrder) {
+  const auto whole_ms = Hlc::from_ms(1'700'000'000'000);
+  for (const auto rival : {whole_ms, Hlc{whole_ms.value - 1}}) {
+    History h;
+    EXPECT_EQ(highest_rank(h.view()), Hlc{});
+    std::uint64_t host = 9;  // falls, because the higher name would win a tie
+    for (const auto rank : {rank_for(Claim::kLosesToAll), rank_for(Claim::kLoses), rank_for(Claim::kForks, rival),
+                            rival, rank_for(Claim::kWins, rival), rank_for(Claim::kWinsWithForks, rival)}) {
+      const auto content = std::to_string(--host);
+      add_ranked(h, host, content, rank);
+      EXPECT_EQ(h.view().plain()->entry.content, content);
+      EXPECT_EQ(highest_rank(h.view()), rank);
+    }
+  }
+}
+
+TEST(PlainName, StaysWithAForkOfTheWinner) {
+  History h;
+  const Hlc rival{Hlc::from_ms(1000).value - 1};
+  add_ranked(h, 9, "rival", rival);
+  add_ranked(h, 1, "winner", rank_for(Claim::kWinsWithForks, rival));
+  const auto before = h.view();
+  edit(h, 2, before, *before.plain(), "fork");
+  const auto later = edit(h, 3, before, *before.plain(), "later");
+  const auto forked = h.view();
+  ASSERT_EQ(forked.names.size(), 3u);
+  EXPECT_EQ(forked.plain()->entry.content, "later");
+  ASSERT_EQ(forked.names[1].entry.content, "fork");
+  edit(h, 2, forked, forked.names[1], "fork, saved again");
+  h.drop({later.dot});
+  EXPECT_EQ(h.view().plain()->entry.content, "fork, saved again");
+}
+
+TEST(PlainName, StaysWithADirectoryAgainstEachClaim) {
+  History h;
+  h.add(1, History::dir(1));
+  const auto rank = rank_for(Claim::kWinsWithForks, highest_rank(h.view()));
+  add_ranked(h, 2, "file", rank);
+  EXPECT_EQ(h.view().plain()->entry.type, FileType::kDirectory);
+  EXPECT_EQ(highest_rank(h.view()), rank);
+}
+
+TEST(PlainName, AForkRanksAsInEarlierReleases) {
+  EXPECT_EQ(rank_for(Claim::kForks, Hlc{7}), Hlc{6});
+  EXPECT_EQ(rank_for(Claim::kForks, Hlc{}), Hlc{});
 }
 
 }  // namespace
