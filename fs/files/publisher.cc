@@ -7,6 +7,7 @@
 
 #include "fs/files/name_lease.h"
 #include "fs/format/keys.h"
+#include "fs/merge/plain_name.h"
 #include "fs/rows/orphan_rows.h"
 #include "fs/rows/put_checks.h"
 
@@ -240,7 +241,9 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   entry = entry_on_top(std::move(entry), &file->base()->view, shown);
   if (entry.branch) entry.branch->hlc = marked_rank(file->base()->row, *entry.branch);
   // The database keeps the plain name when its log ends: SQLite writes nothing back to a file that has moved.
-  if (entry.branch && shown->plain && shown->facts.is_logged) entry.branch->hlc = shared_.client.next_hlc();
+  // The clock covers the branches that have not arrived yet.
+  if (entry.branch && shown->plain && shown->facts.is_logged)
+    entry.branch->hlc = std::max(shared_.client.next_hlc(), rank_for(Claim::kWins, highest_rank(file->base()->view)));
   auto version = shared_.rows.version(file->base(), file->dots(), shown, entry,
                                       {.is_logged = file->is_logged(), .is_open = is_open});
   version.time_ns = ctime_ns;  // the ctime that programs saw while the file was open: git compares it

@@ -314,6 +314,19 @@ TEST_F(DatabaseLogs, ALogIsNeverAppliedToTheDatabaseOfAnotherHost) {
   EXPECT_EQ(texts(), (Texts{"base+a", "base+c"}));
 }
 
+TEST_F(DatabaseLogs, ADatabaseKeepsThePlainNameBesideAClockThatIsFarAhead) {
+  cut(c);
+  c.client.skew_ms = 3 * 86'400'000LL;
+  const auto idle = open(a);
+  commit(idle, "+a");
+  use(c, "+c");
+  heal();
+  use(b, "");
+  EXPECT_EQ(b.read("db"), "base+a");
+  close(idle);
+  EXPECT_EQ(texts(), (Texts{"base+a", "base+c"}));
+}
+
 TEST_F(DatabaseLogs, ALogKeepsItsDatabaseThatAnotherHostHasLeftAsASibling) {
   cut(b);
   use(a, "+a");
