@@ -16,14 +16,16 @@ constexpr std::uint32_t kMissesBeforePause = 4, kBlocksOfPause = 16;
 
 bool BlockSender::uses_patches() const { return core_.dots.level() >= FormatLevel::kComplete; }
 
-Result<WriteBlock> BlockSender::stored(const BlockKey& key, NodeId to) {
+Result<WriteBlock> BlockSender::stored(const BlockKey& key, NodeId to, Order order) {
   WriteBlock out{key};
-  if (unreadable_.erase(key) == 0) out.patch = core_.store.patch_of(key);
+  const bool is_in_order = order == Order::kAsPut;
+  if (unreadable_.erase(key) == 0 && is_in_order) out.patch = core_.store.patch_of(key);
   if (out.patch) return out;
-  auto bytes = core_.store.read_block(key, {});
+  auto bytes = is_in_order ? core_.store.read_block(key, {}) : core_.store.get_block(key);
   if (!bytes) return pass(std::move(bytes));
-  if (tries_delta(to)) {
-    out.patch = delta_of(key, **bytes, {core_.put_at(key), /*finds_shifted=*/core_.is_far(to), /*may_repeat=*/true});
+  if ((is_in_order || core_.is_far(to)) && tries_delta(to)) {
+    out.patch =
+        delta_of(key, **bytes, {core_.put_at(key), /*finds_shifted=*/core_.is_far(to), /*may_repeat=*/is_in_order});
   }
   out.is_delta = out.patch != nullptr;
   if (!out.is_delta) out.bytes = std::move(*bytes);
@@ -33,12 +35,6 @@ Result<WriteBlock> BlockSender::stored(const BlockKey& key, NodeId to) {
 SharedBytes BlockSender::delta_of_new(const BlockKey& key, ByteView bytes) {
   if (core_.dots.level() < FormatLevel::kWriters) return nullptr;
   return delta_of(key, bytes, {core_.age_ms() + 1, /*finds_shifted=*/false, /*may_repeat=*/true});
-}
-
-void BlockSender::shorten(WriteBlock& write, NodeId to) {
-  if (!core_.is_far(to) || !tries_delta(to)) return;
-  write.patch = delta_of(write.key, *write.bytes, {core_.put_at(write.key), /*finds_shifted=*/true});
-  write.is_delta = write.patch != nullptr;
 }
 
 SharedBytes BlockSender::delta_of(const BlockKey& key, ByteView bytes, DeltaSearch search) {
@@ -62,8 +58,24 @@ void BlockSender::missed(NodeId receiver) {
   if (++misses.count >= kMissesBeforePause) misses.pause = kBlocksOfPause;
 }
 
-ReadBlock BlockSender::request(BlockKey key, NodeId from, bool with_age) {
-  return {std::move(key), with_age, core_.is_far(from) && tries_delta(core_.config.self)};
+void BlockSender::fetch(OpenCalls& open, NodeId from, ReadBlock read, const CallTerms& terms,
+                        const std::function<void(const Fetched&)>& receiver) {
+  read.takes_delta = core_.is_far(from) && tries_delta(core_.config.self);
+  ask_for(open, from, read, terms, receiver);
+}
+
+void BlockSender::ask_for(OpenCalls& open, NodeId from, const ReadBlock& read, const CallTerms& terms,
+                          const std::function<void(const Fetched&)>& receiver) {
+  core_.calls.ask(open, from, read, terms, [this, &open, read, terms, receiver](const Fetched& got) {
+    if (!got || !got->bytes) return receiver(got);
+    auto& bytes = got->bytes;
+    if (got->delta_of) bytes = apply_delta(core_.store, read.key, *bytes).value_or(nullptr);
+    if (bytes && sha256(*bytes) != read.key.hash) bytes = nullptr;
+    if (!got->delta_of) return receiver(got);
+    bytes ? void(misses_.erase(core_.config.self)) : missed(core_.config.self);
+    if (bytes || got.is_late || !read.takes_delta || core_.bug(PlantedBug::kOnlyDelta)) return receiver(got);
+    ask_for(open, got.from, {read.key, read.with_age}, terms, receiver);
+  });
 }
 
 ReadBlockReply BlockSender::answer(const ReadBlock& read, SharedBytes bytes) {
@@ -76,67 +88,29 @@ ReadBlockReply BlockSender::answer(const ReadBlock& read, SharedBytes bytes) {
   return out;
 }
 
-bool BlockSender::unpack(ReadBlockReply& reply) {
-  if (!reply.delta_of || !reply.bytes) return true;
-  reply.bytes = apply_delta(core_.store, *reply.delta_of, *reply.bytes).value_or(nullptr);
-  if (reply.bytes) {
-    misses_.erase(core_.config.self);
-  } else {
-    missed(core_.config.self);
-  }
-  return reply.bytes || core_.bug(PlantedBug::kOnlyDelta);
-}
-
-void BlockSender::sends(std::uint64_t id, NodeId to, std::uint32_t ttl_ms, WriteBlock& write) {
+void BlockSender::send(OpenCalls& open, NodeId to, WriteBlock write, CallTerms terms, Calls::Receiver receiver) {
   if (write.is_delta && write.bytes && !tries_delta(to)) {  // one delta may have been made for several hosts
     write.patch = nullptr;
     write.is_delta = false;
   }
-  if (!write.patch) return;
-  Sent sent{write, core_.now.mono_ms + ttl_ms, write.is_delta};
-  sent.whole.patch = nullptr;
-  sent.whole.is_delta = false;
-  sent_.insert_or_assign({to, id}, std::move(sent));
-  write.bytes = nullptr;
-}
-
-void BlockSender::confirmed(std::uint64_t id, NodeId from) {
-  const auto sent = sent_.extract({from, id});
-  if (!sent) return;
-  if (sent.mapped().state == State::kWholeSent) send_refused(from);
-  if (sent.mapped().state == State::kPatchSent && sent.mapped().is_delta) misses_.erase(from);
-}
-
-bool BlockSender::refused(std::uint64_t id, NodeId from, const Error& error) {
-  const auto it = sent_.find({from, id});
-  if (it == sent_.end() || core_.bug(PlantedBug::kOnlyPatch)) return false;
-  auto& sent = it->second;
-  const bool is_about_patch = error.code == Errc::kNotFound || error.code == Errc::kInvalid;
-  const bool is_wanted = is_about_patch && sent.state != State::kWholeSent;
-  if (is_wanted && sent.is_delta) missed(from);
-  if (is_wanted && !sent.whole.bytes) {
-    sent.whole.bytes = core_.store.read_block(sent.whole.key, {}).value_or(nullptr);
-    if (!sent.whole.bytes) unreadable_.insert(sent.whole.key);
+  if (write.patch) {
+    if (!core_.bug(PlantedBug::kOnlyPatch)) terms.whole = [this, write, to] { return whole_of(write, to); };
+    write.bytes = nullptr;
   }
-  const bool goes_again = is_wanted && sent.whole.bytes;
-  sent.state = State::kRefused;
-  if (!goes_again) sent_.erase(it);
-  send_refused(from);
-  return goes_again;
+  auto then = [this, is_delta = write.is_delta, receiver = std::move(receiver)](const Outcome& got) {
+    if (got && is_delta && !got.went_whole) misses_.erase(got.from);
+    receiver(got);
+  };
+  core_.calls.ask(open, to, std::move(write), std::move(terms), std::move(then));
 }
 
-void BlockSender::send_refused(NodeId to) {
-  const auto first = sent_.lower_bound({to, 0}), end = sent_.upper_bound({to, ~0ull});
-  const auto is_whole = [](const auto& entry) { return entry.second.state == State::kWholeSent; };
-  if (core_.is_far(to) && std::any_of(first, end, is_whole)) return;
-  for (auto it = first; it != end; ++it) {
-    auto& sent = it->second;
-    if (sent.state != State::kRefused) continue;
-    sent.state = State::kWholeSent;
-    core_.send(core_.new_id(), to, it->first.second, core_.patience_ms(to), sent.whole);
-    sent.deadline_ms = core_.now.mono_ms + core_.patience_ms(to);
-    if (core_.is_far(to)) return;
-  }
+std::optional<Body> BlockSender::whole_of(WriteBlock write, NodeId to) {
+  if (std::exchange(write.is_delta, false)) missed(to);
+  write.patch = nullptr;
+  if (!write.bytes) write.bytes = core_.store.read_block(write.key, {}).value_or(nullptr);
+  if (write.bytes) return write;
+  unreadable_.insert(write.key);
+  return std::nullopt;
 }
 
 bool BlockSender::is_left_to_hints(const BlockKey& key) const {
@@ -152,7 +126,6 @@ void BlockSender::tick() {
     if (core_.now.mono_ms >= moves_until_ms_) moves_since_ms_ = core_.now.mono_ms;
     moves_until_ms_ = core_.now.mono_ms + (core_.roams() ? kFarQueueMovesMs : kQueueMovesMs);
   }
-  std::erase_if(sent_, [this](const auto& entry) { return entry.second.deadline_ms <= core_.now.mono_ms; });
 }
 
 }  // namespace kinfs::cluster

@@ -270,7 +270,6 @@ void Core::met_damage(const RowKey& key) const {
 void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout) {
   if (bans.has(to)) return;
   count(&Counters::messages_out);
-  if (auto* write = std::get_if<WriteBlock>(&body)) block_sender.sends(id, to, ttl_ms, *write);
   note_traffic(to, body);
   // On a long line TCP often holds a message back for a whole round trip. These do no harm if they are late.
   if (is_answer(body) || is_one_of<Ping, Gossip>(body)) ttl_ms += peers.distance_ms(to);

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "cluster/core/block_sender.h"
+#include "cluster/core/calls.h"
 #include "cluster/core/changed_files.h"
 #include "cluster/core/commit_barrier.h"
 #include "cluster/core/dot_source.h"
@@ -111,9 +112,10 @@ class Core {
   const BanList& bans = bans_;
   const HlcClock& clock = clock_;
   const Counters& counters = counters_;
-  // These three serve all parts, and keep their own state private.
+  // These serve all parts, and keep their own state private.
   Rest rest;
   DotSource dots;
+  Calls calls{*this};
   BlockSender block_sender{*this};
 
   Peers& own_peers(Only<Heartbeat, Membership>) { return peers_; }
@@ -290,7 +292,7 @@ class Core {
   RowClocks take_saved_clocks(std::uint16_t partition) { return std::exchange(saved_clocks_[partition], {}); }
   /// Whether the store shows everything that was saved: false once this round has saved something.
   bool is_carried_out() const;
-  /// Sends under the latest layout. Reads pass the layout whose quorum they count.
+  /// Sends an answer, or a message that needs none; questions go through `calls`. The default is the latest layout.
   void send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) {
     send(origin, to, id, ttl_ms, std::move(body), placement.head().id());
   }

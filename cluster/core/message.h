@@ -433,6 +433,29 @@ using Body = std::variant<Ping, Pong, Gossip, ReadRow, ReadRowReply, ReadPage, R
                           SyncBlocksReply, HandOver, SyncStore, SyncStoreReply, Reap, ListTrees, ListTreesReply,
                           Reclaim, ListNeeds, ListNeedsReply, LockCall, LockVote, AskLease, LeaseGrant>;
 
+// The reply to each kind of question (calls.h). These are only declared.
+ReadRowReply reply_to(const ReadRow&);
+ReadPageReply reply_to(const ReadPage&);
+WriteRowsReply reply_to(const WriteRows&);
+WriteRowsReply reply_to(const HandOver&);
+WriteBlockReply reply_to(const WriteBlock&);
+ReadBlockReply reply_to(const ReadBlock&);
+SyncBlocksReply reply_to(const SyncBlocks&);
+SyncStoreReply reply_to(const SyncStore&);
+ForwardReply reply_to(const Forward&);
+ComparePartitionsReply reply_to(const ComparePartitions&);
+CompareItemsReply reply_to(const CompareItems&);
+ListTreesReply reply_to(const ListTrees&);
+ListNeedsReply reply_to(const ListNeeds&);
+LockVote reply_to(const LockCall&);
+LeaseGrant reply_to(const AskLease&);
+template <class Q>
+using ReplyTo = decltype(reply_to(std::declval<Q>()));
+template <class Q>
+concept IsQuestion = requires {
+  typename ReplyTo<Q>;
+};
+
 template <class... T>
 bool is_one_of(const Body& body) {
   return (std::holds_alternative<T>(body) || ...);

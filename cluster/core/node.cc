@@ -177,16 +177,14 @@ void Node::tick(Time now) {
   parts_->heartbeat.tick();
   parts_->contacts.tick();
   parts_->gate.tick();
-  parts_->replication.tick();
-  parts_->puts.tick();
   parts_->reads.tick();
+  core.calls.tick();
+  parts_->puts.tick();
   parts_->blocks.tick();
-  parts_->forwarder.tick();
   parts_->lock_voter.tick();
   parts_->locks.tick();
   parts_->hints.tick();
   parts_->journal.tick();
-  parts_->relay.tick();
   parts_->outbox.tick();
   parts_->deferred.look_again();
   parts_->membership.tick();

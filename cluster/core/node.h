@@ -514,6 +514,9 @@ class Node {
   bool idle() const;
 
  private:
+  /// For the tests of a single part.
+  friend NodeParts& parts_of(Node& node) { return *node.parts_; }
+
   const std::unique_ptr<NodeParts> parts_;
 };
 

@@ -65,52 +65,9 @@ void take(NodeParts& node, const Message& message, WriteBlock& block) {
   node.replica.write_block(message, block);
 }
 
-// Several parts send questions that are answered alike. Each knows the ids of its own, and ignores others.
-
-void deliver_confirmation(NodeParts& node, std::uint64_t id, NodeId from,
-                          const std::vector<std::uint32_t>& withheld = {}) {
-  node.gate.confirmed(id, from);
-  node.core.block_sender.confirmed(id, from);
-  node.replication.confirmed(id, from);
-  node.hints.confirmed(id, from);
-  node.journal.confirmed(id, from, withheld);
-  node.relay.confirmed(id, from);
-  node.outbox.confirmed(id, from);
-  node.anti_entropy.confirmed(id, from);
-}
-
-void deliver_block(NodeParts& node, std::uint64_t id, NodeId from, ReadBlockReply& reply) {
-  if (!node.core.block_sender.unpack(reply)) {
-    node.anti_entropy.ask_for_whole(id, from);
-    return node.blocks.ask_for_whole(id, from);
-  }
-  if (node.anti_entropy.replied(id, from, reply) || node.scrub.replied(id, from, reply)) return;
-  if (!node.reclaimer.replied(id, from, reply)) node.blocks.replied(id, from, reply);
-}
-
-void deliver_refusal(NodeParts& node, std::uint64_t id, NodeId from, const Error& error) {
-  if (node.core.block_sender.refused(id, from, error)) return;
-  if (error.code == Errc::kNotFound && node.replication.send_whole(id, from)) return;
-  node.replication.refused(id, from);
-  node.reads.refused(id, from);
-  node.blocks.refused(id, from);
-  node.hints.refused(id, from);
-  node.journal.refused(id, from, error);
-  node.relay.refused(id, from);
-  node.outbox.refused(id, from);
-  node.anti_entropy.refused(id, from, error);
-  node.reaper.refused(id, from);
-  node.scrub.refused(id, from, error);
-  node.reclaimer.refused(id, from);
-  node.inventory.refused(id, from);
-  node.forwarder.refused(id, from);
-}
-
 }  // namespace
 
 void route(NodeParts& node, Message& message) {
-  const auto from = message.from;
-  const auto id = message.id;
   std::visit(Overloaded{
                  [&](Ping& b) { node.heartbeat.heard(message, b); },
                  [&](Pong& b) { node.heartbeat.heard(message, std::move(b)); },
@@ -130,45 +87,23 @@ void route(NodeParts& node, Message& message) {
                    node.reaper.given(message, b);
                    node.replica.sync_store(message);
                  },
-                 [&](ReadRowReply& b) {
-                   if (node.anti_entropy.replied(id, from, b) || node.scrub.replied(id, from, b)) return;
-                   node.reads.replied(id, from, std::move(b));
-                 },
-                 [&](ReadPageReply& b) { node.reads.replied(id, from, std::move(b)); },
-                 [&](WriteRowsReply& b) {
-                   if (!b.is_taken()) return node.replication.kept_out(id, from, std::move(b));
-                   deliver_confirmation(node, id, from, b.withheld);
-                 },
-                 [&](WriteBlockReply&) { deliver_confirmation(node, id, from); },
-                 [&](ReadBlockReply& b) { deliver_block(node, id, from, b); },
-                 [&](SyncBlocksReply& b) {
-                   node.blocks.synced(id, from, b.all);
-                   node.room.synced(id, from, b.all);
-                   node.journal.offer_answered(id, from, b.all);
-                 },
-                 [&](SyncStoreReply& b) {
-                   if (node.relay.replied(id, from, b) || node.reaper.replied(id, from, b)) return;
-                   node.anti_entropy.replied(id, from, b);
-                 },
                  [&](Forward& b) { take_forwarded(node, message, std::move(b.request)); },
-                 [&](ForwardReply& b) { node.forwarder.replied(id, from, std::move(b)); },
-                 [&](Refusal& b) { deliver_refusal(node, id, from, b.error); },
                  [&](ComparePartitions& b) { node.anti_entropy.compare_partitions(message, b); },
-                 [&](ComparePartitionsReply& b) {
-                   if (!node.reaper.replied(id, from, b)) node.anti_entropy.replied(id, from, b);
-                 },
                  [&](CompareItems& b) { node.anti_entropy.compare_items(message, b); },
-                 [&](CompareItemsReply& b) { node.anti_entropy.replied(id, from, std::move(b)); },
                  [&](Reap& b) { node.reaper.reap(message, b); },
                  [&](ListTrees& b) { node.reclaimer.list_trees(message, b); },
-                 [&](ListTreesReply& b) { node.reclaimer.replied(id, from, b); },
                  [&](Reclaim& b) { node.reclaimer.reclaim(message, b); },
                  [&](ListNeeds& b) { node.inventory.list_needs(message, b); },
-                 [&](ListNeedsReply& b) { node.inventory.replied(message, b); },
                  [&](AskLease& b) { node.gate.grant(message, b); },
-                 [&](LeaseGrant& b) { node.leases.granted(message, b); },
-                 [&](LockCall& b) { node.locks.vote(from, id, b); },
-                 [&](LockVote& b) { node.locks.voted(id, from, std::move(b)); },
+                 [&](LockCall& b) { node.locks.vote(message.from, message.id, b); },
+                 [&](WriteRowsReply& b) {
+                   if (b.is_taken()) node.gate.confirmed(message.id, message.from);
+                   node.core.calls.deliver(message);
+                 },
+                 [&]<class T>(T&) {
+                   static_assert(!IsQuestion<T>, "each question needs a part that answers it");
+                   node.core.calls.deliver(message);
+                 },
              },
              message.body);
 }

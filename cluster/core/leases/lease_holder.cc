@@ -69,7 +69,7 @@ void LeaseHolder::tick() {
     if (now_ms() < relied_on_until_ms_) return;
     layout_ = core_.placement.head().id();
     circle_ = std::move(*circle);
-    questions_.clear();
+    questions_.cancel();
     leases_.clear();
     for (const auto node : circle_) leases_.emplace(node, Lease{});
   }
@@ -80,29 +80,27 @@ void LeaseHolder::tick() {
 }
 
 void LeaseHolder::ask() {
-  std::erase_if(questions_, [this](const auto& entry) { return entry.second.asked_ms + kReadLeaseMs <= now_ms(); });
-  const auto id = core_.new_id();
-  auto& question = questions_[id] = {now_ms(), std::nullopt};
+  Question question{core_.new_id(), now_ms(), std::nullopt};
   if (has_all_leases() && !is_compared()) {
     question.sum = sum_of_leased_rows(core_);
     sums_asked_ = std::min(sums_asked_ + 1, kQuickSums);
   }
   next_question_ms_ = now_ms() + (question.sum && sums_asked_ < kQuickSums ? 0 : kReadRenewalMs);
   for (const auto& [node, lease] : leases_) {
-    core_.send(id, node, id, kReadLeaseMs, AskLease{circle_, question.sum && !lease.is_compared});
+    core_.calls.ask(questions_, node, AskLease{circle_, question.sum && !lease.is_compared},
+                    {.id = question.id, .wait_ms = kReadLeaseMs, .outlasts_suspicion = true},
+                    std::bind_front(&LeaseHolder::granted, this, question));
   }
 }
 
-void LeaseHolder::granted(const Message& message, const LeaseGrant& grant) {
-  const auto question = questions_.find(message.id);
-  const auto found = leases_.find(message.from);
-  if (question == questions_.end() || found == leases_.end() || message.id <= found->second.question) return;
-  auto& lease = found->second;
-  lease.question = message.id;
-  lease.until_ms = (core_.bug(PlantedBug::kLeaseFromAnswer) ? now_ms() : question->second.asked_ms) + kReadLeaseMs;
-  if (std::exchange(lease.term, grant.term) != grant.term) compare_anew();
-  if (const auto& then = question->second.sum; then && grant.sum && !lease.is_compared) {
-    lease.is_compared = grant.sum == then || grant.sum == sum_of_leased_rows(core_);
+void LeaseHolder::granted(const Question& question, const Response<LeaseGrant>& got) {
+  auto& lease = leases_.at(got.from);
+  if (!got || question.id <= lease.question) return;
+  lease.question = question.id;
+  lease.until_ms = (core_.bug(PlantedBug::kLeaseFromAnswer) ? now_ms() : question.asked_ms) + kReadLeaseMs;
+  if (std::exchange(lease.term, got->term) != got->term) compare_anew();
+  if (question.id > compare_after_ && question.sum && got->sum && !lease.is_compared) {
+    lease.is_compared = got->sum == question.sum || got->sum == sum_of_leased_rows(core_);
   }
   if (!has_all_leases()) return;
   relied_on_until_ms_ = now_ms() + kReadLeaseMs;
@@ -111,7 +109,7 @@ void LeaseHolder::granted(const Message& message, const LeaseGrant& grant) {
 
 void LeaseHolder::compare_anew() {
   for (auto& [node, lease] : leases_) lease.is_compared = false;
-  for (auto& [id, question] : questions_) question.sum.reset();
+  compare_after_ = core_.last_id();
   compare_from_ms_ = core_.now.mono_ms + 1;
   sums_asked_ = 0;
 }
@@ -125,7 +123,7 @@ void LeaseHolder::compare_by_pass() {
 
 void LeaseHolder::save_failed() {
   compare_anew();
-  questions_.clear();
+  questions_.cancel();
   next_question_ms_ = now_ms() + kLeaseRetryMs;
 }
 

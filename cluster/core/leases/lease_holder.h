@@ -36,7 +36,6 @@ class LeaseHolder {
   /// Takes and renews leases for the next second. Call it before anything has saved in this round, and tick() too.
   void want();
   void tick();
-  void granted(const Message& message, const LeaseGrant& grant);
   /// A save has failed, so this node may lack a write.
   void save_failed();
   /// Returns for how long this node is sure to be current; 0: it is not current.
@@ -49,6 +48,7 @@ class LeaseHolder {
     bool is_compared = false;
   };
   struct Question {
+    std::uint64_t id = 0;
     std::int64_t asked_ms = 0;
     std::optional<Digest128> sum;  // of the rows here, at that time
   };
@@ -60,13 +60,15 @@ class LeaseHolder {
   void compare_anew();
   void compare_by_pass();
   void ask();
+  void granted(const Question& question, const Response<LeaseGrant>& got);
 
   Core& core_;
   AntiEntropy& anti_entropy_;
   LayoutId layout_;
   std::vector<NodeId> circle_;
   std::map<NodeId, Lease> leases_;               // one for each of `circle_`
-  std::map<std::uint64_t, Question> questions_;  // by their ids
+  OpenCalls questions_;
+  std::uint64_t compare_after_ = 0;  // the sums of questions up to this id do not count
   std::int64_t wanted_until_ms_ = 0;
   std::int64_t next_question_ms_ = 0;
   std::int64_t relied_on_until_ms_ = 0;  // by mounts, perhaps: the circle must stay as it is

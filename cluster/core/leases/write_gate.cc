@@ -50,7 +50,7 @@ void WriteGate::grant(const Message& message, const AskLease& ask) {
 }
 
 bool WriteGate::holds(const Write& write, std::function<void()> then) {
-  Held held{write.origin, core_.round(), write.asked_as, 0, now_ms(), now_ms()};
+  Held held{write.origin, core_.round(), write.asked_as, 0, now_ms()};
   for (const auto& [holder, grant] : grants_) {
     if (!write.rows || !has_lease(holder) || contains(write.have, holder)) continue;
     if (write.from && (*write.from == holder || contains(grant.circle, *write.from))) continue;
@@ -73,8 +73,15 @@ bool WriteGate::holds(const Write& write, std::function<void()> then) {
   return true;
 }
 
-void WriteGate::send_copy(const Held& held, NodeId to) {
-  core_.send(held.origin, to, held.copied_as, kReadGrantMs, HandOver{.writes = held.rows, .is_copy = true});
+/// The reply reaches confirmed(), like that to any other write.
+void WriteGate::send_copy(Held& held, NodeId to) {
+  const CallTerms terms{.id = held.copied_as,
+                        .origin = held.origin,
+                        .wait_ms = kReadGrantMs,
+                        .outlasts_suspicion = true,
+                        .again_ms = kCopyAgainMs,
+                        .backoff = 3};
+  core_.calls.ask(held.copies, to, HandOver{.writes = held.rows, .is_copy = true}, terms, [](const Outcome&) {});
 }
 
 void WriteGate::confirmed(std::uint64_t id, NodeId from) {
@@ -122,9 +129,11 @@ void WriteGate::release() {
 void WriteGate::tick() {
   release();
   for (auto& held : held_) {
-    if (now_ms() - held.sent_ms < std::max(kCopyAgainMs, 2 * (held.sent_ms - held.since_ms))) continue;
-    held.sent_ms = now_ms();
-    for (const auto holder : held.holders) send_copy(held, holder);
+    if (now_ms() - held.since_ms < kCopyAgainMs) continue;
+    const auto copied = held.copies.peers();
+    for (const auto holder : held.holders) {
+      if (!contains(copied, holder)) send_copy(held, holder);
+    }
   }
 }
 

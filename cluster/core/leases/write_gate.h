@@ -47,6 +47,7 @@ class WriteGate {
   /// Returns false if nobody must be waited for. Otherwise next() hands out `then` when the wait is over. Write::rows
   /// is not called after this returns.
   bool holds(const Write& write, std::function<void()> then);
+  /// `from` has the rows that were sent under that id. This counts also after their call has ended.
   void confirmed(std::uint64_t id, NodeId from);
   /// A mount has confirmed changes, or given its lease back.
   void mount_has_asked() { release(); }
@@ -69,14 +70,15 @@ class WriteGate {
   struct Held {
     std::uint64_t origin = 0, round = 0;
     std::uint64_t asked_as = 0, copied_as = 0;
-    std::int64_t since_ms = 0, sent_ms = 0;
+    std::int64_t since_ms = 0;
     std::vector<NodeId> holders;  // that still lack it
     ChangeFeed::Marks mounts;
     std::vector<RowsOfKey> rows;
     std::function<void()> then;
+    OpenCalls copies;
   };
   std::int64_t now_ms() const { return core_.now.real_ms(); }
-  void send_copy(const Held& held, NodeId to);
+  void send_copy(Held& held, NodeId to);
   void charge(NodeId holder, std::int64_t since_ms);
   void release();
 

@@ -22,16 +22,20 @@ void LockCoordinator::ask(const Asker& asker, LockCall call) {
   for (auto& group : majorities) group.quorum = 0;
   raise_to_majority(majorities);
   auto& poll = polls_[id] = {asker, call, core_.placement.owners(partition), std::move(majorities), core_.now.mono_ms};
-  send(id, poll);
-  if (contains(poll.owners, core_.config.self)) vote(core_.config.self, id, call);
-}
-
-void LockCoordinator::send(std::uint64_t id, Poll& poll) {
-  poll.sent_ms = core_.now.mono_ms;
   for (const auto owner : poll.owners) {
-    if (owner == core_.config.self || poll.votes.contains(owner)) continue;
-    core_.send(id, owner, id, core_.timeout_ms(owner), poll.call);
+    if (owner == core_.config.self) continue;
+    // A call that waits for a range gets a second vote.
+    const CallTerms terms{.id = id,
+                          .wait_ms = 2 * core_.timeout_ms(owner),
+                          .ttl_ms = core_.timeout_ms(owner),
+                          .outlasts_suspicion = true,
+                          .hears_late = true,
+                          .again_ms = kRepeatLockCallMs};
+    core_.calls.ask(poll.asked, owner, call, terms, [this, id](const Response<LockVote>& got) {
+      if (got) voted(id, got.from, std::move(*got));
+    });
   }
+  if (contains(poll.owners, core_.config.self)) vote(core_.config.self, id, call);
 }
 
 void LockCoordinator::vote(NodeId from, std::uint64_t id, const LockCall& call) {
@@ -46,7 +50,7 @@ void LockCoordinator::vote(NodeId from, std::uint64_t id, const LockCall& call) 
 
 void LockCoordinator::voted(std::uint64_t id, NodeId from, LockVote vote) {
   const auto it = polls_.find(id);
-  if (it == polls_.end() || !contains(it->second.owners, from)) return;
+  if (it == polls_.end()) return;
   // An owner's consent may overtake its earlier objection.
   const auto known = it->second.votes.try_emplace(from, vote).first;
   if (!vote.obstacle) known->second = std::move(vote);
@@ -56,10 +60,7 @@ void LockCoordinator::voted(std::uint64_t id, NodeId from, LockVote vote) {
 bool LockCoordinator::settle(Poll& poll) {
   using Verdict = LockResult::Verdict;
   const auto age_ms = core_.now.mono_ms - poll.began_ms;
-  const bool is_final = std::ranges::all_of(poll.owners, [&](NodeId owner) {
-    return poll.votes.contains(owner) || !core_.peers.healthy(owner) ||
-           age_ms >= 2 * std::int64_t{core_.timeout_ms(owner)};
-  });
+  const bool is_final = std::ranges::none_of(poll.asked.peers(), [this](NodeId n) { return core_.peers.healthy(n); });
   if (!poll.asker) return is_final;
   auto result = tally(poll.call.verb, poll.majorities, poll.votes, is_final);
   if (core_.bug(PlantedBug::kLockByOneVote) && poll.votes.size() == 1 && !poll.votes.begin()->second.obstacle) {
@@ -75,9 +76,6 @@ bool LockCoordinator::settle(Poll& poll) {
 
 void LockCoordinator::tick() {
   for (auto it = polls_.begin(); it != polls_.end();) it = settle(it->second) ? polls_.erase(it) : std::next(it);
-  for (auto& [id, poll] : polls_) {
-    if (core_.now.mono_ms - poll.sent_ms >= kRepeatLockCallMs) send(id, poll);
-  }
   if (!polls_.empty()) core_.tick_soon();
 }
 

@@ -23,7 +23,6 @@ class LockCoordinator {
   void ask(const Asker& asker, LockCall call);
   /// Has this node vote on question `id` of `from`, and delivers the votes.
   void vote(NodeId from, std::uint64_t id, const LockCall& call);
-  void voted(std::uint64_t id, NodeId from, LockVote vote);
   void tick();
 
  private:
@@ -33,10 +32,11 @@ class LockCoordinator {
     LockCall call;
     std::vector<NodeId> owners;
     OwnerQuorums majorities;
-    std::int64_t began_ms = 0, sent_ms = 0;
+    std::int64_t began_ms = 0;
     LockVotes votes = {};
+    OpenCalls asked = {};
   };
-  void send(std::uint64_t id, Poll& poll);
+  void voted(std::uint64_t id, NodeId from, LockVote vote);
   /// Answers if the votes allow it. Returns whether the poll is over.
   bool settle(Poll& poll);
 

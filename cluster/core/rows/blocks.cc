@@ -97,7 +97,8 @@ void BlockCoordinator::get(const Asker& asker, const GetBlockRequest& request) {
 void BlockCoordinator::begin_queued() {
   // Reads that are bound to fail do not wait for each other.
   const auto is_paced = [this](const auto& entry) {
-    return core_.is_far(entry.second.asked) && core_.peers.healthy(entry.second.asked);
+    return std::ranges::any_of(entry.second.asked.peers(),
+                               [this](NodeId node) { return core_.is_far(node) && core_.peers.healthy(node); });
   };
   while (!queued_.empty()) {
     const auto paced = static_cast<std::size_t>(std::count_if(under_way_.begin(), under_way_.end(), is_paced));
@@ -110,7 +111,7 @@ void BlockCoordinator::begin_queued() {
 
 void BlockCoordinator::begin(const Asker& asker, const BlockKey& key, bool is_lacked_here) {
   const auto id = core_.new_id();
-  UnderWay op{asker, key, {}, {}, 0, {}};
+  UnderWay op{asker, key};
   const auto partition = partition_of(key.volume, block_partition_key(key));
   if (is_lacked_here) op.without.push_back(core_.config.self);
   // Healthy ones first, then those that are suspected since a moment: suspicion may be wrong, and a block has no other
@@ -139,35 +140,20 @@ void BlockCoordinator::ask_next(std::uint64_t id) {
     under_way_.erase(id);
     return;
   }
-  op.asked = op.left.back();
+  core_.block_sender.fetch(op.asked, op.left.back(), {op.key}, {.outlasts_suspicion = true, .hears_late = true},
+                           std::bind_front(&BlockCoordinator::fetched, this, id));
   op.left.pop_back();
-  ask(id, op, core_.block_sender.request(op.key, op.asked, /*with_age=*/false));
 }
 
-void BlockCoordinator::ask_for_whole(std::uint64_t id, NodeId from) {
-  const auto it = under_way_.find(id);
-  if (it != under_way_.end() && it->second.asked == from) ask(id, it->second, ReadBlock{it->second.key});
-}
-
-void BlockCoordinator::ask(std::uint64_t id, UnderWay& op, ReadBlock read) {
-  core_.send(id, op.asked, id, core_.patience_ms(op.asked), std::move(read));
-  op.asked_ms = core_.now.mono_ms;
-  op.deadline_ms = op.asked_ms + core_.patience_ms(op.asked);
-}
-
-void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return;
-  auto& op = it->second;
-  const auto partition = partition_of(op.key.volume, block_partition_key(op.key));
-  // The hash, not the replica, says that these are the bytes.
-  const bool good = reply.bytes != nullptr && sha256(*reply.bytes) == op.key.hash;
-  if (!good) {
-    if (op.asked != from) return;  // late: the next host has been asked
-    op.without.push_back(from);
-    ask_next(id);
-    return;
+void BlockCoordinator::fetched(std::uint64_t id, const BlockSender::Fetched& got) {
+  auto& op = under_way_.at(id);
+  if (!got || !got->bytes) {
+    if (got.is_late) return;  // the next host has been asked
+    if (got) op.without.push_back(got.from);
+    return ask_next(id);
   }
+  const auto& reply = *got;
+  const auto partition = partition_of(op.key.volume, block_partition_key(op.key));
   lost_.erase(op.key);
   core_.answer(id, op.asker, BlockFound{reply.bytes});
   if (core_.keeps(ItemKind::kBlock, partition) && room_.may_keep(op.key)) {  // read repair
@@ -177,8 +163,8 @@ void BlockCoordinator::replied(std::uint64_t id, NodeId from, const ReadBlockRep
   }
   fetched_ms_ = core_.now.mono_ms;
   // A delta does not show how long a whole block would take.
-  if (!reply.delta_of) window_.answered(reply.bytes->size(), fetched_ms_ - op.asked_ms);
-  under_way_.erase(it);
+  if (!reply.delta_of) window_.answered(reply.bytes->size(), got.took_ms);
+  under_way_.erase(id);
   begin_queued();
 }
 
@@ -190,7 +176,7 @@ void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
   const std::int64_t timeout_ms = core_.config.request_timeout_ms;
   const auto patience_ms = std::max(asker.deadline_ms - core_.now.mono_ms - timeout_ms, timeout_ms);
   auto owners = core_.placement.owners(partition);
-  Syncing op{asker, {}, {}, core_.placement.write_quorums(partition), core_.now.mono_ms + patience_ms};
+  Syncing op{asker, {}, {}, core_.placement.write_quorums(partition)};
   auto own = blocks;
   auto theirs = blocks;
   if (core_.works_alone(partition)) {  // the owners answer only for the blocks that are not here
@@ -204,34 +190,28 @@ void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
     owners.push_back(core_.config.self);
     op.quorums.push_back({{core_.config.self}, 1});
   }
+  const auto synced = [this, id](NodeId owner, bool has_them) {
+    if (has_them) syncing_.at(id).confirmed.push_back(owner);
+    settle_sync(id);
+  };
   for (const auto owner : owners) {
-    if (owner != core_.config.self && !core_.peers.healthy(owner)) continue;
     if (owner == core_.config.self) {
-      const auto here = has_all(core_, own);
-      if (!here || !*here) continue;
-      core_.after_sync(
-          id, [this, id] { synced(id, core_.config.self, true); }, op.deadline_ms);
-    } else {
-      core_.send(id, owner, id, static_cast<std::uint32_t>(timeout_ms), SyncBlocks{theirs});
+      if (!has_all(core_, own).value_or(false)) continue;
+      core_.calls.sync_here(op.asked, patience_ms, [synced](const Outcome& got) { synced(got.from, !got.error); });
+    } else if (core_.peers.healthy(owner)) {
+      core_.calls.ask(op.asked, owner, SyncBlocks{theirs}, {.id = id, .wait_ms = patience_ms, .ttl_ms = timeout_ms},
+                      [synced](const auto& got) { synced(got.from, got && got->all); });
     }
-    op.asked.push_back(owner);
   }
   syncing_.emplace(id, std::move(op));
-  settle_sync(id);
-}
-
-void BlockCoordinator::synced(std::uint64_t id, NodeId from, bool all) {
-  const auto it = syncing_.find(id);
-  if (it == syncing_.end() || std::erase(it->second.asked, from) == 0) return;
-  if (all) it->second.confirmed.push_back(from);
   settle_sync(id);
 }
 
 void BlockCoordinator::settle_sync(std::uint64_t id) {
   const auto& op = syncing_.at(id);
   const bool enough = met_by(op.quorums, op.confirmed);
-  auto at_most = op.confirmed;
-  at_most.insert(at_most.end(), op.asked.begin(), op.asked.end());
+  auto at_most = op.asked.peers();
+  at_most.insert(at_most.end(), op.confirmed.begin(), op.confirmed.end());
   if (!enough && met_by(op.quorums, at_most)) return;
   core_.answer(id, op.asker, BlocksSynced{enough});
   syncing_.erase(id);
@@ -241,31 +221,9 @@ bool BlockCoordinator::syncs_before(std::uint64_t id) const {
   return std::any_of(syncing_.begin(), syncing_.end(), [id](const auto& entry) { return entry.first < id; });
 }
 
-void BlockCoordinator::refused(std::uint64_t id, NodeId from) {
-  synced(id, from, false);
-  const auto it = under_way_.find(id);
-  if (it != under_way_.end() && it->second.asked == from) ask_next(id);
-}
-
 void BlockCoordinator::tick() {
   core_.block_sender.tick();
-  std::vector<std::uint64_t> late;
-  for (const auto& [id, op] : under_way_) {
-    if (op.deadline_ms <= core_.now.mono_ms) late.push_back(id);
-  }
-  std::sort(late.begin(), late.end());
-  for (const auto id : late) ask_next(id);
   begin_queued();
-  late.clear();
-  for (const auto& [id, op] : syncing_) late.push_back(id);
-  std::sort(late.begin(), late.end());
-  for (const auto id : late) {
-    auto& op = syncing_.at(id);
-    const bool given_up = op.deadline_ms <= core_.now.mono_ms;
-    std::erase_if(op.asked,
-                  [&](NodeId node) { return given_up || (node != core_.config.self && !core_.peers.healthy(node)); });
-    settle_sync(id);
-  }
 }
 
 }  // namespace kinfs::cluster

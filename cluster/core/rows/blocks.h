@@ -29,11 +29,6 @@ class BlockCoordinator {
   /// Answers whether W owners have all of these blocks on disk. Asks only healthy owners, and sends no blocks: when the
   /// answer is no, the client puts them again.
   void sync(const Asker& asker, const BlockSet& blocks);
-  void replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply);
-  /// The answer was a delta whose base is not here.
-  void ask_for_whole(std::uint64_t id, NodeId from);
-  void synced(std::uint64_t id, NodeId from, bool all);
-  void refused(std::uint64_t id, NodeId from);
   void tick();
   std::size_t size() const { return queued_.size() + under_way_.size() + syncing_.size(); }
   /// Whether a sync with a lower id than `id` is under way.
@@ -48,10 +43,8 @@ class BlockCoordinator {
     Asker asker;
     BlockKey key;
     std::vector<NodeId> left;  // not asked yet, best last
-    NodeId asked{};
-    std::int64_t deadline_ms = 0;
+    OpenCalls asked;
     std::vector<NodeId> without;  // have answered that they lack the block
-    std::int64_t asked_ms = 0;
   };
   struct Queued {
     Asker asker;
@@ -60,15 +53,14 @@ class BlockCoordinator {
   };
   struct Syncing {
     Asker asker;
-    std::vector<NodeId> asked;  // no answer yet; may include this node
+    OpenCalls asked;  // may include this node
     std::vector<NodeId> confirmed;
     OwnerQuorums quorums;
-    std::int64_t deadline_ms = 0;
   };
   void begin_queued();
   void begin(const Asker& asker, const BlockKey& key, bool is_lacked_here);
   void ask_next(std::uint64_t id);
-  void ask(std::uint64_t id, UnderWay& op, ReadBlock read);
+  void fetched(std::uint64_t id, const BlockSender::Fetched& got);
   void settle_sync(std::uint64_t id);
 
   Core& core_;

@@ -22,9 +22,6 @@ class Forwarder {
   Forwarder(Core& core, std::function<void(const Asker&, PutRequest)> coordinate)
       : core_(core), coordinate_(std::move(coordinate)) {}
   void put(const Asker& asker, PutRequest request);
-  void replied(std::uint64_t id, NodeId from, ForwardReply reply);
-  void refused(std::uint64_t id, NodeId from);
-  void tick();
   std::size_t size() const { return under_way_.size(); }
 
  private:
@@ -32,11 +29,11 @@ class Forwarder {
     Asker asker;
     PutRequest request;
     std::vector<NodeId> left;  // healthy owners that were not asked yet, best last
-    NodeId asked{};
-    std::int64_t deadline_ms = 0;
+    OpenCalls asked;
     HeldBytes held;  // the request, here and in the transport's queues
   };
   void ask_next(std::uint64_t id);
+  void answered(std::uint64_t id, const Response<ForwardReply>& got);
 
   Core& core_;
   std::function<void(const Asker&, PutRequest)> coordinate_;

@@ -66,12 +66,6 @@ std::vector<NodeId> HintReplay::targets() const {
 }
 
 void HintReplay::tick() {
-  std::vector<std::uint64_t> late;
-  for (const auto& [id, op] : under_way_) {
-    if (op.deadline_ms <= core_.now.mono_ms) late.push_back(id);
-  }
-  std::sort(late.begin(), late.end());
-  for (const auto id : late) finish(id);
   for (const auto node : core_.store.hint_targets()) {
     if (!is_journal(node)) go_on(node, queues_[node]);
   }
@@ -129,7 +123,7 @@ bool HintReplay::send_rows(NodeId target, Queue& queue) {
   op.target = target;
   op.gone = is_gone(target);
   op.way = core_.way_to(target).value_or(target);
-  if (!op.gone) op.pending.push_back(op.way);
+  if (!op.gone) op.to.push_back(op.way);
   Rows rows;
   while (op.rows.empty()) {
     if (!take_rows(target, queue, op, rows)) return false;
@@ -137,10 +131,11 @@ bool HintReplay::send_rows(NodeId target, Queue& queue) {
   for (const auto& [partition, of_key] : rows.keys) ask_owners(op, partition);
   const auto id = core_.new_id();
   const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
-  for (const auto node : op.pending) {
+  for (const auto node : op.to) {
     auto writes =
         rows.of([&](std::uint16_t partition) { return node == op.way || core_.placement.owns(node, partition); });
-    core_.send(id, node, id, core_.patience_ms(node), HandOver{std::move(writes), sync, false, op.hint_for(node)});
+    core_.calls.ask(op.pending, node, HandOver{std::move(writes), sync, false, op.hint_for(node)},
+                    {.id = id, .outlasts_suspicion = true}, std::bind_front(&HintReplay::answered, this, id));
   }
   queue.rows_under_way = true;
   begin(id, std::move(op));
@@ -152,8 +147,8 @@ void HintReplay::ask_owners(UnderWay& op, std::uint16_t partition) {
   if (met_by(core_.placement.write_quorums(partition), {core_.config.self, op.target}) && !op.gone) return;
   // Nobody here knows who else has it: all owners are told, so that W of them do.
   for (const auto owner : core_.placement.owners(partition)) {
-    if (owner == core_.config.self || contains(op.pending, owner) || !core_.peers.healthy(owner)) continue;
-    op.pending.push_back(owner);
+    if (owner == core_.config.self || contains(op.to, owner) || !core_.peers.healthy(owner)) continue;
+    op.to.push_back(owner);
   }
 }
 
@@ -201,15 +196,16 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
   op.block.emplace(partition, hint);
   op.bytes = block->payload()->size();
   op.way = core_.way_to(target).value_or(target);
-  if (!op.gone) op.pending.push_back(op.way);
+  if (!op.gone) op.to.push_back(op.way);
   // As for rows: another owner that confirmed it may have lost it since, with what it had not synced.
   ask_owners(op, partition);
   const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
-  for (const auto node : op.pending) {
+  for (const auto node : op.to) {
     auto write = *block;
     write.sync = sync;
     write.hint_for = op.hint_for(node);
-    core_.send(id, node, id, core_.patience_ms(node), std::move(write));
+    core_.block_sender.send(op.pending, node, std::move(write), {.id = id, .outlasts_suspicion = true},
+                            std::bind_front(&HintReplay::answered, this, id));
   }
   ++queue.blocks_under_way;
   queue.window.sent(op.bytes);
@@ -219,7 +215,6 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
 void HintReplay::begin(std::uint64_t id, UnderWay op) {
   op.holders.push_back(core_.config.self);
   op.sent_ms = core_.now.mono_ms;
-  op.deadline_ms = op.sent_ms + core_.patience_ms(op.way);
   const bool asks_nobody = op.pending.empty();
   under_way_.emplace(id, std::move(op));
   if (asks_nobody) finish(id);
@@ -235,21 +230,12 @@ bool HintReplay::all_held(const UnderWay& op) const {
   return std::all_of(op.rows.begin(), op.rows.end(), [&](const auto& row) { return held(op, row.first); });
 }
 
-void HintReplay::confirmed(std::uint64_t id, NodeId from) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return;
-  auto& op = it->second;
-  if (std::erase(op.pending, from) == 0) return;
-  op.holders.push_back(from);
-  if (from == op.way && from != op.target) op.holders.push_back(op.target);
+void HintReplay::answered(std::uint64_t id, const Outcome& got) {
+  auto& op = under_way_.at(id);
+  if (got) op.holders.push_back(got.from);
+  if (got && got.from == op.way && op.way != op.target) op.holders.push_back(op.target);
+  op.refused |= !got && !got.is_silent && got.from == op.way;
   if (op.pending.empty() || all_held(op)) finish(id);
-}
-
-void HintReplay::refused(std::uint64_t id, NodeId from) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end() || std::erase(it->second.pending, from) == 0) return;
-  it->second.refused |= from == it->second.way;
-  if (it->second.pending.empty()) finish(id);
 }
 
 void HintReplay::finish(std::uint64_t id) {

@@ -32,8 +32,6 @@ class HintReplay {
   /// Numbers new hints after those that the store has.
   Result<void> start();
   void tick();
-  void confirmed(std::uint64_t id, NodeId from);
-  void refused(std::uint64_t id, NodeId from);
   /// Whether nothing is under way, and no owner that can be reached has hints here.
   bool idle() const;
 
@@ -46,12 +44,13 @@ class HintReplay {
     std::vector<std::pair<std::uint16_t, Hint>> rows;
     std::optional<std::pair<std::uint16_t, BlockHint>> block;
     std::size_t bytes = 0;        // of the block
-    std::vector<NodeId> pending;  // no answer yet
+    std::vector<NodeId> to;
+    OpenCalls pending;
     std::vector<NodeId> holders;  // this node, and those that have confirmed
     bool refused = false;         // by the target
-    std::int64_t sent_ms = 0, deadline_ms = 0;
-    std::vector<NodeId> hint_for(NodeId to) const {
-      return !gone && to == way && to != target ? std::vector{target} : std::vector<NodeId>();
+    std::int64_t sent_ms = 0;
+    std::vector<NodeId> hint_for(NodeId node) const {
+      return !gone && node == way && node != target ? std::vector{target} : std::vector<NodeId>();
     }
   };
   struct Queue {
@@ -77,7 +76,7 @@ class HintReplay {
   bool send_blocks(NodeId target, Queue& queue);
   void send_block(NodeId target, Queue& queue, const BlockHint& hint);
   void begin(std::uint64_t id, UnderWay op);
-  /// Adds the other owners of `partition` to op.pending, where W owners may not have the state yet.
+  /// Adds the other owners of `partition` to op.to, where W owners may not have the state yet.
   void ask_owners(UnderWay& op, std::uint16_t partition);
   /// The hosts with hints here that can be reached, or are gone.
   std::vector<NodeId> targets() const;
@@ -99,6 +98,7 @@ class HintReplay {
   /// Whether the target and W owners of `partition` have confirmed the rows or the block of `op` in it.
   bool held(const UnderWay& op, std::uint16_t partition) const;
   bool all_held(const UnderWay& op) const;
+  void answered(std::uint64_t id, const Outcome& got);
   void finish(std::uint64_t id);
   void put_off(const UnderWay& op, Queue& queue);
 

@@ -35,18 +35,6 @@ void Journal::tick() {
   for (auto& [node, sender] : carriers_) sender.tick();
 }
 
-void Journal::confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld) {
-  sender_to(from).confirmed(id, from, withheld);
-}
-
-void Journal::offer_answered(std::uint64_t id, NodeId from, bool has_block) {
-  const auto it = carriers_.find(from);
-  if (it == carriers_.end()) return;
-  has_block ? it->second.confirmed(id, from) : it->second.wanted(id, from);
-}
-
-void Journal::refused(std::uint64_t id, NodeId from, const Error& error) { sender_to(from).refused(id, from, error); }
-
 void Journal::add_to(CatchUp& state) const {
   std::erase_if(state.carriers,
                 [this](NodeId node) { return !carriers_.contains(node) || !carriers_.at(node).has_sent_all(); });

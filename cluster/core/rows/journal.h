@@ -9,7 +9,6 @@
 
 #include <cstdint>
 #include <map>
-#include <vector>
 
 #include "cluster/core/rows/journal_sender.h"
 
@@ -25,11 +24,6 @@ class Journal {
     if (core_.roams()) notes_.replaced_large.insert(key);
   }
   void tick();
-  /// See JournalSender for these two.
-  void confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld = {});
-  void refused(std::uint64_t id, NodeId from, const Error& error);
-  /// Only carriers get offers. Such an answer of a near host says nothing about the journal.
-  void offer_answered(std::uint64_t id, NodeId from, bool has_block);
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;
   /// Takes the hosts that lack entries out of CatchUp::carriers, and tells if one refuses them.
@@ -37,7 +31,6 @@ class Journal {
 
  private:
   void release_withheld();
-  JournalSender& sender_to(NodeId node) { return carriers_.contains(node) ? carriers_.at(node) : home_; }
 
   Core& core_;
   const SaveWatch& saves_;

@@ -21,7 +21,7 @@ constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
 }  // namespace
 
 bool JournalSender::idle() const {
-  if (rows_ || !blocks_.empty()) return false;
+  if (!rows_.empty() || !blocks_.empty()) return false;
   return !core_.roams() || core_.store.hint_count(kJournal) == 0 || !choose_gate() || (carrier_ && has_sent_all());
 }
 
@@ -67,44 +67,25 @@ std::optional<NodeId> JournalSender::choose_gate() const {
   return best;
 }
 
-std::int64_t JournalSender::patience_ms() const {
-  return std::max<std::int64_t>(patience_ms_, core_.patience_ms(gate_.value()));
-}
+CallTerms JournalSender::terms() const { return {.least_wait_ms = patience_ms_}; }
 
 void JournalSender::tick() {
   if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
-    rows_.reset();
+    rows_.cancel();
     blocks_.clear();
     window_ = Window(Window::kForBlocks);
     last_row_bytes_ = 0;
     return core_.journal_moves();
   }
-  expire();
+  if (gate_ && !core_.peers.healthy(*gate_))
+    std::erase_if(blocks_, [](const auto& entry) { return entry.second.call.empty(); });
   if (core_.now.mono_ms < next_ms_) return;
-  if (!rows_ && blocks_.empty()) gate_ = choose_gate();
+  if (rows_.empty() && blocks_.empty()) gate_ = choose_gate();
   // The next gate gets its turn only when nothing is under way.
   if (!gate_ || (refused_by_.contains(*gate_) && choose_gate() != gate_)) return;
   send_blocks();
-  if (rows_ || core_.now.mono_ms < next_rows_ms_) return;
+  if (!rows_.empty() || core_.now.mono_ms < next_rows_ms_) return;
   if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
-}
-
-/// Forgets what is not answered in time, or went to a gate that is away: it goes once more.
-void JournalSender::expire() {
-  const auto now_ms = core_.now.mono_ms;
-  const bool is_gone = gate_ && !core_.peers.healthy(*gate_);
-  const auto before = blocks_.size() + (rows_ ? 1 : 0);
-  if (rows_ && (is_gone || rows_->deadline_ms <= now_ms)) rows_.reset();
-  std::erase_if(blocks_, [&](const auto& entry) {
-    const bool is_late = is_gone || entry.second.deadline_ms <= now_ms;
-    if (is_late) window_.ended(entry.second.bytes);
-    return is_late;
-  });
-  if (blocks_.size() + (rows_ ? 1 : 0) == before) return;
-  blocks_after_ = 0;
-  window_.restart();
-  last_row_bytes_ = 0;
-  if (!is_gone) patience_ms_ = std::min(2 * patience_ms_, LineLag::kMostMs);
 }
 
 void JournalSender::send_blocks() {
@@ -113,7 +94,7 @@ void JournalSender::send_blocks() {
   };
   for (auto it = blocks_.begin(); it != blocks_.end() && is_open();) {
     const auto block = it++;
-    if (block->second.is_wanted) send_block(blocks_.extract(block).mapped().hint);
+    if (block->second.call.empty()) send_block(blocks_.extract(block).mapped().hint);
   }
   if (blocks_.empty()) blocks_after_ = 0;
   const auto page = unsent_blocks(blocks_after_, kMostBlocks - blocks_.size());
@@ -129,18 +110,12 @@ void JournalSender::send_blocks() {
 }
 
 void JournalSender::offer_block(const BlockHint& hint) {
-  const auto id = core_.new_id();
   const auto& key = hint.key;
-  core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms()),
-             SyncBlocks{{key.volume, key.file_id, key.span, {key.hash}}, true});
-  blocks_.emplace(id, SentBlock{hint, 0, core_.now.mono_ms, core_.now.mono_ms + patience_ms()});
-}
-
-void JournalSender::wanted(std::uint64_t id, NodeId from) {
-  const auto it = blocks_.find(id);
-  if (from != gate_ || it == blocks_.end()) return;
-  it->second.is_wanted = true;
-  it->second.deadline_ms = INT64_MAX;
+  auto& sent = blocks_[hint.sequence] = {hint};
+  const auto then = [this, hint](const Response<SyncBlocksReply>& got) {
+    if (!got || got->all) block_answered(hint, 0, got);
+  };
+  core_.calls.ask(sent.call, *gate_, SyncBlocks{{key.volume, key.file_id, key.span, {key.hash}}, true}, terms(), then);
 }
 
 void JournalSender::send_block(const BlockHint& hint) {
@@ -157,10 +132,10 @@ void JournalSender::send_block(const BlockHint& hint) {
   block->sync = true;
   block->age_ms = core_.age_of(hint.key);
   block->carry = carrier_.has_value();
-  const auto id = core_.new_id();
   const auto bytes = block->payload()->size();
-  core_.send(id, *gate_, id, static_cast<std::uint32_t>(patience_ms()), std::move(*block));
-  blocks_.emplace(id, SentBlock{hint, bytes, core_.now.mono_ms, core_.now.mono_ms + patience_ms()});
+  auto& sent = blocks_[hint.sequence] = {hint};
+  core_.block_sender.send(sent.call, *gate_, std::move(*block), terms(),
+                          std::bind_front(&JournalSender::block_answered, this, hint, bytes));
   window_.sent(bytes);
 }
 
@@ -183,16 +158,14 @@ void JournalSender::send_rows() {
     next_rows_ms_ = core_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
     return;
   }
-  const auto id = core_.new_id();
   std::vector<std::uint32_t> writes;
   for (std::uint32_t i = 0; i < part.writes.size(); ++i) writes.insert(writes.end(), part.writes[i].rows.size(), i);
-  core_.send(
-      id, gate_.value(), id, static_cast<std::uint32_t>(patience_ms()),
-      HandOver{.writes = std::move(part.writes), .sync = true, .relay = !carrier_, .carry = carrier_.has_value()});
   was_full_ = is_full(part);
   next_rows_ms_ = core_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
   last_row_bytes_ = part.bytes;
-  rows_ = SentRows{id, std::move(part.hints), std::move(writes), core_.now.mono_ms + patience_ms()};
+  HandOver rows{.writes = std::move(part.writes), .sync = true, .relay = !carrier_, .carry = carrier_.has_value()};
+  core_.calls.ask(rows_, gate_.value(), std::move(rows), terms(),
+                  std::bind_front(&JournalSender::rows_answered, this, std::move(part.hints), std::move(writes)));
 }
 
 bool JournalSender::is_full(const Part& part) const {
@@ -250,54 +223,63 @@ void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& pa
   }
 }
 
-void JournalSender::confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld) {
-  if (from != gate_) return;
+void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vector<std::uint32_t>& writes,
+                                  const Response<WriteRowsReply>& got) {
+  if (!got) {
+    if (!not_delivered(got)) return;
+    // Fewer rows next time, down to one. If that one can never go, others get their turn.
+    most_rows_ = std::max<std::size_t>(1, hints.size() / 8);
+    const auto code = got.error->code;
+    const bool is_for_good = code == Errc::kCorrupt || code == Errc::kInvalid || code == Errc::kTooLarge;
+    if (hints.size() == 1 && is_for_good) rows_after_ = hints.back().sequence;
+    return;
+  }
+  Batch batch;
+  for (std::size_t i = 0; i < hints.size(); ++i) {
+    if (std::ranges::binary_search(got->withheld, writes[i])) core_.keep_hint(batch, kWithheld, hints[i].key);
+    keeps_entries() ? row_cursor_.done(hints[i].sequence) : batch.drop_hints.push_back(hints[i]);
+  }
+  most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
+  delivered(std::move(batch));
+}
+
+void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, const Outcome& got) {
+  blocks_.erase(hint.sequence);
+  if (got) {
+    window_.answered(bytes, got.took_ms);
+    Batch batch;
+    keeps_entries() ? block_cursor_.done(hint.sequence) : batch.drop_block_hints.push_back(hint);
+    delivered(std::move(batch));
+  } else {
+    not_delivered(got);
+  }
+  window_.ended(bytes);
+}
+
+void JournalSender::delivered(Batch batch) {
   refused_by_.clear();
   obstacle_.reset();
   patience_ms_ = core_.config.request_timeout_ms;
   if (!carrier_) core_.journal_moves();
-  const bool stays = carrier_ && !core_.bug(PlantedBug::kTrustCarrier);
-  Batch batch;
-  if (rows_ && rows_->id == id) {
-    for (std::size_t i = 0; i < rows_->hints.size(); ++i) {
-      auto& hint = rows_->hints[i];
-      if (std::ranges::binary_search(withheld, rows_->writes[i])) core_.keep_hint(batch, kWithheld, hint.key);
-      stays ? row_cursor_.done(hint.sequence) : batch.drop_hints.push_back(std::move(hint));
-    }
-    rows_.reset();
-    most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
-  } else if (const auto block = blocks_.extract(id)) {
-    window_.answered(block.mapped().bytes, core_.now.mono_ms - block.mapped().sent_ms);
-    window_.ended(block.mapped().bytes);
-    stays ? block_cursor_.done(block.mapped().hint.sequence) : batch.drop_block_hints.push_back(block.mapped().hint);
-  }
   core_.count(&Counters::hints_delivered, batch.drop_hints.size() + batch.drop_block_hints.size());
   core_.save(core_.new_id(), std::move(batch));
 }
 
-void JournalSender::refused(std::uint64_t id, NodeId from, const Error& error) {
-  if (from != gate_) return;
-  std::size_t rows = 0;
-  std::uint64_t last = 0;
-  if (rows_ && rows_->id == id) {
-    rows = rows_->hints.size();
-    last = rows_->hints.back().sequence;
-    rows_.reset();
-  } else if (const auto block = blocks_.extract(id)) {
-    window_.ended(block.mapped().bytes);
-  } else {
-    return;
+bool JournalSender::not_delivered(const Outcome& got) {
+  if (got.is_silent) {
+    blocks_after_ = 0;
+    window_.restart();
+    last_row_bytes_ = 0;
+    if (core_.peers.healthy(got.from) && std::exchange(doubled_in_, core_.round()) != core_.round())
+      patience_ms_ = std::min(2 * patience_ms_, LineLag::kMostMs);
+    return false;
   }
-  refused_by_.insert(from);
-  obstacle_ = Obstacle{from, error};
-  if (!refused_by_.contains(choose_gate().value_or(from))) return;
+  refused_by_.insert(got.from);
+  obstacle_ = Obstacle{got.from, *got.error};
+  if (!refused_by_.contains(choose_gate().value_or(got.from))) return false;
   refused_by_.clear();
   next_ms_ = core_.now.mono_ms + kPauseMs;
-  // Fewer rows next time, down to one. If that one can never go, others get their turn.
-  if (rows > 0) most_rows_ = std::max<std::size_t>(1, rows / 8);
-  const bool is_for_good =
-      error.code == Errc::kCorrupt || error.code == Errc::kInvalid || error.code == Errc::kTooLarge;
-  if (rows == 1 && is_for_good) rows_after_ = last;
+  return true;
 }
 
 }  // namespace kinfs::cluster

@@ -46,11 +46,6 @@ class JournalSender {
   JournalSender(Core& core, const SaveWatch& saves, const JournalNotes& notes, std::optional<NodeId> carrier)
       : core_(core), saves_(saves), notes_(notes), carrier_(carrier), patience_ms_(core.config.request_timeout_ms) {}
   void tick();
-  /// `withheld`: see WriteRowsReply. These entries move to kWithheld.
-  void confirmed(std::uint64_t id, NodeId from, const std::vector<std::uint32_t>& withheld = {});
-  /// The carrier lacks the block that it was offered.
-  void wanted(std::uint64_t id, NodeId from);
-  void refused(std::uint64_t id, NodeId from, const Error& error);
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;
   /// Whether the receiver has answered for all entries.
@@ -59,17 +54,9 @@ class JournalSender {
   const std::optional<Obstacle>& obstacle() const { return obstacle_; }
 
  private:
-  struct SentRows {
-    std::uint64_t id = 0;
-    std::vector<Hint> hints;
-    std::vector<std::uint32_t> writes;  // the index of each hint's write in the message
-    std::int64_t deadline_ms = 0;
-  };
   struct SentBlock {
     BlockHint hint;
-    std::size_t bytes = 0;
-    std::int64_t sent_ms = 0, deadline_ms = 0;
-    bool is_wanted = false;  // it was offered, and waits to be sent
+    OpenCalls call;  // empty: the carrier lacks the block that it was offered, which waits to be sent
   };
   /// The entries of one put.
   struct Put {
@@ -90,7 +77,6 @@ class JournalSender {
   Result<std::vector<BlockHint>> unsent_blocks(std::uint64_t after, std::size_t limit) const;
   std::vector<NodeId> receivers() const;
   std::optional<NodeId> choose_gate() const;
-  void expire();
   void send_blocks();
   void offer_block(const BlockHint& hint);
   void send_block(const BlockHint& hint);
@@ -103,7 +89,15 @@ class JournalSender {
   /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
   void take_passing(std::uint64_t held, std::size_t limit, Part& part);
   bool is_full(const Part& part) const;
-  std::int64_t patience_ms() const;
+  CallTerms terms() const;
+  bool keeps_entries() const { return carrier_ && !core_.bug(PlantedBug::kTrustCarrier); }
+  /// `writes`: the index of each hint's write in the message.
+  void rows_answered(const std::vector<Hint>& hints, const std::vector<std::uint32_t>& writes,
+                     const Response<WriteRowsReply>& got);
+  void block_answered(const BlockHint& hint, std::size_t bytes, const Outcome& got);
+  void delivered(Batch batch);
+  /// Chooses when and where the journal goes on. Returns whether all gates have refused.
+  bool not_delivered(const Outcome& got);
 
   Core& core_;
   const SaveWatch& saves_;
@@ -113,8 +107,8 @@ class JournalSender {
   std::optional<NodeId> gate_;
   std::set<NodeId> refused_by_;  // that have refused the first of what waits
   std::optional<Obstacle> obstacle_;
-  std::optional<SentRows> rows_;
-  std::map<std::uint64_t, SentBlock> blocks_;  // by the ids of their messages
+  OpenCalls rows_;
+  std::map<std::uint64_t, SentBlock> blocks_;  // by the numbers of their entries
   Window window_{Window::kForBlocks};
   std::size_t last_row_bytes_ = 0;   // of the last batch
   bool was_full_ = false;            // the last batch
@@ -126,6 +120,7 @@ class JournalSender {
   std::int64_t next_ms_ = 0;
   std::int64_t next_rows_ms_ = 0;
   std::optional<std::int64_t> waits_since_ms_;  // for SaveWatch
+  std::uint64_t doubled_in_ = 0;                // the round in which patience_ms_ was last doubled
   std::int64_t patience_ms_;  // with a message; doubled each time one is late, since it may be lost, or take long
 };
 

@@ -22,33 +22,21 @@ void Outbox::forget(std::uint64_t write) {
 }
 
 void Outbox::send(NodeId to, std::vector<Entry> entries, std::size_t bytes) {
-  std::size_t under_way = 0;
-  for (const auto& [id, sent] : sent_) under_way += sent.to == to ? sent.bytes : 0;
+  auto& under_way = bytes_under_way_[to];
   if (!core_.peers.healthy(to) || (core_.is_far(to) && under_way >= kMostBytesUnderWay)) return keep_hints(to, entries);
   HandOver out;
   for (const auto& entry : entries) out.writes.push_back({entry.volume, entry.partition_key, *entry.rows});
-  const auto id = core_.new_id();
-  core_.send(id, to, id, core_.patience_ms(to), std::move(out));
-  sent_.emplace(id, Sent{to, std::move(entries), core_.now.mono_ms + core_.patience_ms(to), bytes});
+  under_way += bytes;
+  core_.calls.ask(sent_, to, std::move(out), {}, [this, entries = std::move(entries), bytes](const Outcome& got) {
+    bytes_under_way_[got.from] -= bytes;
+    if (!got) keep_hints(got.from, entries);
+  });
 }
 
 void Outbox::keep_hints(NodeId to, const std::vector<Entry>& entries) {
   Batch hints;
   for (const auto& entry : entries) core_.keep_hints(hints, to, entry.volume, entry.partition_key, *entry.rows);
   core_.save(core_.new_id(), std::move(hints));
-}
-
-void Outbox::confirmed(std::uint64_t id, NodeId from) {
-  const auto it = sent_.find(id);
-  if (it != sent_.end() && it->second.to == from) sent_.erase(it);
-}
-
-void Outbox::refused(std::uint64_t id, NodeId from) {
-  const auto it = sent_.find(id);
-  if (it == sent_.end() || it->second.to != from) return;
-  const auto entries = std::move(it->second.entries);
-  sent_.erase(it);
-  keep_hints(from, entries);
 }
 
 void Outbox::send_from(Queue& queue, NodeId to) {
@@ -71,11 +59,6 @@ void Outbox::tick() {
     for (auto& [to, queue] : queues_) send_from(queue, to);
   }
   std::erase_if(queues_, [](const auto& entry) { return entry.second.entries.empty(); });
-  std::vector<std::pair<std::uint64_t, NodeId>> late;
-  for (const auto& [id, sent] : sent_) {
-    if (sent.deadline_ms <= core_.now.mono_ms || !core_.peers.healthy(sent.to)) late.emplace_back(id, sent.to);
-  }
-  for (const auto& [id, to] : late) refused(id, to);
 }
 
 }  // namespace kinfs::cluster

@@ -29,19 +29,11 @@ class Outbox {
   void add(std::uint64_t write, NodeId to, Entry entry);
   /// The disk has not taken that write, in the round of add().
   void forget(std::uint64_t write);
-  void confirmed(std::uint64_t id, NodeId from);
-  void refused(std::uint64_t id, NodeId from);
   void tick();
   /// Whether all is told, or kept as hints.
   bool idle() const { return queues_.empty() && sent_.empty(); }
 
  private:
-  struct Sent {
-    NodeId to{};
-    std::vector<Entry> entries;
-    std::int64_t deadline_ms = 0;
-    std::size_t bytes = 0;
-  };
   struct Queue {
     std::vector<std::pair<std::uint64_t, Entry>> entries;  // with their writes
     std::optional<std::int64_t> waits_since_ms;            // for SaveWatch
@@ -55,7 +47,8 @@ class Outbox {
   const SaveWatch& saves_;
   std::int64_t next_ms_ = 0;
   std::map<NodeId, Queue> queues_;
-  std::map<std::uint64_t, Sent> sent_;  // by the ids of the messages
+  OpenCalls sent_;
+  std::map<NodeId, std::size_t> bytes_under_way_;
 };
 
 }  // namespace kinfs::cluster

@@ -130,16 +130,17 @@ void ReadCoordinator::choose(UnderWay& op, Shard shard, std::size_t others) {
 
 void ReadCoordinator::ask(std::uint64_t id, UnderWay& op, NodeId node) {
   const auto known = op.told ? op.known : std::nullopt;
-  Body body;
-  if (const auto* get = std::get_if<GetRequest>(&op.request)) {
-    body = ReadRow{RowKey{get->volume, get->partition_key, get->sort_key}, known};
-  } else {
-    const auto& scan = std::get<ScanRequest>(op.request);
-    body = ReadPage{scan.volume, scan.partition_key, scan.from, scan.limit, known};
-  }
-  const auto ttl_ms = std::max<std::int64_t>(core_.config.request_timeout_ms, op.deadline_ms - core_.now.mono_ms);
-  core_.send(id, node, id, static_cast<std::uint32_t>(ttl_ms), std::move(body), op.layout);
-  op.pending.push_back({node, core_.now.mono_ms});
+  const auto left_ms = op.deadline_ms - core_.now.mono_ms;
+  const auto ttl_ms = std::max<std::int64_t>(core_.config.request_timeout_ms, left_ms);
+  const auto send = [&](auto question) {
+    core_.calls.ask(op.pending, node, std::move(question),
+                    {.id = id, .wait_ms = left_ms, .ttl_ms = ttl_ms, .layout = op.layout},
+                    [this, id](const auto& got) { this->answered(id, got); });
+  };
+  if (const auto* get = std::get_if<GetRequest>(&op.request))
+    return send(ReadRow{RowKey{get->volume, get->partition_key, get->sort_key}, known});
+  const auto& scan = std::get<ScanRequest>(op.request);
+  send(ReadPage{scan.volume, scan.partition_key, scan.from, scan.limit, known});
 }
 
 void ReadCoordinator::ask_rest(std::uint64_t id, UnderWay& op) {
@@ -176,31 +177,17 @@ bool ReadCoordinator::read_here(UnderWay& op, bool owner, bool alone) {
   return true;
 }
 
-void ReadCoordinator::replied(std::uint64_t id, NodeId from, ReadRowReply reply) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return;
-  const auto* get = std::get_if<GetRequest>(&it->second.request);
-  if (get == nullptr) return;
-  Found found{from, false, reply.same, {}, reply.stat, horizon_.believed(reply.floor), reply.lacks};
-  if (!reply.row.empty()) found.page.rows.emplace_back(get->sort_key, std::move(reply.row));
-  add(id, std::move(found));
-}
-
-void ReadCoordinator::replied(std::uint64_t id, NodeId from, ReadPageReply reply) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end() || !std::holds_alternative<ScanRequest>(it->second.request)) return;
-  add(id, Found{from, false, reply.same, std::move(reply.page), reply.stat, horizon_.believed(reply.floor),
-                reply.lacks});
-}
-
-void ReadCoordinator::add(std::uint64_t id, Found found) {
+template <class T>
+void ReadCoordinator::answered(std::uint64_t id, const Response<T>& got) {
   auto& op = under_way_.at(id);
-  if (found.same && !op.told) return refused(id, found.node);  // as what?
-  const auto asked =
-      std::find_if(op.pending.begin(), op.pending.end(), [&](const Asked& a) { return a.node == found.node; });
-  if (asked == op.pending.end()) return;
-  took(*asked);
-  op.pending.erase(asked);
+  if (!got || (got->same && !op.told)) return go_on_without(id);
+  took(got.from, got.took_ms);
+  Found found{got.from, false, got->same, {}, got->stat, horizon_.believed(got->floor), got->lacks};
+  if constexpr (std::is_same_v<T, ReadPageReply>) {
+    found.page = std::move(got->page);
+  } else if (!got->row.empty()) {
+    found.page.rows.emplace_back(std::get<GetRequest>(op.request).sort_key, std::move(got->row));
+  }
   if (!found.same) {
     const auto digest = digest_of_found(op.request, found.page);
     if (op.known == digest) found.page = {};
@@ -215,15 +202,13 @@ void ReadCoordinator::add(std::uint64_t id, Found found) {
   settle(id);
 }
 
-void ReadCoordinator::refused(std::uint64_t id, NodeId from) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return;
-  auto& op = it->second;
-  if (std::erase_if(op.pending, [&](const Asked& a) { return a.node == from; }) == 0) return;
+/// A replica has given no usable answer.
+void ReadCoordinator::go_on_without(std::uint64_t id) {
+  auto& op = under_way_.at(id);
   // Owners refuse a layout that they have left behind while the question was on its way.
   const bool is_outdated = op.layout != core_.placement.reading().id() && core_.now.mono_ms < op.deadline_ms;
   if (op.answered || !op.pending.empty() || !is_outdated) return settle(id);
-  auto old = std::move(under_way_.extract(it).mapped());
+  auto old = std::move(under_way_.extract(id).mapped());
   begin(old.asker, std::move(old.request));
 }
 
@@ -232,9 +217,9 @@ bool ReadCoordinator::goes_by_another(const LayoutId& layout) const {
                      [&](const auto& entry) { return !entry.second.answered && entry.second.layout != layout; });
 }
 
-void ReadCoordinator::took(const Asked& asked) {
-  auto& usual = took_[asked.node];
-  usual += core_.now.mono_ms - asked.since_ms - usual / 8;
+void ReadCoordinator::took(NodeId node, std::int64_t ms) {
+  auto& usual = took_[node];
+  usual += ms - usual / 8;
 }
 
 std::int64_t ReadCoordinator::usual_ms(NodeId node) const {
@@ -367,25 +352,20 @@ void ReadCoordinator::repair(const UnderWay& op, std::optional<NodeId> only) {
 }
 
 void ReadCoordinator::tick() {
-  std::vector<std::pair<std::uint64_t, NodeId>> late;
   std::vector<std::uint64_t> slow;
   for (const auto& [id, op] : under_way_) {
+    if (op.more.empty() || op.answered) continue;
     std::int64_t usual = 0;
-    for (const auto& asked : op.pending) {
-      if (op.deadline_ms <= core_.now.mono_ms || !core_.peers.healthy(asked.node)) late.emplace_back(id, asked.node);
-      usual = std::max(usual, usual_ms(asked.node));
-    }
+    for (const auto node : op.pending.peers()) usual = std::max(usual, usual_ms(node));
     const auto patience_ms = std::min(std::max(kLateMs, 3 * usual), (op.deadline_ms - op.asked_ms) / kLateShare);
-    if (!op.more.empty() && !op.answered && core_.now.mono_ms - op.asked_ms >= patience_ms) slow.push_back(id);
+    if (core_.now.mono_ms - op.asked_ms >= patience_ms) slow.push_back(id);
   }
-  std::sort(late.begin(), late.end());  // the order of a hash table must not decide what a simulation does
-  std::sort(slow.begin(), slow.end());
+  std::sort(slow.begin(), slow.end());  // the order of a hash table must not decide what a simulation does
   for (const auto id : slow) {
     auto& op = under_way_.at(id);
-    for (const auto& asked : op.pending) took(asked);
+    for (const auto node : op.pending.peers()) took(node, core_.now.mono_ms - op.asked_ms);
     ask_rest(id, op);
   }
-  for (const auto& [id, node] : late) refused(id, node);
 }
 
 }  // namespace kinfs::cluster

@@ -44,9 +44,7 @@ class ReadCoordinator {
       : core_(core), horizon_(horizon), leases_(leases) {}
   void get(const Asker& asker, GetRequest request);
   void scan(const Asker& asker, ScanRequest request);
-  void replied(std::uint64_t id, NodeId from, ReadRowReply reply);
-  void replied(std::uint64_t id, NodeId from, ReadPageReply reply);
-  void refused(std::uint64_t id, NodeId from);
+  /// Asks further replicas for the reads that are slow.
   void tick();
   std::size_t size() const { return under_way_.size(); }
   std::size_t unanswered() const { return under_way_.size() - answered_; }
@@ -63,15 +61,11 @@ class ReadCoordinator {
     Hlc floor = {};
     bool lacks = false;  // the owner may have lost rows: its page is shown, and repaired from the others
   };
-  struct Asked {
-    NodeId node{};
-    std::int64_t since_ms = 0;
-  };
   struct UnderWay {
     Asker asker;
     std::variant<GetRequest, ScanRequest> request;
     std::vector<Found> found;
-    std::vector<Asked> pending;      // no answer yet
+    OpenCalls pending;
     std::vector<NodeId> more;        // not asked yet
     std::optional<Digest128> known;  // of the page that was found first
     bool told = false;               // the questions carry `known`
@@ -91,13 +85,15 @@ class ReadCoordinator {
   void choose(UnderWay& op, Shard shard, std::size_t others);
   void ask(std::uint64_t id, UnderWay& op, NodeId node);
   void ask_rest(std::uint64_t id, UnderWay& op);
-  void add(std::uint64_t id, Found found);
+  template <class T>
+  void answered(std::uint64_t id, const Response<T>& got);
+  void go_on_without(std::uint64_t id);
   void settle(std::uint64_t id);
   void answer(std::uint64_t id, UnderWay& op, bool degraded);
   bool has_replica(const UnderWay& op) const;
   void repair(const UnderWay& op, std::optional<NodeId> only);
   std::vector<FlooredPage> differing(const UnderWay& op) const;
-  void took(const Asked& asked);
+  void took(NodeId node, std::int64_t ms);
   std::int64_t usual_ms(NodeId node) const;
 
   Core& core_;

@@ -35,7 +35,7 @@ bool Relay::replaces(const RowsOfKey& write) const {
 
 /// Whether W owners have it, or all that can be reached.
 bool Relay::is_step_done(const Part& part) const {
-  if (part.open == 0) return true;
+  if (part.open.empty()) return true;
   return std::all_of(part.writes.begin() + static_cast<std::ptrdiff_t>(part.begin),
                      part.writes.begin() + static_cast<std::ptrdiff_t>(part.end), [&](const RowsOfKey& write) {
                        return met_by(core_.placement.write_quorums(shard_of_write(write)), part.have);
@@ -66,7 +66,7 @@ void Relay::go_on(std::uint64_t id) {
   while (is_step_done(part) && !is_held(id, part)) {
     if (part.end < part.writes.size()) {
       if (!begin_step(id, part)) return;
-    } else if (part.open > 0) {
+    } else if (!part.open.empty()) {
       return;  // the others are still to confirm it
     } else {
       return sync(id, part);
@@ -117,10 +117,12 @@ void Relay::ask(std::uint64_t id, Part& part, NodeId owner, std::size_t begin, s
   for (auto i = begin; i < end; ++i) {
     if (core_.placement.owns(owner, shard_of_write(part.writes[i]))) out.writes.push_back(part.writes[i]);
   }
-  const auto message = core_.new_id();
-  core_.send(message, owner, message, core_.config.request_timeout_ms, std::move(out));
-  sent_.emplace(message, Sent{id, owner, begin, end, core_.now.mono_ms + core_.config.request_timeout_ms});
-  ++part.open;
+  const auto then = [this, id, &part, begin, end](const Outcome& got) {
+    if (!got) return go_on_without(id, got.from, begin, end);
+    if (begin == part.begin) part.have.push_back(got.from);
+    go_on(id);
+  };
+  core_.calls.ask(part.open, owner, std::move(out), {.wait_ms = core_.config.request_timeout_ms}, then);
 }
 
 void Relay::keep_hints(std::uint64_t id, NodeId owner, std::size_t begin, std::size_t end) {
@@ -136,33 +138,11 @@ void Relay::keep_hints(std::uint64_t id, NodeId owner, std::size_t begin, std::s
   core_.save(origin, std::move(hints));
 }
 
-std::optional<Relay::Sent> Relay::end(std::uint64_t id, NodeId from) {
-  const auto it = sent_.find(id);
-  if (it == sent_.end() || it->second.to != from) return std::nullopt;
-  auto out = it->second;
-  sent_.erase(it);
-  const auto part = parts_.find(out.part);
-  if (part == parts_.end()) return std::nullopt;
-  --part->second.open;
-  return out;
-}
-
-void Relay::confirmed(std::uint64_t id, NodeId from) {
-  const auto sent = end(id, from);
-  if (!sent) return;
-  auto& part = parts_.at(sent->part);
-  if (sent->begin == part.begin) part.have.push_back(from);
-  go_on(sent->part);
-}
-
-void Relay::refused(std::uint64_t id, NodeId from) {
-  const auto sent = end(id, from);
-  if (!sent) return;
-  auto& part = parts_.at(sent->part);
-  part.owners.erase(from);
-  const bool is_sync = sent->begin == sent->end;
-  keep_hints(sent->part, from, sent->begin, is_sync ? part.writes.size() : sent->end);
-  go_on(sent->part);
+/// `owner` may lack these writes.
+void Relay::go_on_without(std::uint64_t id, NodeId owner, std::size_t begin, std::size_t end) {
+  parts_.at(id).owners.erase(owner);
+  keep_hints(id, owner, begin, end);
+  go_on(id);
 }
 
 /// Asks the owners to sync, and answers when they have.
@@ -170,13 +150,11 @@ void Relay::sync(std::uint64_t id, Part& part) {
   if (!std::exchange(part.is_syncing, true)) {
     for (const auto owner : part.owners) {
       if (!core_.peers.healthy(owner)) continue;
-      const auto message = core_.new_id();
-      core_.send(message, owner, message, core_.config.request_timeout_ms, SyncStore{});
-      sent_.emplace(message, Sent{id, owner, 0, 0, core_.now.mono_ms + core_.config.request_timeout_ms});
-      ++part.open;
+      core_.calls.ask(part.open, owner, SyncStore{}, {.wait_ms = core_.config.request_timeout_ms},
+                      std::bind_front(&Relay::synced, this, id));
     }
   }
-  if (part.open > 0) return;
+  if (!part.open.empty()) return;
   core_.after_sync(core_.new_id(), [this, id] {
     const auto done = parts_.extract(id);
     if (!done) return;
@@ -186,15 +164,12 @@ void Relay::sync(std::uint64_t id, Part& part) {
   });
 }
 
-bool Relay::replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply) {
-  if (!sent_.contains(id)) return false;
-  const auto sent = end(id, from);
-  runs_[from] = reply.run;
-  if (!sent) return true;
-  auto& part = parts_.at(sent->part);
-  if (part.runs[from] != reply.run) ask(sent->part, part, from, 0, part.writes.size(), /*sync=*/true);
-  go_on(sent->part);
-  return true;
+void Relay::synced(std::uint64_t id, const Response<SyncStoreReply>& got) {
+  auto& part = parts_.at(id);
+  if (!got) return go_on_without(id, got.from, 0, part.writes.size());
+  runs_[got.from] = got->run;
+  if (part.runs[got.from] != got->run) ask(id, part, got.from, 0, part.writes.size(), /*sync=*/true);
+  go_on(id);
 }
 
 void Relay::fail(std::uint64_t id, const Error& error) {
@@ -203,14 +178,6 @@ void Relay::fail(std::uint64_t id, const Error& error) {
   if (!failed) return;
   const auto& to = failed.mapped().to;
   core_.send(core_.new_id(), to.node, to.id, core_.patience_ms(to.node), Refusal{error});
-}
-
-void Relay::tick() {
-  std::vector<std::pair<std::uint64_t, NodeId>> late;
-  for (const auto& [id, sent] : sent_) {
-    if (sent.deadline_ms <= core_.now.mono_ms || !core_.peers.healthy(sent.to)) late.emplace_back(id, sent.to);
-  }
-  for (const auto& [id, node] : late) refused(id, node);
 }
 
 }  // namespace kinfs::cluster

@@ -10,7 +10,6 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <set>
 #include <vector>
 
@@ -26,11 +25,6 @@ class Relay {
   Relay(Core& core, Outbox& outbox, WriteGate& gate) : core_(core), outbox_(outbox), gate_(gate) {}
   /// Takes a part of the journal of `message.from`, and answers once the owners and this node have it on their disks.
   void take(const Message& message, HandOver part);
-  void confirmed(std::uint64_t id, NodeId from);
-  void refused(std::uint64_t id, NodeId from);
-  /// Returns whether the answer was to a question from here.
-  bool replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply);
-  void tick();
 
  private:
   struct Part {
@@ -41,17 +35,11 @@ class Relay {
     std::vector<NodeId> have;        // the present step: this node, and owners
     std::set<NodeId> owners;         // that have confirmed all that they were sent
     std::map<NodeId, Bytes> runs;    // runs_ when the part came
-    std::size_t open = 0;            // messages without an answer
+    OpenCalls open;
     bool is_syncing = false;
     std::uint64_t origin = 0;  // that has saved the present step
     std::size_t gated = 0;     // writes that have come to the gate
     bool is_held = false;      // there
-  };
-  struct Sent {
-    std::uint64_t part = 0;
-    NodeId to{};
-    std::size_t begin = 0, end = 0;  // of the writes; 0, 0: a question to sync
-    std::int64_t deadline_ms = 0;
   };
   void go_on(std::uint64_t id);
   bool replaces(const RowsOfKey& write) const;
@@ -62,14 +50,13 @@ class Relay {
   void keep_hints(std::uint64_t id, NodeId owner, std::size_t begin, std::size_t end);
   void sync(std::uint64_t id, Part& part);
   void fail(std::uint64_t id, const Error& error);
-  /// The message and its part; nullopt: it was none from here, or its part has ended.
-  std::optional<Sent> end(std::uint64_t id, NodeId from);
+  void synced(std::uint64_t id, const Response<SyncStoreReply>& got);
+  void go_on_without(std::uint64_t id, NodeId owner, std::size_t begin, std::size_t end);
 
   Core& core_;
   Outbox& outbox_;
   WriteGate& gate_;
   std::map<std::uint64_t, Part> parts_;
-  std::map<std::uint64_t, Sent> sent_;  // by the ids of the messages
   std::map<NodeId, Bytes> runs_;        // the start in which each owner synced last
 };
 

@@ -114,7 +114,7 @@ void Replication::decide(std::uint64_t id) {
   auto here = op.plan.look_here();  // others may have changed the rows since
   if (here && here->is_taken()) taken.push_back(core_.config.self);
   auto possible = taken;
-  for (const auto& target : op.pending) possible.push_back(target.node);
+  for (const auto node : op.pending.peers()) possible.push_back(node);
   const bool enough = met_by(op.plan.quorums, taken);
   const bool is_free = op.against->empty() && (!here || here->is_taken());
   if (!enough && !op.pending.empty() && (is_free || met_by(op.plan.quorums, possible))) return;
@@ -133,9 +133,7 @@ void Replication::stand(std::uint64_t id) {
   op.against.reset();
   for (std::size_t i = 0; i < op.plan.keepers; ++i) {
     const auto keeper = op.plan.preference[i];
-    const auto is_it = [keeper](const Target& target) { return target.node == keeper; };
-    const bool is_asked = std::any_of(op.pending.begin(), op.pending.end(), is_it) ||
-                          std::find(op.confirmed.begin(), op.confirmed.end(), keeper) != op.confirmed.end();
+    const bool is_asked = contains(op.pending.peers(), keeper) || contains(op.confirmed, keeper);
     if (!is_asked && keeper != core_.config.self && core_.peers.healthy(keeper)) ask_keeper(op, keeper);
   }
   cover_absent(op);
@@ -177,22 +175,19 @@ void Replication::ask_keeper(UnderWay& op, NodeId keeper) {
   if (core_.bug(PlantedBug::kCountKeepers)) op.confirmed.push_back(keeper);
 }
 
-void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for, bool is_whole) {
+void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for) {
   const bool has_own_body = op.plan.body_for_owner && votes(op.plan.quorums, node);
-  auto body = has_own_body ? op.plan.body_for_owner(is_whole) : op.plan.body(hint_for);
-  if (auto* write = std::get_if<WriteRows>(&body)) write->exclusive = op.against.has_value();
-  core_.send(op.plan.id, node, op.plan.id, core_.timeout_ms(node), std::move(body));
-  op.pending.push_back({node, std::move(hint_for), core_.now.mono_ms + core_.timeout_ms(node), is_whole});
-}
-
-bool Replication::send_whole(std::uint64_t id, NodeId from) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return false;
-  auto& op = it->second;
-  if (!op.plan.body_for_owner || !votes(op.plan.quorums, from)) return false;
-  const auto has_patches = [from](const Target& target) { return target.node == from && !target.is_whole; };
-  if (std::erase_if(op.pending, has_patches) != 0) ask(op, from, {}, /*is_whole=*/true);
-  return true;
+  auto body = has_own_body ? op.plan.body_for_owner(/*is_whole=*/false) : op.plan.body(hint_for);
+  CallTerms terms{.id = op.plan.id, .wait_ms = core_.timeout_ms(node)};
+  auto then = std::bind_front(&Replication::answered, this, op.plan.id, std::move(hint_for));
+  if (auto* block = std::get_if<WriteBlock>(&body))
+    return core_.block_sender.send(op.pending, node, std::move(*block), std::move(terms), std::move(then));
+  const auto as_rows = [&op](Body rows) {
+    std::get<WriteRows>(rows).exclusive = op.against.has_value();
+    return std::get<WriteRows>(std::move(rows));
+  };
+  if (has_own_body) terms.whole = [&op, as_rows] { return Body(as_rows(op.plan.body_for_owner(/*is_whole=*/true))); };
+  core_.calls.ask(op.pending, node, as_rows(std::move(body)), std::move(terms), std::move(then));
 }
 
 void Replication::stand_in(UnderWay& op, std::vector<NodeId> keepers) {
@@ -245,40 +240,17 @@ void Replication::confirmed_here(std::uint64_t id) {
   settle(id);
 }
 
-void Replication::confirmed(std::uint64_t id, NodeId from) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return;
-  auto& pending = it->second.pending;
-  const auto target = std::find_if(pending.begin(), pending.end(), [&](const Target& t) { return t.node == from; });
-  if (target == pending.end()) return;  // a repeated answer, or one that came after its time
-  if (target->hint_for.empty()) it->second.confirmed.push_back(from);
-  pending.erase(target);
-  settle(id);
-}
-
-void Replication::kept_out(std::uint64_t id, NodeId from, WriteRowsReply why) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return;
-  auto& op = it->second;
-  if (std::erase_if(op.pending, [&](const Target& t) { return t.node == from && t.hint_for.empty(); }) == 0) return;
-  if (!op.against) return ask(op, from, {});  // the write stands already
-  op.against->push_back(std::move(why));
-  decide(id);
-}
-
-void Replication::refused(std::uint64_t id, NodeId from, bool is_silent) {
-  const auto it = under_way_.find(id);
-  if (it == under_way_.end()) return;
-  auto& op = it->second;
-  const auto target =
-      std::find_if(op.pending.begin(), op.pending.end(), [&](const Target& t) { return t.node == from; });
-  if (target == op.pending.end()) return;
-  auto keepers = target->hint_for;
-  if (keepers.empty()) keepers.push_back(target->node);
-  op.pending.erase(target);
-  op.perhaps_taken |= is_silent;
-  if (op.against) return decide(id);
-  stand_in(op, std::move(keepers));
+void Replication::answered(std::uint64_t id, const std::vector<NodeId>& hint_for, const Outcome& got) {
+  auto& op = under_way_.at(id);
+  if (!got) {
+    op.perhaps_taken |= got.is_silent;
+    if (!op.against) stand_in(op, hint_for.empty() ? std::vector{got.from} : hint_for);
+  } else if (auto* why = std::get_if<WriteRowsReply>(&got.message->body); why != nullptr && !why->is_taken()) {
+    if (!op.against) return ask(op, got.from, hint_for);  // the write stands already
+    op.against->push_back(std::move(*why));
+  } else if (hint_for.empty()) {
+    op.confirmed.push_back(got.from);
+  }
   settle(id);
 }
 
@@ -288,9 +260,7 @@ void Replication::answer(const UnderWay& op, std::uint64_t origin, bool degraded
   const auto& plan = op.plan;
   if (!plan.told || !gate_.has_leases()) return plan.answer(origin, degraded);
   WriteGate::Write write{.origin = origin, .have = op.confirmed, .asked_as = plan.id, .writer = plan.writer};
-  for (const auto& target : op.pending) {
-    if (!plan.sync) write.asked.push_back(target.node);  // else a copy is confirmed sooner
-  }
+  if (!plan.sync) write.asked = op.pending.peers();  // else a copy is confirmed sooner
   if (!plan.is_withheld && !core_.bug(PlantedBug::kAnswerBeforeHolders)) {
     write.rows = [&told = *plan.told] { return std::vector<RowsOfKey>{{told.volume, told.partition_key, *told.rows}}; };
   }
@@ -331,18 +301,6 @@ void Replication::settle(std::uint64_t id) {
   if (!nothing_more) return;
   answered_ -= op.answered;
   under_way_.erase(it);
-}
-
-void Replication::tick() {
-  std::vector<std::pair<std::uint64_t, NodeId>> late;
-  for (const auto& [id, op] : under_way_) {
-    for (const auto& t : op.pending) {
-      const bool given_up = t.deadline_ms <= core_.now.mono_ms || !core_.peers.healthy(t.node);
-      if (given_up) late.emplace_back(id, t.node);
-    }
-  }
-  std::sort(late.begin(), late.end());  // the order of a hash table must not decide what a simulation does
-  for (const auto& [id, node] : late) refused(id, node, /*is_silent=*/true);
 }
 
 }  // namespace kinfs::cluster

@@ -77,31 +77,17 @@ class Replication {
   /// Sends the state (step 3 of put). The caller has saved it as origin `plan.id`, with the hints for hinted_here().
   /// When that save fails, nothing is sent, and `plan.fail` is called. An exclusive write is saved later (`stands`).
   void begin(Plan plan);
-  /// An owner has not taken an exclusive write.
-  void kept_out(std::uint64_t id, NodeId from, WriteRowsReply why);
   /// This node has saved the state, and synced it if the plan says so.
   void confirmed_here(std::uint64_t id);
-  void confirmed(std::uint64_t id, NodeId from);
-  /// `from` has refused the state. `is_silent`: it has not answered in time, and may have taken it.
-  void refused(std::uint64_t id, NodeId from, bool is_silent = false);
-  /// `from` lacks the base of a patch. Returns whether it gets the whole state: the refusal then counts for nothing.
-  bool send_whole(std::uint64_t id, NodeId from);
-  void tick();
   std::size_t size() const { return under_way_.size(); }
   std::size_t unanswered() const { return under_way_.size() - answered_; }
   /// Whether a write with a lower id than `id` is under way.
   bool has_before(std::uint64_t id) const;
 
  private:
-  struct Target {
-    NodeId node{};
-    std::vector<NodeId> hint_for;  // empty: a keeper
-    std::int64_t deadline_ms = 0;
-    bool is_whole = false;  // send_whole() has asked it
-  };
   struct UnderWay {
     Plan plan;
-    std::vector<Target> pending;    // no answer yet
+    OpenCalls pending;
     std::size_t next_stand_in = 0;  // index into preference
     bool stands_in = false;         // this node stands in for a keeper
     std::vector<NodeId> confirmed;  // keepers
@@ -119,7 +105,9 @@ class Replication {
     bool hint_lost = false;           // a hint could not be saved: a keeper may never get the state
   };
   void ask_keeper(UnderWay& op, NodeId keeper);
-  void ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for, bool is_whole = false);
+  /// `hint_for` is empty for a keeper.
+  void ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for);
+  void answered(std::uint64_t id, const std::vector<NodeId>& hint_for, const Outcome& got);
   void stand_in(UnderWay& op, std::vector<NodeId> keepers);
   void keep_hints(UnderWay& op, const std::vector<NodeId>& keepers);
   void hint_failed(std::uint64_t id);

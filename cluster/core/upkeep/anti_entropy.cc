@@ -155,7 +155,6 @@ void AntiEntropy::abandon_pass() {
   started_ |= pass_->with_empty;
   pass_.reset();
   peers_.clear();
-  exchanges_.clear();
 }
 
 /// `lacks`: it may not have what it should be given; `took_all`: what it has, and can read, is here.
@@ -171,13 +170,14 @@ void AntiEntropy::leave_over(NodeId node, const Error& error, bool lacks, bool t
   if (pass_ && pass_->aim == Aim::kGiveAll && lacks) obstacle_ = Obstacle{node, error};
 }
 
+void AntiEntropy::leave_over(const Outcome& failure, bool lacks, bool took_all) {
+  if (failure.is_silent) return leave_over(failure.from, lacks, took_all);
+  leave_over(failure.from, *failure.error, lacks, took_all);
+}
+
 /// As far as is known: a surrender leaves it.
 void AntiEntropy::lacks(NodeId node, const Place& place) {
   if (pass_ && pass_->aim == Aim::kSurrender) pass_->not_had_by.insert({node, place});
-}
-
-void AntiEntropy::lacks_compared(NodeId node, const Peer& peer) {
-  for (const auto& sum : peer.compared) lacks(node, {sum.kind, sum.partition});
 }
 
 /// An item that is lost here cannot be given from here: other owners that have it do so.
@@ -205,7 +205,7 @@ void AntiEntropy::tick() {
     begin_pass(*aim);
   }
   core_.tick_soon();
-  expire();
+  drop_absent();
   advance_pass();
   const bool all_sums = pass_->next == pass_->places.size();
   for (auto& [node, peer] : peers_) step(node, peer, all_sums);
@@ -316,7 +316,6 @@ void AntiEntropy::end_pass() {
   }
   pass_.reset();
   peers_.clear();
-  exchanges_.clear();
 }
 
 void AntiEntropy::begin_pass(Aim aim) {
@@ -373,13 +372,14 @@ SyncStore AntiEntropy::floors_for(NodeId node, const Peer& peer) const {
 }
 
 void AntiEntropy::ask_to_sync(NodeId node, Peer& peer) {
-  if (peer.syncs != 0 && core_.now.mono_ms < peer.syncs_until_ms) return;
-  if (peer.syncs == 0) {
-    peer.syncs = core_.new_id();  // a late answer counts as well
+  if (!peer.syncs.empty()) return;
+  if (!peer.syncs_from_ms) {
+    peer.syncs_as = core_.new_id();  // a late answer counts as well
     peer.syncs_from_ms = core_.now.mono_ms;
   }
-  peer.syncs_until_ms = core_.now.mono_ms + kSyncMs;
-  core_.send(peer.syncs, node, peer.syncs, core_.patience_ms(node), floors_for(node, peer));
+  core_.calls.ask(peer.syncs, node, floors_for(node, peer),
+                  {.id = peer.syncs_as, .wait_ms = kSyncMs, .ttl_ms = core_.patience_ms(node), .hears_late = true},
+                  std::bind_front(&AntiEntropy::synced, this));
 }
 
 /// Asks the peers to sync, since a power cut there may still lose the data. Returns true once all have, without those
@@ -460,42 +460,19 @@ void AntiEntropy::advance_pass() {
   }
 }
 
-/// Leaves questions that were not answered in time to the next pass.
-void AntiEntropy::expire() {
-  const auto now_ms = core_.now.mono_ms;
-  std::vector<std::pair<std::uint64_t, NodeId>> late;
-  for (const auto& [id, exchange] : exchanges_) {
-    if (now_ms - exchange.sent_ms >= core_.patience_ms(exchange.peer)) late.emplace_back(id, exchange.peer);
+/// A peer that does not answer gets its turn when it is back.
+void AntiEntropy::drop_absent() {
+  for (const auto& [node, peer] : peers_) {
+    if (core_.peers.healthy(node) || !peer.walk || peer.exchanges.empty()) continue;
+    pacer_of(node, peer.walk->place.first).lost();
+    lacks(node, peer.walk->place);
   }
-  std::sort(late.begin(), late.end());
-  for (const auto& [id, node] : late) {
-    const auto exchange = end_exchange(id, node, /*is_lost=*/true);
-    if (!exchange) continue;
-    if (exchange->gift) pacer_of(node, exchange->place.first).lost();
-    lacks(node, exchange->place);
-    leave_over(node, !exchange->only_theirs, exchange->gift);
-  }
-  // A peer that does not answer gets its turn when it is back.
-  std::erase_if(peers_, [&](const auto& entry) {
-    const auto& peer = entry.second;
+  std::erase_if(peers_, [this](const auto& entry) {
+    const auto& since_ms = entry.second.syncs_from_ms;
     // A disk that does not come to an end must not keep this pass, and with it all others, from theirs.
-    const bool hangs =
-        pass_->aim == Aim::kSurrender && peer.syncs != 0 && now_ms - peer.syncs_from_ms > kSyncPatienceMs;
+    const bool hangs = pass_->aim == Aim::kSurrender && since_ms && core_.now.mono_ms - *since_ms > kSyncPatienceMs;
     return hangs || !core_.peers.healthy(entry.first);
   });
-  for (auto& [node, peer] : peers_) {
-    if (peer.asked != 0 && peer.deadline_ms <= now_ms) {
-      leave_over(node);
-      lacks_compared(node, peer);
-      peer.asked = 0;
-      peer.compared.clear();
-    }
-    if (peer.walk && peer.walk->asked != 0 && peer.walk->deadline_ms <= now_ms) {
-      leave_over(node);
-      lacks(node, peer.walk->place);
-      peer.walk.reset();
-    }
-  }
 }
 
 void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
@@ -503,14 +480,13 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
     if (!peer.sums.empty() || pass_->aim == Aim::kGiveAll) ask_to_sync(node, peer);
     return;
   }
-  if (peer.asked == 0 && !peer.sums.empty() && (all_sums || peer.sums.size() >= kSumsPerMessage)) {
+  if (peer.asked.empty() && !peer.sums.empty() && (all_sums || peer.sums.size() >= kSumsPerMessage)) {
     const auto count = std::min(peer.sums.size(), kSumsPerMessage);
     const auto end = peer.sums.begin() + static_cast<std::ptrdiff_t>(count);
     peer.compared.assign(peer.sums.begin(), end);
     peer.sums.erase(peer.sums.begin(), end);
-    peer.asked = core_.new_id();
-    peer.deadline_ms = core_.now.mono_ms + core_.patience_ms(node);
-    core_.send(peer.asked, node, peer.asked, core_.patience_ms(node), ComparePartitions{peer.compared});
+    core_.calls.ask(peer.asked, node, ComparePartitions{peer.compared}, terms(),
+                    std::bind_front(&AntiEntropy::compared, this));
   }
   while (!peer.differing.empty() && !concerns(peer.differing.front(), node)) peer.differing.pop_front();
   // Two walks through the same blocks would fetch each of them twice.
@@ -524,55 +500,33 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
     peer.walk->place = *next;
     peer.differing.erase(next);
   }
-  if (peer.walk && peer.walk->asked == 0) go_on(node, peer);
+  if (peer.walk && peer.walk->asked.empty()) go_on(node, peer);
 }
 
-void AntiEntropy::replied(std::uint64_t id, NodeId from, const ComparePartitionsReply& reply) {
-  auto* peer = peer_of(from);
-  if (!asked(peer, id)) return;
-  for (const auto index : reply.differing) {
-    if (index >= peer->compared.size()) break;
-    peer->differing.emplace_back(peer->compared[index].kind, peer->compared[index].partition);
+void AntiEntropy::compared(const Response<ComparePartitionsReply>& got) {
+  auto& peer = peers_.at(got.from);
+  const auto sums = std::exchange(peer.compared, {});
+  if (!got) {
+    for (const auto& sum : sums) lacks(got.from, {sum.kind, sum.partition});
+    return leave_over(got);
   }
-  peer->asked = 0;
-  peer->compared.clear();
+  for (const auto index : got->differing) {
+    if (index >= sums.size()) break;
+    peer.differing.emplace_back(sums[index].kind, sums[index].partition);
+  }
 }
 
-void AntiEntropy::replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply) {
-  auto* peer = peer_of(from);
-  if (peer == nullptr || peer->syncs != id) return;
-  peer->syncs = 0;
-  if (!peer->run) {
-    peer->run = reply.run;
-    return;
+void AntiEntropy::synced(const Response<SyncStoreReply>& got) {
+  if (got.is_silent) return;  // it is asked again, with the floors of that time
+  if (!got) {
+    peers_.erase(got.from);
+    return leave_over(got);
   }
-  peer->synced_in = reply.run;
-  if (*peer->run != reply.run) leave_over(from);
-}
-
-void AntiEntropy::refused(std::uint64_t id, NodeId from, const Error& error) {
-  if (const auto exchange = end_exchange(id, from, /*is_lost=*/true)) {
-    leave_over(from, error, !exchange->only_theirs, exchange->gift || error.code == Errc::kCorrupt);
-    lacks(from, exchange->place);
-  }
-  auto* peer = peer_of(from);
-  if (asked(peer, id)) {
-    leave_over(from, error);
-    lacks_compared(from, *peer);
-    peer->asked = 0;
-    peer->compared.clear();
-  }
-  if (peer == nullptr) return;
-  if (peer->walk && peer->walk->asked == id) {
-    cannot_list(from, error);
-    leave_over(from, error);
-    lacks(from, peer->walk->place);
-    peer->walk.reset();
-  }
-  if (peer->syncs == id) {
-    leave_over(from, error);
-    peers_.erase(from);
-  }
+  auto& peer = peers_.at(got.from);
+  peer.syncs.cancel();  // a copy of the first answer must not count as the second
+  peer.syncs_from_ms.reset();
+  (peer.run ? peer.synced_in : peer.run) = got->run;
+  if (peer.run != got->run) leave_over(got.from);
 }
 
 }  // namespace kinfs::cluster

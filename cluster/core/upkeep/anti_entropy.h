@@ -26,7 +26,6 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -66,17 +65,6 @@ class AntiEntropy {
   void compare_partitions(const Message& message, const ComparePartitions& theirs);
   void compare_items(const Message& message, const CompareItems& theirs);
 
-  // Answers to this node. A bool says whether the question came from here.
-  void replied(std::uint64_t id, NodeId from, const ComparePartitionsReply& reply);
-  void replied(std::uint64_t id, NodeId from, CompareItemsReply reply);
-  bool replied(std::uint64_t id, NodeId from, const ReadRowReply& reply);
-  bool replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply);
-  /// The answer was a delta whose base is not here.
-  void ask_for_whole(std::uint64_t id, NodeId from);
-  void replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply);
-  void confirmed(std::uint64_t id, NodeId from);
-  void refused(std::uint64_t id, NodeId from, const Error& error);
-
   /// The error that kept the last pass of give_all() from counting, if a host reported one.
   const std::optional<Obstacle>& obstacle() const { return obstacle_; }
   /// The share of the data here that give_all() has gone through, 0 to 1.
@@ -91,26 +79,25 @@ class AntiEntropy {
     std::optional<CompareItemsReply> theirs;  // the peer's items, some not compared yet
     bool to_end = false;                      // all items are compared
     bool found = false;                       // some items differ
-    std::uint64_t asked = 0;
-    std::int64_t deadline_ms = 0;
-    std::deque<Bytes> fetch, give;      // keys of items
-    std::set<std::uint64_t> under_way;  // ids of the fetches and gifts
+    OpenCalls asked;
+    std::deque<Bytes> fetch, give;  // keys of items
   };
   struct Peer {
     std::size_t places = 0;              // to compare with this peer
     std::vector<PartitionSum> sums;      // not sent yet
     std::vector<PartitionSum> compared;  // sent, and not answered
-    std::uint64_t asked = 0;
-    std::int64_t deadline_ms = 0;
+    OpenCalls asked;
     std::deque<Place> differing;
     std::optional<Walk> walk;
+    OpenCalls exchanges;
+    std::set<BlockKey> fetching;
     Window row_window{Window::kForRows};  // counts only if the peer is far
     // A pass that only gives asks the peer to sync, at its beginning and at its end. Both answers must name one start.
-    std::uint64_t syncs = 0;  // the id of the question
-    std::int64_t syncs_until_ms = 0;
-    std::int64_t syncs_from_ms = 0;
+    OpenCalls syncs;
+    std::uint64_t syncs_as = 0;                 // the id of the question
+    std::optional<std::int64_t> syncs_from_ms;  // none: no such answer is awaited
     std::optional<Bytes> run, synced_in;  // the start in the first answer, and in the second
-    bool done() const { return sums.empty() && asked == 0 && differing.empty() && !walk; }
+    bool done() const { return sums.empty() && asked.empty() && differing.empty() && !walk; }
   };
   enum class Aim {
     kEqual,      // this node and the other owners of its partitions have the same
@@ -137,21 +124,18 @@ class AntiEntropy {
   };
   /// One fetch or gift.
   struct Exchange {
-    NodeId peer{};
     Place place;
-    Bytes key;
     bool only_theirs = false;  // a fetch of an item that is not here
     bool gift = false;
     std::size_t row_bytes = 0;  // its part of Peer::row_window
-    std::int64_t sent_ms = 0;
   };
 
   void leave_over(NodeId node, bool lacks = true, bool took_all = false);
   void leave_over(NodeId node, const Error& error, bool lacks = true, bool took_all = false);
+  void leave_over(const Outcome& failure, bool lacks = true, bool took_all = false);
   void cannot_give(NodeId to, const Place& place, const Error& error);
   void cannot_list(NodeId node, const Error& error);
   void lacks(NodeId node, const Place& place);
-  void lacks_compared(NodeId node, const Peer& peer);
   void abandon_pass();
   std::set<NodeId> to_be_given() const;
   bool needs_no_gift(NodeId node) const {
@@ -176,15 +160,17 @@ class AntiEntropy {
   void surrender_what_others_have();
   Pacer& pacer_of(NodeId node, ItemKind kind);
   void end_pass();
-  bool asked(const Peer* peer, std::uint64_t id) const { return peer != nullptr && peer->asked == id; }
+  void compared(const Response<ComparePartitionsReply>& got);
+  void synced(const Response<SyncStoreReply>& got);
   Peer* peer_of(NodeId node);
   void begin_pass(Aim aim);
   void advance_pass();
-  void expire();
+  void drop_absent();
   void step(NodeId node, Peer& peer, bool all_sums);
   bool blocks_fill_line(NodeId node, bool with_own_pass) const;
   void go_on(NodeId node, Peer& peer);
   void ask_for_items(NodeId node, Walk& walk);
+  void listed(const Response<CompareItemsReply>& got);
   Result<void> compare_page(Walk& walk);
   void sort_out(Walk& walk, const std::vector<Item>& here, const std::optional<Bytes>& last);
   Hlc reaped(const Place& place) const;
@@ -194,8 +180,15 @@ class AntiEntropy {
   void fetch(NodeId node, Walk& walk, const Bytes& key);
   void give_rows(NodeId node, Walk& walk);
   void give_block(NodeId node, Walk& walk, const Bytes& key);
-  std::uint64_t begin_exchange(NodeId node, Walk& walk, Exchange exchange);
-  std::optional<Exchange> end_exchange(std::uint64_t id, NodeId from, bool is_lost = false);
+  void give(NodeId node, const Place& place, WriteRows rows, std::size_t bytes);
+  Exchange begin_exchange(NodeId node, Exchange exchange);
+  /// Returns whether the peer has replied.
+  bool end_exchange(const Exchange& exchange, const Outcome& got);
+  void row_fetched(const Exchange& exchange, const RowKey& key, const Response<ReadRowReply>& got);
+  void block_fetched(const Exchange& exchange, const BlockKey& key, const BlockSender::Fetched& got);
+  void gift_answered(const Exchange& gift, const Outcome& got);
+  /// A peer that is away leaves the pass as a whole (drop_absent).
+  static CallTerms terms() { return {.outlasts_suspicion = true}; }
 
   Core& core_;
   PartitionSums& sums_;
@@ -218,7 +211,6 @@ class AntiEntropy {
   std::set<NodeId> given_to_;  // owners in to_give_ that have everything
   std::optional<Obstacle> obstacle_;
   std::int64_t give_from_ms_ = 0;
-  std::unordered_map<std::uint64_t, Exchange> exchanges_;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts
   std::map<Shard, Hlc> reaped_;                          // see CompareItemsReply
 };

@@ -47,7 +47,7 @@ void AntiEntropy::go_on(NodeId node, Peer& peer) {
     return peer.walk.reset();
   }
   exchange(node, walk);
-  if (!walk.under_way.empty() || !walk.fetch.empty() || !walk.give.empty()) return;
+  if (!peer.exchanges.empty() || !walk.fetch.empty() || !walk.give.empty()) return;
   if (walk.to_end) {
     // The sums said that something differs, here or there. Or it was changing just then.
     if (!walk.found) sums_.doubt(walk.place.first, walk.place.second);
@@ -71,24 +71,21 @@ void AntiEntropy::ask_for_items(NodeId node, Walk& walk) {
   CompareItems compare{kind, partition, walk.after, {}};
   const auto here = core_.store.leaf_sums(kind, partition);
   for (const auto& leaf : here) compare.leaves.push_back(short_of(leaf));
-  walk.asked = core_.new_id();
-  walk.deadline_ms = core_.now.mono_ms + core_.patience_ms(node);
-  core_.send(walk.asked, node, walk.asked, core_.patience_ms(node), std::move(compare));
+  core_.calls.ask(walk.asked, node, std::move(compare), terms(), std::bind_front(&AntiEntropy::listed, this));
 }
 
-void AntiEntropy::replied(std::uint64_t id, NodeId from, CompareItemsReply reply) {
-  auto* peer = peer_of(from);
-  if (peer == nullptr || !peer->walk || peer->walk->asked != id) return;
-  auto& walk = *peer->walk;
-  walk.asked = 0;
-  if (!reply.all && reply.last <= walk.after) {  // it would never end
-    leave_over(from);
-    lacks(from, walk.place);
-    return peer->walk.reset();
+void AntiEntropy::listed(const Response<CompareItemsReply>& got) {
+  auto& peer = peers_.at(got.from);
+  auto& walk = *peer.walk;
+  if (!got) cannot_list(got.from, *got.error);
+  if (!got || (!got->all && got->last <= walk.after)) {  // such a walk would never end
+    got ? leave_over(got.from) : leave_over(got);
+    lacks(got.from, walk.place);
+    return peer.walk.reset();
   }
-  walk.to_end = reply.differing.empty();
+  walk.to_end = got->differing.empty();
   walk.found |= walk.to_end;
-  if (!walk.to_end) walk.theirs = std::move(reply);
+  if (!walk.to_end) walk.theirs = std::move(*got);
 }
 
 /// The next page of what is here of the leaves that differ, with what the peer has there.
@@ -191,8 +188,8 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
   if (!core_.wants_all(node, walk.place.first, walk.place.second)) walk.give.clear();
   const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
-  const auto& window = peers_.at(node).row_window;
-  const auto may_send = [&](std::size_t most) { return walk.under_way.size() < most && window.is_open(); };
+  const auto& peer = peers_.at(node);
+  const auto may_send = [&](std::size_t most) { return peer.exchanges.size() < most && peer.row_window.is_open(); };
   while (!walk.fetch.empty() && may_send(rows ? kFetches : most_blocks)) {
     const Bytes key = std::move(walk.fetch.front());
     walk.fetch.pop_front();
@@ -209,56 +206,44 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
   }
 }
 
-std::uint64_t AntiEntropy::begin_exchange(NodeId node, Walk& walk, Exchange exchange) {
-  const auto id = core_.new_id();
-  exchange.peer = node;
-  exchange.place = walk.place;
-  exchange.sent_ms = core_.now.mono_ms;
+AntiEntropy::Exchange AntiEntropy::begin_exchange(NodeId node, Exchange exchange) {
   if (!core_.is_far(node)) exchange.row_bytes = 0;
   peers_.at(node).row_window.sent(exchange.row_bytes);
-  exchanges_.emplace(id, std::move(exchange));
-  walk.under_way.insert(id);
-  return id;
+  return exchange;
 }
 
-std::optional<AntiEntropy::Exchange> AntiEntropy::end_exchange(std::uint64_t id, NodeId from, bool is_lost) {
-  const auto it = exchanges_.find(id);
-  if (it == exchanges_.end() || it->second.peer != from) return std::nullopt;
-  auto out = std::move(it->second);
-  exchanges_.erase(it);
-  auto* peer = peer_of(from);
-  if (peer == nullptr) return out;
-  if (peer->walk) peer->walk->under_way.erase(id);
-  if (out.row_bytes == 0) return out;
-  if (is_lost) {
-    peer->row_window.lost();
-  } else {
-    peer->row_window.answered(out.row_bytes, core_.now.mono_ms - out.sent_ms);
+bool AntiEntropy::end_exchange(const Exchange& exchange, const Outcome& got) {
+  if (exchange.row_bytes != 0) {
+    auto& window = peers_.at(got.from).row_window;
+    got ? window.answered(exchange.row_bytes, got.took_ms) : window.lost();
+    window.ended(exchange.row_bytes);
   }
-  peer->row_window.ended(out.row_bytes);
-  return out;
+  if (got) return true;
+  leave_over(got, !exchange.only_theirs, exchange.gift || got.error->code == Errc::kCorrupt);
+  lacks(got.from, exchange.place);
+  return false;
 }
 
 void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
+  auto& peer = peers_.at(node);
   // The peer named it: it is read like any byte from a socket.
   if (walk.place.first == ItemKind::kRow) {
     auto row_key = parse_row_key(key);
     if (!row_key) return;
     const auto here = core_.row(*row_key);
-    const auto row_bytes = peers_.at(node).row_window.fetch_bytes();
-    const auto id =
-        begin_exchange(node, walk, {.key = key, .only_theirs = here && here->empty(), .row_bytes = row_bytes});
-    core_.send(id, node, id, core_.patience_ms(node), ReadRow{std::move(*row_key)});
+    const auto exchange = begin_exchange(
+        node, {.place = walk.place, .only_theirs = here && here->empty(), .row_bytes = peer.row_window.fetch_bytes()});
+    core_.calls.ask(peer.exchanges, node, ReadRow{*row_key}, terms(),
+                    std::bind_front(&AntiEntropy::row_fetched, this, exchange, *row_key));
   } else {
     auto block_key = parse_block_key(key);
     if (!block_key || core_.put_at(*block_key) != 0) return;  // it has come meanwhile
-    const auto is_asked_for = [&key](const auto& entry) { return !entry.second.gift && entry.second.key == key; };
-    if (core_.lags(node) && std::any_of(exchanges_.begin(), exchanges_.end(), is_asked_for)) {
-      return leave_over(node, false);
-    }
-    const auto id = begin_exchange(node, walk, {.key = key, .only_theirs = true});
-    core_.send(id, node, id, core_.patience_ms(node),
-               core_.block_sender.request(std::move(*block_key), node, /*with_age=*/true));
+    const auto is_asked_for = [&](const auto& other) { return other.second.fetching.contains(*block_key); };
+    if (core_.lags(node) && std::ranges::any_of(peers_, is_asked_for)) return leave_over(node, false);
+    peer.fetching.insert(*block_key);
+    const Exchange exchange{.place = walk.place, .only_theirs = true};
+    core_.block_sender.fetch(peer.exchanges, node, {*block_key, /*with_age=*/true}, terms(),
+                             std::bind_front(&AntiEntropy::block_fetched, this, exchange, *block_key));
   }
 }
 
@@ -288,10 +273,14 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
     write.partition_key = std::move(key->partition_key);
     write.rows.emplace_back(std::move(key->sort_key), std::move(*row));
   }
-  if (write.rows.empty()) return;
-  core_.count(&Counters::rows_exchanged, write.rows.size());
-  const auto id = begin_exchange(node, walk, {.gift = true, .row_bytes = bytes});
-  core_.send(id, node, id, core_.patience_ms(node), std::move(write));
+  if (!write.rows.empty()) give(node, walk.place, std::move(write), bytes);
+}
+
+void AntiEntropy::give(NodeId node, const Place& place, WriteRows rows, std::size_t bytes) {
+  core_.count(&Counters::rows_exchanged, rows.rows.size());
+  const auto gift = begin_exchange(node, {.place = place, .gift = true, .row_bytes = bytes});
+  core_.calls.ask(peers_.at(node).exchanges, node, std::move(rows), terms(),
+                  std::bind_front(&AntiEntropy::gift_answered, this, gift));
 }
 
 void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
@@ -301,32 +290,27 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
     lacks(node, walk.place);
     return leave_over(node);  // `kinfs sync` waits, since this may be the last copy
   }
-  auto bytes = core_.store.get_block(*block_key);
-  if (!bytes) return cannot_give(node, walk.place, bytes.error());
+  auto write = core_.block_sender.stored(*block_key, node, BlockSender::Order::kAny);
+  if (!write) return cannot_give(node, walk.place, write.error());
   core_.count(&Counters::blocks_exchanged);
-  const auto id = begin_exchange(node, walk, {.gift = true});
-  const auto age_ms = core_.age_of(*block_key);
-  WriteBlock write{std::move(*block_key), std::move(*bytes), false, {}, age_ms};
-  core_.block_sender.shorten(write, node);
-  core_.send(id, node, id, core_.patience_ms(node), std::move(write));
+  write->age_ms = core_.age_of(*block_key);
+  const Exchange gift{.place = walk.place, .gift = true};
+  core_.block_sender.send(peers_.at(node).exchanges, node, std::move(*write), terms(),
+                          std::bind_front(&AntiEntropy::gift_answered, this, gift));
 }
 
-bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& reply) {
-  const auto exchange = end_exchange(id, from);
-  if (!exchange) return false;
-  auto key = parse_row_key(exchange->key);
-  if (!key || reply.row.empty()) return true;
-  if (auto* peer = peer_of(from)) peer->row_window.fetched(scan_weight(key->sort_key, reply.row));
-  auto stored = core_.row_for_round(*key);
-  if (!stored) {
-    leave_over(from, true, true);  // damaged here: an error, and not absent
-    return true;
-  }
+void AntiEntropy::row_fetched(const Exchange& exchange, const RowKey& key, const Response<ReadRowReply>& got) {
+  if (!end_exchange(exchange, got) || got->row.empty()) return;
+  const auto from = got.from;
+  const auto& reply = *got;
+  peers_.at(from).row_window.fetched(scan_weight(key.sort_key, reply.row));
+  auto stored = core_.row_for_round(key);
+  if (!stored) return leave_over(from, true, true);  // damaged here: an error, and not absent
   const bool was_reaped =
-      stored->empty() && reply.row.is_grave() && core_.dots.dates().date_of(reply.row) <= reaped(exchange->place);
-  if (was_reaped && !core_.placement.owns(from, exchange->place.second)) return true;  // that keeper will forget it too
+      stored->empty() && reply.row.is_grave() && core_.dots.dates().date_of(reply.row) <= reaped(exchange.place);
+  if (was_reaped && !core_.placement.owns(from, exchange.place.second)) return;  // that keeper will forget it too
   core_.observe(reply.row);
-  const auto floor = core_.floor(exchange->place.second);
+  const auto floor = core_.floor(exchange.place.second);
   Row merged = core_.bug(PlantedBug::kAdoptPeersRow)
                    ? reply.row
                    : merge(FlooredRow{*stored, floor}, FlooredRow{reply.row, horizon_.believed(reply.floor)},
@@ -335,54 +319,32 @@ bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadRowReply& rep
     core_.count(&Counters::rows_exchanged);
     if (has_dot_clash(merged)) core_.count(&Counters::dot_clashes);
     Batch batch;
-    batch.rows.emplace_back(*key, merged);
+    batch.rows.emplace_back(key, merged);
     const auto origin = core_.new_id();
     core_.on_save_failure(origin, [this, from](const Error&) { leave_over(from, false); });
     core_.save(origin, std::move(batch));
   }
-  auto* peer = peer_of(from);
-  if (merged == reply.row || peer == nullptr || !peer->walk || core_.withholds(*key)) return true;
-  if (core_.holds_back(*key, from)) {
-    leave_over(from, true, true);
-    return true;
-  }
-  core_.count(&Counters::rows_exchanged);
-  WriteRows write{key->volume, std::move(key->partition_key), {}, false, {}};
-  write.rows.emplace_back(std::move(key->sort_key), std::move(merged));
-  const auto gift = begin_exchange(from, *peer->walk, {.gift = true});
-  core_.send(gift, from, gift, core_.patience_ms(from), std::move(write));
-  return true;
+  if (merged == reply.row || core_.withholds(key)) return;
+  if (core_.holds_back(key, from)) return leave_over(from, true, true);
+  give(from, exchange.place, {key.volume, key.partition_key, {{key.sort_key, std::move(merged)}}}, 0);
 }
 
-void AntiEntropy::ask_for_whole(std::uint64_t id, NodeId from) {
-  const auto it = exchanges_.find(id);
-  if (it == exchanges_.end() || it->second.peer != from) return;
-  auto key = parse_block_key(it->second.key);
-  if (!key) return;
-  it->second.sent_ms = core_.now.mono_ms;
-  core_.send(id, from, id, core_.patience_ms(from), ReadBlock{std::move(*key), /*with_age=*/true});
-}
-
-bool AntiEntropy::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) {
-  const auto exchange = end_exchange(id, from);
-  if (!exchange) return false;
-  auto key = parse_block_key(exchange->key);
-  if (!key || reply.bytes == nullptr || sha256(*reply.bytes) != key->hash) {
-    leave_over(from, false, true);  // it named the block, and has not got its bytes
-    return true;
-  }
+void AntiEntropy::block_fetched(const Exchange& exchange, const BlockKey& key, const BlockSender::Fetched& got) {
+  peers_.at(got.from).fetching.erase(key);
+  if (!end_exchange(exchange, got)) return;
+  if (!got->bytes) return leave_over(got.from, false, true);  // it named the block, and has not got its bytes
   core_.count(&Counters::blocks_exchanged);
   const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this, from](const Error&) { leave_over(from, false); });
-  core_.save_block(origin, *key, reply.bytes, reply.age_ms);
-  return true;
+  core_.on_save_failure(origin, [this, from = got.from](const Error&) { leave_over(from, false); });
+  core_.save_block(origin, key, got->bytes, got->age_ms);
 }
 
-void AntiEntropy::confirmed(std::uint64_t id, NodeId from) {
-  const auto exchange = end_exchange(id, from);
-  if (!exchange || !exchange->gift) return;
-  pacer_of(from, exchange->place.first).confirmed(core_.now.mono_ms - exchange->sent_ms, core_.now.mono_ms);
-  if (auto* peer = peer_of(from); peer != nullptr && peer->walk) this->exchange(from, *peer->walk);
+void AntiEntropy::gift_answered(const Exchange& gift, const Outcome& got) {
+  auto& pacer = pacer_of(got.from, gift.place.first);
+  if (got.is_silent) pacer.lost();
+  if (!end_exchange(gift, got)) return;
+  pacer.confirmed(got.took_ms, core_.now.mono_ms);
+  if (auto& walk = peers_.at(got.from).walk) exchange(got.from, *walk);
 }
 
 Pacer& AntiEntropy::pacer_of(NodeId node, ItemKind kind) {

@@ -41,7 +41,6 @@ void Inventory::tick() {
     const auto stamp = core_.peers.needs_stamp(node);
     if (!is_present(node) || !stamp) continue;
     auto& member = members_[node];
-    if (member.walk && member.walk->deadline_ms <= core_.now.mono_ms) give_up(member);
     if (member.walk || core_.now.mono_ms < member.next_ms || !is_due(node, member)) continue;
     if (!is_swept) {
       refs_.sweep_again(/*at_once=*/!member.stamp);  // a laptop may stay for only a moment
@@ -60,9 +59,7 @@ bool Inventory::is_due(NodeId node, const Member& member) const {
 
 void Inventory::ask(NodeId node, Walk& walk) {
   walk.question.rows = refs_.unsettled() ? std::optional(sum_of_files(core_.store)) : std::nullopt;
-  walk.id = core_.new_id();
-  walk.deadline_ms = core_.now.mono_ms + core_.patience_ms(node);
-  core_.send(walk.id, node, walk.id, core_.patience_ms(node), walk.question);
+  core_.calls.ask(walk.asked, node, walk.question, {}, std::bind_front(&Inventory::answered, this));
 }
 
 void Inventory::give_up(Member& member) const {
@@ -70,31 +67,26 @@ void Inventory::give_up(Member& member) const {
   member.next_ms = core_.now.mono_ms + core_.config.reclaim_after_ms / kTriesPerTime;
 }
 
-void Inventory::refused(std::uint64_t id, NodeId from) {
-  const auto it = members_.find(from);
-  if (it != members_.end() && it->second.walk && it->second.walk->id == id) give_up(it->second);
-}
-
-void Inventory::replied(const Message& message, const ListNeedsReply& reply) {
-  const auto it = members_.find(message.from);
-  if (it == members_.end() || !it->second.walk || it->second.walk->id != message.id) return;
-  auto& member = it->second;
+void Inventory::answered(const Response<ListNeedsReply>& got) {
+  auto& member = members_.at(got.from);
+  if (!got) return give_up(member);
+  const auto& reply = *got;
   auto& walk = *member.walk;
   if (!reply.last.empty() && reply.last <= walk.question.after) return give_up(member);  // it would never end
-  auto own = read_own(message.from, walk, reply);
+  auto own = read_own(got.from, walk, reply);
   if (!own) return give_up(member);
   if (walk.clock == Hlc{}) {
-    walk.clock = message.hlc;
+    walk.clock = got.message->hlc;
     walk.contacts = reply.contacts;
   }
   if (!reply.is_short && own->live != reply.live && !std::exchange(walk.question.with_live, true))
-    return ask(message.from, walk);
+    return ask(got.from, walk);
   take_needs(walk, reply, *own);
   walk.kept.insert(walk.kept.end(), own->kept.begin(), own->kept.end());
-  if (reply.last.empty()) return finish(message.from, member);
+  if (reply.last.empty()) return finish(got.from, member);
   walk.question.after = reply.last;
   walk.question.with_live = false;
-  ask(message.from, walk);
+  ask(got.from, walk);
 }
 
 /// Reads the range of keys that `reply` covers. For a short one, reads no settled file that it does not name.

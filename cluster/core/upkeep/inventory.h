@@ -35,8 +35,6 @@ class Inventory {
   Inventory(Core& core, Contacts& contacts, TreeRefs& refs) : core_(core), contacts_(contacts), refs_(refs) {}
   /// Call it after TreeRefs::tick.
   void tick();
-  void replied(const Message& message, const ListNeedsReply& reply);
-  void refused(std::uint64_t id, NodeId from);
   /// Answers the question of another node.
   void list_needs(const Message& message, const ListNeeds& question);
 
@@ -46,8 +44,7 @@ class Inventory {
     std::uint64_t began_at = 0;  // age of this node
     std::uint32_t stamp = 0;     // Pong::needs_stamp at that time
     ListNeeds question;
-    std::uint64_t id = 0;
-    std::int64_t deadline_ms = 0;
+    OpenCalls asked;
     Hlc clock;                            // of the first answer
     std::vector<ContactClocks> contacts;  // in the first answer
     std::int64_t needs = 0;               // in all answers
@@ -69,6 +66,7 @@ class Inventory {
 
   bool is_due(NodeId node, const Member& member) const;
   void ask(NodeId node, Walk& walk);
+  void answered(const Response<ListNeedsReply>& got);
   Result<OwnPage> read_own(NodeId node, const Walk& walk, const ListNeedsReply& reply) const;
   void take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own);
   void finish(NodeId node, Member& member);

@@ -106,7 +106,7 @@ void Reaper::tick() {
     case Step::kRuns:
     case Step::kCompare:
     case Step::kSync:
-      if (all_answered()) next_step();
+      if (pass_->asked.empty()) next_step();
   }
 }
 
@@ -151,43 +151,37 @@ void Reaper::number_chosen() {
 void Reaper::ask_all(Step step) {
   auto& pass = *pass_;
   pass.step = step;
-  std::int64_t patience_ms = step == Step::kCompare ? core_.config.request_timeout_ms : kReapSyncMs;
-  for (const auto& [node, peer] : pass.peers) patience_ms = std::max<std::int64_t>(patience_ms, core_.timeout_ms(node));
-  pass.deadline_ms = core_.now.mono_ms + patience_ms;
   for (auto& [node, peer] : pass.peers) {
-    if (peer.failed || !core_.peers.healthy(node)) {
-      peer.failed = true;
-      continue;
-    }
-    peer.asked = core_.new_id();
-    Body body = SyncStore{};
+    peer.failed |= !core_.peers.healthy(node);
+    if (peer.failed) continue;
     if (step == Step::kCompare) {
       ComparePartitions compare;
       for (const auto i : peer.of) compare.sums.push_back(pass.chosen[i].sum);
-      body = std::move(compare);
+      core_.calls.ask(pass.asked, node, std::move(compare), {}, std::bind_front(&Reaper::compared, this));
+    } else {
+      core_.calls.ask(pass.asked, node, SyncStore{}, {.least_wait_ms = kReapSyncMs},
+                      std::bind_front(&Reaper::synced, this));
     }
-    core_.send(peer.asked, node, peer.asked, static_cast<std::uint32_t>(patience_ms), std::move(body));
   }
   if (step != Step::kSync) return;
-  const auto origin = pass.sync = core_.new_id();
-  core_.after_sync(origin, [this, origin] {
-    if (pass_ && pass_->sync == origin) pass_->synced_here = true;
+  core_.calls.sync_here(pass.asked, kReapSyncMs, [this](const Outcome& got) {
+    if (!got) pass_.reset();
   });
 }
 
-bool Reaper::all_answered() {
-  auto& pass = *pass_;
-  const bool late = core_.now.mono_ms >= pass.deadline_ms;
-  bool all = pass.step != Step::kSync || pass.synced_here;
-  if (late && !all) {
-    pass_.reset();
-    return false;
+void Reaper::compared(const Response<ComparePartitionsReply>& got) {
+  auto& peer = pass_->peers.at(got.from);
+  peer.failed = !got;
+  if (!got) return;
+  for (const auto index : got->differing) {
+    if (index < peer.of.size()) pass_->chosen[peer.of[index]].left_out.insert(got.from);
   }
-  for (auto& [node, peer] : pass.peers) {
-    if (peer.asked != 0 && (late || !core_.peers.healthy(node))) refused(peer.asked, node);
-    all &= peer.asked == 0;
-  }
-  return all;
+}
+
+void Reaper::synced(const Response<SyncStoreReply>& got) {
+  auto& peer = pass_->peers.at(got.from);
+  if (got && pass_->step == Step::kRuns) peer.run = got->run;
+  peer.failed = !got || peer.run != got->run;
 }
 
 void Reaper::next_step() {
@@ -252,41 +246,6 @@ void Reaper::tell(NodeId keeper, Reap reap) {
   reap.run = pass_->peers.at(keeper).run;
   const auto id = core_.new_id();
   core_.send(id, keeper, id, core_.config.request_timeout_ms, std::move(reap));
-}
-
-Reaper::Peer* Reaper::asked(std::uint64_t id, NodeId from) {
-  if (!pass_) return nullptr;
-  const auto it = pass_->peers.find(from);
-  return it != pass_->peers.end() && it->second.asked == id && id != 0 ? &it->second : nullptr;
-}
-
-bool Reaper::replied(std::uint64_t id, NodeId from, const ComparePartitionsReply& reply) {
-  auto* peer = asked(id, from);
-  if (peer == nullptr) return false;
-  peer->asked = 0;
-  for (const auto index : reply.differing) {
-    if (index < peer->of.size()) pass_->chosen[peer->of[index]].left_out.insert(from);
-  }
-  return true;
-}
-
-bool Reaper::replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply) {
-  auto* peer = asked(id, from);
-  if (peer == nullptr) return false;
-  peer->asked = 0;
-  if (pass_->step == Step::kRuns) {
-    peer->run = reply.run;
-  } else {
-    peer->failed |= peer->run != reply.run;
-  }
-  return true;
-}
-
-void Reaper::refused(std::uint64_t id, NodeId from) {
-  auto* peer = asked(id, from);
-  if (peer == nullptr) return;
-  peer->asked = 0;
-  peer->failed = true;
 }
 
 // --- As an owner ---

@@ -50,10 +50,6 @@ class Reaper {
   void tick();
   /// A member has lost rows. All keepers must agree anew.
   void note_loss() { has_loss_ = true; }
-  // These return whether the answer was to a question from here.
-  bool replied(std::uint64_t id, NodeId from, const ComparePartitionsReply& reply);
-  bool replied(std::uint64_t id, NodeId from, const SyncStoreReply& reply);
-  void refused(std::uint64_t id, NodeId from);
   /// Another owner says what to erase.
   void reap(const Message& message, const Reap& reap);
   /// Another node has given this one all its data of some partitions: takes over the floors there.
@@ -62,7 +58,6 @@ class Reaper {
  private:
   enum class Step { kLook, kRuns, kCompare, kSync, kReap };
   struct Peer {
-    std::uint64_t asked = 0;      // id of the open question; 0: none
     std::vector<std::size_t> of;  // indexes of the chosen partitions that it owns too
     Bytes run;
     bool failed = false;
@@ -82,9 +77,7 @@ class Reaper {
     std::size_t next = 0;  // next partition to look at; later the next of `chosen` to reap
     std::vector<Chosen> chosen;
     std::map<NodeId, Peer> peers;
-    std::uint64_t sync = 0;  // the origin of this node's own sync
-    bool synced_here = false;
-    std::int64_t deadline_ms = 0;  // of the step
+    OpenCalls asked;               // in this step
     Bytes after;                   // rows up to this key of the present partition are done
   };
   bool may_begin() const;
@@ -99,13 +92,13 @@ class Reaper {
   void look();
   void number_chosen();
   void ask_all(Step step);
-  bool all_answered();
+  void compared(const Response<ComparePartitionsReply>& got);
+  void synced(const Response<SyncStoreReply>& got);
   void next_step();
   void reap_page();
   void tell(const Chosen& chosen, const Reap& reap);
   void tell(NodeId keeper, Reap reap);
   void apply(const Reap& reap);
-  Peer* asked(std::uint64_t id, NodeId from);
 
   Core& core_;
   PartitionSums& sums_;

@@ -102,13 +102,6 @@ void Reclaimer::tick() {
   }
   if (next_ms_ == 0) next_ms_ = core_.now.mono_ms + after_ms / kFirstPassIn;
   if (work_ && !may_go_on()) give_up();
-  if (work_ && work_->deadline_ms != 0 && work_->deadline_ms <= core_.now.mono_ms) {
-    if (!work_->fetch) {
-      give_up();
-    } else {
-      fetch_next();
-    }
-  }
   go_on();
   if (files_ && may_go_on()) core_.tick_soon();
 }
@@ -127,7 +120,7 @@ void Reclaimer::go_on() {
       // All of them are needed. A reference here says when that ends, and one on another host does not.
       if (work_->asked) unsettled_.insert(work_->of.file_id);
       work_.reset();
-    } else if (work_->fetch) {
+    } else if (!work_->fetch.empty()) {
       return;
     } else if (!work_->paths.empty()) {
       follow_path();
@@ -294,28 +287,17 @@ void Reclaimer::ask_all() {
 }
 
 void Reclaimer::ask_for_trees(NodeId node, Bytes after) {
-  const auto id = core_.new_id();
-  work_->lists.insert({id, node});
-  work_->deadline_ms = std::max(work_->deadline_ms, core_.now.mono_ms + core_.patience_ms(node));
-  auto blocks = after.empty() ? unmet_blocks() : BlockSet{};
-  core_.send(id, node, id, core_.patience_ms(node),
-             ListTrees{work_->of.volume, work_->of.file_id, std::move(after), core_.config.reclaim_after_ms,
-                       std::move(blocks)});
+  ListTrees list{work_->of.volume, work_->of.file_id, std::move(after), core_.config.reclaim_after_ms};
+  if (list.after.empty()) list.blocks = unmet_blocks();
+  core_.calls.ask(work_->lists, node, std::move(list), {}, std::bind_front(&Reclaimer::listed, this));
 }
 
-void Reclaimer::replied(std::uint64_t id, NodeId from, const ListTreesReply& reply) {
-  if (!work_ || work_->lists.erase({id, from}) == 0) return;
-  for (const auto& tree : reply.trees) add({work_->of.file_id, tree.level, tree.root});
-  for (const auto& hash : reply.kept) meet(hash, {});
-  if (!reply.after.empty()) ask_for_trees(from, reply.after);
-  if (work_->lists.empty() && !work_->fetch) work_->deadline_ms = 0;
+void Reclaimer::listed(const Response<ListTreesReply>& got) {
+  if (!got) return give_up();
+  for (const auto& tree : got->trees) add({work_->of.file_id, tree.level, tree.root});
+  for (const auto& hash : got->kept) meet(hash, {});
+  if (!got->after.empty()) ask_for_trees(got.from, got->after);
   go_on();
-}
-
-void Reclaimer::refused(std::uint64_t id, NodeId from) {
-  if (!work_) return;
-  if (work_->fetch == Asked{id, from}) return fetch_next();
-  if (work_->lists.contains({id, from})) give_up();
 }
 
 /// One step down.
@@ -355,24 +337,12 @@ void Reclaimer::fetch_next() {
   const auto node = work_->left.back();
   work_->left.pop_back();
   const auto& path = work_->paths.front();
-  const auto id = core_.new_id();
-  work_->fetch = {id, node};
-  work_->deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-  core_.send(id, node, id, core_.config.request_timeout_ms,
-             ReadBlock{{work_->of.volume, work_->of.file_id, span_of(path.level, path.index), path.hash}});
-}
-
-bool Reclaimer::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) {
-  if (!work_ || work_->fetch != Asked{id, from}) return false;
-  if (reply.bytes == nullptr || sha256(*reply.bytes) != work_->paths.front().hash) {
-    fetch_next();
-    return true;
-  }
-  work_->fetch.reset();
-  work_->deadline_ms = work_->lists.empty() ? 0 : core_.now.mono_ms + core_.config.request_timeout_ms;
-  follow(*reply.bytes);
-  go_on();
-  return true;
+  const BlockKey key{work_->of.volume, work_->of.file_id, span_of(path.level, path.index), path.hash};
+  core_.block_sender.fetch(work_->fetch, node, {key}, {}, [this](const BlockSender::Fetched& got) {
+    if (!got || !got->bytes) return fetch_next();
+    follow(*got->bytes);
+    go_on();
+  });
 }
 
 // --- Nobody ---

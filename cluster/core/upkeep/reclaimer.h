@@ -54,10 +54,6 @@ class Reclaimer {
   void add_to(UpkeepState& state) const;
   /// Call it before anything has saved in this tick.
   void tick();
-  /// Whether that was an answer to a question from here.
-  bool replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply);
-  void replied(std::uint64_t id, NodeId from, const ListTreesReply& reply);
-  void refused(std::uint64_t id, NodeId from);
   SpaceView view() const;
   /// Makes only short pauses between the passes of the next half minute.
   void hurry();
@@ -67,7 +63,6 @@ class Reclaimer {
   void reclaim(const Message& message, const Reclaim& what);
 
  private:
-  using Asked = std::pair<std::uint64_t, NodeId>;  // the id of a question, and its receiver
   /// A node on the way from the root of a tree down to the present span.
   struct Path {
     std::uint8_t level = 0;
@@ -81,11 +76,10 @@ class Reclaimer {
     std::map<Digest256, std::uint32_t> unmet;  // blocks to which no tree has led yet, with their sizes
     std::set<BlockTree> trees;  // already looked at
     std::deque<Path> paths;     // to follow
-    std::set<Asked> lists;      // members that have not sent all their references
+    OpenCalls lists;            // members that have not sent all their references
     std::optional<std::vector<NodeId>> asked;  // the members in reach, once they are asked
-    std::optional<Asked> fetch;  // the question for the node of the first path
-    std::vector<NodeId> left;    // owners to ask for that node next
-    std::int64_t deadline_ms = 0;
+    OpenCalls fetch;                           // the question for the node of the first path
+    std::vector<NodeId> left;                  // owners to ask for that node next
   };
 
   using KeptBytes = std::map<Bytes, std::map<NodeId, std::uint64_t>>;  // by file id and member
@@ -108,6 +102,7 @@ class Reclaimer {
   BlockSet unmet_blocks() const;
   void ask_all();
   void ask_for_trees(NodeId node, Bytes after);
+  void listed(const Response<ListTreesReply>& got);
   void follow_path();
   void follow(const Bytes& node);
   void fetch_next();

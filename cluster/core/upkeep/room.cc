@@ -55,8 +55,7 @@ void Room::tick() {
   }
   if (!pinned_) return;
   if (questions_.empty()) return spans_.empty() ? survey() : ask_owners();
-  const auto is_answered = [](const auto& entry) { return entry.second.pending.empty(); };
-  if (core_.now.mono_ms >= deadline_ms_ || std::all_of(questions_.begin(), questions_.end(), is_answered)) evict();
+  if (std::ranges::all_of(questions_, &OpenCalls::empty, &Question::pending)) evict();
 }
 
 void Room::defer(std::int64_t for_ms) {
@@ -220,29 +219,24 @@ void Room::ask_owners() {
     Question question;
     question.partition = spans_.front().partition;
     question.is_past = spans_.front().is_past;
-    question.pending = core_.placement.owners(question.partition);
-    std::erase_if(question.pending, [this](NodeId owner) { return !core_.peers.healthy(owner); });
-    if (!met_by(core_.placement.write_quorums(question.partition), question.pending)) {
+    auto owners = core_.placement.owners(question.partition);
+    std::erase_if(owners, [this](NodeId owner) { return !core_.peers.healthy(owner); });
+    if (!met_by(core_.placement.write_quorums(question.partition), owners)) {
       spans_.pop_front();
       continue;
     }
     question.blocks = take_blocks(std::min(left, kBlocksOfQuestion));
     if (question.blocks.hashes.empty()) continue;
     left -= question.blocks.hashes.size();
-    const auto id = core_.new_id();
-    for (const auto owner : question.pending) {
-      core_.send(id, owner, id, core_.patience_ms(owner), SyncBlocks{question.blocks});
+    auto& asked = questions_.emplace_back(std::move(question));
+    for (const auto owner : owners) {
+      const CallTerms terms{.wait_ms = kOwnersSyncMs, .ttl_ms = core_.patience_ms(owner)};
+      core_.calls.ask(asked.pending, owner, SyncBlocks{asked.blocks}, terms, [&asked](const auto& got) {
+        if (got && got->all) asked.have.push_back(got.from);
+        asked.is_lacked |= got && !got->all;
+      });
     }
-    questions_.emplace(id, std::move(question));
   }
-  deadline_ms_ = core_.now.mono_ms + kOwnersSyncMs;
-}
-
-void Room::synced(std::uint64_t id, NodeId from, bool all) {
-  const auto it = questions_.find(id);
-  if (it == questions_.end() || std::erase(it->second.pending, from) == 0) return;
-  if (all) it->second.have.push_back(from);
-  it->second.is_lacked |= !all;
 }
 
 void Room::evict() {
@@ -253,7 +247,7 @@ void Room::evict() {
   std::set<ByteView> on_their_way;
   for (const auto& hint : *journal) on_their_way.insert(hint.key.file_id);
   Batch batch;
-  for (const auto& [id, question] : questions) {
+  for (const auto& question : questions) {
     const auto& blocks = question.blocks;
     if (!question.is_past && stays(blocks.file_id)) continue;
     const bool is_on_its_way = on_their_way.contains(blocks.file_id);

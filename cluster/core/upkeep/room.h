@@ -42,8 +42,6 @@ class Room {
   bool may_keep(const BlockKey& key) const;
   /// A client has read this block from here. Its file now goes last, also if the order was found before.
   void was_read(const BlockKey& key);
-  /// An owner has answered a SyncBlocks, perhaps one from here.
-  void synced(std::uint64_t id, NodeId from, bool all);
   RoomView view() const {
     return {room_bytes_, core_.is_short_of_room(), core_.is_short_of_room() ? not_here_ : 0, is_deferred()};
   }
@@ -66,7 +64,8 @@ class Room {
   struct Question {
     BlockSet blocks;
     std::uint16_t partition = 0;
-    std::vector<NodeId> pending, have;
+    std::vector<NodeId> have;
+    OpenCalls pending;
     bool is_lacked = false;
     bool is_past = false;
   };
@@ -95,8 +94,7 @@ class Room {
   std::int64_t survey_ms_ = 0;                   // none begins earlier
   std::deque<Span> spans_;                       // in the order in which they go
   std::uint64_t waiting_bytes_ = 0;              // have had their turn since the survey, and cannot go yet
-  std::map<std::uint64_t, Question> questions_;  // by the ids of their messages
-  std::int64_t deadline_ms_ = 0;
+  std::deque<Question> questions_;
   bool syncs_ = false;  // the last eviction is not on disk yet, and its room not free
 
   // Ids of files.

@@ -27,7 +27,6 @@ void RowRestorer::tick() {
     if (core_.bug(PlantedBug::kScrubLooksAway) || waiting_.contains(key)) continue;
     core_.count(&Counters::rows_damaged, found(key));
   }
-  if (restoring_ && restoring_->deadline_ms <= now_ms) give_up();
   if (idle() && !waiting_.empty() && now_ms >= again_ms_) {
     queue_.assign(waiting_.begin(), waiting_.end());
     waiting_.clear();
@@ -57,20 +56,17 @@ void RowRestorer::ask_keepers() {
 }
 
 void RowRestorer::ask(std::vector<NodeId> others) {
-  restoring_->left = std::move(others);
   // An excused host is not waited for: a change of members may wait for this very row.
   // But it may have had the only good copy.
   const auto& history = core_.placement.history();
-  restoring_->is_damaged_elsewhere |=
-      std::erase_if(restoring_->left, [&](NodeId n) { return !history.waits_for(n); }) != 0;
+  restoring_->is_damaged_elsewhere |= std::erase_if(others, [&](NodeId n) { return !history.waits_for(n); }) != 0;
   const auto healthy = [this](NodeId node) { return core_.peers.healthy(node); };
-  if (restoring_->left.empty()) return ask_keepers();
-  if (!std::all_of(restoring_->left.begin(), restoring_->left.end(), healthy)) return give_up();
-  restoring_->id = core_.new_id();
-  restoring_->deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-  for (const auto node : restoring_->left) {
-    core_.send(restoring_->id, node, restoring_->id, core_.config.request_timeout_ms,
-               ReadRow{restoring_->key, std::nullopt, true, true});
+  if (others.empty()) return ask_keepers();
+  if (!std::all_of(others.begin(), others.end(), healthy)) return give_up();
+  const CallTerms terms{.id = core_.new_id()};
+  for (const auto node : others) {
+    core_.calls.ask(restoring_->asked, node, ReadRow{restoring_->key, std::nullopt, true, true}, terms,
+                    std::bind_front(&RowRestorer::answered, this));
   }
 }
 
@@ -80,26 +76,17 @@ void RowRestorer::give_up() {
   again_ms_ = core_.now.mono_ms + kRestoreAgainMs;
 }
 
-bool RowRestorer::replied(std::uint64_t id, NodeId from, const ReadRowReply& reply) {
-  if (!restoring_ || restoring_->id != id) return false;
-  if (std::erase(restoring_->left, from) == 0) return true;
-  RowPage state;
-  if (!reply.row.empty()) state.rows.emplace_back(restoring_->key.sort_key, reply.row);
-  // It may have been among what was lost there: then nobody has it any more.
-  restoring_->is_damaged_elsewhere |= reply.lacks;
-  restoring_->states.emplace_back(std::move(state), horizon_.believed(reply.floor));
-  if (restoring_->left.empty() || core_.bug(PlantedBug::kRestoreFromOne)) end();
-  return true;
-}
-
-void RowRestorer::refused(std::uint64_t id, NodeId from, const Error& error) {
-  if (!restoring_ || restoring_->id != id || std::erase(restoring_->left, from) == 0) return;
-  if (error.code != Errc::kCorrupt) return give_up();
-  // The row is damaged there as well, and will not come from there.
-  restoring_->is_damaged_elsewhere = true;
-  if (!restoring_->left.empty()) return;
-  if (restoring_->states.empty()) return ask_keepers();
-  end();
+void RowRestorer::answered(const Response<ReadRowReply>& got) {
+  if (!got && got.error->code != Errc::kCorrupt) return give_up();
+  // The row is damaged there as well, or may have been among the rows that were lost there.
+  restoring_->is_damaged_elsewhere |= !got || got->lacks;
+  if (got) {
+    RowPage state;
+    if (!got->row.empty()) state.rows.emplace_back(restoring_->key.sort_key, got->row);
+    restoring_->states.emplace_back(std::move(state), horizon_.believed(got->floor));
+    if (core_.bug(PlantedBug::kRestoreFromOne)) return end();
+  }
+  if (restoring_->asked.empty()) restoring_->states.empty() ? ask_keepers() : end();
 }
 
 void RowRestorer::end() {

@@ -33,9 +33,6 @@ class RowRestorer {
   /// The row cannot be read here. Returns false when that was known.
   bool found(RowKey key);
   void tick();
-  /// Whether the answer was to a question from here.
-  bool replied(std::uint64_t id, NodeId from, const ReadRowReply& reply);
-  void refused(std::uint64_t id, NodeId from, const Error& error);
   /// Whether no row is being restored or about to be.
   bool idle() const { return queue_.empty() && !restoring_; }
   /// The number of rows that wait for an owner which is away, or that no owner can read.
@@ -44,9 +41,7 @@ class RowRestorer {
  private:
   struct Restoring {
     RowKey key;
-    std::uint64_t id = 0;
-    std::int64_t deadline_ms = 0;
-    std::vector<NodeId> left;  // no answer yet
+    OpenCalls asked;
     std::vector<std::pair<RowPage, Hlc>> states;
     bool is_damaged_elsewhere = false;
     bool has_asked_keepers = false;
@@ -54,6 +49,7 @@ class RowRestorer {
   void begin(RowKey key);
   void ask(std::vector<NodeId> others);
   void ask_keepers();
+  void answered(const Response<ReadRowReply>& got);
   void give_up();
   void end();
 

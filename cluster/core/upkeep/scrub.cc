@@ -91,10 +91,7 @@ bool Scrub::step() {
 void Scrub::tick() {
   const auto now_ms = core_.now.mono_ms;
   rows_.tick();
-  if (restoring_) {
-    if (restoring_->deadline_ms <= now_ms) ask_next();
-    return;
-  }
+  if (restoring_) return;
   if (core_.config.scrub_interval_ms == 0 && !hurries_) return;
   core_.rest.tick_by(next_ms_);
   if (now_ms < next_ms_) return;
@@ -153,24 +150,13 @@ void Scrub::ask_next() {
     if (beyond_repair_.size() < kMostBeyondRepair) beyond_repair_.insert(restoring_->key);
     return restoring_.reset();
   }
-  restoring_->asked = restoring_->left.back();
+  const auto then = [this, key = restoring_->key](const BlockSender::Fetched& got) {
+    if (!got || !got->bytes) return ask_next();
+    restoring_.reset();
+    restore(key, got->bytes);
+  };
+  core_.block_sender.fetch(restoring_->asked, restoring_->left.back(), {restoring_->key}, {}, then);
   restoring_->left.pop_back();
-  restoring_->id = core_.new_id();
-  restoring_->deadline_ms = core_.now.mono_ms + core_.config.request_timeout_ms;
-  core_.send(restoring_->id, restoring_->asked, restoring_->id, core_.config.request_timeout_ms,
-             ReadBlock{restoring_->key});
-}
-
-bool Scrub::replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply) {
-  if (!restoring_ || restoring_->id != id || restoring_->asked != from) return false;
-  const auto key = restoring_->key;
-  if (reply.bytes == nullptr || sha256(*reply.bytes) != key.hash) {
-    ask_next();
-    return true;
-  }
-  restoring_.reset();
-  restore(key, reply.bytes);
-  return true;
 }
 
 void Scrub::restore(const BlockKey& key, const SharedBytes& bytes) {
@@ -180,11 +166,6 @@ void Scrub::restore(const BlockKey& key, const SharedBytes& bytes) {
   core_.on_save_failure(origin, [this](const Error&) { core_.uncount(&Counters::blocks_restored); });
   // Over what is there: the store compares that with the hash first.
   core_.save_block(origin, key, bytes);
-}
-
-void Scrub::refused(std::uint64_t id, NodeId from, const Error& error) {
-  rows_.refused(id, from, error);
-  if (restoring_ && restoring_->id == id && restoring_->asked == from) ask_next();
 }
 
 }  // namespace kinfs::cluster

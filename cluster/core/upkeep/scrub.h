@@ -27,10 +27,6 @@ class Scrub {
   void start();
   /// Call it before anything has saved in this tick.
   void tick();
-  // These return whether the answer was to a question from here.
-  bool replied(std::uint64_t id, NodeId from, const ReadBlockReply& reply);
-  bool replied(std::uint64_t id, NodeId from, const ReadRowReply& reply) { return rows_.replied(id, from, reply); }
-  void refused(std::uint64_t id, NodeId from, const Error& error);
   /// Makes the present pass, or a new one, as fast as other work allows.
   void hurry();
   /// The share of the present pass that is done, 0 to 1. It is 0 only if the pass has read nothing.
@@ -47,9 +43,7 @@ class Scrub {
   struct Restoring {
     BlockKey key;
     std::vector<NodeId> left;  // not asked yet
-    std::uint64_t id = 0;      // of the question to `asked`
-    NodeId asked{};
-    std::int64_t deadline_ms = 0;
+    OpenCalls asked;
   };
   bool step();
   void next_place();
