@@ -26,6 +26,7 @@
 #include "cluster/core/members/placement.h"
 #include "cluster/core/node.h"
 #include "cluster/core/only.h"
+#include "cluster/core/planted_bug.h"
 #include "cluster/core/rest.h"
 
 namespace kinfs::cluster {

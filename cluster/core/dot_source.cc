@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/core/planted_bug.h"
+
 namespace kinfs::cluster {
 
 namespace {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/core/planted_bug.h"
 #include "daemon/host/checkpoint.h"
 #include "daemon/host/name_feed.h"
 #include "daemon/host/past/service.h"

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cluster/core/node.h"
+#include "cluster/core/planted_bug.h"
 
 namespace kinfs::sim {
 

@@ -19,6 +19,7 @@
 
 #include "cluster/core/members/layout.h"
 #include "cluster/core/node.h"
+#include "cluster/core/planted_bug.h"
 #include "sim/mem_store.h"
 #include "sim/theft_checker.h"
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "cluster/core/planted_bug.h"
+
 namespace kinfs::cluster {
 namespace {
 constexpr std::int64_t kGossipIntervalMs = 1000;
