@@ -1,33 +1,39 @@
 // Erases blocks that no version needs: blocks of files that were removed or written over, and blocks that were put for
 // a version that never came.
 //
-// Each host that has a block looks at it from time to time, and again only after a change to its file. A block is
-// needed in three cases:
-//  - It was put lately, by the host's own age (Store::put_block): a version that names it may be on its way.
-//  - A tree of blocks leads to it, and any member has a reference to the tree (tree_refs.h): an owner of the row, a
-//  host
-//    that keeps the row in an owner's place, or a host whose client holds the file open.
+// A block is *young* on a host for reclaim_after_ms after its last put there, by that host's own age
+// (Store::put_block). A block is needed in three cases:
+//  - It is young: a version that names it may be on its way.
+//  - A member has a reference (tree_refs.h) to a tree that leads to it. That member may have the row, also in an
+//    owner's place, or keep the version in its history, or serve a client that holds the file open.
 //  - A member that is away may need it (contacts.h). The hosts that have met this member keep references for it.
-// All members in reach are asked, not only the owners. When one of these does not answer, or a node of a tree cannot be
-// read, no block of that file is erased. The first owner in reach has the hosts that it asked erase the other blocks
-// too, but each keeps those that were put there lately.
 //
-// Without a record of contacts, the first owner alone looks, and only while all members are in reach.
+// Each host makes passes over its own blocks. A pass takes the files that have changed since the last pass, and those
+// that an earlier pass could not settle. For the old blocks of one span of a file, the host does this:
+//  1. It follows the trees of its own references, and keeps the blocks that these lead to.
+//  2. If blocks are left, it asks all members in reach for their references, and follows those trees too. If a member
+//     does not answer, or a node of a tree cannot be read, all blocks stay until a later pass.
+//  3. It erases the blocks that are still left. If it is their first owner in reach, it also orders the keepers that it
+//     has asked to erase them. Each keeper spares the blocks that are young there.
+//
+// A cluster that keeps no record of contacts cannot tell what an absent member needs. There, passes run only while all
+// members are in reach, and only on the first owner and on hosts that are short of room. Such a host compares no blocks
+// (room.h), so the first owner may never learn of its blocks.
 //
 // Why no needed block is erased:
 //  - A version is put after its blocks. It may use blocks of an older version without putting them again. References to
 //    the older version stay on each host for reclaim_after_ms after the version has left the row. A mount that works on
 //    a file for longer has them held, or puts those blocks again (Client::hold_trees).
-//  - So a block that was not put lately, and to which no reference leads, can only be needed again after it was put
-//    again. Each owner that this later put reached keeps it, however long the pass and its last message take.
-//  - References move with rows, but the old ones stay for as long. So while the members are asked one after the other,
-//    one of them has the reference.
+//  - So an old block to which no reference leads can only be needed again after another put. That put makes it young
+//    on each owner that it reaches, and these owners keep it, even if the pass has already decided to erase it.
+//  - When a row moves to another host, its references stay on the old host for reclaim_after_ms too. So one of the
+//    members reports the reference, although they do not all answer at the same moment.
 //  - A reference is erased only after the replacement of its version is on disk. No power cut brings the version back
-//    without it.
+//    without its reference.
 //
-// An owner that missed the message still has the block, and anti-entropy gives it to the others again. The block keeps
-// its age, so one of the next passes erases it. Otherwise two owners could give it to each other for ever.
-// A host that is short of room compares no blocks (room.h), so it always looks at its own blocks itself.
+// An owner that has missed the order of step 3 still has the block, and anti-entropy gives it to the others again. The
+// copy keeps the age of the block, so one of the next passes erases it. If the copy were young, two owners could give
+// the block to each other for ever.
 //
 // Threading: none.
 #pragma once
