@@ -3,13 +3,11 @@
 #include <algorithm>
 
 #include "cluster/net/names.h"
-#include "fs/past/fields.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {
 
-constexpr const char* kAddressesCommand = "addresses";
 constexpr std::uint32_t kAddressesCallMs = 10'000;
 constexpr std::size_t kMostAskedMembers = 64;
 constexpr std::size_t kMostAnnouncedFrom = 4;
@@ -63,8 +61,7 @@ PeerFinder::PeerFinder(cluster::EventLoop& loop, const Config& config, Host& hos
 }
 
 std::vector<Command> PeerFinder::commands() {
-  const auto handler = [this](const Call& asked, const Reply& reply) { reply(to_answer(answer(asked))); };
-  return {{kAddressesCommand, Access::kUsersAndPeers, handler, Command::When::kAtOnce}};
+  return {command_for<AddressesCall>(std::bind_front(&PeerFinder::answer, this), Command::When::kAtOnce)};
 }
 
 void PeerFinder::tick() {
@@ -202,23 +199,22 @@ void PeerFinder::call(NodeId node) {
   for (const auto& [other, peer] : peers_) {
     if (!peer.is_up && entries.size() <= kMostAskedMembers) entries.push_back(book_.entry(other));
   }
-  const auto done = [this, node](const std::optional<Result<Bytes>>& got) {
+  const auto done = [this, node](const std::optional<Result<Entries>>& got) {
     if (!peers_.contains(node)) return;
-    if (got) return take(got->and_then(fs::unpack<Entries>).value_or(Entries()), node);
+    if (got) return take(got->value_or(Entries()), node);
     peers_.at(node).is_told = false;
   };
-  host_.peers().call(node, {kAddressesCommand, {fs::pack(entries)}}, kAddressesCallMs, done);
+  host_.peers().call<AddressesCall>(node, entries, kAddressesCallMs, done);
 }
 
-Result<Bytes> PeerFinder::answer(const Call& call) {
-  const auto theirs = fs::unpack<Entries>(call.arguments.empty() ? Bytes() : call.arguments.front());
-  if (call.caller != Caller::kPeer || !theirs) return fail(Errc::kInvalid, "addresses takes the entries of a member");
-  take(*theirs, call.peer);
+void PeerFinder::answer(const Call& call, const Entries& theirs, const Respond<AddressesCall>& respond) {
+  if (call.caller != Caller::kPeer) return respond(fail(Errc::kInvalid, "addresses takes the entries of a member"));
+  take(theirs, call.peer);
   Entries out{book_.entry(self_)};
-  for (const auto& entry : *theirs) {
+  for (const auto& entry : theirs) {
     if (entry.node != self_ && book_.entry(entry.node) != entry) out.push_back(book_.entry(entry.node));
   }
-  return fs::pack(out);
+  respond(out);
 }
 
 void PeerFinder::take(const Entries& entries, NodeId from) {

@@ -13,8 +13,22 @@
 #include "daemon/find/address_book.h"
 #include "daemon/find/beacon.h"
 #include "daemon/host/host.h"
+#include "fs/past/fields.h"
 
 namespace kinfs::daemon {
+
+/// Takes the entries of the caller and of the members that it misses, and returns those that differ at the receiver.
+struct AddressesCall {
+  static constexpr const char* kName = "addresses";
+  using Request = std::vector<AddressEntry>;
+  using Response = Request;
+  static Arguments encode_request(const Request& request) { return {fs::pack(request)}; }
+  static Result<Request> decode_request(const Arguments& arguments) {
+    return fs::unpack<Request>(arguments.empty() ? ByteView() : arguments.front());
+  }
+  static Bytes encode_response(const Response& response) { return fs::pack(response); }
+  static Result<Response> decode_response(ByteView bytes) { return fs::unpack<Response>(bytes); }
+};
 
 class PeerFinder : public Service {
  public:
@@ -22,7 +36,6 @@ class PeerFinder : public Service {
   PeerFinder(cluster::EventLoop& loop, const Config& config, Host& host, cluster::ZmqTransport& transport,
              Platform& platform, std::function<bool()> is_paused);
 
-  /// "addresses" takes the entries of the caller and of the members that it misses, and returns those that differ here.
   std::vector<Command> commands() override;
   void tick() override;
   std::int64_t tick_ms() const override { return 250; }
@@ -62,7 +75,7 @@ class PeerFinder : public Service {
   void heard(ByteView datagram, const std::string& from);
   void exchange();
   void call(NodeId node);
-  Result<Bytes> answer(const Call& call);
+  void answer(const Call& call, const Entries& theirs, const Respond<AddressesCall>& respond);
   void take(const Entries& entries, NodeId from);
   void tell_transport(NodeId node);
   Bytes file_content() const;

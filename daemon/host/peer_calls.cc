@@ -2,7 +2,7 @@
 
 namespace kinfs::daemon {
 
-void PeerCalls::call(NodeId host, cluster::AdminRequest command, std::uint32_t timeout_ms, Done done) {
+void PeerCalls::begin(NodeId host, cluster::AdminRequest command, std::uint32_t timeout_ms, Done<Bytes> done) {
   if (is_closed_) return done(std::nullopt);
   const auto id = ++last_id_;
   const auto& sent = calls_[{host, id}] = {std::move(command), timeout_ms, now_ms_(), std::move(done)};
@@ -33,17 +33,6 @@ void PeerCalls::tick() {
 void PeerCalls::close() {
   is_closed_ = true;
   while (!calls_.empty()) calls_.extract(calls_.begin()).mapped().done(std::nullopt);
-}
-
-Task<Result<Bytes>> ask_peer(PeerCalls& calls, const cluster::Node& node, NodeId host, cluster::AdminRequest command,
-                             std::uint32_t timeout_ms) {
-  const Promise<std::optional<Result<Bytes>>> ended;
-  calls.call(host, std::move(command), timeout_ms, [ended](auto result) { ended.set(std::move(result)); });
-  auto result = co_await ended;
-  if (!result) co_return fail(Errc::kUnavailable, node.name_of(host) + " does not answer");
-  if (!*result && result->error().code == Errc::kUnsupported)
-    co_return fail(Errc::kUnsupported, node.name_of(host) + " runs an older release; upgrade it");
-  co_return std::move(*result);
 }
 
 }  // namespace kinfs::daemon

@@ -56,15 +56,15 @@ void KeyService::saved(const Batch& batch) {
 
 std::vector<Command> KeyService::commands() {
   // Another program may have the port, and must get no tokens.
-  const auto url = [this](const Arguments&) { return server_ && server_->is_listening() ? url_ : ""; };
-  return {{kKeysCommand, Access::kUsersAndPeers, std::bind_front(&KeyService::list, this)},
-          {kHttpUrlCommand, Access::kUsersAndPeers, answer_with(url)}};
+  const auto url = [this](const Call&, HttpUrlCall::Request, const Respond<HttpUrlCall>& respond) {
+    respond(server_ && server_->is_listening() ? url_ : "");
+  };
+  return {command_for<KeysCall>(std::bind_front(&KeyService::list, this)), command_for<HttpUrlCall>(url)};
 }
 
-void KeyService::list(const Call& call, const Reply& reply) {
-  if (call.caller == Caller::kPeer) return reply(to_answer(list_own_keys(access_, call.arguments)));
-  spawn(list_keys(access_, peers_, {std::string(kKeysCommand), call.arguments}),
-        [reply](Result<std::string> page) { reply(to_answer(std::move(page))); });
+void KeyService::list(const Call& call, const KeysCall::Request& request, const Respond<KeysCall>& respond) {
+  if (call.caller == Caller::kPeer) return respond(list_own_keys(access_, request));
+  spawn(list_keys(access_, peers_, request), respond);
 }
 
 }  // namespace kinfs::daemon

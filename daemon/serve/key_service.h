@@ -8,6 +8,7 @@
 
 #include "cluster/net/event_loop.h"
 #include "daemon/base/config.h"
+#include "daemon/base/key_calls.h"
 #include "daemon/host/host.h"
 #include "daemon/serve/http/message.h"
 #include "daemon/serve/kv/pace.h"
@@ -41,7 +42,7 @@ class KeyService : public Service {
   using LatestCertificate = Result<std::shared_ptr<const Certificate>>;
   void listen(const LatestCertificate& latest);
   void listen_again();
-  void list(const Call& call, const Reply& reply);
+  void list(const Call& call, const KeysCall::Request& request, const Respond<KeysCall>& respond);
 
   Host& access_;
   const HttpConfig config_;

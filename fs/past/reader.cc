@@ -6,6 +6,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/past/calls.h"
 #include "fs/rows/put_checks.h"
 
 namespace kinfs::fs {
@@ -116,16 +117,23 @@ void PastReader::tick() {
   std::erase_if(folders_, [now_ms = env_.mono_ms()](const auto& entry) { return entry.second.until_ms < now_ms; });
 }
 
-Task<Result<std::vector<std::string>>> PastReader::hosts() {
-  auto asking = ask_(pack(PastQuestion{}));
+template <class Call>
+Task<Result<typename Call::Response>> PastReader::call(PastQuestion question) {
+  auto asking = ask_(std::move(Call::encode_request(std::move(question)).front()));
   const auto answer = co_await asking;
-  auto out = answer.and_then(unpack<std::vector<std::string>>);
+  co_return answer.and_then(Call::decode_response);
+}
+
+Task<Result<std::vector<std::string>>> PastReader::hosts() {
+  auto asking = call<PastHostsCall>({});
+  auto out = co_await asking;
   if (out) out->insert(out->begin(), "");
   co_return out;
 }
 
-Task<Result<Bytes>> PastReader::ask_host(PastQuestion question) {
-  auto answer = co_await ask_(pack(question));
+template <class Call>
+Task<Result<typename Call::Response>> PastReader::ask_host(PastQuestion question) {
+  auto answer = co_await call<Call>(question);
   if (!answer && !question.host.empty()) unheard_[question.host] = ++mark_;
   co_return answer;
 }
@@ -133,8 +141,8 @@ Task<Result<Bytes>> PastReader::ask_host(PastQuestion question) {
 Task<Result<Unit>> PastReader::call_hosts() {
   auto all = co_await hosts();
   if (!all) co_return pass(std::move(all));
-  std::vector<Task<Result<Bytes>>> calls;
-  for (const auto& host : *all) calls.push_back(ask_host({.host = host}));
+  std::vector<Task<Result<PastHostsCall::Response>>> calls;
+  for (const auto& host : *all) calls.push_back(ask_host<PastHostsCall>({.host = host}));
   auto answers = co_await when_all(std::move(calls));
   for (auto& answer : answers) {
     if (!answer && answer.error().code != Errc::kUnavailable) co_return pass(std::move(answer));
@@ -166,10 +174,9 @@ Task<Result<Unit>> PastReader::read_live(DirectoryId id, PastFolder* folder) {
 }
 
 Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastFolder* folder) {
-  PastQuestion question{.verb = PastQuestion::Verb::kList, .host = host, .place = {id, ""}, .knows_gaps = true};
+  PastQuestion question{.host = host, .place = {id, ""}, .knows_gaps = true};
   for (;;) {
-    const auto answer = co_await ask_host(question);
-    auto page = answer.and_then(unpack<std::vector<PastVersion>>);
+    auto page = co_await ask_host<PastListCall>(question);
     if (!page && (host.empty() || page.error().code != Errc::kUnavailable)) co_return pass(std::move(page));
     if (!page || page->empty()) co_return Unit{};
     const bool is_last = page->back().fate == Fate::kBound;
@@ -303,9 +310,8 @@ Task<Result<Entry>> PastReader::whole(DirectoryId directory, PastVersion record)
       if (version.event == record.version.event) co_return decode_entry(version.value);
     }
   } else {
-    const PastQuestion question{PastQuestion::Verb::kRead, record.keeper, {directory, record.name}, record.stamp};
-    const auto answer = co_await ask_(pack(question));
-    auto read = answer.and_then(unpack<PastVersion>);
+    const PastQuestion question{.host = record.keeper, .place = {directory, record.name}, .stamp = record.stamp};
+    auto read = co_await call<PastReadCall>(question);
     if (read) co_return decode_entry(read->version.value);
     if (read.error().code != Errc::kNotFound && read.error().code != Errc::kUnavailable)
       co_return pass(std::move(read));
@@ -315,24 +321,16 @@ Task<Result<Entry>> PastReader::whole(DirectoryId directory, PastVersion record)
 }
 
 Task<Result<HistoryState>> PastReader::state(HistoryLimits limits, std::int64_t since_ns) {
-  const PastQuestion question{
-      .verb = PastQuestion::Verb::kState, .stamp = static_cast<std::uint64_t>(since_ns), .limits = limits};
-  const auto answer = co_await ask_(pack(question));
-  co_return answer.and_then(unpack<HistoryState>);
+  return call<PastStateCall>({.stamp = static_cast<std::uint64_t>(since_ns), .limits = limits});
 }
 
-Task<Result<std::vector<MassChange>>> PastReader::mass_changes() {
-  const PastQuestion question{PastQuestion::Verb::kMassChanges};
-  const auto answer = co_await ask_(pack(question));
-  co_return answer.and_then(unpack<std::vector<MassChange>>);
-}
+Task<Result<std::vector<MassChange>>> PastReader::mass_changes() { return call<PastMassChangesCall>({}); }
 
 Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
-  const PastQuestion question{.verb = PastQuestion::Verb::kNames, .place = {id, ""}};
-  const auto answer = co_await ask_(pack(question));
+  const PastQuestion question{.place = {id, ""}};
+  const auto names = co_await call<PastNamesCall>(question);
   std::vector<NamePlace> out;
-  if (const auto names = answer.and_then(unpack<std::vector<DirectoryName>>))
-    std::ranges::transform(*names, std::back_inserter(out), &DirectoryName::place);
+  if (names) std::ranges::transform(*names, std::back_inserter(out), &DirectoryName::place);
   co_return out;
 }
 
@@ -343,7 +341,7 @@ Task<Result<Unit>> PastReader::forget(std::vector<Forgetting> orders) {
   for (const auto& order : orders) left.emplace(pack(order), order);
   while (!left.empty()) {
     std::vector<RowChange> rows;
-    PastQuestion question{PastQuestion::Verb::kForget};
+    PastQuestion question;
     for (std::size_t bytes = 0; !left.empty() && rows.size() < kOrdersPerPut && bytes < kOrderBytesPerPut;
          left.erase(left.begin())) {
       bytes += left.begin()->first.size();
@@ -357,7 +355,7 @@ Task<Result<Unit>> PastReader::forget(std::vector<Forgetting> orders) {
     // The rows may take a while, and in a large cluster they go to their owners alone.
     for (const auto& host : *all) {
       question.host = host;
-      auto told = co_await ask_(pack(question));
+      auto told = co_await call<PastForgetCall>(question);
       if (!told && told.error().code != Errc::kUnavailable && told.error().code != Errc::kTimeout)
         co_return pass(std::move(told));
     }

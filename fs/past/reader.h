@@ -69,7 +69,11 @@ class PastReader {
     std::int64_t read_ns = 0, until_ms = 0;
   };
   Task<Result<std::vector<std::string>>> hosts();
-  Task<Result<Bytes>> ask_host(PastQuestion question);
+  /// Makes one of the calls of calls.h. ask_host() also notes a host that fails, for unheard().
+  template <class Call>
+  Task<Result<typename Call::Response>> call(PastQuestion question);
+  template <class Call>
+  Task<Result<typename Call::Response>> ask_host(PastQuestion question);
   /// A version that was saved over a linked file stems from the pointer. Returns facts that stem from the body's
   /// version of that time instead; `side` itself if there is none, or if it is not certain.
   Task<Result<Facts>> through_pointer(NamePlace place, Facts side, std::optional<Save> common);

@@ -60,6 +60,12 @@ class Session {
   const std::string& mount() const { return mount_; }
   /// Sends an AdminRequest (daemon/serve/admin.h) and returns the answer.
   Result<Json> admin(const std::string& command, std::vector<std::string> arguments = {});
+  /// Calls an endpoint (daemon/host/endpoint.h) of the daemon. Needs the socket.
+  template <class E>
+  Result<typename E::Response> ask(const typename E::Request& request) {
+    const auto send = [&](cluster::SocketClient& to) { return to.admin(E::kName, E::encode_request(request)); };
+    return call(send).and_then(E::decode_response);
+  }
   /// Asks again for two seconds while the daemon is busy: it may be saving a step of another change.
   Result<void> change_member(const cluster::ChangeMemberRequest& change);
 

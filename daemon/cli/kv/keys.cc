@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <algorithm>
 
+#include "daemon/base/key_calls.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/volume_lookup.h"
 
@@ -32,16 +33,12 @@ std::string with_doubled_backslashes(std::string_view key) {
 }
 
 Result<std::vector<Bytes>> all_keys(Session& session, const Volume& volume, const std::string& prefix) {
-  const auto decoded = [](const Json& text) { return from_base64(text.get<std::string>()).value_or(""); };
   std::vector<Bytes> keys;
-  for (Json page{{"partition", 0}}; page.contains("partition");) {
-    std::vector<std::string> arguments{volume.name, std::string(crdt::name_of(volume.type)), prefix,
-                                       page.at("partition").dump()};
-    if (page.contains("after")) arguments.push_back(decoded(page.at("after")));
-    auto next = session.admin("keys", std::move(arguments));
-    if (!next) return pass(std::move(next));
-    page = std::move(*next);
-    for (const auto& key : page.at("keys")) keys.push_back(decoded(key));
+  for (KeysCall::Request request{volume, prefix}; !request.from.is_end();) {
+    auto page = session.ask<KeysCall>(request);
+    if (!page) return pass(std::move(page));
+    std::ranges::move(page->keys, std::back_inserter(keys));
+    request.from = std::move(page->next);
   }
   std::ranges::sort(keys);
   return keys;

@@ -44,19 +44,20 @@ std::vector<std::string> PastPeers::names() const {
   return out;
 }
 
-void PastPeers::ask(const fs::PastQuestion& question, std::int64_t now_ms, Reply reply) {
+void PastPeers::ask(const fs::PastQuestion& question, std::int64_t now_ms, Respond<fs::AnyPastCall> reply) {
   for (const auto& [id, other] : others_) {
     if (other.peer.name == question.host && (other.peer.is_up || other.has_answered) && now_ms >= other.silent_until_ms)
-      return send(id, question, now_ms, std::move(reply));
+      return send<fs::AnyPastCall>(id, question, now_ms, std::move(reply));
   }
   reply(fail(Errc::kUnavailable, question.host + " does not answer"));
 }
 
-void PastPeers::send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply) {
-  auto done = [this, to, asked_ms = now_ms, reply = std::move(reply)](std::optional<Result<Bytes>> answer) {
+template <Endpoint E>
+void PastPeers::send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Respond<E> reply) {
+  auto done = [this, to, asked_ms = now_ms, reply = std::move(reply)](const auto& answer) {
     auto& other = others_[to];
     other.has_answered = answer.has_value();
-    if (answer) return reply(std::move(*answer));
+    if (answer) return reply(*answer);
     const auto& peer = other.peer;
     if (is_near_ && peer.is_near && peer.is_up && peer.heard_ms >= asked_ms + kRepeatMs)
       return reply(
@@ -64,7 +65,7 @@ void PastPeers::send(NodeId to, const fs::PastQuestion& question, std::int64_t n
     if (peer.is_up) other.silent_until_ms = asked_ms + kAnswerMs + kRepeatMs;
     reply(fail(Errc::kUnavailable, peer.name + " does not answer"));
   };
-  calls_.call(to, {fs::kPastCommand, {fs::pack(question)}}, kAnswerMs, std::move(done));
+  calls_.call<E>(to, question, kAnswerMs, std::move(done));
 }
 
 void PastPeers::tell_room(const PastRoom& room, std::int64_t now_ms) {
@@ -73,14 +74,14 @@ void PastPeers::tell_room(const PastRoom& room, std::int64_t now_ms) {
     if (other.told && is_much_the_same(room, *other.told)) continue;
     other.told = room;
     other.is_being_told = true;
-    send(id, room.as_question(), now_ms, [this, to = id, known_id = other.room_id](const Result<Bytes>& answer) {
+    const auto take = [this, to = id, known_id = other.room_id](const Result<fs::PastQuestion>& answer) {
       auto& asked = others_[to];
       asked.is_being_told = false;
-      const auto theirs = answer.and_then(fs::unpack<fs::PastQuestion>);
-      if (theirs && asked.room_id == known_id) asked.room = room_in(*theirs);
+      if (answer && asked.room_id == known_id) asked.room = room_in(*answer);
       if (!answer && (answer.error().code == Errc::kUnavailable || answer.error().code == Errc::kTimeout))
         asked.told.reset();
-    });
+    };
+    send<fs::PastRoomCall>(id, room.as_question(), now_ms, take);
   }
 }
 

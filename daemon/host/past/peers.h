@@ -7,7 +7,7 @@
 
 #include "daemon/host/past/pressure.h"
 #include "daemon/host/peer_calls.h"
-#include "fs/past/records.h"
+#include "fs/past/calls.h"
 
 namespace kinfs::daemon {
 
@@ -24,7 +24,6 @@ class PastPeers {
  public:
   static constexpr std::int64_t kRepeatMs = 3000;
   static constexpr std::int64_t kAnswerMs = 2 * kRepeatMs;  // less than a mount waits
-  using Reply = std::function<void(Result<Bytes>)>;
   explicit PastPeers(PeerCalls& calls) : calls_(calls) {}
 
   /// Sets all other members, and whether this host is near. Returns whether one has come back.
@@ -32,7 +31,7 @@ class PastPeers {
   std::vector<std::string> names() const;
   /// Calls `reply` once, perhaps at once. A host that is away gives kUnavailable. Between near hosts, one that sends
   /// other messages but no answer gives kTimeout.
-  void ask(const fs::PastQuestion& question, std::int64_t now_ms, Reply reply);
+  void ask(const fs::PastQuestion& question, std::int64_t now_ms, Respond<fs::AnyPastCall> reply);
 
   /// Tells this host's room to the hosts in reach that do not know it.
   void tell_room(const PastRoom& room, std::int64_t now_ms);
@@ -53,7 +52,8 @@ class PastPeers {
     bool is_being_told = false;
     bool has_answered = false;  // since it last counted as up: the answer of a host that is back precedes that news
   };
-  void send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Reply reply);
+  template <Endpoint E>
+  void send(NodeId to, const fs::PastQuestion& question, std::int64_t now_ms, Respond<E> reply);
 
   PeerCalls& calls_;
   std::map<NodeId, Other> others_;

@@ -10,8 +10,6 @@
 namespace kinfs::daemon {
 namespace {
 
-using PastVerb = fs::PastQuestion::Verb;
-
 constexpr std::int64_t kPastLookMs = 250;
 constexpr std::int64_t kSweepRetryMs = 10'000;
 constexpr std::size_t kPastPage = 256;
@@ -19,77 +17,79 @@ constexpr std::size_t kPastPage = 256;
 }  // namespace
 
 std::vector<Command> PastService::commands() {
-  const auto handler = std::bind_front(&PastService::serve, this);
-  return {{fs::kPastCommand, Access::kUsersAndPeers, handler, Command::When::kAtOnce}};
+  return {command_for<fs::AnyPastCall>(std::bind_front(&PastService::serve, this), Command::When::kAtOnce)};
 }
 
-void PastService::serve(const Call& call, const Reply& reply) {
-  if (call.arguments.size() != 1) return reply(Error{Errc::kInvalid, "past takes one question"});
-  const auto question = fs::unpack<fs::PastQuestion>(call.arguments.front());
-  if (!question) return reply(question.error());
-  if (call.caller == Caller::kPeer) return reply(to_answer(answer_peer(call, *question)));
-  if (question->host.empty()) return reply(to_answer(answer(*question)));
-  if (!may_send()) return reply(Error{Errc::kUnavailable, "other hosts are asked only from format level 2 on"});
-  peers_.ask(*question, env_.mono_ms(), [reply](Result<Bytes> result) { reply(to_answer(std::move(result))); });
+void PastService::serve(const Call& call, const fs::PastQuestion& question, const Respond<fs::AnyPastCall>& respond) {
+  if (call.caller == Caller::kPeer) return respond(answer_peer(call, question));
+  if (question.host.empty()) return respond(answer(question));
+  if (!may_send()) return respond(fail(Errc::kUnavailable, "other hosts are asked only from format level 2 on"));
+  peers_.ask(question, env_.mono_ms(), respond);
 }
 
 Result<Bytes> PastService::answer_peer(const Call& call, const fs::PastQuestion& question) {
   if (question.limits.changes()) return fail(Errc::kRefused, "each host sets the limits of its own history");
-  if (question.verb != PastVerb::kRoom) return answer(question);
-  return fs::pack(peers_.swap_rooms(call.peer, call.id, question, room_for_others()));
+  if (question.verb != fs::PastRoomCall::kVerb) return answer(question);
+  return fs::PastRoomCall::encode_response(peers_.swap_rooms(call.peer, call.id, question, room_for_others()));
 }
 
 Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
   for (const auto& order : question.orders) history_.learn_order(fs::pack(order));
   switch (question.verb) {
-    case PastVerb::kHosts:
+    case fs::PastHostsCall::kVerb:
       look_at_others();
-      return fs::pack(may_send() ? peers_.names() : std::vector<std::string>());
-    case PastVerb::kList:
-      return list(question);
-    case PastVerb::kMassChanges:
+      return fs::PastHostsCall::encode_response(may_send() ? peers_.names() : std::vector<std::string>());
+    case fs::PastListCall::kVerb:
+      return list(question).map(fs::PastListCall::encode_response);
+    case fs::PastMassChangesCall::kVerb:
       (void)history_.index();  // else the older ones can be told
       history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
-      return fs::pack(history_.mass_changes());
-    case PastVerb::kRead: {
-      auto found = history_.versions(question.place, question.stamp, 1, /*with_gaps=*/true);
-      if (!found) return pass(std::move(found));
-      if (found->empty() || found->front().stamp != question.stamp || found->front().is_gap())
-        return fail(Errc::kNotFound, "the version has left the history");
-      return fs::pack(found->front());
-    }
-    case PastVerb::kState: {
-      if (auto set = question.limits.changes() ? history_.set_limits(question.limits) : Result<void>(); !set)
-        return pass(std::move(set));
-      (void)history_.index();  // the limits can be shown and set without it
-      is_trimming_ = history_.trim(env_.wall_ns());
-      auto state = history_.state();
-      if (question.stamp != 0) state.recent_bytes = history_.recent_bytes();
-      return fs::pack(state);
-    }
-    case PastVerb::kForget:
-      return history_.obey_orders().map([] { return Bytes(); });
-    case PastVerb::kNames: {
+      return fs::PastMassChangesCall::encode_response(history_.mass_changes());
+    case fs::PastReadCall::kVerb:
+      return read(question).map(fs::PastReadCall::encode_response);
+    case fs::PastStateCall::kVerb:
+      return state(question).map(fs::PastStateCall::encode_response);
+    case fs::PastForgetCall::kVerb:
+      return history_.obey_orders().map([] { return fs::PastForgetCall::encode_response({}); });
+    case fs::PastNamesCall::kVerb: {
       std::vector<fs::DirectoryName> names;
       for (const auto& at : index_.names_of(question.place.first)) names.push_back({{at.directory, at.name}});
-      return fs::pack(names);
+      return fs::PastNamesCall::encode_response(names);
     }
     default:
       return fail(Errc::kUnsupported, "this question about the history is not known here; upgrade this host");
   }
 }
 
-Result<Bytes> PastService::list(const fs::PastQuestion& question) {
+Result<fs::PastVersion> PastService::read(const fs::PastQuestion& question) {
+  auto found = history_.versions(question.place, question.stamp, 1, /*with_gaps=*/true);
+  if (!found) return pass(std::move(found));
+  if (found->empty() || found->front().stamp != question.stamp || found->front().is_gap())
+    return fail(Errc::kNotFound, "the version has left the history");
+  return std::move(found->front());
+}
+
+Result<fs::HistoryState> PastService::state(const fs::PastQuestion& question) {
+  if (auto set = question.limits.changes() ? history_.set_limits(question.limits) : Result<void>(); !set)
+    return pass(std::move(set));
+  (void)history_.index();  // the limits can be shown and set without it
+  is_trimming_ = history_.trim(env_.wall_ns());
+  auto out = history_.state();
+  if (question.stamp != 0) out.recent_bytes = history_.recent_bytes();
+  return out;
+}
+
+Result<std::vector<fs::PastVersion>> PastService::list(const fs::PastQuestion& question) {
   auto page = history_.versions(question.place, question.stamp + 1, kPastPage, question.knows_gaps);
   if (!page) return pass(std::move(page));
   for (auto& record : *page) record.abridge();
   const auto known_ns = history_.table().sums().known_since_ns;
-  if (!page->empty() || !question.knows_gaps || known_ns == 0) return fs::pack(*page);
+  if (!page->empty() || !question.knows_gaps || known_ns == 0) return page;
   // A host that keeps only its share of the rows sees only the changes of some directories.
   const auto own = store_.scan(kVolumeHome, fs::partition_key(question.place.first), {}, {.rows = 1});
   if (node_.keeps_all_files() || (own && !own->rows.empty()))
     page->push_back({.fate = fs::Fate::kBound, .went_ns = known_ns});
-  return fs::pack(*page);
+  return page;
 }
 
 std::vector<fs::DirectoryName> PastService::way_to(fs::DirectoryId id) const {

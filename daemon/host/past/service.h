@@ -23,18 +23,20 @@ class PastService : public Service {
               const RowIndex& index, const Reader& store)
       : history_(history), node_(node), client_(client), env_(env), index_(index), store_(store), peers_(calls) {}
 
-  /// fs::kPastCommand; see PastPeers::ask for a question to another host.
+  /// The calls of fs/past/calls.h; see PastPeers::ask for a question to another host.
   std::vector<Command> commands() override;
   void tick() override;
   bool idle() const override { return !is_trimming_; }
 
  private:
-  void serve(const Call& call, const Reply& reply);
+  void serve(const Call& call, const fs::PastQuestion& question, const Respond<fs::AnyPastCall>& respond);
   Result<Bytes> answer_peer(const Call& call, const fs::PastQuestion& question);
   Result<Bytes> answer(const fs::PastQuestion& question);
   Task<Result<Bytes>> fetch_orders();
   Task<Result<Unit>> sweep_snapshots();
-  Result<Bytes> list(const fs::PastQuestion& question);
+  Result<std::vector<fs::PastVersion>> list(const fs::PastQuestion& question);
+  Result<fs::PastVersion> read(const fs::PastQuestion& question);
+  Result<fs::HistoryState> state(const fs::PastQuestion& question);
   std::vector<fs::DirectoryName> way_to(fs::DirectoryId id) const;
   void look_at_others();
   bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }

@@ -118,11 +118,10 @@ Task<HttpResponse> HttpApi::serve_list(const HttpRequest& request) {
   while (page->wants_more()) {
     const auto turn = co_await pace_.turn(kMaxValueBytes, until_ms);  // lists give way to files, as large values do
     if (!turn) co_return refusal(turn.error());
-    cluster::AdminRequest command{std::string(kKeysCommand), page->next_arguments()};
-    auto answer = pace_.charge([&] { return list_own_keys(access_, command.arguments); });
-    if (!answer) answer = co_await list_keys(access_, peers_, std::move(command));
+    auto answer = pace_.charge([&] { return list_own_keys(access_, page->next_request()); });
+    if (!answer) answer = co_await list_keys(access_, peers_, page->next_request());
     if (!answer) co_return refusal({Errc::kUnavailable, answer.error().text});
-    if (const auto taken = page->take(*answer); !taken) co_return refusal(taken.error());
+    page->take(std::move(*answer));
   }
   co_return pace_.charge([&] { return page->response(); });
 }
@@ -147,8 +146,7 @@ std::string HttpApi::layout_name() const { return fmt::format("{}-{:x}", node_.l
 
 Task<Unit> HttpApi::learn_url(NodeId host, std::map<NodeId, std::string>& urls) {
   constexpr std::uint32_t kUrlMs = 500;
-  cluster::AdminRequest command{std::string(kHttpUrlCommand), {}};
-  auto url = co_await ask_peer(peers_, node_, host, std::move(command), kUrlMs);
+  auto url = co_await ask_peer<HttpUrlCall>(peers_, node_, host, {}, kUrlMs);
   if (url) urls[host] = std::move(*url);
   co_return Unit{};
 }

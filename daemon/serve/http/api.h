@@ -10,8 +10,6 @@
 
 namespace kinfs::daemon {
 
-/// Asks another daemon for its http_url_of().
-inline constexpr std::string_view kHttpUrlCommand = "http-url";
 /// Returns the URL at which programs reach this host; empty if it serves no HTTP.
 std::string http_url_of(const Config& config);
 

@@ -27,7 +27,7 @@ std::string swap_url_digits(std::string text) {
 
 Result<KeyPage> KeyPage::begin(Volume volume, std::string_view query) {
   KeyPage out;
-  out.volume_ = std::move(volume);
+  out.next_.volume = std::move(volume);
   Bytes position;
   while (!query.empty()) {
     auto rest = take_until(query, '&');
@@ -37,7 +37,7 @@ Result<KeyPage> KeyPage::begin(Volume volume, std::string_view query) {
     auto value = percent_decoded(encoded, name);
     if (!value) return pass(std::move(value));
     if (name == "prefix") {
-      out.prefix_ = std::move(*value);
+      out.next_.prefix = std::move(*value);
     } else if (name == "page") {
       position = std::move(*value);
     } else if (name == "limit") {
@@ -56,10 +56,10 @@ Result<KeyPage> KeyPage::begin(Volume volume, std::string_view query) {
 Result<void> KeyPage::go_to(std::string_view position) {
   const auto key = from_base64(swap_url_digits(std::string(position.substr(1))));
   const auto partition = parse_decimal(position).value_or(-1);
-  if (position.starts_with('.') && key && key->starts_with(prefix_)) {
+  if (position.starts_with('.') && key && key->starts_with(next_.prefix)) {
     go_after(*key);
   } else if (partition >= 0 && partition < kPartitions) {
-    partition_ = static_cast<std::uint16_t>(partition);
+    next_.from.partition = static_cast<std::uint16_t>(partition);
   } else {
     return fail(Errc::kInvalid, "page must be the value of 'next' in the last page, with the same prefix");
   }
@@ -67,44 +67,30 @@ Result<void> KeyPage::go_to(std::string_view position) {
 }
 
 void KeyPage::go_after(Bytes key) {
-  const auto row = row_key_of(volume_, key);
-  partition_ = partition_of(row.volume, row.partition_key);
-  after_ = std::move(key);
+  const auto row = row_key_of(next_.volume, key);
+  next_.from.partition = partition_of(row.volume, row.partition_key);
+  next_.from.after = std::move(key);
 }
 
 bool KeyPage::wants_more() const {
-  return partition_ < kPartitions && keys_.size() < limit_ && answers_ < kMostAnswersOfPage;
+  return !next_.from.is_end() && keys_.size() < limit_ && answers_ < kMostAnswersOfPage;
 }
 
-std::vector<std::string> KeyPage::next_arguments() const {
-  std::vector<std::string> out{volume_.name, std::string(crdt::name_of(volume_.type)), prefix_,
-                               std::to_string(partition_)};
-  if (after_) out.push_back(*after_);
-  return out;
-}
-
-Result<void> KeyPage::take(const std::string& answer) {
-  const auto decoded = [](const nlohmann::json& text) { return from_base64(text.get<std::string>()).value_or(""); };
+void KeyPage::take(KeysCall::Response answer) {
   ++answers_;
-  try {
-    const auto page = nlohmann::json::parse(answer);
-    for (const auto& key : page.at("keys")) keys_.push_back(decoded(key));
-    partition_ = page.value("partition", std::uint16_t{kPartitions});
-    after_ = page.contains("after") ? std::optional(decoded(page.at("after"))) : std::nullopt;
-  } catch (const nlohmann::json::exception& error) {
-    return fail(Errc::kInternal, fmt::format("another host has sent a malformed list of keys: {}", error.what()));
-  }
-  if (keys_.size() <= limit_) return {};
+  std::ranges::move(answer.keys, std::back_inserter(keys_));
+  next_.from = std::move(answer.next);
+  if (keys_.size() <= limit_) return;
   keys_.resize(limit_);
   go_after(keys_.back());
-  return {};
 }
 
 HttpResponse KeyPage::response() const {
   nlohmann::json body{{"keys", keys_}, {"keys_base64", nlohmann::json::array()}};
   for (const auto& key : keys_) body["keys_base64"].push_back(to_base64(key));
-  if (partition_ < kPartitions)
-    body["next"] = after_ ? "." + swap_url_digits(to_base64(*after_)) : std::to_string(partition_);
+  if (!next_.from.is_end())
+    body["next"] =
+        next_.from.after ? "." + swap_url_digits(to_base64(*next_.from.after)) : std::to_string(next_.from.partition);
   HttpResponse out{200, body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
   out.headers.emplace_back("Cache-Control", "no-store");
   return out;

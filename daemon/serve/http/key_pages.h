@@ -1,12 +1,11 @@
 // Reads a request for /v1/VOLUME, and gathers one page of its keys; see kinfs-http(7). No I/O.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
+#include "daemon/base/key_calls.h"
 #include "daemon/serve/http/message.h"
-#include "storage/model/volumes.h"
 
 namespace kinfs::daemon {
 
@@ -16,10 +15,9 @@ class KeyPage {
   static Result<KeyPage> begin(Volume volume, std::string_view query);
 
   bool wants_more() const;
-  /// Returns the arguments of the next kKeysCommand (kv/key_list.h).
-  std::vector<std::string> next_arguments() const;
-  /// Takes the answer to that command. Fails with kInternal if it is malformed.
-  Result<void> take(const std::string& answer);
+  const KeysCall::Request& next_request() const { return next_; }
+  /// Takes the response to that request.
+  void take(KeysCall::Response answer);
   HttpResponse response() const;
 
  private:
@@ -27,11 +25,8 @@ class KeyPage {
   Result<void> go_to(std::string_view position);
   void go_after(Bytes key);
 
-  Volume volume_;
-  Bytes prefix_;
+  KeysCall::Request next_;
   std::size_t limit_ = kMostKeys;
-  std::uint16_t partition_ = 0;  // kPartitions: the list has ended
-  std::optional<Bytes> after_;
   std::vector<Bytes> keys_;
   int answers_ = 0;
 };

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "daemon/base/key_calls.h"
 #include "sim/mem_store.h"
 #include "still_platform.h"
 
@@ -98,7 +99,7 @@ TEST_F(HostTest, ClosingEndsComputationsAndCalls) {
   int ended = 0;
   const auto note = [&ended](const Result<Bytes>& result) { ended += result ? 0 : 1; };
   spawn(host.compute([] { return Bytes(); }), note);
-  spawn(ask_peer(host.peers(), host.node(), NodeId{2}, {"peers"}, 1000), note);
+  spawn(ask_peer<HttpUrlCall>(host.peers(), host.node(), NodeId{2}, {}, 1000), note);
   EXPECT_EQ(ended, 0);
   host.close();
   EXPECT_EQ(ended, 2);
