@@ -13,22 +13,24 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
             host/tree/conflict_care.cc host/tree/conflict_index.cc host/tree/local_holders.cc host/tree/tree_care.cc
             host/past/mass_changes.cc host/past/pressure.cc host/checkpoint.cc host/seeding.cc host/tree/row_index.cc
             host/past/shared_blocks.cc)
+target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/attention.cc host/status/clocks.cc
+               host/status/levels.cc host/status/node_status.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog)
 
 add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server.cc serve/local_node.cc
-            serve/loop_platform.cc host/tree/pin_keeper.cc serve/attention.cc serve/clocks.cc base/config.cc
+            serve/loop_platform.cc host/tree/pin_keeper.cc base/config.cc
             base/exit_code.cc host/tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/rebuild.cc
-            serve/notify.cc host/tree/pins.cc join/reception.cc serve/run_file.cc serve/space.cc serve/host_log.cc
-            base/numbers.cc serve/levels.cc host/tree/folder_trail.cc)
+            serve/notify.cc host/tree/pins.cc join/reception.cc serve/run_file.cc serve/host_log.cc
+            base/numbers.cc host/tree/folder_trail.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon
   PUBLIC kinfs_host kinfs_cluster Threads::Threads
   PRIVATE spdlog::spdlog nlohmann_json::nlohmann_json tomlplusplus::tomlplusplus PkgConfig::SYSTEMD)
 target_sources(kinfs_daemon PRIVATE serve/first_members.cc serve/line.cc serve/rate_limit.cc
                serve/metrics.cc find/address_book.cc find/beacon.cc find/peer_finder.cc serve/scrub_place.cc)
-target_sources(kinfs_daemon PRIVATE base/key_calls.cc)
+target_sources(kinfs_daemon PRIVATE base/key_calls.cc base/status_json.cc)
 target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS PUBLIC kinfs_rocks_store)
 
 # Keys and tokens, as the daemon and the command line both see them.

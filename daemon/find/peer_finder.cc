@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/net/names.h"
+#include "daemon/base/status.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
@@ -62,6 +63,17 @@ PeerFinder::PeerFinder(cluster::EventLoop& loop, const Config& config, Host& hos
 
 std::vector<Command> PeerFinder::commands() {
   return {command_for<AddressesCall>(std::bind_front(&PeerFinder::answer, this), Command::When::kAtOnce)};
+}
+
+void PeerFinder::report(Status& status) const {
+  const auto all = host_.node().peers();
+  for (const auto& peer : all) {
+    const auto shown = std::ranges::find(status.hosts, to_hex(peer.member.public_key), &Status::Host::public_key);
+    if (shown != status.hosts.end()) shown->reached_at = transport_.ends_of(peer.member.node).dialled;
+  }
+  const auto answers = [](const Status::Host& other) { return !other.is_self && other.is_up(); };
+  if (reached_ms_ != 0 && !all.empty() && std::ranges::none_of(status.hosts, answers))
+    status.alone_since = utc_time(reached_ms_);
 }
 
 void PeerFinder::tick() {

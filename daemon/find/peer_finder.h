@@ -37,15 +37,11 @@ class PeerFinder : public Service {
              Platform& platform, std::function<bool()> is_paused);
 
   std::vector<Command> commands() override;
+  /// Tells where and when other hosts were reached. After a crash, the time may be up to an hour too early.
+  void report(Status& status) const override;
   void tick() override;
   std::int64_t tick_ms() const override { return 250; }
   void close() override;
-
-  /// Returns when another member last answered, in ms since 1970; 0 if that is not known. After a crash, it may be up
-  /// to an hour too early.
-  std::int64_t reached_ms() const { return reached_ms_; }
-  /// Returns the address at which this host dials `node`, if a connection stands there.
-  std::optional<std::string> reached_at(NodeId node) const { return transport_.ends_of(node).dialled; }
 
  private:
   /// Pauses that double while nothing changes.

@@ -10,6 +10,7 @@
 #include "daemon/host/past/service.h"
 #include "daemon/host/rows_before.h"
 #include "daemon/host/seeding.h"
+#include "daemon/host/status/node_status.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/tree_care.h"
@@ -217,6 +218,13 @@ std::int64_t Host::next_tick_ms() const {
     if (due_ms < next_ms && !service->idle()) next_ms = due_ms;
   }
   return next_ms;
+}
+
+Status Host::status() const {
+  auto out = node_status(node_, config_.name, store_.usage(), runner_.failed_saves(), platform_.now());
+  for (const auto& one : services_) one.service->report(out);
+  std::ranges::stable_sort(out.problems, is_listed_before);
+  return out;
 }
 
 bool Host::idle() const {

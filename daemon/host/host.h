@@ -93,7 +93,8 @@ class Host final : public NodeAccess {
   History& history() { return *history_; }
   NameFeed& feed() { return *feed_; }
 
-  const FailedSaves& failed_saves() const { return runner_.failed_saves(); }
+  /// Gathers the reports of the node and all services. Has no effects, so a node at rest may take a dead host for up.
+  Status status() const;
   /// Whether no service has work to do.
   bool idle() const;
 

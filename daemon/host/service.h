@@ -11,11 +11,16 @@
 
 namespace kinfs::daemon {
 
+struct Status;
+
 class Service {
  public:
   virtual ~Service() = default;
   /// Returns the service's rows of the table of commands. The host asks once.
   virtual std::vector<Command> commands() { return {}; }
+  /// Adds the service's part and its problems to a status that has those of the node. It must not wait, or wake the
+  /// node. Silence means that all is well, so a service that cannot tell adds a problem of the kind kCannotTell.
+  virtual void report(Status& /*status*/) const {}
 
   // The node is in the middle of its effects during these three, so they must make no request.
   /// The store is about to take `batch`, and may refuse it.

@@ -2,8 +2,7 @@
 // the command line.
 //
 // Commands and their arguments (AdminRequest); every answer is one JSON object:
-//   status                    {safe, hosts[{name,address,state,last_seen,full}], under_replicated, hints, conflicts,
-//                             tasks[], disk{...}, node{...}, quorum{n,r,w}, cut[], degraded_puts, overload{...}, ...}
+//   status                    Host::status(), as daemon/base/status_json.h writes it
 //   public-status             the same without names of files; mounts pass it on to any user
 //   ring                      {partitions, layout{number,hash}, hosts[{name,first,owned}]}
 //   ring VOLUME HEX           the same with key{volume,partition,owners[]}; VOLUME is a number, HEX the partition key
@@ -44,18 +43,13 @@
 #include "cluster/core/node.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
-#include "daemon/host/runner.h"
 #include "daemon/host/tree/pin_keeper.h"
 #include "daemon/host/tree/pins.h"
 #include "daemon/join/reception.h"
-#include "daemon/serve/key_service.h"
 #include "daemon/serve/line.h"
 #include "storage/disk/store.h"
 
 namespace kinfs::daemon {
-
-class History;
-class PeerFinder;
 
 /// Lends events to runs of the command line. Each run writes one row, once.
 ///
@@ -116,17 +110,15 @@ class Admin : public Service {
  public:
   /// `reception` is null where the configuration lists the hosts.
   Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
-        CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<FailedSaves()> failed_saves,
-        Reception::Invite invite, Reception* reception = nullptr, const KeyService* key_service = nullptr);
-  /// Makes the status tell of the history.
-  void show(const History& history) { history_ = &history; }
-  /// Makes it tell where and when other hosts were reached.
-  void show(const PeerFinder& finder) { finder_ = &finder; }
+        CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status,
+        Reception::Invite invite, Reception* reception = nullptr);
 
   std::vector<Command> commands() override;
-  Result<std::string> status() const;
+  /// Tells of the configuration, the data directory and the sockets.
+  void report(Status& status) const override;
 
  private:
+  std::string shown_status(bool with_paths) const;
   Result<std::string> set_line(const std::vector<std::string>& arguments);
   Result<std::string> ring(const std::vector<std::string>& arguments) const;
   Result<std::string> counters() const;
@@ -153,17 +145,14 @@ class Admin : public Service {
   const Config& config_;
   cluster::Node& node_;
   const Store& store_;
-  const History* history_ = nullptr;
-  const PeerFinder* finder_ = nullptr;
   Pins& pins_;
   PinKeeper& pin_keeper_;
   CutSwitch transport_;
   NodeId self_;
   cluster::KeyPair client_keys_;
-  std::function<FailedSaves()> failed_saves_;
+  std::function<Status()> host_status_;
   Reception::Invite invite_;
   Reception* reception_;
-  const KeyService* key_service_;
   IdentityPool identities_;
   std::int64_t started_ms_;
 };

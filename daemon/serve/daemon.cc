@@ -26,6 +26,7 @@
 #include "cluster/net/zmq_transport.h"
 #include "daemon/find/peer_finder.h"
 #include "daemon/host/host.h"
+#include "daemon/host/status/levels.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/local_holders.h"
 #include "daemon/host/tree/pin_keeper.h"
@@ -37,7 +38,6 @@
 #include "daemon/serve/first_members.h"
 #include "daemon/serve/host_log.h"
 #include "daemon/serve/key_service.h"
-#include "daemon/serve/levels.h"
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/loop_platform.h"
 #include "daemon/serve/metrics.h"
@@ -104,11 +104,9 @@ struct Daemon::Impl {
   std::optional<Pins> pins;
   std::optional<LoopPlatform> platform;
   std::optional<Host> host;
-  cluster::Node* node = nullptr;  // these five are parts of the host
-  KeyService* key_service = nullptr;
+  cluster::Node* node = nullptr;  // these three are parts of the host
   PinKeeper* pin_keeper = nullptr;
   LocalHolders* local_holders = nullptr;
-  Admin* admin = nullptr;
   std::unique_ptr<LocalNode> local;                             // null until it is needed
   std::optional<std::pair<Error, std::int64_t>> local_failure;  // why it could not be opened, and when
   std::unique_ptr<Reception> reception;
@@ -273,14 +271,14 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
     reception = std::move(*opened);
   }
   enforce_bans();
-  admin = &host->add<Admin>(
+  host->add<Admin>(
       config, *node, *store, *pins, *pin_keeper,
       CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
                 [this]() -> const std::set<NodeId>& { return transport->cut(); },
                 [this]() -> const cluster::TransportCounters& { return transport->counters(); },
                 [this]() -> const cluster::UnixServerCounters& { return transport->client_counters(); },
                 [this]() -> const cluster::UnixServerCounters& { return server->counters(); }, &*line},
-      keys, run_file->name(), [this] { return host->failed_saves(); },
+      keys, run_file->name(), [this] { return host->status(); },
       [this](std::uint64_t seconds) -> Result<Reception::Invited> {
         if (reception) return reception->invite(seconds);
         // The text does not advise to add the host to the configuration: new hosts are empty, and if they are the
@@ -292,9 +290,8 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
                 "join, copy the files to another place, stop kinfsd, move {} away, and run `kinfs init`",
                 config.data_dir));
       },
-      reception.get(), key_service);
-  admin->show(host->history());
-  admin->show(host->add<PeerFinder>(loop, config, *host, *transport, *platform, [this] { return line->is_paused(); }));
+      reception.get());
+  host->add<PeerFinder>(loop, config, *host, *transport, *platform, [this] { return line->is_paused(); });
   auto listening = cluster::UnixServer::open(loop, config.socket, by(Caller::kUser), hlc, limits);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
@@ -372,7 +369,7 @@ void Daemon::Impl::add_services() {
   const auto count = [this](std::string_view method, unsigned status, std::int64_t took_us) {
     if (metrics) metrics->count_http(method, status, took_us);
   };
-  key_service = &host->add<KeyService>(loop, *host, config, run_file->name(), count);
+  host->add<KeyService>(loop, *host, config, run_file->name(), count);
   pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
   pin_keeper->pins_changed();
   host->add<ScrubPlace>(*node, *platform, config.data_dir);
@@ -380,9 +377,8 @@ void Daemon::Impl::add_services() {
 
 void Daemon::Impl::start_metrics() {
   if (config.metrics_listen.empty()) return;
-  metrics.emplace(
-      loop, config.metrics_listen,
-      Metrics::Sources{[this] { return to_answer(admin->status()); }, [this] { return host->conflicts().count(); }});
+  metrics.emplace(loop, config.metrics_listen,
+                  Metrics::Sources{[this] { return host->status(); }, [this] { return host->conflicts().count(); }});
   metrics->listen();
   loop.every(kReopenAgainMs, [this] { metrics->listen(); });
 }

@@ -2,6 +2,7 @@
 
 #include <spdlog/spdlog.h>
 
+#include "daemon/base/status.h"
 #include "daemon/serve/http/api.h"
 #include "daemon/serve/http/tls.h"
 #include "daemon/serve/kv/key_list.h"
@@ -60,6 +61,14 @@ std::vector<Command> KeyService::commands() {
     respond(server_ && server_->is_listening() ? url_ : "");
   };
   return {command_for<KeysCall>(std::bind_front(&KeyService::list, this)), command_for<HttpUrlCall>(url)};
+}
+
+void KeyService::report(Status& status) const {
+  if (url_.empty()) return;
+  status.http = url_;
+  if (trouble_.empty()) return;
+  status.problems.push_back(
+      {Problem::Kind::kHttp, status.node.name, trouble_, "check [http] in the configuration, and its files"});
 }
 
 void KeyService::list(const Call& call, const KeysCall::Request& request, const Respond<KeysCall>& respond) {

@@ -27,16 +27,12 @@ class KeyService : public Service {
   ~KeyService() override;
 
   std::vector<Command> commands() override;
+  void report(Status& status) const override;
   void saved(const Batch& batch) override;
   void tick() override { pace_.tick(); }
   std::int64_t tick_ms() const override { return 10; }
   bool idle() const override { return pace_.idle(); }
   void close() override { pace_.close(); }
-
-  /// Empty if HTTP is turned off.
-  const std::string& url() const { return url_; }
-  /// The reason why HTTP is not served, or with an outdated certificate; else empty.
-  const std::string& trouble() const { return trouble_; }
 
  private:
   using LatestCertificate = Result<std::shared_ptr<const Certificate>>;
@@ -46,14 +42,14 @@ class KeyService : public Service {
 
   Host& access_;
   const HttpConfig config_;
-  const std::string url_;
+  const std::string url_;  // empty if HTTP is turned off
   PeerCalls& peers_;
   KeyPace pace_{access_.node()};
   std::unique_ptr<HttpApi> api_;
   std::unique_ptr<HttpServer> server_;
   std::shared_ptr<const Certificate> certificate_;  // the latest good one; null without TLS
   bool is_reading_ = false;
-  std::string trouble_;
+  std::string trouble_;  // why HTTP is not served, or with an outdated certificate
 };
 
 }  // namespace kinfs::daemon

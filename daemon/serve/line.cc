@@ -1,9 +1,8 @@
 #include "daemon/serve/line.h"
 
-#include <fmt/chrono.h>
+#include <fmt/format.h>
 #include <spdlog/spdlog.h>
 #include <iterator>
-#include <nlohmann/json.hpp>
 #include <sstream>
 
 #include "cluster/net/event_loop.h"
@@ -83,16 +82,14 @@ Result<void> Line::set(const std::vector<std::string>& words) {
   return {};
 }
 
-nlohmann::ordered_json Line::state() const {
-  nlohmann::ordered_json out{{"paused", is_paused_}, {"paused_until", nullptr}};
-  if (const std::time_t until_s = settings_.at("pause"); is_paused_ && until_s > 0) {
-    out["paused_until"] = fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(until_s));
-  }
-  for (const std::string way : {"send", "receive"}) {
-    auto& limit = out[way + "_limit"];
-    if (settings_.at(way) != 0) limit = settings_.at(way);
-  }
-  return out;
+void Line::report(Status& status) const {
+  status.line = Status::Line{.paused = is_paused_};
+  if (const auto rate = settings_.at("send"); rate != 0) status.line->send_limit = rate;
+  if (const auto rate = settings_.at("receive"); rate != 0) status.line->receive_limit = rate;
+  if (!is_paused_) return;
+  if (const auto until_s = settings_.at("pause"); until_s > 0) status.line->paused_until = utc_time(until_s * 1000);
+  status.problems.push_back({Problem::Kind::kPaused, status.node.name, "this host is paused; `kinfs resume` ends that",
+                             "run `kinfs resume`"});
 }
 
 }  // namespace kinfs::daemon

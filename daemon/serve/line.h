@@ -8,10 +8,10 @@
 #pragma once
 
 #include <map>
-#include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <vector>
 
+#include "daemon/base/status.h"
 #include "daemon/serve/rate_limit.h"
 
 namespace kinfs::daemon {
@@ -38,8 +38,8 @@ class Line {
   /// for no end. 0 turns each off. Returns once they are on disk. Fails with kInvalid, and then changes nothing; or
   /// with kIo, and then they hold until the daemon ends.
   Result<void> set(const std::vector<std::string>& words);
-  /// Returns {paused, paused_until, send_limit, receive_limit}.
-  nlohmann::ordered_json state() const;
+  /// Sets the pause and the limits in Status::line. A pause is a problem.
+  void report(Status& status) const;
 
  private:
   Result<void> take_settings(const std::vector<std::string>& words);

@@ -11,7 +11,6 @@
 #include <array>
 #include <atomic>
 #include <future>
-#include <nlohmann/json.hpp>
 #include <thread>
 
 #include "cluster/wire/hop.h"
@@ -30,33 +29,6 @@ constexpr unsigned kScrapeSendTimeoutS = 3;
 constexpr std::array kRequestKinds{"get", "scan", "put", "get_block", "put_block", "sync", "http_read", "http_write"};
 constexpr std::size_t kHttpRead = 6, kHttpWrite = 7;
 
-struct StatusMetric {
-  const char* name;
-  const char* pointer;  // into the status; a list stands for its length
-  const char* help;
-};
-constexpr StatusMetric kStatusMetrics[] = {
-    {"safe", "/safe", "1 if the daemon has nothing that needs attention."},
-    {"degraded_writes_total", "/degraded_puts", "Writes that fewer hosts than usual have confirmed."},
-    {"degraded_reads_total", "/degraded_reads", "Reads that fewer hosts than usual have answered."},
-    {"hints", "/hints", "Rows and blocks that this host keeps for other hosts."},
-    {"unsent_changes", "/only_here", "Rows and blocks that this roaming host has not handed over."},
-    {"missing_blocks", "/scrub/beyond_repair",
-     "Damaged or missing blocks and rows that no other host has replaced yet."},
-    {"lost_file_parts", "/scrub/lost_parts", "Parts of files that were found on no host."},
-    {"refilling_blocks", "/database/lacks_blocks", "1 while a new disk may still lack blocks."},
-    {"files_not_here", "/own_copy/files_not_here", "Large files for which this roaming host has no room."},
-    {"damaged_total", "/scrub/damaged", "Rows and blocks that were found damaged."},
-    {"failed_saves_total", "/failed_saves", "Writes that the disk did not take."},
-    {"disk_size_bytes", "/disk/total", "The size of the disk with the data directory."},
-    {"disk_free_bytes", "/disk/free", "The free space on that disk."},
-    {"block_bytes", "/disk/block_bytes", "The space that large files take on this host."},
-    {"paused", "/line/paused", "1 while this host is paused."},
-    {"sent_bytes_total", "/line/bytes_sent", "Bytes sent to other hosts."},
-    {"received_bytes_total", "/line/bytes_received", "Bytes received from other hosts."},
-    {"uptime_seconds", "/uptime_s", "The time for which the daemon has run."},
-};
-
 MetricFamily family_of(const std::string& name, const char* help) {
   return {"kinfs_" + name, help, name.ends_with("_total") ? MetricType::Counter : MetricType::Gauge, {}};
 }
@@ -67,22 +39,37 @@ void add_sample(MetricFamily& family, double value, std::vector<prometheus::Clie
   sample.label = std::move(labels);
 }
 
-void add_status(const nlohmann::ordered_json& status, Families& out) {
-  for (const auto& [name, pointer, help] : kStatusMetrics) {
-    const auto& value = status.at(nlohmann::ordered_json::json_pointer(pointer));
-    const auto number = value.is_array()     ? value.size()
-                        : value.is_boolean() ? value.get<bool>()
-                                             : value.get<std::uint64_t>();
+void add_status(const Status& status, Families& out) {
+  const auto add = [&out](const char* name, std::uint64_t number, const char* help) {
     add_sample(out.emplace_back(family_of(name, help)), static_cast<double>(number));
-  }
+  };
+  const auto line = status.line.value_or(Status::Line{});
+  add("safe", status.is_safe(), "1 if the daemon has nothing that needs attention.");
+  add("degraded_writes_total", status.degraded_puts, "Writes that fewer hosts than usual have confirmed.");
+  add("degraded_reads_total", status.degraded_reads, "Reads that fewer hosts than usual have answered.");
+  add("hints", status.hints, "Rows and blocks that this host keeps for other hosts.");
+  add("unsent_changes", status.only_here, "Rows and blocks that this roaming host has not handed over.");
+  add("missing_blocks", status.scrub.beyond_repair,
+      "Damaged or missing blocks and rows that no other host has replaced yet.");
+  add("lost_file_parts", status.scrub.lost_parts.size(), "Parts of files that were found on no host.");
+  add("refilling_blocks", status.database.lacks_blocks, "1 while a new disk may still lack blocks.");
+  add("files_not_here", status.own_copy.files_not_here, "Large files for which this roaming host has no room.");
+  add("damaged_total", status.scrub.damaged, "Rows and blocks that were found damaged.");
+  add("failed_saves_total", status.failed_saves, "Writes that the disk did not take.");
+  add("disk_size_bytes", status.disk.total, "The size of the disk with the data directory.");
+  add("disk_free_bytes", status.disk.free, "The free space on that disk.");
+  add("block_bytes", status.disk.block_bytes, "The space that large files take on this host.");
+  add("paused", line.paused, "1 while this host is paused.");
+  add("sent_bytes_total", line.bytes_sent, "Bytes sent to other hosts.");
+  add("received_bytes_total", line.bytes_received, "Bytes received from other hosts.");
+  add("uptime_seconds", status.uptime_s, "The time for which the daemon has run.");
   out.push_back(family_of("host_up", "1 if this host reaches that one."));
-  for (const auto& host : status.at("hosts")) {
-    add_sample(out.back(), host.at("state") == "up" ? 1 : 0,
-               {{"host", host.value("name", "")}, {"kind", host.value("roaming", false) ? "roaming" : "near"}});
+  for (const auto& host : status.hosts) {
+    add_sample(out.back(), host.is_up() ? 1 : 0, {{"host", host.name}, {"kind", host.roaming ? "roaming" : "near"}});
   }
   out.push_back(family_of("kept_bytes", "The space that stays in use until an absent host is back."));
-  for (const auto& kept : status.at("space").at("kept")) {
-    add_sample(out.back(), kept.value("bytes", 0.0), {{"host", kept.value("host", "")}});
+  for (const auto& kept : status.space.kept) {
+    add_sample(out.back(), static_cast<double>(kept.bytes), {{"host", kept.host}});
   }
 }
 
@@ -219,13 +206,7 @@ Families Metrics::Values::gather() const {
     add_sample(out.emplace_back(family_of("conflicts", "Conflicts that wait for a decision.")),
                static_cast<double>(*conflicts));
   }
-  try {
-    const auto answer = sources.status();
-    const auto& [text] = std::get<cluster::AdminAnswer>(answer);
-    add_status(nlohmann::ordered_json::parse(text), out);
-  } catch (const std::exception& error) {
-    spdlog::error("some metrics are missing: {}", error.what());
-  }
+  add_status(sources.status(), out);
   return out;
 }
 

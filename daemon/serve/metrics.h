@@ -13,13 +13,14 @@
 
 #include "cluster/core/message.h"
 #include "cluster/net/event_loop.h"
+#include "daemon/base/status.h"
 
 namespace kinfs::daemon {
 
 class Metrics {
  public:
   struct Sources {
-    std::function<cluster::Answer()> status;
+    std::function<Status()> status;
     std::function<std::optional<std::size_t>()> conflicts;  // nullopt: not known here
   };
   /// `address` is HOST:PORT. The loop must outlive this object.

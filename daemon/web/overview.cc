@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "daemon/base/status_json.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 
@@ -41,9 +43,10 @@ void add_other_volumes(Session& daemon, Json& volumes) {
 
 Json pins_for_page(Session& daemon, const std::vector<ShownTree>& trees) {
   Json out = Json::array();
-  const auto copy = daemon.admin("status").value_or(Json::object()).value("own_copy", Json::object());
-  for (const auto& pin : copy.value("pins", Json::array())) {
-    const auto pinned = fs::split_volume(pin.value("path", ""));
+  const auto status = daemon.status();
+  if (!status) return out;
+  for (const auto& pin : status->own_copy.pins) {
+    const auto pinned = fs::split_volume(pin.path);
     for (const auto& tree : trees) {
       const auto mount = mount_of(tree), path = mount + (pinned.below == "/" ? "" : pinned.below);
       if (volume_at(mount) == pinned.volume && tree.contains(path)) out.push_back(tree.for_page(path));
@@ -77,18 +80,16 @@ Result<Json> PageOverview::now() {
   const auto mount = mount_above(tree.top);
   if (!mount) return fail(Errc::kUnavailable, printable(tree.top) + " is not mounted any more; mount it again");
   auto session = Session::through_mount(tree.top);
-  auto status = session.admin("status");
-  if (!status) return status;
+  auto status = session.status();
+  if (!status) return pass(std::move(status));
   const auto socket = socket_of(tree);
   add_mount_status(*status, socket);
   add_pin_status(*status);
   add_history_notices(*status);
-  if (!(*status)["scrub"]["lost_parts"].empty()) {
-    (*status)["safe"] = false;
-    (*status)["attention"].push_back("files may have lost parts; `kinfs status` names them for root");
-  }
+  if (!status->scrub.lost_parts.empty())
+    add_unnamed_losses(*status, "files may have lost parts; `kinfs status` names them for root");
   const auto trees = with_other_volumes(tree);
-  Json out{{"top", printable(tree.top)}, {"status", std::move(*status)}, {"changes", changes_in(trees)}};
+  Json out{{"top", printable(tree.top)}, {"status", json_of(std::move(*status))}, {"changes", changes_in(trees)}};
   add_mounted_volumes(trees, out);
   if (auto daemon = Session::open(socket)) {
     if (mount->directory == tree.top) add_other_volumes(*daemon, out["volumes"]);

@@ -1,4 +1,5 @@
-add_executable(daemon_test serve/admin_test.cc serve/attention_test.cc cli/cli_test.cc serve/clocks_test.cc
+add_executable(daemon_test serve/admin_test.cc host/status/attention_test.cc cli/cli_test.cc
+               host/status/clocks_test.cc
                base/config_test.cc host/tree/held_blocks_test.cc serve/identity_test.cc join/invitations_test.cc
                host/tree/pin_keeper_test.cc cli/process_test.cc serve/run_file_test.cc serve/runner_test.cc
                cli/session_test.cc serve/host_log_test.cc cli/typed_input_test.cc host/past/history_test.cc
@@ -6,6 +7,7 @@ add_executable(daemon_test serve/admin_test.cc serve/attention_test.cc cli/cli_t
                find/address_book_test.cc serve/scrub_place_test.cc host/restart_test.cc)
 target_sources(daemon_test PRIVATE cli/last_copies_test.cc)
 target_sources(daemon_test PRIVATE host/endpoint_test.cc)
+target_sources(daemon_test PRIVATE host/endpoint_test.cc base/status_test.cc)
 target_link_libraries(daemon_test PRIVATE kinfs_cli GTest::gtest_main)
 gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
 

@@ -19,6 +19,7 @@
 #include "sim/history.h"
 #include "sim/named_blocks.h"
 #include "sim/recovery.h"
+#include "sim/verdict.h"
 #include "sim/world.h"
 #include "sim/year.h"
 
@@ -137,6 +138,7 @@ Result<void> Scenario::line(const Words& w) {
   if (world_ == nullptr) return bad("the first command is `hosts N`");
   if (w.size() == 1) return step_of_one_word(w[0]);
   if (w[0] == "put" || w[0] == "remove") return put(w);
+  if (w[0] == "status") return with_host(w[1], [&](std::size_t host) { return check_verdict(*world_, host, w); });
   if (is("many", 6)) return put_many(w);
   if (is("again", 4) || is("again", 6)) {
     if (!puts_.contains(w[1])) return bad("nobody has put " + w[1]);

@@ -59,16 +59,15 @@
 //   kept KEY                            in half a minute some host still has something of it
 //   stop HOST ... | continue HOST ...   its process stands still, or goes on
 //   sees HOST HOST up|down              whether the first host suspects the second
-//   rests MS                            waits; a host has at most 1.5 ticks a second, and sends a message in 3 s
-//   costs KEY via HOST at most N        one put a second costs no other host more than N messages a second (costs.h)
-//   lives N days with N servers N laptops    see year.h
-//   leased HOST                         it takes a read lease
-//   wait MS
-//   compare                             hosts compare what they have, twice
-//   catch-up HOST                       waits as `kinfs sync` does until it has all that the near hosts have
-//   notice                              waits until suspicion has settled
-//   settle                              waits until nothing is under way and all hints are handed over
-//   recover                             ends every fault; then the checkers look at all disks, rows and blocks, as at
+//   status HOST is safe | status HOST has KIND[:SUBJECT] ...    all its problems, in their order
+//   (daemon/base/problem.h) rests MS                            waits; a host has at most 1.5 ticks a second, and sends
+//   a message in 3 s costs KEY via HOST at most N        one put a second costs no other host more than N messages a
+//   second (costs.h) lives N days with N servers N laptops    see year.h leased HOST                         it takes a
+//   read lease wait MS compare                             hosts compare what they have, twice catch-up HOST waits as
+//   `kinfs sync` does until it has all that the near hosts have notice                              waits until
+//   suspicion has settled settle                              waits until nothing is under way and all hints are handed
+//   over recover                             ends every fault; then the checkers look at all disks, rows and blocks, as
+//   at
 //                                       the end of each random run
 // A HOST is a number, or one of those names. A KEY of the form DIRECTORY/NAME shares its owners with DIRECTORY.
 // A KEY that begins with "home" is a row of a file, and such a BLOCK belongs to a file.

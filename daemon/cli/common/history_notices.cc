@@ -4,7 +4,6 @@
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/past_path.h"
-#include "daemon/cli/common/progress.h"
 #include "fs/past/snapshots.h"
 #include "fs/past/times.h"
 
@@ -15,7 +14,7 @@ settle::History told_by(const std::string& mount, const settle::HistoryCall& cal
   return ask_past(mount + "/" + fs::kPastFolder, call).value_or(PastAnswer{}).told;
 }
 
-void add_snapshot_notices(const std::string& mount, Json& notices) {
+void add_snapshot_notices(const std::string& mount, std::vector<std::string>& notices) {
   settle::HistoryCall call;
   call.set_lists_snapshots(true);
   const auto told = told_by(mount, call);
@@ -58,27 +57,27 @@ std::vector<MassNotice> mass_notices(const std::string& mount) {
   return out;
 }
 
-void add_history_notices(Json& status) {
-  const auto history = status.value("history", Json::object());
-  auto notices = Json::array();
-  if (history.value("shortened", false)) {
+void add_history_notices(Status& status) {
+  const auto history = status.history.value_or(Status::History{});
+  std::vector<std::string> notices;
+  if (history.shortened) {
     notices.push_back(fmt::format(
         "the history has too little room for its {} days, and is complete only since {}; see `kinfs history`",
-        history.value("days", 0), fs::as_local_time(text_at(history, "complete_since"))));
+        history.days, fs::as_local_time(history.complete_since.value_or("-"))));
   }
   std::size_t shown = 0;
-  const auto mass_changes = history.value("mass_changes", std::size_t{0});
-  for (const auto& mount : status.at("mounts")) {
-    if (mount.at("state") != "up") continue;
-    if (history.value("disk_short", false)) add_snapshot_notices(mount.at("directory"), notices);
-    for (const auto& one : shown < mass_changes ? mass_notices(mount.at("directory")) : std::vector<MassNotice>()) {
+  const auto mass_changes = history.mass_changes;
+  for (const auto& mount : items_of(status.mounts)) {
+    if (mount.state != Status::Mount::State::kUp) continue;
+    if (history.disk_short) add_snapshot_notices(mount.directory, notices);
+    for (const auto& one : shown < mass_changes ? mass_notices(mount.directory) : std::vector<MassNotice>()) {
       notices.push_back(fmt::format("{}; to undo that, run `{}`", one.words, one.undo));
       ++shown;
     }
   }
-  if (mass_changes > 0 && status.at("mounts").empty())
+  if (mass_changes > 0 && items_of(status.mounts).empty())
     notices.push_back("a host has removed or overwritten many files; `kinfs status` on a host with a mount tells more");
-  status["notices"] = std::move(notices);
+  status.notices = std::move(notices);
 }
 
 }  // namespace kinfs::daemon

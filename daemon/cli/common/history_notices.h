@@ -13,6 +13,6 @@ struct MassNotice {
 std::vector<MassNotice> mass_notices(const std::string& mount);
 
 /// Adds "notices" to a status that has "mounts". Asks a mount only if the daemon has told of a reason.
-void add_history_notices(Json& status);
+void add_history_notices(Status& status);
 
 }  // namespace kinfs::daemon

@@ -30,10 +30,9 @@ namespace {
 
 constexpr int kMountPatienceMs = 5000;
 
-enum class MountState { kUp, kOnDemand, kFailed, kDead, kSilent, kMissing };
+using MountState = Status::Mount::State;
 
 struct MountVerdict {
-  const char* name;
   const char* words;    // {0} is the directory, {1} the command that mounts it
   const char* trouble;  // null: it needs no attention
 };
@@ -41,31 +40,26 @@ struct MountVerdict {
 MountVerdict verdict_of(MountState state) {
   switch (state) {
     case MountState::kUp:
-      return {"up", "{0}", nullptr};
+      return {"{0}", nullptr};
     case MountState::kOnDemand:
-      return {"on_demand", "{0}, at the first access", nullptr};
+      return {"{0}, at the first access", nullptr};
     case MountState::kFailed:
-      return {"failed",
-              "{0} could not be mounted at the last access. `systemctl status {0}` says why; `ls {0}` tries again",
+      return {"{0} could not be mounted at the last access. `systemctl status {0}` says why; `ls {0}` tries again",
               "has failed"};
     case MountState::kDead:
-      return {"dead",
-              "{0} has failed: its processes are gone, and programs get errors there. Run `umount -l {0}`, then mount "
-              "it again",
-              "has failed"};
+      return {
+          "{0} has failed: its processes are gone, and programs get errors there. Run `umount -l {0}`, then mount "
+          "it again",
+          "has failed"};
     case MountState::kSilent:
-      return {"silent", "{0} does not answer: check whether its process mount.kinfs is stopped, and read its log",
+      return {"{0} does not answer: check whether its process mount.kinfs is stopped, and read its log",
               "does not answer"};
     case MountState::kMissing:
       break;
   }
-  return {"missing",
-          "{0} is not mounted, so files that are put there are not shared. `{1}` mounts it, or says why it cannot",
+  return {"{0} is not mounted, so files that are put there are not shared. `{1}` mounts it, or says why it cannot",
           "is not mounted"};
 }
-
-constexpr MountState kMountStates[] = {MountState::kUp,   MountState::kOnDemand, MountState::kFailed,
-                                       MountState::kDead, MountState::kSilent,   MountState::kMissing};
 
 /// Asks the mount for the size of its disk, which needs no other host. A child asks, because the call may never return.
 MountState ask_mount(const std::string& directory) {
@@ -155,29 +149,24 @@ std::map<std::string, MountState> states_of_mounts(const std::string& socket, co
   return out;
 }
 
-void add_attention(Json& status, const std::string& words) {
-  status["safe"] = false;
-  status["attention"].push_back(words);
-}
-
-/// Returns a sentence for each place with files that were meant for the mount, and are not in it.
-std::vector<std::string> files_outside(const std::string& directory, MountState state, const UserMounts& of_user) {
-  std::vector<std::string> out;
+/// Returns a problem for each place with files that were meant for the mount, and are not in it.
+std::vector<Problem> files_outside(const std::string& directory, MountState state, const UserMounts& of_user) {
+  std::vector<Problem> out;
+  const auto add = [&out](const std::string& place, const std::string& words, const std::string& way_out) {
+    out.push_back({Problem::Kind::kFilesOutside, place, fmt::format("{}; {}", words, way_out), way_out});
+  };
   if (state == MountState::kMissing && has_early_files(directory)) {
-    out.push_back(fmt::format("the files in {} are not shared; {}", directory,
-                              of_user.contains(directory) ? "the mount takes them in when it starts"
-                                                          : "move them away, mount it, and copy them in"));
+    add(directory, fmt::format("the files in {} are not shared", directory),
+        of_user.contains(directory) ? "the mount takes them in when it starts"
+                                    : "move them away, mount it, and copy them in");
   }
   for (const auto& folder : of_user.contains(directory) ? early_folders(directory) : std::vector<std::string>()) {
-    out.push_back(
-        fmt::format("the files in {} were saved before the mount was up, and are not shared; move them into {}, and "
-                    "remove the folder",
-                    folder, directory));
+    add(folder, fmt::format("the files in {} were saved before the mount was up, and are not shared", folder),
+        fmt::format("move them into {}, and remove the folder", directory));
   }
-  if (const auto originals = directory + kImportSuffix; ::access(originals.c_str(), F_OK) == 0) {
-    out.push_back(
-        fmt::format("the import of {} is not done; if it has stopped, run the same command again", originals));
-  }
+  if (const auto originals = directory + kImportSuffix; ::access(originals.c_str(), F_OK) == 0)
+    add(originals, fmt::format("the import of {} is not done", originals),
+        "if it has stopped, run the same command again");
   return out;
 }
 
@@ -187,25 +176,24 @@ std::string mount_words(MountState state, const std::string& directory, const st
 
 }  // namespace
 
-void add_mount_status(Json& status, const std::string& socket) {
-  Json all = Json::array();
+void add_mount_status(Status& status, const std::string& socket) {
+  auto& all = status.mounts.emplace();
   const auto of_user = user_mounts(socket);
   for (const auto& [directory, state] : states_of_mounts(absolute_path(socket), of_user)) {
-    const auto verdict = verdict_of(state);
-    all.push_back({{"directory", directory}, {"state", verdict.name}});
-    if (state == MountState::kMissing) all.back()["command"] = mount_command(directory, of_user);
-    if (verdict.trouble != nullptr) add_attention(status, fmt::format("the mount {} {}", directory, verdict.trouble));
-    for (const auto& words : files_outside(directory, state, of_user)) add_attention(status, words);
+    const auto command = mount_command(directory, of_user);
+    all.push_back({directory, state});
+    if (state == MountState::kMissing) all.back().command = command;
+    if (const auto* trouble = verdict_of(state).trouble) {
+      status.problems.push_back({Problem::Kind::kMount, directory, fmt::format("the mount {} {}", directory, trouble),
+                                 mount_words(state, directory, command)});
+    }
+    std::ranges::move(files_outside(directory, state, of_user), std::back_inserter(status.problems));
   }
-  status["mounts"] = std::move(all);
 }
 
-void print_mounts(const Json& status, std::FILE* out) {
-  for (const auto& mount : status.at("mounts")) {
-    for (const auto state : kMountStates) {
-      if (mount.at("state") != verdict_of(state).name) continue;
-      fmt::print(out, "mount             {}\n", mount_words(state, mount.at("directory"), mount.value("command", "")));
-    }
+void print_mounts(const Status& status, std::FILE* out) {
+  for (const auto& mount : items_of(status.mounts)) {
+    fmt::print(out, "mount             {}\n", mount_words(mount.state, mount.directory, mount.command.value_or("")));
   }
 }
 
@@ -215,18 +203,18 @@ bool complain_of_mounts(const std::string& socket) {
   for (const auto& [directory, state] : states_of_mounts(absolute_path(socket), of_user)) {
     if (verdict_of(state).trouble != nullptr)
       complain(mount_words(state, directory, mount_command(directory, of_user)));
-    for (const auto& words : files_outside(directory, state, of_user)) {
-      complain(printable(words));
+    for (const auto& problem : files_outside(directory, state, of_user)) {
+      complain(printable(problem.words));
       has_files_outside = true;
     }
   }
   return has_files_outside;
 }
 
-std::vector<std::string> gone_pins(const Json& status) {
+std::vector<std::string> gone_pins(const Status& status) {
   std::vector<std::string> out;
-  for (const auto& pin : status.value("own_copy", Json::object()).value("pins", Json::array())) {
-    if (!pin.value("found", true)) out.push_back(pin.value("path", ""));
+  for (const auto& pin : status.own_copy.pins) {
+    if (!pin.found) out.push_back(pin.path);
   }
   return out;
 }
@@ -238,14 +226,15 @@ std::string gone_pin_words(const std::string& path) {
       printable(path));
 }
 
-void add_pin_status(Json& status) {
-  const auto gone = gone_pins(status);
-  status["gone_pins"] = gone;
-  for (const auto& path : gone) add_attention(status, gone_pin_words(path));
+void add_pin_status(Status& status) {
+  status.gone_pins = gone_pins(status);
+  for (const auto& path : *status.gone_pins)
+    status.problems.push_back(
+        {Problem::Kind::kGonePin, path, gone_pin_words(path), "`kinfs pin` its new path, and `kinfs unpin` this one"});
 }
 
-std::string withheld_words(const Json& status) {
-  const auto count = status.value("withheld", std::uint64_t{0});
+std::string withheld_words(const Status& status) {
+  const auto count = status.withheld;
   if (count == 0) return {};
   return fmt::format(
       "changes that came from a stolen host stay on this host alone ({} in all); see `Laptops that meet` in kinfs(7)",

@@ -13,21 +13,21 @@ namespace kinfs::daemon {
 /// Adds "mounts" to a daemon's status: those that use the daemon at `socket`, and those that should, by /etc/fstab or
 /// user_mounts.h. A mount that has failed or is missing needs attention, as do files that were meant for a mount and
 /// are not in it. Takes some seconds for each mount that does not answer.
-void add_mount_status(Json& status, const std::string& socket);
+void add_mount_status(Status& status, const std::string& socket);
 /// Prints a line for each of these mounts.
-void print_mounts(const Json& status, std::FILE* out = stdout);
+void print_mounts(const Status& status, std::FILE* out = stdout);
 /// Prints the same troubles on standard error. Returns whether there are such files.
 bool complain_of_mounts(const std::string& socket);
 
 /// Returns the pinned paths at which there is nothing now, from the top of the volume.
-std::vector<std::string> gone_pins(const Json& status);
+std::vector<std::string> gone_pins(const Status& status);
 /// Says what that means for one of them, and what to do.
 std::string gone_pin_words(const std::string& path);
 /// Adds "gone_pins" to a daemon's status. Each needs attention.
-void add_pin_status(Json& status);
+void add_pin_status(Status& status);
 
 /// Says that changes of a stolen host stay on this one, and what to do; empty if there are none.
-std::string withheld_words(const Json& status);
+std::string withheld_words(const Status& status);
 /// Says what a cluster of so many hosts loses; empty if it loses nothing.
 std::string size_limit_words(std::size_t hosts);
 

@@ -26,11 +26,12 @@ std::string implied_instance(const std::vector<Instance>& all) {
   return found != all.end() ? found->name : "";
 }
 
-const char* state_of_instance(const Instance& instance) {
+Status::Instance::State state_of_instance(const Instance& instance) {
+  using enum Status::Instance::State;
   auto session = Session::open_as_user(instance.socket);
-  const auto status = session ? session->admin("status") : pass(std::move(session));
-  if (status) return status->value("safe", false) ? "safe" : "needs attention";
-  return status.error().code == Errc::kAccess || status.error().code == Errc::kRefused ? "unknown" : "down";
+  const auto status = session ? session->status() : pass(std::move(session));
+  if (status) return status->is_safe() ? kSafe : kNeedsAttention;
+  return status.error().code == Errc::kAccess || status.error().code == Errc::kRefused ? kUnknown : kDown;
 }
 
 }  // namespace
@@ -92,16 +93,13 @@ void say_which_instance(const std::string& socket_option) {
                        own_instance().empty() ? kDefaultInstance : own_instance()));
 }
 
-Json status_of_instances() {
-  auto out = Json::array();
+std::vector<Status::Instance> status_of_instances() {
+  std::vector<Status::Instance> out;
   const auto all = instances();
   if (all.size() == 1 && all.front().name == kDefaultInstance) return out;
-  for (const auto& one : all) {
-    out.push_back({{"name", one.name},
-                   {"socket", one.socket},
-                   {"state", state_of_instance(one)},
-                   {"mounts", mounted_through(one.socket)}});
-  }
+  out.reserve(all.size());
+  for (const auto& one : all)
+    out.push_back({one.name, one.socket, state_of_instance(one), mounted_through(one.socket)});
   return out;
 }
 

@@ -30,7 +30,7 @@ Result<void> choose_instance(const std::string& option, const std::string& socke
 /// Prints which instance a command is for, if there are several and no socket is named.
 void say_which_instance(const std::string& socket_option);
 
-/// Returns [{name, socket, state, mounts}]; no entry if there is only the default instance. Asks each daemon.
-Json status_of_instances();
+/// Returns no entry if there is only the default instance. Asks each daemon.
+std::vector<Status::Instance> status_of_instances();
 
 }  // namespace kinfs::daemon

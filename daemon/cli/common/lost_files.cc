@@ -23,14 +23,14 @@ namespace {
 /// The spans that may be lost, by file.
 using Suspects = std::map<kinfs::fs::FileId, std::vector<std::uint64_t>>;
 
-Suspects suspects(const Json& status) {
+Suspects suspects(const Status& status) {
   Suspects out;
-  for (const auto& part : status.value("scrub", Json::object()).value("lost_parts", Json::array())) {
-    const auto bytes = from_hex(part.value("file", ""));
+  for (const auto& part : status.scrub.lost_parts) {
+    const auto bytes = from_hex(part.file);
     kinfs::fs::FileId id{};
     if (!bytes || bytes->size() != id.size()) continue;
     std::copy(bytes->begin(), bytes->end(), id.begin());
-    out[id].push_back(part.value("span", std::uint64_t{0}));
+    out[id].push_back(part.span);
   }
   return out;
 }
@@ -53,7 +53,7 @@ Result<void> read_spans(Session& session, const kinfs::fs::Entry& entry, const s
 
 }  // namespace
 
-Result<std::vector<std::string>> lost_files(Session& session, const Json& status) {
+Result<std::vector<std::string>> lost_files(Session& session, const Status& status) {
   std::vector<std::string> out;
   const auto parts = suspects(status);
   if (parts.empty()) return out;
@@ -72,6 +72,11 @@ Result<std::vector<std::string>> lost_files(Session& session, const Json& status
   if (!done) return pass(std::move(done));
   if (all_whole) (void)session.admin("forget-lost");
   return out;
+}
+
+void add_unnamed_losses(Status& status, const std::string& words) {
+  status.problems.push_back(
+      {Problem::Kind::kCannotTell, status.node.name, words, "run `kinfs status` as root while all hosts are up"});
 }
 
 void print_lost_files(const std::vector<std::string>& paths, std::FILE* out) {

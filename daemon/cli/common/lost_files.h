@@ -11,7 +11,9 @@ namespace kinfs::daemon {
 
 /// Returns the paths (fs/format/tops.h) of those files that cannot be read whole: a part is on none of its hosts.
 /// `status` names parts that may be lost, and only these are read. If all are there, the daemon forgets them.
-Result<std::vector<std::string>> lost_files(Session& session, const Json& status);
+Result<std::vector<std::string>> lost_files(Session& session, const Status& status);
+/// Adds the problem that parts may be lost, for a caller who cannot look for their files.
+void add_unnamed_losses(Status& status, const std::string& words);
 void print_lost_files(const std::vector<std::string>& paths, std::FILE* out = stdout);
 
 }  // namespace kinfs::daemon

@@ -10,25 +10,24 @@
 
 namespace kinfs::daemon {
 
-/// Returns the string under `key`, or `none` if there is no string.
-std::string text_at(const Json& json, const char* key, const std::string& none = "-");
-
-/// Returns the counter "bytes_sent" or "bytes_received" of a status; nullopt if the daemon is too old to have it.
-std::optional<double> line_bytes(const Json& status, const char* counter);
+/// Returns a counter of the line; nullopt if the daemon is too old to have it.
+std::optional<double> line_bytes(const Status& status, std::uint64_t Status::Line::*counter);
 /// Says that the host is paused, and how to end that. Empty if it is not.
-std::string pause_words(const Json& status);
+std::string pause_words(const Status& status);
 
 /// Each returns how far a task of the host is. The stage is over if the status has no such task.
-Stage first_copy_stage(const Json& status);
-Stage pinning_stage(const Json& status);
-Stage change_stage(const Json& status);  // of members
+Stage first_copy_stage(const Status& status);
+Stage pinning_stage(const Status& status);
+Stage change_stage(const Status& status);  // of members
 
 /// Returns what keeps a task of the status from ending, and the host that reported it. Empty when nothing is known.
-std::string obstacle_of(const Json& task);
+std::string obstacle_of(const Status::Task& task);
+/// Returns the same for an answer to "catch-up" that has an obstacle.
+std::string obstacle_of(const Json& answer);
 
 /// Asks for the status repeatedly, and shows the stage that `left` returns for it. Ends when that stage is over, and
 /// returns the last status.
-Result<Json> follow_status(const OpenSession& open, const std::function<Stage(const Json&, Session&)>& left);
+Result<Status> follow_status(const OpenSession& open, const std::function<Stage(const Status&, Session&)>& left);
 
 /// Prints the progress of the current change of members. Returns when the change is complete and, with
 /// `self_leaves`, this host has left.

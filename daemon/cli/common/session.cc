@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "daemon/base/config.h"
+#include "daemon/base/status_json.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
@@ -204,6 +205,8 @@ Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) 
   });
   return changed;
 }
+
+Result<Status> Session::status() { return admin("status").and_then(status_from); }
 
 Result<Json> Session::admin(const std::string& command, std::vector<std::string> arguments) {
   auto text = !mount_.empty() ? admin_through(mount_, command, arguments)

@@ -14,6 +14,7 @@
 
 #include "cluster/net/socket_client.h"
 #include "daemon/base/exit_code.h"
+#include "daemon/base/status.h"
 #include "storage/base/printable.h"
 #include "storage/base/result.h"
 
@@ -49,7 +50,7 @@ class Session {
   /// Connects to the daemon. Fails with kUnavailable when there is none; the text says how to start it.
   /// `timeout_ms` applies to each call.
   static Result<Session> open(const std::string& socket_path, std::uint32_t timeout_ms = 10'000);
-  /// Returns a session that needs no access to the socket. It has only admin(), for "status" and "catch-up".
+  /// Returns a session that needs no access to the socket. It has only status(), and admin() for "catch-up".
   static Session through_mount(std::string directory);
   /// Connects to the daemon if this user can, and else goes through the usual mount.
   static Result<Session> open_as_user(const std::string& socket_option);
@@ -60,6 +61,8 @@ class Session {
   const std::string& mount() const { return mount_; }
   /// Sends an AdminRequest (daemon/serve/admin.h) and returns the answer.
   Result<Json> admin(const std::string& command, std::vector<std::string> arguments = {});
+  /// Returns the daemon's status; through a mount, without the names of files. Fails as status_from() does, too.
+  Result<Status> status();
   /// Calls an endpoint (daemon/host/endpoint.h) of the daemon. Needs the socket.
   template <class E>
   Result<typename E::Response> ask(const typename E::Request& request) {

@@ -4,20 +4,16 @@
 
 namespace kinfs::daemon {
 
-std::vector<std::string> names_in(const Json& stolen, const char* list) {
-  return stolen.at(list).get<std::vector<std::string>>();
-}
-
-std::vector<std::string> gaps_of(const Json& stolen) {
-  const auto name = stolen.at("name").get<std::string>();
+std::vector<std::string> gaps_of(const Status::Stolen& stolen) {
+  const auto& name = stolen.name;
   std::vector<std::string> out;
-  for (const auto& host : names_in(stolen, "older_release")) {
+  for (const auto& host : stolen.older_release) {
     out.push_back(
         fmt::format("{0} runs an older release, which cannot shut {1} out: {1} can still change files through it. "
                     "Update kinfs on {0}, or stop its kinfsd.",
                     host, name));
   }
-  for (const auto& host : names_in(stolen, "not_heard")) {
+  for (const auto& host : stolen.not_heard) {
     out.push_back(
         fmt::format("{0} has not heard of the theft yet, and will with its first message from another member. Until "
                     "then {1} can read and change files through it, if it reaches {0}.",
@@ -26,11 +22,11 @@ std::vector<std::string> gaps_of(const Json& stolen) {
   return out;
 }
 
-void print_stolen(const Json& status, std::FILE* out) {
-  for (const auto& stolen : status.value("stolen", Json::array())) {
+void print_stolen(const Status& status, std::FILE* out) {
+  for (const auto& stolen : items_of(status.stolen)) {
     const auto gaps = gaps_of(stolen);
-    fmt::print(out, "stolen            {} ({}) is shut out{}\n", stolen.at("name").get<std::string>(),
-               stolen.at("id").get<std::string>(), gaps.empty() ? " on all hosts" : ", but not on all hosts");
+    fmt::print(out, "stolen            {} ({}) is shut out{}\n", stolen.name, stolen.id,
+               gaps.empty() ? " on all hosts" : ", but not on all hosts");
     for (const auto& gap : gaps) fmt::print(out, "                  {}\n", gap);
   }
 }

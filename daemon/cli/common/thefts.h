@@ -8,11 +8,9 @@
 
 namespace kinfs::daemon {
 
-/// Returns a list of hosts in `stolen`, which is an entry of "stolen" in the status.
-std::vector<std::string> names_in(const Json& stolen, const char* list);
 /// Returns one sentence for each member through which that host can still get in.
-std::vector<std::string> gaps_of(const Json& stolen);
+std::vector<std::string> gaps_of(const Status::Stolen& stolen);
 /// Prints the lines of `kinfs status` about stolen hosts.
-void print_stolen(const Json& status, std::FILE* out = stdout);
+void print_stolen(const Status& status, std::FILE* out = stdout);
 
 }  // namespace kinfs::daemon

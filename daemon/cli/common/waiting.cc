@@ -15,24 +15,23 @@ constexpr std::int64_t kObstacleMayLastMs = 5000;
 
 /// `passes`: how many had ended at the first call. In a busy folder another is always due, so one that began after
 /// that call is enough.
-Left left_of_pins(const Json& status, std::optional<std::uint64_t>& passes) {
-  const auto copy = status.value("own_copy", Json::object());
-  const auto ended = copy.value("pin_passes", std::uint64_t{0});
+Left left_of_pins(const Status& status, std::optional<std::uint64_t>& passes) {
+  const auto& copy = status.own_copy;
+  const auto ended = copy.pin_passes;
   passes = std::min(ended, passes.value_or(ended));
-  if (copy.value("pinned_are_here", true) || ended >= *passes + 2) return {};
+  if (copy.pinned_are_here || ended >= *passes + 2) return {};
   auto stage = first_copy_stage(status);
   if (stage.is_over()) stage = pinning_stage(status);
   if (auto paused = pause_words(status); !paused.empty() && !stage.is_over()) return {std::move(paused), true, true};
   if (stage.is_over()) stage.words = "looking for pinned files";
-  if (copy.value("first_copy_percent", 100) < 100 && others_up(status).empty()) {
+  if (copy.first_copy_percent < 100 && others_up(status).empty()) {
     return {"the first copy is not done; pinned files come when another host is reached", true};
   }
-  const auto missing = fmt::format("{} of {} pinned large files are not here", copy.at("pinned_not_here").get<int>(),
-                                   copy.at("pinned_files").get<int>());
-  if (copy.at("obstacle").is_null()) return under_way(std::move(stage));
+  const auto missing = fmt::format("{} of {} pinned large files are not here", copy.pinned_not_here, copy.pinned_files);
+  if (!copy.obstacle) return under_way(std::move(stage));
   if (others_up(status).empty()) return {missing + "; they come when another host is reached", true};
-  stage.notice = printable(text_at(copy, "obstacle"));
-  if (copy.at("is_stuck").get<bool>()) return {missing + ": " + stage.notice, true, true};
+  stage.notice = printable(*copy.obstacle);
+  if (copy.is_stuck) return {missing + ": " + stage.notice, true, true};
   return under_way(std::move(stage));
 }
 
@@ -42,18 +41,16 @@ Left under_way(Stage stage) {
   return {.words = std::move(stage.words), .reading = stage.reading, .notice = std::move(stage.notice)};
 }
 
-std::string own_name(const Json& status) { return status.at("node").at("name").get<std::string>(); }
-
-std::vector<Json> others_up(const Json& status) {
-  std::vector<Json> out;
-  for (const auto& h : status.at("hosts")) {
-    if (h.at("name") != own_name(status) && h.at("state") == "up") out.push_back(h);
+std::vector<Status::Host> others_up(const Status& status) {
+  std::vector<Status::Host> out;
+  for (const auto& h : status.hosts) {
+    if (!h.is_self && h.is_up()) out.push_back(h);
   }
   return out;
 }
 
 Part pins_part() {
-  return [passes = std::optional<std::uint64_t>()](const Json& status, Session&) mutable {
+  return [passes = std::optional<std::uint64_t>()](const Status& status, Session&) mutable {
     return left_of_pins(status, passes);
   };
 }
@@ -64,7 +61,7 @@ int wait_for_all(const OpenSession& open, const std::vector<Part>& parts, const 
   auto moved = detail::mono_now_ms();
   std::uint64_t least = 0;  // of the counts since then
   try {
-    const auto last = follow_status(open, [&](const Json& status, Session& session) {
+    const auto last = follow_status(open, [&](const Status& status, Session& session) {
       const bool was_in_vain = std::exchange(left, {}).in_vain;
       for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
         left = (*part)(status, session);

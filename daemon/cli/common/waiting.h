@@ -23,12 +23,10 @@ struct Left {
 Left under_way(Stage stage);
 
 /// One condition of the wait.
-using Part = std::function<Left(const Json& status, Session& session)>;
+using Part = std::function<Left(const Status& status, Session& session)>;
 
-/// Returns the name of the host whose status this is.
-std::string own_name(const Json& status);
-/// Returns the entries of "hosts" for the other hosts that answer.
-std::vector<Json> others_up(const Json& status);
+/// Returns the other hosts that answer.
+std::vector<Status::Host> others_up(const Status& status);
 /// The condition that the contents of all pinned files are on the host.
 Part pins_part();
 /// Waits for the conditions in their order, and returns the exit code. Gives up when one is in vain for five seconds.

@@ -87,7 +87,7 @@ Result<OpenPath> open_regular_below(const OpenPath& folder, const std::string& p
 }
 
 /// A folder that this host does not know yet would be made a second time.
-Left left_of_names(const Json& status, Session& session, std::vector<std::string>& since) {
+Left left_of_names(const Status& status, Session& session, std::vector<std::string>& since) {
   if (auto paused = pause_words(status); !paused.empty()) return {std::move(paused), true, true};
   if (others_up(status).empty()) return {"the import needs another host to compare with", true};
   defer_blocks(session, true);
@@ -108,7 +108,7 @@ int seed_from(const OpenPath& originals, const std::string& mount) {
   if (!status) return give_up(status.error());
   if (!status->at("node").value("roaming", false)) return defer_blocks(*session, false), kExitDone;
   std::vector<std::string> since;
-  const auto names = [&since](const Json& now, Session& open) { return left_of_names(now, open, since); };
+  const auto names = [&since](const Status& now, Session& open) { return left_of_names(now, open, since); };
   if (const int code = wait_for_all(by_socket(start->socket), {names}, "comparing your files with the cluster's");
       code != kExitDone)
     return code;

@@ -16,9 +16,9 @@ namespace kinfs::daemon {
 namespace {
 
 /// Says what a host that was removed as lost can still do. It comes before the wait, which may be long.
-void say_what_lost_allows(const Json& status, const std::string& host) {
-  for (const auto& stolen : status.value("stolen", Json::array())) {
-    if (stolen.at("name") == host || stolen.at("id") == host) return;
+void say_what_lost_allows(const Status& status, const std::string& host) {
+  for (const auto& stolen : items_of(status.stolen)) {
+    if (stolen.name == host || stolen.id == host) return;
   }
   complain(
       fmt::format("{0} can read nothing new with its own key, but that key stays valid: if it comes back, the changes "
@@ -27,18 +27,17 @@ void say_what_lost_allows(const Json& status, const std::string& host) {
                   printable(host)));
 }
 
-bool is_leaving(const Json& cluster) {
-  return cluster.at("knows_members") == true && cluster.at("is_member") == false && !cluster.value("is_excused", false);
+bool is_leaving(const Status::Cluster& cluster) {
+  return cluster.knows_members && !cluster.is_member && !cluster.is_excused;
 }
 
-/// A near host may have refused some changes while this host was leaving. Throws Json::exception.
+/// A near host may have refused some changes while this host was leaving.
 int tell_departure(const std::string& socket) {
   auto session = Session::open(socket);
-  const auto status = session ? session->admin("status") : pass(std::move(session));
+  const auto status = session ? session->status() : pass(std::move(session));
   if (!status) return give_up(status.error());
-  const auto data = status->at("disk").at("path").get<std::string>();
-  const auto has_left = fmt::format("{} has left cluster {}", status->at("node").at("name").get<std::string>(),
-                                    status->at("cluster").at("id").get<std::string>());
+  const auto& data = status->disk.path;
+  const auto has_left = fmt::format("{} has left cluster {}", status->node.name, status->cluster.id);
   if (const auto words = withheld_words(*status); !words.empty()) {
     complain(fmt::format("{}, but {}. Before you delete its data, stop kinfsd and run: kinfs export {} FOLDER",
                          has_left, words, pasteable(data)));
@@ -69,38 +68,33 @@ int leave(const LeaveOptions& options) {
   }
   auto session = Session::open(socket);
   if (!session) return give_up(session.error());
-  auto status = session->admin("status");
+  auto status = session->status();
   if (!status) return give_up(status.error());
-  try {
-    using Change = cluster::ChangeMemberRequest::Change;
-    const auto host = self_leaves ? status->at("node").at("id").get<std::string>() : options.lost;
-    const cluster::ChangeMemberRequest request{host, self_leaves ? Change::kLeave : Change::kExcuse, options.force, 1,
-                                               ""};
-    const auto& cluster = status->at("cluster");
-    if (self_leaves && cluster.value("is_excused", false)) {
-      return give_up({Errc::kRefused,
-                      fmt::format("{} was taken for lost, and is no longer a member, so it cannot leave. It may have "
-                                  "files that no other host has, so do not delete {}; see leave --lost in kinfs(1)",
-                                  status->at("node").at("name").get<std::string>(),
-                                  status->at("disk").at("path").get<std::string>())});
-    }
-    const auto leaves_already = [self_leaves](const Result<Json>& now) {
-      return self_leaves && now && is_leaving(now->at("cluster"));
-    };
-    if (!leaves_already(status)) {
-      auto changed = session->change_member(request);
-      // The request of an interrupted command may have come first.
-      if (!changed && !leaves_already(session->admin("status"))) return give_up(changed.error());
-    }
-    if (!self_leaves) say_what_lost_allows(*status, options.lost);
-    if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());
-    if (self_leaves) return tell_departure(socket);
-    fmt::print("{} is no longer a member. The other hosts have replaced its copies from their own.\n",
-               printable(options.lost));
-    return kExitDone;
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
+  using Change = cluster::ChangeMemberRequest::Change;
+  const auto host = self_leaves ? status->node.id : options.lost;
+  const cluster::ChangeMemberRequest request{host, self_leaves ? Change::kLeave : Change::kExcuse, options.force, 1,
+                                             ""};
+  const auto& cluster = status->cluster;
+  if (self_leaves && cluster.is_excused) {
+    return give_up({Errc::kRefused,
+                    fmt::format("{} was taken for lost, and is no longer a member, so it cannot leave. It may have "
+                                "files that no other host has, so do not delete {}; see leave --lost in kinfs(1)",
+                                status->node.name, status->disk.path)});
   }
+  const auto leaves_already = [self_leaves](const Result<Status>& now) {
+    return self_leaves && now && is_leaving(now->cluster);
+  };
+  if (!leaves_already(status)) {
+    auto changed = session->change_member(request);
+    // The request of an interrupted command may have come first.
+    if (!changed && !leaves_already(session->status())) return give_up(changed.error());
+  }
+  if (!self_leaves) say_what_lost_allows(*status, options.lost);
+  if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());
+  if (self_leaves) return tell_departure(socket);
+  fmt::print("{} is no longer a member. The other hosts have replaced its copies from their own.\n",
+             printable(options.lost));
+  return kExitDone;
 }
 
 }  // namespace kinfs::daemon

@@ -4,13 +4,13 @@
 
 #include <vector>
 
+#include "daemon/base/status_json.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
-#include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/state/status_text.h"
@@ -22,49 +22,46 @@
 namespace kinfs::daemon {
 namespace {
 
-/// Returns the daemon's status with the parts that the command adds. Throws Json::exception.
-Result<Json> whole_status(const StatusOptions& options) {
+/// Returns the daemon's status with the parts that the command adds.
+Result<Status> whole_status(const StatusOptions& options) {
   auto session = Session::open_as_user(options.socket);
   if (!session) return pass(std::move(session));
-  auto s = session->admin("status");
+  auto s = session->status();
   if (!s) return s;
-  if (const auto found = all_conflicts(*session)) (*s)["conflicts"] = found->conflicts_size();
+  if (const auto found = all_conflicts(*session)) s->conflicts = found->conflicts_size();
   auto lost = lost_files(*session, *s);
-  if (!lost) complain("files with lost parts cannot be named now: " + lost.error().text);
-  if (!lost || !lost->empty()) {
-    (*s)["safe"] = false;
-    (*s)["attention"].push_back(lost ? "files have lost parts" : "files may have lost parts");
+  if (!lost) {
+    complain("files with lost parts cannot be named now: " + lost.error().text);
+    add_unnamed_losses(*s, "files may have lost parts");
+  } else if (!lost->empty()) {
+    s->problems.push_back({Problem::Kind::kLostFiles, s->node.name, "files have lost parts",
+                           "put back a copy of each file, or remove it"});
   }
-  (*s)["lost_files"] = lost.value_or(std::vector<std::string>());
+  s->lost_files = lost.value_or(std::vector<std::string>());
   const auto socket =
       session->mount().empty() ? socket_path_of(options.socket) : socket_of_mount(session->mount(), options.socket);
   add_mount_status(*s, socket);
   add_pin_status(*s);
   add_history_notices(*s);
-  (*s)["instances"] = socket == usual_socket() ? status_of_instances() : Json::array();
-  for (auto& one : (*s)["instances"]) one["is_shown"] = one.at("socket") == socket;
+  s->instances = socket == usual_socket() ? status_of_instances() : std::vector<Status::Instance>();
+  for (auto& one : *s->instances) one.is_shown = one.socket == socket;
   return s;
 }
 
 }  // namespace
 
 int status(const StatusOptions& options) {
-  try {
-    if (options.watch) return watch_status([&] { return whole_status(options); }, options.json);
-    const auto s = whole_status(options);
-    if (!s && !options.json && socket_path_of(options.socket) == usual_socket())
-      print_instances(stdout, status_of_instances());
-    if (!s) return give_up(s.error());
-    const bool safe = s->at("safe").get<bool>();
-    if (options.json) {
-      print_json(*s);
-    } else {
-      print_status(stdout, *s);
-    }
-    return safe ? kExitDone : kExitAttention;
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
+  if (options.watch) return watch_status([&] { return whole_status(options); }, options.json);
+  const auto s = whole_status(options);
+  if (!s && !options.json && socket_path_of(options.socket) == usual_socket())
+    print_instances(stdout, status_of_instances());
+  if (!s) return give_up(s.error());
+  if (options.json) {
+    print_json(json_of(*s));
+  } else {
+    print_status(stdout, *s);
   }
+  return s->is_safe() ? kExitDone : kExitAttention;
 }
 
 int ring(const RingOptions& options) {
@@ -95,7 +92,7 @@ int ring(const RingOptions& options) {
                r->at("layout").at("number").get<std::uint64_t>());
     fmt::print("{:<16} {:>10} {:>10}\n", "HOST", "FIRST OF", "OWNER OF");
     for (const auto& h : r->at("hosts")) {
-      fmt::print("{:<16} {:>10} {:>10}\n", text_at(h, "name"), h.at("first").get<int>(), h.at("owned").get<int>());
+      fmt::print("{:<16} {:>10} {:>10}\n", h.value("name", "-"), h.at("first").get<int>(), h.at("owned").get<int>());
     }
     if (!options.key) return kExitDone;
     const auto& key = r->at("key");

@@ -7,10 +7,9 @@
 
 namespace kinfs::daemon {
 
-/// Prints what `kinfs status --json` holds. The last paragraph is the verdict. Throws Json::exception if a field is
-/// missing.
-void print_status(std::FILE* out, const Json& s);
+/// Prints what `kinfs status --json` holds. The last paragraph is the verdict.
+void print_status(std::FILE* out, const Status& s);
 /// Prints the result of status_of_instances().
-void print_instances(std::FILE* out, const Json& all);
+void print_instances(std::FILE* out, const std::vector<Status::Instance>& all);
 
 }  // namespace kinfs::daemon

@@ -13,6 +13,7 @@
 #include <new>
 #include <sstream>
 
+#include "daemon/base/status_json.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/terminal.h"
@@ -25,7 +26,7 @@ namespace {
 constexpr std::int64_t kStatusEveryMs = 2000;
 constexpr std::size_t kLabelColumns = 18;
 
-std::string status_as_text(const Json& status) {
+std::string status_as_text(const Status& status) {
   std::string text;
   cookie_io_functions_t calls{};
   calls.write = [](void* to, const char* bytes, std::size_t size) {
@@ -47,13 +48,13 @@ std::string watch_heading() {
 }
 
 /// Returns a line for each task that is under way. `meters` keeps those of the last look.
-std::string task_lines(const Json& status, std::map<std::string, Meter>& meters) {
+std::string task_lines(const Status& status, std::map<std::string, Meter>& meters) {
   std::vector<Stage> stages{first_copy_stage(status), change_stage(status), pinning_stage(status)};
-  if (const auto waiting = status.value("only_here", 0.0); waiting > 0) {
+  if (const auto waiting = status.only_here; waiting > 0) {
     stages.push_back({"sending changes", {.left = waiting}});
   }
-  stages.push_back({"traffic out", {.moved = line_bytes(status, "bytes_sent")}});
-  stages.push_back({"traffic in", {.moved = line_bytes(status, "bytes_received")}});
+  stages.push_back({"traffic out", {.moved = line_bytes(status, &Status::Line::bytes_sent)}});
+  stages.push_back({"traffic in", {.moved = line_bytes(status, &Status::Line::bytes_received)}});
   auto before = std::exchange(meters, {});
   std::string out;
   for (const auto& stage : stages) {
@@ -87,7 +88,7 @@ std::string screen_of(const std::string& text, TerminalSize size) {
 
 }  // namespace
 
-int watch_status(const std::function<Result<Json>()>& look, bool json) {
+int watch_status(const std::function<Result<Status>()>& look, bool json) {
   std::map<std::string, Meter> meters;
   for (bool is_first = true;; is_first = false) {
     const auto began_ms = detail::mono_now_ms();
@@ -101,7 +102,7 @@ int watch_status(const std::function<Result<Json>()>& look, bool json) {
       text = printable_lines(text);
       print_raw(stdout, terminal ? screen_of(text, *terminal) : text + '\n');
     } else if (status) {
-      print_json(*status);
+      print_json(json_of(*status));
     } else {
       complain(status.error().text);
     }

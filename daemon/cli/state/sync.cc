@@ -21,13 +21,12 @@
 namespace kinfs::daemon {
 namespace {
 
-bool is_roaming(const Json& host) { return host.value("roaming", false); }
+bool is_roaming(const Status::Host& host) { return host.roaming; }
 
 /// Returns the first of these hosts whose disk is full; empty if there is none.
-std::string full_among(const Json& status, const std::vector<std::string>& names) {
-  for (const auto& h : status.at("hosts")) {
-    auto name = h.at("name").get<std::string>();
-    if (h.value("full", false) && std::find(names.begin(), names.end(), name) != names.end()) return name;
+std::string full_among(const Status& status, const std::vector<std::string>& names) {
+  for (const auto& h : status.hosts) {
+    if (h.full && std::find(names.begin(), names.end(), h.name) != names.end()) return h.name;
   }
   return {};
 }
@@ -39,27 +38,27 @@ Left waiting_for(const std::string& words, std::uint64_t count, const std::strin
   return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
 }
 
-Left left_withheld(const Json& status, Session& /*session*/) {
+Left left_withheld(const Status& status, Session& /*session*/) {
   auto words = withheld_words(status);
   return words.empty() ? Left{} : Left{std::move(words), true, true};
 }
 
 /// The last part of `sync`: says what the wait does not cover.
-Left print_limits(const Json& status, Session& /*session*/) {
+Left print_limits(const Status& status, Session& /*session*/) {
   ProgressLine::erase();
   std::vector<std::string> near, away;
-  for (const auto& h : status.at("hosts")) {
-    if (h.at("state") != "up") away.push_back(h.at("name"));
-    if (h.at("state") == "up" && h.at("name") != own_name(status) && !is_roaming(h)) near.push_back(h.at("name"));
+  for (const auto& h : status.hosts) {
+    if (!h.is_up()) away.push_back(h.name);
+    if (h.is_up() && !h.is_self && !h.roaming) near.push_back(h.name);
   }
-  if (!near.empty()) complain(fmt::format("{} is in sync with {}", own_name(status), fmt::join(near, ", ")));
+  if (!near.empty()) complain(fmt::format("{} is in sync with {}", status.node.name, fmt::join(near, ", ")));
   if (away.size() == 1) complain(away.front() + " is away; changes are exchanged when it is back");
   if (away.size() > 1)
     complain(fmt::format("{} are away; changes are exchanged when they are back", fmt::join(away, ", ")));
-  if (status.at("disk").value("full", false)) {
-    complain(own_name(status) + " has a full disk; files that programs could not save are not included");
+  if (status.disk.full) {
+    complain(status.node.name + " has a full disk; files that programs could not save are not included");
   }
-  if (status.value("own_copy", Json::object()).value("files_not_here", 0) != 0) {
+  if (status.own_copy.files_not_here != 0) {
     complain("some large files are not here for lack of room; `kinfs not-here` lists them");
   }
   for (const auto& path : gone_pins(status)) complain(gone_pin_words(path));
@@ -69,10 +68,10 @@ Left print_limits(const Json& status, Session& /*session*/) {
 /// A roaming host that reaches only other roaming hosts exchanges its changes with these. That is not all of a sync.
 class AmongLaptops {
  public:
-  Left operator()(const Json& status, Session& session) {
+  Left operator()(const Status& status, Session& session) {
     const auto up = others_up(status);
-    if (up.empty() || !is_roaming(status.at("node")) || !std::ranges::all_of(up, is_roaming) ||
-        status.value("format", Json::object()).value("level", 0U) < number_of(FormatLevel::kWriters))
+    if (up.empty() || !status.node.roaming || !std::ranges::all_of(up, is_roaming) || !status.format ||
+        status.format->level < number_of(FormatLevel::kWriters))
       return {};
     const auto answer = session.admin("catch-up", since_);
     if (!answer) return {answer.error().text, true};
@@ -81,11 +80,11 @@ class AmongLaptops {
       return {"the exchange of changes has failed: " + obstacle_of(*answer), true, true};
     const auto done = answer->value("carriers", std::vector<std::string>());
     if (done.size() < up.size())
-      return waiting_for("exchanging changes with other roaming hosts", 0, full_among(status, {own_name(status)}),
-                         line_bytes(status, "bytes_sent"));
+      return waiting_for("exchanging changes with other roaming hosts", 0, full_among(status, {status.node.name}),
+                         line_bytes(status, &Status::Line::bytes_sent));
     return {fmt::format("{} is in sync with {}, but reaches no near host; whichever of them reaches one first hands "
                         "the changes over",
-                        own_name(status), fmt::join(done, ", ")),
+                        status.node.name, fmt::join(done, ", ")),
             true};
   }
 
@@ -93,54 +92,53 @@ class AmongLaptops {
   std::vector<std::string> since_;
 };
 
-Left left_to_give(const Json& status, Session& /*session*/) {
+Left left_to_give(const Status& status, Session& /*session*/) {
   if (auto paused = pause_words(status); !paused.empty()) return {std::move(paused), true, true};
   const auto up = others_up(status);
-  const bool is_alone = is_roaming(status.at("node")) ? std::all_of(up.begin(), up.end(), is_roaming) : up.empty();
-  if (is_alone && status.at("hosts").size() > 1) {
-    const auto kept = status.at("hints").get<std::uint64_t>();
-    return {fmt::format("{} reaches no {} host, so it cannot exchange changes{}", own_name(status),
+  const bool is_alone = status.node.roaming ? std::all_of(up.begin(), up.end(), is_roaming) : up.empty();
+  if (is_alone && status.hosts.size() > 1) {
+    const auto kept = status.hints;
+    return {fmt::format("{} reaches no {} host, so it cannot exchange changes{}", status.node.name,
                         up.empty() ? "other" : "near", kept == 0 ? "" : "; it has " + changes_words(kept) + " to send"),
             true};
   }
   // Those for a host that is away stay until it is back.
-  std::uint64_t waiting = status.value("only_here", std::uint64_t{0});
-  const bool needs_gate = waiting != 0 && std::all_of(up.begin(), up.end(), [&](const Json& h) {
-                            return is_roaming(h) || h.value("full", false);
-                          });
-  std::vector<std::string> needed{own_name(status)};
+  std::uint64_t waiting = status.only_here;
+  const bool needs_gate =
+      waiting != 0 && std::all_of(up.begin(), up.end(), [&](const Status::Host& h) { return h.roaming || h.full; });
+  std::vector<std::string> needed{status.node.name};
   for (const auto& h : up) {
-    const auto hints = h.value("hints", std::uint64_t{0});
+    const auto hints = h.hints;
     waiting += hints;
-    if (hints != 0 || (needs_gate && !is_roaming(h))) needed.push_back(h.at("name").get<std::string>());
+    if (hints != 0 || (needs_gate && !h.roaming)) needed.push_back(h.name);
   }
   if (waiting == 0) return {};
-  return waiting_for("sending changes", waiting, full_among(status, needed), line_bytes(status, "bytes_sent"));
+  return waiting_for("sending changes", waiting, full_among(status, needed),
+                     line_bytes(status, &Status::Line::bytes_sent));
 }
 
 /// `answers`: how many each host had given when the command began. The next one may have been on its way then, and
 /// the one after it may pass on an old answer of a third host.
-Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answers) {
+Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& answers) {
   if (auto stage = first_copy_stage(status); !stage.is_over()) return under_way(std::move(stage));
-  const auto received = line_bytes(status, "bytes_received");
-  const auto database = status.value("database", Json::object());
-  if (const auto partitions = database.value("incomplete", 0); partitions != 0) {
+  const auto received = line_bytes(status, &Status::Line::bytes_received);
+  const auto& database = status.database;
+  if (const auto partitions = database.incomplete; partitions != 0) {
     return under_way({"fetching missing small files", {.left = partitions, .moved = received}});
   }
-  if (database.value("lacks_blocks", false)) return under_way({"fetching missing large files", {.moved = received}});
+  if (database.lacks_blocks) return under_way({"fetching missing large files", {.moved = received}});
   const auto up = others_up(status);
   Left left;
   for (const auto& h : up) {
-    const auto name = h.at("name").get<std::string>();
+    const auto& name = h.name;
     // An older release says only what it keeps for all others, which may be for those that are away.
-    const auto for_all = up.size() + 1 < status.at("hosts").size() ? 0 : h.value("keeps_for_others", std::uint64_t{0});
-    const auto for_this = h.value("keeps_for_this", Json());
-    if (const auto kept = for_this.is_null() ? for_all : for_this.get<std::uint64_t>(); kept != 0) {
-      return waiting_for("receiving changes from " + name, kept, full_among(status, {own_name(status), name}),
+    const auto for_all = up.size() + 1 < status.hosts.size() ? 0 : h.keeps_for_others;
+    if (const auto kept = h.keeps_for_this.value_or(for_all); kept != 0) {
+      return waiting_for("receiving changes from " + name, kept, full_among(status, {status.node.name, name}),
                          received);
     }
-    if (!h.contains("answers")) continue;
-    const auto now = h.at("answers").get<std::uint64_t>();
+    if (!h.answers) continue;
+    const auto now = *h.answers;
     if (now - answers.try_emplace(name, now).first->second < 3) left.words = "asking the other hosts for changes";
   }
   return left;
@@ -149,7 +147,7 @@ Left left_to_get(const Json& status, std::map<std::string, std::uint64_t>& answe
 /// Hints do not cover all: the host that keeps them may be switched off, while another one has the data.
 class CatchingUp {
  public:
-  Left operator()(const Json& status, Session& session) {
+  Left operator()(const Status& status, Session& session) {
     const auto answer = session.admin("catch-up", since_);
     if (!answer && answer.error().code == Errc::kUnsupported) return {};  // the daemon of an older release
     if (!answer) return {answer.error().text, true};
@@ -161,7 +159,8 @@ class CatchingUp {
     if (is_done_) return {words};
     if (answer->contains("obstacle"))
       return {fmt::format("{} has failed: {}", words, obstacle_of(*answer)), true, true};
-    return waiting_for(words, 0, full_among(status, {own_name(status)}), line_bytes(status, "bytes_received"));
+    return waiting_for(words, 0, full_among(status, {status.node.name}),
+                       line_bytes(status, &Status::Line::bytes_received));
   }
 
  private:
@@ -194,7 +193,7 @@ bool print_mount_troubles(const SyncOptions& options) {
 
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
-  const auto to_get = [&answers](const Json& status, Session&) { return left_to_get(status, answers); };
+  const auto to_get = [&answers](const Status& status, Session&) { return left_to_get(status, answers); };
   const int code =
       wait_for_all([&] { return session_for(options); },
                    {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld, print_limits});

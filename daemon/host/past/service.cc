@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "daemon/base/status.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
 #include "fs/past/fields.h"
 #include "fs/past/snapshots.h"
+#include "fs/past/times.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -18,6 +20,15 @@ constexpr std::size_t kPastPage = 256;
 
 std::vector<Command> PastService::commands() {
   return {command_for<fs::AnyPastCall>(std::bind_front(&PastService::serve, this), Command::When::kAtOnce)};
+}
+
+void PastService::report(Status& status) const {
+  const auto kept = history_.state();
+  status.history = Status::History{.days = kept.limits.days,
+                                   .shortened = kept.is_shortened,
+                                   .disk_short = history_.is_disk_short(),
+                                   .mass_changes = history_.mass_changes().size()};
+  if (kept.complete_ns != 0) status.history->complete_since = fs::exact_time(kept.complete_ns);
 }
 
 void PastService::serve(const Call& call, const fs::PastQuestion& question, const Respond<fs::AnyPastCall>& respond) {

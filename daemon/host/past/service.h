@@ -25,6 +25,7 @@ class PastService : public Service {
 
   /// The calls of fs/past/calls.h; see PastPeers::ask for a question to another host.
   std::vector<Command> commands() override;
+  void report(Status& status) const override;
   void tick() override;
   bool idle() const override { return !is_trimming_; }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "daemon/base/status.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
@@ -60,6 +61,20 @@ PinProgress PinKeeper::progress() const {
   out.files_missing = out.files - std::min(out.files, whole_.size());
   if (pass_) out.bytes_to_come = pass_->bytes_to_come;
   return out;
+}
+
+void PinKeeper::report(Status& status) const {
+  const auto now = progress();
+  auto& copy = status.own_copy;
+  for (const auto& path : pins_.paths()) copy.pins.push_back({path, !now.not_found.contains(path)});
+  copy.pinned_are_here = now.is_done;
+  copy.pin_passes = now.passes;
+  copy.pinned_files = now.files;
+  copy.pinned_not_here = now.files_missing;
+  copy.pinned_bytes_to_come = now.bytes_to_come;
+  if (!now.obstacle) return;
+  copy.obstacle = now.obstacle->text;
+  copy.is_stuck = now.obstacle->code == Errc::kNoSpace || now.obstacle->code == Errc::kCorrupt;
 }
 
 void PinKeeper::tick() {

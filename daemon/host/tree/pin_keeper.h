@@ -46,6 +46,7 @@ class PinKeeper : public Service {
   void tick() override;
   std::int64_t tick_ms() const override { return 10; }
   PinProgress progress() const;
+  void report(Status& status) const override;
   /// Whether no pass is under way, so that ticks may be rare.
   bool idle() const override { return !pass_; }
 

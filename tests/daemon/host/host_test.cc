@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "daemon/base/key_calls.h"
+#include "daemon/base/status.h"
 #include "sim/mem_store.h"
 #include "still_platform.h"
 
@@ -93,6 +94,18 @@ TEST_F(HostTest, ARequestThatTheNodeDropsGetsOneAnswer) {
   ASSERT_EQ(answers.size(), 1U);
   EXPECT_TRUE(std::holds_alternative<Error>(answers.front()));
   EXPECT_FALSE(host.has_requests());
+}
+
+TEST_F(HostTest, TheProblemsOfAServiceStandAmongThoseOfTheNode) {
+  struct Counting : Service {
+    void report(Status& out) const override { out.add_own(Problem::Kind::kCannotTell, "still counts", "wait"); }
+  };
+  host.add<Counting>();
+  const auto problems = host.status().problems;
+  ASSERT_EQ(problems.size(), 3U);
+  EXPECT_EQ(problems[0].words, "b has not answered yet");
+  EXPECT_EQ(problems[1], (Problem{Problem::Kind::kCannotTell, "a", "a still counts", "wait"}));
+  EXPECT_EQ(problems[2].words, "a is incomplete");
 }
 
 TEST_F(HostTest, ClosingEndsComputationsAndCalls) {

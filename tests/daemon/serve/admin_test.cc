@@ -1,11 +1,16 @@
 // What the daemon says of a core whose peers the test plays.
 #include "daemon/serve/admin.h"
 
+#include <filesystem>
+
 #include "../../cluster/giving_fixture.h"
 #include "../host/tree/silent_access.h"
 #include "cluster/core/upkeep/tree_shape.h"
+#include "daemon/base/status_json.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/state/status.h"
+#include "daemon/host/status/node_status.h"
+#include "storage/disk/damage.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -21,7 +26,8 @@ class AdminTest : public cluster::GivingTest {
         own, *node, disk, pins, pin_keeper,
         CutSwitch{[](const std::set<NodeId>&) {}, [this]() -> const std::set<NodeId>& { return cut; },
                   [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
-        cluster::make_key_pair(), "run", [] { return FailedSaves{}; }, Reception::Invite{});
+        cluster::make_key_pair(), "run", [this] { return node_status(*node, "host1", {}, {}, now); },
+        Reception::Invite{});
   }
   cluster::Answer call(const cluster::AdminRequest& request) {
     cluster::Answer out = Error{Errc::kUnsupported, request.command};
@@ -30,12 +36,13 @@ class AdminTest : public cluster::GivingTest {
     }
     return out;
   }
-  Json task() {
+  Json task() { return shown().at("tasks").at(0); }
+  Json shown() {
     const auto answer = call({"status", {}});
-    return Json::parse(std::get<cluster::AdminAnswer>(answer).json).at("tasks").at(0);
+    return Json::parse(std::get<cluster::AdminAnswer>(answer).json);
   }
 
-  const Config own{};
+  Config own{};
   const std::set<NodeId> cut;
   const cluster::TransportCounters transport{};
   const cluster::UnixServerCounters clients{};
@@ -49,7 +56,19 @@ TEST_F(AdminTest, ATaskSaysWhatKeepsItFromItsEnd) {
   EXPECT_FALSE(task().contains("obstacle"));
   play(Error{Errc::kNoSpace, "the disk is full"});
   EXPECT_EQ(task().at("obstacle"), (Json{{"host", "host2"}, {"error", "the disk is full"}}));
-  EXPECT_EQ(obstacle_of(task()), "host2 says: the disk is full");
+  EXPECT_EQ(obstacle_of(status_from(shown()).value().tasks.at(0)), "host2 says: the disk is full");
+}
+
+TEST_F(AdminTest, ADamagedDatabaseAndAKeptOneAreProblems) {
+  own.data_dir = testing::TempDir() + "kinfs-admin-XXXXXX";
+  ASSERT_NE(::mkdtemp(own.data_dir.data()), nullptr);
+  std::filesystem::create_directory(own.data_dir + "/db.damaged.1");
+  note_damage(own.data_dir, "a table");
+  Status reported{.node = {"host1"}};
+  admin->report(reported);
+  std::filesystem::remove_all(own.data_dir);
+  EXPECT_EQ(json_of(reported).at("attention"),
+            Json::array({"host1 has a damaged database", "host1 has a kept database"}));
 }
 
 TEST_F(AdminTest, CatchingUpNamesADamagedDisk) {

@@ -1,4 +1,4 @@
-#include "daemon/serve/clocks.h"
+#include "daemon/host/status/clocks.h"
 
 #include <algorithm>
 #include <cstdlib>

@@ -1,5 +1,5 @@
 // Which clocks are wrong: those that differ from the time on which most hosts agree.
-#include "daemon/serve/clocks.h"
+#include "daemon/host/status/clocks.h"
 
 #include <gtest/gtest.h>
 

@@ -3,15 +3,15 @@
 // Threading: the thread of the node.
 #pragma once
 
-#include <nlohmann/json_fwd.hpp>
 #include <string>
 
 #include "cluster/core/node.h"
+#include "daemon/base/status.h"
 
 namespace kinfs::daemon {
 
 /// Returns the object "format" of kinfs(1).
-nlohmann::ordered_json format_of(const cluster::Node& node);
+Status::Format format_of(const cluster::Node& node);
 /// Returns the same as one line.
 std::string level_in_words(const cluster::Node& node);
 

@@ -1,8 +1,6 @@
-#include "daemon/serve/levels.h"
+#include "daemon/host/status/levels.h"
 
 #include <fmt/format.h>
-
-#include <nlohmann/json.hpp>
 
 namespace kinfs::daemon {
 namespace {
@@ -16,13 +14,11 @@ const char* why_behind(const cluster::LevelView& view, const std::optional<HostL
 
 }  // namespace
 
-nlohmann::ordered_json format_of(const cluster::Node& node) {
+Status::Format format_of(const cluster::Node& node) {
   const auto view = node.levels();
-  auto behind = nlohmann::ordered_json::array();
-  for (const auto& [host, reads] : view.behind) {
-    behind.push_back({{"host", node.name_of(host)}, {"reason", why_behind(view, reads)}});
-  }
-  return {{"level", number_of(view.level)}, {"latest", number_of(view.wanted)}, {"behind", std::move(behind)}};
+  Status::Format out{number_of(view.level), number_of(view.wanted)};
+  for (const auto& [host, reads] : view.behind) out.behind.push_back({node.name_of(host), why_behind(view, reads)});
+  return out;
 }
 
 std::string level_in_words(const cluster::Node& node) {

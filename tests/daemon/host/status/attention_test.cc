@@ -1,7 +1,8 @@
 // Tests the reasons that `kinfs status` gives for its exit code 1.
-#include "daemon/serve/attention.h"
+#include "daemon/host/status/attention.h"
 
-#include "../../cluster/core_fixture.h"
+#include "../../../cluster/core_fixture.h"
+#include "daemon/host/status/node_status.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -19,7 +20,16 @@ class AttentionTest : public cluster::CoreTest {
     meta.cluster_id = config.cluster_id;
     EXPECT_TRUE(disk.apply(batch));
   }
-  Reasons reasons(const HostTroubles& host = {}) const { return needs_attention(node.value(), "host1", host); }
+  Reasons reasons(const StoreUsage& usage = {}, const FailedSaves& saves = {}) const {
+    auto problems = node_status(node.value(), "host1", usage, saves, now).problems;
+    std::ranges::stable_sort(problems, is_listed_before);
+    Reasons out;
+    for (const auto& problem : problems) {
+      EXPECT_TRUE(problem.words.starts_with(problem.subject) && !problem.way_out.empty()) << problem.words;
+      out.push_back(problem.words);
+    }
+    return out;
+  }
   void hear_host3_alone() {
     for (int turn = 0; turn < 50; ++turn) {
       receive(NodeId{3}, 0, cluster::Pong{});
@@ -69,17 +79,18 @@ TEST_F(AttentionTest, AHostWithAnEmptyDiskIsIncomplete) {
   const cluster::Disk empty;
   cluster::Node fresh(config, empty, 1);
   ASSERT_TRUE(fresh.start(now));
-  EXPECT_EQ(needs_attention(fresh, "host1", {}).back(), "host1 is incomplete");
+  EXPECT_EQ(node_status(fresh, "host1", {}, {}, now).problems.back().words, "host1 is incomplete");
 }
 
 TEST_F(AttentionTest, EachTroubleOfThisHostHasItsWords) {
   start();
   hear_peers();
-  EXPECT_EQ(reasons({.is_disk_full = true}), Reasons{"host1 has a full disk"});
-  EXPECT_EQ(reasons({.saves_fail = true}), Reasons{"host1 has failed writes"});
-  EXPECT_EQ(reasons({.is_database_damaged = true}), Reasons{"host1 has a damaged database"});
-  EXPECT_EQ(reasons({.has_kept_database = true}), Reasons{"host1 has a kept database"});
-  EXPECT_EQ(reasons({.is_clock_wrong = true}), Reasons{"a clock is wrong"});
+  EXPECT_EQ(reasons({.full = true}), Reasons{"host1 has a full disk"});
+  EXPECT_EQ(reasons({}, {.all = 1}), Reasons{"host1 has failed writes"});
+  auto status = node_status(*node, "host1", {}, {}, now);
+  status.clocks.wrong.push_back({"host2", 60'000});
+  add_node_problems(*node, false, status);
+  EXPECT_EQ(status.problems.at(0).words, "a clock is wrong");
 }
 
 }  // namespace

@@ -1,0 +1,63 @@
+// One thing that needs attention on a host.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace kinfs::daemon {
+
+struct Problem {
+  /// The numbers are neither stored nor sent. A host lists its problems in this order.
+  enum class Kind : std::uint8_t {
+    // The subject is another host.
+    kHostUnseen,
+    kHostDown,
+    kHostLacksChanges,
+    kHostKeepsChanges,
+    kHostFull,
+    kHostIncomplete,
+    kBanUnheard,
+    kBanUnenforced,
+    kHostOutdated,
+    // The subject is this host.
+    kCannotTell,  // a part of the status is not known, so all may not be well
+    kNoMember,
+    kUnsentChanges,
+    kWithheldChanges,
+    kDiskFull,
+    kFailedWrites,
+    kDamagedDatabase,
+    kKeptDatabase,
+    kDamagedData,
+    kLostData,
+    kDotClash,
+    kIncomplete,
+    // These three are of the whole cluster, and have no subject.
+    kMembersChange,
+    kSpaceKept,
+    kWrongClock,
+    // The subject is this host.
+    kPaused,
+    kHttp,
+    kLostFiles,
+    // The subject is a path.
+    kMount,
+    kFilesOutside,
+    kGonePin,
+    kOther,  // the daemon is of another release, and has named no kind that this one knows; it stays last
+  };
+
+  Kind kind = Kind::kOther;
+  std::string subject;
+  std::string words;    // a clause for people, which stands by itself
+  std::string way_out;  // what a person can do; empty only for kOther
+  bool operator==(const Problem&) const = default;
+};
+
+/// Returns the name that JSON and scenarios use, such as "host_down".
+std::string_view name_of(Problem::Kind kind);
+/// Whether a host lists `a` first: problems of other hosts by their words, then the rest by their kind.
+bool is_listed_before(const Problem& a, const Problem& b);
+
+}  // namespace kinfs::daemon

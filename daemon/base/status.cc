@@ -1,0 +1,39 @@
+#include "daemon/base/status.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <array>
+
+namespace kinfs::daemon {
+
+void Status::add_own(Problem::Kind kind, std::string_view predicate, std::string_view way_out) {
+  problems.push_back({kind, node.name, fmt::format("{} {}", node.name, predicate), std::string(way_out)});
+}
+
+void Status::hide_paths() {
+  for (auto& pin : own_copy.pins) pin.path = "(hidden)";
+  if (own_copy.obstacle) own_copy.obstacle = "`kinfs status` tells root why";
+}
+
+std::string_view name_of(Status::Host::State state) {
+  return std::array{"up", "down", "unseen"}.at(static_cast<std::size_t>(state));
+}
+
+std::string_view name_of(Status::Task::Step step) {
+  return std::array{"all are told", "data is handed over", "reads go over"}.at(static_cast<std::size_t>(step));
+}
+
+std::string_view name_of(Status::Mount::State state) {
+  return std::array{"up", "on_demand", "failed", "dead", "silent", "missing"}.at(static_cast<std::size_t>(state));
+}
+
+std::string_view name_of(Status::Instance::State state) {
+  return std::array{"safe", "needs attention", "down", "unknown"}.at(static_cast<std::size_t>(state));
+}
+
+Status::Time utc_time(std::int64_t wall_ms) {
+  return fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(static_cast<std::time_t>(wall_ms / 1000)));
+}
+
+}  // namespace kinfs::daemon

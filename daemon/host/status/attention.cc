@@ -1,0 +1,91 @@
+#include "daemon/host/status/attention.h"
+
+#include <fmt/format.h>
+
+#include "cluster/core/members/layout.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr const char* kBringItBack = "start its kinfsd, or check the network";
+constexpr const char* kAwaitCopying = "keep all hosts up until the data is copied";
+constexpr const char* kUpgradeIt = "upgrade kinfs on that host";
+constexpr const char* kFreeItsDisk = "free some space on its disk";
+
+Problem problem_of(Problem::Kind kind, const std::string& host, std::string_view predicate, const char* way_out) {
+  return {kind, host, fmt::format("{} {}", host, predicate), way_out};
+}
+
+/// Roaming hosts come and go, so one that is away is well. Nor does a roaming host need the others.
+void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vector<Problem>& out) {
+  using enum Problem::Kind;
+  const auto add = [&](Problem::Kind kind, const char* predicate, const char* way_out) {
+    out.push_back(problem_of(kind, peer.member.name, predicate, way_out));
+  };
+  if (!node.roams(peer.member.node)) {
+    const bool is_needed = !node.roams(node.self());
+    const bool was_heard = peer.last_heard_ms >= 0;
+    if (is_needed && !was_heard) add(kHostUnseen, "has not answered yet", kBringItBack);
+    if (is_needed && was_heard && peer.suspected) add(kHostDown, "is down", kBringItBack);
+    if (peer.hints != 0) add(kHostLacksChanges, "lacks changes that wait here", kAwaitCopying);
+  }
+  if (peer.full) add(kHostFull, "has a full disk", kFreeItsDisk);
+  // Data that only one host has does not show in the counters of the others.
+  if (peer.owes != 0) add(kHostKeepsChanges, "keeps changes that others lack", kAwaitCopying);
+  if (peer.lacks) add(kHostIncomplete, "is incomplete", kAwaitCopying);
+}
+
+void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
+  using enum Problem::Kind;
+  if (!s.cluster.knows_members) {
+    s.add_own(kCannotTell, "does not know the members yet",
+              "let it reach a member; see cluster.member in kinfs.toml(5)");
+  } else if (!s.cluster.is_member) {
+    s.add_own(kNoMember, "is no member", "see `kinfs help reset`");
+  }
+  if (node.journal_waits())
+    s.add_own(kUnsentChanges, "has changes that have reached no near host", "let it reach one, and run `kinfs sync`");
+  if (s.withheld != 0)
+    s.add_own(kWithheldChanges, "keeps changes of a stolen host", "see `Laptops that meet` in kinfs(7)");
+  if (s.disk.full) s.add_own(kDiskFull, "has a full disk", kFreeItsDisk);
+  if (saves_fail) s.add_own(kFailedWrites, "has failed writes", "read the daemon's log, and check the disk");
+  if (s.scrub.beyond_repair != 0) s.add_own(kDamagedData, "has damaged data", "start all hosts, and run `kinfs scrub`");
+  if (s.scrub.lost != 0)
+    s.add_own(kLostData, "has lost data", "check the disks, and put missing files back from a backup");
+  if (s.dot_clashes != 0)
+    s.add_own(kDotClash, "has a damaged history", "make sure that no copy of a data directory runs as a second host");
+  if (s.database.incomplete != 0 || s.database.lacks_blocks) s.add_own(kIncomplete, "is incomplete", kAwaitCopying);
+}
+
+}  // namespace
+
+void add_node_problems(const cluster::Node& node, bool saves_fail, Status& status) {
+  using enum Problem::Kind;
+  auto& out = status.problems;
+  for (const auto& peer : node.peers()) {
+    if (peer.member.node != node.self()) add_peer(node, peer, out);
+  }
+  for (const auto& stolen : items_of(status.stolen)) {
+    for (const auto& host : stolen.not_heard)
+      out.push_back(
+          problem_of(kBanUnheard, host, fmt::format("has not heard that {} is stolen", stolen.name), kBringItBack));
+    for (const auto& host : stolen.older_release)
+      out.push_back(
+          problem_of(kBanUnenforced, host, fmt::format("needs an update to shut {} out", stolen.name), kUpgradeIt));
+  }
+  // A host that only holds the level back is well: an upgrade waits before each host until nothing needs attention.
+  const auto levels = node.levels();
+  for (const auto& [id, reads] : levels.behind) {
+    if (reads && reads->daemon < levels.level)
+      out.push_back(problem_of(kHostOutdated, node.name_of(id), "needs an upgrade", kUpgradeIt));
+  }
+  add_own_problems(node, saves_fail, status);
+  if (node.layouts().changing()) out.push_back({kMembersChange, "", "the members are changing", kAwaitCopying});
+  // Not during an upgrade, which waits before each host until nothing needs attention.
+  if (const auto space = node.space(); !space.waits_for.empty() && !space.older_member)
+    out.push_back({kSpaceKept, "", "no space is freed until all hosts are up", "start the hosts that are away"});
+  if (!status.clocks.wrong.empty())
+    out.push_back({kWrongClock, "", "a clock is wrong", "set the clocks of all hosts by NTP"});
+}
+
+}  // namespace kinfs::daemon

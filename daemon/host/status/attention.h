@@ -1,0 +1,14 @@
+// Decides which states of a node need attention.
+//
+// Threading: the thread of the node.
+#pragma once
+
+#include "cluster/core/node.h"
+#include "daemon/base/status.h"
+
+namespace kinfs::daemon {
+
+/// Adds the problems of the node, its disk and its peers. `status` must have the node's other parts.
+void add_node_problems(const cluster::Node& node, bool saves_fail, Status& status);
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,247 @@
+#include "daemon/host/status/node_status.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "cluster/core/members/layout.h"
+#include "cluster/core/members/placement.h"
+#include "daemon/host/status/attention.h"
+#include "daemon/host/status/clocks.h"
+#include "daemon/host/status/levels.h"
+
+namespace kinfs::daemon {
+namespace {
+
+std::string id_in_hex(NodeId id) { return fmt::format("{:016x}", static_cast<std::uint64_t>(id)); }
+
+Status::Names sorted_names(const cluster::Node& node, const std::vector<NodeId>& hosts) {
+  Status::Names out;
+  out.reserve(hosts.size());
+  for (const auto host : hosts) out.push_back(node.name_of(host));
+  std::ranges::sort(out);
+  return out;
+}
+
+Status::Host shown_member(const cluster::Node& node, const Member& member) {
+  return {.name = member.name,
+          .address = member.address,
+          .public_key = to_hex(member.public_key),
+          .roaming = node.roams(member.node),
+          .is_self = member.node == node.self()};
+}
+
+Status::Host shown_peer(const cluster::Node& node, const cluster::PeerView& peer, cluster::Time now) {
+  auto out = shown_member(node, peer.member);
+  if (peer.last_heard_ms >= 0) {
+    out.state = peer.suspected ? Status::Host::State::kDown : Status::Host::State::kUp;
+    out.last_seen = utc_time(now.wall_ms - (now.real_ms() - peer.last_heard_ms));
+  }
+  out.full = out.is_up() && peer.full;
+  out.linked_with = sorted_names(node, peer.reached_by);
+  if (peer.suspected) out.reached_by = out.linked_with;
+  out.hints = peer.hints;
+  out.keeps_for_others = out.is_up() ? peer.owes : 0;
+  if (peer.owes_us) out.keeps_for_this = out.is_up() ? *peer.owes_us : 0;
+  out.answers = peer.pongs;
+  out.incomplete = out.is_up() && peer.lacks;
+  return out;
+}
+
+std::vector<Status::Host> hosts_of(const cluster::Node& node, cluster::Time now, bool is_full) {
+  std::vector<Status::Host> out;
+  for (const auto& member : node.members()) {
+    if (member.node != node.self()) continue;
+    auto& own = out.emplace_back(shown_member(node, member));
+    own.state = Status::Host::State::kUp;
+    own.last_seen = utc_time(now.wall_ms);
+    own.full = is_full;
+  }
+  for (const auto& peer : node.peers()) {
+    if (peer.member.node != node.self()) out.push_back(shown_peer(node, peer, now));
+  }
+  std::ranges::sort(out, {}, &Status::Host::name);
+  return out;
+}
+
+Status::OwnCopy own_copy_of(const cluster::Node& node) {
+  std::uint32_t percent = 100;
+  for (const auto& peer : node.peers()) {
+    if (node.roams(node.self()) && !node.has_first_copy()) percent = std::min({percent, 99u, peer.given_percent});
+  }
+  const auto room = node.room();
+  return {.first_copy_percent = percent,
+          .room = room.bytes,
+          .files_not_here = room.files_not_here,
+          .short_of_room = room.is_short,
+          .awaits_import = room.is_deferred};
+}
+
+Status::Space space_of(const cluster::Node& node) {
+  const auto space = node.space();
+  Status::Space out;
+  for (const auto& member : node.members()) {
+    if (const auto kept = space.kept_bytes.find(member.node); kept != space.kept_bytes.end())
+      out.kept.push_back({member.name, kept->second});
+    if (cluster::contains(space.waits_for, member.node)) out.waits_for.push_back(member.name);
+    if (space.older_member == member.node) out.older_host = member.name;
+  }
+  return out;
+}
+
+Status::Clocks clocks_of(const cluster::Node& node, const std::string& self) {
+  std::map<std::string, std::int64_t> ahead_ms{{self, 0}};
+  for (const auto& peer : node.peers()) {
+    if (peer.clock_ahead_ms && !peer.suspected) ahead_ms.emplace(peer.member.name, *peer.clock_ahead_ms);
+  }
+  const auto found = wrong_clocks(ahead_ms);
+  Status::Clocks out;
+  if (!found.has_majority) out.compared_with = self;
+  for (const auto& [name, ahead] : found.ahead_ms) out.wrong.push_back({name, ahead});
+  return out;
+}
+
+std::vector<Status::Stolen> stolen_of(const cluster::Node& node) {
+  std::vector<Status::Stolen> out;
+  for (const auto& ban : node.bans()) {
+    out.push_back({node.name_of(ban.node), id_in_hex(ban.node), sorted_names(node, ban.not_heard),
+                   sorted_names(node, ban.unable), sorted_names(node, ban.let_in)});
+  }
+  return out;
+}
+
+/// Returns the hosts that keep a change of members from its end by being down, and the command that removes each.
+std::vector<Status::Task::Down> down_hosts_of(const cluster::Node& node) {
+  const auto awaited = node.layouts().missing(cluster::LayoutHistory::Step::kRead);
+  std::vector<Status::Task::Down> out;
+  for (const auto& peer : node.peers()) {
+    const auto& host = peer.member;
+    if (!awaited.contains(host.node) || !peer.suspected || node.is_banned(host.node)) continue;
+    const auto* force = node.needs_force(host.node) ? " --force" : "";
+    out.push_back({host.name, fmt::format("kinfs leave --lost {}{}", host.name, force)});
+  }
+  return out;
+}
+
+/// Returns the current step of a change of members, and the hosts that it waits for.
+std::vector<Status::Task> tasks_of(const cluster::Node& node) {
+  using Step = cluster::LayoutHistory::Step;
+  using Shown = Status::Task::Step;
+  constexpr std::pair<Step, Shown> kSteps[] = {
+      {Step::kAcked, Shown::kAnnouncing}, {Step::kSynced, Shown::kCopying}, {Step::kRead, Shown::kFinishing}};
+  if (!node.layouts().changing()) return {};
+  for (const auto& [step, shown] : kSteps) {
+    Status::Task task{"change of members", shown, node.given()};
+    for (const auto id : node.layouts().missing(step)) task.waits_for.push_back(node.name_of(id));
+    if (task.waits_for.empty()) continue;
+    task.down = down_hosts_of(node);
+    // Before this step the obstacle may be that of an earlier change.
+    if (const auto& said = node.obstacle(); said && step == Step::kSynced)
+      task.obstacle = Status::Task::Obstacle{node.name_of(said->node), said->error.text};
+    return {task};
+  }
+  return {};
+}
+
+void add_counters(const cluster::Node& node, Status& out) {
+  const auto& c = node.counters();
+  out.degraded_puts = c.degraded_puts;
+  out.degraded_reads = c.degraded_reads;
+  out.dot_clashes = c.dot_clashes;
+  out.puts_beside_many = c.puts_beside_many;
+  out.rows_surrendered = c.rows_surrendered;
+  out.blocks_surrendered = c.blocks_surrendered;
+  out.unreadable = c.unreadable;
+  out.removals.forgotten = c.rows_reaped;
+  out.removals.blocks_reclaimed = c.blocks_reclaimed;
+  out.overload = {.crowded = node.crowded(),
+                  .bytes_under_way = node.bytes_under_way(),
+                  .refused = c.refused_busy,
+                  .dropped_late = c.dropped_late};
+}
+
+/// Whether saves failed and may fail again.
+bool saves_fail(const FailedSaves& saves, std::int64_t now_ms) {
+  constexpr std::int64_t kRoomLatelyMs = 5000;  // how long after a save failed for lack of space
+  return saves.all != saves.for_room || (saves.for_room != 0 && now_ms - saves.last_for_room_ms < kRoomLatelyMs);
+}
+
+}  // namespace
+
+Status::Ring ring_of(const cluster::Node& node) {
+  std::map<NodeId, Status::Ring::Share> shares;
+  const auto& roles = node.layouts().head().roles;
+  for (const auto& m : node.members()) {
+    auto& share = shares[m.node];
+    share.name = m.name;
+    const auto role = roles.find(m.node);
+    if (role == roles.end()) continue;
+    share.weight = role->second.weight;
+    share.zone = role->second.zone;
+    share.roaming = node.roams(m.node);
+  }
+  for (std::uint16_t partition = 0; partition < kPartitions; ++partition) {
+    const auto owners = node.owners(partition);
+    if (!owners.empty()) ++shares[owners.front()].first;
+    for (const auto owner : owners) ++shares[owner].owned;
+  }
+  Status::Ring out{kPartitions, {node.layout().number, fmt::format("{:016x}", node.layout().hash)}};
+  for (const auto& [id, share] : shares) out.hosts.emplace_back(share).id = id_in_hex(id);
+  std::ranges::sort(out.hosts, {}, &Status::Ring::Share::name);
+  return out;
+}
+
+Status::Scrub scrub_of(const cluster::Node& node) {
+  const auto& c = node.counters();
+  Status::Scrub out{.passes = c.scrub_passes,
+                    .done = node.scrubbed(),
+                    .blocks = c.blocks_scrubbed,
+                    .rows = c.rows_scrubbed,
+                    .damaged = c.blocks_damaged + c.rows_damaged,
+                    .mended = c.blocks_restored + c.rows_restored,
+                    .lost = c.rows_lost,
+                    .beyond_repair = node.beyond_repair() + node.rows_waiting()};
+  for (const auto& [id, span] : node.lost_parts()) out.lost_parts.push_back({to_hex(id), span});
+  return out;
+}
+
+Status node_status(const cluster::Node& node, const std::string& name, const StoreUsage& usage,
+                   const FailedSaves& saves, cluster::Time now) {
+  const bool knows = node.knows_members();
+  const auto quorum = node.quorum();
+  Status out;
+  out.node = {name, id_in_hex(node.self()), node.roams(node.self())};
+  out.hosts = hosts_of(node, now, usage.full);
+  out.hints = out.only_here = node.only_here();
+  for (const auto& host : out.hosts) out.hints += host.hints;
+  out.withheld = node.withheld();
+  out.own_copy = own_copy_of(node);
+  out.tasks = tasks_of(node);
+  out.disk = {.total = usage.total_bytes,
+              .free = usage.free_bytes,
+              .rows = usage.rows_estimate,
+              .block_bytes = usage.block_bytes,
+              .full = usage.full || usage.free_bytes < usage.total_bytes / 50};
+  out.failed_saves = saves.all;
+  out.failed_for_room = saves.for_room;
+  out.space = space_of(node);
+  out.format = format_of(node);
+  out.cluster = {.knows_members = knows,
+                 .is_member = knows && node.layouts().is_member(node.self()),
+                 .is_excused = knows && node.is_excused(),
+                 .has_all_names = node.keeps_all_files(),
+                 .has_left = node.has_left()};
+  if (knows) out.ring = ring_of(node);
+  out.stolen = stolen_of(node);
+  out.quorum = {quorum.n, quorum.r, quorum.w, node.layouts().base().replicas};
+  out.scrub = scrub_of(node);
+  out.database = {.incomplete = node.incomplete(), .partitions = kPartitions, .lacks_blocks = node.lacks_blocks()};
+  if (knows && node.horizon() != Hlc{}) out.removals.known_up_to = utc_time(node.horizon().physical_ms());
+  out.clocks = clocks_of(node, name);
+  add_counters(node, out);
+  add_node_problems(node, saves_fail(saves, now.mono_ms), out);
+  return out;
+}
+
+}  // namespace kinfs::daemon
