@@ -12,7 +12,7 @@ add_library(kinfs_simulation STATIC
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
             mixed_rivals.cc local_host.cc album.cc costs.cc year.cc start_checker.cc)
-target_sources(kinfs_simulation PRIVATE verdict.cc)
+target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)

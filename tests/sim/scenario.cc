@@ -19,6 +19,7 @@
 #include "sim/history.h"
 #include "sim/named_blocks.h"
 #include "sim/recovery.h"
+#include "sim/scenario_files.h"
 #include "sim/verdict.h"
 #include "sim/world.h"
 #include "sim/year.h"
@@ -124,6 +125,7 @@ class Scenario {
   PlantedBug bug_;
   std::unique_ptr<World> world_;
   std::unique_ptr<History> history_;
+  std::optional<ScenarioFiles> files_;
   std::map<std::string, std::size_t> names_;
   std::map<std::string, Row> shown_;  // by the last get of each key
   std::map<std::string, Put> puts_;   // by value
@@ -139,6 +141,7 @@ Result<void> Scenario::line(const Words& w) {
   if (w.size() == 1) return step_of_one_word(w[0]);
   if (w[0] == "put" || w[0] == "remove") return put(w);
   if (w[0] == "status") return with_host(w[1], [&](std::size_t host) { return check_verdict(*world_, host, w); });
+  if (w[0] == "on" && files_) return with_host(w[1], [&](std::size_t host) { return files_->step(host, w); });
   if (is("many", 6)) return put_many(w);
   if (is("again", 4) || is("again", 6)) {
     if (!puts_.contains(w[1])) return bad("nobody has put " + w[1]);
@@ -229,6 +232,8 @@ Result<void> Scenario::hosts(const Words& w) {
     } else if (w[i] == "latest") {
       options.reads = kLatestLevel;
       continue;
+    } else if (w[i] == "files") {
+      options.has_files = options.keeps_history = true;
     } else if (w[i] == "cramped") {
       options.room_bytes = 4;
     } else if (w[i] == "reclaiming") {
@@ -242,10 +247,12 @@ Result<void> Scenario::hosts(const Words& w) {
   options.bug = bug_;
   options.trace = trace_;
   names_.clear(), shown_.clear(), puts_.clear();
+  files_.reset();
   history_.reset();
   world_ = std::make_unique<World>(options);
   history_ = std::make_unique<History>(*world_);
   history_->expect_order();
+  if (options.has_files) files_.emplace(*world_);
   world_->run_until(1'000'000);
   return {};
 }

@@ -11,6 +11,7 @@
 //       roaming=N                       and the last N roam
 //       leasing                         hosts take read leases, and compare as seldom as kinfsd does
 //       latest                          all hosts read the latest format level
+//       files                           hosts have all services and a mount; scenario_files.h has the steps
 //       cramped                         a roaming host has room for one block with a name of four letters
 //   key KEY                             names the owners of KEY owner1, owner2, ... and the first other host other
 //   put VALUE to KEY [and VALUE to KEY ...] via HOST [over V ...] [with BLOCK] [as CLIENT] [synced] [w=W] [is OUTCOME]

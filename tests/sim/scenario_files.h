@@ -1,0 +1,35 @@
+// The steps of a scenario that go through mounts. Each NAME lies in the top directory.
+//
+//   on HOST save NAME TEXT | on HOST remove NAME
+//   on HOST read NAME TEXT              the file has this text
+//   on HOST history DAYS                sets the limit of that host's history
+//   on HOST restore NAME                begins what `kinfs restore` does; the next steps come before its end
+//   on HOST outcome WORDS ...           of that restore, now: "waits", or "restored N", or "failed"; then "without
+//                                       HOSTNAME" for each host that it names as silent
+//
+// Threading: none; these run the World until they are done.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "sim/world.h"
+
+namespace kinfs::sim {
+
+class ScenarioFiles {
+ public:
+  /// Mounts each host. The world must have files, and must not run any more once this object is gone.
+  explicit ScenarioFiles(World& world);
+  ~ScenarioFiles();
+  /// `words` is the whole line.
+  Result<void> step(std::size_t host, const std::vector<std::string>& words);
+
+ private:
+  struct Mounted;
+  World& world_;
+  std::vector<std::unique_ptr<Mounted>> mounts_;  // by host
+};
+
+}  // namespace kinfs::sim
