@@ -10,6 +10,8 @@ target_sources(daemon_test PRIVATE host/endpoint_test.cc)
 target_sources(daemon_test PRIVATE host/endpoint_test.cc base/status_test.cc)
 target_link_libraries(daemon_test PRIVATE kinfs_cli GTest::gtest_main)
 gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
+target_sources(daemon_test PRIVATE ../fs/fake_client.cc host/past/conflicts_test.cc host/past/linked_files_test.cc
+               host/past/pace_test.cc host/past/removed_folders_test.cc)
 
 # Runs the built programs as a user does, without mounts. All of them are built into one folder.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -1,0 +1,120 @@
+// Three mounts on the fake ring, each with the history that its daemon would keep. Host a reads the folder .kinfs.
+//
+// A history sees the rows of its host only in record(). So a test decides which states a host misses.
+#pragma once
+
+#include <array>
+#include <set>
+
+#include "../../../fs/late_fixture.h"
+#include "daemon/host/past/history.h"
+#include "daemon/host/rows_before.h"
+#include "fs/past/control.h"
+#include "fs/past/times.h"
+#include "fs/past/tree.h"
+#include "sim/mem_store.h"
+
+namespace kinfs::fs::test {
+
+class HostsWithHistory : public LateEdits {
+ protected:
+  using Contents = std::set<std::string>;
+  static constexpr std::uint32_t kOwnerUid = 1000, kStrangerUid = 1001;
+  static constexpr std::int64_t kOneHourMs = 3'600'000;
+
+  void SetUp() override { record(); }
+
+  /// Gives each history the rows that its host has now, and then lets time pass.
+  void record(std::int64_t ms = 1000) {
+    for (std::size_t host = 0; host < keepers_.size(); ++host) {
+      auto& [mount, disk, history] = keepers_[host];
+      Batch batch;
+      for (const auto& [key, row] : cluster.rows(host)) {
+        if (disk.get(key) != row) batch.rows.emplace_back(key, row);
+      }
+      const auto now_ns = mount.env.wall_ns();
+      MUST(has_room ? history.apply(batch, daemon::rows_before(disk, batch), now_ns) : disk.apply(batch));
+      history.trim(now_ns);
+    }
+    later(ms);
+  }
+  /// Records the outcome of a call, which must have succeeded.
+  template <class T>
+  void did(const Result<T>& outcome, std::int64_t ms = 1000) {
+    MUST(outcome);
+    record(ms);
+  }
+  void reunite() {
+    cluster.heal();
+    record();
+  }
+  static void set_clock(Mount& host, std::int64_t skew_ms) { host.client.skew_ms = host.env.skew_ms = skew_ms; }
+  Result<Found> ln(Mount& host, const std::string& from, const std::string& to) {
+    return cluster.wait(host.fs.link(*host.node_of(from), *host.parent_of(to), Mount::name_in(to), host.caller));
+  }
+  Result<Attr> chmod(Mount& host, const std::string& path, std::uint32_t mode) {
+    return cluster.wait(host.fs.setattr(*host.node_of(path), {.mode = mode}, 0, host.caller));
+  }
+
+  static Viewer user(std::uint32_t uid) {
+    Viewer out;
+    out.set_uid(uid);
+    return out;
+  }
+  /// Returns the folder below .kinfs that shows this moment, and lets a second pass.
+  std::string moment() {
+    const auto now_ns = a.env.wall_ns();
+    record();
+    return "at/" + exact_time(now_ns);
+  }
+  /// Returns the contents of the files at and below a path in .kinfs. The kernel's checks of modes are left out.
+  Contents found_in(const std::string& path, std::uint32_t uid = kOwnerUid) {
+    past.reader().refresh();
+    auto attr = past.top().attr;
+    for (const auto& name : names_in_path(path)) {
+      if (attr.node != 0) attr = cluster.wait(past.lookup(attr.node, name, user(uid))).value().attr;
+    }
+    if (attr.node == 0) return {};
+    const auto handle = cluster.wait(past.open(attr.node, user(uid), /*executes=*/false)).value();
+    if (attr.type != FileType::kDirectory) return {cluster.wait(past.read(handle, 0, attr.size)).value()};
+    Contents out;
+    const auto names = cluster.wait(past.list(handle, 0)).value();
+    for (const auto& one : names) {
+      if (one.name != "." && one.name != "..") out.merge(found_in(path + "/" += one.name, uid));
+    }
+    return out;
+  }
+
+  bool has_room = true;                                 // else the disks take rows, but no records of the history
+  std::vector<std::string> in_reach{"host2", "host3"};  // the other hosts whose histories answer
+  PastTree past{a.client, a.env, a.fs.shared().rows, std::bind_front(&HostsWithHistory::ask, this), 0, 0, 0};
+
+ private:
+  struct LargeDisk : MemStore {
+    StoreUsage usage() const override { return {.total_bytes = 1ULL << 40, .free_bytes = 1ULL << 40}; }
+  };
+  struct Keeper {
+    Mount& mount;
+    LargeDisk disk{};
+    daemon::History history{disk};
+  };
+
+  Task<Result<Bytes>> ask(Bytes question) { co_return answer(unpack<PastQuestion>(question).value()); }
+  /// Stands in for PastService, which needs a node. A listing has one page, with whole values.
+  Result<Bytes> answer(const PastQuestion& question) {
+    const auto is_asked = [&](const Keeper& one) {
+      return question.host.empty() || question.host == one.mount.client.host();
+    };
+    auto& history = std::ranges::find_if(keepers_, is_asked)->history;
+    if (question.verb == PastQuestion::Verb::kHosts) return pack(in_reach);
+    if (question.verb == PastQuestion::Verb::kState) return pack(history.state());
+    if (question.verb != PastQuestion::Verb::kList) return fail(Errc::kUnsupported, "the test has no answer");
+    auto page = history.versions(question.place, 0, 1000, /*with_gaps=*/true).value();
+    page.push_back({.fate = Fate::kBound, .went_ns = history.table().sums().known_since_ns});
+    return pack(page);
+  }
+
+  std::array<Keeper, 3> keepers_{{{a}, {b}, {c}}};
+};
+
+}  // namespace kinfs::fs::test
