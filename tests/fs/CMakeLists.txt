@@ -28,6 +28,7 @@ set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCES
 
 # These need format level 2 or 3.
 add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xattrs_test.cc coherence_test.cc
+               link_races_test.cc lock_races_test.cc mender_races_test.cc change_races_test.cc branch_names_test.cc
                open_files_test.cc commits_test.cc)
 target_link_libraries(complete_files_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(complete_files_test PROPERTIES TIMEOUT 300)

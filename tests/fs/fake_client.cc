@@ -87,6 +87,7 @@ PartitionStat FakeCluster::stat(std::size_t host, VolumeId volume, const Bytes& 
 Result<GetResult> FakeCluster::get(std::size_t host, const RowKey& key) {
   ++calls.gets;
   if (const auto code = next_of(read_failures_)) return fail(*code, "the test makes this get fail");
+  host = std::exchange(next_get_from, std::nullopt).value_or(host);
   const auto& rows = replicas_.at(host).rows;
   const auto it = rows.find(key);
   return GetResult{it == rows.end() ? Row{} : it->second, stat(host, key.volume, key.partition_key), degraded(host)};
@@ -300,6 +301,11 @@ Task<Result<Changes>> FakeClient::changes(std::uint64_t, bool) {
   if (!is_roaming) co_return Changes{};
   const auto answer = told_;
   co_return co_await answer;
+}
+
+Task<Result<LockResult>> FakeClient::lock(Bytes, LockCall call) {
+  if (call.verb == LockCall::Verb::kTake) locked_file_id = std::move(call.file_id);
+  co_return LockResult{};
 }
 
 Hlc FakeClient::next_hlc() {

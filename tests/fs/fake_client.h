@@ -81,6 +81,8 @@ class FakeCluster {
   void fail_holds(Errc code, std::size_t times) { hold_failures_.assign(times, code); }
   /// The next `times` gets and scans end with `code`.
   void fail_reads(Errc code, std::size_t times) { read_failures_.assign(times, code); }
+  /// The next get is answered from the copy of this host, even if that host is cut.
+  std::optional<std::size_t> next_get_from{};
 
   // --- the clock that all clients start from ---
   void advance_ms(std::int64_t ms) { now_ms_ += ms; }
@@ -146,13 +148,15 @@ class FakeClient : public Client {
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
-  Task<Result<LockResult>> lock(Bytes, LockCall) override { co_return LockResult{}; }
+  Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
 
   EventId next_event() override { return {client_, boot_, ++sequence_}; }
   Hlc next_hlc() override;
   FormatLevel format_level() const override { return cluster_.level; }
   const std::string& host() const override { return host_; }
 
+  /// The file of the last lock that this host took. Locks of two hosts exclude each other only on the same file.
+  Bytes locked_file_id;
   /// This host's wall clock is off by so much.
   std::int64_t skew_ms = 0;
   /// With this, changes() waits for tell(); else the client cannot follow.
