@@ -28,6 +28,10 @@ file(GLOB scenarios ${CMAKE_SOURCE_DIR}/tests/cluster/scenarios/*.txt)
 add_test(NAME sim_scenarios COMMAND kinfs-sim --scenario ${scenarios})
 set_tests_properties(sim_scenarios PROPERTIES TIMEOUT 300 PROCESSORS 4)
 
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+add_test(NAME sim_find COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/find.py $<TARGET_FILE:kinfs-sim>)
+set_tests_properties(sim_find PROPERTIES TIMEOUT 60)
+
 # Planted bugs test the checkers: each bug must change the result of at least one scenario.
 function(scenario_finds scenario)
   string(REPLACE ";" "," bugs "${ARGN}")

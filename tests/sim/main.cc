@@ -1,5 +1,6 @@
 // kinfs-sim SEED | --seeds A..B | --scenario FILE...: whole clusters of the real core under faults, judged from
-// outside. Exit codes: 0 nothing was found, 1 something was (or was not, with --find), 2 usage.
+// outside. Exit codes: 0 nothing was found, 1 something was (or was not, with --find), 2 usage, which includes
+// --find with a scenario that fails without the bug.
 #include <fmt/format.h>
 
 #include <CLI/CLI.hpp>
@@ -309,16 +310,32 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
   return thin ? 1 : 0;
 }
 
-/// `find`: succeed when one is not as told.
-int play_all(const std::vector<std::string>& paths, const RunOptions& options, bool find) {
+/// Returns how many scenarios are not as told, or nullopt if a step has thrown an exception.
+std::optional<int> play_all(const std::vector<std::string>& paths, PlantedBug bug, bool trace) {
   int failed = 0;
+  bool has_thrown = false;
   for (const auto& path : paths) {
-    const auto played = play_scenario(path, options.trace, options.bug);
+    const auto played = play_scenario(path, trace, bug);
     fmt::print("{}: {}\n", path, played ? "as told" : played.error().text);
     failed += played ? 0 : 1;
+    has_thrown = has_thrown || (!played && played.error().code == kinfs::Errc::kFormat);
   }
-  if (find) fmt::print("{} was {}\n", name_of(options.bug), failed == 0 ? "NOT FOUND" : "found");
-  return (failed == 0) != find ? 0 : 1;
+  return has_thrown ? std::nullopt : std::optional(failed);
+}
+
+/// A bug is found if the scenarios pass without it, and a checker or an expectation fails with it.
+int find_in_scenarios(const std::vector<std::string>& paths, const std::vector<PlantedBug>& bugs, bool trace) {
+  if (play_all(paths, PlantedBug::kNone, false) != 0) {
+    fmt::print(stderr, "kinfs-sim: a scenario fails without a planted bug, so it cannot show one\n");
+    return 2;
+  }
+  int rc = 0;
+  for (const auto bug : bugs) {
+    const bool is_found = play_all(paths, bug, trace).value_or(0) > 0;
+    fmt::print("{} was {}\n", name_of(bug), is_found ? "found" : "NOT FOUND");
+    if (!is_found) rc = 1;
+  }
+  return rc;
 }
 
 /// NAME,NAME,...; nullopt, and a message, where there is no such bug.
@@ -388,9 +405,11 @@ int main(int argc, char** argv) {
   auto* many = app.add_option("--seeds", seeds, "A..B: all of these");
   add_kinds_of_runs(app, options);
   app.add_option("--bug", bug_names, "a planted bug, to see that it is found; with --find also several: NAME,NAME");
-  app.add_flag("--find", find, "with --bug, and --seeds or --scenario: succeed where each bug is found");
+  app.add_flag("--find", find, "with --bug, and --seeds or --scenario: succeed where each bug is found")
+      ->needs("--bug")
+      ->excludes(one);
   std::vector<std::string> scenarios;
-  app.add_option("--scenario", scenarios, "play these scenario files instead");
+  app.add_option("--scenario", scenarios, "play these scenario files instead")->check(CLI::ExistingFile);
   app.add_flag("--trace", trace, "print every message and fault of the run");
   app.add_option("--threads", threads, "runs at a time");
   one->excludes(many);
@@ -411,11 +430,11 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "kinfs-sim: several bugs take --find\n");
     return 2;
   }
-  int rc = 0;
   if (!scenarios.empty()) {
-    for (const auto b : *bugs) rc |= play_all(scenarios, with(b, trace), find);
-    return rc;
+    if (find) return find_in_scenarios(scenarios, *bugs, trace);
+    return play_all(scenarios, bugs->front(), trace) == 0 ? 0 : 1;
   }
+  int rc = 0;
   if (many->count() > 0) {
     const auto range = parse_range(seeds);
     if (!range) {

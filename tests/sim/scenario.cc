@@ -785,7 +785,7 @@ Result<void> play_scenario(const std::string& path, bool trace, PlantedBug bug) 
     try {
       done = scenario.line(words);
     } catch (const std::logic_error&) {  // of std::stoul
-      done = fail(Errc::kInvalid, "a number is missing");
+      done = fail(Errc::kFormat, "a number is missing");
     }
     if (auto found = scenario.judge(); !found) done = std::move(found);
     if (!done) {

@@ -82,7 +82,7 @@
 namespace kinfs::sim {
 
 /// Plays the scenario. The error names the line, and what a checker found or what was there in place of what the line
-/// expects.
+/// expects. Its code is kFormat if the step has thrown an exception, as it does for a word in place of a number.
 Result<void> play_scenario(const std::string& path, bool trace, PlantedBug bug);
 
 }  // namespace kinfs::sim
