@@ -28,7 +28,8 @@ set(PRECOMPILED_core
   <algorithm> <array> <atomic> <charconv> <chrono> <coroutine> <cstdint> <cstring> <deque> <filesystem> <fstream>
   <functional> <map> <memory> <mutex> <optional> <random> <set> <span> <sstream> <string> <string_view> <thread>
   <tuple> <unordered_map> <utility> <variant> <vector> <fmt/format.h> <tl/expected.hpp>)
-set(PRECOMPILED_command ${PRECOMPILED_core} <CLI/CLI.hpp> <nlohmann/json.hpp>)
+# CLI11 stays out: each unit would instantiate its templates anew, and only the files with main() use it.
+set(PRECOMPILED_command ${PRECOMPILED_core} <nlohmann/json.hpp>)
 set(PRECOMPILED_tests ${PRECOMPILED_core} <gtest/gtest.h>)
 
 function(kinfs_precompile group)
