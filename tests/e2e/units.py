@@ -8,7 +8,6 @@ import os
 import shutil
 import sqlite3
 import sys
-import unittest
 
 import lab as e2e
 from lab import LabTest, must, read, wait_until, write
@@ -116,7 +115,6 @@ class Units(LabTest):
                 wait_until(lambda: tips <= set(self.git(host, "rev-list", "--branches").split()), 15,
                            f"each commit is on a branch of host {host} after {packers} have packed")
 
-    @unittest.skipUnless(shutil.which("hg"), "needs Mercurial")
     def test_mercurial(self):
         def hg(host, *arguments):
             return must("hg", "--config", "ui.username=n", *arguments, cwd=self.path(host))
