@@ -101,7 +101,7 @@ add_test(NAME tidy_self_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURC
 file(GLOB pages CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/man/*.[1-8])
 add_test(NAME man COMMAND ${MANDOC} -T lint -W warning ${pages})
 add_test(NAME man_html COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/packaging/manual.py)
-add_test(NAME scripts COMMAND ${SHELLCHECK} -x packaging/install-deps packaging/quickstart
+add_test(NAME scripts COMMAND ${SHELLCHECK} -x packaging/install-deps packaging/quickstart packaging/build-programs
          packaging/build-deb packaging/umount.fuse.kinfs packaging/debian/postinst packaging/debian/prerm
          packaging/debian/postrm packaging/build-archive packaging/build-release packaging/in-debian
          tests/run tests/run-emulated tests/build-released
