@@ -48,6 +48,7 @@ class Namespace:
 
 class Host(Namespace):
     programs = BIN  # the directory with kinfs; "": kinfs is installed
+    search_path = os.environ.get("PATH", "")
 
     def __init__(self, directory, number, disk_mib=0):
         self.number = number
@@ -78,8 +79,7 @@ class Host(Namespace):
         return f"/proc/{self.pid}/root{name}"
 
     def run(self, *command, stdin=b"", timeout=120, cwd="/"):
-        path = os.environ.get("PATH", "")
-        env = dict(os.environ, PATH=f"{self.programs}:{path}" if self.programs else path)
+        env = dict(os.environ, PATH=f"{self.programs}:{self.search_path}" if self.programs else self.search_path)
         return subprocess.run(self.enter + list(command), input=stdin, capture_output=True, timeout=timeout * SLACK,
                               env=env, cwd=cwd)
 
@@ -160,6 +160,7 @@ class Machine(Host):
     """A host with its own root, in which packages can be installed: this machine's root with an overlay in memory.
     The host is new even if this machine belongs to a cluster."""
     programs = ""
+    search_path = "/usr/sbin:/usr/bin:/sbin:/bin"  # the caller's may lead to a build, as after packaging/quickstart
     base = "/"  # below the overlay
 
     def own_folders(self):

@@ -71,5 +71,6 @@ if __name__ == "__main__":
         sys.exit(__doc__)
     BUILD, VERSION = sys.argv[1:3]
     os.environ["DEBIAN_FRONTEND"] = "noninteractive"
+    os.environ["PATH"] = f"{os.path.abspath(BUILD)}/bin:{os.environ['PATH']}"  # as packaging/quickstart suggests
     del sys.argv[1:3]
     e2e.main()
