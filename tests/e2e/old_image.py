@@ -1,6 +1,6 @@
 """A host boots from an old image with the time of that image, and writes before it reaches any other host.
 
-KINFS_RELEASED names the folder with the programs of the last release, which hold a cluster at format level 2.
+KINFS_RELEASED names the folder with the programs of an older release, which hold a cluster at format level 2.
 """
 import os
 import signal
@@ -89,7 +89,7 @@ class OldImage(unittest.TestCase):
         server.kill("kinfsd")
         self.expect(desktop, new)
 
-    @unittest.skipUnless("KINFS_RELEASED" in os.environ, "needs the programs of the last release")
+    @unittest.skipUnless("KINFS_RELEASED" in os.environ, "needs the programs of a release at format level 2")
     def test_the_history_has_the_files_at_level_2(self):
         server, desktop, new = self.write_on_an_old_image(level=2)
         server.clock.set(40 * DAY_S)

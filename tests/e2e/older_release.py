@@ -5,7 +5,8 @@
     older_release.py --with FOLDER       hosts with the programs in KINFS_BIN work together with those in FOLDER
 
 A file in releases/ is the state of three hosts, with a list of what a mount showed. From 6ec666d on, it also has all
-that fill_features() makes, and the text of its token.
+that fill_features() makes, and the text of its token. From c13029d on, it has what fill_level_3() makes, and where
+hosts roam, host 3 carries the journal of host 2.
 """
 import contextlib
 import glob
@@ -30,6 +31,7 @@ from teams import check_team
 
 RELEASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "releases")
 FAR_AHEAD = 10_413_792_000  # 2300-01-01, which releases up to 747a78c showed as a year before 1901
+FILM, CARRIED = bytes(range(241)) * 2500, bytes(range(239)) * 2000
 OTHER = sys.argv[sys.argv.index("--with") + 1] if "--with" in sys.argv else ""
 
 
@@ -87,11 +89,15 @@ def photos(lab, host):
         lab.kinfs(host, "umount", place).check_returncode()
 
 
+def segment_bytes(lab):
+    """The size of the blocks on the disks of all hosts, once they are in sync."""
+    for host in lab.each():
+        lab.kinfs(host, "sync").check_returncode()
+    return sum(map(os.path.getsize, glob.glob(lab.state("host*/data/blocks/*.blocks"))))
+
+
 def fill_features(lab):
-    """Uses each feature that stores something of its own. Returns a token."""
-    def segment_bytes():
-        lab.kinfs(1, "sync").check_returncode()
-        return sum(map(os.path.getsize, glob.glob(lab.state("host*/data/blocks/*.blocks"))))
+    """Uses each feature of format level 2 that stores something of its own. Returns a token."""
     for host in lab.each():
         lab.kinfs(host, "history", "--days", "3650").check_returncode()
     for text in ("first", "second"):
@@ -105,17 +111,34 @@ def fill_features(lab):
     with open(lab.at(1, "patched"), "wb", buffering=0) as file:
         file.write(bytes(range(251)) * 2000)
         os.fsync(file.fileno())
-        before = segment_bytes()
+        before = segment_bytes(lab)
         for offset in (1000, 9000, 300_000):
             os.pwrite(file.fileno(), b"patch", offset)
             os.fsync(file.fileno())
-    assert segment_bytes() - before < 50_000, "the changed blocks are not stored as patches"
+    assert segment_bytes(lab) - before < 50_000, "the changed blocks are not stored as patches"
     os.unlink(lab.at(1, "removed.bin"))
     for line in (["local", lab.at(1, "own")], ["volume", "create", "photos", "--files"], ["put", "key", "value"]):
         lab.kinfs(1, *line).check_returncode()
     with photos(lab, 1) as place:
         write(place + "/coast", b"photo" * 10_000)
     return http_lab.new_token(lab, "shop", "--volume", "kv")
+
+
+def fill_level_3(lab):
+    """Makes two files that share their blocks, a snapshot that differs from its folder, and patterns."""
+    write(lab.at(1, "film"), FILM)
+    before = segment_bytes(lab)
+    write(lab.at(1, "film-copy"), FILM)
+    assert segment_bytes(lab) - before < 50_000, "the copy does not share the blocks"
+    os.mkdir(lab.at(1, "album"))
+    write(lab.at(1, "album", "index"), "then")
+    write(lab.at(1, "album", "picture"), b"picture" * 10_000)
+    lab.kinfs(1, "snapshot", "create", "kept", lab.at(1, "album")).check_returncode()
+    write(lab.at(1, "album", "index"), "now")
+    os.unlink(lab.at(1, "album", "picture"))
+    os.mkdir(lab.at(1, "project"))
+    write(lab.at(1, "project", ".gitignore"), "*.cache\n!shared.cache\n")
+    lab.kinfs(1, "local", "--from", lab.at(1, "project", ".gitignore")).check_returncode()
 
 
 def has_latest_level(lab):
@@ -141,6 +164,7 @@ def make(file):
     with lab_for(file) as lab:
         fill(lab)
         token = fill_features(lab)
+        fill_level_3(lab)
         for host in lab.each():  # a start moves the log into tables
             lab.kinfs(host, "sync").check_returncode()
             restart(lab, host, e2e.BIN)
@@ -150,6 +174,9 @@ def make(file):
         wait_until(lambda: shown(lab.at(3)) == shown(lab.at(1)), 30, "host 3 shows everything")
         wait_until(lambda: all(lab.status(h)["safe"] for h in lab.each()), 30, "all hosts have everything")
         if "--roaming" in lab.options:
+            lab.cut(1)
+            write(lab.at(2, "carried.bin"), CARRIED)
+            wait_until(lambda: b"is in sync with host3" in lab.kinfs(2, "sync").stderr, 30, "the laptops have met")
             lab.cut(3)
             write(lab.at(3, "folder", "offline.bin"), bytes(range(255)) * 2000)
             os.rename(lab.at(3, "folder", "arrived"), lab.at(3, "moved-offline"))
@@ -188,10 +215,39 @@ class OlderData(unittest.TestCase):
             for mine, old in zip(ours["hosts"], theirs["hosts"]):
                 mine["public_key"], mine["port"] = old["public_key"], old["port"]
             write(lab.state("lab.json"), json.dumps(ours))
+            expected = json.loads(read(os.path.join(folder, "shown.json")))
+            if "carried.bin" in expected:
+                self.check_carried_journal(lab)
             for host in lab.each():
                 lab.lab("start", host)
             token = os.path.join(folder, "token")
-            return json.loads(read(os.path.join(folder, "shown.json"))), os.path.exists(token) and read(token).decode()
+            return expected, os.path.exists(token) and read(token).decode()
+
+    def check_carried_journal(self, lab):
+        """Host 3 hands over what host 2 has written, while that host stays down."""
+        lab.lab("start", 1)
+        self.assertNotIn("carried.bin", lab.names(1))
+        lab.lab("start", 3)
+        lab.kinfs(3, "sync").check_returncode()
+        lab.lab("kill", 3)
+        self.assertEqual(read(lab.at(1, "carried.bin")), CARRIED)
+
+    def check_level_3(self, lab):
+        then = {"index": b"then", "picture": b"picture" * 10_000}
+        lab.hold(then, ".kinfs/at/kept/album")
+        lab.kinfs(2, "restore", lab.at(2, "album"), "--exact", "--at", "kept").check_returncode()
+        lab.hold(then, "album")
+        before = segment_bytes(lab)
+        write(lab.at(1, "film-again"), FILM)
+        self.assertLess(segment_bytes(lab) - before, 50_000, "a new copy shares the stored blocks")
+        os.unlink(lab.at(1, "film"))
+        lab.kinfs(1, "forget", lab.at(1, "film")).check_returncode()
+        lab.hold({"film-copy": FILM, "film-again": FILM}, only=False)
+        for name in ("own.cache", "shared.cache"):
+            os.mkdir(lab.at(2, "project", name))
+            write(lab.at(2, "project", name, "file"), "text")
+        lab.hold({"file": "text"}, "project/shared.cache")
+        self.assertEqual(lab.names(1, "project/own.cache"), [])
 
     def check_local_folder(self, lab):
         self.assertEqual(read(lab.at(1, "own", "cache")), b"local" * 10_000)
@@ -234,6 +290,8 @@ class OlderData(unittest.TestCase):
                 self.assertEqual(shown(lab.at(2)), expected)
                 if token:
                     self.check_features(lab, token)
+                if "film" in expected:
+                    self.check_level_3(lab)
                 sibling = next(name for name in expected if ".+" in name)
                 os.rename(lab.at(1, sibling), lab.at(1, "report.txt"))
                 write(lab.at(2, "folder", "deep", "new"), "new\n")
@@ -360,6 +418,8 @@ class Commands(LabTest):
                 self.assertEqual([json.loads(line)["kind"] for line in listed], ["rule", "folder"])
 
     def test_new_commands_wait_for_the_format_level(self):
+        if self.lab.status(2)["format"]["latest"] >= 3:
+            self.skipTest("that release has the format level of these commands")
         restart(self.lab, 1, e2e.BIN)
         wait_until(lambda: self.lab.kinfs(1, "volume", "create", "photos", "--files").returncode == 0, 90, "a volume")
         self.assertIn(b"all hosts are upgraded", self.lab.kinfs(1, "volume", "remove", "photos").stderr)
@@ -400,15 +460,29 @@ class Upgrade(LabTest):
         self.lab.lab("start", host)
 
     def upgrade_all(self):
-        def is_behind(reason):
-            def behind():
-                return [(b["host"], reason in b["reason"]) for b in self.lab.status(1)["format"]["behind"]]
-            wait_until(lambda: behind() == [("host3", True)], 90, lambda: self.lab.status(1)["format"])
+        """Returns whether this release has raised the format level."""
         old_level = self.lab.status(1).get("format", {}).get("level", 0)
         for host in (1, 2):
             self.upgrade_daemon(host)
             with self.locks[host]:
                 restart(self.lab, host, e2e.BIN)
+        rises = self.lab.status(1)["format"]["latest"] > old_level
+        if rises:
+            self.upgrade_daemon_that_holds_the_level_back(old_level)
+        else:
+            self.lab.heal()
+            self.upgrade_daemon(3)
+            self.lab.hold({"final": "edited away"}, self.folder, 30, only=False)
+        restart(self.lab, 3, e2e.BIN)
+        wait_until(lambda: has_latest_level(self.lab), 90, "all hosts have the latest level")
+        self.end.wait(3)
+        return rises
+
+    def upgrade_daemon_that_holds_the_level_back(self, old_level):
+        def is_behind(reason):
+            def behind():
+                return [(b["host"], reason in b["reason"]) for b in self.lab.status(1)["format"]["behind"]]
+            wait_until(lambda: behind() == [("host3", True)], 90, lambda: self.lab.status(1)["format"])
         reason = "runs an older release" if old_level else "has not been heard"  # at level 0, hosts named no levels
         is_behind(reason)
         self.assertIn(f"host3 {reason}".encode(), self.lab.kinfs(1, "status").stdout)
@@ -418,9 +492,6 @@ class Upgrade(LabTest):
         is_behind("has a mount of an older release")
         self.end.wait(45)  # an idle mount holds the level back too
         self.assertEqual(levels(self.lab), {old_level})
-        restart(self.lab, 3, e2e.BIN)
-        wait_until(lambda: has_latest_level(self.lab), 90, "the level has risen")
-        self.end.wait(3)
 
     def test_host_by_host_with_a_laptop_that_returns_last(self):
         write(self.path(1, "thesis"), "draft")
@@ -435,12 +506,19 @@ class Upgrade(LabTest):
         with ThreadPoolExecutor() as pool:
             writers = [pool.submit(self.keep_writing, host) for host in self.locks]
             try:
-                self.upgrade_all()
+                has_risen = self.upgrade_all()
             finally:
                 self.end.set()
             for writer in writers:
                 writer.result()
         self.lab.hold(self.files, self.folder, 30)
+        if has_risen:
+            self.check_that_the_old_programs_refuse()
+        else:  # so a host can go back
+            restart(self.lab, 3, OTHER)
+        self.lab.hold(self.files, self.folder, 30)
+
+    def check_that_the_old_programs_refuse(self):
         old = os.path.join(OTHER, "kinfs")
         done = e2e.run(old, "get", "key", env={**os.environ, "KINFS_SOCKET": self.lab.state("host1", "kinfsd.sock")})
         self.assertIn(b"upgrade kinfs on this host", done.stderr)
@@ -451,7 +529,6 @@ class Upgrade(LabTest):
         self.assertRegex(done.stderr, rb"(this version of kinfs does not know|reads only level \d): upgrade"
                                       rb"|written in format 5, this kinfsd knows format 4. Nothing was changed")
         self.lab.lab("start", 3)
-        self.lab.hold(self.files, self.folder, 30)
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")

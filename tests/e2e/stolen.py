@@ -1,7 +1,8 @@
 """Tests that a stolen host is out, and that invitations can be withdrawn.
 
     stolen.py                  hosts of this release
-    stolen.py --with FOLDER    also with a member that runs the programs in FOLDER, which know no bans
+    stolen.py --with FOLDER    also with a member that runs the programs in FOLDER, which know no bans;
+                               tests/run --upgrade does that
 """
 import json
 import os
@@ -168,7 +169,7 @@ class Theft(Joining):
     def test_a_member_of_an_older_release_is_named_until_it_is_updated(self):
         server, old, laptop, _ = self.hosts.all
         old.programs = OLDER
-        self.found(server, old, laptop)
+        self.found(old, server, laptop)  # a new host would found it at a format level that the old one cannot read
         self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 runs an older release")
         self.says(old.run(e2e.program("kinfs"), "leave", "--stolen", "host3"), None, "is of an older release")
         self.settled(old)
