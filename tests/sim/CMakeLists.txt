@@ -22,8 +22,6 @@ kinfs_precompile(core kinfs_mem_store kinfs_simulation)
 kinfs_precompile(command kinfs-sim)
 set_target_properties(kinfs-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
-add_test(NAME sim_seeds COMMAND kinfs-sim --seeds 1..400)
-set_tests_properties(sim_seeds PROPERTIES TIMEOUT 600 RUN_SERIAL ON)
 file(GLOB scenarios ${CMAKE_SOURCE_DIR}/tests/cluster/scenarios/*.txt)
 add_test(NAME sim_scenarios COMMAND kinfs-sim --scenario ${scenarios})
 set_tests_properties(sim_scenarios PROPERTIES TIMEOUT 300 PROCESSORS 4)
@@ -116,111 +114,78 @@ scenario_finds(96_commits commit-rows-alone)
 scenario_finds(97_short_inventories shorten-inventory settle-unused)
 scenario_finds(98_checkpoints checkpoint-no-work)
 
-# Random runs must find the planted bugs too. Each test run searches for those that the first few seeds find.
+# Random runs of one kind, and the planted bugs that they must find.
+#
+#   random_runs(NAME OPTION... [SEEDS A..B] [MORE_SEEDS A..B] [SEARCH A..B [BUGS BUG...] [MORE_BUGS BUG...]])
+#
+# MORE_SEEDS and MORE_BUGS are left to tests/run --waits. A bug belongs there if a scenario or a cheaper search shows
+# it, or if it takes more than about ten seeds: each change to the core draws the runs anew.
+function(random_runs name)
+  cmake_parse_arguments(PARSE_ARGV 1 given "" "SEEDS;MORE_SEEDS;SEARCH" "BUGS;MORE_BUGS")
+  set(parts SEEDS MORE_SEEDS BUGS MORE_BUGS)
+  set(tests sim_${name} sim_${name}_more sim_${name}_find_bugs sim_${name}_find_more_bugs)
+  foreach(part test IN ZIP_LISTS parts tests)
+    if(NOT given_${part})
+      continue()
+    elseif(part MATCHES BUGS)
+      list(JOIN given_${part} , names)
+      set(arguments --seeds ${given_SEARCH} --find --bug ${names})
+    else()
+      set(arguments --seeds ${given_${part}})
+    endif()
+    add_test(NAME ${test} COMMAND kinfs-sim ${given_UNPARSED_ARGUMENTS} ${arguments})
+    set_tests_properties(${test} PROPERTIES TIMEOUT 600 PROCESSORS 8)
+    if(part MATCHES MORE)
+      set_tests_properties(${test} PROPERTIES LABELS waits)
+    endif()
+  endforeach()
+endfunction()
+
 set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-unseen stale-sums sync-before-disk
          forget-tree-ref vouch-for-unseen-events reap-without-horizon take-unseen)
-string(REPLACE ";" "," some_bugs "${bugs}")
-add_test(NAME sim_seeds_find_bugs COMMAND kinfs-sim --find --seeds 1..100 --bug ${some_bugs})
-set_tests_properties(sim_seeds_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
-
-# The same with programs that work in mounts.
-add_test(NAME sim_files COMMAND kinfs-sim --files --seeds 1..100)
-set(file_bugs ack-before-save prefix-supersede retry-is-new-event
-              leave-late-edits leave-late-files leave-loops leave-old-names take-unseen forget-writers
-              drop-siblings lose-moved copy-on-move deny-done reuse-events raise-without-absent raise-without-mounts)
-string(REPLACE ";" "," file_bugs "${file_bugs}")
-add_test(NAME sim_files_find_bugs COMMAND kinfs-sim --files --find --seeds 1..800 --bug ${file_bugs})
-add_test(NAME sim_menders_cross COMMAND kinfs-sim --files --no-leases --seeds 1455..1455)
-add_test(NAME sim_mount_reconnects_late COMMAND kinfs-sim --files --no-leases --seeds 8207165..8207165)
-add_test(NAME sim_days_find_bugs COMMAND kinfs-sim --files --days --level latest --find --seeds 1..200
-         --bug drop-siblings,lose-moved,copy-on-move,return-removed,short-memory,forget-branches,forget-modes)
-add_test(NAME sim_roaming COMMAND kinfs-sim --files --roaming --seeds 1..200)
-add_test(NAME sim_roaming_find_bugs COMMAND kinfs-sim --files --roaming --find --seeds 1..800
-         --bug hide-changes,hide-gap,ask-elsewhere,take-unseen)
-add_test(NAME sim_power COMMAND kinfs-sim --files --power --seeds 1..100)
-add_test(NAME sim_power_find_bugs COMMAND kinfs-sim --files --power --find --seeds 1..800
-         --bug rows-outlive-blocks,forget-absent,skip-inventory)
-add_test(NAME sim_commits COMMAND kinfs-sim --files --power --commits --seeds 1..60)
-add_test(NAME sim_commits_find_bugs COMMAND kinfs-sim --files --power --commits --find --seeds 1..800
-         --bug show-unsynced,take-without-value)
-set_tests_properties(sim_commits sim_commits_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
-set_tests_properties(sim_files sim_files_find_bugs sim_roaming sim_roaming_find_bugs sim_power sim_power_find_bugs
-                     sim_days_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
-
-add_test(NAME sim_locks COMMAND kinfs-sim --locks --seeds 1..100)
-add_test(NAME sim_locks_find_bugs COMMAND kinfs-sim --locks --find --seeds 1..800
-         --bug forget-leases,forget-lock-owners,lock-by-one-vote,jump-lock-queue,skip-renewals,take-unseen)
-add_test(NAME sim_all COMMAND kinfs-sim --all --seeds 1001..1100)
-set(all_bugs drop-orphans close-early forget-reads trust-past-rights miss-linked-logs trust-clocks share-local-folders
-             forget-closings skip-row-index)
-string(REPLACE ";" "," all_bugs "${all_bugs}")
-add_test(NAME sim_all_find_bugs COMMAND kinfs-sim --all --find --seeds 1001..2000
-         --bug ${all_bugs})
-add_test(NAME sim_restores COMMAND kinfs-sim --all --seeds 20001..20060)
-add_test(NAME sim_restores_find_bugs COMMAND kinfs-sim --all --find --seeds 20001..21000
-         --bug revive-as-copy,hide-moves,hide-gaps,drop-oldest,trust-writers)
-add_test(NAME sim_imports COMMAND kinfs-sim --imports --seeds 1..60)
-add_test(NAME sim_imports_find_bugs COMMAND kinfs-sim --imports --find --seeds 1..100
-         --bug import-over,empty-local-copies)
-set_tests_properties(sim_imports sim_imports_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
-add_test(NAME sim_links COMMAND kinfs-sim --links --seeds 1..200)
-add_test(NAME sim_links_find_bugs COMMAND kinfs-sim --links --find --seeds 1..2000
-         --bug drop-other-links,leave-late-edits,forget-xattrs)
-add_test(NAME sim_leases COMMAND kinfs-sim --leases --seeds 1..100)
-set(lease_bugs answer-before-holders relay-before-holders confirm-strangers confirm-before-mounts skip-comparison
-               keep-term forget-grants no-lease-margin lease-from-answer lease-while-asleep small-circle renew-for-ever)
-string(REPLACE ";" "," lease_bugs "${lease_bugs}")
-add_test(NAME sim_leases_find_bugs COMMAND kinfs-sim --leases --find --seeds 1..2000 --bug ${lease_bugs})
-add_test(NAME sim_mutex COMMAND kinfs-sim --mutex --seeds 1..100)
-add_test(NAME sim_mutex_963 COMMAND kinfs-sim --mutex --seeds 963..963)
-add_test(NAME sim_mutex_find_bugs COMMAND kinfs-sim --mutex --find --seeds 1..1000 --bug contest-without-vote)
-set_tests_properties(sim_mutex sim_mutex_find_bugs sim_leases sim_leases_find_bugs PROPERTIES TIMEOUT 600 PROCESSORS 8)
+random_runs(seeds SEEDS 1..400 SEARCH 1..100 MORE_BUGS ${bugs})
+random_runs(files --files SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..800
+            BUGS leave-late-edits leave-late-files leave-loops leave-old-names forget-writers deny-done
+                 raise-without-absent raise-without-mounts
+            MORE_BUGS ack-before-save prefix-supersede retry-is-new-event take-unseen drop-siblings lose-moved
+                      copy-on-move reuse-events)
+random_runs(days --files --days --level latest SEARCH 1..200
+            BUGS drop-siblings lose-moved copy-on-move return-removed short-memory forget-branches forget-modes)
+random_runs(roaming --files --roaming SEEDS 1..50 MORE_SEEDS 51..200 SEARCH 1..800
+            BUGS hide-changes hide-gap ask-elsewhere MORE_BUGS take-unseen)
+random_runs(power --files --power SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..800
+            BUGS forget-absent skip-inventory MORE_BUGS rows-outlive-blocks)
+random_runs(commits --files --power --commits SEEDS 1..60 SEARCH 1..800
+            BUGS take-without-value MORE_BUGS show-unsynced)
+random_runs(locks --locks SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..800
+            BUGS forget-lock-owners lock-by-one-vote jump-lock-queue skip-renewals MORE_BUGS forget-leases take-unseen)
+random_runs(all --all SEEDS 1001..1050 MORE_SEEDS 1051..1100 SEARCH 1001..2000
+            BUGS drop-orphans close-early forget-reads trust-past-rights miss-linked-logs trust-clocks
+                 share-local-folders skip-row-index
+            MORE_BUGS forget-closings)
+random_runs(restores --all SEEDS 20001..20030 MORE_SEEDS 20031..20060 SEARCH 20001..21000
+            BUGS revive-as-copy hide-gaps drop-oldest trust-writers MORE_BUGS hide-moves)
+random_runs(imports --imports SEEDS 1..30 MORE_SEEDS 31..60 SEARCH 1..100 BUGS import-over empty-local-copies)
+random_runs(links --links SEEDS 1..100 MORE_SEEDS 101..200 SEARCH 1..2000
+            BUGS drop-other-links forget-xattrs MORE_BUGS leave-late-edits)
+random_runs(leases --leases SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..2000
+            BUGS answer-before-holders confirm-strangers confirm-before-mounts forget-grants no-lease-margin
+                 lease-from-answer lease-while-asleep small-circle renew-for-ever
+            MORE_BUGS relay-before-holders skip-comparison keep-term)
+random_runs(mutex --mutex SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..1000 MORE_BUGS contest-without-vote)
 # Laptops that travel together, and clusters of more than eight hosts.
-function(run_with_hosts name hosts seeds)
-  add_test(NAME sim_${name}_on_${hosts} COMMAND kinfs-sim ${ARGN} --hosts ${hosts} --seeds ${seeds})
-  set_tests_properties(sim_${name}_on_${hosts} PROPERTIES TIMEOUT 600 PROCESSORS 8)
-endfunction()
-run_with_hosts(members 5 181..240 --members)
-run_with_hosts(trips 4 1..30 --files --days --roaming)
-run_with_hosts(trips_find_bugs 4 1..200 --files --days --roaming --find --bug leave-late-edits)
-run_with_hosts(rows 10 1..30)
-run_with_hosts(leases 9 1..7 --leases)
-run_with_hosts(all 3 100001..100040 --all)
-run_with_hosts(all 9 100001..100010 --all)
+random_runs(members_on_5 --members --hosts 5 SEEDS 181..240)
+random_runs(trips_on_4 --files --days --roaming --hosts 4 SEEDS 1..30 SEARCH 1..200 BUGS leave-late-edits)
+random_runs(rows_on_10 --hosts 10 SEEDS 1..30)
+random_runs(leases_on_9 --leases --hosts 9 SEEDS 1..7)
+random_runs(all_on_3 --all --hosts 3 SEEDS 100001..100040)
+random_runs(all_on_9 --all --hosts 9 SEEDS 100001..100010)
 foreach(name large_clusters a_year a_season)
   add_test(NAME sim_${name} COMMAND kinfs-sim --scenario ${CMAKE_SOURCE_DIR}/tests/cluster/${name}.txt)
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 PROCESSORS 4)
 endforeach()
 set_tests_properties(sim_large_clusters sim_a_year PROPERTIES TIMEOUT 7200 LABELS "sim;long")
-# Seeds that have found faults.
-function(keep_seeds kind)
-  foreach(seed IN LISTS ARGN)
-    add_test(NAME sim_${kind}_${seed} COMMAND kinfs-sim --${kind} --no-leases --seeds ${seed}..${seed})
-  endforeach()
-endfunction()
-keep_seeds(files 8400136 8401714 8407901)
-add_test(NAME sim_relay_to_a_holder_of_some_rows COMMAND kinfs-sim --files --seeds 8800012..8800012)
-add_test(NAME sim_unconfirmed_branch COMMAND kinfs-sim --files --seeds 8902601..8902601)
-keep_seeds(links 100380 101104 102086 102117 102586 102746 103402 106938 107612 107688 200765 205144
-           313806 314262 334450 339641 403032 411360)
-add_test(NAME sim_journal_after_a_refusal COMMAND kinfs-sim --hosts 5 --seeds 9175567..9175567)
-add_test(NAME sim_two_creates_in_one_mount COMMAND kinfs-sim --locks --seeds 702236..702236)
-add_test(NAME sim_lock_during_a_claim COMMAND kinfs-sim --locks --seeds 703452..703452)
-add_test(NAME sim_lease_while_a_fourth_host_joins COMMAND kinfs-sim --leases --seeds 24379..24379)
-foreach(seed 9200183 9201943 9202069 9202238 9202697)
-  add_test(NAME sim_power_${seed} COMMAND kinfs-sim --files --power --seeds ${seed}..${seed})
-endforeach()
-foreach(seed 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434 30489 31604
-             32912 32967 33626 34465 50940 58634 69457 404402 417819 417830 446601)
-  add_test(NAME sim_all_${seed} COMMAND kinfs-sim --all --seeds ${seed}..${seed})
-  set_tests_properties(sim_all_${seed} PROPERTIES TIMEOUT 120)
-endforeach()
-foreach(seed 30859 36158 38664)
-  add_test(NAME sim_coordinator_dies_${seed} COMMAND kinfs-sim --leases --seeds ${seed}..${seed})
-endforeach()
-keep_seeds(locks 104869 105533 106528 106948 500692)
-set_tests_properties(sim_all sim_all_find_bugs sim_links sim_links_find_bugs sim_locks sim_locks_find_bugs
-                     PROPERTIES TIMEOUT 600 PROCESSORS 8)
+include(seeds.cmake)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario
 # finds look-once: that bug lets a degraded put stand, and the checkers allow a degraded put to be a second winner.
