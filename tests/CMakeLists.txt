@@ -7,7 +7,7 @@
 #   text      manual, scripts, packages, style
 # Further labels say when a test runs:
 #   long      only by tests/run --long
-#   waits     only by tests/run --waits and --full, because it spends minutes waiting for real time to pass
+#   waits     only by tests/run --waits and --full, because it waits for minutes, or .ci/run has no time for it
 #   sanitize  also under all sanitizers. The address sanitizer runs these and the unit tests.
 #   short     also under the address sanitizer with --short: the unit tests that need none of the programs
 #   threads   also under the thread sanitizer

@@ -27,5 +27,5 @@ set_tests_properties(daemon_slow_host PROPERTIES TIMEOUT 120 RUN_SERIAL ON LABEL
 
 add_test(NAME daemon_lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lab_test.py)
 # A mount namespace that another test makes would keep these mounts alive after their umount.
-set_tests_properties(daemon_lab PROPERTIES TIMEOUT 600 RUN_SERIAL ON LABELS e2e
+set_tests_properties(daemon_lab PROPERTIES TIMEOUT 600 RUN_SERIAL ON LABELS "e2e;waits"
                      ENVIRONMENT "${environment};KINFS_SLACK=4")
