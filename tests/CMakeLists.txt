@@ -9,7 +9,7 @@
 #   long      only by tests/run --long
 #   waits     only by tests/run --waits and --full, because it waits for minutes, or .ci/run has no time for it
 #   sanitize  also under all sanitizers. The address sanitizer runs these and the unit tests.
-#   short     also under the address sanitizer with --short: the unit tests that need none of the programs
+#   short     also under the address sanitizer with --short: the unit tests of the store, the core and the sockets
 #   threads   also under the thread sanitizer
 #   sockets   also under the thread sanitizer with --short
 #
@@ -23,6 +23,7 @@ include(GoogleTest)
 
 set(TEST_FOLDERS storage net cluster sim fs daemon e2e bench fuzz packaging)
 set(THREADED_TESTS net_test failover_test store-test daemon_test library_calls)
+set(SHORT_TESTS store-test core-test net_test)
 
 # Builds exactly the programs and unit tests that tests/run --sanitize and --tsan run.
 add_custom_target(kinfs-sanitized)
@@ -36,12 +37,12 @@ foreach(program kinfsd kinfs mount.kinfs)
 endforeach()
 
 # ctest finds the cases of a GoogleTest program only when ctest starts, so a script that it reads then sets their
-# labels. Under a sanitizer a test without threads keeps a core busy for long. The thread sanitizer leaves out tests of
-# damaged databases: they have no threads but those of RocksDB, and take minutes.
+# labels. Under a sanitizer a test without threads keeps a core busy for long. The thread sanitizer and --short leave
+# out tests of damaged databases: they have no threads but those of RocksDB, and take minutes.
 function(label_unit_tests folder target)
   set(labels unit)
   add_dependencies(kinfs-sanitized ${target})
-  if(folder MATCHES "^(storage|net|cluster|fs)$")
+  if(target IN_LIST SHORT_TESTS)
     list(APPEND labels short)
     add_dependencies(kinfs-short ${target})
   endif()
@@ -49,7 +50,7 @@ function(label_unit_tests folder target)
     list(APPEND labels threads)
     add_dependencies(kinfs-threads ${target})
   endif()
-  if(folder STREQUAL net)
+  if(target STREQUAL net_test)
     list(APPEND labels sockets)
   endif()
   set(more "")
@@ -62,9 +63,7 @@ function(label_unit_tests folder target)
   set(script ${CMAKE_CURRENT_BINARY_DIR}/${target}-labels.cmake)
   file(WRITE ${script} "foreach(name IN LISTS ${target}_TESTS)\n"
        "  set(labels \"${labels}\")\n"
-       "  if(name MATCHES \"^DamagedDatabase\")\n"
-       "    set(labels unit short)\n"
-       "  elseif(name MATCHES \"^RocksStore.DamagedFiles\")\n"
+       "  if(name MATCHES \"^(DamagedDatabase|RocksStore.DamagedFiles)\")\n"
        "    set(labels unit)\n"
        "  endif()\n"
        "  set_tests_properties(\"\${name}\" PROPERTIES LABELS \"\${labels}\"${more})\n"

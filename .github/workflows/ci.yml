@@ -26,7 +26,7 @@ jobs:
         include:
           - {debian: 12, command: .ci/run}
           - {debian: 13, command: tests/run}
-          - {debian: 12, command: tests/run --sanitize}  # .ci/run leaves the sanitizers out on a slow machine
+          - {debian: 12, command: tests/run --sanitize}  # .ci/run sanitizes only some unit tests
     container:
       image: debian:${{ matrix.debian }}
       # The tests need FUSE, namespaces and new loop devices, and a process that reaps orphans.
