@@ -3,12 +3,12 @@
 
 #include <string>
 
-#include "daemon/cli/common/session.h"
+#include "daemon/base/status.h"
 
 namespace kinfs::daemon {
 
 /// Says why the host may have the only copy of a shared file, and how to change that. Returns nothing if each file has
 /// another owner that is up, and is not known to lack anything. Local folders and the history do not count.
-std::string last_copy_words(const Json& status);
+std::string last_copy_words(const Status& status);
 
 }  // namespace kinfs::daemon

@@ -9,6 +9,7 @@
 #include <set>
 #include <sstream>
 
+#include "daemon/base/status_json.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/admission.h"
@@ -35,7 +36,7 @@ bool is_unused_store(const std::string& path) {
 
 /// Fails while a running daemon may have files that a refill would leave behind. With `force` it only warns.
 Result<void> check_no_last_copy(const Config& config, bool force) {
-  const auto status = daemon_status(config);
+  const auto status = daemon_status(config).and_then(status_from);
   if (!status && !daemon_listens(config)) return {};
   const auto why = status ? last_copy_words(*status) : "kinfsd runs, but does not answer";
   if (why.empty()) return {};
