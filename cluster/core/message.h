@@ -75,7 +75,7 @@ struct GetBlockRequest {
   BlockRange range = {};
 };
 struct UsageRequest {};
-/// Served by the daemon around the core: status, ring, cut, heal. Answered with JSON.
+/// Served by the daemon around the core: status, ring, cut, heal.
 struct AdminRequest {
   std::string command;
   std::vector<std::string> arguments;
@@ -138,7 +138,7 @@ struct BlockFound {
   bool is_range = false;  // see BlockPart
 };
 struct AdminAnswer {
-  std::string json;
+  Bytes body;  // in the encoding of its command (daemon/host/endpoint.h)
 };
 /// The change of members is decided and on disk. Holds the members after the change.
 struct Admitted {

@@ -163,7 +163,7 @@ bool Elsewhere::read_one(Heard& heard) {
       return false;
     }
     const auto* told = std::get_if<AdminAnswer>(&answer);
-    const bool ready = told == nullptr || decode_ready(told->json);
+    const bool ready = told == nullptr || decode_ready(told->body);
     if (!ready && !take_unready_) {
       if (!unready_) unready_ = host_;
       reason_ = "does not reach enough others itself";

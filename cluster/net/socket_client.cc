@@ -379,7 +379,7 @@ Task<Result<std::string>> SocketClient::admin(std::string command, std::vector<s
   Request request = AdminRequest{std::move(command), std::move(arguments)};
   auto answer = part_of<AdminAnswer>(co_await ask(std::move(request)));
   if (!answer) co_return pass(std::move(answer));
-  co_return std::move(answer->json);
+  co_return std::move(answer->body);
 }
 
 Result<void> SocketClient::watch(int fd, std::function<bool()> readable) {

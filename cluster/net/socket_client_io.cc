@@ -229,7 +229,7 @@ void SocketClient::Impl::introduce() {
 bool SocketClient::Impl::introduced(const Answer& answer) {
   const auto* told = std::get_if<AdminAnswer>(&answer);
   if (told == nullptr) return true;  // a daemon that is older than this client
-  auto known = decode_introduction(told->json);
+  auto known = decode_introduction(told->body);
   if (!known) return true;
   const bool ready = known->ready;
   roams_ = known->roams;

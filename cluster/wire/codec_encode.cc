@@ -299,7 +299,7 @@ struct BodyWriter {
     out->mutable_admitted()->set_layout_number(in.layout_number);
     for (const auto& member : in.members) put(out->mutable_admitted()->add_members(), member);
   }
-  void operator()(wire::Answer* out, const AdminAnswer& in) { out->mutable_admin()->set_json(in.json); }
+  void operator()(wire::Answer* out, const AdminAnswer& in) { out->mutable_admin()->set_json(in.body); }
 
   void operator()(wire::Answer* out, const BlocksSynced& in) { out->mutable_blocks_synced()->set_all(in.all); }
   void operator()(wire::Answer* out, const TreesHeld& in) { out->mutable_trees_held()->set_for_ms(in.for_ms); }

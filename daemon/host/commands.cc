@@ -30,7 +30,7 @@ cluster::Answer to_answer(Result<Bytes> result) {
 }
 
 Result<Bytes> to_result(cluster::Answer answer) {
-  if (auto* said = std::get_if<cluster::AdminAnswer>(&answer)) return std::move(said->json);
+  if (auto* said = std::get_if<cluster::AdminAnswer>(&answer)) return std::move(said->body);
   if (auto* error = std::get_if<Error>(&answer)) return tl::unexpected(std::move(*error));
   return fail(Errc::kInvalid, "the answer does not fit the command");
 }

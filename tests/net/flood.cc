@@ -242,7 +242,7 @@ std::unique_ptr<Way> Flood::open() {
   const auto told = ask(*own, AdminRequest{kIntroductionCommand, {}});
   const auto* json = std::get_if<AdminAnswer>(&told);
   if (json == nullptr) die("not introduced: " + std::get<Error>(told).text);
-  const auto known = decode_introduction(json->json);
+  const auto known = decode_introduction(json->body);
   if (!known) die(known.error().text);
   for (const auto& host : known->hosts) {
     if (host.name == o_.through) return std::make_unique<TcpWay>(host, known->client_keys);

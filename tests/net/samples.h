@@ -312,7 +312,7 @@ struct Dump {
   std::string operator()(const StoreUsage& v) const {
     return fmt::format("{} {} {} {}", v.total_bytes, v.free_bytes, v.rows_estimate, v.block_bytes);
   }
-  std::string operator()(const AdminAnswer& v) const { return all(v.json); }
+  std::string operator()(const AdminAnswer& v) const { return all(v.body); }
 
   std::string operator()(const AdmitRequest& v) const { return all(v.member, v.roams); }
   std::string operator()(const Admitted& v) const { return all(v.members) + std::to_string(v.layout_number); }

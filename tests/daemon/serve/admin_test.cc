@@ -39,7 +39,7 @@ class AdminTest : public cluster::GivingTest {
   Json task() { return shown().at("tasks").at(0); }
   Json shown() {
     const auto answer = call({"status", {}});
-    return Json::parse(std::get<cluster::AdminAnswer>(answer).json);
+    return Json::parse(std::get<cluster::AdminAnswer>(answer).body);
   }
 
   Config own{};
@@ -72,7 +72,7 @@ TEST_F(AdminTest, ADamagedDatabaseAndAKeptOneAreProblems) {
 }
 
 TEST_F(AdminTest, CatchingUpNamesADamagedDisk) {
-  const auto ask = [this] { return Json::parse(std::get<cluster::AdminAnswer>(call({"catch-up", {"0"}})).json); };
+  const auto ask = [this] { return Json::parse(std::get<cluster::AdminAnswer>(call({"catch-up", {"0"}})).body); };
   EXPECT_FALSE(ask().contains("obstacle"));
   cannot_list = Error{Errc::kCorrupt, "a table is damaged"};
   play();
@@ -102,7 +102,7 @@ TEST_F(AdminTest, HasBlocksNamesTheSubtreesThatAreLeft) {
   const auto ask = [this](const Json& arguments) {
     const auto answer = call({"has-blocks", arguments.get<std::vector<std::string>>()});
     const auto* found = std::get_if<cluster::AdminAnswer>(&answer);
-    return found != nullptr ? Json::parse(found->json) : Json();
+    return found != nullptr ? Json::parse(found->body) : Json();
   };
   const auto below = sha256("a node that is not here");
   const auto root = Bytes(bytes_view(cluster::kHole)) + Bytes(bytes_view(below));
