@@ -113,6 +113,7 @@ scenario_finds(95_deltas trust-delta only-delta)
 scenario_finds(96_commits commit-rows-alone)
 scenario_finds(97_short_inventories shorten-inventory settle-unused)
 scenario_finds(98_checkpoints checkpoint-no-work)
+scenario_finds(120_a_name_that_was_shown_stands contest-without-vote)
 
 # Random runs of one kind, and the planted bugs that they must find.
 #

@@ -1,5 +1,6 @@
 # Seeds that have found faults. A seed tells another story once the code has changed, so it guards no fix: write a
 # scenario or a unit test for that. They run with tests/run --waits, as sim_NAME_SEED.
+# These seeds have found a fault of a checker, or came with several fixes, so that no single test stands for them.
 function(keep_seeds name options)
   separate_arguments(options)
   foreach(seed IN LISTS ARGN)
@@ -8,15 +9,9 @@ function(keep_seeds name options)
   endforeach()
 endfunction()
 
-keep_seeds(rows "--hosts 5" 9175567)
-keep_seeds(files "--files" 8800012 8902601)
-keep_seeds(files "--files --no-leases" 1455 8207165 8400136 8401714 8407901)
+keep_seeds(files "--files" 8902601)
+keep_seeds(files "--files --no-leases" 8207165 8400136 8401714 8407901)
 keep_seeds(power "--files --power" 9200183 9201943 9202069 9202238 9202697)
-keep_seeds(links "--links --no-leases" 100380 101104 102086 102117 102586 102746 103402 106938 107612 107688 200765
-           205144 313806 314262 334450 339641 403032 411360)
-keep_seeds(locks "--locks" 702236 703452)
+keep_seeds(links "--links --no-leases" 100380 101104 102086 102117 102586 102746 103402 106938 107612 107688 200765)
 keep_seeds(locks "--locks --no-leases" 104869 105533 106528 106948 500692)
-keep_seeds(leases "--leases" 24379 30859 36158 38664)
-keep_seeds(mutex "--mutex" 963)
-keep_seeds(all "--all" 105 150 211 372 1019 1100 1149 1310 1451 2100 2490 2598 4067 13090 22536 23314 24434 30489 31604
-           32912 32967 33626 34465 50940 58634 69457 404402 417819 417830 446601)
+keep_seeds(all "--all" 1019 1100 1149 1310 1451 2100 2490 2598 22536 23314 24434 31604 33626 34465 50940 58634 69457)
