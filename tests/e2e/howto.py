@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 import signal
+import time
 
 import joining
 import lab as e2e
@@ -173,7 +174,7 @@ class Howto(Reader):
         server, desktop, laptop = self.hosts.all
 
         def replace(*options):
-            return server.run("kinfs", "replace-disk", self.invite(laptop), "--data-dir", "/mnt/new/a", *options)
+            return server.run("kinfs", "replace-disk", code, "--data-dir", "/mnt/new/a", *options)
 
         def is_refused(why):
             self.says(replace(), REFUSED, "only copy", why, "leave the code out", "--force")
@@ -182,9 +183,15 @@ class Howto(Reader):
         daemon = server.pids("kinfsd")
         self.join(laptop, self.invite(server), "--roaming")
         wait_until(lambda: not server.status()["tasks"], 30, server.status)
+        code = self.invite(laptop)
         is_refused("the only near host")
         self.join(desktop, self.invite(server))
         wait_until(lambda: server.status()["safe"], 30, server.status)
+        time.sleep(20)  # tidy: allow sleep, the hosts come to rest, and each question would wake them
+        desktop.signal(signal.SIGSTOP, "kinfsd")
+        time.sleep(2)  # tidy: allow sleep, an answer of a moment ago may count
+        is_refused("desktop does not answer")
+        desktop.signal(signal.SIGCONT, "kinfsd")
         server.signal(signal.SIGSTOP, "kinfsd")
         is_refused("kinfsd runs, but does not answer")
         server.signal(signal.SIGCONT, "kinfsd")

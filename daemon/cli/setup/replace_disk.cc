@@ -9,7 +9,6 @@
 #include <set>
 #include <sstream>
 
-#include "daemon/base/status_json.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/admission.h"
@@ -36,7 +35,9 @@ bool is_unused_store(const std::string& path) {
 
 /// Fails while a running daemon may have files that a refill would leave behind. With `force` it only warns.
 Result<void> check_no_last_copy(const Config& config, bool force) {
-  const auto status = daemon_status(config).and_then(status_from);
+  // With a short time limit, a daemon at rest would answer before it has noticed a dead peer.
+  auto session = Session::open(config.socket);
+  const auto status = session ? session->status() : Result<Status>(pass(std::move(session)));
   if (!status && !daemon_listens(config)) return {};
   const auto why = status ? last_copy_words(*status) : "kinfsd runs, but does not answer";
   if (why.empty()) return {};
