@@ -378,7 +378,9 @@ Result<Status> status_from(const nlohmann::ordered_json& json) {
   try {
     Status out;
     JsonFields::read(json, out);
-    for (auto& host : out.hosts) host.is_self = host.name == out.node.name;
+    // A host may have joined under the name of a lost one. Only other hosts have hints.
+    for (std::size_t i = 0; i < out.hosts.size(); ++i)
+      out.hosts[i].is_self = out.hosts[i].name == out.node.name && !json.at("hosts").at(i).contains("hints");
     // An older daemon has only words for its problems, or only the verdict.
     if (out.is_safe()) {
       for (const auto& words : json.value("attention", std::vector<std::string>()))

@@ -25,9 +25,8 @@ std::string other_owners_words(const Status& status) {
   for (const auto& host : status.hosts) {
     if (host.roaming) continue;
     ++near;
-    const auto& name = host.name;
-    const auto* doubt = name == status.node.name ? nullptr : doubt_about(host);
-    if (doubt != nullptr) doubts.push_back(fmt::format("{} {}", name, doubt));
+    const auto* doubt = host.is_self ? nullptr : doubt_about(host);
+    if (doubt != nullptr) doubts.push_back(fmt::format("{} {}", host.name, doubt));
   }
   // At worst, this host and all hosts in doubt own the same file.
   const auto owners = std::min<std::size_t>(near, status.quorum.n);

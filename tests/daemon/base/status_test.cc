@@ -51,6 +51,12 @@ TEST(StatusJson, EachReleasedFieldIsReadAndWrittenAgain) {
   EXPECT_EQ(again.dump(), released.dump());
 }
 
+TEST(StatusJson, ALostHostWithTheNameOfThisOneKeepsItsFields) {
+  auto told = Json::parse(kReleasedStatus);
+  told["hosts"][1]["name"] = "a";
+  EXPECT_EQ(json_of(status_from(told).value())["hosts"].dump(), told["hosts"].dump());
+}
+
 TEST(StatusJson, EachKindOfProblemArrives) {
   Status sent;
   for (int kind = 0; kind <= static_cast<int>(Problem::Kind::kOther); ++kind)
