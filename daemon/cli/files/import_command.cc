@@ -60,9 +60,10 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
     lacks_consent_ = true;
   }
   if (local_.catch_all.empty()) return {};
-  return fail(Errc::kRefused, local_.catch_all +
-                                  ". Nothing was imported; replace that line by the names of the folders that are to "
-                                  "be local, or add --share-ignored to share all");
+  return fail(Errc::kRefused,
+              local_.catch_all +
+                  ". This run has changed nothing; replace that line by the names of the folders that are to "
+                  "be local, or add --share-ignored to share all");
 }
 
 std::optional<ImportPlan> ImportCommand::agreed_plan(const OpenPath& from, const OpenPath& to) const {
