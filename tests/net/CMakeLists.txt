@@ -8,7 +8,7 @@ gtest_discover_tests(net_test TEST_PREFIX net. PROPERTIES TIMEOUT 60 PROCESSORS 
 # A client chooses the host that answers in time, so each of these tests gets two cores to itself.
 add_executable(failover_test failover_test.cc)
 target_link_libraries(failover_test PRIVATE kinfs_cluster fmt::fmt GTest::gtest_main Threads::Threads)
-gtest_discover_tests(failover_test TEST_PREFIX net. PROPERTIES TIMEOUT 60 PROCESSORS 8)
+gtest_discover_tests(failover_test TEST_PREFIX net. PROPERTIES TIMEOUT 60 RUN_SERIAL ON)
 
 # Measures one round trip, over the Unix socket and between two nodes.
 add_executable(net_bench EXCLUDE_FROM_ALL net_bench.cc)
