@@ -490,7 +490,8 @@ RunResult run_documents(const RunOptions& options) {
   result.hosts = w.hosts;
   Office office(world, result, options.commits);
   office.make_documents();
-  office.work_until(world.now_us() + world.between(4 * kReclaimAfterUs, 7 * kReclaimAfterUs));
+  const auto for_syncs_us = options.commits ? kReclaimAfterUs : 0;  // programs get less done while they wait for these
+  office.work_until(world.now_us() + for_syncs_us + world.between(4 * kReclaimAfterUs, 7 * kReclaimAfterUs));
   if (world.chance() < 0.25) office.check_space_while_away();
   if (w.room_bytes && world.chance() < 0.25) office.leave_with_an_open_file();
   office.check_space();
