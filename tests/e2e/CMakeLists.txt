@@ -60,7 +60,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
             Theft.test_invitations_are_listed_and_withdrawn)
   kinfs_e2e(history 55 QUICK Near.test_other_users_need_the_rights_of_now
             Near.test_an_overwritten_tree_comes_back_and_that_is_undone Near.test_the_log_follows_renames
-            Near.test_other_users_get_no_more_than_they_had Near.test_a_host_is_waited_for_or_named
+            Near.test_other_users_get_no_more_than_they_had Near.test_a_host_that_stops_answering_is_named
             Roaming.test_a_laptop_restores_offline Roaming.test_a_forgotten_secret_leaves_an_absent_host)
   kinfs_e2e(restoring 55 QUICK Plans.test_a_dry_run_shows_the_plan Plans.test_a_database_comes_back_whole_or_not_at_all
             Plans.test_a_colleague_has_the_rights_of_the_same_change_by_hand
