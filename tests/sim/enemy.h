@@ -24,6 +24,8 @@ class Enemy {
   std::function<void(std::size_t host)> on_power_cut;
   /// Cuts a host off from all others for a while.
   void cut_off() { cut_off(some_host()); }
+  /// Cuts the power of a host for a while.
+  void cut_power() { crash(some_host(), /*power_cut=*/true); }
 
  private:
   void next();

@@ -583,6 +583,9 @@ RunResult run_seed(const RunOptions& options) {
   if (w.joins) joiners.emplace(world, options.members && options.seed % 2 == 1);
   Enemy enemy(world);
   enemy.run_until(kLoadUs);
+  // In these runs, too few of the usual power cuts meet data that is not synced.
+  for (int cuts = options.members ? 4 : 0; cuts > 0; --cuts)
+    world.after(world.between(kLoadUs / 4, kLoadUs * 3 / 4), [&enemy] { enemy.cut_power(); });
   world.run_until(kLoadUs);
   world.run_until([&] { return std::all_of(clients.begin(), clients.end(), [](const auto& c) { return c->done(); }); },
                   60'000'000);
