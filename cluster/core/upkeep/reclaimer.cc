@@ -120,12 +120,10 @@ void Reclaimer::go_on() {
       // All of them are needed. A reference here says when that ends, and one on another host does not.
       if (work_->asked) unsettled_.insert(work_->of.file_id);
       work_.reset();
-    } else if (!work_->fetch.empty()) {
+    } else if (!work_->fetch.empty() || (work_->paths.empty() && !work_->lists.empty())) {
       return;
     } else if (!work_->paths.empty()) {
       follow_path();
-    } else if (!work_->lists.empty()) {
-      return;
     } else if (!work_->asked) {
       ask_all();
     } else {
