@@ -524,7 +524,7 @@ cluster::Quorum some_quorum(std::mt19937_64& dice, std::size_t hosts) {
 
 }  // namespace
 
-RunResult run_seed(const RunOptions& options) {
+static WorldOptions world_of_seed(const RunOptions& options) {
   std::mt19937_64 dice(options.seed * 0x9E3779B97F4A7C15ull);
   const auto chance = [&] { return std::uniform_real_distribution<double>(0, 1)(dice); };
   WorldOptions w;
@@ -567,8 +567,12 @@ RunResult run_seed(const RunOptions& options) {
     // A block that the owners lose after it was evicted is gone.
     if (chance() < 0.5 && !w.disk_faults && !w.bit_flips) w.room_bytes = dice() % 300;
   }
+  return with_hosts(w, options);
+}
 
-  World world(w = with_hosts(w, options));
+RunResult run_seed(const RunOptions& options) {
+  const auto w = world_of_seed(options);
+  World world(w);
   History history(world);
   RunResult result;
   result.hosts = w.hosts;
