@@ -18,8 +18,9 @@ enum class FormatLevel : std::uint32_t {
   /// Versions that their writer has not closed, or that a restore has put; snapshots; large teams; shared blocks,
   /// deltas and compressed messages; undated dots.
   kWriters = 3,
+  kCopies = 4,  // patterns that hold for one host
 };
-inline constexpr auto kLatestLevel = FormatLevel::kWriters;
+inline constexpr auto kLatestLevel = FormatLevel::kCopies;
 
 constexpr std::uint32_t number_of(FormatLevel level) { return static_cast<std::uint32_t>(level); }
 
