@@ -29,6 +29,7 @@ struct Problem {
     kFailedWrites,
     kDamagedDatabase,
     kKeptDatabase,
+    kLocalStore,
     kDamagedData,
     kLostData,
     kDotClash,

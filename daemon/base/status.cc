@@ -12,6 +12,7 @@ void Status::add_own(Problem::Kind kind, std::string_view predicate, std::string
 }
 
 void Status::hide_paths() {
+  withheld_paths.clear();
   for (auto& pin : own_copy.pins) pin.path = "(hidden)";
   if (own_copy.obstacle) own_copy.obstacle = "`kinfs status` tells root why";
 }

@@ -190,6 +190,7 @@ struct Status {
   std::vector<Host> hosts;  // sorted by name
   std::optional<Time> alone_since;
   std::uint64_t hints = 0, only_here = 0, withheld = 0;
+  std::vector<std::string> withheld_paths;  // of the first of these rows
   OwnCopy own_copy;
   std::vector<Task> tasks;
   Disk disk;
