@@ -24,6 +24,10 @@
 
 namespace kinfs {
 
+/// Advice for a person whose database cannot be opened.
+inline constexpr const char* kSalvageAdvice =
+    "kinfsd --salvage makes a new database of all that can be read, and kinfs export writes plain files";
+
 /// Notes damage in the data directory `path`. An earlier note stays.
 void note_damage(const std::string& path, std::string_view what);
 /// Returns the note; empty if there is none.
@@ -34,9 +38,12 @@ void forget_damage(const std::string& path);
 /// starts, does not count missing rows as removed, and marks the partitions as incomplete. Blocks may be missing too.
 NodeMeta after_damage(NodeMeta meta, const std::set<std::uint16_t>& partitions);
 
+/// The table of the past has an entry with this key after the store has lost rows, references or entries of that table.
+/// The history drops the entry once it has recorded the loss.
+inline constexpr ByteView kLossKey = "!lost";
+
 struct Salvaged {
   std::uint64_t entries = 0;           // entries that could be read
-  std::uint64_t gaps = 0;              // unreadable gaps between them
   std::set<std::uint16_t> partitions;  // partitions that may have lost rows
   bool only_here = false;              // the lost rows may include some that other hosts had yet to get
 };

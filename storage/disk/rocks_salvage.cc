@@ -217,7 +217,6 @@ class Salvage {
     Copy one(from_, old_.at(name), to_, visit, goes_on_);
     if (const auto status = one.run(); !status.ok()) return tl::unexpected(cannot_write(status));
     out_.entries += one.entries();
-    out_.gaps += one.gaps().size();
     return one.gaps();
   }
 

@@ -101,7 +101,7 @@ class Rocks : public Store {
   Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) override;
   Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) override;
   Result<void> sync() override;
-  Purge purge() override;
+  Purge purge(PurgeOf what) override;
   void release_memory() override;
   std::uint64_t written() const override { return db_->GetLatestSequenceNumber(); }
   bool must_be_reopened() const override { return must_be_reopened_ && has_room_to_go_on(); }
@@ -262,7 +262,7 @@ Result<void> Rocks::mark_all_blocks() {
   return {};
 }
 
-Store::Purge Rocks::purge() {
+Store::Purge Rocks::purge(PurgeOf /*what*/) {
   std::uint64_t table_bytes = 0;
   db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &table_bytes);
   const auto disk = usage();

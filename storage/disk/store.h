@@ -110,10 +110,12 @@ class Store : public Reader {
   /// Returns the entries of the past whose keys begin with `prefix`, from the key `from` on, ascending. A store that
   /// has no such table ignores Batch::put_past.
   virtual Result<PastEntries> past(ByteView /*prefix*/, ByteView /*from*/, ScanLimit /*limit*/) const { return {}; }
-  /// Begins to rewrite the files that may still hold replaced rows and dropped entries of the past. The result tells
-  /// the outcome, and nullopt until there is one. Begin no other purge before that.
+  /// Begins to clear the files of the bytes of erased blocks; with kAll, also of replaced rows and dropped entries of
+  /// the past. Call the result on the thread that writes, until it tells the outcome: each call may work for some
+  /// milliseconds. Begin no other purge before that.
+  enum class PurgeOf { kBlocks, kAll };
   using Purge = std::function<std::optional<Result<void>>()>;
-  virtual Purge purge() {
+  virtual Purge purge(PurgeOf /*what*/) {
     return [] { return std::optional(Result<void>()); };
   }
   /// Gives up the memory of caches and buffers, within some seconds.

@@ -10,6 +10,7 @@ struct ExportOptions {
   std::string data_dir;
   std::string destination;        // empty or absent
   std::vector<std::string> also;  // data directories of other hosts, for the contents of large files
+  bool with_snapshots = false;
 };
 
 /// Changes no data directory. Returns kExitAttention if anything is or may be missing.

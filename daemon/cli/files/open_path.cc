@@ -33,6 +33,12 @@ Result<OpenPath> OpenPath::open(const std::string& name, int flags) const {
 
 Result<OpenPath> OpenPath::open_folder(const std::string& name) const { return open(name, O_RDONLY | O_DIRECTORY); }
 
+Result<OpenPath> OpenPath::parent() const {
+  auto above = open_folder("..");
+  if (above) above->path_.resize(path_.rfind('/'));
+  return above;
+}
+
 Result<struct stat> OpenPath::status(const std::string& name) const {
   struct stat st {};
   if (::fstatat(fd(), name.c_str(), &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0)

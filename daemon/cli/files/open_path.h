@@ -25,6 +25,8 @@ class OpenPath {
   /// A file that this call creates is private.
   Result<OpenPath> open(const std::string& name, int flags) const;
   Result<OpenPath> open_folder(const std::string& name) const;
+  /// Opens the folder in which open_folder() has found this one. Nobody else must be able to move this one.
+  Result<OpenPath> parent() const;
   /// Returns the status of a name in this folder; without a name, that of the open file or folder itself.
   Result<struct stat> status(const std::string& name = "") const;
   /// Returns the names in this folder, sorted.

@@ -273,7 +273,7 @@ void History::purge() {
   } else if (owes && !purge_ && to_obey_.empty() && to_sweep_.empty() && since_ns >= purge_rest_ns_) {
     has_forgotten_ = false;
     purged_ns_ = trimmed_ns_;
-    purge_ = store_.purge();
+    purge_ = store_.purge(Store::PurgeOf::kAll);
   }
   if (Batch batch; std::exchange(table_.sums().owes_purge, owes) != owes) (void)table_.commit(batch);
 }

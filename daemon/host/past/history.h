@@ -161,6 +161,8 @@ class History {
   Store::Purge purge_;                              // that is under way
   std::int64_t purged_ns_ = 0, purge_rest_ns_ = 0;  // when the last one began or ended, and the pause after it
   bool has_forgotten_ = false;                      // since the last one began
+  bool has_erased_blocks_ = true;                   // the same
+  BlockPurges block_purges_ = table_.block_purges();
   std::uint64_t full_room_ = 0, room_ = 0;
   PastRoom others_room_;
   bool is_other_full_ = false;

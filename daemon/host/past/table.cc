@@ -9,6 +9,7 @@ namespace {
 constexpr const char* kSumsKey = "s";
 constexpr const char* kCalendarKey = "t";
 constexpr const char* kMassChangesKey = "m";
+constexpr const char* kBlockPurgesKey = "!purges";
 constexpr ScanLimit kIndexedAtOnce{.bytes = 1 << 20, .rows = 256};
 constexpr std::size_t kAgeBytes = 120;  // of an entry by age, without the name
 
@@ -45,6 +46,17 @@ PastTable::PastTable(Store& store) : store_(store) {
     if (!page || page->empty()) break;
     last_appended_ = stamp_in(page->back().first);
   }
+}
+
+BlockPurges PastTable::block_purges() const {
+  const auto found = store_.past(kBlockPurgesKey, {}, {.rows = 1});
+  return fs::unpack<BlockPurges>(found && !found->empty() ? found->front().second : Bytes()).value_or(BlockPurges{});
+}
+
+Result<void> PastTable::save(const BlockPurges& purges) {
+  Batch batch;
+  batch.put_past.emplace_back(kBlockPurgesKey, fs::pack(purges));
+  return store_.apply(batch);
 }
 
 PastCalendar PastTable::calendar() const {

@@ -6,6 +6,7 @@
 //   's'                          the PastSums
 //   't'                          the PastCalendar
 //   'm'                          the recent mass changes
+//   '!purges'                    the BlockPurges
 //
 // A stamp is the time at which this host took the version in, made unique. A write only appends to the journal, along
 // with the reference to the blocks. The entries after PastSums::last_stamp are the *backlog*: they get their other two
@@ -83,6 +84,14 @@ struct PastSums {
   }
 };
 
+/// The blocks of a forgotten version are erased later, perhaps after weeks, and also by hosts that have no record of
+/// it. So more purges follow an order, each after some blocks were erased. The pause between them doubles.
+struct BlockPurges {
+  std::int64_t last_ns = 0;
+  std::int64_t pause_ns = 0;  // 0: no more follow
+  static auto fields(auto& v) { return std::tie(v.last_ns, v.pause_ns); }
+};
+
 class PastTable {
  public:
   explicit PastTable(Store& store);
@@ -108,6 +117,11 @@ class PastTable {
   const PastBacklog& backlog() const { return backlog_; }
   /// Makes the next part of the backlog known to the other calls. `keeps` completes an entry, or has it dropped.
   Result<void> index_some(const std::function<bool(PastArrival&)>& keeps);
+  /// Does nothing unless the store has lost entries (kLossKey). Then it withdraws PastSums::known_since_ns, makes lost
+  /// keys and references from the remaining ones, leaves gaps for lost contents, and counts the sums anew.
+  Result<void> record_loss(const std::function<bool(PastArrival&)>& keeps);
+  BlockPurges block_purges() const;
+  Result<void> save(const BlockPurges& purges);
   PastCalendar calendar() const;
   Result<void> save(const PastCalendar& calendar);
   std::vector<fs::MassChange> mass_changes() const;
@@ -123,6 +137,9 @@ class PastTable {
  private:
   /// Takes the place, the blocks, the flag and the bytes in the journal from `age`, and fills in the rest.
   void add(PastAge age, const fs::PastVersion& record, Batch* batch);
+  void index_one(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch);
+  void mend_arrival(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch);
+  void mend_version(ByteView key, ByteView value, Batch* batch);
   /// Returns nullopt for a damaged entry.
   Result<std::optional<fs::PastVersion>> whole(ByteView value) const;
 
