@@ -4,6 +4,9 @@
 // mount.kinfs, the one thread of a simulation). So nothing in this file locks, and two threads must never resume
 // coroutines of one strand at once.
 //
+// Awaiting a Task takes no stack, however long the loop or deep the recursion. Nested calls of spawn() and when_all()
+// do.
+//
 // Lifetimes: a Task owns its frame and is awaited exactly once. A spawned coroutine owns itself; objects that it refers
 // to must outlive it. Coroutines take their parameters by value.
 #pragma once
@@ -17,6 +20,34 @@
 #include <vector>
 
 namespace kinfs {
+namespace detail {
+
+/// The coroutine that goes on in place of the one that has just suspended.
+inline constinit thread_local std::coroutine_handle<> successor;
+
+/// Resumes `next`, and then its successors. Symmetric transfer would need no loop, but it fills the stack unless the
+/// compiler makes tail calls, and g++ makes none below -O2 or with a sanitizer.
+inline void resume_chain(std::coroutine_handle<> next) {
+  for (; next; next = std::exchange(successor, nullptr)) next.resume();
+}
+
+/// Resumes a waiter that has got a lock. Each waiter may pass the lock on at once, so in a long queue the later ones
+/// run only when the one before them has suspended or ended.
+inline void resume_waiter(std::coroutine_handle<> waiter) {
+  constexpr int kMostNested = 32;
+  thread_local int nested = 0;
+  thread_local std::deque<std::coroutine_handle<>> due;
+  due.push_back(waiter);
+  if (nested == kMostNested) return;
+  for (++nested; !due.empty();) {
+    const auto next = due.front();
+    due.pop_front();
+    resume_chain(next);
+  }
+  --nested;
+}
+
+}  // namespace detail
 
 template <class T>
 class [[nodiscard]] Task {
@@ -26,10 +57,7 @@ class [[nodiscard]] Task {
 
   struct FinalAwaiter {
     bool await_ready() noexcept { return false; }
-    std::coroutine_handle<> await_suspend(Handle h) noexcept {
-      // Symmetric transfer: a chain of a thousand completions does not grow the stack.
-      return h.promise().continuation ? h.promise().continuation : std::noop_coroutine();
-    }
+    void await_suspend(Handle h) noexcept { detail::successor = h.promise().continuation; }
     void await_resume() noexcept {}
   };
 
@@ -59,9 +87,9 @@ class [[nodiscard]] Task {
   }
 
   bool await_ready() const noexcept { return false; }
-  std::coroutine_handle<> await_suspend(std::coroutine_handle<> awaiting) noexcept {
+  void await_suspend(std::coroutine_handle<> awaiting) noexcept {
     handle_.promise().continuation = awaiting;
-    return handle_;
+    detail::successor = handle_;
   }
   T await_resume() { return std::move(*handle_.promise().value); }
 
@@ -75,9 +103,10 @@ struct Unit {};
 
 namespace detail {
 struct Detached {
+  std::coroutine_handle<> handle;
   struct promise_type {
-    Detached get_return_object() { return {}; }
-    std::suspend_never initial_suspend() noexcept { return {}; }
+    Detached get_return_object() { return {std::coroutine_handle<promise_type>::from_promise(*this)}; }
+    std::suspend_always initial_suspend() noexcept { return {}; }
     std::suspend_never final_suspend() noexcept { return {}; }
     void return_void() {}
     [[noreturn]] void unhandled_exception() { std::terminate(); }
@@ -88,7 +117,8 @@ struct Detached {
 /// Starts `task` now, and calls `done` with its value when it ends. `done` runs inside the strand.
 template <class T, class F>
 void spawn(Task<T> task, F done) {
-  [](Task<T> t, F f) -> detail::Detached { f(co_await t); }(std::move(task), std::move(done));
+  const auto run = [](Task<T> t, F f) -> detail::Detached { f(co_await t); };
+  detail::resume_chain(run(std::move(task), std::move(done)).handle);
 }
 template <class T>
 void spawn(Task<T> task) {
@@ -108,7 +138,7 @@ class Promise {
   /// Resumes the waiter, if there is one, before it returns. Copies of this Promise share one state.
   void set(T value) const {
     state_->value.emplace(std::move(value));
-    if (auto w = std::exchange(state_->waiter, nullptr)) w.resume();
+    detail::resume_chain(std::exchange(state_->waiter, nullptr));
   }
 
   struct Awaiter {
@@ -169,7 +199,7 @@ class AsyncMutex {
     }
     auto next = waiters_.front();
     waiters_.pop_front();
-    next.resume();  // held_ stays: the lock passes on
+    detail::resume_waiter(next);  // held_ stays: the lock passes on
   }
   bool held_ = false;
   std::deque<std::coroutine_handle<>> waiters_;
@@ -196,10 +226,10 @@ class AsyncSemaphore {
     } else {
       auto next = waiters_.front();
       waiters_.pop_front();
-      next.resume();
+      detail::resume_waiter(next);
     }
     if (free_ == limit_) {
-      for (auto h : std::exchange(drained_, {})) h.resume();
+      for (auto h : std::exchange(drained_, {})) detail::resume_chain(h);
     }
   }
   /// Resumes when no unit is taken.
@@ -240,15 +270,6 @@ Task<std::vector<T>> when_all(std::vector<Task<T>> tasks) {
   out.reserve(join->values.size());
   for (auto& v : join->values) out.push_back(std::move(*v));
   co_return out;
-}
-
-/// Starts `task`, and returns its value to wait for. Use it in long loops: unless the compiler makes tail calls, each
-/// awaited task that never waits leaves a frame on the stack.
-template <class T>
-Promise<T> started(Task<T> task) {
-  Promise<T> out;
-  spawn(std::move(task), [out](T value) { out.set(std::move(value)); });
-  return out;
 }
 
 }  // namespace kinfs

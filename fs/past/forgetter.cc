@@ -44,7 +44,7 @@ class Forgetter {
       const auto place = std::move(left_.back());
       left_.pop_back();
       if (!places_.insert(place).second) continue;
-      auto taken = co_await started(take(place));
+      auto taken = co_await take(place);
       if (!taken) co_return taken;
     }
     auto done = co_await follow_moves();
@@ -107,7 +107,7 @@ class Forgetter {
     earlier_names_.insert(earlier_names.begin(), earlier_names.end());
     for (const auto& earlier : earlier_names) {
       if (earlier == place || places_.contains({earlier.first, ""})) continue;
-      auto there = co_await started(reader_.folder(earlier.first, 0));
+      auto there = co_await reader_.folder(earlier.first, 0);
       if (!there) co_return pass(std::move(there));
       for (const auto& name : swap_names(earlier.second)) {
         if ((*there)->rows().contains(name)) left_.emplace_back(earlier.first, name);
@@ -125,7 +125,7 @@ class Forgetter {
       if (places_.contains(to) || earlier_names_.contains(to) || places_.contains({to.first, ""}) ||
           !seen.insert(moved.version.event).second)
         continue;
-      auto there = co_await started(reader_.folder(to.first, 0));
+      auto there = co_await reader_.folder(to.first, 0);
       if (!there) co_return pass(std::move(there));
       take_copies(moved, (*there)->versions(to.second));
     }
@@ -160,7 +160,7 @@ class Forgetter {
       const auto depth = left.back().second;
       left.pop_back();
       const auto only = depth < path.size() ? path[depth] : "";
-      auto folder = co_await started(reader_.snapshots().folder(key, id));
+      auto folder = co_await reader_.snapshots().folder(key, id);
       if (!folder) co_return pass(std::move(folder));
       const auto rights = (*folder)->rights_at(kNeverNs);
       if (!only.empty() && rights.is_known && !Permission(viewer_, id, rights.attributes).allows(X_OK)) continue;

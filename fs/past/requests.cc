@@ -66,7 +66,7 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
   auto all = co_await snapshots.list(tree.views().top_directory());
   if (!all) co_return pass(std::move(all));
   for (auto& one : *all) {
-    auto may = co_await started(may_walk(tree, one.way, viewer, R_OK));
+    auto may = co_await may_walk(tree, one.way, viewer, R_OK);
     if (!may) co_return pass(std::move(may));
     if (!*may) one.way.clear();
     if (!acts_as(viewer, one.uid)) one.files = one.bytes = kUntold;

@@ -213,7 +213,6 @@ Task<Result<PastNodes>> PastViews::of_folder(const PastNode& parent, const std::
     }
   }
   PastNodes out;
-  // Each runs to its end by itself: a long chain of tasks that never wait could fill the stack.
   for (auto next = names.begin(); next != names.end();) {
     constexpr std::size_t kAtOnce = 64;
     std::vector<Task<Result<PastNodes>>> tasks;

@@ -87,7 +87,7 @@ Task<Result<std::map<std::string, Thing>>> Archive::all(const DirectoryId& id, c
   std::map<std::string, Thing> out;
   for (const auto& named : (*read)->rows()) {
     const NamePlace place{id, named.first};
-    auto things = co_await started(row(place, state));
+    auto things = co_await row(place, state);
     if (!things) co_return pass(std::move(things));
     for (const auto& one : *things) out.emplace(one.place.second, one);
   }
@@ -119,7 +119,7 @@ Task<Result<std::vector<std::pair<NamePlace, const PastVersion*>>>> Archive::ste
   for (const auto& kept : (*here)->versions(place.second)) {
     const auto& trace = kept.second;
     if (trace.fate != Fate::kTrace || trace.went_ns <= time_ns) continue;
-    auto there = co_await started(folder(trace.from.first, kPresent));
+    auto there = co_await folder(trace.from.first, kPresent);
     if (!there) co_return pass(std::move(there));
     const auto& versions = (*there)->versions(trace.from.second);
     const auto& moved = versions.contains(kept.first) ? versions.at(kept.first) : trace;
@@ -145,14 +145,14 @@ Task<Result<std::optional<Thing>>> Archive::before_moves(const Thing& thing, std
     const auto step = left.back();
     left.pop_back();
     if (!seen.insert(step).second) continue;
-    auto things = co_await started(row(step.first, then));
+    auto things = co_await row(step.first, then);
     if (!things) co_return pass(std::move(things));
     for (const auto& one : *things) {
       if (step.first == NamePlace(thing.place.first, thing.named->name)) break;
       if (thing.is_directory() ? one.id() == thing.id() : are_of_one_file(*one.named, *step.second)) co_return one;
     }
     if (thing.is_directory()) continue;
-    auto earlier = co_await started(steps_to(step.first, *step.second, time_ns));
+    auto earlier = co_await steps_to(step.first, *step.second, time_ns);
     if (!earlier) co_return pass(std::move(earlier));
     left.insert(left.end(), earlier->begin(), earlier->end());
   }
@@ -179,7 +179,7 @@ Task<Result<bool>> Archive::is_alive(const Thing& old, const DirectoryId& near) 
     const auto place = left.back();
     left.pop_back();
     if (!seen.insert(place).second) continue;
-    auto read = co_await started(folder(place.first, kPresent));
+    auto read = co_await folder(place.first, kPresent);
     if (!read) co_return pass(std::move(read));
     if (has_live(place.first, **read, old.id())) co_return true;
     const auto& versions = (*read)->versions(place.second);

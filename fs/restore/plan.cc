@@ -251,7 +251,7 @@ Task<Result<Unit>> Planner::bring_names(Spot spot, const Wanted& one, std::share
     if (live->contains(name)) below.now = live->at(name);
   }
   for (auto& group : groups) {
-    auto done = co_await started(bring_group(std::move(group.second), one));
+    auto done = co_await bring_group(std::move(group.second), one);
     if (!done) co_return done;
   }
   co_return Unit{};
@@ -312,7 +312,7 @@ Task<Result<RestorePlan>> Planner::run() {
   const Spot top{.removes = call.is_exact(), .now = static_cast<const Thing&>(wanted.top)};
   auto done = co_await bring_directory(top, wanted.top);
   for (const auto& file : linked_) {
-    if (done) done = co_await started(bring_linked(file.first, file.second));
+    if (done) done = co_await bring_linked(file.first, file.second);
   }
   if (done) done = co_await remove_later(0);
   if (!done) co_return pass(std::move(done));

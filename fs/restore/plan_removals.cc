@@ -29,7 +29,7 @@ Task<Result<Unit>> Planner::find_movable(const Spot& spot) {
         may_change_name(user, id, (*folder)->attributes, thing.is_directory() ? user.uid() : thing.entry.uid))
       movable_.emplace(thing.id(), below);
     if (!thing.is_directory() || !searched_.insert(thing.id()).second) continue;
-    auto done = co_await started(find_movable(below));
+    auto done = co_await find_movable(below);
     if (!done) co_return done;
   }
   co_return Unit{};
@@ -93,7 +93,7 @@ Task<Result<bool>> Planner::remove(const Spot& spot) {
       if (below.is_of_database && below.unit.empty()) below.unit = joined_path(spot.path, stem);
       if (taken_.contains(below.at()) && !moved_.contains(below.at()))
         co_return leave(spot, nullptr, "it is being moved; run the command again");
-      auto done = co_await started(remove(below));
+      auto done = co_await remove(below);
       if (!done) co_return done;
       goes &= *done;
     }
@@ -108,7 +108,7 @@ Task<Result<bool>> Planner::remove(const Spot& spot) {
 /// Removes the later names from the one with this number on.
 Task<Result<Unit>> Planner::remove_later(std::size_t first) {
   for (auto i = first; i < later_.size(); ++i) {
-    auto done = co_await started(remove(later_[i]));
+    auto done = co_await remove(later_[i]);
     if (!done) co_return pass(std::move(done));
   }
   later_.resize(first);

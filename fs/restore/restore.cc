@@ -109,7 +109,7 @@ Task<Result<Unit>> Restores::Run::fetch_all() {
     for (; i < plan_.steps.size() && steps.size() < kStepsAtOnce; ++i) {
       if (plan_.steps[i].has_content()) fetches.push_back(fetch(*steps.emplace_back(&plan_.steps[i])->wanted));
     }
-    auto results = co_await started(when_all(std::move(fetches)));
+    auto results = co_await when_all(std::move(fetches));
     for (std::size_t k = 0; k < steps.size(); ++k) {
       if (results[k]) continue;
       if (is_silence(results[k].error())) co_return results[k];
@@ -206,7 +206,7 @@ Task<Result<Unit>> Restores::Run::check_unit() {
     const auto& step = plan_.steps[i];
     if (step.unit == unit && step.kind == StepKind::kMove) break;  // the names of later steps are not there yet
     if (step.unit != unit || !step.expected || parse_sibling_name(step.at.name)) continue;
-    auto row = co_await started(shared_.rows.row(step.at, Freshness::kRecent));
+    auto row = co_await shared_.rows.row(step.at, Freshness::kRecent);
     if (row && !(*row)->row.has_event(*step.expected)) row = co_await shared_.rows.row(step.at, Freshness::kNow);
     if (!row) co_return pass(std::move(row));
     if ((*row)->row.has_event(*step.expected) && !reviver_.is_written(step.at)) continue;
@@ -292,16 +292,16 @@ Task<Result<settle::Restoring>> Restores::Run::go_on() {
   for (std::size_t unit_end = 0;
        next_ < unit_end || (next_ < plan_.steps.size() && shared_.env.mono_ms() < until_ms);) {
     const auto steps = next_batch();
-    auto done = co_await started(hold_trees());
-    if (done) done = co_await started(check_unit());
-    if (done) done = co_await started(take_and_count(steps));
+    auto done = co_await hold_trees();
+    if (done) done = co_await check_unit();
+    if (done) done = co_await take_and_count(steps);
     if (!done) co_return pass(std::move(done));
     next_ += steps.size();
     unit_end = std::max(unit_end, unit_ends_[steps.front().unit]);
   }
   RowSync sync(shared_.rows);
   for (unsynced_.erase(DirectoryId{}); !unsynced_.empty(); unsynced_.erase(unsynced_.begin())) {
-    auto done = co_await started(sync.sync(*unsynced_.begin()));
+    auto done = co_await sync.sync(*unsynced_.begin());
     if (!done) co_return pass(std::move(done));
   }
   past_.reader().refresh();

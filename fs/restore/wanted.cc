@@ -324,7 +324,7 @@ Task<Result<Unit>> WantedFinder::take_names(Wanted& folder, DirectoryId id) {
     rows.insert(named.second.named->name);
     if (named.second.is_directory() && is_local(named.second.id())) continue;
     auto& child = folder.children[named.first] = {std::move(named.second)};
-    auto done = co_await started(judge(child, /*is_listed=*/true));
+    auto done = co_await judge(child, /*is_listed=*/true);
     if (!done) co_return done;
   }
   const bool is_owner = Permission(user_, id, folder.rights.attributes).acts_as_owner();
@@ -350,12 +350,12 @@ Task<Result<Unit>> WantedFinder::take_removed(Wanted& folder, DirectoryId id) {
       if (all == &*gone) removals_.times_ns.push_back(one.named->went_ns);
       if (live->contains(name) && !(one.is_directory() && live->at(name).is_directory())) continue;
       if (all == &*gone && one.is_directory() && !folder.only) {
-        auto own = co_await started(archive_.folder(one.id(), kPresent));
+        auto own = co_await archive_.folder(one.id(), kPresent);
         if (!own) co_return pass(std::move(own));
         const auto& place = (*own)->place();
         if (place.now() != nullptr && !place.is_at(id, one.named->name)) continue;  // it came back, and was moved
       }
-      auto done = co_await started(judge(one, !folder.only));
+      auto done = co_await judge(one, !folder.only);
       if (!done) co_return done;
       if (all == &*gone || !one.is_refused) join(name, std::move(one), &folder);
     }
@@ -382,7 +382,7 @@ Task<Result<Unit>> WantedFinder::drop_stale_logs(Wanted& folder, const std::map<
     if (found == folder.children.end() || found->second.record == nullptr || !is_logged_database(found->second, log))
       continue;
     const auto& database = found->second;
-    auto read = co_await started(archive_.folder(database.keeper(), kPresent));
+    auto read = co_await archive_.folder(database.keeper(), kPresent);
     if (!read) co_return pass(std::move(read));
     log.is_log = true;
     log.is_stale = !is_log_of(log, database, (*read)->versions(database.record->name));

@@ -78,7 +78,7 @@ Task<Result<Unit>> RowSync::sync_ways_to(RowId at) {
   auto names = co_await names_of(rows_, std::move(at));
   if (!names) co_return pass(std::move(names));
   for (const auto& name : *names) {
-    auto done = co_await started(sync_way(name.directory));
+    auto done = co_await sync_way(name.directory);
     if (!done) co_return done;
   }
   co_return Unit{};
