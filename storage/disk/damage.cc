@@ -133,6 +133,10 @@ std::vector<std::string> kept_databases(const std::string& path) {
   return out;
 }
 
+bool may_have_unlisted_blocks(const std::string& path) {
+  return !noted_damage(path).empty() || has_damaged_database(path) || !kept_databases(path).empty();
+}
+
 bool keep_damaged_log(const std::string& path) {
   if (has_cut_log(path)) return true;  // a crash ended the last attempt: its copies are complete
   std::error_code error;
