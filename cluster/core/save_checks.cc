@@ -29,7 +29,7 @@ Result<void> check_saved_row(const Core& core, const RowKey& key, const Row& row
   if (!std::is_gteq(row.context.compare(stored->context)))
     return broken("save row", row_key_bytes(key), "the new state forgets writes that the stored one has seen");
   for (const auto& version : row.versions) {
-    const bool was_seen = stored->context.covers(version.dot) || stored->context.covers(version.event);
+    const bool was_seen = stored->context.has_seen(version);
     if (was_seen && stored->find(version.dot) == nullptr && !stored->has_event(version.event))
       return broken("save row", row_key_bytes(key), "the new state brings back a version that was replaced");
   }

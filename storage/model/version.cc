@@ -19,7 +19,7 @@ bool has_dot(const Row& row, const Dot& dot) { return row.find(dot) != nullptr; 
 bool stays(const Version& v, const FlooredRow& other, const DotDates& dates) {
   const auto& [row, floor] = other;
   const bool is_below_floor = floor != Hlc{} && dates.date_of(v) <= floor;
-  if (!row.context.covers(v.dot) && !row.context.covers(v.event) && !is_below_floor) return true;
+  if (!row.context.has_seen(v) && !is_below_floor) return true;
   return has_dot(row, v.dot) || row.has_event(v.event);
 }
 

@@ -114,6 +114,11 @@ class CausalContext {
  public:
   bool covers(const Dot& dot) const { return nodes_.covers(dot.node, dot.counter); }
   bool covers(const EventId& event) const { return clients_.covers({event.client, event.boot}, event.sequence); }
+  /// Whether the row has seen `version`. The contexts of files take in each dot with its event, so a dot alone was used
+  /// twice, by a replayed machine. If it counted, two saves could supersede each other. Tokens of keys have only dots.
+  bool has_seen(const Version& version) const {
+    return covers(version.event) || (version.facts.empty() && covers(version.dot));
+  }
   /// Covers `dot`, and every counter of its node above `after`. The caller vouches that the counters between were
   /// given to other rows, or are covered already. `after` = counter - 1 vouches for nothing.
   void add(const Dot& dot, std::uint64_t after) { nodes_.add({dot.node, after, dot.counter}); }

@@ -14,7 +14,7 @@ std::vector<std::uint32_t> withhold_stolen(const Core& core, std::vector<RowsOfK
       return std::ranges::any_of(entry.second.versions, [&](const Version& version) {
         if (!core.bans.has(version.dot.node)) return false;
         const auto here = core.row({write.volume, write.partition_key, entry.first});
-        return here && !here->context.covers(version.dot);
+        return here && !(here->context.covers(version.dot) && here->context.has_seen(version));
       });
     };
     if (std::ranges::any_of(write.rows, is_stolen) && !core.bug(PlantedBug::kCarryForThieves)) {

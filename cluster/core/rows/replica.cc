@@ -47,8 +47,7 @@ Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partitio
 }
 
 bool has_unseen(const Row& row, const CausalContext& seen) {
-  return std::any_of(row.versions.begin(), row.versions.end(),
-                     [&](const Version& v) { return !seen.covers(v.dot) && !seen.covers(v.event); });
+  return std::any_of(row.versions.begin(), row.versions.end(), [&](const Version& v) { return !seen.has_seen(v); });
 }
 
 Result<bool> has_all(const Core& core, const BlockSet& blocks) {
