@@ -74,6 +74,9 @@ struct PutRowResult {
   std::vector<Dot> added;      // dots given to RowPut::add, in its order; Dot{}: done before, and superseded since
   std::vector<Hlc> clocks = {};  // of the added versions, as stored: one that was retried for long gets a new clock
   Hlc gone = {};                 // Row::gone at the coordinator
+  /// Whether a version that has got no dot may be a new one, under an event that a replayed machine has used twice.
+  enum class Reuse : std::uint8_t { kNone, kPossible, kProved };
+  Reuse reuse = Reuse::kNone;  // the Client fills it in
 };
 
 struct PutResult {

@@ -20,6 +20,12 @@ class OwnEvents {
   explicit OwnEvents(std::uint64_t previous = 0, std::size_t limit_rows = 100'000)
       : limit_rows_(limit_rows), forgot_at_(previous) {}
 
+  /// Whether it is certain that previous() has not been called for `event` on `row`.
+  bool is_new(const Bytes& row, const EventId& event) const {
+    const auto last = last_of_row_.find(row);
+    return event.sequence > forgot_at_ && (last == last_of_row_.end() || event.sequence > last->second);
+  }
+
   /// Returns RowPut::previous for `event`, which is about to be put on `row` over `base`.
   std::uint64_t previous(const Bytes& row, const EventId& event, const CausalContext& base) {
     if (last_of_row_.size() >= limit_rows_ && !last_of_row_.contains(row)) {

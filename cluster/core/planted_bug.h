@@ -138,6 +138,8 @@ enum class PlantedBug : std::uint32_t {
   kDateBelowLimit,        // they get the time of the wall clock
   kReapUndated,           // their rows are reaped before the floor has reached that date
   kTrustAnyLimit,         // a host dates its puts once it has heard any one member
+  kReuseIsRetry,          // a put with the event of a live version counts as its retry, whatever its bytes are
+  kLeaveCollisions,       // menders do not give new numbers to versions that share theirs
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

@@ -30,7 +30,13 @@ Hlc RequestClient::next_hlc() {
 void RequestClient::saw(VolumeId, const Bytes&, const Bytes&, const Row& row) {
   const auto now_ms = wall_ms();
   for (const auto& version : row.versions) clock_.observe(version.hlc, now_ms);
-  if (is_used_up({id_, boot_, sequence_ + 1}, row)) boot_ = std::max(boot_ + 1, static_cast<std::uint64_t>(now_ms));
+  leave_used_boot(boot_, row);
+}
+
+bool RequestClient::leave_used_boot(std::uint64_t boot, const Row& row) {
+  if (!is_used_up({id_, boot, sequence_ + 1}, row)) return false;
+  if (boot == boot_) boot_ = std::max(boot_ + 1, static_cast<std::uint64_t>(wall_ms()));
+  return true;
 }
 
 Task<Result<GetResult>> RequestClient::get(VolumeId volume, Bytes partition_key, Bytes sort_key) {
@@ -51,16 +57,26 @@ Task<Result<ScanResult>> RequestClient::scan(VolumeId volume, Bytes partition_ke
 Task<Result<PutResult>> RequestClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                            PutOptions options) {
   PutRequest put{volume, partition_key, std::move(rows), options};
+  auto boot = boot_;
+  bool is_first_try = true;
   for (auto& row : put.rows) {
     row.previous.clear();
+    const auto name = row_name(put, row);
     for (const auto& version : row.add) {
-      row.previous.push_back(own_events_.previous(row_name(put, row), version.event, row.base.context));
+      boot = std::min(boot, version.event.boot);
+      is_first_try &= own_events_.is_new(name, version.event);
+      row.previous.push_back(own_events_.previous(name, version.event, row.base.context));
     }
   }
   auto asked = put.has_blocks() ? commit(std::move(put)) : ask(std::move(put));
   auto done = part_of<PutResult>(co_await asked);
   if (!done) co_return done;
   for (const auto& [sort_key, row] : done->unseen) saw(volume, partition_key, sort_key, row);
+  for (auto& row : done->rows) {
+    if (std::ranges::count(row.added, Dot{}) == 0) continue;
+    if (is_first_try) row.reuse = PutRowResult::Reuse::kPossible;  // ask() may have sent it twice
+    if (leave_used_boot(boot, {row.context})) row.reuse = PutRowResult::Reuse::kProved;
+  }
   co_return done;
 }
 

@@ -68,6 +68,8 @@ class RequestClient : public Client {
 
  private:
   Task<Answer> commit(PutRequest put);
+  /// Whether `row` has seen events of `boot` that this client has not made. Then it goes on under a later boot.
+  bool leave_used_boot(std::uint64_t boot, const Row& row);
 
   const ClientId id_;
   const std::string host_;

@@ -70,8 +70,22 @@ bool Facts::has_seen(const Save& save) const {
   });
 }
 
+bool Facts::passes_over(const Save& save) const {
+  const auto is_of_run = [&](const Save& one) { return one.first_of_run() == save.first_of_run(); };
+  const auto* child = &self;
+  for (const auto& parent : recent) {
+    if (is_of_run(parent) && is_of_run(*child) && parent.event < save.event && save.event < child->event) return true;
+    child = &parent;
+  }
+  return false;
+}
+
+bool Facts::lists_other_clock(const Save& save) const {
+  return std::ranges::any_of(recent, [&](const Save& one) { return one.event == save.event && one.hlc != save.hlc; });
+}
+
 bool Facts::descends_from(const Save& save) const {
-  return has_seen(save) ||
+  return (has_seen(save) && !passes_over(save)) ||
          std::any_of(undone.begin(), undone.end(), [&](const Save& u) { return u.event == save.event; });
 }
 
@@ -132,6 +146,7 @@ Bytes encode(const Facts& facts) {
   if (facts.logged) write_save(*facts.logged, own, *out.mutable_logged());
   out.set_is_restored(facts.is_restored);
   out.set_is_imported(facts.is_imported);
+  out.set_is_renumbered(facts.is_renumbered);
   out.set_is_blank(facts.is_blank);
   out.set_is_backup(facts.is_backup);
   out.set_set_aside(facts.set_aside.value);
@@ -172,6 +187,7 @@ Result<Facts> decode_facts(const Version& version) {
   if (in.has_logged()) out.logged = read_save(in.logged(), own);
   out.is_restored = in.is_restored();
   out.is_imported = in.is_imported();
+  out.is_renumbered = in.is_renumbered();
   out.is_blank = in.is_blank();
   out.is_backup = in.is_backup();
   out.set_aside = Hlc{in.set_aside()};

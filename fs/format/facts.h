@@ -70,6 +70,8 @@ struct Facts {
   bool is_restored = false;
   /// An import has put these bytes beside others. Only the times of modification tell which of them are newer.
   bool is_imported = false;
+  /// A replayed machine had put these bytes under numbers that it has used twice (fs/merge/forks.h).
+  bool is_renumbered = false;
 
   // Only markers have these.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which
@@ -87,6 +89,11 @@ struct Facts {
   bool drops_link() const;
   /// Whether `save` is an ancestor.
   bool has_seen(const Save& save) const;
+  /// Whether `recent` shows that the run of `save` has passed over it, whatever has_seen() says. Only a replayed
+  /// machine continues one version twice in one run, so this proves a fork.
+  bool passes_over(const Save& save) const;
+  /// Whether `recent` has the event of `save` with another clock. That is a fork, or a retry that got a new clock.
+  bool lists_other_clock(const Save& save) const;
   /// Whether the version was made from `save`, or in its place.
   bool descends_from(const Save& save) const;
   /// Whether the version was made from one that was undone to bring `other` back. Then it has not replaced `other`.

@@ -114,6 +114,15 @@ std::optional<Save> log_kept_by(const Step& step) {
   return source.is_logged ? std::optional(source.logged_by()) : std::nullopt;
 }
 
+/// Whether a version has seen more of its parent's run than the parent, as when it joins two copies of a file. To
+/// continue that run would look like a fork: see Facts::passes_over().
+bool has_outrun_parent(const Facts& facts) {
+  if (facts.recent.empty()) return false;
+  auto next = facts.recent.front();
+  ++next.event.sequence;
+  return facts.has_seen(next);
+}
+
 std::optional<Hlc> name_made_before(const Step& step) {
   if (step.kind == Step::Kind::kNoName) return Hlc{};
   if (step.kind != Step::Kind::kWrite || step.parent == nullptr || step.after == nullptr) return std::nullopt;
@@ -155,7 +164,7 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
                : step.parent != nullptr ? over_parent(step, version->hlc)
                                         : Facts{};
   // The marker of a backup continues the run, since the next save is made from the marker.
-  const bool branches_off = step.is_backup && !version->tombstone;
+  const bool branches_off = (step.is_backup && !version->tombstone) || has_outrun_parent(facts);
   facts.self = {version->event, run_for(version->event, branches_off ? std::vector<Save>() : facts.seen), version->hlc};
   if (facts.identity.empty()) facts.identity = {version->event};
   if (facts.content.empty()) facts.content = {facts.self};

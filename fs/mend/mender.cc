@@ -6,6 +6,7 @@
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
+#include "fs/merge/forks.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/orphan_rows.h"
 
@@ -73,6 +74,8 @@ void make_void(const Move& latest, DirectoryPlace* place) {
   give_a_place(place);
 }
 
+bool may_need_mending(const Row& file) { return LateFiles::may_concern(file) || !collisions_in(file).empty(); }
+
 }  // namespace
 
 void Mender::saved(const Batch& batch) {
@@ -92,7 +95,7 @@ void Mender::saved(const Batch& batch) {
     }
     if (is_of_interest(*id)) look_at(*id, turn());
     const RowId at{*id, std::string(name)};
-    if (LateFiles::may_concern(row)) look_at_file(at, turn());
+    if (may_need_mending(row)) look_at_file(at, turn());
     if (const auto database = database_beside(at); database && row.is_live()) look_at_file(*database, turn());
     const auto names = directories_in(row);
     tell_units(at, row, names);
@@ -175,10 +178,32 @@ Task<bool> Mender::retire(RowKey key) {
   co_return done.has_value();
 }
 
+/// Versions that collide cannot be shown as siblings as they are: no put could remove one of them and keep the other.
+/// Returns false if the row is to be looked at again.
+Task<bool> Mender::mend_file(RowId at) {
+  const auto stored = host_.store().get({volume_, partition_key(at.directory), sort_key(at.name)});
+  if (!stored || collisions_in(*stored).empty() || left_out_ == LeftOut::kCollisions)
+    co_return co_await late_files_.mend(std::move(at));
+  std::vector<RowChange> changes(1);
+  auto& put = changes.front().put;
+  std::vector<Dot> dots;
+  auto clock = std::max(client_.next_hlc(), stored->latest());
+  for (const auto* version : collisions_in(*stored)) {
+    ++clock.value;
+    dots.push_back(version->dot);
+    put.add.push_back(
+        renumbered(*version, client_.next_event(), clock, client_.format_level() >= FormatLevel::kCopies));
+  }
+  put.sort_key = sort_key(at.name);
+  put.base = superseding(*stored, dots);
+  (void)co_await rows_.put(at.directory, std::move(changes), /*sync=*/true);  // the next look shows a failure
+  co_return false;
+}
+
 bool Mender::may_concern(const RowKey& key, const Row& row) {
   if (orphaned_name(key)) return row.is_live();
   if (row.versions.empty() || !directory_of(key.partition_key)) return false;
-  return name_of(key.sort_key).empty() ? key.sort_key == place_key() : LateFiles::may_concern(row);
+  return name_of(key.sort_key).empty() ? key.sort_key == place_key() : may_need_mending(row);
 }
 
 void Mender::found(const RowKey& key, const Row& row) {
@@ -189,7 +214,7 @@ void Mender::found(const RowKey& key, const Row& row) {
   if (key.sort_key == place_key()) look_at(*id, turn);
   const RowId at{*id, std::string(name_of(key.sort_key))};
   if (at.name.empty()) return;
-  if (LateFiles::may_concern(row)) look_at_file(at, turn);
+  if (may_need_mending(row)) look_at_file(at, turn);
   tell_units(at, row, directories_in(row));
 }
 
@@ -208,7 +233,7 @@ void Mender::tick() {
     spawn(retire(key), [this, key](bool done) { orphans_.ended(key, done, env_.mono_ms()); });
   }
   for (const auto& at : files_.take_due(env_.mono_ms(), kMostAtOnce)) {
-    spawn(late_files_.mend(at), [this, at](bool done) { files_.ended(at, done, env_.mono_ms()); });
+    spawn(mend_file(at), [this, at](bool done) { files_.ended(at, done, env_.mono_ms()); });
   }
 }
 

@@ -1,7 +1,8 @@
 // Corrects what hosts leave behind that changed a tree without knowing of each other: names that lead to a directory
 // which is elsewhere by now, directories that are in themselves, files in a directory that another host has removed,
 // edits under the old name of a file (late_files.h), and units whose plain names mix two hosts (unit_mender.h).
-// It also hands what was written to files without a name on to the history (fs/format/orphans.h).
+// It also hands what was written to files without a name on to the history (fs/format/orphans.h), and gives new
+// numbers to versions that share theirs (fs/merge/forks.h).
 //
 // The owners of a row look at it soon after it has changed, or the names that lead to its directory. The first owner
 // that answers does so at once. The others do some seconds later, and find nothing left to do. It does no harm if
@@ -41,12 +42,12 @@ class MenderHost {
 };
 
 /// A rule that a test leaves out, to see that it is missed.
-enum class LeftOut : std::uint8_t { kNothing, kBringBack, kLoops, kNames, kLateFiles };
+enum class LeftOut : std::uint8_t { kNothing, kBringBack, kLoops, kNames, kLateFiles, kCollisions };
 
 class Mender {
  public:
   Mender(Client& client, Env& env, VolumeId volume, MenderHost& host, LeftOut left_out = LeftOut::kNothing)
-      : host_(host), env_(env), volume_(volume), left_out_(left_out), rows_(client, env, volume) {}
+      : host_(host), env_(env), volume_(volume), left_out_(left_out), client_(client), rows_(client, env, volume) {}
 
   /// The store is about to replace a row.
   void changing(const RowKey& key, const Row& before, const Row& after);
@@ -79,6 +80,7 @@ class Mender {
   void look_at_file(const RowId& at, std::optional<std::size_t> turn);
   void look_at_orphans(const RowKey& key);
   Task<bool> retire(RowKey key);
+  Task<bool> mend_file(RowId at);
   bool is_of_interest(const DirectoryId& id);
   /// The latest move of a loop.
   struct Loop {
@@ -111,6 +113,7 @@ class Mender {
   Env& env_;
   const VolumeId volume_;
   const LeftOut left_out_;
+  Client& client_;
   RowClient rows_;
   LateFiles late_files_{rows_};
   UnitMender units_{rows_, env_, volume_, host_};

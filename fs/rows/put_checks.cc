@@ -6,6 +6,7 @@
 #include <set>
 
 #include "fs/format/keys.h"
+#include "fs/merge/forks.h"
 
 namespace kinfs::fs {
 namespace {
@@ -36,6 +37,34 @@ Result<void> check_version(const Version& version, bool is_entry) {
   const auto entry = decode_entry(version.value);
   if (entry && tree_of(*entry) != version.tree) return fail(Errc::kInternal, "a version would not keep its blocks");
   return {};
+}
+
+/// Puts the versions of `put` again, under new events, that were taken for retries although they are none. In doubt it
+/// does so too: that costs a sibling, if a true retry has got a new clock and was replaced before its answer came.
+Task<Result<Unit>> put_reused_anew(Client& client, VolumeId volume, Bytes partition, RowPut put, PutRowResult result,
+                                   PutOptions options) {
+  std::vector<Facts> heirs;
+  if (result.reuse != PutRowResult::Reuse::kProved) {
+    auto got = co_await client.get(volume, partition, put.sort_key);
+    if (!got) co_return pass(std::move(got));
+    std::ranges::transform(got->row.versions, std::back_inserter(heirs), facts_of);
+  }
+  const auto added = std::exchange(put.add, {});
+  for (std::size_t i = 0; i < added.size(); ++i) {
+    const auto save = facts_of(added[i]).self;
+    const bool is_proved = result.reuse == PutRowResult::Reuse::kProved ||
+                           std::ranges::any_of(heirs, [&](const Facts& heir) { return heir.passes_over(save); });
+    const auto has_other = [&](const Facts& heir) { return heir.lists_other_clock(save); };
+    if (result.added.at(i) != Dot{} || (!is_proved && std::ranges::none_of(heirs, has_other))) continue;
+    put.add.push_back(renumbered(added[i], client.next_event(), added[i].hlc,
+                                 is_proved && client.format_level() >= FormatLevel::kCopies));
+  }
+  if (put.add.empty()) co_return Unit{};
+  options.exclusive = false;
+  std::vector<RowPut> rows(1, put);
+  auto done = co_await client.put(volume, std::move(partition), std::move(rows), options);
+  if (!done) co_return pass(std::move(done));
+  co_return Unit{};
 }
 
 }  // namespace
@@ -79,7 +108,13 @@ Task<Result<PutResult>> put_checked(Client& client, Env& env, VolumeId volume, B
     if (const auto good = check_put(row); !good) co_return refuse_put(env, name_of(row.put.sort_key), good.error());
     puts.push_back(row.put);
   }
-  co_return co_await client.put(volume, std::move(partition), std::move(puts), options);
+  auto done = co_await client.put(volume, partition, std::move(puts), options);
+  for (std::size_t i = 0; done && i < done->rows.size(); ++i) {
+    if (done->rows[i].reuse == PutRowResult::Reuse::kNone) continue;
+    const auto again = co_await put_reused_anew(client, volume, partition, rows.at(i).put, done->rows[i], options);
+    if (!again) co_return fail(Errc::kTimeout, again.error().text);  // other codes say that nothing was done
+  }
+  co_return done;
 }
 
 }  // namespace kinfs::fs

@@ -24,7 +24,8 @@ Result<void> check_save(const RowChange& change);
 tl::unexpected<Error> refuse_put(Env& env, std::string_view name, const Error& broken);
 
 /// As Client::put. If one of `rows` fails check_put(), sends none of them, and fails as refuse_put() does. `rows` must
-/// outlive the call.
+/// outlive the call. A version whose event a replayed machine has used before is put under a new one; the result then
+/// says that it was superseded.
 Task<Result<PutResult>> put_checked(Client& client, Env& env, VolumeId volume, Bytes partition,
                                     const std::vector<RowChange>& rows, PutOptions options);
 

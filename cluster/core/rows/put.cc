@@ -282,6 +282,15 @@ std::size_t count_taken_back(const Row& stored, const RowPut& put) {
   }));
 }
 
+/// Returns the version of `row` that an earlier attempt to put `version` has made; null if none is live. Its clock may
+/// differ. A file with other bytes is no such attempt, but stems from a machine that was replayed since.
+const Version* earlier_attempt(const Row& row, const Version& version, bool by_event_alone) {
+  const auto found = std::ranges::find_if(row.versions, [&](const Version& v) {
+    return v.event == version.event && (by_event_alone || v.value == version.value);
+  });
+  return found == row.versions.end() ? nullptr : &*found;
+}
+
 Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& before, const Row& row) {
   const auto bytes = scan_weight(put.sort_key, row);
   // A save adds a version only when it loses a race. To refuse it would discard the save, and bound nothing.
@@ -315,13 +324,12 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
   PutRowResult result;
   for (std::size_t i = 0; i < put.add.size(); ++i) {
     const auto& version = put.add[i];
-    if (row.context.covers(version.event)) {
+    const auto* earlier = earlier_attempt(row, version, version.facts.empty() || core_.bug(PlantedBug::kReuseIsRetry));
+    if (earlier != nullptr || (row.context.covers(version.event) && !row.has_event(version.event))) {
       // A retry: the same event keeps the dot it has, or has been superseded since. Both mean that it is done.
       core_.count(&Counters::retries_collapsed);
-      const auto it = std::find_if(row.versions.begin(), row.versions.end(),
-                                   [&](const Version& v) { return v.event == version.event; });
-      result.added.push_back(it == row.versions.end() ? Dot{} : it->dot);
-      result.clocks.push_back(it == row.versions.end() ? Hlc{} : it->hlc);
+      result.added.push_back(earlier == nullptr ? Dot{} : earlier->dot);
+      result.clocks.push_back(earlier == nullptr ? Hlc{} : earlier->hlc);
       continue;
     }
     auto dot = core_.dots.next();

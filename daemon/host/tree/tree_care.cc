@@ -13,6 +13,7 @@ constexpr std::int64_t kLookMs = 1'000;  // at who answers
 fs::LeftOut left_out_by(cluster::PlantedBug bug) {
   using enum cluster::PlantedBug;
   if (bug == kLeaveLateFiles) return fs::LeftOut::kBringBack;
+  if (bug == kLeaveCollisions) return fs::LeftOut::kCollisions;
   if (bug == kLeaveLoops) return fs::LeftOut::kLoops;
   if (bug == kLeaveLateEdits) return fs::LeftOut::kLateFiles;
   return bug == kLeaveOldNames ? fs::LeftOut::kNames : fs::LeftOut::kNothing;
