@@ -40,14 +40,14 @@ std::vector<PastAccessCheck::Span> PastAccessCheck::spans_of(const DirectoryId& 
   }
   std::set<Span*> ended;
   for (const auto& [event, span] : span_of) {
-    const auto& version = folder.versions("").at(event).version;
+    const auto& version = folder.versions("").find(event)->second.version;
     const auto facts = facts_of(version);
     for (const auto& replaced : facts.seen) {
       const auto before = span_of.find(replaced.event);
       if (before == span_of.end() || before->second == span) continue;
       auto& until_ns = before->second->until_ns;
-      until_ns =
-          std::min(ended.insert(before->second).second ? kNeverNs : until_ns, folder.versions("").at(event).from_ns);
+      until_ns = std::min(ended.insert(before->second).second ? kNeverNs : until_ns,
+                          folder.versions("").find(event)->second.from_ns);
     }
   }
   std::vector<Span> out;

@@ -58,6 +58,29 @@ bool had_left_siblings(const PastFolder::Versions& versions, const Version& mark
   return taken != versions.end() && taken->second.went_ns <= time_ns;
 }
 
+/// Whether two records with one event are of one version. A retry may have another clock, but keeps its time.
+bool is_same_version(const PastVersion& one, const PastVersion& other) {
+  if (one.name.empty()) return true;
+  if (one.version.time_ns != other.version.time_ns) return false;
+  if (one.version.value == other.version.value || one.is_gap() || other.is_gap()) return true;
+  const auto abridged = [](PastVersion record) {
+    if (!record.is_abridged) record.abridge();
+    return decode_entry(record.version.value);
+  };
+  const auto first = abridged(one), second = abridged(other);
+  return !first || !second || has_same_content(*first, *second);
+}
+
+/// A version that got new numbers keeps its time, but was not there for as long as its original was.
+void drop_renumbered_copies(std::vector<Version>* there) {
+  std::set<Bytes> originals;
+  for (const auto& one : *there) {
+    if (!facts_of(one).is_renumbered) originals.insert(one.value);
+  }
+  std::erase_if(*there,
+                [&](const Version& one) { return facts_of(one).is_renumbered && originals.contains(one.value); });
+}
+
 Row row_of_versions(std::vector<Version> versions) {
   std::ranges::sort(versions, {}, &Version::dot);
   return {.versions = std::move(versions)};
@@ -136,7 +159,7 @@ void PastFolder::label(std::int64_t now_ns) {
           record.from_ns = earlier.went_ns;
       }
       if (record.fate == Fate::kLive) continue;
-      const auto& receipts = departures_[record.version.event];
+      const auto& receipts = departures_[{record.version.event, record.version.time_ns}];
       record.went_ns = receipts.bound(record.went_ns, now_ns);
       // Only its writer's host may have seen a version. The next one in that row tells by when it had gone.
       if (const auto& [client, boot, sequence] = record.version.event; !record.stamps.contains(""))
@@ -158,12 +181,15 @@ void PastFolder::add_past(PastVersion version) {
   if (version.fate == Fate::kBound) known_since_ns_ = std::min(known_since_ns_, version.went_ns);
   if (version.fate == Fate::kEarly) arrivals_[{version.name, version.version.event}].add(version);
   if (version.fate > Fate::kOrphaned) return;
-  if (version.fate != Fate::kLive) departures_[version.version.event].add(version);
+  if (version.fate != Fate::kLive) departures_[{version.version.event, version.version.time_ns}].add(version);
   if (version.is_gap()) version.version.value = version.stub;
   if (version.stat != PartitionStat{}) add_stat(version.stat);
   if (!version.name.empty() && version.was_in_row()) add_stat(stat_of(version.version));
-  const auto [known, is_new] = rows_[version.name].try_emplace(version.version.event);
-  auto& kept = known->second;
+  auto& all = rows_[version.name];
+  const auto [first, last] = all.equal_range(version.version.event);
+  const auto known = std::find_if(first, last, [&](const auto& one) { return is_same_version(one.second, version); });
+  const bool is_new = known == last;
+  auto& kept = (is_new ? all.emplace(version.version.event, PastVersion{}) : known)->second;
   const auto rank = [](const PastVersion& one) {
     return std::tuple(one.fate != Fate::kLive, one.is_gap(), one.went_ns);
   };
@@ -197,8 +223,9 @@ std::vector<PastName> PastFolder::names_of(const std::string& name, const Row& r
   std::vector<PastName> out;
   auto view = view_of(row, name);
   for (auto& shown : view.names) {
-    const auto* record = &versions(name).at(shown.version.event);
-    out.push_back({std::move(shown), record});
+    const auto [first, last] = versions(name).equal_range(shown.version.event);
+    const auto own = std::find_if(first, last, [&](const auto& one) { return one.second.version == shown.version; });
+    out.push_back({std::move(shown), &own->second});
   }
   return out;
 }
@@ -217,11 +244,14 @@ std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t
     std::ranges::copy_if(markers_.at(name), std::back_inserter(there),
                          [&](const Version& marker) { return name == kBodyName || came_ns(marker) <= time_ns; });
   } else if (!is_as_now && there.size() > 1) {  // the host that kept a version may not have seen the next one
+    drop_renumbered_copies(&there);
     std::vector<Facts> all;
     std::ranges::transform(there, std::back_inserter(all), facts_of);
     std::erase_if(there, [&](const Version& version) {
       const auto self = facts_of(version).self;
-      return std::ranges::any_of(all, [&](const Facts& later) { return later.self != self && later.has_seen(self); });
+      return std::ranges::any_of(all, [&](const Facts& later) {
+        return later.self != self && later.has_seen(self) && !later.passes_over(self);
+      });
     });
   }
   if (auto marker = is_as_now ? std::nullopt : names_then(versions(name), there, time_ns)) {

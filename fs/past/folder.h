@@ -38,7 +38,8 @@ bool has_same_rights(const DirectoryAttributes& a, const DirectoryAttributes& b)
 
 class PastFolder {
  public:
-  using Versions = std::map<EventId, PastVersion>;
+  /// Only a replayed machine gives one event to several versions of a file (fs/merge/forks.h).
+  using Versions = std::multimap<EventId, PastVersion>;
 
   /// Call it for all live rows before any add_past().
   void add_live(const std::string& name, Row row);
@@ -92,7 +93,7 @@ class PastFolder {
   std::map<std::string, std::vector<Version>> markers_;
   // These two are empty after label().
   std::map<std::pair<std::string, EventId>, Receipts> arrivals_;
-  std::map<EventId, Receipts> departures_;
+  std::map<std::pair<EventId, std::int64_t>, Receipts> departures_;  // by event and Version::time_ns
   std::int64_t known_since_ns_ = kNeverNs, read_ns_ = 0;
   std::vector<PartitionStat> stats_;
   DirectoryPlace place_;

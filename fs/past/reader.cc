@@ -27,9 +27,12 @@ struct LineRow {
   NamePlace pointer_at;
 };
 
+/// Versions by their row, their event, and their rank among those with that event.
+using SeenVersions = std::set<std::tuple<NamePlace, EventId, std::size_t>>;
+
 /// Takes the versions of `row` into `out`, and the rows to which they lead into `rows`.
 void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId& first, std::deque<LineRow>& rows,
-                std::set<std::pair<NamePlace, EventId>>& seen, std::vector<LineVersion>& out) {
+                SeenVersions& seen, std::vector<LineVersion>& out) {
   const auto& versions = folder.versions(row.place.second);
   const auto is_of_file = [&](const PastVersion& one) {
     return !row.file || row.file->is_same_file(facts_of(one.version));
@@ -57,7 +60,9 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
     const bool is_save = record.fate == Fate::kTrace && came > began_ns;
     const bool seems_later = came > row.until_ns && record.fate != Fate::kOrphaned;
     if ((seems_later && !is_last_name) || !(is_save || is_of_file(record))) continue;
-    if (!seen.emplace(row.place, event).second) continue;
+    std::size_t rank = 0;
+    for (auto it = versions.lower_bound(event); &it->second != &record; ++it) ++rank;
+    if (!seen.emplace(row.place, event, rank).second) continue;
     if (record.fate == Fate::kTrace) {
       rows.push_back(
           {record.from, record.went_ns, record.from.first == first ? 0 : kNeverNs, facts_of(record.version)});
@@ -233,7 +238,7 @@ Task<Result<FolderPtr>> PastReader::read_folder(DirectoryId id) {
 
 Task<Result<std::vector<LineVersion>>> PastReader::line(NamePlace place, std::int64_t until_ns, std::int64_t least_ns) {
   std::vector<LineVersion> out;
-  std::set<std::pair<NamePlace, EventId>> seen;
+  SeenVersions seen;
   std::deque<LineRow> rows;
   for (rows.push_back({place, until_ns}); !rows.empty(); rows.pop_front()) {
     auto read = co_await folder(rows.front().place.first, least_ns);
@@ -280,6 +285,9 @@ Task<Result<LineVersion>> PastReader::ancestor(NamePlace place, Facts one, Facts
   for (const bool is_fresh : {false, true}) {
     auto all = co_await line(place, kNeverNs, is_fresh ? env_.wall_ns() : 0);
     if (!all) co_return pass(std::move(all));
+    const auto has_event = [&](const LineVersion& version) { return version.record.version.event == save->event; };
+    if (one.passes_over(*save) || other.passes_over(*save) || std::ranges::count_if(*all, has_event) > 1)
+      co_return fail(Errc::kNotFound, "the versions stem from two lives of one machine, and their ancestor is unknown");
     for (auto& version : *all) {
       // The history may have only the next version of the same bytes, such as the one that told of their close.
       const auto facts = facts_of(version.record.version);
@@ -307,7 +315,8 @@ Task<Result<Entry>> PastReader::whole(DirectoryId directory, PastVersion record)
     auto got = co_await client_.get(kVolumeHome, partition_key(directory), sort_key(record.name));
     if (!got) co_return pass(std::move(got));
     for (const auto& version : got->row.versions) {
-      if (version.event == record.version.event) co_return decode_entry(version.value);
+      if (version.event == record.version.event && version.time_ns == record.version.time_ns)
+        co_return decode_entry(version.value);
     }
   } else {
     const PastQuestion question{.host = record.keeper, .place = {directory, record.name}, .stamp = record.stamp};

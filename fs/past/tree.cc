@@ -19,6 +19,7 @@ std::uint64_t past_number(std::uint64_t parent, const PastNode& node) {
   const auto& event = node.record.version.event;
   w.u64(static_cast<std::uint64_t>(event.client)).u64(event.boot).u64(event.sequence).i64(node.time_ns);
   w.bytes(node.snapshot);
+  w.i64(node.record.version.time_ns);  // a replayed machine uses its events twice
   if (!node.layers.empty()) w.bytes(bytes_view(node.layers.front().id)).i64(node.layers.front().since_ns);
   if (node.record.name != kBodyName) w.u64(parent).bytes(node.name).u64(static_cast<std::uint64_t>(node.kind));
   return read_be64(bytes_view(sha256(w.out()))) | kPastBit;

@@ -122,7 +122,7 @@ Task<Result<std::vector<std::pair<NamePlace, const PastVersion*>>>> Archive::ste
     auto there = co_await folder(trace.from.first, kPresent);
     if (!there) co_return pass(std::move(there));
     const auto& versions = (*there)->versions(trace.from.second);
-    const auto& moved = versions.contains(kept.first) ? versions.at(kept.first) : trace;
+    const auto& moved = versions.contains(kept.first) ? versions.find(kept.first)->second : trace;
     if (are_of_one_file(moved, file)) out.emplace_back(trace.from, &moved);
   }
   co_return out;

@@ -84,7 +84,8 @@ bool is_log_of(const Wanted& log, const Wanted& database, const PastFolder::Vers
   auto written_ns = database.record->from_ns;
   const auto content = facts_of(database.record->version).content;
   for (const auto& save : content) {
-    if (versions.contains(save.event)) written_ns = std::min(written_ns, versions.at(save.event).from_ns);
+    if (const auto found = versions.find(save.event); found != versions.end())
+      written_ns = std::min(written_ns, found->second.from_ns);
   }
   return went_ns - written_ns > (log.place.second.ends_with("-journal") ? kCommitNs : 0);
 }

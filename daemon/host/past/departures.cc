@@ -106,8 +106,8 @@ std::optional<Departure> departure_of_file(const fs::NamePlace& place, const Ver
   const auto life_ns = std::abs(went_ns - came_ns);
   const bool is_file = entry->type != fs::FileType::kDirectory && !entry->body;
   const bool is_protected = is_contested || heir.facts.is_restored || heir.fate == fs::Fate::kDiscarded;
-  const bool is_own =
-      is_file && heir.version != nullptr && heir.version->event.client == old.event.client && !heir.facts.is_restored;
+  const bool is_own = is_file && heir.version != nullptr && heir.version->event.client == old.event.client &&
+                      !heir.facts.is_restored && !heir.facts.lists_other_clock(facts.self);
   const bool may_be_thinned = is_own && !is_contested && heir.fate == fs::Fate::kReplaced;
   if ((is_own && is_passing(name, old, facts, heir, life_ns)) ||
       (may_be_thinned && is_step(*entry, *heir.version, life_ns)))
@@ -194,7 +194,7 @@ bool is_quick_save(const Row& before, const Row& after) {
   if (before.versions.size() != 1 || after.versions.size() != 1) return false;
   const auto &old = before.versions.front(), &next = after.versions.front();
   return !old.tree && !next.tombstone && !fs::is_restored(next) && old.event.client == next.event.client &&
-         fs::came_ns(next) - fs::came_ns(old) < fs::kSecondNs;
+         std::abs(fs::came_ns(next) - fs::came_ns(old)) < fs::kSecondNs;
 }
 
 std::uint64_t bytes_only_in(const Reader& store, const BlockTree& tree, const std::optional<BlockTree>& other,

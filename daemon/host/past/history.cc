@@ -6,6 +6,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/merge/forks.h"
 #include "fs/past/snapshots.h"
 
 namespace kinfs::daemon {
@@ -140,7 +141,9 @@ void History::take_row(const fs::NamePlace& place, const Row& before, const Row&
   const auto& [directory, name] = place;
   const auto now_ns = time_at(wall_ns);
   // The rights of other users rest on each version of a directory's attributes.
-  if (!name.empty() && is_quick_save(before, after) && pace_of(place).is_spent(now_ns)) return;
+  if (!name.empty() && is_quick_save(before, after) && pace_of(place).is_spent(now_ns) &&
+      fs::proof_of_fork(before, after) == nullptr)
+    return;
   if (is_plain_removal(name, before, after) && !has_orders(place)) {
     PastArrival arrival{directory, {name, before.versions.front(), fs::Fate::kRemoved, wall_ns}};
     arrival.markers = after.versions;
