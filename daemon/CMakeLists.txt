@@ -15,6 +15,7 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
             host/past/shared_blocks.cc)
 target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/attention.cc host/status/clocks.cc
                host/status/levels.cc host/status/node_status.cc)
+target_sources(kinfs_host PRIVATE host/past/fork_log.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog)

@@ -14,6 +14,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kHostIncomplete: return "host_incomplete";
     case kBanUnheard: return "ban_unheard";
     case kBanUnenforced: return "ban_unenforced";
+    case kFork: return "fork";
     case kHostOutdated: return "host_outdated";
     case kCannotTell: return "cannot_tell";
     case kNoMember: return "no_member";

@@ -19,6 +19,7 @@ struct Problem {
     kHostIncomplete,
     kBanUnheard,
     kBanUnenforced,
+    kFork,  // the subject may be this host too
     kHostOutdated,
     // The subject is this host.
     kCannotTell,  // a part of the status is not known, so all may not be well

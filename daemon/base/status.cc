@@ -3,6 +3,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 
 namespace kinfs::daemon {
@@ -12,6 +13,7 @@ void Status::add_own(Problem::Kind kind, std::string_view predicate, std::string
 }
 
 void Status::hide_paths() {
+  if (forks) std::ranges::for_each(*forks, [](Fork& fork) { fork.path = "(hidden)"; });
   withheld_paths.clear();
   for (auto& pin : own_copy.pins) pin.path = "(hidden)";
   if (own_copy.obstacle) own_copy.obstacle = "`kinfs status` tells root why";

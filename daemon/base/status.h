@@ -86,6 +86,9 @@ struct Status {
     bool shortened = false, disk_short = false;
     std::uint64_t mass_changes = 0;
   };
+  struct Fork {
+    std::string host, path;
+  };
   struct Format {
     struct Behind {
       std::string host, reason;
@@ -211,6 +214,7 @@ struct Status {
 
   // These are nullopt if the host lacks the service, or its release lacks the feature.
   std::optional<History> history;
+  std::optional<std::vector<Fork>> forks;
   std::optional<Format> format;
   std::optional<std::vector<Stolen>> stolen;
   std::optional<Line> line;

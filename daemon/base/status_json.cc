@@ -125,6 +125,11 @@ void list_fields(JsonFields& f, Status::OwnCopy& v) {
   f("is_stuck", v.is_stuck);
 }
 
+void list_fields(JsonFields& f, Status::Fork& v) {
+  f("host", v.host);
+  f("path", v.path);
+}
+
 void list_fields(JsonFields& f, Status::Task::Down& v) {
   f("host", v.host);
   f("command", v.command);
@@ -325,6 +330,7 @@ void list_fields(JsonFields& f, Status& v) {
   f("disk", v.disk);
   f("space", v.space);
   f.if_set("history", v.history);
+  f.if_set("forks", v.forks);
   f.if_set("format", v.format);
   f("node", v.node);
   f("cluster", v.cluster);

@@ -349,6 +349,7 @@ void add_views(CLI::App& app, Words& w, Run& run) {
                                "show the hosts, waiting changes and the disk; exit 1 when something needs attention");
   s->add_flag("--json", w.status.json, "print one JSON object");
   s->add_flag("-w,--watch", w.status.watch, "show it anew every two seconds, with rates, until Ctrl-C");
+  s->add_flag("--dismiss-forks", w.status.dismisses_forks, "stop naming the forked files that you have checked");
   s->callback([&] { run = [&] { return status(w.status); }; });
   auto* r = app.add_subcommand("ring", "show how the data is spread over the hosts");
   r->add_option("--key", w.ring.key, "also show the hosts that store this key");

@@ -7,6 +7,7 @@
 #include "cluster/core/planted_bug.h"
 #include "daemon/host/checkpoint.h"
 #include "daemon/host/name_feed.h"
+#include "daemon/host/past/fork_log.h"
 #include "daemon/host/past/service.h"
 #include "daemon/host/rows_before.h"
 #include "daemon/host/seeding.h"
@@ -79,7 +80,8 @@ void Host::add_services() {
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
-  add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
+  const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
+  add<ForkLog>(store_, node_, std::bind_front(&PastService::way_to, &past));
   feed_ = &add<NameFeed>(store_, env);
   add<Seeding>(*this, node_);
 }

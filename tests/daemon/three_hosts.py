@@ -75,6 +75,11 @@ class ThreeHosts(DaemonTest):
         self.start(3, hosts=3, cut=(1, 2))
         self.says(self.kinfs(3, "status"), ATTENTION, "all traffic with h1, h2 is dropped")
 
+    def test_dismissing_forks_hides_no_other_problem(self):
+        self.start(3, hosts=3, cut=(1, 2))
+        self.says(self.kinfs(3, "status", "--dismiss-forks"), ATTENTION, "all traffic with h1, h2 is dropped")
+        self.assertEqual(self.status(3)["forks"], [])
+
     def test_get_shows_one_and_says_that_there_is_more(self):
         self.apart("k", b"of one", b"of three")
         shown = self.says(self.kinfs(2, "get", "k"), ATTENTION, "1 more concurrent version of k")

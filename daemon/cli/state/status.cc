@@ -51,6 +51,11 @@ Result<Status> whole_status(const StatusOptions& options) {
 }  // namespace
 
 int status(const StatusOptions& options) {
+  if (options.dismisses_forks) {
+    auto session = Session::open(socket_path_of(options.socket));
+    if (!session) return give_up(session.error());
+    if (const auto done = session->admin("dismiss-forks"); !done) return give_up(done.error());
+  }
   if (options.watch) return watch_status([&] { return whole_status(options); }, options.json);
   const auto s = whole_status(options);
   if (!s && !options.json && socket_path_of(options.socket) == usual_socket())

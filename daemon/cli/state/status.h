@@ -14,6 +14,7 @@ struct StatusOptions {
   std::string socket;
   bool json = false;
   bool watch = false;  // see status_watch.h
+  bool dismisses_forks = false;
 };
 
 /// Returns 1 when something needs attention: a host is down, hints are kept, a disk is nearly full, or writes

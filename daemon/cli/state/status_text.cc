@@ -39,6 +39,13 @@ void print_refusals(std::FILE* out, const Status& s, const std::string& self) {
   }
 }
 
+void print_forks(std::FILE* out, const Status& s) {
+  for (const auto& fork : items_of(s.forks))
+    fmt::print(out, "forked file       {}, by {}\n", printable(fork.path), printable(fork.host));
+  const auto problem = std::ranges::find(s.problems, Problem::Kind::kFork, &Problem::kind);
+  if (problem != s.problems.end()) fmt::print(out, "                  {}\n", problem->way_out);
+}
+
 void print_removals(std::FILE* out, const Status& s, const std::string& self) {
   const auto& removals = s.removals;
   if (removals.known_up_to) {
@@ -320,6 +327,7 @@ void print_status(std::FILE* out, const Status& s) {
   if (const auto n = s.dot_clashes; n != 0) {
     fmt::print(out, "damaged history   {}: two versions under one number; was a data directory copied?\n", n);
   }
+  print_forks(out, s);
   print_removals(out, s, self);
   print_space(out, s, self);
   print_damage(out, s, self);

@@ -28,6 +28,8 @@ class PastService : public Service {
   void report(Status& status) const override;
   void tick() override;
   bool idle() const override { return !is_trimming_; }
+  /// Returns the directories from a top down to `id`, each with its own name; none if the way is not known.
+  std::vector<fs::DirectoryName> way_to(fs::DirectoryId id) const;
 
  private:
   void serve(const Call& call, const fs::PastQuestion& question, const Respond<fs::AnyPastCall>& respond);
@@ -38,7 +40,6 @@ class PastService : public Service {
   Result<std::vector<fs::PastVersion>> list(const fs::PastQuestion& question);
   Result<fs::PastVersion> read(const fs::PastQuestion& question);
   Result<fs::HistoryState> state(const fs::PastQuestion& question);
-  std::vector<fs::DirectoryName> way_to(fs::DirectoryId id) const;
   void look_at_others();
   bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }
   PastRoom room_for_others() const;
