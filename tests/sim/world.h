@@ -243,6 +243,8 @@ class World {
   /// These two end the process first.
   void restore_disk(std::size_t host);
   void empty_disk(std::size_t host);
+  /// As restore_disk(), but nothing tells the next start of it, so that it uses the same dots again.
+  void replay_disk(std::size_t host);
   /// Sets the clock back to the time of that copy, as on a machine without a battery. set_clock(host, 0) sets it again.
   void restore_clock(std::size_t host);
   std::int64_t wall_ms(std::size_t host) const { return time_of(hosts_[host]).wall_ms; }

@@ -84,6 +84,12 @@ void World::restore_disk(std::size_t host) {
   replace_disk(host, hosts_[host].backup->copy(), false);
 }
 
+void World::replay_disk(std::size_t host) {
+  const auto losses = hosts_[host].losses;
+  restore_disk(host);
+  hosts_[host].losses = losses;
+}
+
 void World::empty_disk(std::size_t host) {
   ++faults.emptied_disks;
   if (tracing()) trace(fmt::format("host{}: its disk is emptied", host + 1));
