@@ -11,6 +11,10 @@ gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
 target_sources(daemon_test PRIVATE ../fs/fake_client.cc host/past/conflicts_test.cc host/past/linked_files_test.cc
                host/past/pace_test.cc host/past/removed_folders_test.cc)
 
+add_executable(forks_test host/past/forks_test.cc)
+target_link_libraries(forks_test PRIVATE kinfs_simulation GTest::gtest_main)
+gtest_discover_tests(forks_test PROPERTIES TIMEOUT 60)
+
 # Runs the built programs as a user does, without mounts. All of them are built into one folder.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(environment "KINFS_BIN=$<TARGET_FILE_DIR:kinfs>;KINFS_SANITIZED=${KINFS_SANITIZE}")

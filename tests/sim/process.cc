@@ -5,6 +5,7 @@
 #include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 
+#include "daemon/host/past/fork_log.h"
 #include "sim/start_checker.h"
 
 namespace kinfs::sim {
@@ -81,6 +82,9 @@ Result<void> World::Process::apply(const Batch& batch) {
   if (const auto what = world_.tracing() && !is_dead_ ? describe(batch) : ""; !what.empty())
     world_.trace(fmt::format("host{} {}{}", index_ + 1, done ? "saves" : "has no room for", what));
   if (done && world_.observer_ != nullptr) world_.observer_->saved(index_, batch);
+  if (!world_.options_.has_replays &&
+      std::ranges::count(batch.put_past, daemon::kForksKey, &PastEntries::value_type::first) != 0)
+    world_.complaints.insert("a host reports a fork, although no machine was replayed");
   if (done && world_.on_save) world_.on_save(index_, batch);
   return done;
 }

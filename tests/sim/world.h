@@ -66,6 +66,7 @@ struct WorldOptions {
   bool has_files = false;                   // hosts run their services
   bool keeps_history = false;               // else the history finds no room on the disks
   bool trace = false;
+  bool has_replays = false;  // machines use their numbers twice; else the report of a fork is a false alarm
 };
 
 /// What was done to the cluster; printed as a run's census.

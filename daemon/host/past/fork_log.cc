@@ -14,7 +14,6 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr const char* kForksKey = "forks";
 constexpr std::ptrdiff_t kMostForksOfHost = 100;
 
 }  // namespace
