@@ -164,6 +164,8 @@ class Client {
   virtual Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) = 0;
   /// Whether this host roams, as far as the client knows.
   virtual bool roams() const { return false; }
+  /// Returns the id of the client's own host, also while another one answers; NodeId{} if its daemon has not told it.
+  virtual NodeId host_id() const { return {}; }
   /// Returns a number that grows before another host's daemon answers a call.
   virtual std::uint64_t detours() const { return 0; }
   /// Takes, tests, renews or releases locks on a file (locks.h). `partition_key` is that of the file's row. It is not

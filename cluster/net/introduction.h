@@ -7,6 +7,7 @@
 
 #include "cluster/wire/key_pair.h"
 #include "storage/base/result.h"
+#include "storage/model/version.h"
 
 namespace kinfs::cluster {
 
@@ -25,6 +26,7 @@ struct Introduction {
   bool ready = true;
   bool roams = false;  // then there are no hosts, and the daemon takes a ChangesRequest
   bool grants_leases = true;  // then it takes one on a near host too
+  NodeId self{};
 };
 
 /// The AdminRequest that asks for an introduction.
@@ -33,7 +35,7 @@ inline constexpr const char* kIntroductionCommand = "others";
 /// may send.
 inline constexpr const char* kReadyCommand = "ready";
 
-/// JSON: {public_key, secret_key, ready, roams, leases, hosts[{name, address, public_key}]}, keys in hexadecimal.
+/// JSON: {public_key, secret_key, ready, roams, leases, self, hosts[{name, address, public_key}]}, keys in hexadecimal.
 std::string encode_introduction(const Introduction& introduction);
 /// Fails with kCorrupt for anything else.
 Result<Introduction> decode_introduction(std::string_view json);

@@ -392,6 +392,8 @@ std::int64_t SocketClient::wall_ms() { return EventLoop::wall_ms(); }
 FormatLevel SocketClient::format_level() const { return impl_->level_; }
 
 bool SocketClient::roams() const { return impl_->roams_; }
+
+NodeId SocketClient::host_id() const { return impl_->host_id_; }
 std::uint64_t SocketClient::detours() const { return impl_->detours_; }
 bool SocketClient::is_elsewhere() const { return impl_->is_away(); }
 

@@ -67,6 +67,7 @@ class SocketClient : public RequestClient {
   std::int64_t missed_ms();
   EventId next_event() override;
   bool roams() const override;
+  NodeId host_id() const override;
   std::uint64_t detours() const override;
   FormatLevel format_level() const override;
 

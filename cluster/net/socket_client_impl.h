@@ -42,6 +42,7 @@ struct SocketClient::Impl {
   std::mutex& strand_;
   HlcClock& clock_;
   FormatLevel level_ = {};
+  std::atomic<NodeId> host_id_{};
   std::atomic<bool> roams_{false};  // the own host, as its daemon said last
   std::atomic<bool> tells_changes_{false};  // else the daemon may be of a release that does not know the question
   std::atomic<std::uint64_t> detours_{0};

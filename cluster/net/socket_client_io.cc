@@ -233,6 +233,7 @@ bool SocketClient::Impl::introduced(const Answer& answer) {
   if (!known) return true;
   const bool ready = known->ready;
   roams_ = known->roams;
+  host_id_ = known->self;
   tells_changes_ = known->roams || known->grants_leases;
   elsewhere_->know(std::move(*known));
   return ready;

@@ -507,6 +507,8 @@ void add_local(CLI::App& app, Words& w, Run& run) {
       ->check(is_word)
       ->excludes("--name");
   l->add_flag("--undo", w.local.undo, "share the folder again; with --name or --from, withdraw these rules");
+  l->add_option("--host", w.local.host, "with --undo and --name: withdraw a pattern of this other host")
+      ->needs("--undo", "--name");
   auto* list = l->add_flag("--list", w.local.list, "print the local folders and the rules")
                    ->excludes("--name", "--from", "--undo");
   l->add_flag("--json", w.local.json, "one object a line: path, kind, and hosts, name or pattern")->needs(list);

@@ -336,9 +336,9 @@ Admin::Reach Admin::reach() const {
 /// Lists hosts that are up first. The order differs from host to host, to spread the clients. The clients of a roaming
 /// host turn to no other, and no client turns to a roaming host: their own writes may not be there yet.
 std::string Admin::others() const {
-  if (node_.roams(self_)) return cluster::encode_introduction({client_keys_, {}, /*ready=*/true, /*roams=*/true});
-  if (transport_.line != nullptr && transport_.line->is_paused())
-    return cluster::encode_introduction({client_keys_, {}, /*ready=*/true});
+  cluster::Introduction out{.client_keys = client_keys_, .roams = node_.roams(self_), .self = self_};
+  if (out.roams || (transport_.line != nullptr && transport_.line->is_paused()))
+    return cluster::encode_introduction(out);
   std::vector<std::pair<std::pair<bool, std::uint64_t>, cluster::OtherHost>> ranked;
   for (const auto& peer : node_.peers()) {
     const auto& m = peer.member;
@@ -348,7 +348,7 @@ std::string Admin::others() const {
   }
   std::sort(ranked.begin(), ranked.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   const auto [reads, settled] = reach();
-  cluster::Introduction out{client_keys_, {}, reads || settled};
+  out.ready = reads || settled;
   for (auto& [rank, host] : ranked) out.hosts.push_back(std::move(host));
   return cluster::encode_introduction(out);
 }

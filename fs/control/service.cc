@@ -14,6 +14,21 @@ namespace {
 /// The channel's other failures have their meaning only for conflicts.
 auto as_refusal(const Error& error) { return fail(may_pass(error) ? Errc::kUnavailable : Errc::kRefused, error.text); }
 
+void tell_rule(const LocalRule& rule, settle::Folder& folder) {
+  if (rule.host != kAllHosts) {
+    auto& told = *folder.add_host_patterns();
+    told.set_pattern(rule.name);
+    told.set_host(static_cast<std::uint64_t>(rule.host));
+    told.set_host_name(rule.host_name);
+  } else if (rule.is_pattern) {
+    folder.add_patterns(rule.name);
+  } else {
+    auto& told = *folder.add_rules();
+    told.set_name(rule.name);
+    told.set_at_any_depth(rule.at_any_depth);
+  }
+}
+
 }  // namespace
 
 Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::Request request, settle::User user,
@@ -70,7 +85,8 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   if (!request.has_describe()) {
     std::vector<LocalRule> rules;
     if (request.has_rule()) rules.push_back({request.rule().name(), request.rule().at_any_depth()});
-    for (const auto& pattern : request.patterns().patterns()) rules.push_back({.name = pattern, .is_pattern = true});
+    for (const auto& pattern : request.patterns().patterns())
+      rules.push_back({.name = pattern, .is_pattern = true, .host = NodeId{request.patterns().host()}});
     const bool holds = !request.rule().is_withdrawn() && !request.patterns().are_withdrawn();
     const LocalFolders::ActsFor acts_for = std::bind_front(acts_as, user);
     const auto done = co_await files_.local_folders().set_rules(node, rules, holds, acts_for);
@@ -84,15 +100,8 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   folder.set_is_top(about->kind == LocalFolders::Kind::kTop);
   folder.set_hides_owners(about->hides_owners);
   folder.mutable_holders()->Add(about->holders.begin(), about->holders.end());
-  for (const auto& rule : about->rules) {
-    if (rule.is_pattern) {
-      folder.add_patterns(rule.name);
-      continue;
-    }
-    auto& told = *folder.add_rules();
-    told.set_name(rule.name);
-    told.set_at_any_depth(rule.at_any_depth);
-  }
+  folder.set_own_host(static_cast<std::uint64_t>(about->own_host));
+  for (const auto& rule : about->rules) tell_rule(rule, folder);
   co_return out;
 }
 

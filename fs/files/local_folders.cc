@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -22,7 +23,9 @@ Result<void> check_local_rule(const LocalRule& rule, FormatLevel level) {
     return fail(
         Errc::kInvalid,
         "a rule needs the name of one folder, without a slash, such as node_modules; or a pattern, such as /doc/build");
-  const auto needed = rule.is_pattern ? FormatLevel::kWriters : FormatLevel::kComplete;
+  const auto needed = rule.host != kAllHosts ? FormatLevel::kCopies
+                      : rule.is_pattern      ? FormatLevel::kWriters
+                                             : FormatLevel::kComplete;
   if (level >= needed) return {};
   return fail(Errc::kRefused, fmt::format("{} need format level {}. Upgrade kinfs on all hosts and mount again; `kinfs "
                                           "status` names the hosts that are behind",
@@ -33,10 +36,14 @@ Result<void> check_rule_counts(const LocalRules& present, const std::vector<Loca
   std::set<LocalRule> all(added.begin(), added.end());
   for (auto& rule : present.all()) all.insert(std::move(rule));
   const auto patterns = static_cast<std::size_t>(std::ranges::count_if(all, &LocalRule::is_pattern));
-  if (patterns <= LocalRules::kMostPatterns && all.size() - patterns <= LocalRules::kMostNames) return {};
+  std::map<NodeId, std::size_t> by_host;
+  bool fits = patterns <= LocalRules::kMostPatternsTogether && all.size() - patterns <= LocalRules::kMostNames;
+  for (const auto& rule : all) fits &= !rule.is_pattern || ++by_host[rule.host] <= LocalRules::kMostPatterns;
+  if (fits) return {};
   return fail(Errc::kTooLarge,
-              fmt::format("a folder can have {} local names and {} patterns; withdraw some with `kinfs local --undo`",
-                          LocalRules::kMostNames, LocalRules::kMostPatterns));
+              fmt::format("a folder can have {} local names and {} patterns, or {} with those of single hosts; "
+                          "withdraw some with `kinfs local --undo`",
+                          LocalRules::kMostNames, LocalRules::kMostPatterns, LocalRules::kMostPatternsTogether));
 }
 
 }  // namespace
@@ -52,7 +59,8 @@ Task<bool> is_local_by_rule(Shared& shared, RowId at) {
       state = shared.rows.known(above);
     }
     if (state != nullptr) {
-      if (const auto verdict = state->attributes.local_rules.verdict(path)) co_return *verdict;
+      const auto* rule = state->attributes.local_rules.deciding(path, shared.client.host_id());
+      if (rule != nullptr) co_return !rule->is_exception();
     }
     const auto* inode = shared.inodes.find(shared.inodes.node_of(above));
     if (is_top(above) || inode == nullptr) break;
@@ -101,6 +109,7 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
     if (!state) co_return pass(std::move(state));
     out.rules = state->attributes.local_rules.all();
   }
+  if (shared_.client.format_level() >= FormatLevel::kCopies) out.own_host = shared_.client.host_id();
   co_return out;
 }
 
@@ -120,8 +129,13 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
   if (!state) co_return pass(std::move(state));
   const auto& present = state->attributes.local_rules;
   Change change;
-  for (const auto& rule : rules) {
+  for (auto& rule : rules) {
     if (auto good = check_local_rule(rule, shared_.client.format_level()); !good) co_return pass(std::move(good));
+    if (holds && rule.host != kAllHosts) {
+      if (rule.host != shared_.client.host_id())
+        co_return fail(Errc::kInvalid, "a pattern for one host must be set on that host");
+      rule.host_name = shared_.client.host();
+    }
     bool is_allowed = acts_for(attributes_.of(node, *state).uid);
     const RowId at{*id, rule.name};
     if (!is_allowed && !rule.at_any_depth && !rule.is_pattern) is_allowed = co_await owns_folder(at, acts_for);

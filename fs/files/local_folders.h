@@ -27,6 +27,7 @@ class LocalFolders {
     std::vector<LocalRule> rules;      // of a shared directory
     std::vector<std::string> holders;  // of a top: the hosts that have something in it
     bool hides_owners = false;         // the mount shows all files as one user's or one group's
+    NodeId own_host = kAllHosts;       // this host, if patterns can hold for it alone
   };
   /// Whether the caller may act as the owner with this stored number.
   using ActsFor = std::function<bool(std::uint32_t uid)>;
@@ -42,6 +43,7 @@ class LocalFolders {
   Task<Result<Description>> describe(std::uint64_t node);
   /// Sets or withdraws rules of a shared directory: all or none. Fails with kAccess unless the caller owns the
   /// directory, or the one folder that a rule is about; with kRefused below a rule's level; with kInvalid or kTooLarge.
+  /// A pattern of another host can only be withdrawn.
   Task<Result<Unit>> set_rules(std::uint64_t node, std::vector<LocalRule> rules, bool holds, ActsFor acts_for);
 
  private:

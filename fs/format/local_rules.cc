@@ -8,17 +8,17 @@
 
 namespace kinfs::fs {
 
-std::optional<bool> LocalRules::verdict(std::string_view path) const {
+const LocalRule* LocalRules::deciding(std::string_view path, NodeId host) const {
   const auto name = path.substr(path.rfind('/') + 1);
-  if (name.starts_with(kUnfinishedPrefix)) return false;
+  if (name.starts_with(kUnfinishedPrefix)) return nullptr;
   // As in git. Else the line logs/ or build/ would take a part of a repository, such as the branch build/fix.
   const bool is_of_git = ("/" + std::string(path) + "/").find("/.git/") != std::string::npos;
-  std::optional<bool> out;
+  const LocalRule* out = nullptr;
   for (const auto& [rule, state] : states_) {
-    if (!state.holds) continue;
-    if (!rule.is_pattern && rule.name == (rule.at_any_depth ? name : path)) return true;
+    if (!state.holds || (rule.host != kAllHosts && rule.host != host)) continue;
+    if (!rule.is_pattern && rule.name == (rule.at_any_depth ? name : path)) return &rule;
     if (is_of_git && rule.name != ".git" && rule.name != ".git/") continue;
-    if (rule.is_pattern && out != false && matches_pattern(rule.name, path)) out = !rule.name.starts_with('!');
+    if (rule.is_pattern && (out == nullptr || rule.is_exception()) && matches_pattern(rule.name, path)) out = &rule;
   }
   return out;
 }
@@ -55,6 +55,8 @@ void LocalRules::write(format::DirectoryAttributes& out) const {
     to.set_name(rule.name);
     to.set_at_any_depth(rule.at_any_depth);
     to.set_is_pattern(rule.is_pattern);
+    to.set_host(static_cast<std::uint64_t>(rule.host));
+    to.set_host_name(rule.host_name);
     to.set_holds(state.holds);
     to.set_clock(state.clock.value);
   }
@@ -63,7 +65,8 @@ void LocalRules::write(format::DirectoryAttributes& out) const {
 bool LocalRules::read(const format::DirectoryAttributes& in) {
   bool knows_all = true;
   for (const auto& rule : in.local_rules()) {
-    set({rule.name(), rule.at_any_depth(), rule.is_pattern()}, rule.holds(), Hlc{rule.clock()});
+    set({rule.name(), rule.at_any_depth(), rule.is_pattern(), NodeId{rule.host()}, rule.host_name()}, rule.holds(),
+        Hlc{rule.clock()});
     knows_all &= !has_unknown(rule);
   }
   return knows_all;

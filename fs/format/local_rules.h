@@ -5,9 +5,9 @@
 #include <compare>
 #include <cstddef>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "storage/model/version.h"
@@ -21,11 +21,23 @@ namespace kinfs::fs {
 /// Commands make a copy under a name that begins like this, and rename it. No rule applies to either step.
 inline constexpr std::string_view kUnfinishedPrefix = ".kinfs-copy.";
 
+/// A folder with one of these files is a cache, which may ignore all of its contents on all hosts.
+inline constexpr const char* kCacheMarks[] = {"CACHEDIR.TAG", "pyvenv.cfg"};
+inline constexpr NodeId kAllHosts{};
+
 struct LocalRule {
   std::string name;
   bool at_any_depth = false;  // else the rule holds for the directory's own entry of that name
   bool is_pattern = false;    // from FormatLevel::kWriters on: `name` is a line of gitignore(5), and sets its depth
-  auto operator<=>(const LocalRule&) const = default;
+  /// From FormatLevel::kCopies on, a pattern may hold only for the folders that one host makes. The id outlasts a new
+  /// name and a new disk, and no later host of the same name inherits it.
+  NodeId host = kAllHosts;
+  std::string host_name = {};  // for people; no comparison counts it
+
+  bool is_exception() const { return is_pattern && name.starts_with('!'); }
+  auto key() const { return std::tie(name, at_any_depth, is_pattern, host); }
+  auto operator<=>(const LocalRule& other) const { return key() <=> other.key(); }
+  bool operator==(const LocalRule& other) const { return key() == other.key(); }
 };
 
 /// Each rule has its own clock, so changes of different rules on two hosts merge.
@@ -34,11 +46,13 @@ class LocalRules {
   /// A directory can have so many rules of each kind, and remembers as many withdrawn ones. A host that was away for
   /// longer may bring an older one back.
   static constexpr std::size_t kMostNames = 32, kMostPatterns = 512;
+  /// Each host can have kMostPatterns of its own, as long as all of them fit into a row.
+  static constexpr std::size_t kMostPatternsTogether = 2048;
 
-  /// Whether a new folder at `path` below the directory is local; nullopt if no rule speaks of it. Rules have no order,
-  /// so a name wins over all patterns, and a pattern with "!" over the others. Patterns leave .git alone, unless
-  /// they are just that name.
-  std::optional<bool> verdict(std::string_view path) const;
+  /// Returns the rule that decides about a folder which `host` makes at `path` below the directory; null if none speaks
+  /// of it. Rules have no order, so a name wins over all patterns, and an exception over the others. Patterns leave
+  /// .git alone, unless they are just that name.
+  const LocalRule* deciding(std::string_view path, NodeId host) const;
   bool has(const LocalRule& rule) const;
   /// Returns the rules that hold, ascending.
   std::vector<LocalRule> all() const;

@@ -57,4 +57,8 @@ bool is_valid_pattern(std::string_view pattern) {
   });
 }
 
+bool is_catch_all(std::string_view pattern) {
+  return !pattern.starts_with('!') && ::fnmatch(pattern_parts(pattern).back().c_str(), kAnyFolderName, 0) == 0;
+}
+
 }  // namespace kinfs::fs

@@ -38,6 +38,7 @@ class RoutingClient final : public Client {
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
 
   bool roams() const override { return inner_.roams(); }
+  NodeId host_id() const override { return inner_.host_id(); }
   std::uint64_t detours() const override { return inner_.detours(); }
   EventId next_event() override { return inner_.next_event(); }
   Hlc next_hlc() override { return inner_.next_hlc(); }

@@ -162,6 +162,7 @@ class FakeClient : public Client {
   /// With this, changes() waits for tell(); else the client cannot follow.
   bool is_roaming = false;
   bool roams() const override { return is_roaming; }
+  NodeId host_id() const override { return NodeId{host_index_ + 1}; }
   /// Answers the call of changes() that waits.
   void tell(Result<Changes> changes) { std::exchange(told_, {}).set(std::move(changes)); }
 

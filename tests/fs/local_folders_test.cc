@@ -28,6 +28,16 @@ TEST(LocalRules, OnlyOldWithdrawalsAreForgotten) {
   EXPECT_EQ(rules.all(), (std::vector<LocalRule>{{"1"}, {"2"}}));
 }
 
+TEST(LocalRules, OnlyAPatternOfOneHostHasTheFieldsOfLevel4) {
+  const auto bytes_of = [](const LocalRule& rule) {
+    DirectoryAttributes attributes;
+    attributes.local_rules.set(rule, true, {});
+    return to_hex(encode(attributes).substr(encode(DirectoryAttributes()).size()));
+  };
+  EXPECT_EQ(bytes_of({"*", false, true}), "f201070a012a18012801");
+  EXPECT_EQ(bytes_of({"*", false, true, NodeId{2}, "a"}), "f201130a012a180128013102000000000000003a0161");
+}
+
 class Local : public Hosts {
  protected:
   Result<Unit> set(Mount& host, const std::string& path, const LocalRule& rule, bool holds = true,
@@ -71,6 +81,26 @@ TEST_F(Local, TheNearestPatternCountsAndNoneReachesIntoARepository) {
   for (const auto* bad : {"", "!", "/", "a//b", "../a", "a\\"}) REFUSED(set(a, "", pattern(bad)), Errc::kInvalid);
   cluster.level = FormatLevel::kComplete;
   REFUSED(set(a, "", pattern("x*")), Errc::kRefused);
+}
+
+TEST_F(Local, APatternOfOneHostLeavesTheFoldersOfOthersAlone) {
+  const LocalRule own{.name = "*", .is_pattern = true, .host = a.client.host_id()};
+  REFUSED(set(b, "", own), Errc::kInvalid);
+  MUST(set(a, "", own));
+  EXPECT_EQ(made(b, "photos"), Kind::kShared);
+  MUST(b.mv("photos", "album"));
+  later();
+  MUST(a.mv("album", "pictures"));
+  EXPECT_EQ(kind_of(a, "pictures"), Kind::kShared);
+  EXPECT_EQ(made(a, "pictures/own"), Kind::kTop);
+  MUST(set(b, "", {.name = "!private", .is_pattern = true, .host = b.client.host_id()}));
+  later();
+  EXPECT_EQ(made(a, "private"), Kind::kTop);
+  MUST(set(b, "", own, false));
+  later();
+  EXPECT_EQ(made(a, "later"), Kind::kShared);
+  cluster.level = FormatLevel::kWriters;
+  REFUSED(set(a, "", own), Errc::kRefused);
 }
 
 TEST_F(Local, OnlyASmallFolderOfThisMountBecomesLocalByARename) {

@@ -152,11 +152,12 @@ std::optional<bool> IgnoreFile::ignores(std::string_view path, bool is_folder) c
   return last == lines.rend() ? std::nullopt : std::optional(!last->pattern.starts_with('!'));
 }
 
-const IgnoreFile::Line* IgnoreFile::line_against(std::string_view path) const {
-  const auto found = std::ranges::find_if(lines, [&](const Line& line) {
+std::vector<IgnoreFile::Line> IgnoreFile::lines_against(std::string_view path) const {
+  std::vector<Line> out;
+  std::ranges::copy_if(lines, std::back_inserter(out), [&](const Line& line) {
     return !line.pattern.starts_with('!') && fs::matches_pattern(line.pattern, path);
   });
-  return found == lines.end() ? nullptr : &*found;
+  return out;
 }
 
 std::vector<std::string> IgnoreFile::patterns() const {

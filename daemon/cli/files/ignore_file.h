@@ -21,8 +21,8 @@ struct IgnoreFile {
 
   /// Whether `path`, below the file's folder, is ignored; nullopt if no line speaks of it.
   std::optional<bool> ignores(std::string_view path, bool is_folder) const;
-  /// Returns a line that matches the folder `path`, and is no exception; null if there is none.
-  const Line* line_against(std::string_view path) const;
+  /// Returns the lines that match the folder `path`, and are no exceptions.
+  std::vector<Line> lines_against(std::string_view path) const;
   std::vector<std::string> patterns() const;
 };
 

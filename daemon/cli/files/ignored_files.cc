@@ -6,20 +6,17 @@
 #include <array>
 #include <filesystem>
 
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/files/git_index.h"
-#include "fs/format/local_rules.h"
+#include "fs/format/path_pattern.h"
+#include "fs/format/rule_chain.h"
 #include "storage/base/printable.h"
 
 namespace kinfs::daemon {
 namespace {
 
-/// Returns the pattern that keeps the folder `name`, directly in the pattern's folder, shared.
-std::string exception_for(const std::string& name) {
-  std::string out = "!/";
-  for (const char c : name) out.append(std::string_view("*?[\\").find(c) != std::string::npos ? 1 : 0, '\\') += c;
-  return out + "/";
-}
+constexpr NodeId kSearchingHost{1};  // a host that is about to join has no id yet
 
 class IgnoredSearch {
  public:
@@ -33,12 +30,14 @@ class IgnoredSearch {
   struct Level {
     std::size_t path_bytes = 0;
     std::vector<IgnoreFile> files;
-    fs::LocalRules rules;
+    fs::RuleChain rules;
   };
   void enter(const OpenPath& folder, const std::string& below);
-  void find_catch_all(bool is_top_of_volume);
+  void find_catch_all(const std::string& below, bool is_top_of_volume);
+  void add_pattern(const std::string& below, const std::string& pattern, Scope scope);
   bool is_ignored(std::string_view path, bool is_folder) const;
-  bool becomes_local(std::string_view path) const;
+  /// Returns nullopt if a new folder at `path` is shared.
+  std::optional<Scope> scope_of_folder(std::string_view path) const;
   bool is_tracked(const std::string& whole_path) const;
 
   IgnoredFiles& out_;
@@ -47,8 +46,13 @@ class IgnoredSearch {
   std::set<std::string> tracked_;  // whole paths, each with a slash at its end
 };
 
+void IgnoredSearch::add_pattern(const std::string& below, const std::string& pattern, Scope scope) {
+  auto& widest = out_.patterns[below][pattern];
+  widest = std::max(widest, scope);
+}
+
 void IgnoredSearch::enter(const OpenPath& folder, const std::string& below) {
-  auto& level = levels_.emplace_back(Level{below.size()});
+  auto& level = levels_.emplace_back(Level{below.size(), {}, levels_.empty() ? fs::RuleChain() : levels_.back().rules});
   if (only_ != nullptr && below.empty()) level.files.push_back(*only_);
   for (const auto* name : {".gitignore", ".stignore"}) {
     if (only_ != nullptr || !folder.status(name)) continue;
@@ -56,27 +60,32 @@ void IgnoredSearch::enter(const OpenPath& folder, const std::string& below) {
     if (!file) out_.troubles.push_back(file.error().text);
     if (file) level.files.push_back(std::move(*file));
   }
+  const auto has = [&folder](const char* name) { return folder.status(name).has_value(); };
+  fs::LocalRules rules;
   for (const auto& file : level.files) {
     out_.troubles.insert(out_.troubles.end(), file.troubles.begin(), file.troubles.end());
-    for (auto& pattern : file.patterns()) {
-      level.rules.set({.name = pattern, .is_pattern = true}, true, {});
-      out_.patterns[below].push_back(std::move(pattern));
+    for (const auto& pattern : file.patterns()) {
+      const bool is_own = file.is_of_syncthing || (only_ == nullptr && below.empty()) ||
+                          (fs::is_catch_all(pattern) && std::ranges::none_of(fs::kCacheMarks, has));
+      rules.set({.name = pattern, .is_pattern = true, .host = is_own ? kSearchingHost : fs::kAllHosts}, true, {});
+      add_pattern(below, pattern, is_own ? Scope::kThisHost : Scope::kAllHosts);
     }
     out_.files.emplace(below, file);
   }
-  find_catch_all(below.empty() && (only_ == nullptr || mount_at(folder.path())));
+  level.rules = level.rules.with(below, std::move(rules));
+  find_catch_all(below, below.empty() && (only_ == nullptr || mount_at(folder.path())));
 }
 
-void IgnoredSearch::find_catch_all(bool is_top_of_volume) {
+void IgnoredSearch::find_catch_all(const std::string& below, bool is_top_of_volume) {
   const auto& level = levels_.back();
   for (const auto& file : level.files) {
     if (!file.is_of_syncthing && !is_top_of_volume) continue;
-    for (const auto& path : {std::string(kAnyFolderName), fmt::format("{0}/{0}", kAnyFolderName)}) {
-      const auto* line = file.line_against(path);
-      if (line == nullptr || !level.rules.verdict(path).value_or(false)) continue;
-      out_.catch_all =
-          printable(line->source) +
-          " matches every name, which keeps the new folders of all hosts local, with no copy and no history";
+    for (const auto& path : {std::string(fs::kAnyFolderName), fmt::format("{0}/{0}", fs::kAnyFolderName)}) {
+      const auto lines = file.lines_against(path);
+      if (lines.empty() || !scope_of_folder(below + path)) continue;
+      out_.catch_all = printable(lines.front().source) +
+                       " matches every name. Until all hosts are upgraded, that keeps the new folders of all hosts "
+                       "local, with no copy and no history";
     }
   }
 }
@@ -93,10 +102,10 @@ bool IgnoredSearch::is_ignored(std::string_view path, bool is_folder) const {
   return by_program[0] || by_program[1];
 }
 
-bool IgnoredSearch::becomes_local(std::string_view path) const {
-  bool out = false;
-  for (const auto& level : levels_) out = level.rules.verdict(path.substr(level.path_bytes)).value_or(out);
-  return out;
+std::optional<Scope> IgnoredSearch::scope_of_folder(std::string_view path) const {
+  const auto& rules = levels_.back().rules;
+  if (!rules.cause_of(path, kSearchingHost)) return std::nullopt;
+  return rules.cause_of(path, fs::kAllHosts) ? Scope::kAllHosts : Scope::kThisHost;
 }
 
 void IgnoredSearch::read_tracked(const std::filesystem::path& folder) {
@@ -119,13 +128,17 @@ void IgnoredSearch::search(const OpenPath& folder, const std::string& below, boo
   for (const auto& name : *names) {
     const auto st = folder.status(name);
     const auto path = below + name;
-    const bool is_folder = st && S_ISDIR(st->st_mode), is_local = is_folder && becomes_local(path);
+    const bool is_folder = st && S_ISDIR(st->st_mode);
+    const auto scope = is_folder ? scope_of_folder(path) : std::nullopt;
+    const bool is_local = scope.has_value();
     const bool is_named = is_inside || is_ignored(path, is_folder);
     // The repository is shared. A commit on another host would undo each change to a tracked file that is local.
     const bool must_be_shared = is_folder && is_tracked(folder.path_of(name));
-    if (is_local && must_be_shared) out_.patterns[below].push_back(exception_for(name));
+    if (must_be_shared && (is_local || levels_.back().rules.cause_of(path, fs::kAllHosts)))
+      add_pattern(below, "!" + pattern_for(name), scope.value_or(Scope::kAllHosts));
     if ((is_local || is_named) && !must_be_shared) {
       (is_local ? out_.folders : out_.others).push_back(path + (is_folder ? "/" : ""));
+      if (scope == Scope::kThisHost) out_.own_folders.insert(path + "/");
     } else if (is_folder && name != ".git") {
       const auto inner = folder.open_folder(name);
       inner ? search(*inner, path + "/", is_named) : out_.troubles.push_back(inner.error().text);
@@ -151,6 +164,32 @@ IgnoredFiles find_ignored(const OpenPath& top, const IgnoreFile* only) {
   std::ranges::sort(out.folders);
   std::ranges::sort(out.others);
   return out;
+}
+
+void IgnoredFiles::adapt_to(const settle::Folder& mount) {
+  if (mount.own_host() != 0) return catch_all.clear();
+  own_folders.clear();
+  for (auto& [below, of_folder] : patterns) {
+    for (auto& [pattern, scope] : of_folder) scope = Scope::kAllHosts;
+  }
+}
+
+void IgnoredFiles::print_patterns() const {
+  std::map<Scope, std::map<std::string, std::string>> lines;
+  for (const auto& [below, of_folder] : patterns) {
+    for (const auto& [pattern, scope] : of_folder) lines[scope][below] += " " + pasteable(pattern);
+  }
+  for (const auto& [scope, by_folder] : lines) {
+    fmt::print("New folders are local if {} makes them, and they match these patterns:\n",
+               scope == Scope::kThisHost ? "this host" : "any host");
+    for (const auto& [below, words] : by_folder) fmt::print("  in ./{}:{}\n", printable(below), words);
+  }
+}
+
+std::string pattern_for(const std::string& name) {
+  std::string out = "/";
+  for (const char c : name) out.append(std::string_view("*?[\\").find(c) != std::string::npos ? 1 : 0, '\\') += c;
+  return out + "/";
 }
 
 void print_paths(const std::string& heading, const std::vector<std::string>& paths, std::size_t most) {

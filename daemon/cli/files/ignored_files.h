@@ -2,19 +2,18 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "daemon/cli/files/ignore_file.h"
-#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/files/local_calls.h"
 
 namespace kinfs::daemon {
 
-/// Stands for every name: only wildcards match it.
-inline constexpr char kAnyFolderName[] = "\1\1\1\1\1\1\1\1\1\1\1\1\1\1\1\1\1";
-
 /// Paths are relative to the top of the tree, and sorted. Those of folders end with a slash; that of the top is empty.
 struct IgnoredFiles {
-  std::map<std::string, std::vector<std::string>> patterns;  // by the folder of their ignore file
+  std::map<std::string, ScopedPatterns> patterns;            // by the folder of their ignore file
   std::vector<std::string> folders;                          // that these patterns make local
+  std::set<std::string> own_folders;                         // those that no pattern for all hosts makes local
   std::vector<std::string> others;                           // are ignored, but no rule can keep them
   std::vector<std::string> troubles;                         // lines and files that do not count, each with the reason
   /// By their folders. The sources of their lines are relative too, because an import renames the top.
@@ -22,11 +21,22 @@ struct IgnoredFiles {
   /// Names a line that would make new folders of every name local, and says so; empty if there is none. A .gitignore
   /// counts only at the top of a volume: further down, caches such as .venv ignore their own contents in that way.
   std::string catch_all;
+
+  /// Below FormatLevel::kCopies, each pattern holds for all hosts. Else there is no `catch_all` to fear.
+  void adapt_to(const settle::Folder& mount);
+  void print_patterns() const;
 };
 
 /// Goes by each .gitignore and .stignore of the tree; or by `only`, as if that were the one ignore file of `top`.
 /// A folder with files that git tracks gets an exception, in the patterns of the folder above it.
+///
+/// A .gitignore speaks for a project, on all hosts. These speak for this host alone: a .stignore; a line that matches
+/// every name, unless its folder is a cache; and without `only`, the .gitignore of `top`, which may be a home
+/// directory.
 IgnoredFiles find_ignored(const OpenPath& top, const IgnoreFile* only = nullptr);
+
+/// Returns the pattern for just the folder `name`, directly in the pattern's folder.
+std::string pattern_for(const std::string& name);
 
 /// Prints the heading with the number of the paths, and the first `most` of them. Prints nothing if there are none.
 void print_paths(const std::string& heading, const std::vector<std::string>& paths, std::size_t most = 50);

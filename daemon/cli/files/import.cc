@@ -10,6 +10,7 @@
 #include <map>
 #include <set>
 
+#include "daemon/cli/files/local.h"
 #include "daemon/cli/files/local_calls.h"
 #include "fs/control/channel.h"
 
@@ -38,6 +39,10 @@ class FolderImport {
   /// Returns the path of a name in the mount, as IgnoredFiles has it.
   std::string below(const OpenPath& to, const std::string& name) const {
     return to.path_of(name).substr(to_.path_of("").size());
+  }
+  /// Returns the name that an original folder gets in `to`.
+  std::string name_in(const OpenPath& to, const std::string& name) const {
+    return plan_ != nullptr && plan_->set_apart.contains(below(to, name + "/")) ? name + kLocalSuffix : name;
   }
   /// Whether the name must have the attributes of its original. Else it may be the cluster's own file.
   bool is_copy_at(const std::string& path) const { return plan_ == nullptr || made_.contains(path); }
@@ -100,7 +105,7 @@ Result<void> FolderImport::apply_rules(const OpenPath& to) const {
   if (!about) return pass(std::move(about));
   if (about->is_top()) complain("note: the cluster keeps " + printable(to.path()) + " local, so no other host gets it");
   if (about->is_local() || !local_.patterns.contains(path)) return {};
-  auto set = set_local_patterns(to, local_.patterns.at(path), /*hold=*/true);
+  auto set = set_local_patterns(to, local_.patterns.at(path));
   if (!set) set.error().text += "; or import with --share-ignored";
   return set;
 }
@@ -142,21 +147,26 @@ Result<void> FolderImport::walk(const OpenPath& from, const OpenPath& to, Step s
 
 Result<void> FolderImport::descend(const OpenPath& from, const std::string& name, const OpenPath& to, Step step) {
   auto original = from.open_folder(name);
-  auto copied = to.open_folder(name);
+  auto copied = to.open_folder(name_in(to, name));
   if (!original || !copied) return pass(std::move(original ? copied : original));
   auto above = may_add_;
+  if (plan_ != nullptr && plan_->only_equal.contains(below(to, name + "/"))) {
+    may_add_ =
+        stays(original->path(),
+              "is ignored, and has something that the cluster lacks; run the command again, or move that folder away");
+  }
   auto done = walk(*original, *copied, step);
   may_add_ = std::move(above);
   return done;
 }
 
 Result<void> FolderImport::copy_folder(const OpenPath& from, const std::string& name, const OpenPath& to) {
-  if (!to.status(name)) {
+  if (const auto target = name_in(to, name); !to.status(target)) {
     if (!may_add_) return may_add_;
-    made_.insert(to.path_of(name));
+    made_.insert(to.path_of(target));
     const bool is_in_place = plan_ != nullptr || std::ranges::binary_search(local_.folders, below(to, name + "/"));
     auto made = from.open_folder(name).and_then([&](const OpenPath& like) {
-      return (is_in_place ? make_folder_in_place : make_folder_like)(like, to, name, Owner::kMayChange);
+      return (is_in_place ? make_folder_in_place : make_folder_like)(like, to, target, Owner::kMayChange);
     });
     if (!made) return made;
   }

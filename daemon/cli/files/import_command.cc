@@ -48,8 +48,7 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
   if (asks() && (!options_.is_first || ::isatty(STDERR_FILENO) != 0)) {
     const auto stop = fail(Errc::kCancelled, "nothing was imported; move the files that must not be shared out of " +
                                                  printable(folder) + ", and run the command again");
-    const bool makes_local =
-        !found.patterns.empty() && is_confirmed("Keep ignored folders local, also new ones on any host?");
+    const bool makes_local = !found.patterns.empty() && is_confirmed("Keep ignored folders local, also new ones?");
     if ((needs_consent || (!makes_local && !found.folders.empty())) && !is_confirmed("Share all other ignored files?"))
       return stop;
     if (makes_local) local_ = std::move(found);
@@ -59,11 +58,18 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
     if (!options_.is_first) return tl::unexpected(ignored_files_need_consent());
     lacks_consent_ = true;
   }
+  return {};
+}
+
+Result<void> ImportCommand::adapt_patterns(const OpenPath& mount) {
+  if (local_.patterns.empty()) return {};
+  auto about = description_of(mount);
+  if (!about) return pass(std::move(about));
+  local_.adapt_to(*about);
   if (local_.catch_all.empty()) return {};
-  return fail(Errc::kRefused,
-              local_.catch_all +
-                  ". This run has changed nothing; replace that line by the names of the folders that are to "
-                  "be local, or add --share-ignored to share all");
+  return fail(Errc::kRefused, local_.catch_all +
+                                  ". Upgrade them, replace that line by the names of the folders that "
+                                  "are to be local, or add --share-ignored to share all");
 }
 
 std::optional<ImportPlan> ImportCommand::agreed_plan(const OpenPath& from, const OpenPath& to) const {
@@ -97,17 +103,17 @@ int ImportCommand::run(const std::string& originals, const std::string& mount) {
         "note: all ignored files are imported as shared. Before you invite a host, remove each secret, and run `kinfs "
         "forget` for it");
   }
-  std::optional<ImportPlan> plan;
-  if (!options_.is_first || !is_only_host(mount)) {
-    if (const int code = seed_from(*from, mount); code != kExitDone) return stop(code);
-    plan = agreed_plan(*from, *to);
-    if (!plan) return stop(kExitAttention);
-  }
+  const bool needs_plan = !options_.is_first || !is_only_host(mount);
+  if (const int code = needs_plan ? seed_from(*from, mount) : kExitDone; code != kExitDone) return stop(code);
+  if (const auto adapted = adapt_patterns(*to); !adapted) return stop(give_up(adapted.error()));
+  const auto plan = needs_plan ? agreed_plan(*from, *to) : std::nullopt;
+  if (needs_plan && !plan) return stop(kExitAttention);
+  if (!needs_plan) local_.print_patterns();
   if (!options_.shares_ignored && !lacks_consent_ && !std::ranges::includes(listed_, paths_of(find_ignored(*from)))) {
     complain("the folder has got more ignored files meanwhile; the next run lists them");
     return stop(kExitAttention);
   }
-  const int code = import_folder(*from, *to, local_, plan ? &*plan : nullptr);
+  const int code = import_folder(*from, *to, plan ? plan->local : local_, plan ? &*plan : nullptr);
   if (code == kExitDone && plan && plan->newer.size() + plan->older.size() != 0)
     fmt::print(
         "`kinfs conflicts` lists the files that differ, and `kinfs resolve` keeps one version of each. Do that "

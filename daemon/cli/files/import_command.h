@@ -22,6 +22,8 @@ class ImportCommand : public Importer {
 
  private:
   bool asks() const;
+  /// Gives the patterns the scopes that the cluster knows. Fails with kRefused if one would then cover all folders.
+  Result<void> adapt_patterns(const OpenPath& mount);
   /// Prints the plan. Returns it, unless it has an obstacle or the user declines it.
   std::optional<ImportPlan> agreed_plan(const OpenPath& from, const OpenPath& to) const;
 

@@ -8,10 +8,13 @@
 #include <cerrno>
 #include <sstream>
 
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/past_path.h"
+#include "daemon/cli/files/local.h"
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/pattern_check.h"
 #include "fs/format/file_time.h"
+#include "fs/format/rule_chain.h"
 #include "fs/merge/siblings.h"
 #include "fs/merge/units.h"
 #include "storage/base/whole_file.h"
@@ -73,8 +76,8 @@ bool can_make_siblings(const OpenPath& mount) {
 
 class ImportPlanner {
  public:
-  ImportPlanner(ImportPlan& out, const OpenPath& mount, const std::vector<std::string>& local)
-      : out_(out), history_(PastPath{mount.path(), {}}.in("versions")), local_(local) {}
+  ImportPlanner(ImportPlan& out, const OpenPath& mount)
+      : out_(out), mount_(mount), history_(PastPath{mount.path(), {}}.in("versions")) {}
   /// `to` is null if the mount has no such folder.
   Result<void> compare_folder(const OpenPath& from, const OpenPath* to, const std::string& below);
 
@@ -82,11 +85,16 @@ class ImportPlanner {
   Result<void> compare(const OpenPath& from, const std::string& name, const OpenPath* to, const std::string& path);
   Result<void> compare_file(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
                             const std::string& path);
+  bool has_only_equal_files(const OpenPath& from, const OpenPath& to, const std::string& below);
+  Result<void> set_apart(const OpenPath& from, const OpenPath& parent, const std::string& name,
+                         const std::string& path);
+  Result<void> check_gets_copies(const OpenPath& to, const settle::Folder& about, const std::string& below) const;
   void compare_rights(const OpenPath& original, const OpenPath& present, const std::string& path);
 
   ImportPlan& out_;
+  const OpenPath& mount_;
   const std::filesystem::path history_;
-  const std::vector<std::string>& local_;
+  fs::RuleChain rules_;  // of the mount, down to the folder that is being compared
   TwinSearch twins_;
   std::uint64_t arrivals_ = 0;  // names so far that would come into the mount
 };
@@ -142,20 +150,68 @@ Result<void> ImportPlanner::compare(const OpenPath& from, const std::string& nam
   auto inner = from.open_folder(name);
   if (!inner) return pass(std::move(inner));
   if (!other) return compare_folder(*inner, nullptr, path + "/");
-  return to->open_folder(name).and_then(
-      [&](const OpenPath& there) { return compare_folder(*inner, &there, path + "/"); });
+  auto there = to->open_folder(name);
+  if (!there) return pass(std::move(there));
+  if (out_.local.own_folders.contains(path + "/")) {
+    auto about = description_of(*there);
+    if (!about) return pass(std::move(about));
+    if (!about->is_local()) {
+      std::erase(out_.local.folders, path + "/");
+      if (!has_only_equal_files(*inner, *there, path + "/")) return set_apart(*inner, *to, name, path);
+      out_.only_equal.insert(path + "/");
+    }
+  }
+  return compare_folder(*inner, &*there, path + "/");
+}
+
+bool ImportPlanner::has_only_equal_files(const OpenPath& from, const OpenPath& to, const std::string& below) {
+  ImportPlan trial;
+  trial.equal_pairs.swap(out_.equal_pairs);
+  ImportPlanner planner(trial, mount_);
+  const auto done = planner.compare_folder(from, &to, below);
+  trial.equal_pairs.swap(out_.equal_pairs);
+  return done && trial.obstacles.empty() && planner.arrivals_ == 0;
+}
+
+Result<void> ImportPlanner::set_apart(const OpenPath& from, const OpenPath& parent, const std::string& name,
+                                      const std::string& path) {
+  const auto below = path + kLocalSuffix + "/";
+  auto& local = out_.local;
+  out_.set_apart.insert(path + "/");
+  local.folders.insert(std::ranges::lower_bound(local.folders, below), below);
+  local.patterns[path.substr(0, path.size() - name.size())][pattern_for(name + kLocalSuffix)] = Scope::kThisHost;
+  auto there = parent.open_folder(name + kLocalSuffix);
+  if (!there && there.error().code != Errc::kNotFound) return pass(std::move(there));
+  if (!there) ++arrivals_;
+  return compare_folder(from, there ? &*there : nullptr, below);
+}
+
+/// Fails if only the ignore file of another host would keep new files in `to` from being copied.
+Result<void> ImportPlanner::check_gets_copies(const OpenPath& to, const settle::Folder& about,
+                                              const std::string& below) const {
+  if (!about.is_top() || std::ranges::binary_search(out_.local.folders, below)) return {};
+  const auto cause = rules_.foreign_cause_of(below.substr(0, below.size() - 1), NodeId{about.own_host()});
+  if (!cause) return {};
+  return fail(Errc::kRefused,
+              fmt::format("{0} is local by the pattern {1} of {2}, so your files in it would get no copies. To share "
+                          "them, run `kinfs local --undo {0}`; to keep them on this host, run `kinfs local {0}`",
+                          pasteable(to.path()), pasteable(cause->rule.name), printable(cause->rule.host_name)));
 }
 
 Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath* to, const std::string& below) {
-  if (to != nullptr && std::ranges::binary_search(local_, below)) {
+  if (to != nullptr && std::ranges::binary_search(out_.local.folders, below)) {
     if (auto is_local = check_is_local(*to); !is_local) return is_local;
   }
+  auto about = to != nullptr ? description_of(*to) : settle::Folder();
+  if (!about) return pass(std::move(about));
   auto names = from.names();
   if (!names) return pass(std::move(names));
   const auto before = arrivals_;
+  const auto above = std::exchange(rules_, rules_.with(below, rules_of(*about)));
   for (const auto& name : *names) {
     if (const auto done = compare(from, name, to, below + name); !done) out_.obstacles.push_back(done.error().text);
   }
+  rules_ = above;
   if (to == nullptr) return {};
   if (below.empty() && is_untouched(*to)) return {};
   compare_rights(from, *to, below);
@@ -163,7 +219,8 @@ Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath*
     return stays(from.path(),
                  "has a branch that would hide the cluster's, or be hidden by it; run `git pack-refs --all` "
                  "in both copies of the repository");
-  return arrivals_ == before ? Result<void>() : check_keeps_private(from, *to);
+  if (arrivals_ == before) return {};
+  return check_gets_copies(*to, *about, below).and_then([&] { return check_keeps_private(from, *to); });
 }
 
 }  // namespace
@@ -209,7 +266,8 @@ bool ImportPlan::differs(const std::string& path) const {
 
 bool ImportPlan::lists_the_same(const ImportPlan& other) const {
   const auto lists = [](const ImportPlan& plan) {
-    return std::tie(plan.newer, plan.older, plan.removed, plan.other_rights, plan.obstacles);
+    return std::tie(plan.newer, plan.older, plan.removed, plan.other_rights, plan.obstacles, plan.set_apart,
+                    plan.local.patterns);
   };
   return lists(*this) == lists(other);
 }
@@ -220,13 +278,23 @@ void ImportPlan::print() const {
   print_paths("Newer in the cluster; this version becomes a sibling", older);
   print_paths("Removed or moved in the cluster; the import brings them back", removed, SIZE_MAX);
   print_paths("With other attributes here; the cluster's stay", other_rights);
+  std::vector<std::string> moves;
+  moves.reserve(set_apart.size());
+  for (const auto& path : set_apart)
+    moves.push_back(fmt::format("{0}/ -> {0}{1}/", path.substr(0, path.size() - 1), kLocalSuffix));
+  print_paths("Ignored here, but shared by the cluster; this host's files go to a local folder beside it", moves,
+              SIZE_MAX);
+  print_paths("Ignored here, but the cluster has all of their files; they stay shared",
+              {only_equal.begin(), only_equal.end()}, SIZE_MAX);
+  local.print_patterns();
 }
 
 ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local, EqualPairs known) {
   ImportPlan out;
   out.equal_pairs = std::move(known);
-  out.obstacles = pattern_obstacles(local, originals, mount);
-  const auto done = ImportPlanner(out, mount, local.folders).compare_folder(originals, &mount, "");
+  out.local = local;
+  out.obstacles = confine_patterns(out.local, originals, mount);
+  const auto done = ImportPlanner(out, mount).compare_folder(originals, &mount, "");
   if (!done) out.obstacles.push_back(done.error().text);
   if (out.newer.size() + out.older.size() != 0 && !can_make_siblings(mount))
     out.obstacles.emplace_back("files that differ need all hosts upgraded; `kinfs status` names those that are not");

@@ -39,6 +39,10 @@ struct ImportPlan {
   std::vector<std::string> other_rights;  // the cluster's stay
   std::vector<std::string> obstacles;     // sentences with the way out
   EqualPairs equal_pairs;
+  IgnoredFiles local;  // the patterns to set, and the folders of the mount that must be local
+  /// Folders that this host ignores, and the cluster shares. One with files of its own is set apart, under its name
+  /// with kLocalSuffix. The others must add nothing.
+  std::set<std::string> set_apart, only_equal;
 
   bool differs(const std::string& path) const;
   /// Whether both name the same files and obstacles. The counts may differ.

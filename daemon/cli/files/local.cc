@@ -46,6 +46,19 @@ void print_description(const OpenPath& folder, const settle::Folder& about, bool
     if (json) print_json({{"path", folder.path()}, {"kind", "pattern"}, {"pattern", pattern}});
     if (!json) fmt::print("{} (pattern for new folders: {})\n", printable(folder.path()), printable(pattern));
   }
+  for (const auto& one : about.host_patterns()) {
+    const bool is_own = one.host() == about.own_host();
+    if (json) {
+      print_json({{"path", folder.path()},
+                  {"kind", "pattern"},
+                  {"pattern", one.pattern()},
+                  {"host", one.host_name()},
+                  {"is_own", is_own}});
+    } else {
+      fmt::print("{} (pattern for new folders of {}: {})\n", printable(folder.path()),
+                 is_own ? "this host" : printable(one.host_name()), printable(one.pattern()));
+    }
+  }
   for (const auto& rule : about.rules()) {
     if (rule.at_any_depth()) {
       if (json) print_json({{"path", folder.path()}, {"kind", "rule"}, {"name", rule.name()}});
@@ -89,6 +102,20 @@ int list_without_path(bool json) {
 
 // --- changing ---
 
+/// Returns the rule that --undo means. One for all hosts goes first, so that a host can keep the same as its own.
+std::optional<fs::LocalRule> rule_to_withdraw(const settle::Folder& about, const fs::LocalRule& typed,
+                                              const std::optional<std::string>& host) {
+  const auto present = rules_of(about);
+  if (!host && present.has(typed)) return typed;
+  const fs::LocalRule other_kind{typed.name, typed.is_pattern, !typed.is_pattern};
+  if (!host && present.has(other_kind)) return other_kind;
+  for (const auto& rule : present.all()) {
+    if (rule.name != typed.name || rule.host == fs::kAllHosts) continue;
+    if (rule.host == NodeId{about.own_host()} ? !host : host == rule.host_name) return rule;
+  }
+  return std::nullopt;
+}
+
 int change_rules(const std::string& path, const LocalOptions& options) {
   const auto folder = OpenPath::folder(path);
   const auto about = folder.and_then(description_of);
@@ -97,15 +124,18 @@ int change_rules(const std::string& path, const LocalOptions& options) {
     // Brackets alone make no pattern: web projects have folders such as [id].
     const bool is_pattern =
         name.find_first_of("*?") != std::string::npos || name.starts_with('/') || name.ends_with('/');
-    fs::LocalRule rule{name, !is_pattern, is_pattern};
-    if (options.undo && !has_rule(*about, rule)) rule = {name, is_pattern, !is_pattern};
-    if (options.undo && !has_rule(*about, rule)) {
-      return give_up({Errc::kNotFound, fmt::format("{} has no rule for {}; `kinfs local --list` shows the rules",
-                                                   printable(path), printable(name))});
+    const fs::LocalRule typed{name, !is_pattern, is_pattern};
+    const auto meant = options.undo ? rule_to_withdraw(*about, typed, options.host) : typed;
+    if (!meant) {
+      return give_up(
+          {Errc::kNotFound, fmt::format("{} has no rule for {}; `kinfs local --list` shows the rules, and only "
+                                        "those of other hosts need --host",
+                                        printable(path), printable(name))});
     }
+    const auto& rule = *meant;
     const auto done = set_local_rule(*folder, path, rule, !options.undo);
     if (!done) return give_up(done.error());
-    if (rule.is_pattern && name.starts_with('!')) {
+    if (rule.is_exception()) {
       fmt::print("The exception {} below {} {}.\n", printable(name), printable(path),
                  options.undo ? "is gone" : "holds");
       continue;
@@ -113,17 +143,32 @@ int change_rules(const std::string& path, const LocalOptions& options) {
     fmt::print("New folders {} {} below {} are {}. To change one that exists, run: kinfs local {}FOLDER\n",
                rule.is_pattern ? "that match" : "named", printable(name), printable(path),
                options.undo ? "shared" : "local", options.undo ? "--undo " : "");
+    const fs::LocalRule own{.name = name, .is_pattern = true, .host = NodeId{about->own_host()}};
+    if (options.undo && own.host != rule.host && rules_of(*about).has(own))
+      complain("note: this host has the same pattern for its own new folders, and that one still holds");
     if (!options.undo && !is_pattern && (name.starts_with('!') || name.find('[') != std::string::npos))
       complain(fmt::format("note: that name counts letter by letter; for a pattern, write '{}/'", printable(name)));
   }
   return kExitDone;
 }
 
+int withdraw_ignore_file(const OpenPath& folder, NodeId own_host, const IgnoreFile& file, const std::string& name) {
+  const auto patterns = file.patterns();
+  for (const auto host : {own_host, fs::kAllHosts}) {
+    if (const auto done = change_patterns(folder, patterns, host, /*hold=*/false); !done) return give_up(done.error());
+  }
+  fmt::print("Patterns withdrawn below {} from {}: {}\n", printable(folder.path()), printable(name), patterns.size());
+  return kExitDone;
+}
+
 int take_ignore_file(const std::string& path, const LocalOptions& options) {
   const auto file = read_ignore_file(*options.from);
   const auto folder = OpenPath::folder(path);
-  if (!file || !folder) return give_up(file ? folder.error() : file.error());
-  auto found = options.undo ? IgnoredFiles() : find_ignored(*folder, &*file);
+  const auto about = folder.and_then(description_of);
+  if (!file || !about) return give_up(file ? about.error() : file.error());
+  if (options.undo) return withdraw_ignore_file(*folder, NodeId{about->own_host()}, *file, *options.from);
+  auto found = find_ignored(*folder, &*file);
+  found.adapt_to(*about);
   std::erase_if(found.folders, [&](const std::string& below) {
     return OpenPath::folder(folder->path_of(below)).and_then(description_of).value_or(settle::Folder()).is_local();
   });
@@ -132,11 +177,10 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
                                                 "line. If you do want such a rule, set it with `kinfs local --name`",
                                                 found.catch_all, printable(found.folders.front()))});
   }
-  const auto patterns = file->patterns();
-  if (const auto set = set_local_patterns(*folder, patterns, !options.undo); !set) return give_up(set.error());
-  fmt::print("{} below {} from {}: {}\n", options.undo ? "Patterns withdrawn" : "Patterns for new local folders",
-             printable(path), printable(*options.from), patterns.size());
-  if (options.undo) return kExitDone;
+  if (const auto set = set_local_patterns(*folder, found.patterns[""]); !set) return give_up(set.error());
+  fmt::print("Patterns for new local folders below {} from {}: {}\n", printable(path), printable(*options.from),
+             file->patterns().size());
+  found.print_patterns();
   if (!found.catch_all.empty()) complain("note: " + found.catch_all + "; --undo withdraws the patterns");
   std::vector<std::string> of_files;
   for (const auto& line : file->lines) {
@@ -145,12 +189,13 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   of_files.erase(std::unique(of_files.begin(), of_files.end()), of_files.end());
   for (const auto& [below, wanted] : found.patterns) {
     const auto inner = OpenPath::folder(folder->path_of(below));
-    const auto set = inner ? set_local_patterns(*inner, wanted, /*hold=*/true) : tl::unexpected(inner.error());
+    const auto set = inner ? set_local_patterns(*inner, wanted) : tl::unexpected(inner.error());
     if (!set) found.troubles.push_back(set.error().text);
   }
   print_paths("These lines hold only for folders; a single file that matches is shared", of_files, SIZE_MAX);
   print_paths("kinfs cannot honour these", found.troubles, SIZE_MAX);
-  print_paths("These folders exist, and stay shared until you run `kinfs local FOLDER`", found.folders);
+  print_paths("These folders exist, and stay shared; `kinfs local FOLDER` would take one from all other hosts",
+              found.folders);
   print_paths("These are ignored, but stay shared; move each secret out, or into a local folder", found.others);
   return found.troubles.empty() && found.folders.empty() && found.others.empty() ? kExitDone : kExitAttention;
 }
@@ -161,7 +206,7 @@ class SideChange {
   SideChange(const OpenPath& parent, const std::string& name, bool to_local)
       : parent_(parent),
         name_(name),
-        old_name_(name + (to_local ? ".kinfs-shared" : ".kinfs-local")),
+        old_name_(name + (to_local ? ".kinfs-shared" : kLocalSuffix)),
         path_(parent.path_of(name)),
         to_local_(to_local) {}
   /// Returns the exit code.
@@ -250,7 +295,7 @@ Result<int> SideChange::run() const {
                 fmt::format("{} lies in a local folder, and is local with it; `kinfs local --list` names that folder",
                             printable(path_)));
   }
-  const bool had_rule = has_rule(*above, {name_, false});
+  const bool had_rule = rules_of(*above).has({name_, false});
   auto now = state_of(name_);
   auto old = state_of(old_name_);
   if (!now || !old) return pass(std::move(now ? old : now));

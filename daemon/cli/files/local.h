@@ -11,10 +11,14 @@
 
 namespace kinfs::daemon {
 
+/// Ends the name of a local folder that has given way to a shared one.
+inline constexpr const char* kLocalSuffix = ".kinfs-local";
+
 struct LocalOptions {
   std::optional<std::string> path;  // in a mount
   std::vector<std::string> names;   // for rules below the path; none: the command is about the path itself
   std::optional<std::string> from;  // an ignore file with such rules; the path is its folder by default
+  std::optional<std::string> host;  // `names` are patterns of this host, and are withdrawn
   bool undo = false;
   bool list = false;
   bool json = false;

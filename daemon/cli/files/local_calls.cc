@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "fs/control/channel.h"
 #include "storage/base/printable.h"
 
@@ -34,7 +32,7 @@ Result<void> check_is_local(const OpenPath& folder) {
 }
 
 Result<void> set_local_rule(const OpenPath& folder, const std::string& path, const fs::LocalRule& rule, bool holds) {
-  if (rule.is_pattern) return set_local_patterns(folder, {rule.name}, holds);
+  if (rule.is_pattern) return change_patterns(folder, {rule.name}, rule.host, holds);
   settle::Request request;
   request.mutable_rule()->set_name(rule.name);
   request.mutable_rule()->set_at_any_depth(rule.at_any_depth);
@@ -42,22 +40,42 @@ Result<void> set_local_rule(const OpenPath& folder, const std::string& path, con
   return ask_about(folder, path, request).map([](const auto&) {});
 }
 
-bool has_rule(const settle::Folder& folder, const fs::LocalRule& wanted) {
-  if (wanted.is_pattern) return std::count(folder.patterns().begin(), folder.patterns().end(), wanted.name) != 0;
-  const auto is_it = [&](const auto& one) { return wanted == fs::LocalRule{one.name(), one.at_any_depth()}; };
-  return std::any_of(folder.rules().begin(), folder.rules().end(), is_it);
+fs::LocalRules rules_of(const settle::Folder& folder) {
+  fs::LocalRules out;
+  for (const auto& rule : folder.rules()) out.set({rule.name(), rule.at_any_depth()}, true, {});
+  for (const auto& one : folder.patterns()) out.set({.name = one, .is_pattern = true}, true, {});
+  for (const auto& one : folder.host_patterns())
+    out.set({.name = one.pattern(), .is_pattern = true, .host = NodeId{one.host()}, .host_name = one.host_name()}, true,
+            {});
+  return out;
 }
 
-Result<void> set_local_patterns(const OpenPath& folder, const std::vector<std::string>& patterns, bool hold) {
+Result<void> change_patterns(const OpenPath& folder, const std::vector<std::string>& patterns, NodeId host, bool hold) {
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));
   settle::Request request;
+  const auto present = rules_of(*about);
   for (const auto& one : patterns) {
-    if (has_rule(*about, {.name = one, .is_pattern = true}) != hold) request.mutable_patterns()->add_patterns(one);
+    if (present.has({.name = one, .is_pattern = true, .host = host}) != hold)
+      request.mutable_patterns()->add_patterns(one);
   }
   if (!request.has_patterns()) return {};
   request.mutable_patterns()->set_are_withdrawn(!hold);
+  request.mutable_patterns()->set_host(static_cast<std::uint64_t>(host));
   return ask_about(folder, folder.path(), request).map([](const auto&) {});
+}
+
+Result<void> set_local_patterns(const OpenPath& folder, const ScopedPatterns& patterns) {
+  auto about = description_of(folder);
+  if (!about) return pass(std::move(about));
+  std::vector<std::string> own, of_all;
+  for (const auto& [pattern, scope] : patterns) (scope == Scope::kThisHost ? own : of_all).push_back(pattern);
+  if (!own.empty() && about->own_host() == 0)
+    return fail(Errc::kRefused,
+                "patterns for one host need all hosts upgraded; `kinfs status` names those that are not");
+  return change_patterns(folder, of_all, fs::kAllHosts, /*hold=*/true).and_then([&] {
+    return change_patterns(folder, own, NodeId{about->own_host()}, /*hold=*/true);
+  });
 }
 
 }  // namespace kinfs::daemon

@@ -3,12 +3,11 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <filesystem>
-#include <set>
 
-#include "daemon/cli/files/local_calls.h"
+#include "fs/format/path_pattern.h"
+#include "fs/format/rule_chain.h"
 #include "storage/base/printable.h"
 
 namespace kinfs::daemon {
@@ -16,97 +15,97 @@ namespace {
 
 class PatternCheck {
  public:
-  PatternCheck(std::vector<std::string>& out, const IgnoredFiles& ignored, const OpenPath& originals)
+  /// The rules for all hosts, before and after the import.
+  struct Rules {
+    fs::RuleChain before, after;
+    bool differ = false;
+  };
+  PatternCheck(std::vector<std::string>& out, IgnoredFiles& ignored, const OpenPath& originals)
       : out_(out), ignored_(ignored), originals_(originals.path()) {}
-  Result<void> check(const OpenPath& folder, const std::string& below);
+  Result<void> check(const OpenPath& folder, const std::string& below, const Rules& above);
 
  private:
-  /// A folder on the way down, with its rules before and after the import.
-  struct Level {
-    std::string below;
-    fs::LocalRules before, after;
-  };
-  void enter(const settle::Folder& about, const std::string& below);
-  Result<void> check_name(const OpenPath& folder, const std::string& name, const std::string& below);
-  /// Reports the line by which a new folder at `path` would become local, if there is one.
-  void judge(const std::string& path, const std::string& words);
+  Rules enter(const settle::Folder& about, const std::string& below, const Rules& above) const;
+  Result<void> check_name(const OpenPath& folder, const std::string& name, const std::string& below,
+                          const Rules& rules);
+  /// Confines or reports the lines by which a new folder at `path` would become local.
+  void judge(const std::string& path, const std::string& words, const Rules& rules);
 
   std::vector<std::string>& out_;
-  const IgnoredFiles& ignored_;
+  IgnoredFiles& ignored_;
   const std::filesystem::path originals_;
-  std::vector<Level> levels_;
+  bool can_confine_ = false;
   std::set<std::string> reported_;
 };
 
-void PatternCheck::enter(const settle::Folder& about, const std::string& below) {
-  auto& level = levels_.emplace_back(Level{below});
-  for (const auto& rule : about.rules()) level.before.set({rule.name(), rule.at_any_depth()}, true, {});
-  for (const auto& one : about.patterns()) level.before.set({.name = one, .is_pattern = true}, true, {});
-  level.after = level.before;
-  if (!ignored_.patterns.contains(below)) return;
-  for (const auto& one : ignored_.patterns.at(below)) level.after.set({.name = one, .is_pattern = true}, true, {});
+PatternCheck::Rules PatternCheck::enter(const settle::Folder& about, const std::string& below,
+                                        const Rules& above) const {
+  const auto before = rules_of(about);
+  auto after = before;
+  if (ignored_.patterns.contains(below)) {
+    for (const auto& [pattern, scope] : ignored_.patterns.at(below)) {
+      if (scope == Scope::kAllHosts) after.set({.name = pattern, .is_pattern = true}, true, {});
+    }
+  }
+  return {above.before.with(below, before), above.after.with(below, after), above.differ || before != after};
 }
 
-void PatternCheck::judge(const std::string& path, const std::string& words) {
-  bool was_local = false;
-  const Level* cause = nullptr;
-  for (const auto& level : levels_) {
-    const auto rest = path.substr(level.below.size());
-    was_local = level.before.verdict(rest).value_or(was_local);
-    if (const auto is_local = level.after.verdict(rest)) cause = *is_local ? &level : nullptr;
-  }
-  if (was_local || cause == nullptr) return;
-  for (auto [at, end] = ignored_.files.equal_range(cause->below); at != end; ++at) {
-    if (path.ends_with(kAnyFolderName) && !at->second.is_of_syncthing) continue;
-    const auto* line = at->second.line_against(path.substr(cause->below.size()));
-    if (line == nullptr || !reported_.insert(line->source).second) continue;
-    out_.push_back(printable(
-        fmt::format("{} matches {}, which the cluster shares, and would keep such new folders local on all hosts; "
-                    "remove that line, or import with --share-ignored",
-                    (originals_ / line->source).string(), words)));
+void PatternCheck::judge(const std::string& path, const std::string& words, const Rules& rules) {
+  if (rules.before.cause_of(path, fs::kAllHosts) || !rules.after.cause_of(path, fs::kAllHosts)) return;
+  for (const auto& [below, file] : ignored_.files) {
+    if (!path.starts_with(below) || (path.ends_with(fs::kAnyFolderName) && (can_confine_ || !file.is_of_syncthing)))
+      continue;
+    for (const auto& line : file.lines_against(path.substr(below.size()))) {
+      if (can_confine_) ignored_.patterns[below][line.pattern] = Scope::kThisHost;
+      if (can_confine_ || !reported_.insert(line.source).second) continue;
+      out_.push_back(printable(
+          fmt::format("{} matches {}, which the cluster shares, and would keep such new folders local on all hosts; "
+                      "upgrade all hosts, remove that line, or import with --share-ignored",
+                      (originals_ / line.source).string(), words)));
+    }
   }
 }
 
-Result<void> PatternCheck::check_name(const OpenPath& folder, const std::string& name, const std::string& below) {
+Result<void> PatternCheck::check_name(const OpenPath& folder, const std::string& name, const std::string& below,
+                                      const Rules& rules) {
   const auto path = below + name + "/";
   const auto next = ignored_.patterns.lower_bound(path);
   const bool leads_to_patterns = next != ignored_.patterns.end() && next->first.starts_with(path);
-  if (!leads_to_patterns && std::ranges::all_of(levels_, [](const Level& one) { return one.before == one.after; }))
-    return {};
+  if (!leads_to_patterns && !rules.differ) return {};
   auto st = folder.status(name);
   if (!st) return pass(std::move(st));
   if (!S_ISDIR(st->st_mode)) return {};
   if (::faccessat(folder.fd(), name.c_str(), R_OK | X_OK, 0) != 0 && errno == EACCES) {
-    judge(below + name, folder.path_of(name));
+    judge(below + name, folder.path_of(name), rules);
     return {};
   }
-  return folder.open_folder(name).and_then([&](const OpenPath& inner) { return check(inner, path); });
+  return folder.open_folder(name).and_then([&](const OpenPath& inner) { return check(inner, path, rules); });
 }
 
-Result<void> PatternCheck::check(const OpenPath& folder, const std::string& below) {
+Result<void> PatternCheck::check(const OpenPath& folder, const std::string& below, const Rules& above) {
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));
   if (about->is_local()) return {};
+  can_confine_ = about->own_host() != 0;
   auto names = folder.names();
   if (!names) return pass(std::move(names));
-  if (!below.empty()) judge(below.substr(0, below.size() - 1), folder.path());
-  enter(*about, below);
-  judge(below + kAnyFolderName, "every name in " + folder.path());
+  if (!below.empty()) judge(below.substr(0, below.size() - 1), folder.path(), above);
+  const auto rules = enter(*about, below, above);
+  judge(below + fs::kAnyFolderName, "every name in " + folder.path(), rules);
   for (const auto& name : *names) {
-    const auto done = check_name(folder, name, below);
+    const auto done = check_name(folder, name, below, rules);
     if (!done && done.error().code != Errc::kNotFound) out_.push_back(done.error().text);
   }
-  levels_.pop_back();
   return {};
 }
 
 }  // namespace
 
-std::vector<std::string> pattern_obstacles(const IgnoredFiles& ignored, const OpenPath& originals,
-                                           const OpenPath& mount) {
+std::vector<std::string> confine_patterns(IgnoredFiles& ignored, const OpenPath& originals, const OpenPath& mount) {
   std::vector<std::string> out;
   if (ignored.patterns.empty()) return out;
-  if (const auto done = PatternCheck(out, ignored, originals).check(mount, ""); !done) out.push_back(done.error().text);
+  const auto done = PatternCheck(out, ignored, originals).check(mount, "", {});
+  if (!done) out.push_back(done.error().text);
   return out;
 }
 

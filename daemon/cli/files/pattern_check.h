@@ -1,14 +1,16 @@
-// Finds the patterns of an import that would reach into the folders that the cluster shares. It changes nothing.
+// Keeps the patterns of an import from what other hosts make in the folders that the cluster shares.
 #pragma once
 
 #include "daemon/cli/files/ignored_files.h"
 
 namespace kinfs::daemon {
 
-/// Returns a sentence, with the way out, for each line of an ignore file that matches a shared folder of `mount`, and
-/// for each line of Syncthing that matches every name in one. A line does not count where the cluster's rules say the
-/// same already. A folder that cannot be read gets a sentence too, unless it is closed to this user.
-std::vector<std::string> pattern_obstacles(const IgnoredFiles& ignored, const OpenPath& originals,
-                                           const OpenPath& mount);
+/// Confines each pattern to this host that matches a shared folder of `mount`, unless the cluster's rules say the same
+/// already. Changes nothing in the mount.
+///
+/// Returns the obstacles, as sentences with the way out. Below FormatLevel::kCopies each such line is one, and so is a
+/// line of Syncthing that matches every name in a shared folder. A folder that cannot be read is one at each level,
+/// unless it is closed to this user.
+std::vector<std::string> confine_patterns(IgnoredFiles& ignored, const OpenPath& originals, const OpenPath& mount);
 
 }  // namespace kinfs::daemon

@@ -1,0 +1,34 @@
+#include "fs/format/rule_chain.h"
+
+#include <set>
+
+namespace kinfs::fs {
+
+RuleChain RuleChain::with(std::string folder, LocalRules rules) const {
+  auto out = *this;
+  if (rules != LocalRules())
+    out.levels_.insert(out.levels_.begin(), std::make_shared<Level>(Level{std::move(folder), std::move(rules)}));
+  return out;
+}
+
+std::optional<RuleChain::Cause> RuleChain::cause_of(std::string_view path, NodeId host) const {
+  for (const auto& level : levels_) {
+    if (const auto* rule = level->rules.deciding(path.substr(level->folder.size()), host))
+      return rule->is_exception() ? std::nullopt : std::optional(Cause{level->folder, *rule});
+  }
+  return std::nullopt;
+}
+
+std::optional<RuleChain::Cause> RuleChain::foreign_cause_of(std::string_view path, NodeId host) const {
+  if (cause_of(path, host)) return std::nullopt;
+  std::set<NodeId> tried{host, kAllHosts};
+  for (const auto& level : levels_) {
+    for (const auto& rule : level->rules.all()) {
+      auto cause = tried.insert(rule.host).second ? cause_of(path, rule.host) : std::nullopt;
+      if (cause && cause->rule.host != kAllHosts) return cause;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace kinfs::fs
