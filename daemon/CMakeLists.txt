@@ -16,6 +16,7 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
 target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/attention.cc host/status/clocks.cc
                host/status/levels.cc host/status/node_status.cc)
 target_sources(kinfs_host PRIVATE host/past/fork_log.cc)
+target_sources(kinfs_host PRIVATE host/tree/folder_trail.cc host/tree/pattern_audit.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog)
@@ -24,7 +25,7 @@ add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server
             serve/loop_platform.cc host/tree/pin_keeper.cc base/config.cc
             base/exit_code.cc host/tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/rebuild.cc
             serve/notify.cc host/tree/pins.cc join/reception.cc serve/run_file.cc serve/host_log.cc
-            base/numbers.cc host/tree/folder_trail.cc)
+            base/numbers.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon
   PUBLIC kinfs_host kinfs_cluster Threads::Threads

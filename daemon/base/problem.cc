@@ -34,6 +34,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kWrongClock: return "wrong_clock";
     case kPaused: return "paused";
     case kHttp: return "http";
+    case kLocalPattern: return "local_pattern";
     case kLostFiles: return "lost_files";
     case kMount: return "mount";
     case kFilesOutside: return "files_outside";

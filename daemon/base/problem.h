@@ -42,6 +42,7 @@ struct Problem {
     // The subject is this host.
     kPaused,
     kHttp,
+    kLocalPattern,
     kLostFiles,
     // The subject is a path.
     kMount,

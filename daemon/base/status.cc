@@ -14,6 +14,7 @@ void Status::add_own(Problem::Kind kind, std::string_view predicate, std::string
 
 void Status::hide_paths() {
   if (forks) std::ranges::for_each(*forks, [](Fork& fork) { fork.path = "(hidden)"; });
+  patterns.reset();
   withheld_paths.clear();
   for (auto& pin : own_copy.pins) pin.path = "(hidden)";
   if (own_copy.obstacle) own_copy.obstacle = "`kinfs status` tells root why";

@@ -168,6 +168,13 @@ struct Status {
     std::optional<std::string> compared_with;  // nullopt: most hosts
     std::vector<Wrong> wrong;
   };
+  /// A pattern for local folders that reaches too far. Paths are as fs::split_volume() takes them.
+  struct Pattern {
+    std::string folder, pattern;
+    std::optional<std::string> host;    // for which it holds; nullopt: all
+    std::optional<std::string> covers;  // a shared folder
+    std::vector<std::string> local;     // some of its folders in which this host has files
+  };
   struct Mount {
     enum class State : std::uint8_t { kUp, kOnDemand, kFailed, kDead, kSilent, kMissing };
     std::string directory;
@@ -218,6 +225,7 @@ struct Status {
   std::optional<Format> format;
   std::optional<std::vector<Stolen>> stolen;
   std::optional<Line> line;
+  std::optional<std::vector<Pattern>> patterns;
 
   // These are nullopt until a command has looked, with the rights of its user.
   std::optional<std::uint64_t> conflicts;

@@ -189,6 +189,14 @@ void list_fields(JsonFields& f, Status::Format& v) {
   f("behind", v.behind);
 }
 
+void list_fields(JsonFields& f, Status::Pattern& v) {
+  f("folder", v.folder);
+  f("pattern", v.pattern);
+  f("host", v.host);
+  f("covers", v.covers);
+  f("local", v.local);
+}
+
 void list_fields(JsonFields& f, Status::Node& v) {
   f("name", v.name);
   f("id", v.id);
@@ -354,6 +362,7 @@ void list_fields(JsonFields& f, Status& v) {
   f("database", v.database);
   f("removals", v.removals);
   f("clocks", v.clocks);
+  f.if_set("patterns", v.patterns);
   f("uptime_s", v.uptime_s);
   f.if_set("lost_files", v.lost_files);
   f.if_set("mounts", v.mounts);

@@ -22,6 +22,7 @@ target_sources(kinfs_cli PRIVATE files/ignore_file.cc files/ignored_files.cc fil
                files/import_plan.cc files/import_seed.cc files/local_calls.cc files/git_index.cc)
 target_sources(kinfs_cli PRIVATE files/pattern_check.cc)
 target_sources(kinfs_cli PRIVATE setup/last_copies.cc)
+target_sources(kinfs_cli PRIVATE state/pattern_notices.cc)
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
 target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2)
 

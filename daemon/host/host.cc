@@ -14,6 +14,7 @@
 #include "daemon/host/status/node_status.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
+#include "daemon/host/tree/pattern_audit.h"
 #include "daemon/host/tree/tree_care.h"
 
 namespace kinfs::daemon {
@@ -84,6 +85,7 @@ void Host::add_services() {
   add<ForkLog>(store_, node_, std::bind_front(&PastService::way_to, &past));
   feed_ = &add<NameFeed>(store_, env);
   add<Seeding>(*this, node_);
+  add<PatternAudit>(store_, *index_, env, node_.self());
 }
 
 Service& Host::adopt(std::unique_ptr<Service> service) {

@@ -13,6 +13,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/state/pattern_notices.h"
 #include "daemon/cli/state/status_text.h"
 #include "daemon/cli/state/status_watch.h"
 #include "storage/base/base64.h"
@@ -43,6 +44,7 @@ Result<Status> whole_status(const StatusOptions& options) {
   add_mount_status(*s, socket);
   add_pin_status(*s);
   add_history_notices(*s);
+  add_pattern_notices(*s, socket);
   s->instances = socket == usual_socket() ? status_of_instances() : std::vector<Status::Instance>();
   for (auto& one : *s->instances) one.is_shown = one.socket == socket;
   return s;

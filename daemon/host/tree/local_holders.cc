@@ -22,13 +22,13 @@ fs::Entry holder_entry(NodeId host) {
   return entry;
 }
 
+}  // namespace
+
 std::optional<NodeId> holder_in(const Version& version) {
   const auto entry = fs::decode_entry(version.value);
   if (!entry || entry->content.size() != sizeof(NodeId)) return std::nullopt;
   return NodeId{read_be64(entry->content)};
 }
-
-}  // namespace
 
 void LocalHolders::note(const RowKey& key) {
   const auto id = key.volume == kVolumeHome ? fs::directory_of(key.partition_key) : std::nullopt;

@@ -18,6 +18,9 @@
 
 namespace kinfs::daemon {
 
+/// Returns the host for which a version of that row stands.
+std::optional<NodeId> holder_in(const Version& version);
+
 class LocalHolders : public Service {
  public:
   struct Host {

@@ -12,7 +12,7 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::uint64_t kIndexVersion = 1;  // raise it when index_keys() names other rows
+constexpr std::uint64_t kIndexVersion = 2;  // raise it when index_keys() names other rows
 constexpr std::size_t kIndexPageRows = 250;
 constexpr ByteView kIndexPrefix = "i", kIndexSealKey = "i!";
 
@@ -29,10 +29,15 @@ std::vector<Bytes> index_keys(const RowKey& key, const Row& row) {
   const auto directory = fs::directory_of(key.partition_key);
   if (!directory) return out;
   if (key.sort_key.empty() && asks_for_merges(row)) add(kContested);
+  if (key.sort_key.empty() &&
+      std::ranges::any_of(fs::merge_attributes(row).local_rules.all(), &fs::LocalRule::is_pattern))
+    add(kRuled);
   const auto name = fs::name_of(key.sort_key);
   if (name.empty()) return out;
   const auto below = fs::subdirectories_in(row);
   std::ranges::for_each(below, add);
+  if (!below.empty()) add(kFolders);
+  if (name == fs::kHoldersName) add(kHolders);
   if (row.versions.size() == 1) return out;
   if (fs::UnitMender::may_concern({*directory, std::string(name)}, row, below.size()) || fs::is_contested(row, name))
     add(kContested);
@@ -144,6 +149,15 @@ std::vector<fs::RowId> RowIndex::names_of(const fs::DirectoryId& directory) cons
   std::vector<fs::RowId> out;
   out.reserve(by_clock.size());
   for (auto& [clock, at] : by_clock) out.push_back(std::move(at));
+  return out;
+}
+
+std::vector<std::string> RowIndex::folders_in(const fs::DirectoryId& directory) const {
+  const auto prefix = index_prefix(List::kFolders) + row_key_bytes({kVolumeHome, fs::partition_key(directory), {}});
+  std::vector<std::string> out;
+  for (auto page = read(prefix, {}); !page.empty(); page = read(prefix, page.back().first + '\0')) {
+    for (const auto& [entry, value] : page) out.emplace_back(fs::name_of(ByteView(entry).substr(prefix.size())));
+  }
   return out;
 }
 

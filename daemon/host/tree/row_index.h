@@ -29,6 +29,9 @@ class RowIndex {
   enum class List : char {
     kContested = 'c',  // rows with rival versions, rows that ask for merges, and rows that could not be read
     kToMend = 'm',     // see fs::Mender::may_concern()
+    kFolders = 'f',    // rows that lead to a directory; see folders_in()
+    kRuled = 'r',      // attributes with patterns for local folders
+    kHolders = 'h',    // see fs::kHoldersName
   };
   /// A pass over one list.
   struct Cursor {
@@ -47,6 +50,8 @@ class RowIndex {
   Result<std::vector<RowKey>> next(Cursor& cursor);
   /// Returns the rows that lead to a directory, or cannot be read now. The one that has changed last comes last.
   std::vector<fs::RowId> names_of(const fs::DirectoryId& directory) const;
+  /// Returns the names of the rows of `directory` that lead to a directory.
+  std::vector<std::string> folders_in(const fs::DirectoryId& directory) const;
   bool is_built() const { return !build_; }
   /// Whether an answer may have lacked rows, because a part of the store could not be read.
   bool has_gaps() const { return has_gaps_; }

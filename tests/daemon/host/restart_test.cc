@@ -1,6 +1,7 @@
 // Counts what a start reads of its store, and tests what it knows without reading the rest.
 #include <gtest/gtest.h>
 
+#include "daemon/base/status.h"
 #include "daemon/host/host.h"
 #include "daemon/host/rows_before.h"
 #include "daemon/host/tree/conflict_care.h"
@@ -87,6 +88,7 @@ class Restart : public testing::Test {
       host.synced(std::exchange(platform.syncs, {}), disk.sync());
     }
     conflicts = host.conflicts().count();
+    patterns = items_of(host.status().patterns);
     disk.refuse_writes(Error{Errc::kIo, "the process has died"});
     host.close();
     disk.refuse_writes(std::nullopt);
@@ -97,6 +99,7 @@ class Restart : public testing::Test {
   StillPlatform platform;
   std::uint64_t writes = 0;
   std::optional<std::size_t> conflicts;
+  std::vector<Status::Pattern> patterns;
 };
 
 TEST_F(Restart, AfterARestReadsOnlyTheRowsOfConflicts) {
@@ -104,6 +107,23 @@ TEST_F(Restart, AfterARestReadsOnlyTheRowsOfConflicts) {
     EXPECT_LT(run(), kFew);
     EXPECT_EQ(conflicts, 1U);
   }
+}
+
+TEST_F(Restart, FindsAnOlderPatternOverASharedFolderWithoutReadingFiles) {
+  fs::DirectoryAttributes attributes;
+  attributes.local_rules.set({.name = "ph*", .is_pattern = true}, true, Hlc{1});
+  Version version{.event = {ClientId{++writes}, 1, 1}, .hlc = Hlc{1}, .value = fs::encode(attributes)};
+  Row row;
+  add_version(row, version, {NodeId{9}, writes});
+  ASSERT_TRUE(disk.apply({.rows = {{key_of(id_of("8"), ""), row}}}));
+  write(id_of("8"), "photos", {.type = fs::FileType::kDirectory, .directory_id = id_of("photos")});
+  for (std::size_t file = 0; file < kFolders; ++file) write_large(id_of("photos"), std::to_string(file));
+  count_a_start();
+  run();
+  EXPECT_LT(run(), 3 * kFew);
+  ASSERT_EQ(patterns.size(), 1U);
+  EXPECT_EQ(patterns[0].folder, "/8");
+  EXPECT_EQ(patterns[0].covers, "/8/photos");
 }
 
 TEST_F(Restart, AfterACrashInTheMiddleOfWorkFindsAStrayBlock) {

@@ -1,0 +1,214 @@
+#include "daemon/host/tree/pattern_audit.h"
+
+#include <algorithm>
+#include <climits>
+
+#include "daemon/base/status.h"
+#include "daemon/host/tree/folder_trail.h"
+#include "daemon/host/tree/local_holders.h"
+#include "fs/format/path_pattern.h"
+#include "fs/format/tops.h"
+#include "fs/settle/finder.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kAuditInTickMs = 5;
+constexpr std::size_t kMostPatternsNamed = 10, kMostKeptFoldersNamed = 10;
+constexpr std::size_t kDeepestAudit = PATH_MAX / 2;
+constexpr const char* kIgnoreFileOfDevice = ".stignore";
+
+bool is_top_path(const std::string& folder) { return fs::split_volume(folder).below == "/"; }
+std::string plain_folder_path(const std::string& folder) {
+  return is_top_path(folder) ? folder : folder.substr(0, folder.size() - 1);
+}
+
+std::optional<fs::DirectoryId> folder_at_path(const Reader& store, const std::string& folder) {
+  if (is_top_path(folder)) return fs::top_of(fs::split_volume(folder).volume);
+  return follow_folders(store, {folder}).value_or(FolderTrail()).last();
+}
+
+}  // namespace
+
+/// Other parts of the status tell of a row that cannot be read, and its repair is a change.
+Row PatternAudit::row(const fs::DirectoryId& folder, std::string_view name) const {
+  return store_.get({kVolumeHome, fs::partition_key(folder), fs::sort_key(name)}).value_or(Row{});
+}
+
+bool PatternAudit::has_name(const std::string& folder, const char* name) const {
+  const auto id = folder_at_path(store_, folder);
+  return id && !fs::view_of(row(*id, name), name).names.empty();
+}
+
+fs::RuleChain PatternAudit::rules_in(const Folder& folder) const {
+  return folder.above.with(folder.path, fs::merge_attributes(row(folder.id, "")).local_rules);
+}
+
+std::vector<PatternAudit::Folder> PatternAudit::folders_at(const Folder& parent, const fs::RuleChain& rules,
+                                                           const std::string& name) const {
+  std::vector<Folder> out;
+  for (const auto& shown : fs::view_of(row(parent.id, name), name).names) {
+    if (shown.entry.type == fs::FileType::kDirectory)
+      out.push_back({shown.entry.directory_id, parent.path + shown.name + "/", rules});
+  }
+  return out;
+}
+
+std::optional<PatternAudit::Folder> PatternAudit::locate_top(const fs::DirectoryId& id) const {
+  if (id == fs::root_directory()) return Folder{id, "/"};
+  const auto page = store_.scan(kVolumeHome, fs::kTopsPartition, "", {});
+  if (!page) return std::nullopt;
+  const auto is_in_use = [](const Version& version) { return version.value != fs::kRemovedVolume; };
+  for (const auto& [volume, record] : page->rows) {
+    if (fs::top_of(volume) == id && std::ranges::any_of(record.versions, is_in_use))
+      return Folder{id, fs::path_prefix_of(volume) + "/"};
+  }
+  return std::nullopt;
+}
+
+std::optional<PatternAudit::Folder> PatternAudit::locate(fs::DirectoryId id) const {
+  std::vector<std::pair<fs::DirectoryId, std::string>> way;
+  while (!fs::is_top(id)) {
+    const auto names = index_.names_of(id);
+    if (names.empty() || way.size() == kDeepestAudit) return std::nullopt;
+    way.emplace_back(std::exchange(id, names.back().directory), names.back().name);
+  }
+  auto out = locate_top(id);
+  for (; out && !way.empty(); way.pop_back()) {
+    const auto below = folders_at(*out, rules_in(*out), way.back().second);
+    const auto next = std::ranges::find(below, way.back().first, &Folder::id);
+    if (next == below.end()) return std::nullopt;
+    out = *next;
+  }
+  return out;
+}
+
+std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const {
+  std::set<Finding> out;
+  const auto path = plain_folder_path(folder.path);
+  const auto cause = folder.above.cause_of(path, fs::kAllHosts);
+  if (fs::is_local(folder.id)) {
+    const auto is_own = [this](const Version& version) { return holder_in(version) == self_; };
+    if (std::ranges::none_of(row(folder.id, fs::kHoldersName).versions, is_own)) return out;
+    if (cause) out.emplace(Effect::kKeeps, *cause);
+    if (const auto other = folder.above.foreign_cause_of(path, self_))
+      out.emplace(Effect::kKeepsForAnotherHost, *other);
+    return out;
+  }
+  const auto add = [&](const fs::RuleChain::Cause& by, bool is_sweeping) {
+    if (std::ranges::any_of(fs::kCacheMarks, [&](const char* mark) { return has_name(by.folder, mark); })) return;
+    out.emplace(is_sweeping || has_name(by.folder, kIgnoreFileOfDevice) ? Effect::kCoversByMistake : Effect::kCovers,
+                by);
+  };
+  if (cause && cause->rule.is_pattern) add(*cause, fs::is_catch_all(cause->rule.name));
+  if (const auto inner = rules_in(folder).cause_of(folder.path + fs::kAnyFolderName, fs::kAllHosts))
+    add(*inner, is_top_path(inner->folder));
+  return out;
+}
+
+void PatternAudit::changing(const RowKey& key, const Row& before, const Row& after) {
+  const auto folder = fs::directory_of(key.partition_key);
+  if (folder && key.sort_key.empty()) {
+    const auto rules = fs::merge_attributes(after).local_rules.all();
+    has_patterns_ |= std::ranges::any_of(rules, &fs::LocalRule::is_pattern);
+    if (has_patterns_ && rules != fs::merge_attributes(before).local_rules.all()) due_.insert(*folder);
+  }
+  if (!has_patterns_ || key.sort_key.empty()) return;
+  if (key.partition_key == fs::kTopsPartition) due_.insert(fs::top_of(key.sort_key));
+  if (!folder) return;
+  const auto name = fs::name_of(key.sort_key);
+  if (name == fs::kHoldersName || name == kIgnoreFileOfDevice) due_.insert(*folder);
+  if (name.empty()) return;
+  for (const auto* state : {&before, &after}) {
+    for (const auto& id : fs::subdirectories_in(*state)) due_.insert(id);
+  }
+}
+
+void PatternAudit::read_lists() {
+  const auto is_for_all = [](const fs::LocalRule& rule) { return rule.is_pattern && rule.host == fs::kAllHosts; };
+  for (const auto& key : index_.next(ruled_.is_done ? holders_ : ruled_).value_or(std::vector<RowKey>())) {
+    has_patterns_ = true;
+    const auto id = fs::directory_of(key.partition_key);
+    if (!id) continue;
+    if (fs::is_local(*id) || std::ranges::any_of(fs::merge_attributes(row(*id, "")).local_rules.all(), is_for_all))
+      due_.insert(*id);
+  }
+  holders_.is_done |= !has_patterns_;
+}
+
+void PatternAudit::visit_next() {
+  if (walk_.empty()) {
+    const auto id = due_.extract(due_.begin()).value();
+    if (auto top = locate(id)) return walk_.push_back(std::move(*top));
+    for (auto& [finding, folders] : found_) folders.erase(id);
+    return;
+  }
+  const auto folder = std::move(walk_.back());
+  walk_.pop_back();
+  for (const auto& finding : judge(folder)) found_[finding].insert(folder.id);
+  if (seen_.insert(folder.id).second && folder.path.size() < PATH_MAX) {
+    const auto rules = rules_in(folder);
+    for (const auto& name : index_.folders_in(folder.id)) {
+      for (auto& below : folders_at(folder, rules, name)) {
+        due_.erase(below.id);
+        walk_.push_back(std::move(below));
+      }
+    }
+  }
+  if (walk_.empty()) seen_.clear();
+}
+
+bool PatternAudit::idle() const { return !index_.is_built() || (holders_.is_done && due_.empty() && walk_.empty()); }
+
+void PatternAudit::tick() {
+  for (const auto end_ms = env_.mono_ms() + kAuditInTickMs; !idle() && env_.mono_ms() < end_ms;)
+    holders_.is_done ? visit_next() : read_lists();
+}
+
+std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size_t most) const {
+  std::vector<std::string> out;
+  const auto known = found_.find(finding);
+  if (known == found_.end()) return out;
+  auto& folders = known->second;
+  // A pattern that was withdrawn may have covered all folders there are.
+  const auto ruled = folder_at_path(store_, finding.second.folder);
+  if (!ruled || !fs::merge_attributes(row(*ruled, "")).local_rules.has(finding.second.rule)) folders.clear();
+  for (auto at = folders.begin(); at != folders.end() && out.size() < most;) {
+    const auto folder = locate(*at);
+    const bool holds = folder && judge(*folder).contains(finding);
+    if (holds) out.push_back(plain_folder_path(folder->path));
+    at = holds ? std::next(at) : folders.erase(at);
+  }
+  std::ranges::sort(out);
+  return out;
+}
+
+void PatternAudit::report(Status& status) const {
+  auto& patterns = status.patterns.emplace();
+  std::set<fs::RuleChain::Cause> named;
+  std::set<Effect> effects;
+  for (const auto& [finding, folders] : found_) {
+    const auto& [effect, cause] = finding;
+    if (effect == Effect::kKeeps || patterns.size() == kMostPatternsNamed) break;
+    const bool is_foreign = effect == Effect::kKeepsForAnotherHost;
+    const auto paths = confirm(finding, is_foreign ? kMostKeptFoldersNamed : 1);
+    if (paths.empty() || !named.insert(cause).second) continue;
+    effects.insert(effect);
+    auto& one = patterns.emplace_back(Status::Pattern{plain_folder_path(cause.folder), cause.rule.name});
+    if (is_foreign) one.host = cause.rule.host_name;
+    if (!is_foreign) one.covers = paths.front();
+    one.local = is_foreign ? paths : confirm({Effect::kKeeps, cause}, kMostKeptFoldersNamed);
+  }
+  std::erase_if(found_, [](const auto& one) { return one.second.empty(); });
+  if (effects.contains(Effect::kKeepsForAnotherHost)) {
+    status.add_own(Problem::Kind::kLocalPattern, "has files without copies in a folder that another host keeps local",
+                   "`kinfs status` names the folder for root; share it with `kinfs local --undo FOLDER`");
+  }
+  if (effects.contains(Effect::kCoversByMistake)) {
+    status.add_own(
+        Problem::Kind::kLocalPattern, "has a pattern for local folders that covers shared ones",
+        "`kinfs status` names the pattern for root; withdraw it with `kinfs local --undo --name PATTERN FOLDER`");
+  }
+}
+
+}  // namespace kinfs::daemon
