@@ -98,7 +98,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(finding 50)
   kinfs_e2e(instances 10)
   kinfs_e2e(howto 60)
-  kinfs_e2e(moving_in 120 PROCESSORS 2 QUICK Importing -k every_version -k stops -k consent)
+  kinfs_e2e(moving_in 120 PROCESSORS 2 QUICK Importing -k every_version -k stops -k one_host -k consent)
   kinfs_e2e(exporting 15 sanitize)
   kinfs_e2e(signals 10)
   kinfs_e2e(progress 60 QUICK Progress.test_first_copy_and_sync Progress.test_a_paused_host_names_the_way_out

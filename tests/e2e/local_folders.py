@@ -2,6 +2,7 @@
 import errno
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -120,11 +121,48 @@ class Near(LabTest):
         self.is_held_by("other", "host1")
         self.lists(2, "photos/2026", "lake")
 
-    def test_a_pattern_for_every_name_spares_shared_folders(self):
-        said = self.sh(1, "mkdir photos; echo '*' >.stignore; kinfs local --from .stignore", REFUSED)
-        self.assertIn(".stignore:1: * matches every name", said)
-        self.assertNotIn("pattern for", self.sh(1, "kinfs local --list ."))
-        self.assertIn("every name", self.sh(1, "rmdir photos; kinfs local --from .stignore", ATTENTION))
+    def test_an_ignore_file_spares_the_folders_of_other_hosts(self):
+        for top, name, line in (("a", ".stignore", "new"), ("b", ".gitignore", "*"), ("c", ".gitignore", "/old/**")):
+            said = self.sh(1, f"mkdir -p {top}/old/y; cd {top}; echo '{line}' >{name}; kinfs local --from {name} || :")
+            self.assertRegex(said, "if this host makes them.*\n  in ./: '?" + re.escape(line))
+            wait_until(lambda: f"of host1: {line})" in self.sh(2, "kinfs local --list ."), 10, "the pattern")
+            self.sh(2, f"mkdir {top}/old/new; touch {top}/old/new/f")
+            self.lists(1, f"{top}/old/new", "f")
+            self.sh(1, f"mkdir {top}/old/y/new; touch {top}/old/y/new/f")
+            self.is_held_by(f"{top}/old/y/new", "host1")
+        self.assertIn("--host", self.sh(2, "! kinfs local --undo --name new a"))
+        self.sh(1, "kinfs local --undo --name '*' b; kinfs local --undo --from c/.gitignore")
+        self.sh(2, "kinfs local --undo --host host1 --name new a")
+        wait_until(lambda: "pattern for" not in self.sh(2, "kinfs local --list ."), 10, "no pattern is left")
+
+    def follow_status(self, host, count):
+        """Runs the commands that the status gives for this test's folder, once there are so many."""
+        def commands():
+            notices = "".join(one for one in self.lab.status(host)["notices"] if self.path(host) in one)
+            return re.findall("`(kinfs local --undo .*?)`", notices)
+
+        def has_problem():
+            return any(one["kind"] == "local_pattern" for one in self.lab.status(host)["problems"])
+        wait_until(lambda: len(commands()) == count and has_problem(), 10, commands)
+        self.assertNotIn(self.folder, self.sh(host, "kinfs status", ATTENTION, user=BERT))
+        self.sh(host, "; ".join(commands()))
+        wait_until(lambda: not commands() and not has_problem(), 10, commands)
+
+    def test_status_leads_back_from_a_pattern_over_shared_folders(self):
+        self.sh(1, "mkdir -p p/photos; kinfs local --name '*' p; mkdir -p p/photos/new/in; touch p/photos/new/in/f;"
+                   "mv p 'p q'")
+        self.follow_status(1, 2)
+        self.lists(2, "p q/photos/new/in", "f")
+        self.sh(1, "kinfs local --name '[pP]hoto*[sS]' .; touch .stignore")
+        self.follow_status(2, 1)
+
+    def test_status_names_files_in_a_folder_that_another_host_ignores(self):
+        self.sh(1, "echo /d >.stignore; kinfs local --from .stignore; mkdir d; touch d/secret")
+        self.is_held_by("d", "host1")
+        self.sh(2, "touch d/photo")
+        self.follow_status(2, 1)
+        self.lists(1, "d", "photo")
+        self.lists(1, "d.kinfs-local", "secret")
 
     def test_a_cache_that_is_renamed_into_place_is_local(self):
         self.sh(1, "kinfs local target")

@@ -147,9 +147,9 @@ class Importing(Moving):
 
     def test_the_plan_stops_at_what_needs_a_person(self):
         server, laptop = self.server, self.laptop
-        fill(server.path(SHARED), {"kind": "", "db": bytes(512), "private/a": "", "cache/a": ""})
-        fill(laptop.path(SHARED), {"kind/a": "", "db": bytes(1024), "db-wal": bytes(32), "private/b": "", "cache/b": "",
-                                   ".gitignore": "cache/"})
+        fill(server.path(SHARED), {"kind": "", "db": bytes(512), "private/a": "", "p/cache/a": ""})
+        fill(laptop.path(SHARED), {"kind/a": "", "db": bytes(1024), "db-wal": bytes(32), "private/b": "",
+                                   "p/cache/b": "", "p/.gitignore": "cache/"})
         fill(server.path(SHARED), {".git/HEAD": "", ".git/packed-refs": "b" * 40 + " refs/heads/main\n"})
         fill(laptop.path(SHARED), {".git/HEAD": "", ".git/refs/heads/main": "a" * 40})
         for host in (server, laptop):
@@ -162,32 +162,48 @@ class Importing(Moving):
                   "nothing was removed")
         self.assertEqual(described(laptop.path(SHARED)), files)
 
-    def test_a_pattern_for_every_name_stops_the_import(self):
-        server, command = self.server, ["kinfs", "init", "--mount", SHARED, "--import", "--yes"]
-        fill(server.path(SHARED), {"docs/a": "", "docs/.venv/.gitignore": "*", "docs/.venv/lib/a": ""})
-        for name, line in ((".stignore", "*"), (".stignore", "(?d)/**"), ("docs/.stignore", "*/*"),
-                           (".gitignore", "/*/")):
-            write(self.on(server, name), f"!/docs\n{line}\n")
-            self.says(server.run(*command), REFUSED, f"{SHARED}/{name}:2: {line} matches every name", "--share-ignored")
-            self.assertEqual((os.listdir(server.path("/srv")), os.listdir(server.path("/etc/kinfs"))), (["shared"], []))
-            os.remove(self.on(server, name))
-        write(self.on(server, ".gitignore"), "*\n!*/\n")  # ignores files alone
-        self.says(server.run(*command), DONE, "history (1):\n  docs/.venv/lib/\n")
+    def shared_of(self, host, other, *folders):
+        """Makes a file in each of these new folders. Returns the folders whose file reaches the other host."""
+        fill(host.path(SHARED), {f"{folder}/f": "" for folder in folders})
+        for one in (host, other):
+            one.must("kinfs", "sync")
+        wait_until(lambda: all(os.path.isdir(self.on(other, folder)) for folder in folders), 10, "the folders")
+        return [folder for folder in folders if os.listdir(self.on(other, folder))]
 
-    def test_a_pattern_for_a_shared_folder_stops_the_import(self):
+    def test_the_patterns_of_init_hold_for_one_host(self):
         server, laptop = self.server, self.laptop
-        fill(server.path(SHARED), {"media/photos/a": "", "films/a": "", "old/a": "", "kept/a": "", "app/out/a": ""})
-        self.init(server, "--mount", SHARED, "--import")
-        server.must("sh", "-ec", f"cd {SHARED}; kinfs local --name old --name '!kept/' .; kinfs local app/out")
-        rules, harmless = server.must("kinfs", "local", "--list").count("pattern"), "old\nkept\nout\nabsent\n"
-        fill(laptop.path(SHARED), {".stignore": "(?i)Photos\n/films/*\n" + harmless, "own": ""})
-        command = self.joining("--yes")
-        self.says(laptop.run(*command), ATTENTION, f"{ASIDE}/.stignore:1: (?i)Photos matches {SHARED}/media/photos,",
-                  f":2: /films/* matches every name in {SHARED}/films,", "remove that line")
-        self.assertEqual(laptop.must("kinfs", "local", "--list").count("pattern"), rules)
-        self.assertNotIn("own", os.listdir(laptop.path(SHARED)))
-        write(laptop.path(ASIDE + "/.stignore"), harmless)
+        fill(server.path(SHARED), {".gitignore": "/films\n/music\n", "films/own": "", "home/.gitignore": "*",
+                                   "app/.gitignore": "out/"})
+        self.says(server.run("kinfs", "init", "--mount", SHARED, "--import", "--yes"), DONE,
+                  "  in ./: /films /music\n  in ./home/: '*'\nNew folders are local if any host", "  in ./app/: out/\n")
+        fill(laptop.path(SHARED), {"films/a": ""})
+        command = self.joining("--roaming")
+        said = self.says(laptop.run(*command), ATTENTION, "films is local by the pattern /films of server")
+        laptop.must("sh", "-c", re.search("`(kinfs local --undo .*?)`", said)[1])
         self.says(laptop.run(*command), DONE)
+        self.assertEqual(self.shared_of(laptop, server, "music", "home/new", "app/out"), ["music", "home/new"])
+        wait_until(lambda: {"films/a", "films.kinfs-local/own"} <= names_in(server.path(SHARED)), 10, "both films")
+
+        server.must("kinfs", "umount", SHARED)
+        server.must("mount.kinfs", "home", SHARED, "-o", "host=renamed")
+        self.assertEqual(self.shared_of(server, laptop, "home/own"), [])
+
+    def test_the_patterns_of_a_laptop_hold_for_one_host(self):
+        server, laptop = self.server, self.laptop
+        fill(server.path(SHARED), {"docs/out/a": "", "photos/a": "", "films/a": "", "films/b": ""})
+        self.init(server, "--mount", SHARED, "--import")
+        fill(laptop.path(SHARED), {".stignore": "!/docs\n*\n", "docs/.gitignore": "out/", "photos/in/secret": "",
+                                   "films/a": "", "own/secret": ""})
+        self.says(laptop.run(*self.joining("--yes", "--roaming")), DONE, "photos/ -> photos.kinfs-local/",
+                  "stay shared (1):\n  films/\n", "if this host makes", "'!/docs/**' '*'")
+        self.assertEqual(self.shared_of(laptop, server, "docs/new", "films/own", "later"), ["docs/new"])
+        folders = ["photos/wedding", "music", "docs/new/out"]
+        self.assertEqual(self.shared_of(server, laptop, *folders), folders)
+        self.assertEqual(names_in(laptop.path(SHARED)) - names_in(server.path(SHARED)),
+                         {"photos.kinfs-local/in/secret", "own/secret", "films/own/f", "later/f"})
+        self.assertEqual([host.status()["patterns"] for host in (server, laptop)], [[], []])
+        laptop.must("sh", "-ec", f"kinfs local --undo {SHARED}/photos; kinfs sync")
+        wait_until(lambda: os.path.exists(self.on(server, "photos/in/secret")), 10, "the files that were set apart")
 
     def test_ignored_files_wait_for_consent(self):
         server, laptop = self.server, self.laptop

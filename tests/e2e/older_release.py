@@ -433,6 +433,40 @@ class Commands(LabTest):
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
+class PatternsOfLevel3(LabTest):
+    programs = OTHER
+
+    def test_no_new_one_covers_shared_folders_and_an_old_one_is_named(self):
+        lab, ignore_file = self.lab, self.path(1, ".stignore")
+        if lab.status(2)["format"]["latest"] != 3:
+            self.skipTest("only at format level 3 do all patterns hold for all hosts")
+        wait_until(lambda: has_latest_level(lab), 90, "the format level has risen")
+        os.mkdir(self.path(1, "photos"))
+        write(ignore_file, "*\n")
+        self.assertIn(b"No pattern was set", lab.kinfs(1, "local", "--from", ignore_file).stderr)
+        e2e.run(os.path.join(OTHER, "kinfs"), "local", "--from", ignore_file)
+        restart(lab, 1, e2e.BIN)
+        wait_until(lambda: f"--undo --name '*' {self.path(1)}`" in str(lab.kinfs(1, "status").stdout, "utf-8"), 10,
+                   "the way back")
+        lab.kinfs(1, "local", "--undo", "--name", "*", self.path(1)).check_returncode()
+        wait_until(lambda: lab.status(1)["safe"], 60, "all is well")
+
+        lab.kinfs(1, "volume", "create", "photos", "--files").check_returncode()
+        with photos(lab, 1) as place:
+            os.mkdir(place + "/films")
+        self.addCleanup(lab.kinfs, 1, "umount", place)
+        os.chmod(place, 0o755)
+        folder = place
+        for line, words in (("*", "matches every name."), ("(?i)Films", f"matches {place}/films,"),
+                            ("/films/*", "matches every name in"), ("cache", "if any host makes")):
+            write(folder + "/.stignore", line)
+            done = lab.kinfs(1, "mount", "--import", "--yes", "photos", place)
+            self.assertIn(words.encode(), done.stdout + done.stderr)
+            self.assertEqual(done.returncode == 0, line == "cache", done.stderr)
+            folder = place + ".kinfs-import"
+
+
+@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
 class Upgrade(LabTest):
     programs = OTHER
     options = ("--roaming",)

@@ -26,7 +26,7 @@ add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_brief=1
 set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
                      ENVIRONMENT KINFS_TEST_LEVEL_0=1)
 
-# These need format level 2 or 3.
+# These need format level 2 or higher.
 add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xattrs_test.cc coherence_test.cc
                link_races_test.cc lock_races_test.cc mender_races_test.cc change_races_test.cc branch_names_test.cc
                open_files_test.cc commits_test.cc)
