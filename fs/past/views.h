@@ -25,7 +25,12 @@ namespace kinfs::fs {
 struct PastWay {
   DirectoryId id{};
   NamePlace name;
-  std::shared_ptr<const PastWay> above;
+  mutable std::shared_ptr<const PastWay> above;
+
+  /// Frees a way of any length without recursion.
+  ~PastWay() {
+    while (above.use_count() == 1) above = std::exchange(above->above, nullptr);
+  }
 };
 
 /// Where a node comes from.

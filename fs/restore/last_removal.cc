@@ -4,7 +4,6 @@
 
 #include "fs/merge/lock_files.h"
 #include "fs/merge/units.h"
-#include "fs/past/control.h"
 
 namespace kinfs::fs {
 namespace {
@@ -21,30 +20,34 @@ bool is_litter(const Wanted& one) {
   return is_editors_lock(name) || (name == "4913" && one.record->size == 0);  // vim tries a folder with that name
 }
 
-void drop_litter(Wanted& folder) {
-  if (removed_ns(folder) != 0) return;
+/// Returns whether the folders below may have litter too.
+bool drop_litter(Wanted& folder) {
+  if (removed_ns(folder) != 0) return false;
   if (!folder.only) std::erase_if(folder.children, [](const auto& child) { return is_litter(child.second); });
-  for (auto& [name, child] : folder.children) drop_litter(child);
+  return true;
 }
 
 struct LastRemoval {
   const Removals& removals;
   WantedTree& tree;
   std::int64_t began_ns = 0, end_ns = 0, oldest_ns = kNeverNs;
+  std::set<const Wanted*> staying;  // until their directory is pruned
 
   /// The removals of other users, and those with a time in the future, count only if there are no others.
-  std::pair<bool, std::int64_t> latest(const Wanted& one) const {
-    if (removals.repositories.contains(one.id())) return {};
-    auto out = std::pair(removed_ns(one) != 0 && !one.is_refused && removed_ns(one) <= removals.now_ns + kMostLagNs,
-                         removed_ns(one));
-    for (const auto& [name, child] : one.children) out = std::max(out, latest(child));
-    return out;
+  std::int64_t latest_ns() const {
+    const auto counts = [this](const Wanted& one) { return !removals.repositories.contains(one.id()); };
+    std::pair<bool, std::int64_t> out;
+    for (const auto* one : names_from(tree.top, counts)) {
+      const auto time_ns = counts(*one) ? removed_ns(*one) : 0;
+      out = std::max(out, {time_ns != 0 && !one->is_refused && time_ns <= removals.now_ns + kMostLagNs, time_ns});
+    }
+    return out.second;
   }
 
-  /// Returns whether `one` stays.
-  bool prune(Wanted& one, const std::string& path) {
+  /// Returns whether `one` stays. Its children must have been pruned.
+  bool prune(Wanted& one) {
     std::map<std::string, bool> stays;
-    for (auto& [name, child] : one.children) stays[name] = prune(child, joined_path(path, name));
+    for (auto& [name, child] : one.children) stays[name] = staying.erase(&child) != 0;
     for (const auto& [name, child] : one.children) {
       auto& database = stays[std::string(database_of(name))];
       database |= child.is_log && one.only;  // it was asked for by its name
@@ -53,7 +56,7 @@ struct LastRemoval {
     std::erase_if(one.children, [&](const auto& child) { return !stays[child.first]; });
     if (removals.repositories.contains(one.id()) && !one.children.empty()) {
       tree.lines.push_back(restore_line(
-          one.named->from_ns >= began_ns ? settle::RestoreLine::REFUSED : settle::RestoreLine::NOTE, path,
+          one.named->from_ns >= began_ns ? settle::RestoreLine::REFUSED : settle::RestoreLine::NOTE, one.path,
           "files have left this repository too, and stay removed; if it is damaged, restore it with --at"));
       return false;
     }
@@ -66,13 +69,15 @@ struct LastRemoval {
 }  // namespace
 
 bool keep_last_removal(const Removals& removals, WantedTree* tree) {
-  drop_litter(tree->top);
+  names_from(tree->top, drop_litter);
   LastRemoval last{removals, *tree};
-  const auto end_ns = last.end_ns = last.latest(tree->top).second;
+  const auto end_ns = last.end_ns = last.latest_ns();
   std::vector times_ns{end_ns};
   std::ranges::copy_if(removals.times_ns, std::back_inserter(times_ns), [&](auto time_ns) { return time_ns < end_ns; });
   last.began_ns = end_ns == 0 ? kNeverNs : last_removal_began(std::move(times_ns));
-  last.prune(tree->top, "");
+  for (auto left = names_from(tree->top); !left.empty(); left.pop_back()) {
+    if (last.prune(*left.back())) last.staying.insert(left.back());
+  }
   return std::max(last.began_ns - kRemovalPauseNs, last.oldest_ns) < removals.known_since_ns;
 }
 

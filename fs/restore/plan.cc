@@ -59,30 +59,30 @@ bool Planner::leave(const Spot& spot, const Wanted* one, const std::string& why,
   if (out_.lines.empty() || out_.lines.back().SerializeAsString() != line.SerializeAsString())
     out_.lines.push_back(std::move(line));
   if (!spot.unit.empty()) out_.broken_units.insert(spot.unit);
-  for (std::vector left(one != nullptr ? 1 : 0, one); !left.empty();) {
-    const auto* next = left.back();
-    left.pop_back();
+  if (one == nullptr) return false;
+  for (const auto* next : names_from(*one)) {
     if (next->named != nullptr) out_.failed.insert(next->id());
-    for (const auto& [name, child] : next->children) left.push_back(&child);
   }
   return false;
 }
 
-void Planner::note_ids(const Wanted& one) {
-  wanted_ids_.insert(one.id());
-  for (const auto& [name, child] : one.children) note_ids(child);
-}
-
-void Planner::list_for_copy(const Wanted& one, const std::string& path) {
-  if (!one.obstacle.empty())
-    return void(leave({.path = path}, &one, one.obstacle, one.is_refused ? Line::REFUSED : Line::MISSING));
-  if (!one.only) out_.lines.push_back(restore_line(Line::BACK, path));
-  for (const auto& [name, child] : one.children) {
-    const auto below = joined_path(path, name);
-    if (!one.only || child.only || below == call.path()) {
-      list_for_copy(child, below);
-    } else if (child.record != nullptr && child.record->size > 0 && !name.ends_with("-shm")) {
-      out_.lines.push_back(restore_line(Line::NOTE, below, "if this belongs to the same database, copy it too"));
+void Planner::list_for_copy() {
+  for (std::vector left{std::pair(&wanted.top, std::string())}; !left.empty();) {
+    const auto [one, path] = std::move(left.back());
+    left.pop_back();
+    if (!one->obstacle.empty()) {
+      leave({.path = path}, one, one->obstacle, one->is_refused ? Line::REFUSED : Line::MISSING);
+      continue;
+    }
+    if (!one->only) out_.lines.push_back(restore_line(Line::BACK, path));
+    for (auto it = one->children.rbegin(); it != one->children.rend(); ++it) {
+      const auto& [name, child] = *it;
+      const auto below = joined_path(path, name);
+      if (!one->only || child.only || below == call.path()) {
+        left.emplace_back(&child, below);
+      } else if (child.record != nullptr && child.record->size > 0 && !name.ends_with("-shm")) {
+        out_.lines.push_back(restore_line(Line::NOTE, below, "if this belongs to the same database, copy it too"));
+      }
     }
   }
 }
@@ -305,10 +305,10 @@ Task<Result<RestorePlan>> Planner::run() {
   out_.lines = wanted.lines;
   out_.undo_path = call.path();
   if (call.is_for_copy()) {
-    list_for_copy(wanted.top, "");
+    list_for_copy();
     co_return std::move(out_);
   }
-  note_ids(wanted.top);
+  for (const auto* one : names_from(wanted.top)) wanted_ids_.insert(one->id());
   const Spot top{.removes = call.is_exact(), .now = static_cast<const Thing&>(wanted.top)};
   auto done = co_await bring_directory(top, wanted.top);
   for (const auto& file : linked_) {

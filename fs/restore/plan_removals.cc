@@ -28,7 +28,7 @@ Task<Result<Unit>> Planner::find_movable(const Spot& spot) {
     if (wanted_ids_.contains(thing.id()) &&
         may_change_name(user, id, (*folder)->attributes, thing.is_directory() ? user.uid() : thing.entry.uid))
       movable_.emplace(thing.id(), below);
-    if (!thing.is_directory() || !searched_.insert(thing.id()).second) continue;
+    if (!thing.is_directory() || is_too_deep(below.path) || !searched_.insert(thing.id()).second) continue;
     auto done = co_await find_movable(below);
     if (!done) co_return done;
   }
@@ -72,6 +72,7 @@ Task<Result<bool>> Planner::remove(const Spot& spot) {
     co_return leave(spot, nullptr, "it was moved here since, and stays; restore a folder that has both of its places");
   bool goes = true;
   if (now.is_directory()) {
+    if (is_too_deep(spot.path)) co_return leave(spot, nullptr, "it lies too deep for a restore; remove it yourself");
     auto folder = co_await open(now.id());
     auto live = co_await archive.all(now.id(), kPresent);
     if (!folder || !live) co_return tl::unexpected(folder ? live.error() : folder.error());

@@ -39,8 +39,7 @@ class Planner : PlanInput {
   RestoreStep& add(RestoreStep::Kind kind, const Spot& spot, const Wanted* one, std::optional<Line::Kind> line);
   /// Notes that the name stays as it is. Returns false.
   bool leave(const Spot& spot, const Wanted* one, const std::string& why, Line::Kind kind = Line::REFUSED);
-  void note_ids(const Wanted& one);
-  void list_for_copy(const Wanted& one, const std::string& path);
+  void list_for_copy();
   /// Whether --until and --host let the name change. One such name in a unit brings all of it back.
   bool is_meant(const Spot& spot, const Wanted* one) const;
   Task<Result<bool>> is_moved_in(const Spot& spot, const Wanted& one);

@@ -62,6 +62,12 @@ class WantedFinder {
   std::set<DirectoryId> filled_;  // a directory has two names while it is being moved
 };
 
+Wanted wanted_in(const Wanted& parent, const std::string& name, Thing thing) {
+  Wanted out{std::move(thing)};
+  if (out.is_directory()) out.path = joined_path(parent.path, name);
+  return out;
+}
+
 void refuse(Wanted& one) {
   one.obstacle = "you may not read it; its owner can restore it";
   one.is_refused = true;
@@ -69,13 +75,19 @@ void refuse(Wanted& one) {
 
 /// If several directories have had one name, the names in all of them come back.
 void join(const std::string& name, Wanted one, Wanted* folder) {
-  if (!folder->children.contains(name)) return void(folder->children.emplace(name, std::move(one)));
-  auto& first = folder->children.at(name);
-  if (!first.is_directory()) return;
-  for (auto& [below, child] : one.children) join(below, std::move(child), &first);
-  // No name is empty, so the obstacle of a removed directory is told without stopping the live one.
-  one.children.clear();
-  if (!one.obstacle.empty()) first.children.emplace("", std::move(one));
+  std::vector<std::tuple<std::string, Wanted, Wanted*>> left;
+  for (left.emplace_back(name, std::move(one), folder); !left.empty();) {
+    auto [own_name, next, parent] = std::move(left.back());
+    left.pop_back();
+    if (!parent->children.contains(own_name)) {
+      parent->children.emplace(own_name, std::move(next));
+    } else if (auto& first = parent->children.at(own_name); first.is_directory()) {
+      for (auto& [below, child] : next.children) left.emplace_back(below, std::move(child), &first);
+      // No name is empty, so the obstacle of a removed directory is told without stopping the live one.
+      next.children.clear();
+      if (!next.obstacle.empty()) first.children.emplace("", std::move(next));
+    }
+  }
 }
 
 Task<Result<Unit>> WantedFinder::choose_state() {
@@ -186,7 +198,7 @@ Task<Result<Unit>> WantedFinder::pass_through(Wanted& folder, Way& way, const st
   way.then = id_of(*then);
   way.now = id_of(*now);
   if (!way.then && !way.now) co_return fail(Errc::kNotFound, "the history has no such folder");
-  const auto& next = folder.children[name] = {way.then ? **then : **now};
+  const auto& next = folder.children[name] = wanted_in(folder, name, way.then ? **then : **now);
   auto may = co_await may_enter(next);
   if (!may) co_return pass(std::move(may));
   if (!*may) co_return fail(Errc::kAccess, kClosedAbove);
@@ -229,7 +241,7 @@ Task<Result<Unit>> WantedFinder::take_path(Wanted& parent, const Way& way, const
     if (!*one || (mate != name && (*one)->is_directory())) continue;
     if ((*one)->is_directory() && is_local((*one)->id()))
       co_return fail(Errc::kNotFound, "local folders have no history");
-    auto& child = parent.children[mate] = {**one};
+    auto& child = parent.children[mate] = wanted_in(parent, mate, **one);
     auto done = co_await judge(child, /*is_listed=*/false);
     if (!done) co_return done;
   }
@@ -289,6 +301,8 @@ Task<Result<Unit>> WantedFinder::judge(Wanted& one, bool is_listed) {
   } else if (*is_changed) {
     refuse(one);
     one.obstacle = "its owner has changed its permissions since, and can restore it; or use --to";
+  } else if (is_too_deep(one.path)) {
+    one.obstacle = kTooDeep;
   } else if (one.is_directory()) {
     const auto before = std::exchange(above_, node.way);
     auto done = co_await fill(one);
@@ -323,7 +337,7 @@ Task<Result<Unit>> WantedFinder::take_names(Wanted& folder, DirectoryId id) {
   for (auto& named : *all) {
     rows.insert(named.second.named->name);
     if (named.second.is_directory() && is_local(named.second.id())) continue;
-    auto& child = folder.children[named.first] = {std::move(named.second)};
+    auto& child = folder.children[named.first] = wanted_in(folder, named.first, std::move(named.second));
     auto done = co_await judge(child, /*is_listed=*/true);
     if (!done) co_return done;
   }
@@ -345,7 +359,7 @@ Task<Result<Unit>> WantedFinder::take_removed(Wanted& folder, DirectoryId id) {
   for (const auto* all : std::array{&*live, &*gone}) {
     for (const auto& named : *all) {
       const auto& name = named.first;
-      Wanted one{named.second};
+      auto one = wanted_in(folder, name, named.second);
       if ((folder.only && !folder.only->contains(name)) || (one.is_directory() && is_local(one.id()))) continue;
       if (all == &*gone) removals_.times_ns.push_back(one.named->went_ns);
       if (live->contains(name) && !(one.is_directory() && live->at(name).is_directory())) continue;
@@ -402,6 +416,7 @@ void WantedFinder::keep_only(const std::string& name, Wanted* parent) {
 
 Task<Result<WantedTree>> WantedFinder::run() {
   const auto top = past_.views().top_directory();
+  if (is_too_deep(call_.path())) co_return fail(Errc::kRefused, kTooDeep);
   const auto names = names_in_path(call_.path());
   auto* folder = &out_.top;
   folder->entry = {.type = FileType::kDirectory, .directory_id = top};
@@ -440,6 +455,22 @@ Task<Result<WantedTree>> WantedFinder::run() {
 }
 
 }  // namespace
+
+WantedNames::~WantedNames() {
+  std::vector<map> left;
+  for (map next = std::move(static_cast<map&>(*this));; left.pop_back()) {
+    for (auto& [name, one] : next) {
+      if (!one.children.empty()) left.emplace_back().swap(one.children);
+    }
+    if (left.empty()) return;
+    next = std::move(left.back());
+  }
+}
+
+bool is_too_deep(const std::string& path) {
+  constexpr std::int64_t kMostLevelsTimesBytes = 50'000'000;
+  return std::ranges::count(path, '/') * std::ssize(path) > kMostLevelsTimesBytes;
+}
 
 settle::RestoreLine restore_line(settle::RestoreLine::Kind kind, const std::string& path, const std::string& words) {
   settle::RestoreLine out;

@@ -33,10 +33,19 @@ class Finder {
  private:
   struct Folder {
     DirectoryId id{};
-    std::string path;
+    std::string name;  // of the first one: its path
     std::string only;
     const Folder* above = nullptr;
+    std::size_t path_bytes = (above != nullptr ? above->path_bytes + 1 : 0) + name.size();
     DirectoryAttributes attributes;
+
+    /// A stored path for each folder would take memory by the square of the depth.
+    std::string path() const {
+      std::string out(path_bytes, '/');
+      for (const auto* one = this; one != nullptr; one = one->above)
+        one->name.copy(&out[one->path_bytes - one->name.size()], one->name.size());
+      return out;
+    }
   };
   struct Names {
     View view;  // a hard link stands for its file, and brings the file's siblings
@@ -48,7 +57,8 @@ class Finder {
   void visit(Folder& folder);
   static bool merges_itself(const Folder& folder, const View& view);
   Names names_at(const RowId& at);
-  bool exists(const std::string& path);
+  /// `path` names something in `folder`, or in a folder above it.
+  bool exists(const Folder* folder, const std::string& path);
   bool is_database(const Folder& folder, const std::string& name);
   void add(const Folder& folder, const std::string& name, const Names& names);
   static void describe(const Folder& folder, const std::string& name, const Names& names, settle::File* out);
@@ -57,8 +67,7 @@ class Finder {
   const settle::Search& search_;
   std::deque<Folder> queue_;
   std::set<DirectoryId> seen_;  // a directory has two names while it is being moved
-  std::map<std::string, DirectoryId> folders_;
-  std::map<std::string, bool> exists_;
+  std::map<RowId, bool> exists_;
   std::map<std::string, settle::Conflict> found_;
   std::map<DirectoryId, std::string> bodies_;  // their keys in found_
 };
@@ -77,7 +86,6 @@ void Finder::visit(Folder& folder) {
   if (leads.empty()) return;
   folder.attributes = merge_attributes(rows_.row({folder.id, ""}));
   if (!Permission(search_.user(), folder.id, folder.attributes).allows(R_OK | X_OK)) return;
-  folders_[folder.path] = folder.id;
   const auto& only = folder.only;
   const auto plain = parse_sibling_name(only).value_or(ParsedSibling{only});
   for (const auto& name : leads) {
@@ -89,7 +97,7 @@ void Finder::visit(Folder& folder) {
     if (!is_meant && names.view.find(only) == nullptr) continue;
     for (const auto& shown : names.view.names) {
       if (shown.entry.type != FileType::kDirectory || (!only.empty() && shown.name != only)) continue;
-      queue_.push_back({shown.entry.directory_id, folder.path + "/" + shown.name, "", &folder});
+      queue_.push_back({shown.entry.directory_id, shown.name, "", &folder});
     }
     if (names.view.has_siblings()) add(folder, name, names);
   }
@@ -132,13 +140,13 @@ Finder::Names Finder::names_at(const RowId& at) {
   return out;
 }
 
-bool Finder::exists(const std::string& path) {
-  const auto [known, is_new] = exists_.try_emplace(path, false);
-  if (!is_new) return known->second;
+bool Finder::exists(const Folder* folder, const std::string& path) {
   const auto slash = path.rfind('/');
-  const auto folder = folders_.find(path.substr(0, slash));
-  const auto name = path.substr(slash + 1);
-  known->second = folder != folders_.end() && !view_of(rows_.row({folder->second, name}), name).names.empty();
+  while (folder != nullptr && folder->path_bytes != slash) folder = folder->above;
+  if (folder == nullptr) return false;
+  const RowId at{folder->id, path.substr(slash + 1)};
+  const auto [known, is_new] = exists_.try_emplace(at, false);
+  if (is_new) known->second = !view_of(rows_.row(at), at.name).names.empty();
   return known->second;
 }
 
@@ -151,8 +159,8 @@ bool Finder::is_database(const Folder& folder, const std::string& name) {
 }
 
 void Finder::add(const Folder& folder, const std::string& name, const Names& names) {
-  const auto path = folder.path + "/" + name;
-  auto unit = unit_of(path, [this](const std::string& other) { return exists(other); });
+  const auto path = folder.path() + "/" + name;
+  auto unit = unit_of(path, std::bind_front(&Finder::exists, this, &folder));
   const bool is_named_as_unit = unit.has_value();
   if (unit && unit->kind == FileUnit::Kind::kDatabase && !is_database(folder, std::string(database_of(name))))
     unit.reset();
@@ -181,7 +189,7 @@ void Finder::add(const Folder& folder, const std::string& name, const Names& nam
 }
 
 void Finder::describe(const Folder& folder, const std::string& name, const Names& names, settle::File* out) {
-  out->set_folder(folder.path);
+  out->set_folder(folder.path());
   out->set_directory(partition_key(folder.id));
   out->set_plain(name);
   out->set_is_mixed(names.is_mixed);
