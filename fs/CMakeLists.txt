@@ -52,6 +52,7 @@ target_sources(kinfs_fs PRIVATE merge/lock_files.cc mend/unit_choice.cc mend/uni
 target_sources(kinfs_fs PRIVATE merge/plain_name.cc)
 target_sources(kinfs_fs PRIVATE merge/forks.cc)
 target_sources(kinfs_fs PRIVATE format/rule_chain.cc)
+target_sources(kinfs_fs PRIVATE files/content_check.cc)
 target_sources(mount.kinfs PRIVATE mount/replay_gate.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_watch kinfs_malloc)
 

@@ -4,8 +4,10 @@
 #include <array>
 
 #include "fs/control/write_proof.h"
+#include "fs/files/content_check.h"
 #include "fs/format/keys.h"
 #include "fs/past/requests.h"
+#include "fs/settle/finder.h"
 #include "fs/settle/permission.h"
 
 namespace kinfs::fs {
@@ -27,6 +29,10 @@ void tell_rule(const LocalRule& rule, settle::Folder& folder) {
     told.set_name(rule.name);
     told.set_at_any_depth(rule.at_any_depth);
   }
+}
+
+bool is_file_name(const std::string& name) {
+  return !name.empty() && name.size() <= kMaxNameBytes && name.find('/') == std::string::npos;
 }
 
 }  // namespace
@@ -62,6 +68,9 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     *out.mutable_findings() = std::move(*found);
   } else if (request.has_decision()) {
     auto done = co_await decide(*directory, std::move(*request.mutable_decision()), user);
+    if (!done) co_return pass(std::move(done));
+  } else if (request.has_read()) {
+    auto done = co_await read_siblings(*directory, request.read(), user);
     if (!done) co_return pass(std::move(done));
   } else if (request.has_beside()) {
     auto done = co_await move_beside(*directory, request.beside(), user);
@@ -114,8 +123,7 @@ Task<Result<Unit>> ControlService::move_beside(DirectoryId directory, settle::Mo
   Revival from{{directory, names.from()}};
   const std::array<RowId, 2> both{from.at, RowId{directory, names.to()}};
   for (const auto& at : both) {
-    if (at.name.empty() || at.name.size() > kMaxNameBytes || at.name.find('/') != std::string::npos)
-      co_return fail(Errc::kInvalid, "a move needs two names in one folder");
+    if (!is_file_name(at.name)) co_return fail(Errc::kInvalid, "a move needs two names in one folder");
     auto row = co_await shared_.rows.row(at, Freshness::kNow);
     if (!row) co_return pass(std::move(row));
     const auto* plain = (*row)->view.plain();
@@ -126,12 +134,39 @@ Task<Result<Unit>> ControlService::move_beside(DirectoryId directory, settle::Mo
   co_return co_await files_.reviver().move_beside(from, names.to());
 }
 
+/// A sibling that has gone is passed over: the decision then fails by itself.
+Task<Result<Unit>> ControlService::read_siblings(DirectoryId directory, settle::File file, settle::User user) {
+  auto state = co_await shared_.rows.directory(directory, Freshness::kRecent);
+  if (!state) co_return pass(std::move(state));
+  if (!Permission(user, directory, state->attributes).allows(W_OK | X_OK))
+    co_return fail(Errc::kAccess, "you may not write to its folder; ask the owner");
+  if (!is_file_name(file.plain())) co_return fail(Errc::kInvalid, "the request names no file");
+  for (std::vector left(1, RowId{directory, file.plain()}); !left.empty();) {
+    const auto at = std::move(left.back());
+    left.pop_back();
+    auto row = co_await shared_.rows.row(at, Freshness::kNow);
+    if (!row) co_return pass(std::move(row));
+    for (const auto& shown : (*row)->view.names) {
+      if (shown.entry.body && !is_body(at)) left.push_back(body_of(shown.entry));
+      const auto is_it = [&](const settle::Sibling& one) { return one.event() == event_bytes(shown); };
+      const auto tree = tree_of(shown.entry);
+      if (!tree || std::none_of(file.siblings().begin(), file.siblings().end(), is_it)) continue;
+      ContentCheck check(shared_.client, shared_.blocks, shared_.volume, *tree, ContentCheck::Proof::kRead);
+      while (!check.is_done()) {
+        auto read = co_await check.step();
+        if (!read) co_return pass(std::move(read));
+      }
+    }
+  }
+  co_return Unit{};
+}
+
 Task<Result<Unit>> ControlService::decide(DirectoryId directory, settle::Decision decision, settle::User user) {
   const auto& plain = decision.file().plain();
   const auto& siblings = decision.file().siblings();
   const auto kept =
       std::find_if(siblings.begin(), siblings.end(), [&](const auto& s) { return s.name() == decision.keep(); });
-  if (plain.empty() || plain.size() > kMaxNameBytes || plain.find('/') != std::string::npos || kept == siblings.end()) {
+  if (!is_file_name(plain) || kept == siblings.end()) {
     co_return fail(Errc::kInvalid, "a decision names a file and one of its siblings");
   }
   auto state = co_await shared_.rows.directory(directory, Freshness::kRecent);

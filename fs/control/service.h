@@ -29,6 +29,7 @@ class ControlService {
  private:
   Task<Result<settle::Answer>> answer_local(std::uint64_t node, settle::Request request, settle::User user);
   Task<Result<Unit>> decide(DirectoryId directory, settle::Decision decision, settle::User user);
+  Task<Result<Unit>> read_siblings(DirectoryId directory, settle::File file, settle::User user);
   Task<Result<Unit>> move_beside(DirectoryId directory, settle::MoveBeside names, settle::User user);
 
   Filesystem& files_;

@@ -44,6 +44,7 @@ RestoreStep& Planner::add(RestoreStep::Kind kind, const Spot& spot, const Wanted
   if (line) step.lines.push_back(restore_line(*line, spot.path));
   if (!spot.now) return step;
   step.expected = spot.now->named->version.event;
+  step.keeps_blocks = one != nullptr && tree_of(one->entry) == tree_of(spot.now->entry);
   if (line && spot.now->record != nullptr) step.lines.back().set_size(spot.now->record->size);
   if (line) step.lines.back().set_mtime_ns(spot.now->entry.mtime_ns);
   return step;

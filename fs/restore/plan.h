@@ -28,6 +28,8 @@ struct RestoreStep {
   std::optional<Digest128> needs;  // the id of what must come back for this step to do no harm
   std::string unit;                // the path of its database or repository
   bool is_of_database = false;
+  bool keeps_blocks = false;  // the present file has the same ones
+  bool is_checked = false;    // a ContentCheck of the wanted blocks has ended
   std::vector<settle::RestoreLine> lines;
 
   bool has_content() const { return kind == Kind::kFile || kind == Kind::kLink; }

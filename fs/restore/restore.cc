@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "fs/files/content_check.h"
 #include "fs/restore/plan.h"
 #include "fs/restore/rights.h"
 
@@ -14,6 +15,7 @@ constexpr std::int64_t kRestoreCallMs = 200;
 constexpr std::int64_t kPlanKeptMs = 600'000;
 constexpr std::size_t kMostPlansOfUser = 64;
 constexpr std::size_t kMostFetchedBytes = 256 << 20;
+constexpr std::uint64_t kBytesCheckedForPlan = 64 << 20;  // a dry run must not take as long as reading all files
 
 using StepKind = RestoreStep::Kind;
 
@@ -39,6 +41,10 @@ class Restores::Run {
   Task<Result<Unit>> hold_trees();
   Task<Result<Unit>> fetch(const Wanted& one);
   Task<Result<Unit>> fetch_all();
+  void note_missing(RestoreStep& step, const Error& why);
+  void list_unchecked();
+  Task<Result<Unit>> check_some();
+  void settle_steps();
   Task<Result<Revival>> revival_of(const RestoreStep& step);
   Task<Result<Unit>> check_folder(const RestoreStep& step, DirectoryId id);
   Task<Result<Unit>> check_unit();
@@ -55,12 +61,15 @@ class Restores::Run {
   RestorePlan plan_;
   std::map<const PastVersion*, Bytes> contents_;  // that lie in rows
   std::size_t fetched_bytes_ = 0;
+  std::map<BlockTree, std::vector<RestoreStep*>> unchecked_;  // no step is taken before this is empty
+  std::optional<ContentCheck> check_;                         // of its first tree
   std::map<RowId, EventId> moved_;
   std::map<DirectoryId, Entry> bodies_;  // that are copies
   std::set<DirectoryId> unsynced_;
   std::map<std::string, std::size_t> unit_ends_;
   std::set<std::string> checked_units_;
   std::size_t next_ = 0;
+  bool is_exact_ = false;
   settle::Restoring state_;
   std::int64_t asked_ms_ = 0, hold_ms_ = 0;
 };
@@ -93,9 +102,8 @@ Task<Result<Unit>> Restores::Run::fetch(const Wanted& one) {
   if (!entry) co_return pass(std::move(entry));
   if (tree && tree->root != Digest256{}) {
     const BlockKey root{shared_.volume, tree->file_id, 0, tree->root};
-    const BlockRange first_byte{0, 1};
-    auto read = co_await shared_.client.get_range(root, first_byte);
-    if (!read) co_return fail(read.error().code, "no host in reach has its content");
+    auto read = co_await shared_.blocks.get_block(shared_.client, root);
+    if (!read) co_return unreadable_content(read.error());
   } else if (!tree && (fetched_bytes_ += entry->content.size()) < kMostFetchedBytes) {
     contents_[one.record] = std::move(entry->content);
   }
@@ -113,13 +121,66 @@ Task<Result<Unit>> Restores::Run::fetch_all() {
     for (std::size_t k = 0; k < steps.size(); ++k) {
       if (results[k]) continue;
       if (is_silence(results[k].error())) co_return results[k];
-      plan_.lines.push_back(restore_line(settle::RestoreLine::MISSING, steps[k]->path, results[k].error().text));
-      steps[k]->needs = steps[k]->wanted->id();
-      plan_.give_up(*steps[k]);
+      note_missing(*steps[k], results[k].error());
     }
   }
   plan_.drop_blocked();
   co_return Unit{};
+}
+
+void Restores::Run::note_missing(RestoreStep& step, const Error& why) {
+  plan_.lines.push_back(restore_line(settle::RestoreLine::MISSING, step.path, why.text));
+  step.needs = step.wanted->id();
+  plan_.give_up(step);
+}
+
+/// fetch() has read the root of each tree, which is all of a small one.
+void Restores::Run::list_unchecked() {
+  unchecked_.clear();
+  check_.reset();
+  std::uint64_t bytes = state_.bytes_checked();
+  for (auto& step : plan_.steps) {
+    if (!step.has_content() || step.keeps_blocks || step.is_checked) continue;
+    const auto& record = *step.wanted->record;
+    const auto& tree = record.version.tree;
+    if (!tree || tree->level == 0 || tree->root == Digest256{}) continue;
+    if (!unchecked_.contains(*tree)) bytes += used_bytes(record.size, step.wanted->entry.holes);
+    unchecked_[*tree].push_back(&step);
+  }
+  state_.set_bytes_to_check(bytes);
+}
+
+Task<Result<Unit>> Restores::Run::check_some() {
+  const auto& steps = unchecked_.begin()->second;
+  if (!check_) {
+    // A laptop should not have to download a folder in order to undo its removal.
+    const auto replaces = [](const RestoreStep* step) { return step->expected || !step->unit.empty(); };
+    const bool reads = !shared_.client.roams() || is_exact_ || std::ranges::any_of(steps, replaces);
+    check_.emplace(shared_.client, shared_.blocks, shared_.volume, unchecked_.begin()->first,
+                   reads ? ContentCheck::Proof::kRead : ContentCheck::Proof::kStored);
+  }
+  auto bytes = co_await check_->step();
+  if (!bytes && is_silence(bytes.error())) co_return pass(std::move(bytes));
+  state_.set_bytes_checked(std::min(state_.bytes_checked() + bytes.value_or(0), state_.bytes_to_check()));
+  if (bytes && !check_->is_done()) co_return Unit{};
+  for (auto* step : steps) {
+    step->is_checked = true;
+    if (!bytes) note_missing(*step, bytes.error());
+  }
+  check_.reset();
+  unchecked_.erase(unchecked_.begin());
+  co_return Unit{};
+}
+
+/// Drops the steps that depend on a missing version. Call it before the first step is taken.
+void Restores::Run::settle_steps() {
+  plan_.drop_blocked();
+  state_.set_steps(plan_.steps.size());
+  unit_ends_.clear();
+  for (std::size_t i = 0; i < plan_.steps.size(); ++i) {
+    if (!plan_.steps[i].unit.empty()) unit_ends_[plan_.steps[i].unit] = i + 1;
+  }
+  list_unchecked();
 }
 
 Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
@@ -137,23 +198,26 @@ Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
   Result<Unit> done;
   if (!call.only_plans()) done = co_await hold_trees();
   if (done) done = co_await fetch_all();
+  is_exact_ = call.is_exact();
+  list_unchecked();
+  // On a thin line, even these bytes could take many minutes.
+  const auto most_bytes = shared_.client.roams() ? 0 : kBytesCheckedForPlan;
+  while (done && !unchecked_.empty() && state_.bytes_checked() < most_bytes) done = co_await check_some();
   if (!done) co_return pass(std::move(done));
-  state_.set_steps(plan_.steps.size());
+  settle_steps();
   state_.set_later(plan_.later);
   state_.set_undo_path(plan_.undo_path);
   if (history->limits.days != 0) state_.set_undo_ns(shared_.env.wall_ns() - 1);
   if (wanted_.source) state_.set_source(*wanted_.source);
   auto out = state_;
   CanonicalWriter stamp;
-  for (std::size_t i = 0; i < plan_.steps.size(); ++i) {
-    const auto& step = plan_.steps[i];
-    if (!step.unit.empty()) unit_ends_[step.unit] = i + 1;
+  for (const auto& step : plan_.steps) {
     for (const auto& line : step.lines) {
       *out.add_lines() = line;
       stamp.bytes(line.SerializeAsString()).bytes(bytes_view(file_id(step.expected.value_or(EventId{}))));
     }
   }
-  for (auto& line : plan_.lines) *out.add_lines() = std::move(line);
+  for (auto& line : std::exchange(plan_.lines, {})) *out.add_lines() = std::move(line);
   out.set_stamp(to_hex(bytes_view(short_sha256(stamp.out()))));
   asked_ms_ = shared_.env.real_ms();
   co_return out;
@@ -289,6 +353,13 @@ Task<Result<Unit>> Restores::Run::take_and_count(Steps steps) {
 Task<Result<settle::Restoring>> Restores::Run::go_on() {
   state_.clear_lines();
   const auto until_ms = shared_.env.mono_ms() + kRestoreCallMs;
+  while (!unchecked_.empty() && shared_.env.mono_ms() < until_ms) {
+    auto done = co_await hold_trees();
+    if (done) done = co_await check_some();
+    if (!done) co_return pass(std::move(done));
+    if (unchecked_.empty()) settle_steps();
+  }
+  for (auto& line : std::exchange(plan_.lines, {})) *state_.add_lines() = std::move(line);
   for (std::size_t unit_end = 0;
        next_ < unit_end || (next_ < plan_.steps.size() && shared_.env.mono_ms() < until_ms);) {
     const auto steps = next_batch();

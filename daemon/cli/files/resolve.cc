@@ -64,6 +64,17 @@ Result<void> take_steps(const std::vector<Choice>& steps, bool only_checks) {
   return {};
 }
 
+/// Fails unless the version that stays can be read whole. An older mount cannot tell.
+Result<void> check_kept(const Choice& choice) {
+  if (choice.kept == nullptr || choice.kept->size() == 0) return {};
+  settle::Request request;
+  request.mutable_read()->set_plain(choice.file->plain());
+  *request.mutable_read()->add_siblings() = *choice.kept;
+  const auto answer = call_mount_at(choice.file->folder(), request);
+  if (answer || answer.error().code == Errc::kUnsupported) return {};
+  return fail(answer.error().code, fmt::format("cannot keep {}: {}", sibling_words(*choice.kept), answer.error().text));
+}
+
 void print_choice(const Choice& choice, bool dry_run) {
   fmt::print("{}", pasteable(path_of(*choice.file)));
   if (choice.kept != nullptr) fmt::print("  {} {}", dry_run ? "would keep" : "kept", sibling_words(*choice.kept));
@@ -79,6 +90,7 @@ Result<void> resolve_conflict(const settle::Conflict& conflict, const Preference
   if (!steps) return pass(std::move(steps));
   // No file of a unit changes unless all can.
   auto done = take_steps(*steps, /*only_checks=*/true);
+  for (const auto& step : *steps) done = done.and_then([&] { return check_kept(step); });
   for (const auto& step : *steps) done = done.and_then([&] { return discarded.add(*step.file, step.kept); });
   if (done && !dry_run) done = take_steps(*steps, /*only_checks=*/false);
   if (!done) return done;

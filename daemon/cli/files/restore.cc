@@ -139,6 +139,14 @@ void say_when_stopped(const std::string& words) {
   }
 }
 
+void show_restoring(const settle::Restoring& state, ProgressLine& progress) {
+  const bool checks = state.bytes_checked() < state.bytes_to_check();
+  const auto all = static_cast<double>(checks ? state.bytes_to_check() : state.steps());
+  const auto done = static_cast<double>(checks ? state.bytes_checked() : state.steps_done());
+  progress.show({checks ? "checking the old versions" : "restoring",
+                 {.left = all - done, .total = all, .moved = done, .unit = checks ? nullptr : "files"}});
+}
+
 int carry_out_plan(const settle::Restoring& plan, const PastPath& path) {
   int code = print_obstacles(plan, path);
   for (const auto& line : plan.lines()) {
@@ -151,8 +159,7 @@ int carry_out_plan(const settle::Restoring& plan, const PastPath& path) {
   say_when_stopped("\nThe restore is NOT complete; the same command continues it.\n" + undo);
   auto state = plan;
   for (ProgressLine progress(RestoreProgress::kQuietMs); state.plan() != 0;) {
-    const auto steps = static_cast<double>(state.steps()), done = static_cast<double>(state.steps_done());
-    progress.show({"restoring", {.left = steps - done, .total = steps, .moved = done, .unit = "files"}});
+    show_restoring(state, progress);
     settle::RestoreCall call;
     call.set_plan(state.plan());
     auto next = ask_restore(path, call);
