@@ -12,6 +12,10 @@ namespace kinfs::fs {
 
 inline constexpr const char* kPastFolder = ".kinfs";
 
+/// The words of a restore for a local folder.
+inline constexpr const char* kLocalHasNoPast =
+    "local folders are in no history or snapshot, so its files do not come back";
+
 /// A file below .kinfs/ has a packed VersionNote here. The folder with the versions of a file has an empty value.
 inline constexpr const char* kVersionXattr = "system.kinfs.version";
 

@@ -69,7 +69,8 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
     auto may = co_await may_walk(tree, one.way, viewer, R_OK);
     if (!may) co_return pass(std::move(may));
     if (!*may) one.way.clear();
-    if (!acts_as(viewer, one.uid)) one.files = one.bytes = kUntold;
+    if (!acts_as(viewer, one.uid)) one.files = one.bytes = one.local_count = kUntold;
+    if (!acts_as(viewer, one.uid) || !*may) one.local_folders.clear();
     out->add_snapshots(pack(one));
   }
   co_return Unit{};

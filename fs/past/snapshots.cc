@@ -10,6 +10,7 @@ namespace {
 
 constexpr std::size_t kSnapshotRowsPerPut = 64;
 constexpr std::int64_t kSnapshotFolderKeptMs = 2000;
+constexpr std::size_t kMostLocalPathBytes = 32 << 10;
 
 Bytes key_in_snapshot(const DirectoryId& directory, const PastVersion& record) {
   return (partition_key(directory) + record.name + '\0').append(bytes_view(file_id(record.version.event)));
@@ -36,9 +37,10 @@ struct Snapshots::Walk {
   std::set<DirectoryId> closed;              // to the maker
   std::map<DirectoryId, DirectoryId> above;  // each with the next one on the way
   std::vector<DirectoryId> left;
-  std::set<DirectoryId> seen;
+  std::map<DirectoryId, NamePlace> seen;  // each with its name, but not the top
   std::vector<RowChange> changes;
   std::uint64_t records = 0;  // of the present directory
+  std::size_t local_path_bytes = 0;
 };
 
 RowChange Snapshots::change_of(Bytes sort_key, const Row& before, Bytes value, std::optional<BlockTree> tree) {
@@ -104,6 +106,18 @@ Task<Result<Snapshot>> Snapshots::find(DirectoryId top, std::string name) {
   co_return *found;
 }
 
+void Snapshots::note_local(Walk& walk, const NamePlace& name) {
+  if (walk.closed.contains(name.first)) return;
+  ++walk.snapshot.local_count;
+  auto path = name.second;
+  const auto fits = [&] { return walk.local_path_bytes + path.size() <= kMostLocalPathBytes; };
+  for (auto it = walk.seen.find(name.first); it != walk.seen.end() && fits(); it = walk.seen.find(it->second.first))
+    path.insert(0, it->second.second + '/');
+  if (!fits()) return;
+  walk.local_path_bytes += path.size();
+  walk.snapshot.local_folders.push_back(std::move(path));
+}
+
 void Snapshots::take_row(Walk& walk, const NamePlace& place, const Row& row, const PartitionStat& stat) {
   const auto add = [&](const PastVersion& record) {
     walk.changes.push_back(change_of(key_in_snapshot(place.first, record), {}, pack(record), record.version.tree));
@@ -123,8 +137,13 @@ void Snapshots::take_row(Walk& walk, const NamePlace& place, const Row& row, con
   for (auto shown : view.names) {
     auto& entry = shown.entry;
     const auto below = entry.type == FileType::kDirectory ? entry.directory_id : entry.body;
-    if ((next != walk.above.end() && below != next->second) || (below && is_local(*below))) continue;
-    if (below && walk.seen.insert(*below).second) walk.left.push_back(*below);
+    if (next != walk.above.end() && below != next->second) continue;
+    const NamePlace name{place.first, shown.name};
+    if (below && is_local(*below)) {
+      note_local(walk, name);
+      if (client_.format_level() < FormatLevel::kCopies) continue;
+    }
+    if (below && walk.seen.emplace(*below, name).second) walk.left.push_back(*below);
     if (!walk.closed.contains(place.first)) {
       walk.snapshot.files += below ? 0 : 1;
       walk.snapshot.bytes += entry.size;
@@ -141,7 +160,7 @@ void Snapshots::take_row(Walk& walk, const NamePlace& place, const Row& row, con
 
 Task<Result<Unit>> Snapshots::take_directory(Walk& walk, DirectoryId id) {
   walk.records = 0;
-  for (Bytes from;;) {
+  for (Bytes from; !is_local(id);) {
     auto scanning = client_.scan(kVolumeHome, partition_key(id), from, {});
     auto page = co_await scanning;
     if (!page) co_return pass(std::move(page));
@@ -178,7 +197,13 @@ Task<Result<Snapshot>> Snapshots::create(Snapshot snapshot, settle::User maker) 
     done = fail(Errc::kRefused, "the folder was moved meanwhile; run the command again");
   if (done) done = co_await put(snapshot.key, std::move(walk.changes));
   walk.snapshot.is_whole = true;
-  if (done) done = co_await put_head(snapshot.key, pack(walk.snapshot));
+  std::ranges::sort(walk.snapshot.local_folders);
+  auto head = walk.snapshot;
+  if (client_.format_level() < FormatLevel::kCopies) {
+    head.local_count = 0;
+    head.local_folders.clear();
+  }
+  if (done) done = co_await put_head(snapshot.key, pack(head));
   if (done) co_return walk.snapshot;
   (void)co_await remove(snapshot);  // if that fails too, the list shows it as unfinished
   co_return pass(std::move(done));

@@ -6,7 +6,8 @@
 //   directory                the number of the directory's records; without it, a reader could take a part for all
 //   directory name 0 event   a packed PastVersion; the row's version names the same tree of blocks
 //
-// The directories above its folder have only their attributes, and the name that leads on.
+// The directories above its folder have only their attributes, and the name that leads on. From
+// FormatLevel::kCopies on, a local folder has its name, which leads to a directory without records.
 //
 // Calls fail as those of Client do. Threading: inside the strand.
 #pragma once
@@ -34,8 +35,13 @@ struct Snapshot {
   std::uint64_t files = 0, bytes = 0;
   bool is_whole = false;  // else it is being made or removed, or that was interrupted
   Bytes key;              // its partition key, and its sort key in kSnapshotsPartition
+  /// The local folders that it leaves out and its maker could see: their number, and the paths of the first ones.
+  std::uint64_t local_count = 0;
+  std::vector<std::string> local_folders;
+  static constexpr int kFirstFields = 9;
   static auto fields(auto& v) {
-    return std::tie(v.name, v.host, v.uid, v.time_ns, v.way, v.files, v.bytes, v.is_whole, v.key);
+    return std::tie(v.name, v.host, v.uid, v.time_ns, v.way, v.files, v.bytes, v.is_whole, v.key, v.local_count,
+                    v.local_folders);
   }
 };
 
@@ -74,6 +80,7 @@ class Snapshots {
   Task<Result<Unit>> put_head(Bytes key, Bytes value);
   using Rewrite = std::function<std::optional<Bytes>(const Bytes& sort_key, const Row& row)>;
   Task<Result<std::uint64_t>> rewrite(Bytes key, Bytes prefix, Rewrite value_of);
+  static void note_local(Walk& walk, const NamePlace& name);
   void take_row(Walk& walk, const NamePlace& place, const Row& row, const PartitionStat& stat);
   Task<Result<Unit>> take_directory(Walk& walk, DirectoryId id);
 

@@ -4,6 +4,7 @@
 
 #include "fs/merge/lock_files.h"
 #include "fs/merge/units.h"
+#include "fs/past/control.h"
 
 namespace kinfs::fs {
 namespace {
@@ -77,6 +78,12 @@ bool keep_last_removal(const Removals& removals, WantedTree* tree) {
   last.began_ns = end_ns == 0 ? kNeverNs : last_removal_began(std::move(times_ns));
   for (auto left = names_from(tree->top); !left.empty(); left.pop_back()) {
     if (last.prune(*left.back())) last.staying.insert(left.back());
+  }
+  const bool has_names = !tree->top.children.empty();
+  for (const auto& [path, went_ns] : removals.local_folders) {
+    const auto kind = has_names ? settle::RestoreLine::NOTE : settle::RestoreLine::MISSING;
+    if (!has_names || went_ns >= last.began_ns - kRemovalPauseNs)
+      tree->lines.push_back(restore_line(kind, path, kLocalHasNoPast));
   }
   return std::max(last.began_ns - kRemovalPauseNs, last.oldest_ns) < removals.known_since_ns;
 }

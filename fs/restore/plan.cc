@@ -294,8 +294,10 @@ Task<Result<Unit>> Planner::bring_group(std::vector<Spot> spots, const Wanted& p
     } else if (must_fit || (spot.removes && parent.is_complete && !is_local(spot.now->id()))) {
       later_.push_back(spot);
       if (spot.is_of_database) done = co_await remove_later(later_.size() - 1);
-    } else {
-      out_.later += is_local(spot.now->id()) ? 0 : 1;
+    } else if (!is_local(spot.now->id())) {
+      ++out_.later;
+    } else if (!told_paths_.contains(spot.path)) {
+      out_.lines.push_back(restore_line(Line::NOTE, spot.path, "it is a local folder, and stays as it is"));
     }
     if (!done) co_return done;
   }
@@ -304,6 +306,7 @@ Task<Result<Unit>> Planner::bring_group(std::vector<Spot> spots, const Wanted& p
 
 Task<Result<RestorePlan>> Planner::run() {
   out_.lines = wanted.lines;
+  for (const auto& line : wanted.lines) told_paths_.insert(line.path());
   out_.undo_path = call.path();
   if (call.is_for_copy()) {
     list_for_copy();

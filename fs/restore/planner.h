@@ -74,6 +74,7 @@ class Planner : PlanInput {
   std::set<RowId> taken_, moved_;      // present names that the plan has dealt with, and those that it moves away
   std::vector<Spot> later_;
   std::set<std::string> meant_units_;
+  std::set<std::string> told_paths_;      // of WantedTree::lines
   std::map<DirectoryId, Linked> linked_;  // by body
 };
 

@@ -42,6 +42,7 @@ class WantedFinder {
   Task<Result<bool>> has_later_rights(const Wanted& one);
   Task<Result<Unit>> take_path(Wanted& parent, const Way& way, const std::string& name);
   Task<Result<Unit>> judge(Wanted& one, bool is_listed);
+  Task<Result<Unit>> pass_over_local(const Wanted& parent, const Thing& local);
   Task<Result<Unit>> fill(Wanted& folder);
   Task<Result<Unit>> take_names(Wanted& folder, DirectoryId id);
   Task<Result<Unit>> take_removed(Wanted& folder, DirectoryId id);
@@ -139,7 +140,7 @@ Task<Result<Unit>> WantedFinder::enter(Wanted& folder, Way& way, const std::stri
   for (const bool is_then : {false, true}) {
     const auto id = is_then ? way.then : way.now;
     if (!id) continue;
-    if (is_local(*id)) co_return fail(Errc::kNotFound, "local folders have no history");
+    if (is_local(*id)) co_return fail(Errc::kNotFound, kLocalHasNoPast);
     const auto& state = is_then ? state_ : kPresent;
     auto read = co_await archive_.folder(*id, state);
     if (!read) co_return pass(std::move(read));
@@ -239,8 +240,7 @@ Task<Result<Unit>> WantedFinder::take_path(Wanted& parent, const Way& way, const
     if (!one) co_return pass(std::move(one));
     if (!*one && (*read)->lacks_version(place.second, state_.time_ns)) parent.children[mate].obstacle = kNoVersion;
     if (!*one || (mate != name && (*one)->is_directory())) continue;
-    if ((*one)->is_directory() && is_local((*one)->id()))
-      co_return fail(Errc::kNotFound, "local folders have no history");
+    if ((*one)->is_directory() && is_local((*one)->id())) co_return fail(Errc::kNotFound, kLocalHasNoPast);
     auto& child = parent.children[mate] = wanted_in(parent, mate, **one);
     auto done = co_await judge(child, /*is_listed=*/false);
     if (!done) co_return done;
@@ -318,6 +318,23 @@ Task<Result<Unit>> WantedFinder::judge(Wanted& one, bool is_listed) {
   co_return Unit{};
 }
 
+/// Tells of a local folder, if the user could see its name in `parent`.
+Task<Result<Unit>> WantedFinder::pass_over_local(const Wanted& parent, const Thing& local) {
+  PastNode node{.kind = PastNode::Kind::kAt, .entry = {.uid = parent.rights.attributes.uid}, .way = above_};
+  node.layers.push_back({local.place.first});
+  node.source = {local.place.first, last_moment(*local.named, *local.named)};
+  auto may_find = co_await check_.may_find(node, !parent.only);
+  if (!may_find) co_return pass(std::move(may_find));
+  if (!*may_find) co_return Unit{};
+  const auto path = joined_path(parent.path, local.place.second);
+  if (!state_.is_removed) {
+    out_.lines.push_back(restore_line(settle::RestoreLine::NOTE, path, kLocalHasNoPast));
+  } else if (local.named->fate != Fate::kLive) {
+    removals_.local_folders[path] = std::max(removals_.local_folders[path], local.named->went_ns);
+  }
+  co_return Unit{};
+}
+
 Task<Result<Unit>> WantedFinder::fill(Wanted& folder) {
   const auto is_it = [&](const DirectoryName& step) { return step.place.first == folder.id(); };
   if (snapshot_ && std::any_of(snapshot_->way.begin(), snapshot_->way.end() - 1, is_it))
@@ -336,7 +353,11 @@ Task<Result<Unit>> WantedFinder::take_names(Wanted& folder, DirectoryId id) {
   std::set<std::string> rows;
   for (auto& named : *all) {
     rows.insert(named.second.named->name);
-    if (named.second.is_directory() && is_local(named.second.id())) continue;
+    if (named.second.is_directory() && is_local(named.second.id())) {
+      auto told = co_await pass_over_local(folder, named.second);
+      if (!told) co_return told;
+      continue;
+    }
     auto& child = folder.children[named.first] = wanted_in(folder, named.first, std::move(named.second));
     auto done = co_await judge(child, /*is_listed=*/true);
     if (!done) co_return done;
@@ -360,7 +381,12 @@ Task<Result<Unit>> WantedFinder::take_removed(Wanted& folder, DirectoryId id) {
     for (const auto& named : *all) {
       const auto& name = named.first;
       auto one = wanted_in(folder, name, named.second);
-      if ((folder.only && !folder.only->contains(name)) || (one.is_directory() && is_local(one.id()))) continue;
+      if (folder.only && !folder.only->contains(name)) continue;
+      if (one.is_directory() && is_local(one.id())) {
+        auto told = co_await pass_over_local(folder, one);
+        if (!told) co_return told;
+        continue;
+      }
       if (all == &*gone) removals_.times_ns.push_back(one.named->went_ns);
       if (live->contains(name) && !(one.is_directory() && live->at(name).is_directory())) continue;
       if (all == &*gone && one.is_directory() && !folder.only) {
@@ -444,7 +470,8 @@ Task<Result<WantedTree>> WantedFinder::run() {
     removals_.now_ns = past_.env().wall_ns();
     if (folder->only) keep_only(names.back(), folder);
     may_lack = keep_last_removal(removals_, &out_);
-    if (out_.top.children.empty()) co_return fail(Errc::kNotFound, "nothing was removed");
+    if (out_.top.children.empty() && removals_.local_folders.empty())
+      co_return fail(Errc::kNotFound, "nothing was removed");
   }
   if (may_lack) {
     const auto since = known_ns == kNeverNs ? "is off" : "is complete only since " + local_time(known_ns);

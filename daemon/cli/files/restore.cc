@@ -233,9 +233,10 @@ Result<settle::Restoring> restore_plan(const RestoreOptions& options, const Past
       call.add_spared(Path(mount.directory).lexically_relative(path.mount));
   }
   return ask_restore(path, call).map_error([&](const Error& error) {
-    if (error.code == Errc::kNotFound && call.has_snapshot())
+    const bool is_absent = error.code == Errc::kNotFound && error.text != fs::kLocalHasNoPast;
+    if (is_absent && call.has_snapshot())
       return Error{error.code, pasteable(options.path) + " is not in that snapshot"};
-    if (error.code == Errc::kNotFound) return nothing_to_restore(options, path);
+    if (is_absent) return nothing_to_restore(options, path);
     return Error{error.code, fmt::format("cannot restore {}: {}", pasteable(options.path), printable(error.text))};
   });
 }

@@ -44,6 +44,18 @@ std::string extent_of(const fs::Snapshot& one) {
   return fmt::format("{} file{}, {}", one.files, one.files == 1 ? "" : "s", bytes_words(one.bytes));
 }
 
+std::vector<std::string> local_paths_of(const fs::Snapshot& one, const std::filesystem::path& mount) {
+  auto out = one.local_folders;
+  for (auto& path : out) path = mount / path;
+  return out;
+}
+
+std::string state_words_of(const fs::Snapshot& one) {
+  if (!one.is_whole) return "unfinished";
+  if (one.local_count == 0 || one.local_count == fs::kUntold) return extent_of(one);
+  return fmt::format("{}, without {} local folder{}", extent_of(one), one.local_count, one.local_count == 1 ? "" : "s");
+}
+
 }  // namespace
 
 int create_snapshot(const SnapshotOptions& options, const std::string& socket) {
@@ -55,8 +67,13 @@ int create_snapshot(const SnapshotOptions& options, const std::string& socket) {
   call.set_create_snapshot(options.name);
   const auto made = ask_snapshots(options, socket, call);
   if (!made) return give_up(made.error());
+  const auto& one = made->all.at(0);
+  for (const auto& path : local_paths_of(one, made->path.mount))
+    complain(fmt::format("note: the snapshot leaves out the local folder {}", pasteable(path)));
+  if (const auto more = one.local_count - one.local_folders.size(); more > 0)
+    complain(fmt::format("note: it leaves out further local folders ({}); `kinfs local` lists them", more));
   fmt::print("The snapshot {0} has {2}. To go back to it, run: kinfs restore --at {0} {1}\n", pasteable(options.name),
-             pasteable(made->path.live().string()), extent_of(made->all.at(0)));
+             pasteable(made->path.live().string()), extent_of(one));
   return kExitDone;
 }
 
@@ -77,11 +94,12 @@ int list_snapshots(const SnapshotOptions& options, const std::string& socket) {
                   {"path", one.way.empty() ? Json() : Json(path)},
                   {"files", if_told(one.files)},
                   {"bytes", if_told(one.bytes)},
-                  {"complete", one.is_whole}});
+                  {"complete", one.is_whole},
+                  {"local_count", if_told(one.local_count)},
+                  {"local_folders", local_paths_of(one, found->path.mount)}});
     } else {
-      const auto what = one.way.empty()
-                            ? "a folder that you may not read"
-                            : fmt::format("{} ({})", pasteable(path), one.is_whole ? extent_of(one) : "unfinished");
+      const auto what = one.way.empty() ? "a folder that you may not read"
+                                        : fmt::format("{} ({})", pasteable(path), state_words_of(one));
       fmt::print("{:<20}  {}  {:<12} {}\n", pasteable(one.name), fs::local_time(one.time_ns), printable(one.host),
                  what);
     }
