@@ -53,13 +53,21 @@ class Forgetter {
     if (!snapshots) co_return pass(std::move(snapshots));
     Bytes tags;
     for (const auto& one : *snapshots) {
-      if (one.is_whole && tags.size() < kMostSnapshotTagBytes) tags += snapshot_tag(one.key);
+      Result<bool> is_here = false;
+      if (one.is_whole) is_here = co_await reader_.snapshots().has_arrived(one, Snapshots::Parts::kRows);
+      // Without its tag, the daemons apply the orders to the rows that come later.
+      if (!is_here.value_or(false)) {
+        partial_.insert(one.name);
+      } else if (tags.size() < kMostSnapshotTagBytes) {
+        tags += snapshot_tag(one.key);
+      }
     }
     for (const auto& [layer, runs] : runs_) order_runs(layer.first, runs);
     for (auto& order : orders_) order.snapshots = tags;
     done = co_await reader_.forget(std::move(orders_));
     if (done) done = co_await forget_in_snapshots(*snapshots, std::move(path));
     answer_->set_forgotten(forgotten_.size());
+    for (const auto& name : partial_) answer_->add_partial_snapshots(name);
     co_return done;
   }
 
@@ -154,13 +162,18 @@ class Forgetter {
   }
 
   /// Adds the rows at and below `path` in one snapshot to `out`. A place without a name stands for a whole directory.
-  Task<Result<Unit>> find_in_snapshot(Bytes key, std::vector<std::string> path, std::set<NamePlace>* out) {
+  Task<Result<Unit>> find_in_snapshot(const Snapshot& snapshot, std::vector<std::string> path,
+                                      std::set<NamePlace>* out) {
     for (std::vector<std::pair<DirectoryId, std::size_t>> left(1, {top_, 0}); !left.empty();) {
       const auto id = left.back().first;
       const auto depth = left.back().second;
       left.pop_back();
       const auto only = depth < path.size() ? path[depth] : "";
-      auto folder = co_await reader_.snapshots().folder(key, id);
+      auto folder = co_await reader_.snapshots().folder(snapshot.key, id);
+      if (!folder && folder.error().code == Errc::kUnavailable) {
+        partial_.insert(snapshot.name);
+        continue;
+      }
       if (!folder) co_return pass(std::move(folder));
       const auto rights = (*folder)->rights_at(kNeverNs);
       if (!only.empty() && rights.is_known && !Permission(viewer_, id, rights.attributes).allows(X_OK)) continue;
@@ -203,8 +216,8 @@ class Forgetter {
   Task<Result<Unit>> forget_in_snapshots(const std::vector<Snapshot>& all, std::optional<std::string> path) {
     for (const auto& snapshot : all) {
       std::set<NamePlace> found;
-      if (path && snapshot.is_whole) {
-        auto walked = co_await find_in_snapshot(snapshot.key, names_in_path(*path), &found);
+      if (path) {
+        auto walked = co_await find_in_snapshot(snapshot, names_in_path(*path), &found);
         if (!walked) co_return walked;
       }
       const Snapshots::Choice is_meant = std::bind_front(&Forgetter::goes_from_snapshot, this, std::move(found));
@@ -285,6 +298,7 @@ class Forgetter {
   std::set<NamePlace> places_;
   std::set<EventId> forgotten_, identities_;
   std::set<Digest256> live_contents_;
+  std::set<std::string> partial_;  // the names of snapshots
 };
 
 }  // namespace

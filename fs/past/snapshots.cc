@@ -22,6 +22,10 @@ ByteView value_in(const Row& row) {
   return is_gone ? ByteView() : ByteView(row.versions.front().value);
 }
 
+std::optional<DirectoryId> directory_below(const Entry& entry) {
+  return entry.type == FileType::kDirectory ? entry.directory_id : entry.body;
+}
+
 }  // namespace
 
 std::optional<std::pair<DirectoryId, PastVersion>> record_in_snapshot(ByteView sort_key, const Row& row) {
@@ -62,6 +66,7 @@ Task<Result<Unit>> Snapshots::put(Bytes partition, std::vector<RowChange> change
       some.push_back(std::move(changes.back()));
     auto done = co_await put_checked(client_, env_, kVolumeHome, partition, some, options);
     if (!done) co_return pass(std::move(done));
+    degraded_puts_ += done->degraded ? 1 : 0;
   }
   co_return Unit{};
 }
@@ -136,7 +141,7 @@ void Snapshots::take_row(Walk& walk, const NamePlace& place, const Row& row, con
   const auto view = view_of(row, place.second);
   for (auto shown : view.names) {
     auto& entry = shown.entry;
-    const auto below = entry.type == FileType::kDirectory ? entry.directory_id : entry.body;
+    const auto below = directory_below(entry);
     if (next != walk.above.end() && below != next->second) continue;
     const NamePlace name{place.first, shown.name};
     if (below && is_local(*below)) {
@@ -187,6 +192,7 @@ Task<Result<Snapshot>> Snapshots::create(Snapshot snapshot, settle::User maker) 
   Walk walk{snapshot, std::move(maker)};
   for (std::size_t i = 1; i < way.size(); ++i) walk.above[way[i - 1].place.first] = way[i].place.first;
   walk.left.push_back(way.front().place.first);
+  const auto degraded_before = degraded_puts_;
   auto done = co_await put_head(snapshot.key, pack(snapshot));
   while (done && !walk.left.empty()) {
     const auto id = walk.left.back();
@@ -202,11 +208,54 @@ Task<Result<Snapshot>> Snapshots::create(Snapshot snapshot, settle::User maker) 
   if (client_.format_level() < FormatLevel::kCopies) {
     head.local_count = 0;
     head.local_folders.clear();
+  } else {
+    head.is_at_quorum = !client_.roams() && degraded_puts_ == degraded_before;
   }
   if (done) done = co_await put_head(snapshot.key, pack(head));
   if (done) co_return walk.snapshot;
   (void)co_await remove(snapshot);  // if that fails too, the list shows it as unfinished
   co_return pass(std::move(done));
+}
+
+Task<Result<Unit>> Snapshots::read_through(const Snapshot& snapshot, bool with_roots) {
+  const BlockRange first_byte{0, 1};
+  std::set<DirectoryId> seen;
+  for (std::vector left(1, snapshot.way.front().place.first); !left.empty();) {
+    const auto id = left.back();
+    left.pop_back();
+    auto read = co_await folder(snapshot.key, id);
+    if (!read) co_return pass(std::move(read));
+    folders_.erase(snapshot.key + partition_key(id));
+    std::vector<BlockKey> roots;
+    for (const auto& [name, versions] : (*read)->rows()) {
+      if (name.empty()) continue;
+      for (const auto& [event, record] : versions) {
+        const auto below = directory_below(decode_entry(record.version.value).value_or(Entry{}));
+        if (below && seen.insert(*below).second) left.push_back(*below);
+        if (const auto& tree = record.version.tree; tree && tree->root != Digest256{} && with_roots)
+          roots.push_back({kVolumeHome, tree->file_id, 0, tree->root});
+      }
+    }
+    for (const auto& root : roots) {
+      auto got = co_await client_.get_range(root, first_byte);
+      if (!got) co_return pass(std::move(got));
+    }
+  }
+  co_return Unit{};
+}
+
+Task<Result<bool>> Snapshots::has_arrived(Snapshot snapshot, Parts parts) {
+  if (snapshot.is_at_quorum && !client_.roams()) {
+    const auto top = partition_key(snapshot.way.front().place.first);
+    const auto got = co_await client_.get(kVolumeHome, snapshot.key, top);
+    if (got && !got->degraded && got->row.is_live()) co_return true;
+  }
+  if (arrived_.contains({snapshot.key, parts})) co_return true;
+  auto read = co_await read_through(snapshot, parts == Parts::kRoots && !client_.roams());
+  if (read) arrived_.emplace(snapshot.key, parts);
+  if (read || read.error().code == Errc::kUnavailable || read.error().code == Errc::kCorrupt)
+    co_return read.has_value();
+  co_return pass(std::move(read));
 }
 
 Task<Result<std::uint64_t>> Snapshots::rewrite(Bytes key, Bytes prefix, Rewrite value_of) {

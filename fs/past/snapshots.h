@@ -38,10 +38,11 @@ struct Snapshot {
   /// The local folders that it leaves out and its maker could see: their number, and the paths of the first ones.
   std::uint64_t local_count = 0;
   std::vector<std::string> local_folders;
+  bool is_at_quorum = false;  // W owners had all of its rows before this one was put
   static constexpr int kFirstFields = 9;
   static auto fields(auto& v) {
     return std::tie(v.name, v.host, v.uid, v.time_ns, v.way, v.files, v.bytes, v.is_whole, v.key, v.local_count,
-                    v.local_folders);
+                    v.local_folders, v.is_at_quorum);
   }
 };
 
@@ -61,6 +62,11 @@ class Snapshots {
   /// Its figures leave out the folders that `maker` may not list.
   Task<Result<Snapshot>> create(Snapshot snapshot, settle::User maker);
   Task<Result<Unit>> remove(Snapshot snapshot);
+  /// kRoots: a near host must also reach the root of each tree of blocks, which is sent after its leaves.
+  enum class Parts : std::uint8_t { kRows, kRoots };
+  /// Whether this host can read all rows of a whole snapshot, whose head may have overtaken them. It may read all of
+  /// them, until it has found them once.
+  Task<Result<bool>> has_arrived(Snapshot snapshot, Parts parts);
   /// Makes gaps of the records that `is_meant` chooses, in all directories or in one. Returns their number.
   using Choice = std::function<bool(const DirectoryId& directory, const PastVersion& record)>;
   Task<Result<std::uint64_t>> forget(Bytes key, Choice is_meant, std::optional<DirectoryId> only);
@@ -83,10 +89,13 @@ class Snapshots {
   static void note_local(Walk& walk, const NamePlace& name);
   void take_row(Walk& walk, const NamePlace& place, const Row& row, const PartitionStat& stat);
   Task<Result<Unit>> take_directory(Walk& walk, DirectoryId id);
+  Task<Result<Unit>> read_through(const Snapshot& snapshot, bool with_roots);
 
   Client& client_;
   Env& env_;
   std::map<Bytes, std::pair<FolderPtr, std::int64_t>> folders_;  // each with the Env::mono_ms until which it counts
+  std::set<std::pair<Bytes, Parts>> arrived_;
+  std::uint64_t degraded_puts_ = 0;
 };
 
 }  // namespace kinfs::fs

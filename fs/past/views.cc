@@ -192,6 +192,8 @@ Task<Result<PastNodes>> PastViews::of_top(const PastNode& parent, const std::str
   }
   for (auto& task : tops) {
     auto node = co_await task;
+    // A snapshot that is on its way must not hide the others.
+    if (!node && node.error().code == Errc::kUnavailable && parent.kind == PastKind::kTimes && name.empty()) continue;
     if (!node) co_return pass(std::move(node));
     out.push_back(std::move(*node));
   }

@@ -140,7 +140,7 @@ int forget(const HistoryOptions& options) {
   if (!path) return give_up(path.error());
   std::uint64_t forgotten = 0;
   bool is_known = false, has_others = false, has_later_names = false;
-  std::set<std::string> away;
+  std::set<std::string> away, partial;
   // `kinfs local` has given a folder the second name before it removed the shared files.
   for (const auto& one : {*path, PastPath{path->mount, path->below.string() + ".kinfs-shared"}}) {
     settle::HistoryCall call;
@@ -160,6 +160,13 @@ int forget(const HistoryOptions& options) {
     has_others |= answer->told.has_others();
     has_later_names |= answer->told.has_later_names();
     away.insert(answer->told.unheard().begin(), answer->told.unheard().end());
+    partial.insert(answer->told.partial_snapshots().begin(), answer->told.partial_snapshots().end());
+  }
+  for (const auto& name : partial) {
+    complain(
+        fmt::format("the snapshot {} is not complete on this host, and may still have versions of {}; run this again "
+                    "when `kinfs snapshot list` shows it as complete, or remove it",
+                    pasteable(name), pasteable(options.path)));
   }
   if (!is_known && forgotten == 0 && !has_others) return has_no_past(options.path);
   fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n", forgotten,
@@ -172,7 +179,7 @@ int forget(const HistoryOptions& options) {
   for (const auto& host : away)
     fmt::print("{} is away. If it has edited these files meanwhile, run this again after its return.\n",
                printable(host));
-  if (!has_others) return kExitDone;
+  if (!has_others) return partial.empty() ? kExitDone : kExitAttention;
   return give_up({Errc::kAccess, "versions that belong to other users stay; their owners or root can forget them"});
 }
 

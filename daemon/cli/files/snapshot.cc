@@ -16,6 +16,7 @@ namespace {
 struct SnapshotAnswer {
   PastPath path;
   std::vector<fs::Snapshot> all;
+  std::set<std::string> partial;
 };
 
 Result<SnapshotAnswer> ask_snapshots(const SnapshotOptions& options, const std::string& socket,
@@ -34,6 +35,7 @@ Result<SnapshotAnswer> ask_snapshots(const SnapshotOptions& options, const std::
     return fail(answer.error().code, fmt::format("snapshot {} of {}: {}", pasteable(options.name),
                                                  pasteable(path->live().string()), answer.error().text));
   SnapshotAnswer out{*path};
+  out.partial.insert(answer->told.partial_snapshots().begin(), answer->told.partial_snapshots().end());
   for (const auto& bytes : answer->told.snapshots())
     out.all.push_back(fs::unpack<fs::Snapshot>(bytes).value_or(fs::Snapshot{}));
   return out;
@@ -50,8 +52,9 @@ std::vector<std::string> local_paths_of(const fs::Snapshot& one, const std::file
   return out;
 }
 
-std::string state_words_of(const fs::Snapshot& one) {
+std::string state_words_of(const fs::Snapshot& one, bool is_partial) {
   if (!one.is_whole) return "unfinished";
+  if (is_partial) return "incomplete: a part has not reached this host";
   if (one.local_count == 0 || one.local_count == fs::kUntold) return extent_of(one);
   return fmt::format("{}, without {} local folder{}", extent_of(one), one.local_count, one.local_count == 1 ? "" : "s");
 }
@@ -80,12 +83,14 @@ int create_snapshot(const SnapshotOptions& options, const std::string& socket) {
 int list_snapshots(const SnapshotOptions& options, const std::string& socket) {
   settle::HistoryCall call;
   call.set_lists_snapshots(true);
+  call.set_checks_snapshots(true);
   const auto found = ask_snapshots(options, socket, call);
   if (!found) return give_up(found.error());
   if (found->all.empty() && !options.json)
     fmt::print("There is no snapshot; `kinfs snapshot create NAME` makes one.\n");
   for (const auto& one : found->all) {
     const std::string path = path_along(found->path.mount, one.way);
+    const bool is_partial = found->partial.contains(one.name);
     const auto if_told = [](std::uint64_t value) { return value == fs::kUntold ? Json() : Json(value); };
     if (options.json) {
       print_json({{"name", one.name},
@@ -94,12 +99,12 @@ int list_snapshots(const SnapshotOptions& options, const std::string& socket) {
                   {"path", one.way.empty() ? Json() : Json(path)},
                   {"files", if_told(one.files)},
                   {"bytes", if_told(one.bytes)},
-                  {"complete", one.is_whole},
+                  {"complete", one.is_whole && !is_partial},
                   {"local_count", if_told(one.local_count)},
                   {"local_folders", local_paths_of(one, found->path.mount)}});
     } else {
       const auto what = one.way.empty() ? "a folder that you may not read"
-                                        : fmt::format("{} ({})", pasteable(path), state_words_of(one));
+                                        : fmt::format("{} ({})", pasteable(path), state_words_of(one, is_partial));
       fmt::print("{:<20}  {}  {:<12} {}\n", pasteable(one.name), fs::local_time(one.time_ns), printable(one.host),
                  what);
     }
