@@ -9,6 +9,7 @@
 #include "daemon/host/name_feed.h"
 #include "daemon/host/past/fork_log.h"
 #include "daemon/host/past/service.h"
+#include "daemon/host/past/snapshot_care.h"
 #include "daemon/host/rows_before.h"
 #include "daemon/host/seeding.h"
 #include "daemon/host/status/node_status.h"
@@ -83,6 +84,7 @@ void Host::add_services() {
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
   const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
   add<ForkLog>(store_, node_, std::bind_front(&PastService::way_to, &past));
+  add<SnapshotCare>(*history_, store_, client(), env);
   feed_ = &add<NameFeed>(store_, env);
   add<Seeding>(*this, node_);
   add<PatternAudit>(store_, *index_, env, node_.self());

@@ -134,7 +134,7 @@ Task<Result<Sight>> PastAccessCheck::sight_of(const PastNode& node) {
     co_return Sight::kContent;
   present_.expect(node.way.get());
   if (node.is_folder()) co_return co_await present_.of_directory(node.layers.front().id);
-  auto sight = co_await present_.of_file(node.source.row, node.source.version);
+  auto sight = co_await present_.of_file(node.source.row, node.source.version, node.snapshot);
   // The list of a file's versions tells no more than stat(2).
   if (node.kind == PastNode::Kind::kLine && sight == Sight::kName) sight = Sight::kContent;
   co_return sight;

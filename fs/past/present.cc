@@ -147,6 +147,7 @@ Task<Result<Unit>> PresentRights::end_in(Search* search, std::vector<DirectoryId
 /// An editor ends the body of a linked file when it saves under the last name. The file goes on there.
 Task<Result<Unit>> PresentRights::leave_body(Search* search, NamePlace last_name, std::int64_t least_ns) {
   auto folder = co_await reader_.folder(last_name.first, least_ns);
+  if (folder) folder = co_await reader_.snapshots().with_ends(search->snapshot, last_name, *folder);
   if (!folder) co_return pass(std::move(folder));
   held_.insert(*folder);
   const Traits* last = nullptr;
@@ -179,6 +180,8 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   const auto& file = search->file;
   const auto own = std::ranges::find(view.names, file.facts.self.event, [](const Shown& s) { return s.version.event; });
   const bool is_live = own != view.names.end();
+  if (!is_live) folder = co_await reader_.snapshots().with_ends(search->snapshot, search->row, *folder);
+  if (!folder) co_return pass(std::move(folder));
   const auto later = is_live ? std::vector<const PastVersion*>() : later_versions(*folder, search);
   const bool is_moved = !later.empty() && later.back()->fate == Fate::kMoved;
   auto next = is_moved ? later.back()->from : NamePlace();
@@ -210,10 +213,10 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   co_return co_await end_in(search, std::move(places));
 }
 
-Task<Result<Sight>> PresentRights::of_file(NamePlace row, Version version) {
+Task<Result<Sight>> PresentRights::of_file(NamePlace row, Version version, Bytes snapshot) {
   // The history in memory may lack the file's last steps.
   for (const bool is_fresh : {false, true}) {
-    Search search{row, {facts_of(version), decode_entry(version.value).value_or(Entry{})}};
+    Search search{row, {facts_of(version), decode_entry(version.value).value_or(Entry{})}, snapshot};
     for (int rows = 0; !search.is_done && rows < kMostRowsOfSearch; ++rows) {
       auto done = co_await step(&search, is_fresh ? asked_ns_ : 0);
       if (!done) co_return pass(std::move(done));

@@ -23,8 +23,8 @@ class PresentRights {
   /// Tells where directories were seen. Most are still there.
   void expect(const PastWay* way);
   Task<Result<Sight>> of_directory(DirectoryId id);
-  /// For the file that had `version` in `row`.
-  Task<Result<Sight>> of_file(NamePlace row, Version version);
+  /// For the file that had `version` in `row`. `snapshot` is the partition key of one that has it, or empty.
+  Task<Result<Sight>> of_file(NamePlace row, Version version, Bytes snapshot);
   /// Returns nullopt for a top directory, and if the parent is not known.
   Task<Result<std::optional<DirectoryId>>> parent_of(DirectoryId id);
 
@@ -39,6 +39,7 @@ class PresentRights {
   struct Search {
     NamePlace row;
     Traits file;                    // of the last version that was found
+    Bytes snapshot;
     Sight sight = Sight::kContent;  // by the files that ended on the way
     bool is_done = false;
   };

@@ -13,7 +13,7 @@ constexpr std::int64_t kSnapshotFolderKeptMs = 2000;
 constexpr std::size_t kMostLocalPathBytes = 32 << 10;
 
 Bytes key_in_snapshot(const DirectoryId& directory, const PastVersion& record) {
-  return (partition_key(directory) + record.name + '\0').append(bytes_view(file_id(record.version.event)));
+  return prefix_in_snapshot({directory, record.name}).append(bytes_view(file_id(record.version.event)));
 }
 
 /// A row is written once, and then forgotten or removed. So of two versions, either will do, and a removal wins.
@@ -34,6 +34,8 @@ std::optional<std::pair<DirectoryId, PastVersion>> record_in_snapshot(ByteView s
   if (!directory || !record) return std::nullopt;
   return std::pair(*directory, std::move(*record));
 }
+
+Bytes prefix_in_snapshot(const NamePlace& place) { return partition_key(place.first) + place.second + '\0'; }
 
 struct Snapshots::Walk {
   Snapshot snapshot;
@@ -283,10 +285,50 @@ Task<Result<Unit>> Snapshots::remove(Snapshot snapshot) {
     auto begun = co_await put_head(snapshot.key, pack(snapshot));
     if (!begun && begun.error().code != Errc::kNoSpace) co_return begun;  // a full disk still takes removals
   }
-  const Rewrite nothing = [](const Bytes&, const Row&) { return Bytes(); };
-  auto done = co_await rewrite(snapshot.key, Bytes(), nothing);
-  if (!done) co_return pass(std::move(done));
+  auto done = co_await remove_rows(snapshot.key);
+  if (!done) co_return done;
   co_return co_await put_head(snapshot.key, Bytes());
+}
+
+Task<Result<Unit>> Snapshots::remove_rows(Bytes key) {
+  const Rewrite nothing = [](const Bytes&, const Row&) { return Bytes(); };
+  auto done = co_await rewrite(key, Bytes(), nothing);
+  if (done) done = co_await rewrite(ends_of(key), Bytes(), nothing);
+  co_return done.map([](std::uint64_t) { return Unit{}; });
+}
+
+/// Hosts may have seen one version end in different ways. Each way gets a row, and readers join them.
+Task<Result<Unit>> Snapshots::put_ends(const Bytes& key, const Ends& ends) {
+  std::vector<RowChange> changes;
+  for (const auto& [place, record] : ends) {
+    auto at = key_in_snapshot(place.first, record);
+    at += {static_cast<char>(record.fate), static_cast<char>(record.has_unknown_end)};
+    changes.push_back(change_of(std::move(at), {}, pack(record)));
+  }
+  return put(ends_of(key), std::move(changes));
+}
+
+Task<Result<FolderPtr>> Snapshots::with_ends(Bytes key, NamePlace place, FolderPtr history) {
+  if (key.empty() || client_.format_level() < FormatLevel::kCopies) co_return history;
+  const auto partition = ends_of(key), prefix = prefix_in_snapshot(place);
+  auto out = std::make_shared<PastFolder>();
+  std::size_t count = 0;
+  for (auto from = prefix; from.starts_with(prefix);) {
+    const ScanLimit limit{.rows = count + 2};
+    auto page = co_await client_.scan(kVolumeHome, partition, from, limit);
+    if (!page) co_return pass(std::move(page));
+    for (const auto& [at, row] : page->rows) {
+      auto record = unpack<PastVersion>(value_in(row));
+      if (!record || !at.starts_with(prefix)) continue;
+      ++count;
+      record->snapshot = key;
+      if (record->was_in_row()) out->add_past(std::move(*record));
+    }
+    from = page->complete || page->rows.empty() ? Bytes() : page->rows.back().first + '\0';
+  }
+  if (count == 0 || count >= kMostEndsOfName) co_return history;
+  for (const auto& [event, record] : history->versions(place.second)) out->add_past(record);
+  co_return FolderPtr(out);
 }
 
 Task<Result<std::uint64_t>> Snapshots::forget(Bytes key, Choice is_meant, std::optional<DirectoryId> only) {

@@ -9,6 +9,11 @@
 // The directories above its folder have only their attributes, and the name that leads on. From
 // FormatLevel::kCopies on, a local folder has its name, which leads to a directory without records.
 //
+// Other users need the last rights and place of a file (present.h), also when the history has let them go. So from
+// FormatLevel::kCopies on, a second partition key has the snapshot's *ends*: the records by which its files have left
+// their rows since, without contents, under sort keys of the second form. A kTrace says that a file has come to a row.
+// Daemons put them (daemon/host/past/snapshot_care.h).
+//
 // Calls fail as those of Client do. Threading: inside the strand.
 #pragma once
 
@@ -23,6 +28,9 @@ namespace kinfs::fs {
 
 inline constexpr const char* kSnapshotsPartition = "snapshots";
 inline constexpr const char* kSnapshotPrefix = "snapshot/";  // of the partition key of each
+inline constexpr std::string_view kEndsPrefix = "ends/";     // comes before that key, for the snapshot's ends
+/// A name with so many ends gets no more, and none of them counts.
+inline constexpr std::size_t kMostEndsOfName = 512;
 
 /// Takes the place of the figures of another user's snapshot.
 inline constexpr std::uint64_t kUntold = UINT64_MAX;
@@ -49,6 +57,10 @@ struct Snapshot {
 /// Returns the directory and the record in a row of a snapshot's own partition; nullopt if it has none.
 std::optional<std::pair<DirectoryId, PastVersion>> record_in_snapshot(ByteView sort_key, const Row& row);
 
+/// Returns what the sort keys of all records of one row begin with.
+Bytes prefix_in_snapshot(const NamePlace& place);
+inline Bytes ends_of(ByteView snapshot) { return Bytes(kEndsPrefix).append(snapshot); }
+
 class Snapshots {
  public:
   Snapshots(Client& client, Env& env) : client_(client), env_(env) {}
@@ -62,6 +74,13 @@ class Snapshots {
   /// Its figures leave out the folders that `maker` may not list.
   Task<Result<Snapshot>> create(Snapshot snapshot, settle::User maker);
   Task<Result<Unit>> remove(Snapshot snapshot);
+  /// Removes the records and the ends of the snapshot with this partition key, but not its head.
+  Task<Result<Unit>> remove_rows(Bytes key);
+  using Ends = std::multimap<NamePlace, PastVersion>;
+  Task<Result<Unit>> put_ends(const Bytes& key, const Ends& ends);
+  /// Returns a folder with the versions that `history` has in one row, and with the snapshot's ends there. It may lack
+  /// the other rows. For an empty key it is `history`.
+  Task<Result<FolderPtr>> with_ends(Bytes key, NamePlace place, FolderPtr history);
   /// kRoots: a near host must also reach the root of each tree of blocks, which is sent after its leaves.
   enum class Parts : std::uint8_t { kRows, kRoots };
   /// Whether this host can read all rows of a whole snapshot, whose head may have overtaken them. It may read all of

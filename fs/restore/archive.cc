@@ -182,8 +182,14 @@ Task<Result<bool>> Archive::is_alive(const Thing& old, const DirectoryId& near) 
     auto read = co_await folder(place.first, kPresent);
     if (!read) co_return pass(std::move(read));
     if (has_live(place.first, **read, old.id())) co_return true;
+    read = co_await reader_.snapshots().with_ends(old.record->snapshot, place, *read);
+    if (!read) co_return pass(std::move(read));
     const auto& versions = (*read)->versions(place.second);
-    const auto is_of_file = [&](const auto& one) { return entry_in(one.second).file_id == old.id(); };
+    // A snapshot does not note the saves by which editors give a file other ids.
+    const auto is_of_file = [&](const auto& one) {
+      return old.record->snapshot.empty() ? entry_in(one.second).file_id == old.id()
+                                          : are_of_one_file(one.second, *old.record);
+    };
     if (std::ranges::none_of(versions, is_of_file)) continue;
     is_known = true;
     for (const auto& one : versions) {

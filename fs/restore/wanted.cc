@@ -252,6 +252,8 @@ Task<Result<Unit>> WantedFinder::take_path(Wanted& parent, const Way& way, const
 Task<Result<bool>> WantedFinder::has_later_rights(const Wanted& one) {
   if (one.is_directory() || acts_as(user_, one.entry.uid) || call_.is_for_copy()) co_return false;
   auto read = co_await archive_.folder(one.keeper(), kPresent);
+  const NamePlace row{one.keeper(), one.record->name};
+  if (read) read = co_await past_.reader().snapshots().with_ends(state_.snapshot, row, *read);
   if (!read) co_return pass(std::move(read));
   const auto* last = one.record;
   for (const auto& [event, record] : (*read)->versions(one.record->name)) {
@@ -275,6 +277,7 @@ Task<Result<Unit>> WantedFinder::judge(Wanted& one, bool is_listed) {
   PastNode node{PastNode::Kind::kFile, one.place.second, one.entry, state_.time_ns, {{home}}};
   node.source = {one.place.first, last_moment(*one.named, *one.record), {home, one.record->name}, one.record->version};
   node.way = above_;
+  node.snapshot = state_.snapshot;
   node.is_guarded =
       one.body && one.record->fate != Fate::kLive && one.record->version.hlc < (*read)->linked_at(one.named->version);
   if (one.is_directory()) {

@@ -74,7 +74,7 @@ int create_snapshot(const SnapshotOptions& options, const std::string& socket) {
   for (const auto& path : local_paths_of(one, made->path.mount))
     complain(fmt::format("note: the snapshot leaves out the local folder {}", pasteable(path)));
   if (const auto more = one.local_count - one.local_folders.size(); more > 0)
-    complain(fmt::format("note: it leaves out further local folders ({}); `kinfs local` lists them", more));
+    complain(fmt::format("note: it leaves out further local folders ({}); `kinfs local --list` shows them", more));
   fmt::print("The snapshot {0} has {2}. To go back to it, run: kinfs restore --at {0} {1}\n", pasteable(options.name),
              pasteable(made->path.live().string()), extent_of(one));
   return kExitDone;

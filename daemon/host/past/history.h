@@ -30,6 +30,9 @@ class History {
                                                 bool with_gaps = false);
   /// Drops some of what is forgotten, too old or beyond the room. Returns whether more is to be done at once.
   bool trim(std::int64_t wall_ns);
+  /// `call` gets each record that goes whole. If it returns false, an expired record waits for a later trim().
+  using BeforeDrop = std::function<bool(const fs::DirectoryId&, const fs::PastVersion&)>;
+  void before_drop(BeforeDrop call) { before_drop_ = std::move(call); }
   /// Returns the ids of the files whose blocks were released since the last call.
   std::set<Bytes> take_released() { return std::exchange(released_, {}); }
 
@@ -176,6 +179,7 @@ class History {
   std::uint64_t freed_bytes_ = 0;  // since freed_ns_: the disk may not show them yet
   std::int64_t freed_ns_ = 0;
   std::set<Bytes> released_;
+  BeforeDrop before_drop_;
 };
 
 }  // namespace kinfs::daemon

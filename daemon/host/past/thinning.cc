@@ -128,6 +128,7 @@ bool History::drop_oldest(std::int64_t now_ns) {
   if (!age || (!is_off() && !is_older(*age, now_ns - sums.limits.days * fs::kDayNs))) return false;
   const auto record = table_.version(age->place, age->stamp);
   if (record && !is_off() && is_still_needed(*age, *record)) return renew(*age, *record, now_ns).has_value();
+  if (record && before_drop_ && !before_drop_(age->place.first, *record)) return false;
   if (record && !is_off()) sums.known_since_ns = std::max(sums.known_since_ns, end_of(*record));
   freed_bytes_ += age->bytes();
   return drop(*age, record ? record->version.tree : std::nullopt, {}).has_value();
@@ -170,6 +171,7 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   if (record.drop_content()) {
     table_.leave_gap(age, tree, record, &batch);
   } else {
+    if (before_drop_) before_drop_(age.place.first, record);
     table_.drop(age, tree, &batch);
     if (auto& known_ns = table_.sums().known_since_ns; record.fate != fs::Fate::kOrphaned)
       known_ns = std::max(known_ns, end_of(record));

@@ -1,0 +1,174 @@
+#include "daemon/host/past/snapshot_care.h"
+
+#include <algorithm>
+
+#include "fs/format/keys.h"
+#include "fs/format/links.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kMostWaitingEnds = 100'000;
+constexpr std::size_t kEndLookupsAtOnce = 512;
+constexpr std::int64_t kOthersEndDelayMs = 2000;  // the host that has made the change goes first
+constexpr std::int64_t kEndsRetryMs = 10'000;
+
+fs::Entry entry_of_end(const fs::PastVersion& record) {
+  return fs::decode_entry(record.is_gap() ? record.stub : record.version.value).value_or(fs::Entry{});
+}
+
+/// Returns the record without its content; nullopt for a directory, whose own rows keep its last rights and place.
+std::optional<fs::PastVersion> as_end(fs::PastVersion record) {
+  if (record.name.empty() || !record.was_in_row()) return std::nullopt;
+  if (!record.is_gap() && !record.drop_content() && !fs::is_pointer(record.version)) return std::nullopt;
+  return record;
+}
+
+bool is_removed_head(const Row& row) { return std::ranges::any_of(row.versions, &Version::tombstone); }
+
+}  // namespace
+
+SnapshotCare::SnapshotCare(History& history, const Reader& store, Client& client, fs::Env& env)
+    : history_(history), store_(store), client_(client), env_(env) {
+  for (Bytes from;;) {
+    const auto page = store.scan(kVolumeHome, fs::kSnapshotsPartition, from, {}).value_or(RowPage{});
+    for (const auto& [key, row] : page.rows) note_head(key, row);
+    if (page.complete) break;
+    from = page.rows.back().first + '\0';
+  }
+  history.before_drop(std::bind_front(&SnapshotCare::take_dropped, this));
+}
+
+void SnapshotCare::note_head(const Bytes& key, const Row& row) {
+  keys_.erase(key);
+  if (row.is_live() && !is_removed_head(row)) keys_.insert(key);
+}
+
+void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& after) {
+  if (!takes_ends() || !before.is_live() || ends_.size() >= kMostWaitingEnds) return;
+  const auto directory = fs::directory_of(key.partition_key);
+  const std::string name(fs::name_of(key.sort_key));
+  if (!directory || name.empty() || (name.front() == '/' && name != fs::kBodyName)) return;
+  const bool is_own = std::ranges::count(after.versions, client_.host(), &Version::host) > 0;
+  for (auto& one : departures({*directory, name}, before, after, env_.wall_ns())) {
+    const auto record = as_end(std::move(one.record));
+    if (!record) continue;
+    // After a write in place, readers know the file by the same traits as before.
+    const auto goes_on = [id = entry_of_end(*record).file_id](const Version& next) {
+      return !next.tombstone && fs::decode_entry(next.value).value_or(fs::Entry{}).file_id == id;
+    };
+    if (record->fate != fs::Fate::kReplaced || std::ranges::none_of(after.versions, goes_on))
+      unsaved_.push_back({*directory, *record, env_.mono_ms() + (is_own ? 0 : kOthersEndDelayMs)});
+  }
+}
+
+void SnapshotCare::saved(const Batch& batch) {
+  for (auto& end : std::exchange(unsaved_, {})) ends_.push_back(std::move(end));
+  for (const auto& [key, row] : batch.rows) {
+    if (key.volume != kVolumeHome) continue;
+    if (key.partition_key == fs::kSnapshotsPartition) note_head(key.sort_key, row);
+    ByteView partition = key.partition_key;
+    if (partition.starts_with(fs::kEndsPrefix)) partition.remove_prefix(fs::kEndsPrefix.size());
+    if (!partition.starts_with(fs::kSnapshotPrefix) || !row.is_live()) continue;
+    const RowKey head{kVolumeHome, fs::kSnapshotsPartition, Bytes(partition)};
+    if (!keys_.contains(head.sort_key) && is_removed_head(store_.get(head).value_or(Row{})))
+      strayed_.insert(head.sort_key);
+  }
+}
+
+bool SnapshotCare::take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record) {
+  if (!takes_ends()) return true;
+  if (ends_.size() >= kMostWaitingEnds / 2) return retry_ms_ != 0;  // a full disk may need the history's room first
+  if (auto end = as_end(record)) ends_.push_back({directory, std::move(*end)});
+  return true;
+}
+
+std::vector<fs::PastVersion> SnapshotCare::known_at(const Bytes& key, const fs::NamePlace& place,
+                                                    const fs::Snapshots::Ends& unput) const {
+  std::vector<fs::PastVersion> out;
+  const auto prefix = fs::prefix_in_snapshot(place);
+  for (const auto& partition : {key, fs::ends_of(key)}) {
+    for (auto from = prefix; from.starts_with(prefix);) {
+      const auto page = store_.scan(kVolumeHome, partition, from, {.rows = out.size() + 1}).value_or(RowPage{});
+      for (const auto& [at, row] : page.rows) {
+        if (auto found = at.starts_with(prefix) ? fs::record_in_snapshot(at, row) : std::nullopt)
+          out.push_back(std::move(found->second));
+      }
+      from = page.complete ? Bytes() : page.rows.back().first + '\0';
+    }
+  }
+  for (auto [it, end] = unput.equal_range(place); it != end; ++it) out.push_back(it->second);
+  return out;
+}
+
+void SnapshotCare::choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) const {
+  const auto& record = end.record;
+  const fs::NamePlace place{end.directory, record.name};
+  const auto known = known_at(key, place, *unput);
+  const auto facts = fs::facts_of(record.version);
+  const auto entry = entry_of_end(record);
+  const auto way_of = [](const fs::PastVersion& one) {
+    return std::tie(one.version.event, one.fate, one.has_unknown_end);
+  };
+  const fs::PastVersion* last = nullptr;  // of this file
+  std::size_t ends = 0;
+  for (const auto& one : known) {
+    if (way_of(one) == way_of(record)) return;
+    ends += one.fate == fs::Fate::kLive ? 0 : 1;
+    const bool is_of_file = facts.is_same_file(fs::facts_of(one.version)) ||
+                            (entry.file_id != fs::FileId{} && entry.file_id == entry_of_end(one).file_id);
+    if (is_of_file && (last == nullptr || last->version.hlc <= one.version.hlc)) last = &one;
+  }
+  if (ends >= fs::kMostEndsOfName) return;
+  // Any name of a linked file may become its last one.
+  if (entry.body ? known_at(key, {*entry.body, fs::kBodyName}, *unput).empty() : last == nullptr) return;
+  // A save is news only if the file has got another identity, or goes on after an end.
+  if (!entry.body && record.fate == fs::Fate::kReplaced && facts.is_same_file(fs::facts_of(last->version))) {
+    const bool had_ended = last->fate == fs::Fate::kRemoved || last->fate == fs::Fate::kDiscarded;
+    if (!had_ended || record.version.hlc <= last->version.hlc) return;
+  }
+  unput->emplace(place, record);
+  if (record.fate != fs::Fate::kMoved || record.from.second.empty()) return;
+  auto trace = record;
+  trace.name = record.from.second;
+  trace.fate = fs::Fate::kTrace;
+  trace.from = place;
+  unput->emplace(record.from, std::move(trace));
+}
+
+Task<Result<Unit>> SnapshotCare::work() {
+  if (!strayed_.empty()) {
+    const auto key = strayed_.extract(strayed_.begin()).value();
+    auto done = co_await snapshots_.remove_rows(key);
+    if (!done) strayed_.insert(key);
+    co_return done;
+  }
+  const auto keys = keys_;
+  std::size_t count = 0;
+  while (count < ends_.size() && count * keys.size() < kEndLookupsAtOnce && ends_[count].due_ms <= env_.mono_ms())
+    ++count;
+  for (const auto& key : keys) {
+    fs::Snapshots::Ends chosen;
+    for (std::size_t i = 0; i < count; ++i) choose(key, ends_[i], &chosen);
+    auto done = co_await snapshots_.put_ends(key, chosen);
+    if (!done) co_return done;
+  }
+  ends_.erase(ends_.begin(), ends_.begin() + static_cast<std::ptrdiff_t>(count));
+  co_return Unit{};
+}
+
+bool SnapshotCare::is_due() const {
+  if (is_working_ || (ends_.empty() && strayed_.empty())) return false;
+  return env_.mono_ms() >= std::max(retry_ms_, strayed_.empty() ? ends_.front().due_ms : 0);
+}
+
+void SnapshotCare::tick() {
+  if (!is_due()) return;
+  is_working_ = true;
+  spawn(work(), [this](const Result<Unit>& done) {
+    is_working_ = false;
+    retry_ms_ = done ? 0 : env_.mono_ms() + kEndsRetryMs;
+  });
+}
+
+}  // namespace kinfs::daemon

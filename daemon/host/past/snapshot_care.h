@@ -1,0 +1,61 @@
+// Puts the ends of the files that snapshots have (fs/past/snapshots.h), and removes the rows that arrive for a snapshot
+// which has been removed.
+//
+// An end is taken from the change of its row, so it needs no history. It waits in memory, and the snapshot may arrive
+// later. So each host puts the ends that it finds missing, and looks once more when its history drops the record.
+// Without its end, a file is shown to its owner alone.
+//
+// Threading: the thread of the node.
+#pragma once
+
+#include <deque>
+
+#include "daemon/host/past/history.h"
+#include "daemon/host/service.h"
+#include "fs/past/snapshots.h"
+
+namespace kinfs::daemon {
+
+class SnapshotCare : public Service {
+ public:
+  /// All arguments must outlive it.
+  SnapshotCare(History& history, const Reader& store, Client& client, fs::Env& env);
+  ~SnapshotCare() override { history_.before_drop(nullptr); }
+
+  void saving(const Batch& /*batch*/) override { unsaved_.clear(); }
+  void changing(const RowKey& key, const Row& before, const Row& after) override;
+  void saved(const Batch& batch) override;
+  void tick() override;
+  bool idle() const override { return !is_due(); }
+
+ private:
+  struct End {
+    fs::DirectoryId directory{};
+    fs::PastVersion record;
+    std::int64_t due_ms = 0;
+  };
+  bool takes_ends() const { return !keys_.empty() && client_.format_level() >= FormatLevel::kCopies; }
+  bool is_due() const;
+  void note_head(const Bytes& key, const Row& row);
+  bool take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record);
+  /// Returns the records and ends that a snapshot has of one row, with those of `unput`.
+  std::vector<fs::PastVersion> known_at(const Bytes& key, const fs::NamePlace& place,
+                                        const fs::Snapshots::Ends& unput) const;
+  /// Adds `end` to `unput` if it tells the snapshot something new about one of its files.
+  void choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) const;
+  Task<Result<Unit>> work();
+
+  History& history_;
+  const Reader& store_;
+  Client& client_;
+  fs::Env& env_;
+  fs::Snapshots snapshots_{client_, env_};
+  std::set<Bytes> keys_;     // of the snapshots
+  std::set<Bytes> strayed_;  // of removed ones that have got rows
+  std::vector<End> unsaved_;
+  std::deque<End> ends_;
+  std::int64_t retry_ms_ = 0;  // 0 unless the last work has failed
+  bool is_working_ = false;
+};
+
+}  // namespace kinfs::daemon
