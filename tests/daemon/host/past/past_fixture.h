@@ -8,6 +8,7 @@
 
 #include "../../../fs/late_fixture.h"
 #include "daemon/host/past/history.h"
+#include "daemon/host/past/snapshot_care.h"
 #include "daemon/host/rows_before.h"
 #include "fs/past/control.h"
 #include "fs/past/times.h"
@@ -27,14 +28,17 @@ class HostsWithHistory : public LateEdits {
   /// Gives each history the rows that its host has now, and then lets time pass.
   void record(std::int64_t ms = 1000) {
     for (std::size_t host = 0; host < keepers_.size(); ++host) {
-      auto& [mount, disk, history] = keepers_[host];
+      auto& [mount, disk, history, care] = keepers_[host];
       Batch batch;
       for (const auto& [key, row] : cluster.rows(host)) {
         if (disk.get(key) != row) batch.rows.emplace_back(key, row);
       }
+      for (const auto& [key, row] : batch.rows) care.changing(key, disk.get(key).value(), row);
       const auto now_ns = mount.env.wall_ns();
       MUST(has_room ? history.apply(batch, daemon::rows_before(disk, batch), now_ns) : disk.apply(batch));
+      care.saved(batch);
       history.trim(now_ns);
+      care.tick();
     }
     later(ms);
   }
@@ -46,6 +50,10 @@ class HostsWithHistory : public LateEdits {
   }
   void reunite() {
     cluster.heal();
+    record();
+  }
+  void turn_histories_off() {
+    for (auto& one : keepers_) MUST(one.history.set_limits({.days = 0}));
     record();
   }
   static void set_clock(Mount& host, std::int64_t skew_ms) { host.client.skew_ms = host.env.skew_ms = skew_ms; }
@@ -97,6 +105,7 @@ class HostsWithHistory : public LateEdits {
     Mount& mount;
     LargeDisk disk{};
     daemon::History history{disk};
+    daemon::SnapshotCare care{history, disk, mount.client, mount.env};
   };
 
   Task<Result<Bytes>> ask(Bytes question) { co_return answer(unpack<PastQuestion>(question).value()); }

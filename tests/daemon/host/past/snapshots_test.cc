@@ -1,0 +1,173 @@
+// Snapshots that outlast the history, arrive in parts, or are damaged.
+#include "fs/past/requests.h"
+#include "fs/restore/restore.h"
+#include "fs/restore/wanted.h"
+#include "past_fixture.h"
+
+namespace kinfs::fs::test {
+namespace {
+
+class KeptSnapshots : public HostsWithHistory {
+ protected:
+  Snapshot snapshot_on(Mount& host, const std::string& name) {
+    Snapshots own(host.client, host.env);
+    auto out = cluster.wait(own.create({.name = name, .way = {{{root_directory(), ""}}}}, root_user())).value();
+    record();
+    return out;
+  }
+  /// Makes a snapshot on host c, of which the others get only the head.
+  Snapshot send_head_alone() {
+    cut(c);
+    auto out = snapshot_on(c, "trip");
+    const RowPut head{out.key, cluster.rows(2).at({kVolumeHome, kSnapshotsPartition, out.key})};
+    EXPECT_TRUE(cluster.wait(a.client.put(kVolumeHome, kSnapshotsPartition, {head}, {})));
+    record();
+    return out;
+  }
+  void let_daemons_work() {
+    for (int second = 0; second < 5; ++second) record();
+  }
+  std::ptrdiff_t live_rows_of(const Snapshot& snapshot) const {
+    return std::ranges::count_if(cluster.rows(0), [&](const auto& one) {
+      return one.first.partition_key.ends_with(snapshot.key) && one.second.is_live();
+    });
+  }
+  Contents partial_in(const settle::HistoryCall& call) {
+    const auto told = cluster.wait(answer_history_call(past, kPastBit, call, root_user())).value();
+    return {told.partial_snapshots().begin(), told.partial_snapshots().end()};
+  }
+  bool stranger_reads(const std::string& file) {
+    past.reader().refresh();
+    auto node = kPastBit;
+    for (const auto& name : names_in_path("at/kept/" + file))
+      node = cluster.wait(past.lookup(node, name, user(kStrangerUid))).value().attr.node;
+    return node != 0 && cluster.wait(past.check_reading(node, user(kStrangerUid))).has_value();
+  }
+  /// Restores all of the snapshot "kept", and returns the paths that are missing.
+  Contents missing_in_restore() {
+    Restores restores(a.fs, &past);
+    settle::RestoreCall call;
+    call.set_snapshot("kept");
+    Contents out;
+    do {
+      const auto told = cluster.wait(restores.answer(call, root_user())).value();
+      for (const auto& line : told.lines()) {
+        if (line.kind() == settle::RestoreLine::MISSING) out.insert(line.path());
+      }
+      call.set_plan(told.plan());
+    } while (call.plan() != 0);
+    return out;
+  }
+  /// Writes a sparse file whose tree has two levels, and whose last leaf is `end`.
+  void write_far(const std::string& path, const std::string& end) {
+    const auto file = a.create(path).value();
+    MUST(a.write_at(file, 0, "begin"));
+    MUST(a.write_at(file, 3 * kFanOut * kBlockBytes, end));
+    did(a.close(file));
+  }
+};
+
+TEST_F(KeptSnapshots, GetTheEndsThatCameBeforeThemWhenTheHistoryDropsThese) {
+  for (const auto* name : {"open", "closed"}) did(a.write(name, name));
+  cut(c);
+  did(chmod(a, "closed", 0600));
+  did(a.mv("open", "renamed"));
+  for (const auto* name : {"renamed", "closed"}) did(a.rm(name));
+  const auto kept = snapshot_on(c, "kept");
+  reunite();
+  turn_histories_off();
+  let_daemons_work();
+  EXPECT_TRUE(stranger_reads("open"));
+  EXPECT_FALSE(stranger_reads("closed"));
+  did(cluster.wait(past.reader().snapshots().remove(kept)));
+  EXPECT_EQ(live_rows_of(kept), 0);
+}
+
+TEST_F(KeptSnapshots, GrowNeitherBySavesNorByLaterFiles) {
+  did(a.write("f", "first"));
+  const auto kept = snapshot_on(a, "kept");
+  const auto rows = live_rows_of(kept);
+  did(a.write("f", "in place"));
+  did(a.write("new", "by rename"));
+  did(a.mv("new", "f"));
+  turn_histories_off();
+  let_daemons_work();
+  EXPECT_EQ(live_rows_of(kept), rows);
+  EXPECT_TRUE(stranger_reads("f"));
+}
+
+TEST_F(KeptSnapshots, GetNoEndsBelowTheirFormatLevel) {
+  cluster.level = FormatLevel::kWriters;
+  did(a.write("f", "first"));
+  const auto kept = snapshot_on(a, "kept");
+  const auto rows = live_rows_of(kept);
+  did(a.rm("f"));
+  let_daemons_work();
+  EXPECT_EQ(live_rows_of(kept), rows);
+}
+
+TEST_F(KeptSnapshots, ArePartialUntilTheirRowsArriveAndStopNoForgetting) {
+  did(a.write("key", "secret"));
+  did(a.write("report", "text"));
+  send_head_alone();
+  snapshot_on(a, "nightly");
+  did(a.rm("key"));
+  settle::HistoryCall listing, forgetting;
+  listing.set_lists_snapshots(true);
+  listing.set_checks_snapshots(true);
+  forgetting.set_forgets(true);
+  forgetting.set_path("key");
+  EXPECT_EQ(partial_in(listing), Contents{"trip"});
+  EXPECT_EQ(partial_in(forgetting), Contents{"trip"});
+  EXPECT_EQ(found_in("at"), Contents{"text"});
+  reunite();
+  EXPECT_EQ(partial_in(listing), Contents{});
+  EXPECT_EQ(partial_in(forgetting), Contents{});
+  EXPECT_EQ(found_in("at/trip"), Contents{"text"});
+}
+
+TEST_F(KeptSnapshots, LoseTheRowsThatArriveAfterTheirRemoval) {
+  did(a.write("key", "secret"));
+  const auto trip = send_head_alone();
+  did(cluster.wait(past.reader().snapshots().remove(trip)));
+  cluster.heal();
+  ASSERT_GT(live_rows_of(trip), 0);
+  let_daemons_work();
+  EXPECT_EQ(live_rows_of(trip), 0);
+}
+
+TEST_F(KeptSnapshots, BringBackNoFileThatLacksALeaf) {
+  write_far("replaced", "lost");
+  write_far("removed", "lost");
+  write_far("sound", "kept");
+  snapshot_on(a, "kept");
+  did(a.write("replaced", "new"));
+  did(a.rm("removed"));
+  ASSERT_EQ(std::erase_if(cluster.blocks, [](const auto& block) { return *block.second == "lost"; }), 2U);
+  for (const bool roams : {false, true}) {  // a laptop reads them only after it has made the plan
+    did(a.rm("sound"));
+    a.client.is_roaming = roams;
+    EXPECT_EQ(missing_in_restore(), (Contents{"removed", "replaced"}));
+    a.client.is_roaming = false;
+    agree({"replaced", "sound"});
+    everywhere("replaced", "new");
+  }
+}
+
+TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
+  constexpr std::size_t kLevels = 100'000;
+  Wanted top;
+  auto way = std::make_shared<const PastWay>();
+  const std::weak_ptr first = way;
+  auto* last = &top;
+  for (std::size_t level = 1; level < kLevels; ++level) {
+    last = &last->children["d"];
+    way = std::make_shared<PastWay>(PastWay{.above = way});
+  }
+  EXPECT_EQ(names_from(top).size(), kLevels);
+  way.reset();
+  EXPECT_TRUE(first.expired());
+}
+
+}  // namespace
+}  // namespace kinfs::fs::test
