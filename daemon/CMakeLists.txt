@@ -17,13 +17,16 @@ target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/att
                host/status/levels.cc host/status/node_status.cc)
 target_sources(kinfs_host PRIVATE host/past/fork_log.cc)
 target_sources(kinfs_host PRIVATE host/tree/folder_trail.cc host/tree/pattern_audit.cc)
+target_sources(kinfs_host PRIVATE host/copies/census.cc host/copies/count.cc host/copies/damage_log.cc
+               host/copies/file_paths.cc host/copies/holdings.cc host/copies/name_walk.cc host/copies/report.cc
+               host/copies/service.cc host/copies/store_size.cc host/copies/watch.cc host/copies/words.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog)
 
 add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server.cc serve/local_node.cc
             serve/loop_platform.cc host/tree/pin_keeper.cc base/config.cc
-            base/exit_code.cc host/tree/held_blocks.cc join/invitations.cc join/key_file.cc serve/rebuild.cc
+            base/exit_code.cc join/invitations.cc join/key_file.cc serve/rebuild.cc
             serve/notify.cc host/tree/pins.cc join/reception.cc serve/run_file.cc serve/host_log.cc
             base/numbers.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})

@@ -132,6 +132,10 @@ enum class PlantedBug : std::uint32_t {
   kTrustDelta,            // a host confirms a delta whose base it lacks
   kCheckpointNoWork,      // a checkpoint leaves out the files that the reclaimer has yet to look at
   kSkipRowIndex,          // saves do not reach the index of rows
+  kCountDamaged,          // a block that is known to be damaged counts as a copy
+  kCountRootsAlone,       // a host with the root of a file counts as having the file
+  kCountOnAbsent,         // the last word of an absent host justifies giving up a copy
+  kKeepLossQuiet,         // a host tells no other one of the lost files that it has found
   kCountByClock,          // the counters of an old disk go by the clock, and do not leap
   kDateByClock,           // a host makes no undated dots after its start
   kGiveNoDates,           // undated dots never get a date

@@ -12,6 +12,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kHostKeepsChanges: return "host_keeps_changes";
     case kHostFull: return "host_full";
     case kHostIncomplete: return "host_incomplete";
+    case kHostLacksCopies: return "host_lacks_copies";
     case kBanUnheard: return "ban_unheard";
     case kBanUnenforced: return "ban_unenforced";
     case kFork: return "fork";
@@ -35,6 +36,8 @@ std::string_view name_of(Problem::Kind kind) {
     case kPaused: return "paused";
     case kHttp: return "http";
     case kLocalPattern: return "local_pattern";
+    case kLacksCopies: return "lacks_copies";
+    case kUnreachableFiles: return "unreachable_files";
     case kLostFiles: return "lost_files";
     case kMount: return "mount";
     case kFilesOutside: return "files_outside";

@@ -17,6 +17,7 @@ struct Problem {
     kHostKeepsChanges,
     kHostFull,
     kHostIncomplete,
+    kHostLacksCopies,
     kBanUnheard,
     kBanUnenforced,
     kFork,  // the subject may be this host too
@@ -43,6 +44,8 @@ struct Problem {
     kPaused,
     kHttp,
     kLocalPattern,
+    kLacksCopies,
+    kUnreachableFiles,
     kLostFiles,
     // The subject is a path.
     kMount,

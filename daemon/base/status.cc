@@ -13,6 +13,8 @@ void Status::add_own(Problem::Kind kind, std::string_view predicate, std::string
 }
 
 void Status::hide_paths() {
+  if (lost_files) lost_files->clear();
+  if (copies) copies->unreachable_files.clear();
   if (forks) std::ranges::for_each(*forks, [](Fork& fork) { fork.path = "(hidden)"; });
   patterns.reset();
   withheld_paths.clear();

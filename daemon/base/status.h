@@ -150,6 +150,17 @@ struct Status {
     std::vector<LostPart> lost_parts;
     std::uint64_t beyond_repair = 0;
   };
+  struct Copies {
+    struct Local {
+      std::uint64_t files = 0, bytes = 0;
+      bool counting = false;
+    };
+    bool counting = false, at_least = false;
+    std::uint64_t lost = 0, unreachable = 0, lacked_here = 0;
+    std::vector<std::string> unreachable_files;
+    Names not_counted;
+    Local local;
+  };
   struct Database {
     std::string damage;
     std::uint64_t incomplete = 0, partitions = 0;
@@ -220,6 +231,8 @@ struct Status {
   Clocks clocks;
 
   // These are nullopt if the host lacks the service, or its release lacks the feature.
+  std::optional<Copies> copies;
+  std::optional<std::vector<std::string>> lost_files;
   std::optional<History> history;
   std::optional<std::vector<Fork>> forks;
   std::optional<Format> format;
@@ -229,7 +242,7 @@ struct Status {
 
   // These are nullopt until a command has looked, with the rights of its user.
   std::optional<std::uint64_t> conflicts;
-  std::optional<std::vector<std::string>> lost_files, gone_pins, notices;
+  std::optional<std::vector<std::string>> gone_pins, notices;
   std::optional<std::vector<Mount>> mounts;
   std::optional<std::vector<Instance>> instances;
 };

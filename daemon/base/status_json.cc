@@ -286,6 +286,23 @@ void list_fields(JsonFields& f, Status::Scrub& v) {
   f("beyond_repair", v.beyond_repair);
 }
 
+void list_fields(JsonFields& f, Status::Copies::Local& v) {
+  f("files", v.files);
+  f("bytes", v.bytes);
+  f("counting", v.counting);
+}
+
+void list_fields(JsonFields& f, Status::Copies& v) {
+  f("counting", v.counting);
+  f("at_least", v.at_least);
+  f("lost", v.lost);
+  f("unreachable", v.unreachable);
+  f("lacked_here", v.lacked_here);
+  f("unreachable_files", v.unreachable_files);
+  f("not_counted", v.not_counted);
+  f("local", v.local);
+}
+
 void list_fields(JsonFields& f, Status::Database& v) {
   f("damage", v.damage);
   f("incomplete", v.incomplete);
@@ -364,6 +381,7 @@ void list_fields(JsonFields& f, Status& v) {
   f("clocks", v.clocks);
   f.if_set("patterns", v.patterns);
   f("uptime_s", v.uptime_s);
+  f.if_set("copies", v.copies);
   f.if_set("lost_files", v.lost_files);
   f.if_set("mounts", v.mounts);
   f.if_set("gone_pins", v.gone_pins);

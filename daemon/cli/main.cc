@@ -41,6 +41,7 @@
 #include "daemon/cli/setup/reset.h"
 #include "daemon/cli/setup/setup.h"
 #include "daemon/cli/setup/umount.h"
+#include "daemon/cli/state/copies.h"
 #include "daemon/cli/state/scrub.h"
 #include "daemon/cli/state/status.h"
 #include "daemon/cli/state/sync.h"
@@ -63,6 +64,7 @@ struct Words {
   LocalOptions local;
   RingOptions ring;
   WalkOptions walk;
+  CopiesOptions copies;
   DiffOptions diff;
   HistoryOptions history;
   RestoreOptions restore;
@@ -362,6 +364,14 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   auto* scrubs =
       app.add_subcommand("scrub", "check this host's data, and repair it; exit 1 when something was damaged");
   scrubs->callback([&] { run = [&] { return scrub(w.scrub); }; });
+  auto* count = app.add_subcommand("copies", "count the copies of files; exit 1 when files are at risk");
+  count->add_option("PATH", w.walk.path, "a file or folder in a mount; without it, all volumes");
+  count->add_option("--without", w.copies.without, "say what the loss of this host would cost; may be repeated")
+      ->type_name("HOST")
+      ->allow_extra_args(false);
+  count->add_flag("--all", w.copies.all, "name each file, not only those at risk");
+  count->add_flag("--json", w.walk.json, "print one JSON object");
+  count->callback([&] { run = [&] { return copies(w.walk, w.copies); }; });
 }
 
 void add_conflicts(CLI::App& app, Words& w, Run& run) {

@@ -16,11 +16,20 @@
 
 namespace kinfs::daemon {
 
+/// The work that the watch over copies has left (copies/watch.h).
+struct WatchState {
+  cluster::UpkeepState::Files files;  // by tree_ref_prefix()
+  std::uint64_t duty = 0;             // a digest of the partitions that the host owns
+  static auto fields(auto& v) { return std::tie(v.files, v.duty); }
+};
+
 struct Checkpoint {
   cluster::UpkeepState upkeep;
   bool is_mended = false;  // the menders had nothing to look at
   std::uint64_t boot = 0;  // NodeMeta::boot of its run; an older release does not drop it, but counts its own start
-  static auto fields(auto& v) { return std::tie(v.upkeep, v.is_mended, v.boot); }
+  WatchState copies = {};
+  static constexpr int kFirstFields = 3;
+  static auto fields(auto& v) { return std::tie(v.upkeep, v.is_mended, v.boot, v.copies); }
 
   /// Call it before the node starts. Returns nullopt if the store has no checkpoint that still holds.
   static std::optional<Checkpoint> read(const Store& store);

@@ -6,6 +6,7 @@
 
 #include "cluster/core/planted_bug.h"
 #include "daemon/host/checkpoint.h"
+#include "daemon/host/copies/service.h"
 #include "daemon/host/name_feed.h"
 #include "daemon/host/past/fork_log.h"
 #include "daemon/host/past/service.h"
@@ -42,10 +43,13 @@ Host::Host(HostConfig config, Store& store, Platform& platform)
     : config_(std::move(config)),
       store_(store),
       platform_(platform),
-      node_(config_.node, store, config_.seed),
+      damage_(std::make_unique<DamageLog>(store)),
+      node_(config_.node, *damage_, config_.seed),
       index_(config_.services != HostConfig::Services::kNone ? std::make_unique<RowIndex>(store) : nullptr),
       history_(config_.services == HostConfig::Services::kAll ? std::make_unique<History>(store) : nullptr),
-      runner_(node_, store, platform, {std::bind_front(&Host::apply, this), std::bind_front(&Host::answer, this)}) {}
+      runner_(node_, store, platform,
+              {std::bind_front(&Host::apply, this), std::bind_front(&Host::answer, this),
+               std::bind_front(&Host::block_saved, this)}) {}
 
 Host::~Host() {
   while (!services_.empty()) services_.pop_back();
@@ -55,7 +59,7 @@ Result<void> Host::start() {
   const auto last = Checkpoint::read(store_);
   if (last) node_.resume(last->upkeep);
   if (auto started = runner_.start(); !started) return started;
-  add_services();
+  add_services(last.value_or(Checkpoint()));
   if (menders_ != nullptr && !(last && last->is_mended && index_->is_built())) menders_->look_through();
   add<CheckpointWriter>(store_, platform_, std::bind_front(&Host::checkpoint, this));
   return {};
@@ -63,12 +67,14 @@ Result<void> Host::start() {
 
 Checkpoint Host::checkpoint() {
   if (history_) pass_on_released(*history_, node_);
-  return {node_.upkeep_state(), menders_ != nullptr && menders_->idle() && !index_->has_gaps()};
+  if (menders_ == nullptr) return {node_.upkeep_state()};
+  return {
+      .upkeep = node_.upkeep_state(), .is_mended = menders_->idle() && !index_->has_gaps(), .copies = copies_->state()};
 }
 
 Client& Host::client() { return *menders_; }
 
-void Host::add_services() {
+void Host::add_services(const Checkpoint& last) {
   auto& env = platform_.env();
   const auto send = [this](NodeId to, std::uint64_t id, std::uint32_t ttl_ms, const cluster::AdminRequest& command) {
     platform_.send(node_.message_to(to, id, ttl_ms, cluster::Forward{command}));
@@ -79,6 +85,8 @@ void Host::add_services() {
   peers_ = &add<PeerCalls>(node_.hlc().value >> 12, now_ms, send);
   if (config_.services == HostConfig::Services::kNone) return;
   menders_ = &add<TreeCare>(*this, *index_, env, config_.client, config_.name, config_.node.bug);
+  copies_ = &add<CopyService>(
+      CopyService::Parts{node_, store_, *damage_, *index_, *peers_, client(), env, config_.node.bug}, last.copies);
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
@@ -166,6 +174,10 @@ Result<void> Host::apply(Batch& batch) {
   return {};
 }
 
+void Host::block_saved(const BlockKey& key) {
+  if (copies_ != nullptr) copies_->block_saved(key);
+}
+
 void Host::request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
   if (is_closed_) return reply(no_answer());
   const auto number = ++last_number_;
@@ -231,6 +243,11 @@ Status Host::status() const {
   for (const auto& one : services_) one.service->report(out);
   std::ranges::stable_sort(out.problems, is_listed_before);
   return out;
+}
+
+Status Host::fresh_status() {
+  if (copies_ != nullptr && !is_stopping_) copies_->refresh();
+  return status();
 }
 
 bool Host::idle() const {

@@ -24,6 +24,8 @@ namespace kinfs::daemon {
 
 struct Checkpoint;
 class ConflictCare;
+class CopyService;
+class DamageLog;
 class History;
 class NameFeed;
 class RowIndex;
@@ -86,15 +88,18 @@ class Host final : public NodeAccess {
   void request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) override;
   /// See Platform::compute(). Fails with kTimeout if the host is closed first.
   Task<Result<Bytes>> compute(Platform::Work work);
-  /// These five need start(). client() needs the menders, and the last three need all services.
+  /// These need start(). client() and copies() need the menders, and those after them need all services.
   PeerCalls& peers() { return *peers_; }
   Client& client();
+  CopyService& copies() { return *copies_; }
   const ConflictCare& conflicts() const { return *conflicts_; }
   History& history() { return *history_; }
   NameFeed& feed() { return *feed_; }
 
   /// Gathers the reports of the node and all services. Has no effects, so a node at rest may take a dead host for up.
   Status status() const;
+  /// The same after a look at the copies of the latest changes. It is an input: the host may call others.
+  Status fresh_status();
   /// Whether no service has work to do.
   bool idle() const;
 
@@ -107,7 +112,8 @@ class Host final : public NodeAccess {
     Reply reply;
     std::int64_t until_ms = 0;
   };
-  void add_services();
+  void add_services(const Checkpoint& last);
+  void block_saved(const BlockKey& key);
   Checkpoint checkpoint();
   Service& adopt(std::unique_ptr<Service> service);
   /// Returns the row of an AdminRequest; null if there is none.
@@ -122,6 +128,7 @@ class Host final : public NodeAccess {
   const HostConfig config_;
   Store& store_;
   Platform& platform_;
+  const std::unique_ptr<DamageLog> damage_;
   cluster::Node node_;
   std::unique_ptr<RowIndex> index_;   // null with Services::kNone
   std::unique_ptr<History> history_;  // null without Services::kAll
@@ -130,6 +137,7 @@ class Host final : public NodeAccess {
   std::map<std::string_view, Command> commands_;
   PeerCalls* peers_ = nullptr;
   TreeCare* menders_ = nullptr;
+  CopyService* copies_ = nullptr;
   ConflictCare* conflicts_ = nullptr;
   NameFeed* feed_ = nullptr;
   FreshAnswers fresh_answers_;

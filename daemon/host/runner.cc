@@ -32,6 +32,7 @@ std::vector<SaveFailure> carry_out(std::vector<cluster::Effect> effects, Store& 
       saved = outputs.apply(save->batch);
     } else if (auto* block = std::get_if<cluster::SaveBlock>(&effect.what)) {
       saved = store.put_either(block->key, block->bytes, block->patch, block->put_at, block->checksum);
+      if (saved) outputs.block_saved(block->key);
     } else if (auto* sync = std::get_if<cluster::Sync>(&effect.what)) {
       platform.sync(sync->token);
     } else if (auto* send = std::get_if<cluster::Send>(&effect.what)) {

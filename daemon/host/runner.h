@@ -29,6 +29,7 @@ struct Outputs {
   /// Applies a batch to the store, and may add to it.
   std::function<Result<void>(Batch&)> apply;
   std::function<void(std::uint64_t client, cluster::Answer answer)> reply;
+  std::function<void(const BlockKey&)> block_saved = [](const BlockKey&) {};
 };
 
 /// Saves that failed since start. Those for want of room end by themselves when there is room again.

@@ -11,7 +11,6 @@
 #include "cluster/net/introduction.h"
 #include "daemon/base/status_json.h"
 #include "daemon/host/status/node_status.h"
-#include "daemon/host/tree/held_blocks.h"
 #include "daemon/serve/loop_platform.h"
 #include "fs/settle/finder.h"
 #include "storage/base/hashed_bytes.h"
@@ -98,12 +97,12 @@ void IdentityPool::give_back(const EventId& event, Use use) {
   if (use == Use::kUnknown) slots_.erase(it);
 }
 
-Admin::Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
+Admin::Admin(const Config& config, cluster::Node& node, const Holdings& holdings, Pins& pins, PinKeeper& pin_keeper,
              CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status,
              Reception::Invite invite, Reception* reception)
     : config_(config),
       node_(node),
-      store_(store),
+      holdings_(holdings),
       pins_(pins),
       pin_keeper_(pin_keeper),
       transport_(std::move(transport)),
@@ -278,15 +277,15 @@ Result<std::string> Admin::has_blocks(const std::vector<std::string>& arguments)
   const Error wrong{Errc::kInvalid, "has-blocks takes the id of a file, a level, an index and a hash"};
   if (arguments.size() != 4) return tl::unexpected(wrong);
   const auto file_id = from_hex(arguments[0]), hash = from_hex(arguments[3]);
-  Subtree subtree;
+  FilePart subtree{file_id.value_or(Bytes())};
   const bool good = file_id && hash && hash->size() == subtree.hash.size() &&
                     parse_number(arguments[1], subtree.level) && subtree.level <= BlockTree::kMostLevels &&
                     parse_number(arguments[2], subtree.index);
   if (!good) return tl::unexpected(wrong);
   std::copy(hash->begin(), hash->end(), subtree.hash.begin());
-  const auto found = look_for_blocks(node_, store_, *file_id, subtree);
+  const auto found = holdings_.rest_of(subtree);
   Json left = Json::array();
-  for (const auto& below : found.value_or(std::vector<Subtree>())) {
+  for (const auto& below : found.value_or(std::vector<FilePart>())) {
     left.push_back(
         {arguments[0], std::to_string(below.level), std::to_string(below.index), to_hex(bytes_view(below.hash))});
   }

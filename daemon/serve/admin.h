@@ -18,7 +18,7 @@
 //   catch-up [SINCE]          {since, left[], obstacle{host,error}}: see Node::catch_up. SINCE is the `since` of the
 //                             first answer; without it, now
 //   has-blocks FILE LEVEL INDEX HASH
-//                             {has, left[]}: see held_blocks.h; FILE and HASH are hexadecimal. This host has the whole
+//                             {has, left[]}: see holdings.h; FILE and HASH are hexadecimal. This host has the whole
 //                             subtree if `has` is true here, and for each list of arguments in `left`
 //   invite SECONDS            {word, expires}: an invitation code, valid for so long
 //   dial-guest ID ADDRESS     {}: see Reception::dial
@@ -43,6 +43,7 @@
 #include "cluster/core/node.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
+#include "daemon/host/copies/holdings.h"
 #include "daemon/host/tree/pin_keeper.h"
 #include "daemon/host/tree/pins.h"
 #include "daemon/join/reception.h"
@@ -109,7 +110,7 @@ struct CutSwitch {
 class Admin : public Service {
  public:
   /// `reception` is null where the configuration lists the hosts.
-  Admin(const Config& config, cluster::Node& node, const Store& store, Pins& pins, PinKeeper& pin_keeper,
+  Admin(const Config& config, cluster::Node& node, const Holdings& holdings, Pins& pins, PinKeeper& pin_keeper,
         CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status,
         Reception::Invite invite, Reception* reception = nullptr);
 
@@ -144,7 +145,7 @@ class Admin : public Service {
 
   const Config& config_;
   cluster::Node& node_;
-  const Store& store_;
+  const Holdings& holdings_;
   Pins& pins_;
   PinKeeper& pin_keeper_;
   CutSwitch transport_;

@@ -25,6 +25,7 @@
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/find/peer_finder.h"
+#include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
 #include "daemon/host/status/levels.h"
 #include "daemon/host/tree/conflict_care.h"
@@ -272,13 +273,13 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   }
   enforce_bans();
   host->add<Admin>(
-      config, *node, *store, *pins, *pin_keeper,
+      config, *node, host->copies().holdings(), *pins, *pin_keeper,
       CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
                 [this]() -> const std::set<NodeId>& { return transport->cut(); },
                 [this]() -> const cluster::TransportCounters& { return transport->counters(); },
                 [this]() -> const cluster::UnixServerCounters& { return transport->client_counters(); },
                 [this]() -> const cluster::UnixServerCounters& { return server->counters(); }, &*line},
-      keys, run_file->name(), [this] { return host->status(); },
+      keys, run_file->name(), [this] { return host->fresh_status(); },
       [this](std::uint64_t seconds) -> Result<Reception::Invited> {
         if (reception) return reception->invite(seconds);
         // The text does not advise to add the host to the configuration: new hosts are empty, and if they are the
@@ -377,8 +378,9 @@ void Daemon::Impl::add_services() {
 
 void Daemon::Impl::start_metrics() {
   if (config.metrics_listen.empty()) return;
-  metrics.emplace(loop, config.metrics_listen,
-                  Metrics::Sources{[this] { return host->status(); }, [this] { return host->conflicts().count(); }});
+  metrics.emplace(
+      loop, config.metrics_listen,
+      Metrics::Sources{[this] { return host->fresh_status(); }, [this] { return host->conflicts().count(); }});
   metrics->listen();
   loop.every(kReopenAgainMs, [this] { metrics->listen(); });
 }
@@ -396,6 +398,10 @@ void Daemon::Impl::start_local_holders() {
   };
   local_holders =
       &host->add<LocalHolders>(host->client(), platform->env(), LocalHolders::Host{self, local_store, is_gone});
+  host->copies().count_local_folders([this]() -> Result<CopyService*> {
+    if (!local && local_failure) return tl::unexpected(local_failure->first);
+    return local ? &local->copies() : nullptr;
+  });
   // A store that exists is opened before any request waits. If that fails, the shared files are still served.
   if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();
 }

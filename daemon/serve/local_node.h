@@ -41,6 +41,7 @@ class LocalNode {
   /// See Node::rested_ms and Store::release_memory.
   std::int64_t rested_ms() const { return host_ ? host_->node().rested_ms() : 0; }
   void release_memory() { store_->release_memory(); }
+  CopyService& copies() { return host_->copies(); }
   const Store& store() const { return *store_; }
   /// Syncs the store. Call it last, after the loop has ended.
   Result<void> close();

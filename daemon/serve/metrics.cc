@@ -52,6 +52,12 @@ void add_status(const Status& status, Families& out) {
   add("missing_blocks", status.scrub.beyond_repair,
       "Damaged or missing blocks and rows that no other host has replaced yet.");
   add("lost_file_parts", status.scrub.lost_parts.size(), "Parts of files that were found on no host.");
+  const auto copies = status.copies.value_or(Status::Copies());
+  add("lost_files", copies.lost, "Files of which a part is on no host.");
+  add("unreachable_files", copies.unreachable, "Files of which a part is on no host that answers.");
+  add("lacked_files", copies.lacked_here, "Files of which this host lacks its copy.");
+  add("local_files", copies.local.files, "Files in this host's local folders, which have no other copy.");
+  add("local_bytes", copies.local.bytes, "The size of those files.");
   add("refilling_blocks", status.database.lacks_blocks, "1 while a new disk may still lack blocks.");
   add("files_not_here", status.own_copy.files_not_here, "Large files for which this roaming host has no room.");
   add("damaged_total", status.scrub.damaged, "Rows and blocks that were found damaged.");

@@ -80,14 +80,12 @@ Result<Json> PageOverview::now() {
   const auto mount = mount_above(tree.top);
   if (!mount) return fail(Errc::kUnavailable, printable(tree.top) + " is not mounted any more; mount it again");
   auto session = Session::through_mount(tree.top);
-  auto status = session.status();
+  auto status = counted_status(session, 0);
   if (!status) return pass(std::move(status));
   const auto socket = socket_of(tree);
   add_mount_status(*status, socket);
   add_pin_status(*status);
   add_history_notices(*status);
-  if (!status->scrub.lost_parts.empty())
-    add_unnamed_losses(*status, "files may have lost parts; `kinfs status` names them for root");
   const auto trees = with_other_volumes(tree);
   Json out{{"top", printable(tree.top)}, {"status", json_of(std::move(*status))}, {"changes", changes_in(trees)}};
   add_mounted_volumes(trees, out);

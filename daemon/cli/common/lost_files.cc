@@ -2,88 +2,60 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <cstdint>
-#include <map>
-#include <string>
-#include <string_view>
-#include <utility>
-#include <vector>
-
-#include "daemon/cli/common/tree_walk.h"
-#include "fs/content/block_cache.h"
-#include "fs/content/file_content.h"
-#include "fs/format/keys.h"
-#include "storage/base/bytes.h"
-#include "storage/model/key.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/common/progress_line.h"
+#include "fs/format/tops.h"
 
 namespace kinfs::daemon {
 namespace {
 
-/// The spans that may be lost, by file.
-using Suspects = std::map<kinfs::fs::FileId, std::vector<std::uint64_t>>;
+constexpr std::size_t kMostLostLines = 50;
+constexpr int kCountPollMs = 40, kCountQuietMs = 2000;
 
-Suspects suspects(const Status& status) {
-  Suspects out;
-  for (const auto& part : status.scrub.lost_parts) {
-    const auto bytes = from_hex(part.file);
-    kinfs::fs::FileId id{};
-    if (!bytes || bytes->size() != id.size()) continue;
-    std::copy(bytes->begin(), bytes->end(), id.begin());
-    out[id].push_back(part.span);
+void print_missing(std::FILE* out, const char* title, const std::vector<std::string>& paths, std::uint64_t count,
+                   bool at_least, const char* words) {
+  const auto shown = std::min(paths.size(), kMostLostLines);
+  for (std::size_t i = 0; i < shown; ++i) {
+    const bool is_past = kinfs::fs::split_volume(paths[i]).below.starts_with("/.kinfs/");
+    fmt::print(out, "{:<18}{}: {}{}\n", title, printable(paths[i]), words, is_past ? " with its snapshot" : "");
   }
-  return out;
-}
-
-/// Reads these spans of a file. kCorrupt: a part is on none of its hosts. After any other error, a host that is away
-/// may have it.
-Result<void> read_spans(Session& session, const kinfs::fs::Entry& entry, const std::vector<std::uint64_t>& spans) {
-  constexpr std::size_t kPiece = 1 << 20;
-  static kinfs::fs::BlockCache cache(4 * kPiece);  // answers may come after the last read, until the session ends
-  kinfs::fs::FileContent content(session.client(), cache, kVolumeHome, entry);
-  for (const auto span : spans) {
-    const auto end = std::min(entry.size, (span + 1) * kSpanBytes);
-    for (auto at = span * kSpanBytes; at < end; at += kPiece) {
-      auto bytes = session.call([&](auto&) { return content.read(at, kPiece); });
-      if (!bytes) return pass(std::move(bytes));
-    }
-  }
-  return {};
+  if (count <= shown) return;
+  fmt::print(out, "{:<18}{}{}{} {}; `kinfs copies` names them for root and the group kinfs\n", title,
+             at_least ? "at least " : "", count - shown, shown == 0 ? "" : " more",
+             count - shown == 1 ? "file" : "files");
 }
 
 }  // namespace
 
-Result<std::vector<std::string>> lost_files(Session& session, const Status& status) {
-  std::vector<std::string> out;
-  const auto parts = suspects(status);
-  if (parts.empty()) return out;
-  if (!session.mount().empty()) return fail(Errc::kAccess, "only root and the group kinfs may look for them");
-  bool all_whole = true;
-  TreeWalk walk(session, [&](const kinfs::fs::View& view, const std::string& folder, std::string_view) {
-    for (const auto& shown : view.names) {
-      const auto part = parts.find(shown.entry.file_id);
-      if (part == parts.end() || !shown.entry.root || shown.entry.unreadable) continue;
-      const auto whole = read_spans(session, shown.entry, part->second);
-      all_whole &= whole.has_value();
-      if (!whole && whole.error().code == Errc::kCorrupt) out.push_back(join_path(folder, shown.name));
-    }
-  });
-  auto done = walk.everything({});
-  if (!done) return pass(std::move(done));
-  if (all_whole) (void)session.admin("forget-lost");
-  return out;
-}
-
-void add_unnamed_losses(Status& status, const std::string& words) {
-  status.problems.push_back(
-      {Problem::Kind::kCannotTell, status.node.name, words, "run `kinfs status` as root while all hosts are up"});
-}
-
-void print_lost_files(const std::vector<std::string>& paths, std::FILE* out) {
-  for (const auto& path : paths) {
-    fmt::print(out, "lost data         {}: a part of it is on no host; put back a copy of the file, or remove it\n",
-               printable(path));
+Result<Status> counted_status(Session& session, std::int64_t patience_ms) {
+  ProgressLine progress(kCountQuietMs);
+  const auto until_ms = detail::mono_now_ms() + patience_ms;
+  auto status = session.status();
+  while (status && status->copies && status->copies->counting && detail::mono_now_ms() < until_ms) {
+    progress.show({"waiting: counting copies"});
+    detail::pause_ms(kCountPollMs);
+    status = session.status();
   }
+  if (!status || status->copies) return status;
+  status->lost_files.emplace();
+  if (may_have_lost_files(*status)) {
+    status->problems.push_back({Problem::Kind::kCannotTell, status->node.name, "files may have lost parts",
+                                "restart kinfsd, so that the new release counts them"});
+  }
+  return status;
+}
+
+bool may_have_lost_files(const Status& status) {
+  return status.copies ? status.copies->lost + status.copies->unreachable != 0 : !status.scrub.lost_parts.empty();
+}
+
+void print_lost_files(const Status& status, std::FILE* out) {
+  if (!status.copies) return;
+  const auto& copies = *status.copies;
+  print_missing(out, "lost data", items_of(status.lost_files), copies.lost, copies.at_least,
+                "a part of it is on no host; put back a copy of the file, or remove it");
+  print_missing(out, "out of reach", copies.unreachable_files, copies.unreachable, copies.at_least,
+                "a part of it is on no host that answers; start the others, or remove it");
 }
 
 }  // namespace kinfs::daemon

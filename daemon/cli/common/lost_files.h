@@ -1,19 +1,21 @@
-// Finds files of which a part is on no host.
+// The files of which a part is on no host, as the status of a daemon names them.
 #pragma once
 
 #include <cstdio>
-#include <string>
-#include <vector>
 
 #include "daemon/cli/common/session.h"
 
 namespace kinfs::daemon {
 
-/// Returns the paths (fs/format/tops.h) of those files that cannot be read whole: a part is on none of its hosts.
-/// `status` names parts that may be lost, and only these are read. If all are there, the daemon forgets them.
-Result<std::vector<std::string>> lost_files(Session& session, const Status& status);
-/// Adds the problem that parts may be lost, for a caller who cannot look for their files.
-void add_unnamed_losses(Status& status, const std::string& words);
-void print_lost_files(const std::vector<std::string>& paths, std::FILE* out = stdout);
+/// For commands whose exit code vouches for the files.
+inline constexpr std::int64_t kWholeCountMs = 600'000;
+
+/// Returns the status once the daemon has looked into its latest suspicions, or after `patience_ms`. Shows a longer
+/// wait.
+Result<Status> counted_status(Session& session, std::int64_t patience_ms);
+/// Whether a part of a file is on no host in reach. An older daemon only suspects that.
+bool may_have_lost_files(const Status& status);
+/// Prints a line for each of the first such files, and the number of the others.
+void print_lost_files(const Status& status, std::FILE* out = stdout);
 
 }  // namespace kinfs::daemon

@@ -53,12 +53,10 @@ int scrub(const ScrubOptions& options) {
     fmt::print("{} are still damaged, because no other host can supply a copy now; see `kinfs status`\n", lost);
   auto again = Session::open(socket);  // the daemon may have been started anew
   if (!again) return give_up(again.error());
-  auto status = again->status();
+  auto status = counted_status(*again, kWholeCountMs);
   if (!status) return give_up(status.error());
-  const auto gone = lost_files(*again, *status);
-  if (!gone) return give_up(gone.error());
-  print_lost_files(*gone);
-  return after->damaged == before->damaged && lost == 0 && gone->empty() ? kExitDone : kExitAttention;
+  print_lost_files(*status);
+  return after->damaged == before->damaged && lost == 0 && !may_have_lost_files(*status) ? kExitDone : kExitAttention;
 }
 
 }  // namespace kinfs::daemon

@@ -27,18 +27,10 @@ namespace {
 Result<Status> whole_status(const StatusOptions& options) {
   auto session = Session::open_as_user(options.socket);
   if (!session) return pass(std::move(session));
-  auto s = session->status();
+  constexpr std::int64_t kCountPatienceMs = 1000;
+  auto s = counted_status(*session, kCountPatienceMs);
   if (!s) return s;
   if (const auto found = all_conflicts(*session)) s->conflicts = found->conflicts_size();
-  auto lost = lost_files(*session, *s);
-  if (!lost) {
-    complain("files with lost parts cannot be named now: " + lost.error().text);
-    add_unnamed_losses(*s, "files may have lost parts");
-  } else if (!lost->empty()) {
-    s->problems.push_back({Problem::Kind::kLostFiles, s->node.name, "files have lost parts",
-                           "put back a copy of each file, or remove it"});
-  }
-  s->lost_files = lost.value_or(std::vector<std::string>());
   const auto socket =
       session->mount().empty() ? socket_path_of(options.socket) : socket_of_mount(session->mount(), options.socket);
   add_mount_status(*s, socket);

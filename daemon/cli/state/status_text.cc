@@ -143,6 +143,17 @@ void print_lost(std::FILE* out, const Status& s) {
   }
 }
 
+void print_copies(std::FILE* out, const Status& s) {
+  if (!s.copies) return;  // an older daemon
+  if (const auto& hosts = s.copies->not_counted; !hosts.empty())
+    fmt::print(out, "not counted       the copies on {}, until kinfs is upgraded there\n", fmt::join(hosts, ", "));
+  if (const auto& local = s.copies->local; local.files != 0) {
+    fmt::print(out, "local folders     {} ({}){}, on {} alone and without a history\n",
+               count_words(local.files, "file", "files"), bytes_words(local.bytes),
+               local.counting ? " as counted so far" : "", s.node.name);
+  }
+}
+
 void print_what_others_say(std::FILE* out, const Status& s) {
   for (const auto& h : s.hosts) {
     const auto& name = h.name;
@@ -237,9 +248,16 @@ void print_own_copy(std::FILE* out, const Status& s, const std::string& self) {
   }
 }
 
+/// Whether a host without problems has counted two copies of each file.
+bool has_two_copies(const Status& s) {
+  return s.quorum.n > 1 && s.only_here == 0 && !s.alone_since && s.copies && s.copies->not_counted.empty() &&
+         s.copies->local.files == 0;
+}
+
 void print_verdict(std::FILE* out, const Status& s) {
   if (s.is_safe() && s.conflicts.value_or(0) != 0) {
-    return fmt::print(out, "\nAll files are safe, but {}.\n", conflicts_words(static_cast<int>(*s.conflicts)));
+    return fmt::print(out, "\n{}, but {}.\n", has_two_copies(s) ? "All files are safe" : "Nothing is lost",
+                      conflicts_words(static_cast<int>(*s.conflicts)));
   }
   if (s.is_safe() && s.alone_since)
     return fmt::print(out, "\nNothing is wrong here, but no other host has answered since {}.\n", *s.alone_since);
@@ -292,7 +310,8 @@ void print_status(std::FILE* out, const Status& s) {
                wanted, s.hosts.size() == 1 ? fmt::format("; all is on {}'s disk alone", self) : "");
   }
   if (roaming != 0)
-    fmt::print(out, "                  that counts only near hosts; roaming hosts have further copies\n");
+    fmt::print(out, "                  that counts only near hosts; roaming hosts may have more: see `kinfs copies`\n");
+  print_copies(out, s);
   fmt::print(out, "under-replicated  {} (changes that {} keeps for hosts that lack them)\n", s.hints, self);
   if (s.node.roaming) print_own_copy(out, s, self);
   fmt::print(out, "degraded          {} writes and {} reads since {} started, {} ago\n", s.degraded_puts,
@@ -332,7 +351,7 @@ void print_status(std::FILE* out, const Status& s) {
   print_space(out, s, self);
   print_damage(out, s, self);
   print_lost(out, s);
-  print_lost_files(items_of(s.lost_files), out);
+  print_lost_files(s, out);
   print_clocks(out, s);
   for (const auto& notice : items_of(s.notices)) fmt::print(out, "notice            {}\n", notice);
   print_verdict(out, s);

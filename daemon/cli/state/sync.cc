@@ -11,6 +11,7 @@
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/progress.h"
@@ -41,6 +42,19 @@ Left waiting_for(const std::string& words, std::uint64_t count, const std::strin
 Left left_withheld(const Status& status, Session& /*session*/) {
   auto words = withheld_words(status);
   return words.empty() ? Left{} : Left{std::move(words), true, true};
+}
+
+/// Hosts that hold the same are not in sync if they lack a part of a file.
+Part copies_part() {
+  return [has_named = false](const Status& status, Session& /*session*/) mutable -> Left {
+    if (!status.copies) return {};
+    if (!may_have_lost_files(status)) return {status.copies->counting ? "counting copies" : ""};
+    if (!std::exchange(has_named, true)) {
+      ProgressLine::erase();
+      print_lost_files(status, stderr);
+    }
+    return {"all changes are exchanged, but some files cannot be read; `kinfs copies` names them", true, true};
+  };
 }
 
 /// The last part of `sync`: says what the wait does not cover.
@@ -194,9 +208,9 @@ bool print_mount_troubles(const SyncOptions& options) {
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
   const auto to_get = [&answers](const Status& status, Session&) { return left_to_get(status, answers); };
-  const int code =
-      wait_for_all([&] { return session_for(options); },
-                   {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld, print_limits});
+  const int code = wait_for_all(
+      [&] { return session_for(options); },
+      {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld, copies_part(), print_limits});
   if (code == kExitDone) print_conflict_count(options);
   return print_mount_troubles(options) && code == kExitDone ? kExitAttention : code;
 }

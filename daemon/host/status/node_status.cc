@@ -202,7 +202,6 @@ Status::Scrub scrub_of(const cluster::Node& node) {
                     .mended = c.blocks_restored + c.rows_restored,
                     .lost = c.rows_lost,
                     .beyond_repair = node.beyond_repair() + node.rows_waiting()};
-  for (const auto& [id, span] : node.lost_parts()) out.lost_parts.push_back({to_hex(id), span});
   return out;
 }
 

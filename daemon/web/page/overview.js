@@ -7,16 +7,34 @@ import {ago, count, date, pathLabel, pathText, percent, size} from './words.js';
 const COLOURS = 8;  // in style.css
 const CHANGE_TONES = {created: 'good', removed: 'bad', changed: 'calm', moved: 'calm'};
 
+/** The headline of a host without problems. Files are safe only if two copies of each are counted. */
+function goodNews(status) {
+  if (status.only_here > 0) return 'Your changes are on their way';
+  if (status.quorum.n < 2) return 'In order, but files may have only one copy';
+  if (status.alone_since || !status.copies || status.copies.not_counted.length > 0) return 'Nothing is wrong here';
+  return status.copies.local.files > 0 ? 'All shared files are safe' : 'All files are safe';
+}
+
+function copiesWords({copies}) {
+  const words = [];
+  if (copies && copies.lost > 0) words.push(`No host has all of ${count(copies.lost, 'file')}; see \`kinfs copies\`.`);
+  if (copies && copies.local.files > 0) {
+    words.push(`Local folders hold ${count(copies.local.files, 'file')} (${size(copies.local.bytes)}) here alone.`);
+  }
+  return words.join(' ');
+}
+
 function verdict(overview) {
   const {status, conflicts} = overview;
   const up = status.hosts.filter(host => host.state === 'up').length;
   const waiting = conflicts ? conflicts.count : 0;
   const reach = status.hosts.length === 1 ? 'This is the only host, so each file has one copy; see `kinfs invite`.' :
     `${up} of ${status.hosts.length} hosts are in reach.`;
-  const good = status.only_here > 0 ? 'Your changes are on their way' : 'All files are safe';
+  const copies = copiesWords(status);
   return h('section.verdict', h(`span.seal.${status.safe ? 'good' : 'warn'}`, icon(status.safe ? 'check' : 'alert')),
-    h('div.grow', h('h1', status.safe ? good : 'This needs attention'),
-      h('p.muted', withCode(status.safe ? reach : status.attention.join(' · ')))),
+    h('div.grow', h('h1', status.safe ? goodNews(status) : 'This needs attention'),
+      h('p.muted', withCode(status.safe ? reach : status.attention.join(' · '))),
+      copies !== '' && h('p.muted', withCode(copies))),
     h('div.actions', hostButtons(overview)),
     waiting > 0 && h('a.button.primary', {href: '#conflicts'}, `Settle ${count(waiting, 'conflict')}`));
 }

@@ -23,7 +23,7 @@ class AdminTest : public cluster::GivingTest {
     access.of = &*node;
     access.disk = &disk;
     admin.emplace(
-        own, *node, disk, pins, pin_keeper,
+        own, *node, holdings.emplace(*node, damage, cluster::PlantedBug{}), pins, pin_keeper,
         CutSwitch{[](const std::set<NodeId>&) {}, [this]() -> const std::set<NodeId>& { return cut; },
                   [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
         cluster::make_key_pair(), "run", [this] { return node_status(*node, "host1", {}, {}, now); },
@@ -49,6 +49,8 @@ class AdminTest : public cluster::GivingTest {
   SilentAccess access;
   Pins pins = Pins::open("/nonexistent").value();
   PinKeeper pin_keeper{access, access, pins, [](const auto&) {}};
+  DamageLog damage{disk};
+  std::optional<Holdings> holdings;
   std::optional<Admin> admin;
 };
 

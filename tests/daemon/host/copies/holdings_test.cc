@@ -1,5 +1,5 @@
 // Tests that each missing block of a tree is noticed, and that holes need no blocks.
-#include "daemon/host/tree/held_blocks.h"
+#include "daemon/host/copies/holdings.h"
 
 #include "../../../cluster/core_fixture.h"
 #include "cluster/core/upkeep/tree_shape.h"
@@ -16,18 +16,19 @@ class HeldBlocksTest : public cluster::CoreTest {
     EXPECT_TRUE(disk.put_block(blocks.back(), share(bytes), 1));
     return Bytes(bytes_view(blocks.back().hash));
   }
-  bool has(const Subtree& subtree) {
-    const auto left = look_for_blocks(node.value(), disk, "file", subtree);
-    return left && std::all_of(left->begin(), left->end(), [this](const Subtree& below) { return has(below); });
+  bool has(const FilePart& subtree) {
+    const DamageLog log(disk);
+    const auto left = Holdings(node.value(), log, {}).rest_of(subtree);
+    return left && std::all_of(left->begin(), left->end(), [this](const FilePart& below) { return has(below); });
   }
 
   std::vector<BlockKey> blocks;
 };
 
 TEST_F(HeldBlocksTest, ARootMayBeALeaf) {
-  EXPECT_FALSE(has({0, 0, sha256("leaf")}));
+  EXPECT_FALSE(has({"file", 0, 0, sha256("leaf")}));
   add(0, "leaf");
-  EXPECT_TRUE(has({0, 0, sha256("leaf")}));
+  EXPECT_TRUE(has({"file", 0, 0, sha256("leaf")}));
 }
 
 TEST_F(HeldBlocksTest, EachBlockOfASparseFileCounts) {
@@ -35,7 +36,7 @@ TEST_F(HeldBlocksTest, EachBlockOfASparseFileCounts) {
   const auto first = add(0, hole + add(0, "second leaf"));
   const auto third = add(2, add(2, "a leaf") + hole + add(2, "last leaf"));
   add(0, first + hole + third);
-  const Subtree root{2, 0, blocks.back().hash};
+  const FilePart root{"file", 2, 0, blocks.back().hash};
   for (const auto& block : blocks) {
     EXPECT_TRUE(has(root));
     const auto bytes = disk.get_block(block).value();

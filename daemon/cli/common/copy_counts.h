@@ -1,0 +1,20 @@
+// Has a daemon count copies (daemon/base/copy_count.h), and puts the result into words.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "daemon/base/copy_count.h"
+
+namespace kinfs::daemon {
+
+/// Runs a whole count, and shows its progress. `each` gets the named files as they come; the result has none of them,
+/// and all uncounted places. Fails as CountCall and Session::open() do, and with kUnsupported for an older daemon.
+Result<CountReport> count_copies(const std::string& socket, CountRequest request,
+                                 const std::function<void(const CountedFile&)>& each);
+/// Returns words such as "3 files (1.5 MiB)".
+std::string amount_words(const CopyAmount& amount, std::string_view noun = "file");
+/// Returns words such as "2 copies: desktop, server".
+std::string copies_words(const CountedFile& file);
+
+}  // namespace kinfs::daemon

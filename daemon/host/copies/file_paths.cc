@@ -1,0 +1,108 @@
+#include "daemon/host/copies/file_paths.h"
+
+#include <fmt/format.h>
+
+#include "fs/format/links.h"
+#include "fs/format/tops.h"
+#include "fs/merge/siblings.h"
+#include "fs/past/control.h"
+#include "fs/past/fields.h"
+#include "fs/past/snapshots.h"
+
+namespace kinfs::daemon {
+
+std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row) {
+  std::vector<RowFile> out;
+  if (key.volume != kVolumeHome || !row.has_blocks()) return out;
+  if (key.partition_key.starts_with(fs::kSnapshotPrefix)) {
+    const auto found = fs::record_in_snapshot(key.sort_key, row);
+    if (found && row.versions.front().tree)
+      out.push_back({{found->first, found->second.name}, row.versions.front(), found->second.size, key.partition_key});
+  } else if (const auto directory = fs::directory_of(key.partition_key)) {
+    const auto view = fs::view_of(row, fs::name_of(key.sort_key));
+    for (const auto& shown : view.names) {
+      fs::NamePlace place{*directory, shown.name};
+      if (!view.links.empty()) {
+        place = view.links.front().second.place;
+        place.second = fs::linked_name(shown, place.second);
+      }
+      if (shown.version.tree) out.push_back({std::move(place), shown.version, shown.entry.size});
+    }
+  }
+  return out;
+}
+
+std::string snapshot_path(const std::string& top, const std::string& name) {
+  return fmt::format("{}/{}/at/{}", top, fs::kPastFolder, name);
+}
+
+std::optional<fs::NamePlace> FilePaths::name_of(const fs::DirectoryId& folder) const {
+  std::optional<fs::NamePlace> latest;
+  for (const auto& at : index_.names_of(folder)) {
+    const auto row = store_.get({kVolumeHome, fs::partition_key(at.directory), fs::sort_key(at.name)});
+    if (!row) latest = {at.directory, at.name};
+    for (const auto& shown : fs::view_of(row.value_or(Row{}), at.name).names) {
+      if (shown.entry.directory_id == folder) latest = {at.directory, shown.name};
+    }
+  }
+  return latest;
+}
+
+std::optional<std::string> FilePaths::of_top(const fs::DirectoryId& top) const {
+  const auto page = store_.scan(kVolumeHome, fs::kTopsPartition, {}, {}).value_or(RowPage());
+  for (const auto& volume : fs::volumes_in(page.rows)) {
+    if (fs::top_of(volume) == top) return fs::path_prefix_of(volume);
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> FilePaths::of_folder(const fs::DirectoryId& folder) {
+  const auto [known, is_new] = folders_.try_emplace(folder);
+  std::string below;
+  std::set<fs::DirectoryId> seen;  // moves on two hosts may have made a loop
+  for (auto id = folder; is_new && seen.insert(id).second;) {
+    if (const auto name = name_of(id)) {
+      below.insert(0, "/" + name->second);
+      id = name->first;
+      continue;
+    }
+    const auto top = !fs::is_local_top(id) ? of_top(id) : shared_ != nullptr ? shared_->of_folder(id) : std::string();
+    if (top) known->second = *top + below;
+  }
+  return known->second;
+}
+
+std::optional<std::string> FilePaths::in_snapshot(const RowFile& file) const {
+  const auto head = store_.get({kVolumeHome, fs::kSnapshotsPartition, file.snapshot}).value_or(Row{});
+  const auto snapshot = fs::unpack<fs::Snapshot>(head.versions.empty() ? Bytes() : head.versions.front().value);
+  const auto top = snapshot && !snapshot->way.empty() ? of_top(snapshot->way.front().place.first) : std::nullopt;
+  if (!top) return std::nullopt;
+  // The index knows only the present names, so each of them is looked up in the snapshot.
+  const auto had_name = [&](const fs::DirectoryId& id, const fs::NamePlace& name) {
+    const auto prefix = fs::partition_key(name.first) + name.second + '\0';
+    const auto rows = store_.scan(kVolumeHome, file.snapshot, prefix, {.rows = 1}).value_or(RowPage()).rows;
+    if (rows.empty() || !rows.front().first.starts_with(prefix)) return false;
+    const auto found = fs::record_in_snapshot(rows.front().first, rows.front().second);
+    return found && fs::decode_entry(found->second.version.value).value_or(fs::Entry()).directory_id == id;
+  };
+  auto below = file.place.second == fs::kBodyName ? std::string() : "/" + file.place.second;
+  std::set<fs::DirectoryId> seen;
+  for (auto id = file.place.first; !fs::is_top(id);) {
+    const auto name = name_of(id);
+    if (!name || !had_name(id, *name) || !seen.insert(id).second) {
+      below.insert(0, "/...");
+      break;
+    }
+    below.insert(0, "/" + name->second);
+    id = name->first;
+  }
+  return snapshot_path(*top, snapshot->name) + below;
+}
+
+std::optional<std::string> FilePaths::of(const RowFile& file) {
+  if (!file.snapshot.empty()) return in_snapshot(file);
+  const auto folder = of_folder(file.place.first);
+  return folder ? std::optional(*folder + "/" + file.place.second) : std::nullopt;
+}
+
+}  // namespace kinfs::daemon

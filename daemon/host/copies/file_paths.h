@@ -1,0 +1,46 @@
+// Finds the file that a tree of blocks belongs to, and its path, from its row upwards. Reads the own store.
+//
+// Threading: the thread of the host.
+#pragma once
+
+#include <map>
+
+#include "daemon/host/tree/row_index.h"
+
+namespace kinfs::daemon {
+
+/// A file of a directory or of a snapshot.
+struct RowFile {
+  fs::NamePlace place;  // with the name that a mount shows; of a linked file, one of its names
+  Version version;
+  std::uint64_t size = 0;
+  Bytes snapshot = {};  // its partition key
+};
+/// Returns the files with blocks that a row shows.
+std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row);
+/// Returns the folder in which a mount shows a snapshot. `top` is the path of its volume, without a slash at the end.
+std::string snapshot_path(const std::string& top, const std::string& name);
+
+/// Use one for a moment only: it remembers the folders that it has seen.
+class FilePaths {
+ public:
+  /// For the store of local folders, `shared` finds their tops; without it, paths begin there.
+  FilePaths(const Reader& store, const RowIndex& index, FilePaths* shared = nullptr)
+      : store_(store), index_(index), shared_(shared) {}
+  /// Returns a path as in fs/format/tops.h; nullopt if no name here leads to the file. In a snapshot, "..." stands for
+  /// folders that were moved or removed since.
+  std::optional<std::string> of(const RowFile& file);
+
+ private:
+  std::optional<fs::NamePlace> name_of(const fs::DirectoryId& folder) const;
+  std::optional<std::string> of_folder(const fs::DirectoryId& folder);
+  std::optional<std::string> of_top(const fs::DirectoryId& top) const;
+  std::optional<std::string> in_snapshot(const RowFile& file) const;
+
+  const Reader& store_;
+  const RowIndex& index_;
+  FilePaths* shared_;
+  std::map<fs::DirectoryId, std::optional<std::string>> folders_;
+};
+
+}  // namespace kinfs::daemon

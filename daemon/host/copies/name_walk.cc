@@ -1,0 +1,184 @@
+#include "daemon/host/copies/name_walk.h"
+
+#include "daemon/host/copies/file_paths.h"
+#include "fs/format/tops.h"
+#include "fs/merge/siblings.h"
+#include "fs/past/snapshots.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kWalkRows = 512;
+constexpr std::size_t kFirstSnapshotRows = 16;  // a scan does not end with the folder
+
+bool lies_in(const std::string& path, const std::string& folder) {
+  return path.starts_with(folder) && (path.size() == folder.size() || path[folder.size()] == '/');
+}
+
+}  // namespace
+
+NameWalk::NameWalk(Parts parts, const std::string& path, CountReport& report, Visit visit)
+    : parts_(std::move(parts)), report_(report), visit_(std::move(visit)) {
+  if (path.empty()) return;
+  wanted_ = path.substr(0, path.find_last_not_of('/') + 1);
+  key_partition_ = kPartitions;
+}
+
+bool NameWalk::is_wanted(const std::string& path) {
+  const bool is_inside = !wanted_ || lies_in(path, *wanted_);
+  has_found_ |= is_inside;
+  return is_inside;
+}
+
+void NameWalk::leave_out(const std::string& path, const Error& error) {
+  report_.uncounted.push_back({path + "/", "", error.text});
+  has_found_ = true;
+}
+
+void NameWalk::push(Folder folder) {
+  const auto path = folder.link.empty() ? folder.path : folder.path + "/" + folder.link;
+  if ((is_wanted(path) || lies_in(*wanted_, path)) && seen_[folder.snapshot].insert(folder.id).second)
+    left_.push_back(std::move(folder));
+}
+
+Task<NameWalk::Page> NameWalk::read(Bytes partition, Bytes from, std::size_t rows, std::string path) {
+  const ScanLimit limit{.rows = rows};
+  auto here = parts_.own.store.scan(kVolumeHome, partition, from, limit);
+  if (here && parts_.own.node.has_rows(shard_of(kVolumeHome, partition))) co_return Page{std::move(*here)};
+  auto scanning = parts_.client.scan(kVolumeHome, partition, from, limit);
+  auto got = co_await scanning;
+  if (got) co_return Page{{std::move(got->rows), got->complete}, Census::Rows::kElsewhere};
+  leave_out(path, got.error());
+  co_return Page{std::move(here).value_or(RowPage())};
+}
+
+Task<Unit> NameWalk::begin() {
+  has_begun_ = true;
+  auto reading = read(fs::kTopsPartition, {}, ScanLimit().rows, {});
+  const auto tops = co_await reading;
+  fs::Snapshots snapshots(parts_.client, parts_.env);
+  for (const auto& volume : fs::volumes_in(tops.rows.rows)) {
+    const auto top = fs::top_of(volume);
+    const auto path = fs::path_prefix_of(volume);
+    auto listing = snapshots.list(top);
+    const auto list = co_await listing;
+    if (!list && (!wanted_ || lies_in(*wanted_, path))) leave_out(snapshot_path(path, "*"), list.error());
+    for (const auto& one : list.value_or(std::vector<fs::Snapshot>()))
+      push({top, snapshot_path(path, one.name), one.key});
+    push({top, path});
+  }
+  co_return Unit{};
+}
+
+/// Returns false if the entry is a file.
+bool NameWalk::enter(const Folder& parent, const std::string& name, const fs::Entry& entry) {
+  if (entry.body) push({*entry.body, parent.path, parent.snapshot, name});
+  if (entry.type == fs::FileType::kDirectory) push({entry.directory_id, parent.path + "/" + name, parent.snapshot});
+  return entry.body || entry.type == fs::FileType::kDirectory;
+}
+
+void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row, Census::Rows origin) {
+  using enum CountedFile::Kind;
+  const auto kind = !folder.snapshot.empty() ? kSnapshot : fs::is_local(folder.id) ? kLocal : kFile;
+  const auto take = [&](const std::string& name, const fs::Entry& entry, const Version& version) {
+    auto path = folder.path + "/" + name;
+    if (!enter(folder, name, entry) && is_wanted(path))
+      visit_({std::move(path), entry.size, kind}, key, version, origin);
+  };
+  if (kind == kSnapshot) {
+    const auto found = fs::record_in_snapshot(key.sort_key, row);
+    if (!found || found->second.name.empty() || found->second.is_gap()) return;
+    const auto& record = found->second;
+    const auto entry = fs::decode_entry(record.version.value).value_or(fs::Entry{.size = record.size});
+    return take(folder.link.empty() ? record.name : folder.link, entry, row.versions.front());
+  }
+  const auto name = fs::name_of(key.sort_key);
+  if (name.empty() || !row.is_live()) return;
+  for (const auto& shown : fs::view_of(row, name).names)
+    take(folder.link.empty() ? shown.name : fs::linked_name(shown, folder.link), shown.entry, shown.version);
+}
+
+Task<Unit> NameWalk::read_holders(Folder folder) {
+  auto reading = read(fs::partition_key(folder.id), fs::sort_key(fs::kHoldersName), 1, folder.path);
+  const auto page = co_await reading;
+  std::set<std::string> hosts;
+  for (const auto& [key, row] : page.rows.rows) {
+    for (const auto& version : row.versions) {
+      if (!version.tombstone && fs::name_of(key) == fs::kHoldersName) hosts.insert(version.host);
+    }
+  }
+  hosts.erase(parts_.client.host());
+  for (const auto& host : hosts) report_.uncounted.push_back({folder.path, host});
+  co_return Unit{};
+}
+
+Task<Unit> NameWalk::read_folder(Folder folder) {
+  const bool is_past = !folder.snapshot.empty();
+  const auto prefix = is_past ? fs::partition_key(folder.id) : Bytes();
+  RowKey key{kVolumeHome, is_past ? folder.snapshot : fs::partition_key(folder.id)};
+  Page page;
+  if (is_past || !fs::is_local(folder.id)) {
+    const auto rows = is_past && folder.from.empty() ? kFirstSnapshotRows : kWalkRows;
+    auto reading = read(key.partition_key, std::max(prefix, folder.from), rows, folder.path);
+    page = co_await reading;
+  } else {
+    if (fs::is_local_top(folder.id) && folder.from.empty() && is_wanted(folder.path)) {
+      auto reading = read_holders(folder);
+      (void)co_await reading;
+    }
+    auto here = parts_.local.and_then([&](const CopySources* local) {
+      return local != nullptr ? local->store.scan(kVolumeHome, key.partition_key, folder.from, {.rows = kWalkRows})
+                              : RowPage();
+    });
+    if (!here) leave_out(folder.path, here.error());
+    page.rows = std::move(here).value_or(RowPage());
+  }
+  const auto& [rows, is_complete] = page.rows;
+  if (!is_complete && !rows.empty() && rows.back().first.starts_with(prefix)) {
+    left_.push_back(folder);
+    left_.back().from = rows.back().first + '\0';
+  }
+  for (const auto& [sort_key, row] : rows) {
+    if (!sort_key.starts_with(prefix)) break;
+    ++report_.rows_read;
+    key.sort_key = sort_key;
+    take_row(folder, key, row, page.origin);
+  }
+  if (left_.empty() || left_.back().snapshot != folder.snapshot) seen_.erase(folder.snapshot);
+  co_return Unit{};
+}
+
+void NameWalk::read_keys() {
+  const auto& store = parts_.own.store;
+  while (key_partition_ + 1 < kPartitions && store.sum(ItemKind::kRow, key_shard(key_partition_)).items == 0) {
+    ++key_partition_;
+    after_key_.clear();
+  }
+  const auto page = store.items(ItemKind::kRow, key_shard(key_partition_), after_key_, kWalkRows);
+  after_key_ = page && !page->complete ? page->last : Bytes();
+  if (after_key_.empty()) ++key_partition_;
+  if (!page) return leave_out("keys:", page.error());
+  report_.rows_read += page->items.size();
+  for (const auto& item : page->items) {
+    const auto key = parse_row_key(item.key);
+    const auto row = key.and_then([&](const RowKey& at) { return store.get(at); });
+    if (!row) leave_out("keys:", row.error());
+    for (const auto& version : row.value_or(Row{}).versions) {
+      if (!version.tombstone)
+        visit_({"", version.value.size(), CountedFile::Kind::kKey}, *key, version, Census::Rows::kHere);
+    }
+  }
+}
+
+Task<Unit> NameWalk::step() {
+  if (!has_begun_) co_return co_await begin();
+  if (left_.empty()) {
+    read_keys();
+    co_return Unit{};
+  }
+  auto reading = read_folder(std::move(left_.back()));
+  left_.pop_back();
+  co_return co_await reading;
+}
+
+}  // namespace kinfs::daemon

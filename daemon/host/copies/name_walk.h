@@ -1,0 +1,66 @@
+// Lists the files of all volumes, with their snapshots and this host's local folders, and then the keys on this host.
+// A file with several names comes once. Rows are read from the own store where it has them, and else from the cluster.
+//
+// Threading: the thread of the host.
+#pragma once
+
+#include "cluster/client/client.h"
+#include "daemon/host/copies/census.h"
+#include "fs/format/entry.h"
+#include "fs/rows/env.h"
+
+namespace kinfs::daemon {
+
+class NameWalk {
+ public:
+  using Visit = std::function<void(CountedFile file, const RowKey& row, const Version& version, Census::Rows rows)>;
+  struct Parts {
+    CopySources own;
+    Result<const CopySources*> local;  // null if this host has no local folders
+    Client& client;
+    fs::Env& env;
+  };
+  /// See CountRequest for `path`. The walk notes its progress in `report`, and the places that it leaves out.
+  NameWalk(Parts parts, const std::string& path, CountReport& report, Visit visit);
+
+  /// Reads one page of rows. Call nothing else until it has ended.
+  Task<Unit> step();
+  bool is_done() const { return has_begun_ && left_.empty() && key_partition_ == kPartitions; }
+  /// Whether `path` exists, or may lie in a place that was left out.
+  bool has_found() const { return has_found_; }
+
+ private:
+  struct Folder {
+    fs::DirectoryId id{};
+    std::string path;       // without a slash at the end
+    Bytes snapshot = {};    // its partition key
+    std::string link = {};  // set for the body of a linked file: its name in `path`
+    Bytes from = {};
+  };
+  struct Page {
+    RowPage rows;
+    Census::Rows origin = Census::Rows::kHere;
+  };
+  Task<Unit> begin();
+  Task<Page> read(Bytes partition, Bytes from, std::size_t rows, std::string path);
+  Task<Unit> read_folder(Folder folder);
+  Task<Unit> read_holders(Folder folder);
+  void read_keys();
+  void take_row(const Folder& folder, const RowKey& key, const Row& row, Census::Rows origin);
+  bool enter(const Folder& parent, const std::string& name, const fs::Entry& entry);
+  void push(Folder folder);
+  bool is_wanted(const std::string& path);
+  void leave_out(const std::string& path, const Error& error);
+
+  Parts parts_;
+  std::optional<std::string> wanted_;
+  CountReport& report_;
+  const Visit visit_;
+  std::vector<Folder> left_;
+  std::map<Bytes, std::set<fs::DirectoryId>> seen_;  // by snapshot
+  std::uint16_t key_partition_ = 0;
+  Bytes after_key_;
+  bool has_begun_ = false, has_found_ = false;
+};
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,94 @@
+// The part of the status that comes from the count of copies.
+#include <fmt/format.h>
+
+#include "daemon/base/status.h"
+#include "daemon/host/copies/service.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr const char* kFetchCopies = "run `kinfs sync` and `kinfs scrub` on that host; `kinfs copies` names the files";
+
+std::string number_of_files(std::uint64_t count) { return fmt::format("{} file{}", count, count == 1 ? "" : "s"); }
+
+void add_missing_files(const CopyWatch& watch, FilePaths& paths, Status& status) {
+  auto& copies = *status.copies;
+  copies.at_least |= watch.has_more_findings();
+  copies.counting |= watch.is_in_doubt();
+  for (const auto& [key, found] : watch.findings()) {
+    if (!found.is_missing()) continue;
+    copies.counting |= watch.is_outdated(key);
+    const bool is_lost = found.verdict == CopyWatch::Verdict::kLost;
+    ++(is_lost ? copies.lost : copies.unreachable);
+    auto& names = is_lost ? *status.lost_files : copies.unreachable_files;
+    if (names.size() == CopyWord::kMostNamed) continue;
+    names.push_back(paths.of(found.file).value_or("/.../" + found.file.place.second));
+    if (is_lost) status.scrub.lost_parts.push_back({to_hex(found.file.version.tree->file_id), found.span});
+  }
+}
+
+void add_copy_problems(bool has_counted, Status& status) {
+  using enum Problem::Kind;
+  const auto& copies = *status.copies;
+  if (!has_counted)
+    status.add_own(kCannotTell, "has not counted its copies yet", "wait a moment; if this stays, run `kinfs scrub`");
+  if (copies.lacked_here != 0)
+    status.add_own(kLacksCopies, "lacks its copy of " + number_of_files(copies.lacked_here), kFetchCopies);
+  if (copies.lost != 0) {
+    status.problems.push_back({kLostFiles, status.node.name, "files have lost parts",
+                               "restore or remove each file; `kinfs copies` names them"});
+  }
+  if (copies.unreachable != 0) {
+    status.problems.push_back({kUnreachableFiles, status.node.name,
+                               fmt::format("parts of {} are on no host in reach", number_of_files(copies.unreachable)),
+                               "start the hosts that are away; `kinfs copies` names the files"});
+  }
+}
+
+}  // namespace
+
+void CopyService::report_others(Status& status) const {
+  auto& copies = *status.copies;
+  const auto missing = copies.lost + copies.unreachable;
+  for (const auto& [id, other] : words_.others()) {
+    const auto& name = other.host.name;
+    const auto& word = other.word;
+    if (other.host.state == CountedHost::State::kOlder) copies.not_counted.push_back(name);
+    if (!other.answers()) continue;
+    copies.at_least |= missing != 0 && word.missing_files > missing;
+    // A host with all rows counts the missing files itself.
+    const auto lacked = word.lacked_files + (missing == 0 && !parts_.node.keeps_all_files() ? word.missing_files : 0);
+    if (lacked == 0) continue;
+    status.problems.push_back({Problem::Kind::kHostLacksCopies, name,
+                               fmt::format("{} lacks its copy of {}", name, number_of_files(lacked)), kFetchCopies});
+  }
+}
+
+void CopyService::report(Status& status) const {
+  status.copies = Status::Copies();
+  status.lost_files.emplace();
+  auto& copies = *status.copies;
+  FilePaths paths(parts_.store, parts_.index);
+  bool has_counted = true;
+  if (is_member()) {
+    copies.counting = words_.is_asking();
+    copies.lacked_here = lacked_files();
+    has_counted = watch_.has_counted();
+    add_missing_files(watch_, paths, status);
+    report_others(status);
+  }
+  if (const auto* other = local()) {
+    FilePaths local_paths(other->parts_.store, other->parts_.index, &paths);
+    has_counted &= other->watch_.has_counted();
+    add_missing_files(other->watch_, local_paths, status);
+    copies.local = {local_size_.amount().files, local_size_.amount().bytes, !local_size_.idle()};
+  }
+  std::ranges::sort(*status.lost_files);
+  std::ranges::sort(copies.unreachable_files);
+  add_copy_problems(has_counted, status);
+  // A damaged block that only the history needs is no reason for attention: nothing would ever end it.
+  if (watch_.findings().empty() && !watch_.is_in_doubt() && parts_.node.rows_waiting() == 0)
+    std::erase_if(status.problems, [](const Problem& one) { return one.kind == Problem::Kind::kDamagedData; });
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,179 @@
+#include "daemon/host/copies/service.h"
+
+#include "cluster/core/planted_bug.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kCopiesLookMs = 900;  // less than the time between two ticks at rest
+constexpr std::int64_t kOnItsWayMs = 5000;   // a row may overtake its blocks
+constexpr std::int64_t kCountPatienceMs = 600'000;
+constexpr std::size_t kMostCounts = 16;
+
+}  // namespace
+
+CopyService::CopyService(Parts parts, const WatchState& last)
+    : parts_(parts),
+      holdings_(parts.node, parts.damage, parts.bug),
+      sources_{parts.node, parts.damage, holdings_, parts.calls, parts.bug},
+      words_(parts.node, parts.calls, parts.store),
+      watch_(sources_, parts.index, words_, parts.env, last),
+      last_job_(parts.node.hlc().value) {}
+
+bool CopyService::is_member() const {
+  return parts_.node.knows_members() && parts_.node.layouts().waits_for(parts_.node.self());
+}
+
+void CopyService::block_saved(const BlockKey& key) {
+  parts_.damage.forget(key);
+  watch_.may_be_mended(key.file_id);
+}
+
+void CopyService::changing(const RowKey& /*key*/, const Row& before, const Row& after) {
+  for (const auto& version : before.versions) {
+    if (version.tree) watch_.may_be_mended(version.tree->file_id);
+  }
+  for (const auto& version : after.versions) {
+    if (version.tree) watch_.changed(version.tree->file_id);
+  }
+}
+
+void CopyService::saved(const Batch& batch) {
+  for (const auto& key : batch.erase_blocks) {
+    parts_.damage.forget(key);
+    watch_.changed(key.file_id);
+  }
+}
+
+void CopyService::save(bool last) {
+  if (!may_store()) return;
+  parts_.damage.save_to(parts_.store);
+  words_.save_to(parts_.store, last);
+}
+
+void CopyService::look() {
+  const auto& node = parts_.node;
+  const auto now_ms = parts_.env.mono_ms();
+  look_ms_ = now_ms + kCopiesLookMs;
+  std::erase_if(jobs_, [now_ms](const auto& entry) { return entry.second.until_ms < now_ms; });
+  if (!node.knows_members()) return;
+  auto peers = node.peers();
+  for (auto& peer : peers) {
+    peer.suspected |= !is_member();  // members answer no other host
+    if (!peer.suspected && peer.owes_us.value_or(0) != 0) receiving_ms_ = now_ms;
+  }
+  if (node.lacks_blocks() || node.incomplete() != 0 || node.layouts().changing()) receiving_ms_ = now_ms;
+  words_.say(word());
+  words_.look(peers);
+  for (const auto& file_id : parts_.damage.take_changed()) watch_.suspect(file_id);
+  if (is_member()) watch_.look();
+  save(/*last=*/false);
+}
+
+void CopyService::tick() {
+  // The others hear at once what a pass has found.
+  const bool has_ended = !std::exchange(was_idle_, watch_.idle()) && watch_.idle();
+  if (has_ended || parts_.env.mono_ms() >= look_ms_) look();
+  if (is_member()) watch_.work(/*hurries=*/false);
+  if (!local_size_.idle()) local_size_.step(local()->parts_.store);
+}
+
+void CopyService::refresh() {
+  look();
+  if (is_member()) watch_.work(/*hurries=*/true);
+  if (auto* other = local()) {
+    other->refresh();
+    local_size_.refresh();
+    local_size_.step(other->parts_.store);
+  }
+}
+
+std::uint64_t CopyService::lacked_files() const {
+  const auto before_ms = parts_.env.mono_ms() - kOnItsWayMs;
+  return std::ranges::count_if(watch_.findings(), [&](const auto& entry) {
+    const auto& [key, found] = entry;
+    return found.verdict == CopyWatch::Verdict::kLacked && std::max(found.since_ms, receiving_ms_) < before_ms &&
+           !watch_.is_outdated(key);
+  });
+}
+
+CopyWord CopyService::word() const {
+  const auto& node = parts_.node;
+  CopyWord out{.lacked_files = lacked_files(), .damaged = parts_.damage.files(CopyWord::kMostNamed)};
+  std::set<FilePart> missing;
+  for (const auto& [key, found] : watch_.findings()) {
+    if (!found.is_missing() || found.is_told || parts_.bug == cluster::PlantedBug::kKeepLossQuiet) continue;
+    ++out.missing_files;
+    if (missing.size() < CopyWord::kMostNamed) missing.insert(FilePart::of(*found.file.version.tree));
+  }
+  out.missing.assign(missing.begin(), missing.end());
+  out.has_rows = node.incomplete() == 0 && !node.layouts().changing();
+  out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !node.room().is_short &&
+                   out.lacked_files == 0 && missing.size() < CopyWord::kMostNamed &&
+                   (out.damaged.empty() || !node.roams(node.self()));
+  return out;
+}
+
+WordResponse CopyService::answer_to(NodeId asker, const WordRequest& request) {
+  if (request.has_news) words_.ask(asker);
+  const auto& node = parts_.node;
+  return {words_.own(), gives_up_until_ms_ > parts_.env.mono_ms() || !node.layouts().is_member(node.self()),
+          node.only_here() + node.withheld() + parts_.store.hint_count(asker),
+          request.wants_sums ? holdings_.sums() : std::vector<std::uint64_t>()};
+}
+
+Result<CopyService::Job> CopyService::job_for(const CountRequest& request) {
+  if (auto waiting = jobs_.extract(request.id)) return std::move(waiting.mapped());
+  if (request.id != 0) return fail(Errc::kUnavailable, "kinfsd has given up this count; run the command again");
+  const auto& node = parts_.node;
+  if (!node.knows_members())
+    return fail(Errc::kUnavailable, "this host does not know the members yet; let it reach one of them");
+  look();
+  const auto own = answer_to(node.self(), {});
+  std::vector<Witness> witnesses{
+      {node.self(), {.name = parts_.client.host(), .roams = node.roams(node.self()), .is_leaving = own.is_leaving}}};
+  for (const auto& [id, other] : words_.others()) witnesses.push_back(other);
+  const auto of_local = local_().map([](const CopyService* one) { return one != nullptr ? &one->sources_ : nullptr; });
+  const NameWalk::Parts parts{sources_, of_local, parts_.client, parts_.env};
+  return Job{std::make_shared<CopyCount>(parts, request, std::move(witnesses)),
+             request.intent == CountRequest::Intent::kGiveUp};
+}
+
+void CopyService::count(const CountRequest& request, const Respond<CountCall>& respond) {
+  if (request.intent == CountRequest::Intent::kStay) {
+    gives_up_until_ms_.reset();
+    return respond(CountReport());
+  }
+  auto job = job_for(request);
+  if (!job) return respond(tl::unexpected(job.error()));
+  job->until_ms = parts_.env.mono_ms() + kCountPatienceMs;
+  if (job->gives_up) gives_up_until_ms_ = job->until_ms;
+  spawn(job->count->step(), [this, job = *job, respond](Result<CountReport> report) {
+    if (report && !job.count->is_done()) {
+      if (jobs_.size() == kMostCounts) jobs_.erase(jobs_.begin());
+      report->id = ++last_job_;
+      jobs_[report->id] = job;
+    }
+    respond(report);
+  });
+}
+
+std::vector<Command> CopyService::commands() {
+  const auto holdings = [this](const Call&, const std::vector<Wanted>& request, const Respond<HoldingsCall>& respond) {
+    if (request.size() > HoldingsCall::kMostWanted)
+      return respond(fail(Errc::kTooLarge, "the call names too many parts"));
+    std::vector<Holding> out;
+    out.reserve(request.size());
+    for (const auto& wanted : request) out.push_back(holdings_.of(wanted));
+    respond(std::move(out));
+  };
+  auto counting = command_for<CountCall>(
+      [this](const Call&, const auto& request, const auto& respond) { count(request, respond); });
+  counting.access = Access::kUsers;
+  return {counting, command_for<HoldingsCall>(holdings),
+          command_for<WordCall>([this](const Call& call, const auto& request, const auto& respond) {
+            respond(answer_to(call.peer, request));
+          })};
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,85 @@
+// Counts copies: all the time for the status (watch.h), and on request for commands (count.h).
+//
+// Below FormatLevel::kCopies it stores nothing, so each start looks at all files.
+//
+// Threading: the thread of the host.
+#pragma once
+
+#include "daemon/host/copies/count.h"
+#include "daemon/host/copies/store_size.h"
+#include "daemon/host/copies/watch.h"
+
+namespace kinfs::daemon {
+
+class CopyService : public Service {
+ public:
+  /// All of these must outlive the service.
+  struct Parts {
+    cluster::Node& node;
+    Store& store;
+    DamageLog& damage;
+    const RowIndex& index;
+    PeerCalls& calls;
+    Client& client;
+    fs::Env& env;
+    cluster::PlantedBug bug;
+  };
+  CopyService(Parts parts, const WatchState& last);
+
+  /// `local` returns the service of the host of local folders, which then lives for as long as this one works; null if
+  /// there is no such host. It fails if their store cannot be opened.
+  void count_local_folders(std::function<Result<CopyService*>()> local) { local_ = std::move(local); }
+  /// The store has taken a block.
+  void block_saved(const BlockKey& key);
+  /// Looks at the latest changes now, as far as that takes no time. Call it before a status that somebody reads.
+  void refresh();
+  /// Whether the status has all changes here so far, and the words that were announced.
+  bool is_current() const { return !is_member() || (watch_.is_current() && !words_.is_asking()); }
+  const Holdings& holdings() const { return holdings_; }
+  /// For the checkpoint.
+  WatchState state() const { return may_store() ? watch_.state() : WatchState(); }
+
+  std::vector<Command> commands() override;
+  void report(Status& status) const override;
+  void changing(const RowKey& key, const Row& before, const Row& after) override;
+  void saved(const Batch& batch) override;
+  void tick() override;
+  std::int64_t tick_ms() const override { return 10; }
+  bool idle() const override { return (watch_.idle() || !is_member()) && local_size_.idle(); }
+  void close() override { save(/*last=*/true); }
+
+ private:
+  struct Job {
+    std::shared_ptr<CopyCount> count;
+    bool gives_up = false;
+    std::int64_t until_ms = 0;
+  };
+  bool is_member() const;
+  bool may_store() const { return parts_.node.format_level() >= FormatLevel::kCopies; }
+  CopyService* local() const { return local_().value_or(nullptr); }
+  void look();
+  void save(bool last);
+  /// The files that this host lacks, and that are not on their way.
+  std::uint64_t lacked_files() const;
+  CopyWord word() const;
+  WordResponse answer_to(NodeId asker, const WordRequest& request);
+  void count(const CountRequest& request, const Respond<CountCall>& respond);
+  Result<Job> job_for(const CountRequest& request);
+  void report_others(Status& status) const;
+
+  Parts parts_;
+  Holdings holdings_;
+  CopySources sources_;
+  CopyWords words_;
+  CopyWatch watch_;
+  std::function<Result<CopyService*>()> local_ = [] { return nullptr; };
+  StoreSize local_size_;
+  std::map<std::uint64_t, Job> jobs_;  // that wait for their next call
+  std::uint64_t last_job_;
+  std::int64_t look_ms_ = 0;
+  std::int64_t receiving_ms_ = 0;  // when blocks were last known to be on their way here
+  std::optional<std::int64_t> gives_up_until_ms_;
+  bool was_idle_ = false;  // the watch, in the last tick
+};
+
+}  // namespace kinfs::daemon
