@@ -7,9 +7,6 @@
 
 namespace kinfs::daemon {
 
-/// For commands whose exit code vouches for the files.
-inline constexpr std::int64_t kWholeCountMs = 600'000;
-
 /// Returns the status once the daemon has looked into its latest suspicions, or after `patience_ms`. Shows a longer
 /// wait.
 Result<Status> counted_status(Session& session, std::int64_t patience_ms);

@@ -43,6 +43,8 @@ int scrub(const ScrubOptions& options) {
   if (!session) return give_up(session.error());
   auto before = session->admin("scrub").and_then(scrub_from);
   if (!before) return give_up(before.error());
+  const auto of_local = session->admin("scrub-local");
+  if (!of_local && of_local.error().code != Errc::kUnsupported) return give_up(of_local.error());
   auto after = follow(socket, *before);
   if (!after) return give_up(after.error());
   const auto lost = after->beyond_repair;
@@ -53,7 +55,7 @@ int scrub(const ScrubOptions& options) {
     fmt::print("{} are still damaged, because no other host can supply a copy now; see `kinfs status`\n", lost);
   auto again = Session::open(socket);  // the daemon may have been started anew
   if (!again) return give_up(again.error());
-  auto status = counted_status(*again, kWholeCountMs);
+  auto status = counted_status(*again, INT32_MAX);
   if (!status) return give_up(status.error());
   print_lost_files(*status);
   return after->damaged == before->damaged && lost == 0 && !may_have_lost_files(*status) ? kExitDone : kExitAttention;

@@ -79,6 +79,7 @@ void CopyService::report(Status& status) const {
   }
   if (const auto* other = local()) {
     FilePaths local_paths(other->parts_.store, other->parts_.index, &paths);
+    copies.counting |= other->is_scrubbing();
     has_counted &= other->watch_.has_counted();
     add_missing_files(other->watch_, local_paths, status);
     copies.local = {local_size_.amount().files, local_size_.amount().bytes, !local_size_.idle()};

@@ -51,12 +51,21 @@ void CopyService::save(bool last) {
   words_.save_to(parts_.store, last);
 }
 
+void CopyService::scrub_local() {
+  auto* other = local();
+  if (other == nullptr) return;
+  // A pass that is under way may have read a block before it was damaged.
+  const auto& node = other->parts_.node;
+  other->wanted_scrubs_ = node.counters().scrub_passes + (node.scrubbed() > 0 ? 2 : 1);
+}
+
 void CopyService::look() {
   const auto& node = parts_.node;
   const auto now_ms = parts_.env.mono_ms();
   look_ms_ = now_ms + kCopiesLookMs;
   std::erase_if(jobs_, [now_ms](const auto& entry) { return entry.second.until_ms < now_ms; });
   if (!node.knows_members()) return;
+  if (is_scrubbing()) parts_.node.scrub();
   auto peers = node.peers();
   for (auto& peer : peers) {
     peer.suspected |= !is_member();  // members answer no other host
@@ -170,7 +179,11 @@ std::vector<Command> CopyService::commands() {
   auto counting = command_for<CountCall>(
       [this](const Call&, const auto& request, const auto& respond) { count(request, respond); });
   counting.access = Access::kUsers;
-  return {counting, command_for<HoldingsCall>(holdings),
+  const Command scrubbing{"scrub-local", Access::kUsers, answer_with([this](const Arguments&) {
+                            scrub_local();
+                            return Bytes("{}");
+                          })};
+  return {counting, scrubbing, command_for<HoldingsCall>(holdings),
           command_for<WordCall>([this](const Call& call, const auto& request, const auto& respond) {
             respond(answer_to(call.peer, request));
           })};

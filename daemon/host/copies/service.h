@@ -57,6 +57,9 @@ class CopyService : public Service {
   bool is_member() const;
   bool may_store() const { return parts_.node.format_level() >= FormatLevel::kCopies; }
   CopyService* local() const { return local_().value_or(nullptr); }
+  /// Has the host of local folders read all of its data. The status says that it counts until then.
+  void scrub_local();
+  bool is_scrubbing() const { return parts_.node.counters().scrub_passes < wanted_scrubs_; }
   void look();
   void save(bool last);
   /// The files that this host lacks, and that are not on their way.
@@ -76,6 +79,7 @@ class CopyService : public Service {
   StoreSize local_size_;
   std::map<std::uint64_t, Job> jobs_;  // that wait for their next call
   std::uint64_t last_job_;
+  std::uint64_t wanted_scrubs_ = 0;
   std::int64_t look_ms_ = 0;
   std::int64_t receiving_ms_ = 0;  // when blocks were last known to be on their way here
   std::optional<std::int64_t> gives_up_until_ms_;
