@@ -31,7 +31,7 @@ groups:
           summary: "{{ $labels.instance }} does not get its changes to hosts that are up."
           description: "`kinfs sync` says what is in the way."
       - alert: KinfsBlocksMissing
-        expr: kinfs_missing_blocks > 0 or kinfs_lost_file_parts > 0
+        expr: kinfs_missing_blocks > 0 or kinfs_lost_file_parts > 0 or kinfs_unreachable_files > 0
         for: 15m
         labels: {severity: critical}
         annotations:
