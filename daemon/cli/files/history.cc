@@ -66,6 +66,15 @@ int has_no_past(const std::string& path) {
       {Errc::kNotFound, pasteable(path) + " is not in the history; `kinfs history` shows how far that reaches"});
 }
 
+/// `oldest_ns`: when the first version came that a log shows.
+void tell_of_bound(const PastPath& path, std::int64_t oldest_ns) {
+  const auto answer = ask_past(path.mount / fs::kPastFolder, fs::call_to_set({}));
+  if (!answer || answer->state.complete_ns <= oldest_ns) return;
+  (void)std::fflush(stdout);
+  complain(fmt::format("this host's history is complete only since {}; earlier versions may be missing",
+                       fs::local_time(answer->state.complete_ns)));
+}
+
 void print_history(const fs::HistoryState& state) {
   if (state.limits.days == 0)
     return fmt::print("The history is off on this host. To turn it on, run: kinfs history --days 30\n");
@@ -132,6 +141,7 @@ int log_versions(const HistoryOptions& options) {
                  fate_word(note.fate), pasteable(name));
     }
   }
+  tell_of_bound(*path, all.back().note.came_ns);
   return end_reading(*path, *first, kExitDone);
 }
 

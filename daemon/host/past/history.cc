@@ -55,6 +55,8 @@ bool read_fate(PastArrival& arrival) {
 }  // namespace
 
 History::History(Store& store) : store_(store), table_(store) {
+  if (const auto done = table_.record_loss(read_fate); !done)
+    spdlog::warn("the history is not mended until the next start: {}", done.error().text);
   measure_room(0);
   for (Bytes from;;) {
     const auto page = store.scan(kVolumeHome, fs::kForgottenPartition, from, {}).value_or(RowPage{});
@@ -103,6 +105,7 @@ Result<void> History::apply(Batch& batch, const std::vector<Row>& replaced, std:
     if (before.is_live()) take_row(place, before, row, wall_ns, &batch);
     note_arrivals(place, before, row, wall_ns, &batch);
   }
+  has_erased_blocks_ |= !batch.erase_blocks.empty();
   auto done = store_.apply(batch);
   if (batch.put_past.size() == entries) return done;
   batch.put_past.resize(entries);
@@ -265,18 +268,24 @@ void History::learn_order(ByteView key) {
 /// A purge rewrites all rows, so it takes at most a tenth of the time.
 void History::purge() {
   constexpr std::int64_t kLeastRestNs = 20 * fs::kSecondNs, kRetryNs = 600 * fs::kSecondNs;
+  constexpr std::int64_t kLongestPauseNs = 30 * fs::kDayNs;
   const auto since_ns = std::abs(trimmed_ns_ - purged_ns_);
+  const bool follows_up = has_erased_blocks_ && block_purges_.pause_ns != 0 &&
+                          std::abs(trimmed_ns_ - block_purges_.last_ns) >= block_purges_.pause_ns;
   bool owes = table_.sums().owes_purge || has_forgotten_;
   if (const auto outcome = purge_ ? purge_() : std::nullopt) {
     if (!*outcome) spdlog::warn("forgotten versions stay in the database's files for now: {}", outcome->error().text);
-    owes = has_forgotten_ || !*outcome;
+    owes = has_forgotten_ || (owes && !*outcome);
+    has_erased_blocks_ |= !*outcome;
+    if (*outcome) (void)table_.save(block_purges_);  // else the next start repeats it
     purge_ = nullptr;
     purged_ns_ = trimmed_ns_;
     purge_rest_ns_ = *outcome ? std::clamp(9 * since_ns, kLeastRestNs, fs::kDayNs) : kRetryNs;
-  } else if (owes && !purge_ && to_obey_.empty() && to_sweep_.empty() && since_ns >= purge_rest_ns_) {
-    has_forgotten_ = false;
+  } else if ((owes || follows_up) && !purge_ && to_obey_.empty() && to_sweep_.empty() && since_ns >= purge_rest_ns_) {
+    has_forgotten_ = has_erased_blocks_ = false;
     purged_ns_ = trimmed_ns_;
-    purge_ = store_.purge(Store::PurgeOf::kAll);
+    block_purges_ = {trimmed_ns_, owes ? kLeastRestNs : std::min(2 * block_purges_.pause_ns, kLongestPauseNs)};
+    purge_ = store_.purge(owes ? Store::PurgeOf::kAll : Store::PurgeOf::kBlocks);
   }
   if (Batch batch; std::exchange(table_.sums().owes_purge, owes) != owes) (void)table_.commit(batch);
 }

@@ -1,7 +1,9 @@
 #include "daemon/host/past/table.h"
 
 #include "daemon/host/past/departures.h"
+#include "fs/format/keys.h"
 #include "fs/past/fields.h"
+#include "storage/disk/damage.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -35,6 +37,26 @@ bool has_no_value(const fs::PastVersion& record) {
   return record.fate == fs::Fate::kTrace || record.fate == fs::Fate::kEarly || record.is_gap();
 }
 
+/// Returns nullopt also if the entry cannot be read.
+std::optional<Bytes> entry_at(const Store& store, ByteView key) {
+  auto found = store.past(key, {}, {.rows = 1});
+  return found && !found->empty() ? std::optional(std::move(found->front().second)) : std::nullopt;
+}
+
+/// Applies the batch after each page.
+Result<void> each_entry(Store& store, ByteView prefix,
+                        const std::function<void(const Bytes&, const Bytes&, Batch*)>& visit) {
+  for (Bytes from;;) {
+    auto page = store.past(prefix, from, kIndexedAtOnce);
+    if (!page) return pass(std::move(page));
+    if (page->empty()) return {};
+    Batch batch;
+    for (const auto& [key, value] : *page) visit(key, value, &batch);
+    if (auto done = store.apply(batch); !done) return done;
+    from = page->back().first + '\0';
+  }
+}
+
 }  // namespace
 
 PastTable::PastTable(Store& store) : store_(store) {
@@ -49,8 +71,7 @@ PastTable::PastTable(Store& store) : store_(store) {
 }
 
 BlockPurges PastTable::block_purges() const {
-  const auto found = store_.past(kBlockPurgesKey, {}, {.rows = 1});
-  return fs::unpack<BlockPurges>(found && !found->empty() ? found->front().second : Bytes()).value_or(BlockPurges{});
+  return fs::unpack<BlockPurges>(entry_at(store_, kBlockPurgesKey).value_or(Bytes())).value_or(BlockPurges{});
 }
 
 Result<void> PastTable::save(const BlockPurges& purges) {
@@ -182,26 +203,93 @@ Result<void> PastTable::index_some(const std::function<bool(PastArrival&)>& keep
       batch.drop_past.push_back(key);
       continue;
     }
-    auto& record = one->record;
-    const fs::NamePlace place{one->directory, record.name};
-    record.version.value.clear();
-    record.version.tree.reset();
-    if (!one->moved_to.second.empty()) {
-      fs::PastVersion trace{one->moved_to.second, record.version, fs::Fate::kTrace, record.went_ns, 0, record.uid};
-      trace.from = place;
-      trace.stamp = record.stamp - 1;
-      trace.received_ns = record.received_ns;
-      add({one->moved_to}, trace, &batch);
-    }
-    if (has_no_value(record)) batch.drop_past.push_back(key);
-    add({.place = place,
-         .record_bytes = has_no_value(record) ? 0 : value.size(),
-         .block_bytes = one->block_bytes,
-         .may_be_thinned = one->may_be_thinned,
-         .is_protected = one->is_protected},
-        record, &batch);
+    index_one(key, value.size(), std::move(*one), &batch);
   }
   return commit(batch);
+}
+
+void PastTable::index_one(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch) {
+  auto& record = arrival.record;
+  const fs::NamePlace place{arrival.directory, record.name};
+  record.version.value.clear();
+  record.version.tree.reset();
+  if (!arrival.moved_to.second.empty()) {
+    fs::PastVersion trace{arrival.moved_to.second, record.version, fs::Fate::kTrace, record.went_ns, 0, record.uid};
+    trace.from = place;
+    trace.stamp = record.stamp - 1;
+    trace.received_ns = record.received_ns;
+    add({arrival.moved_to}, trace, batch);
+  }
+  if (has_no_value(record)) batch->drop_past.push_back(key);
+  add({.place = place,
+       .record_bytes = has_no_value(record) ? 0 : bytes,
+       .block_bytes = arrival.block_bytes,
+       .may_be_thinned = arrival.may_be_thinned,
+       .is_protected = arrival.is_protected},
+      record, batch);
+}
+
+/// Each step can be repeated, so the note of the loss stays until the last one is done.
+Result<void> PastTable::record_loss(const std::function<bool(PastArrival&)>& keeps) {
+  if (!entry_at(store_, kLossKey)) return {};
+  sums_.known_since_ns = stored_.known_since_ns = 0;
+  auto done = each_entry(store_, "j", [&](const Bytes& key, const Bytes& value, Batch* batch) {
+    if (auto one = fs::unpack<PastArrival>(value); one && keeps(*one))
+      mend_arrival(key, value.size(), std::move(*one), batch);
+  });
+  if (done) done = each_entry(store_, "v", std::bind_front(&PastTable::mend_version, this));
+  sums_.versions = sums_.record_bytes = sums_.block_bytes = 0;
+  const auto count = [this](const Bytes& key, const Bytes& value, Batch* batch) {
+    const auto age = fs::unpack<PastAge>(value);
+    if (!age || !entry_at(store_, version_key(age->place, age->stamp))) return batch->drop_past.push_back(key);
+    sums_.versions += age->is_gap ? 0 : 1;
+    sums_.record_bytes += age->record_bytes;
+    sums_.block_bytes += age->block_bytes;
+    sums_.last_stamp = last_appended_ = std::max(last_appended_, age->stamp);
+  };
+  if (done) done = each_entry(store_, "a", count);
+  if (!done) {
+    sums_ = stored_;
+    return done;
+  }
+  if (const auto oldest = age_from(0); oldest && !entry_at(store_, kSumsKey)) {
+    // The limits are lost too, and the usual ones must not end a longer history.
+    const auto days = static_cast<std::int64_t>(sums_.last_stamp - oldest->stamp) / fs::kDayNs + 1;
+    sums_.limits.days = std::clamp(days, sums_.limits.days, fs::kMostHistoryDays);
+  }
+  Batch batch;
+  batch.drop_past.emplace_back(kLossKey);
+  return commit(batch);
+}
+
+void PastTable::mend_arrival(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch) {
+  const auto& record = arrival.record;
+  const auto listed = fs::unpack<fs::PastVersion>(
+      entry_at(store_, version_key({arrival.directory, record.name}, record.stamp)).value_or(Bytes()));
+  const bool was_dropped = listed && listed->is_gap();
+  if (record.version.tree) batch->put_refs.push_back(past_ref(*record.version.tree, record.stamp, !was_dropped));
+  if (was_dropped) {
+    batch->drop_past.push_back(key);
+  } else if (!listed || !age_of(record.stamp)) {
+    index_one(key, bytes, std::move(arrival), batch);
+  }
+}
+
+void PastTable::mend_version(ByteView key, ByteView value, Batch* batch) {
+  auto record = fs::unpack<fs::PastVersion>(value);
+  if (!record) return;
+  const bool is_lost =
+      !has_no_value(*record) && record->version.value.empty() && !entry_at(store_, with_stamp("j", record->stamp));
+  if (is_lost && (record->size == 0 || !record->was_in_row())) {  // it may be a folder, for which no gap can stand
+    batch->drop_past.emplace_back(key);
+  } else if (is_lost || !age_of(record->stamp)) {
+    if (is_lost)
+      record->stub =
+          fs::encode(fs::Entry{.mode = 0600, .uid = record->uid, .file_id = fs::file_id(record->version.event)});
+    PastAge age{{{}, record->name}};
+    std::ranges::copy(key.substr(1, sizeof(fs::DirectoryId)), age.place.first.begin());
+    add(std::move(age), *record, batch);
+  }
 }
 
 void PastTable::add(PastAge age, const fs::PastVersion& record, Batch* batch) {

@@ -88,7 +88,7 @@ struct PastSums {
 /// it. So more purges follow an order, each after some blocks were erased. The pause between them doubles.
 struct BlockPurges {
   std::int64_t last_ns = 0;
-  std::int64_t pause_ns = 0;  // 0: no more follow
+  std::int64_t pause_ns = 0;  // 0: nothing was ever forgotten
   static auto fields(auto& v) { return std::tie(v.last_ns, v.pause_ns); }
 };
 

@@ -59,7 +59,9 @@ bool History::trim(std::int64_t wall_ns) {
   const bool has_orders_left = obey_orders() && !to_obey_.empty();  // after an error, the next call tries again
   auto& sums = table_.sums();
   if (Batch batch; is_off() != (sums.known_since_ns == 0)) {
-    sums.known_since_ns = is_off() ? 0 : wall_ns;
+    // After a loss the history has records, and the clock may have been set back since.
+    sums.known_since_ns =
+        is_off() ? 0 : std::max(wall_ns, sums.record_bytes == 0 ? 0 : static_cast<std::int64_t>(sums.last_stamp));
     sums.lost_until_ns = 0;
     (void)table_.commit(batch);  // the next one has it too
   }

@@ -192,6 +192,26 @@ TEST_F(HistoryTest, KeepsTheLastStateOfAFileWithoutAName) {
   EXPECT_EQ(listed().at(0).name, "log");
 }
 
+TEST_F(HistoryTest, ASalvageLeavesGapsAndRaisesTheBound) {
+  history_->trim(now_ns_);
+  saves(edit(nullptr), 4);
+  ASSERT_EQ(kept_after(kHourNs), (Sequences{1, 2, 3, 4}));
+  Batch loss{.put_past = {{Bytes(kLossKey), ""}}};
+  for (const char* kind : {"j", "v", "a"})  // of the first, second and third version
+    loss.drop_past.push_back(store_->past(kind, {}, {}).value().at(loss.drop_past.size()).first);
+  ASSERT_TRUE(store_->apply(loss));
+  restart();
+  EXPECT_EQ(kept_after(0), (Sequences{2, 3, 4}));
+  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 100, true).value().at(0).is_gap());
+  EXPECT_EQ(history_->state().versions, 3U);
+  const auto salvaged_ns = now_ns_;
+  restart();
+  kept_after(kHourNs);
+  EXPECT_EQ(history_->state().complete_ns, salvaged_ns);
+  EXPECT_EQ(kept_after(31 * kDayNs), Sequences{});
+  EXPECT_EQ(history_->state().bytes, 0U);
+}
+
 TEST_F(HistoryTest, KeepsAllVersionsWhileThereIsRoom) {
   saves(edit(nullptr), 499);
   put({});
