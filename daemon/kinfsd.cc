@@ -17,13 +17,11 @@
 #include "daemon/base/usage.h"
 #include "daemon/join/key_file.h"
 #include "daemon/serve/daemon.h"
-#include "daemon/serve/local_node.h"
+#include "daemon/serve/salvage.h"
 #include "storage/base/bytes.h"
 #include "storage/base/heap.h"
 #include "storage/base/standard_streams.h"
 #include "storage/base/user_paths.h"
-#include "storage/disk/damage.h"
-#include "storage/disk/rocks_store.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -52,35 +50,6 @@ std::optional<Error> is_of_another_user(const std::string& data_dir) {
                fmt::format("{} belongs to {}: start the service instead (systemctl start kinfsd), or run "
                            "this as that user (runuser -u {} -- kinfsd ...)",
                            data_dir, name, name)};
-}
-
-/// Gives up the unreadable part of the database, at the operator's request and whether or not other hosts have
-/// copies; see daemon/serve/rebuild.h.
-int salvage(const Config& config) {
-  const auto local = LocalNode::path_of(config);
-  const bool is_local = noted_damage(config.data_dir).empty() && !noted_damage(local).empty();
-  const auto& path = is_local ? local : config.data_dir;
-  if (noted_damage(path).empty()) {
-    return complain({Errc::kRefused, path + " is not known to be damaged: nothing was done"}, kExitRefused);
-  }
-  const auto done = RocksStore::salvage(path, [] {});
-  if (!done) return complain(done.error(), exit_code_of(done.error().code));
-  // Keep the damaged database for good if it may have data that no other host has. Otherwise the daemon deletes it
-  // when the other hosts have sent the missing part.
-  auto kept = done->only_here || is_local ? keep_damaged_database(path) : Result<std::string>(path + "/db.damaged");
-  if (!kept) return complain(kept.error(), exit_code_of(kept.error().code));
-  if (is_local) {
-    fmt::print(
-        "{} entries of local folders could be read, and are in a new database. No other host has the rest. The damaged "
-        "database is kept in {}\n",
-        done->entries, *kept);
-    return kExitDone;
-  }
-  fmt::print(
-      "{} entries could be read, and are in a new database. Data may be missing in {} of {} partitions. Start kinfsd: "
-      "it fetches what the other hosts have. The damaged database is kept in {}\n",
-      done->entries, done->partitions.size(), kPartitions, *kept);
-  return kExitDone;
 }
 
 void block_signals() {
@@ -148,7 +117,9 @@ int main_of(int argc, char** argv) {
     return kExitDone;
   }
   if (const auto no = is_of_another_user(config->data_dir)) return complain(*no, kExitRefused);
-  return salvages ? salvage(*config) : serve(*config);
+  if (!salvages) return serve(*config);
+  const auto done = salvage(*config);
+  return done ? kExitDone : complain(done.error(), exit_code_of(done.error().code));
 }
 
 }  // namespace

@@ -49,14 +49,15 @@ PYTHON_SLEEP = ("sleep", r"\btime\.sleep\s*\(", "tests/e2e/lab.py", "wait_until(
 
 ADAPTERS = {  # start of an include -> the files that may
     "rocksdb/": {f"storage/disk/rocks_{name}" for name in (
-        "store.cc", "items.cc", "items.h", "hooks.h", "options.cc", "options.h", "salvage.cc", "salvage.h", "errors.h",
-        "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h", "patches.cc", "patches.h", "offline.cc",
+        "store.cc", "items.cc", "items.h", "hooks.h", "options.cc", "options.h", "salvage.cc", "errors.h",
+        "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h", "patches.cc", "patches.h",
         "marks.cc", "marks.h", "past.h")} | {
             "tests/bench/block_bench.cc", "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_call.h"},
     "openssl/": {"cluster/net/lane_cipher.cc", "storage/base/sha256.cc"},
-    "xxhash.h": {"storage/base/checksum.cc"},
+    "xxhash.h": {"storage/base/checksum.cc", "storage/disk/raw_table.cc"},
+    "lz4.h": {"storage/disk/raw_table.cc"},
     "zstd.h": {"storage/base/compression.cc"},
     "cryptopp/": {"storage/base/bytes.cc"},
     "prometheus/": {"daemon/serve/metrics.cc"},

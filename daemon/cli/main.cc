@@ -207,6 +207,7 @@ void add_recovery(CLI::App& app, Words& w, Run& run) {
   auto* e = app.add_subcommand("export", "write plain files from a data directory; exit 1 when some are missing");
   e->add_option("DATA_DIR", w.exported.data_dir, "such as /var/lib/kinfs; only read")->required()->check(is_word);
   e->add_option("DEST", w.exported.destination, "a new or empty folder")->required()->check(is_word);
+  e->add_flag("--snapshots", w.exported.with_snapshots, "write each snapshot too, into kinfs-snapshots");
   e->add_option("--also", w.exported.also, "another host's data directory, for missing contents; may be repeated")
       ->allow_extra_args(false);
   e->callback([&] { run = [&] { return export_files(w.exported); }; });

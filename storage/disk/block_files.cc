@@ -21,7 +21,6 @@ namespace {
 
 constexpr ByteView kHeader{"kinfs blocks 1\n\0", 16};
 constexpr std::size_t kMaxOpenFiles = 128;
-constexpr std::uint64_t kFsBlockBytes = 4096;
 constexpr std::uint64_t kStretchBytes = 8 << 20;
 constexpr std::string_view kSuffix = ".blocks";
 
@@ -48,6 +47,48 @@ ssize_t read_fully(int fd, Bytes& out, std::uint64_t offset) {
     done += static_cast<std::size_t>(n);
   }
   return static_cast<ssize_t>(done);
+}
+
+/// The kernel writes zeros where the range covers only a part of a block of the disk.
+bool punch_hole(int fd, std::uint64_t from, std::uint64_t to) {
+  return ::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
+                     static_cast<off_t>(to - from)) == 0;
+}
+
+/// Makes a range read as zeros, also without holes, and writes nothing where it does already. Returns 0, or errno.
+int wipe_range(int fd, std::uint64_t from, std::uint64_t to) {
+  constexpr std::uint64_t kBytesAtOnce = 64 << 10;
+  for (Bytes part; from < to; from += part.size()) {
+    const auto data = ::lseek(fd, static_cast<off_t>(from), SEEK_DATA);
+    if (data < 0 && errno == ENXIO) break;
+    if (data >= 0) from = std::min(to, static_cast<std::uint64_t>(data));
+    part.assign(std::min(to - from, kBytesAtOnce), '\0');
+    if (read_fully(fd, part, from) >= 0 && part.find_first_not_of('\0') == Bytes::npos) continue;
+    if (punch_hole(fd, from, to)) break;
+    if (const int error = write_fully(fd, Bytes(part.size(), '\0'), from); error != 0) return error;
+  }
+  return 0;
+}
+
+constexpr auto kByPosition = [](const auto& a, const auto& b) {
+  return std::pair(a.segment, a.offset) < std::pair(b.segment, b.offset);
+};
+
+/// Returns the ranges that `used` leaves of segments with these sizes, ascending.
+std::vector<BlockLocation> unused_ranges(const std::map<std::uint32_t, std::uint64_t>& sizes,
+                                         std::vector<BlockFiles::Extent> used) {
+  std::erase_if(used, [&](const auto& at) { return !sizes.contains(at.segment) || at.offset > sizes.at(at.segment); });
+  for (const auto& [segment, size] : sizes) used.emplace_back(BlockLocation{segment, size, 0});
+  std::sort(used.begin(), used.end(), kByPosition);
+  std::vector<BlockLocation> out;
+  std::uint32_t segment = 0;
+  std::uint64_t end = 0;
+  for (const auto& at : used) {
+    if (std::exchange(segment, at.segment) != at.segment) end = kHeader.size();
+    if (end < at.offset) out.push_back({segment, end, static_cast<std::uint32_t>(at.offset - end)});
+    end = std::max<std::uint64_t>(end, at.offset + at.length);  // an empty block has the place of the next one
+  }
+  return out;
 }
 
 std::uint64_t taken_by(const std::string& path) {
@@ -345,7 +386,21 @@ Result<BlockFiles::Position> BlockFiles::sync_segments() {
   return end;
 }
 
-void BlockFiles::free(const BlockLocation& at) {
+/// Neighbours go together, because each edge of a range costs a write.
+void BlockFiles::free(std::vector<BlockLocation> places) {
+  std::sort(places.begin(), places.end(), kByPosition);
+  BlockLocation run;
+  for (const auto& at : places) {
+    if (at.segment == run.segment && at.offset == run.offset + run.length) {
+      run.length += at.length;
+    } else {
+      free_one(std::exchange(run, at));
+    }
+  }
+  free_one(run);
+}
+
+void BlockFiles::free_one(const BlockLocation& at) {
   if (at.length == 0) return;
   auto file = file_of(at.segment);
   if (!file) return;
@@ -358,11 +413,27 @@ void BlockFiles::free(const BlockLocation& at) {
     from = around->after;
     to = around->last;
   }
-  from = (from + kFsBlockBytes - 1) / kFsBlockBytes * kFsBlockBytes;
-  to = to / kFsBlockBytes * kFsBlockBytes;
-  if (from >= to) return;
-  (void)::fallocate((*file)->get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
-                    static_cast<off_t>(to - from));
+  // A purge tries again what fails here.
+  if (!punch_hole((*file)->get(), from, to)) (void)wipe_range((*file)->get(), at.offset, at.offset + at.length);
+}
+
+Result<void> BlockFiles::wipe_all_but(std::vector<Extent> used, Position end, const std::atomic<bool>& stops) {
+  std::map<std::uint32_t, std::uint64_t> sizes{end};
+  {
+    const std::lock_guard lock(mutex_);
+    sizes.insert(sizes_.begin(), sizes_.lower_bound(end.first));
+  }
+  const auto ranges = unused_ranges(sizes, std::move(used));
+  for (auto at = ranges.begin(); at != ranges.end(); ++at) {
+    if (stops) return fail(Errc::kBusy, directory_ + " is being closed");
+    // With a descriptor of its own, a failed sync is still reported to sync().
+    const Descriptor file(::open(path_of(at->segment).c_str(), O_RDWR | O_CLOEXEC));
+    int error = file ? wipe_range(file.get(), at->offset, at->offset + at->length) : errno;
+    const bool is_last = at + 1 == ranges.end() || at[1].segment != at->segment;
+    if (error == 0 && is_last && ::fdatasync(file.get()) != 0) error = errno;
+    if (error != 0 && error != ENOENT) return file_error("cannot wipe erased blocks in", path_of(at->segment), error);
+  }
+  return {};
 }
 
 void BlockFiles::free_all_but(std::vector<Extent> used) {
@@ -379,17 +450,7 @@ void BlockFiles::free_all_but(std::vector<Extent> used) {
     return sum;
   };
   const auto before = taken();
-  for (const auto& [segment, size] : sizes) used.emplace_back(BlockLocation{segment, size, 0});
-  std::sort(used.begin(), used.end(), [](const auto& a, const auto& b) {
-    return std::pair(a.segment, a.offset) < std::pair(b.segment, b.offset);
-  });
-  std::uint32_t segment = 0;
-  std::uint64_t end = 0;
-  for (const auto& at : used) {
-    if (std::exchange(segment, at.segment) != at.segment) end = kHeader.size();
-    if (end < at.offset) free({segment, end, static_cast<std::uint32_t>(at.offset - end)});
-    end = at.offset + at.length;
-  }
+  free(unused_ranges(sizes, std::move(used)));
   const std::lock_guard lock(mutex_);
   freed_bytes_ = freed + before - std::min(before, taken());  // some of that were holes already
 }

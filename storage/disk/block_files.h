@@ -21,6 +21,7 @@
 // Threading: append() from one thread at a time; everything else from any thread, concurrently with it.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -80,9 +81,9 @@ class BlockFiles {
   /// Brings SYNCED itself to the disk. Call it after sync() and before free(), so that may_be_lost() is false for each
   /// freed block, also after a power cut. Returns false if it failed.
   bool sync_mark();
-  /// Returns the space of a block to the file system, as far as it fills whole blocks of the disk. No index entry
-  /// may point to the block any more, on disk neither. Nothing moves. Does nothing where holes are not supported.
-  void free(const BlockLocation& at);
+  /// Wipes blocks, and returns their space to the file system, as far as they fill whole blocks of the disk and holes
+  /// are supported. No index entry may point to them any more, on disk neither. Nothing moves.
+  void free(std::vector<BlockLocation> places);
   /// The bytes of a block. It is small, because millions of blocks may be in doubt.
   struct Extent {
     std::uint32_t segment = 0, offset = 0, length = 0;
@@ -92,6 +93,9 @@ class BlockFiles {
   static_assert(kSegmentBytes <= UINT32_MAX);
   /// Frees all blocks in doubt except `used`: a power cut may take an index entry and leave its block.
   void free_all_but(std::vector<Extent> used);
+  /// Wipes what is left before `end` of any block but `used`, under the same condition as free(). Fails with kIo or
+  /// kNoSpace, and with kBusy once `stops` is set.
+  Result<void> wipe_all_but(std::vector<Extent> used, Position end, const std::atomic<bool>& stops);
   /// Size of all segments without freed space. Blocks to which no index entry points are included.
   std::uint64_t bytes() const;
 
@@ -101,6 +105,7 @@ class BlockFiles {
 
   std::string path_of(std::uint32_t segment) const;
   std::string mark_path() const { return directory_ + "/SYNCED"; }
+  void free_one(const BlockLocation& at);
   void read_mark();
   bool write_mark(bool with_sync);
   Result<Position> sync_segments();

@@ -14,6 +14,7 @@
 #include <system_error>
 
 #include "storage/base/bytes.h"
+#include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
 
 namespace kinfs {
@@ -96,8 +97,9 @@ Result<void> ManifestMark::check() const {
                            : changed
                                ? fmt::format("its manifest {:06} was changed", known->manifest)
                                : fmt::format("its manifest {:06} was {} bytes long", known->manifest, known->size);
-  return fail(Errc::kCorrupt, fmt::format("{}: the database lost a part of its files: {}. Nothing was deleted. {}",
-                                          database_, what, kBeginEmpty));
+  return fail(Errc::kCorrupt,
+              fmt::format("{}: the database lost a part of its files: {}. Nothing was deleted. {}. Otherwise {}",
+                          database_, what, kBeginEmpty, kSalvageAdvice));
 }
 
 void ManifestMark::renew() {

@@ -20,8 +20,8 @@ inline Error error_of(const rocksdb::Status& status, const std::string& path) {
   if (status.IsNoSpace())
     return {Errc::kNoSpace, fmt::format("{}: the disk is full; free some space ({})", path, said)};
   if (status.IsCorruption()) {
-    return {Errc::kCorrupt,
-            fmt::format("{}: its database is damaged: {}. Nothing was deleted. {}", path, said, kBeginEmpty)};
+    return {Errc::kCorrupt, fmt::format("{}: its database is damaged: {}. Nothing was deleted. {}. Otherwise {}", path,
+                                        said, kBeginEmpty, kSalvageAdvice)};
   }
   if (status.IsIOError()) return {Errc::kIo, fmt::format("{}: {}", path, said)};
   return {Errc::kInternal, fmt::format("{}: {}", path, said)};

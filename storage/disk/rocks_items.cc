@@ -14,10 +14,6 @@ namespace {
 
 using rocksdb::Slice;
 
-// The key of the entry that says that all sums are there. Releases without sums of keys use another one, so the sums
-// are made anew after an upgrade, and after a step back.
-const Slice kAllThere = "all3";
-
 Item item_of(ItemKind kind, const Slice& key, const Slice& value) {
   Item item{.key = Bytes(view(key))};
   item.digest = item_digest(item.key);  // also for an unreadable row, which then differs from every other replica's
@@ -37,7 +33,7 @@ Item item_of(ItemKind kind, const Slice& key, const Slice& value) {
 
 rocksdb::Status RocksItems::start() {
   std::string ignored;
-  const auto all_there = db_.Get(rocksdb::ReadOptions(), families_.sums, kAllThere, &ignored);
+  const auto all_there = db_.Get(rocksdb::ReadOptions(), families_.sums, slice(kAllSumsKey), &ignored);
   return all_there.ok() && load() ? all_there : make_anew();
 }
 
@@ -48,7 +44,7 @@ bool RocksItems::load() {
   const std::unique_ptr<rocksdb::Iterator> it(db_.NewIterator(options, families_.sums));
   SumTrees::Leaves leaves;
   for (it->SeekToFirst(); it->Valid(); it->Next()) {
-    if (it->key() == kAllThere) continue;
+    if (it->key() == slice(kAllSumsKey)) continue;
     const auto leaf = decode_leaf(view(it->key()), view(it->value()));
     if (!leaf) return false;
     leaves.push_back(*leaf);
@@ -79,7 +75,7 @@ rocksdb::Status RocksItems::make_anew() {
   // must be the first write after the open, which has emptied RocksDB's memory into tables.
   batch.DeleteRange(families_.sums, Slice(""), Slice("\xff"));
   written(add_to(batch, all));
-  if (whole) batch.Put(families_.sums, kAllThere, "");
+  if (whole) batch.Put(families_.sums, slice(kAllSumsKey), "");
   return db_.Write(rocksdb::WriteOptions(), &batch);
 }
 

@@ -19,6 +19,10 @@
 
 namespace kinfs {
 
+/// The key of the entry that says that all sums are there. Releases without sums of keys use another one, so the sums
+/// are made anew after an upgrade, and after a step back.
+inline constexpr ByteView kAllSumsKey = "all3";
+
 class RocksItems {
  public:
   struct Families {

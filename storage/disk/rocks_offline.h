@@ -1,5 +1,5 @@
 // Reads a data directory (rocks_store.h) that no daemon uses. It opens no file for writing, so the directory may lie
-// on a read-only or failing disk. A damaged database is read as far as possible.
+// on a read-only or failing disk. A damaged database is read as far as possible (raw_files.h).
 //
 // Threading: one thread at a time.
 #pragma once
@@ -14,24 +14,39 @@
 
 namespace kinfs {
 
+class RawFiles;
+
+/// What damage has done to an entry of the database.
+enum class Trust : std::uint8_t {
+  kSound,
+  kDoubtful,  // its bytes are right, but a lost entry may have replaced or removed it
+  kOutdated,  // a lost entry has done that
+  kDamaged,   // each of its bytes may be wrong, those of the key too
+};
+
 class OfflineStore {
  public:
   /// No daemon can open the directory while the object lives. Fails with kFormat for a foreign directory or an unknown
-  /// format, with kAccess, with kBusy if a daemon uses it, and with kCorrupt if the database cannot be opened at all.
+  /// format, with kAccess, with kBusy if a daemon uses it, and with kCorrupt if no file of the database is left.
   static Result<std::unique_ptr<OfflineStore>> open(const std::string& path);
+  /// The same for a caller that has claimed the directory (data_directory.h).
+  static Result<std::unique_ptr<OfflineStore>> open_claimed(const std::string& path);
   virtual ~OfflineStore() = default;
 
-  /// Whether the database has lost some of its files, or the end of a log.
-  virtual bool has_lost_writes() const = 0;
+  virtual const RawFiles& files() const = 0;
   /// Fails with kNotFound if no node has run on the directory.
   virtual Result<NodeMeta> meta() const = 0;
-  /// These three answer as those of Reader (store.h).
-  virtual Result<Row> get(const RowKey& key) const = 0;
+  /// A row that is damaged, or may be lost, is empty.
+  virtual std::pair<Row, Trust> get(const RowKey& key) const = 0;
+  /// These two answer as those of Reader (store.h).
   virtual Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const = 0;
   virtual Result<Bytes> get_block(const BlockKey& key) const = 0;
-  using Visit = std::function<void(const RowKey&, const Row&)>;
-  /// Visits the rows whose stored keys (record_codec.h) begin with `prefix`. Returns false if some cannot be read.
+  using Visit = std::function<void(const RowKey&, const Row&, Trust)>;
+  /// Visits the rows whose stored keys (record_codec.h) begin with `prefix`, which names at least the partition. A
+  /// damaged row is empty. Returns false if rows are damaged or may be missing.
   virtual bool each_row(ByteView prefix, const Visit& visit) const = 0;
+  /// The same with keys and rows as they are stored.
+  virtual bool each_stored_row(ByteView prefix, const std::function<void(ByteView, ByteView, Trust)>& visit) const = 0;
 };
 
 }  // namespace kinfs

@@ -66,7 +66,9 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.optimize_filters_for_memory = true;
+  // raw_table.h reads just this format and checksum, and no compression but LZ4.
   table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;
   if (family != kSums) {  // that family has a fixed size
     // Once indexes and filters outgrow the cache, a miss reads 4 KiB of them, and not megabytes.
     table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
@@ -108,7 +110,7 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
   return o;
 }
 
-rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& path, bool rewrites,
+rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& folder, bool rewrites,
                           OpenedDatabase& out) {
   // One shard, because a block that is larger than its shard is read anew at each lookup. The tables of earlier
   // releases have their whole index in one block. Only one thread serves reads, so more shards would gain nothing.
@@ -121,7 +123,7 @@ rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& 
   for (auto& family : wanted) family.options.disable_auto_compactions = !rewrites;
   rocksdb::DB* db = nullptr;
   out.families.clear();
-  const auto status = rocksdb::DB::Open(options, path + "/db", wanted, &out.families, &db);
+  const auto status = rocksdb::DB::Open(options, folder, wanted, &out.families, &db);
   out.db.reset(db);
   return status;
 }
@@ -140,6 +142,12 @@ void empty_cache(const rocksdb::DB& db) {
   db.GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache->EraseUnRefEntries();
 }
 
+rocksdb::Status create_database(const std::string& folder, OpenedDatabase& out) {
+  auto options = database_options(/*create=*/true);
+  options.error_if_exists = true;
+  return open_with(options, folder, /*rewrites=*/true, out);
+}
+
 rocksdb::Status open_database(const std::string& path, bool create, DatabaseHooks hooks, OpenedDatabase& out) {
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of this thread: it would count each comparison of keys
   auto options = database_options(create);
@@ -147,14 +155,14 @@ rocksdb::Status open_database(const std::string& path, bool create, DatabaseHook
   options.wal_filter = hooks.log_filter;
   // Readable parts of a damaged database are served. RocksDB refuses writes once it has to rewrite a damaged part.
   const bool rewrites = noted_damage(path).empty();
-  auto status = open_with(options, path, rewrites, out);
+  auto status = open_with(options, path + "/db", rewrites, out);
   // The next attempt shows whether a log is damaged.
   if (!status.IsCorruption() || create || !keep_damaged_log(path)) return status;
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
   // RocksDB before 7.9 may list a log that it has removed as of no more use, and then miss it (its issue 10892). A log
   // that is really lost is like one that was cut: the caller takes the writes at its end for missing.
   options.track_and_verify_wals_in_manifest = false;
-  if (const auto again = open_with(options, path, rewrites, out); again.ok()) return again;
+  if (const auto again = open_with(options, path + "/db", rewrites, out); again.ok()) return again;
   forget_damaged_log(path);
   return status;
 }

@@ -18,6 +18,9 @@ namespace kinfs {
 /// Column families. The default one holds the past: earlier releases open it too, and leave it alone.
 enum Family : std::size_t { kRows, kStats, kHints, kBlocks, kMeta, kRefs, kSums, kFamilies };
 
+/// The key of the node's record in kMeta.
+inline constexpr ByteView kMetaKey = "node";
+
 /// The name of a family in the database.
 const char* name_of(Family family);
 
@@ -42,6 +45,9 @@ struct DatabaseHooks {
   std::vector<std::shared_ptr<rocksdb::EventListener>> listeners;
   rocksdb::WalFilter* log_filter = nullptr;  // is used only while the database is opened
 };
+
+/// Makes an empty database in `folder`, which must have none.
+rocksdb::Status create_database(const std::string& folder, OpenedDatabase& out);
 
 /// Opens the database of the data directory `path`. With `create`, all or some of its files may be missing.
 ///

@@ -16,9 +16,7 @@ constexpr std::uint32_t kLeastGroupWeight = 8 << 10;  // that the group of a sma
 constexpr std::uint32_t kBeyondPatches = ~0u;
 
 Bytes patch_key(const BlockLocation& group, std::uint32_t number) {
-  Bytes out = "p";
-  append_be32(out, group.segment);
-  append_be64(out, group.offset);
+  auto out = RocksPatches::prefix_of(group);
   append_be32(out, number);
   return out;
 }
@@ -80,27 +78,70 @@ std::optional<Digest256> RocksPatches::stem_of(const BlockLocation& at) const {
 
 Result<void> RocksPatches::apply(const BlockLocation& at, const Digest256& hash, BlockRange range, Bytes& bytes) const {
   if (at.patch == 0) return {};
-  Bytes patches;
-  std::vector<std::pair<Digest256, std::size_t>> records;  // with the place of each in `patches`
-  auto scanned = scan(at, [&](const Record& record) {
-    records.emplace_back(record.hash, patches.size());
-    patches.append(record.patch);
-    return record.number < at.patch;
-  });
-  if (!scanned) return scanned;
+  std::vector<Bytes> records;
+  const GroupIterator it(db_, family_, at, 0);
+  for (; it->Valid(); it->Next()) {
+    records.emplace_back(view(it->value()));
+    if (number_in(view(it->key())) >= at.patch) break;
+  }
+  if (!it->status().ok()) return rocks_fail(it->status(), path_);
+  if (apply(records, hash, range, bytes)) return {};
+  return corrupt(fmt::format("{} lacks a patch of block {}: another replica has it", path_, to_hex(bytes_view(hash))));
+}
+
+bool RocksPatches::apply(const std::vector<Bytes>& records, const Digest256& hash, BlockRange range, Bytes& bytes) {
   std::vector<BlockPatch> chain;  // from the block back to the stem
-  auto end = patches.size();
-  for (auto it = records.rbegin(); it != records.rend(); end = it++->second) {
-    if (it->first != (chain.empty() ? hash : chain.back().base())) continue;
-    if (it->second == end) {  // the stem
+  for (auto it = records.rbegin(); it != records.rend(); ++it) {
+    if (hash_in(*it) != (chain.empty() ? hash : chain.back().base())) continue;
+    if (patch_in(*it).empty()) {  // the stem
       std::for_each(chain.rbegin(), chain.rend(), [&](const BlockPatch& patch) { patch.apply(bytes, range); });
-      return {};
+      return true;
     }
-    auto patch = BlockPatch::parse(ByteView(patches).substr(it->second, end - it->second));
+    auto patch = BlockPatch::parse(patch_in(*it));
     if (!patch) break;
     chain.push_back(*patch);
   }
-  return corrupt(fmt::format("{} lacks a patch of block {}: another replica has it", path_, to_hex(bytes_view(hash))));
+  return false;
+}
+
+Bytes RocksPatches::prefix_of(const BlockLocation& group) {
+  Bytes out(kFirstKey);
+  append_be32(out, group.segment);
+  append_be64(out, group.offset);
+  return out;
+}
+
+Result<RocksPatches::Numbers> RocksPatches::all_records() const {
+  const auto upper = slice(kEndKey);
+  auto options = iteration();
+  options.iterate_upper_bound = &upper;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> it(db_.NewIterator(options, family_));
+  Numbers out;
+  const auto key_bytes = patch_key({}, 0).size();
+  for (it->Seek(slice(kFirstKey)); it->Valid(); it->Next()) {
+    if (const auto key = view(it->key()); key.size() == key_bytes)
+      out[{static_cast<std::uint32_t>(read_be64(key, 1) >> 32), read_be64(key, 5)}].push_back(number_in(key));
+  }
+  if (!it->status().ok()) return rocks_fail(it->status(), path_);
+  return out;
+}
+
+Result<std::optional<BlockKey>> RocksPatches::first_member(BlockKey key, const BlockLocation& group) const {
+  Result<std::optional<BlockKey>> out;
+  auto scanned = scan(group, [&](const Record& record) {
+    key.hash = record.hash;
+    out = index_(key).map([&](const std::optional<BlockLocation>& at) {
+      return at && at->has_place_of(group) && !at->is_borrowed ? std::optional(key) : std::nullopt;
+    });
+    return out && !*out;
+  });
+  if (!scanned) return pass(std::move(scanned));
+  return out;
+}
+
+Result<void> RocksPatches::drop_group(rocksdb::WriteBatch& out, const BlockLocation& group) const {
+  return scan(group, [&](const Record& record) { return out.Delete(family_, patch_key(group, record.number)).ok(); });
 }
 
 std::optional<BlockLocation> RocksPatches::add(rocksdb::WriteBatch& out, BlockLocation base, const Digest256& hash,

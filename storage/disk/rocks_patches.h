@@ -34,6 +34,7 @@ namespace kinfs {
 
 class RocksPatches {
  public:
+  static constexpr ByteView kFirstKey = "p", kEndKey = "q";
   /// Looks a block up in the index.
   using Index = std::function<Result<std::optional<BlockLocation>>(const BlockKey&)>;
   /// The bytes at one place of a segment.
@@ -47,6 +48,9 @@ class RocksPatches {
   /// Turns the bytes that the stem has in `range` into those of the block at `at`. Fails with kCorrupt if a patch is
   /// missing. The caller checks the result.
   Result<void> apply(const BlockLocation& at, const Digest256& hash, BlockRange range, Bytes& bytes) const;
+  /// Does the same with the values of the group's records, ascending. Their keys begin with prefix_of().
+  static bool apply(const std::vector<Bytes>& records, const Digest256& hash, BlockRange range, Bytes& bytes);
+  static Bytes prefix_of(const BlockLocation& group);
   /// Return null and nullopt if the record cannot be read.
   SharedBytes patch_at(const BlockLocation& at) const;
   std::optional<Digest256> stem_of(const BlockLocation& at) const;
@@ -56,6 +60,14 @@ class RocksPatches {
   /// `out` erases or replaces the index entries `gone`. Drops the groups that end with these, and returns the places
   /// of `gone` that no group needs any more. A group that cannot be read stays.
   std::vector<Stem> release(rocksdb::WriteBatch& out, const std::map<BlockKey, BlockLocation>& gone) const;
+
+  /// Returns the numbers of all records, by the segment and offset of their group.
+  using Numbers = std::map<std::pair<std::uint32_t, std::uint64_t>, std::vector<std::uint32_t>>;
+  Result<Numbers> all_records() const;
+  /// Returns the oldest block that the index has of a group; nullopt if it has none. `key` gives the file and span.
+  Result<std::optional<BlockKey>> first_member(BlockKey key, const BlockLocation& group) const;
+  /// Lets `out` drop the records of a group that has no block.
+  Result<void> drop_group(rocksdb::WriteBatch& out, const BlockLocation& group) const;
 
  private:
   struct Record {

@@ -1,15 +1,15 @@
 #include "storage/disk/rocks_salvage.h"
 
-#include <rocksdb/iterator.h>
-#include <rocksdb/options.h>
+#include <fmt/format.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
-#include <map>
-#include <memory>
+#include <filesystem>
 #include <set>
 #include <utility>
 
+#include "storage/disk/disk_room.h"
+#include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_marks.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_patches.h"
@@ -17,104 +17,6 @@
 
 namespace kinfs {
 namespace {
-
-using rocksdb::Slice;
-
-constexpr int kHalvings = 10;
-constexpr std::size_t kBatchBytes = 1 << 20;
-const Bytes kEnd(16, '\xff');  // greater than all keys
-
-using Gaps = std::vector<std::pair<Bytes, Bytes>>;  // pairs of keys with something unreadable between them
-
-/// Half way between two byte strings, as fractions in base 256.
-Bytes middle(const Bytes& a, const Bytes& b) {
-  const auto digit = [](const Bytes& s, std::size_t i) { return i < s.size() ? static_cast<std::uint8_t>(s[i]) : 0u; };
-  Bytes out(std::max(a.size(), b.size()) + 1, '\0');
-  unsigned carry = 0;
-  for (std::size_t i = out.size(); i-- > 0; carry >>= 8) {
-    carry += digit(a, i) + digit(b, i);
-    out[i] = static_cast<char>(carry & 0xff);
-  }
-  for (char& c : out) {
-    const unsigned rest = carry << 8 | static_cast<std::uint8_t>(c);
-    c = static_cast<char>(rest >> 1);
-    carry = rest & 1;
-  }
-  return out;
-}
-
-/// Copies one family.
-class Copy {
- public:
-  using Visit = std::function<void(rocksdb::WriteBatch& out, ByteView key, ByteView value)>;
-  Copy(rocksdb::DB& from, rocksdb::ColumnFamilyHandle* family, rocksdb::DB& to, Visit visit,
-       const std::function<void()>& goes_on)
-      : from_(from), family_(family), to_(to), visit_(std::move(visit)), goes_on_(goes_on) {}
-
-  /// The status of the writes.
-  rocksdb::Status run() {
-    range({}, kEnd, kHalvings);
-    write();
-    return failed_;
-  }
-  const Gaps& gaps() const { return gaps_; }
-  std::uint64_t entries() const { return entries_; }
-
- private:
-  std::unique_ptr<rocksdb::Iterator> iterator(const Slice* upper) const {
-    auto options = iteration();
-    options.iterate_upper_bound = upper;
-    options.fill_cache = false;
-    return std::unique_ptr<rocksdb::Iterator>(from_.NewIterator(options, family_));
-  }
-
-  /// Copies the keys from `low` on that are below `high`.
-  void range(const Bytes& low, const Bytes& high, int halvings) {
-    if (!failed_.ok()) return;
-    const Slice upper = high;
-    const auto it = iterator(&upper);
-    Bytes from = low;  // everything below this key is copied
-    for (it->Seek(low); it->Valid(); it->Next()) from = take(*it) + '\0';
-    if (it->status().ok()) return;
-    const auto back = iterator(nullptr);
-    Bytes first = high;
-    back->SeekForPrev(high);
-    if (back->Valid() && view(back->key()) == high) back->Prev();
-    for (; back->Valid() && view(back->key()) >= from; back->Prev()) first = take(*back);
-    const auto half = middle(from, first);
-    if (halvings == 0 || half <= from || half >= first) {
-      gaps_.emplace_back(from, first);
-      return;
-    }
-    range(from, half, halvings - 1);
-    range(half, first, halvings - 1);
-  }
-
-  Bytes take(const rocksdb::Iterator& it) {
-    ++entries_;
-    visit_(batch_, view(it.key()), view(it.value()));
-    if (batch_.GetDataSize() >= kBatchBytes) write();
-    return Bytes(view(it.key()));
-  }
-
-  void write() {
-    rocksdb::WriteOptions options;
-    options.disableWAL = true;  // all is flushed at the end
-    if (failed_.ok()) failed_ = to_.Write(options, &batch_);
-    batch_.Clear();
-    goes_on_();
-  }
-
-  rocksdb::DB& from_;
-  rocksdb::ColumnFamilyHandle* const family_;
-  rocksdb::DB& to_;
-  const Visit visit_;
-  const std::function<void()>& goes_on_;
-  rocksdb::WriteBatch batch_;
-  rocksdb::Status failed_;
-  Gaps gaps_;
-  std::uint64_t entries_ = 0;
-};
 
 /// Makes the other one of the two entries of each hint.
 std::pair<Bytes, Bytes> twin_of_hint(ByteView key, ByteView value) {
@@ -131,36 +33,6 @@ std::pair<Bytes, Bytes> twin_of_hint(ByteView key, ByteView value) {
   return {};
 }
 
-/// Returns the partitions that may have keys between these two.
-void add_partitions(std::set<std::uint16_t>& out, const Gaps::value_type& gap) {
-  const auto partition = [](const Bytes& key, unsigned otherwise) {
-    return key.size() < 2 ? otherwise : static_cast<std::uint8_t>(key[0]) * 256u + static_cast<std::uint8_t>(key[1]);
-  };
-  const auto last = std::min<unsigned>(partition(gap.second, kPartitions - 1), kPartitions - 1);
-  for (auto p = partition(gap.first, 0); p <= last; ++p) out.insert(static_cast<std::uint16_t>(p));
-}
-
-rocksdb::Status open_new(rocksdb::DB& from, const std::vector<rocksdb::ColumnFamilyHandle*>& families,
-                         const std::string& path, std::vector<rocksdb::ColumnFamilyHandle*>& made,
-                         std::unique_ptr<rocksdb::DB>& to) {
-  rocksdb::DBOptions options = from.GetDBOptions();
-  options.create_if_missing = options.create_missing_column_families = options.error_if_exists = true;
-  options.listeners.clear();
-  options.info_log.reset();
-  options.db_paths.clear();  // they name the folder of the old database
-  options.wal_dir.clear();
-  std::vector<rocksdb::ColumnFamilyDescriptor> wanted(families.size());
-  for (std::size_t i = 0; i < families.size(); ++i) {
-    if (const auto known = families[i]->GetDescriptor(&wanted[i]); !known.ok()) return known;
-    wanted[i].options.cf_paths.clear();
-    wanted[i].options.disable_auto_compactions = false;  // as those of a damaged one are
-  }
-  rocksdb::DB* db = nullptr;
-  const auto status = rocksdb::DB::Open(options, path, wanted, &made, &db);
-  to.reset(db);
-  return status;
-}
-
 Error cannot_write(const rocksdb::Status& status) {
   return {status.IsNoSpace() ? Errc::kNoSpace : Errc::kIo, "cannot write a new database: " + status.ToString()};
 }
@@ -168,131 +40,176 @@ Error cannot_write(const rocksdb::Status& status) {
 /// Copies one database to the other, family by family.
 class Salvage {
  public:
-  using Families = std::map<std::string, rocksdb::ColumnFamilyHandle*>;
-  Salvage(rocksdb::DB& from, Families old, rocksdb::DB& to, Families made, const std::function<void()>& goes_on)
-      : from_(from), old_(std::move(old)), to_(to), made_(std::move(made)), goes_on_(goes_on) {}
+  Salvage(const OfflineStore& old, const OpenedDatabase& to, const std::function<void()>& goes_on,
+          const SalvageOptions& options)
+      : old_(old), db_(*to.db), families_(to.families), goes_on_(goes_on), options_(options) {}
 
   Result<Salvaged> run() {
-    bool may_lack_patches = false;
-    for (const auto& [name, family] : made_) {
-      if (name == "rows" || name == "blocks" || name == "meta" || name == "sums") continue;
-      const bool is_default = name == rocksdb::kDefaultColumnFamilyName;
-      auto lost = copy(name, [&, of = family, hints = name == "hints"](auto& batch, ByteView key, ByteView value) {
-        if (is_default && RocksMarks::is_mark(key)) return;  // made anew from the index of blocks
-        batch.Put(of, key, value);
-        const auto [twin, of_twin] = hints ? twin_of_hint(key, value) : std::pair<Bytes, Bytes>{};
-        if (!twin.empty()) batch.Put(of, twin, of_twin);
-      });
-      if (!lost) return pass(std::move(lost));
-      if (is_default) may_lack_patches = !lost->empty();
+    if (!meta_ && options_.needs_record)
+      return corrupt("the host's own record is damaged too; kinfs export can still write the files");
+    const bool has_lost_writes = old_.files().has_lost_writes();
+    const bool has_past = copy(RawFamily::kPast, families_.back()) && !has_lost_writes;
+    const bool has_refs = copy(RawFamily::kRefs, families_[kRefs]);
+    copy(RawFamily::kStats, families_[kStats]);
+    const bool has_hints = old_.files().scan(RawFamily::kHints, {}, std::bind_front(&Salvage::add_hint, this));
+    write();
+    old_.files().scan(RawFamily::kBlocks, {}, std::bind_front(&Salvage::add_block, this, has_past));
+    // Rows come after stats and references, which they correct.
+    for (std::uint16_t p = 0; p < kPartitions; ++p) {
+      if (!old_.each_stored_row(partition_prefix(p), std::bind_front(&Salvage::add_row, this)) || has_lost_writes)
+        out_.partitions.insert(p);
     }
-    auto blocks = copy("blocks", [&](auto& batch, ByteView key, ByteView value) {
-      if (may_lack_patches && lacks_a_patch(key, value)) {
-        broken_blocks_.emplace(key);  // without an entry, anti-entropy brings it back
-      } else {
-        batch.Put(made_.at("blocks"), key, value);
-        RocksMarks::add(batch, made_.at(rocksdb::kDefaultColumnFamilyName), key, value);
-      }
-    });
-    if (!blocks) return pass(std::move(blocks));
-    // After what is also told by them.
-    auto gaps = copy("rows", [this](auto& batch, ByteView key, ByteView value) { add_row(batch, key, value); });
-    if (!gaps) return pass(std::move(gaps));
-    for (const auto& gap : *gaps) add_partitions(out_.partitions, gap);
-    bool has_record = false;
-    auto record = copy("meta", [&](auto& batch, ByteView key, ByteView value) {
-      const auto meta = decode_meta(value);
-      if (!meta) return;
-      has_record = true;
-      batch.Put(made_.at("meta"), key, encode_meta(after_damage(*meta, out_.partitions)));
-    });
-    if (!record) return pass(std::move(record));
-    if (!has_record) return fail(Errc::kCorrupt, "the host's own record is damaged too");
-    out_.only_here = lacks_what_others_were_to_be_given();
-    return out_;
+    if (!has_past || !has_refs || !out_.partitions.empty()) batch_.Put(families_.back(), kLossKey, "");
+    if (meta_) add_record();
+    write();
+    if (failed_.ok()) failed_ = db_.Flush(rocksdb::FlushOptions(), families_);
+    if (!failed_.ok()) return tl::unexpected(cannot_write(failed_));
+    out_.only_here =
+        has_lost_writes || (!has_hints && !out_.partitions.empty()) || lacks_what_others_were_to_be_given();
+    return old_.files().failure().map([this] { return out_; });
   }
 
  private:
-  Result<Gaps> copy(const std::string& name, const Copy::Visit& visit) {
-    Copy one(from_, old_.at(name), to_, visit, goes_on_);
-    if (const auto status = one.run(); !status.ok()) return tl::unexpected(cannot_write(status));
-    out_.entries += one.entries();
-    return one.gaps();
+  void put(rocksdb::ColumnFamilyHandle* family, ByteView key, ByteView value) {
+    constexpr std::size_t kBatchBytes = 1 << 20;
+    ++out_.entries;
+    batch_.Put(family, key, value);
+    if (batch_.GetDataSize() >= kBatchBytes) write();
   }
 
-  bool lacks_a_patch(ByteView key, ByteView value) const {
+  void write() {
+    rocksdb::WriteOptions options;
+    options.disableWAL = true;  // all is flushed at the end
+    if (failed_.ok()) failed_ = db_.Write(options, &batch_);
+    batch_.Clear();
+    goes_on_();
+  }
+
+  /// Returns false if entries may be missing. Marks are made anew from the index of blocks.
+  bool copy(RawFamily from, rocksdb::ColumnFamilyHandle* to) {
+    return old_.files().scan(from, {}, [&](ByteView key, ByteView value, Trust trust) {
+      if (trust != Trust::kDamaged && (from != RawFamily::kPast || !RocksMarks::is_mark(key))) put(to, key, value);
+    });
+  }
+
+  /// A hint that a later one has replaced could never be dropped, so it must not come back beside that one.
+  void add_hint(ByteView key, ByteView value, Trust trust) {
+    const auto twin = twin_of_hint(key, value);
+    if (trust == Trust::kDamaged || twin.first.empty()) return;
+    if (twin.first < key) {  // the entries by key are copied by now, and those in order follow
+      if (!std::exchange(has_hints_by_key_, true) || trust != Trust::kSound || old_.files().has_lost_writes()) write();
+      if (Bytes known; db_.Get({}, families_[kHints], twin.first, &known).ok()) return;
+    }
+    batch_.Put(families_[kHints], twin.first, twin.second);
+    put(families_[kHints], key, value);
+  }
+
+  void add_block(bool has_all_patches, ByteView key, ByteView value, Trust trust) {
     const auto block = parse_block_key(key);
     const auto at = decode_location(value);
-    if (!block || !at) return false;
-    Bytes unused;
-    return !RocksPatches(to_, made_.at(rocksdb::kDefaultColumnFamilyName), {}, {})
-                .apply(*at, block->hash, {0, 1}, unused);
+    const auto is_broken = [&] {
+      if (Bytes unused;
+          !has_all_patches && !RocksPatches(db_, families_.back(), {}, {}).apply(*at, block->hash, {0, 1}, unused))
+        return true;
+      if (trust == Trust::kSound) return false;
+      goes_on_();
+      const auto bytes = old_.get_block(*block);
+      return !bytes && (trust == Trust::kDamaged || bytes.error().code == Errc::kCorrupt);
+    };
+    if (!block || !at || is_broken()) {
+      lost_.emplace(key);  // without an entry, anti-entropy brings it back
+      return;
+    }
+    RocksMarks::add(batch_, families_.back(), *block, *at);
+    put(families_[kBlocks], key, value);
+  }
+
+  void add_row(ByteView key, ByteView value, Trust trust) {
+    const auto at = parse_row_key(key);
+    const auto row = trust == Trust::kDamaged ? Row{} : decode_row(value);
+    if (trust != Trust::kSound) {
+      lost_.emplace(key);
+      if (!at || !row || !options_.keeps || !options_.keeps(old_, *at, *row, trust) || trust == Trust::kDamaged) return;
+    }
+    put(families_[kRows], key, value);
+    if (!at || !row) return;  // scrub finds it
+    if (!at->sort_key.empty())
+      batch_.Merge(families_[kStats], key.substr(0, key.size() - at->sort_key.size()), encode_stat(stat_of(*row)));
+    for (const auto& version : row->versions) {
+      if (meta_ && version.dot.node == meta_->node)
+        meta_->counter_reserved = std::max(meta_->counter_reserved, version.dot.counter + 1);
+      if (!version.tree) continue;
+      const TreeRef ref{*version.tree, *at};
+      batch_.Put(families_[kRefs], tree_ref_key(ref), encode_tree_ref(ref));
+    }
+  }
+
+  /// An earlier state of the record does as well as one from a backup. But the checkpoint and the index of rows must
+  /// not find the number of their start in it.
+  void add_record() {
+    constexpr std::uint64_t kMostLostStarts = 1000;
+    bool is_latest = !old_.files().has_lost_writes();
+    old_.files().find(RawFamily::kMeta, kMetaKey,
+                      [&](ByteView, ByteView, Trust trust) { is_latest &= trust == Trust::kSound; });
+    if (!is_latest) meta_->boot += kMostLostStarts;
+    for (std::uint16_t p = 0; !is_latest && p < kPartitions; ++p) out_.partitions.insert(p);
+    put(families_[kMeta], kMetaKey, encode_meta(after_damage(*meta_, out_.partitions)));
   }
 
   bool lacks_what_others_were_to_be_given() const {
-    const std::unique_ptr<rocksdb::Iterator> it(to_.NewIterator(iteration(), made_.at("hints")));
+    const std::unique_ptr<rocksdb::Iterator> it(db_.NewIterator(iteration(), families_[kHints]));
     for (it->SeekToFirst(); it->Valid(); it->Next()) {
-      if (broken_blocks_.contains(Bytes(view(it->value())))) return true;
+      if (lost_.contains(Bytes(view(it->value())))) return true;
       if (!parse_hint_order_key(HintKind::kRow, view(it->key()))) continue;
       const auto key = parse_row_key(view(it->value()));
       if (!key || !out_.partitions.contains(partition_of(key->volume, key->partition_key))) continue;
       rocksdb::PinnableSlice row;
-      if (to_.Get({}, made_.at("rows"), it->value(), &row).IsNotFound()) return true;
+      if (db_.Get({}, families_[kRows], it->value(), &row).IsNotFound()) return true;
     }
     return false;
   }
 
-  void add_row(rocksdb::WriteBatch& batch, ByteView key, ByteView value) {
-    batch.Put(made_.at("rows"), key, value);
-    const auto at = parse_row_key(key);
-    const auto row = decode_row(value);
-    if (!at || !row) return;  // scrub finds it
-    if (!at->sort_key.empty()) {
-      batch.Merge(made_.at("stats"), key.substr(0, key.size() - at->sort_key.size()), encode_stat(stat_of(*row)));
-    }
-    for (const auto& version : row->versions) {
-      if (!version.tree) continue;
-      const TreeRef ref{*version.tree, *at};
-      batch.Put(made_.at("refs"), tree_ref_key(ref), encode_tree_ref(ref));
-    }
-  }
-
-  rocksdb::DB& from_;
-  const Families old_;
-  rocksdb::DB& to_;
-  const Families made_;
+  const OfflineStore& old_;
+  rocksdb::DB& db_;
+  const std::vector<rocksdb::ColumnFamilyHandle*> families_;
   const std::function<void()>& goes_on_;
-  std::set<Bytes> broken_blocks_;
+  const SalvageOptions& options_;
+  Result<NodeMeta> meta_ = old_.meta();
+  rocksdb::WriteBatch batch_;
+  rocksdb::Status failed_;
+  bool has_hints_by_key_ = false;
+  std::set<Bytes> lost_;  // the keys of blocks and rows whose last state may be lost
   Salvaged out_;
 };
 
-}  // namespace
-
-std::uint64_t bytes_of_tables(rocksdb::DB& db, const std::vector<rocksdb::ColumnFamilyHandle*>& families) {
-  std::uint64_t sum = 0;
-  for (auto* family : families) {
-    std::uint64_t bytes = 0;
-    if (db.GetIntProperty(family, rocksdb::DB::Properties::kTotalSstFilesSize, &bytes)) sum += bytes;
+Result<void> check_room_for_copy(const std::string& path) {
+  const auto room = usage_of_disk(path);
+  auto needed = reserve_of(room.total_bytes);
+  std::error_code error, unknown;
+  for (std::filesystem::directory_iterator it(path + "/db", error), end; !error && it != end; it.increment(error)) {
+    if (const auto size = it->file_size(unknown); !unknown) needed += size;
   }
-  return sum;
+  if (room.free_bytes >= needed) return {};
+  return fail(Errc::kNoSpace, fmt::format("its disk has {} MiB left, and a new database needs {} MiB",
+                                          room.free_bytes >> 20, needed >> 20));
 }
 
-Result<Salvaged> salvage(rocksdb::DB& from, const std::vector<rocksdb::ColumnFamilyHandle*>& families,
-                         const std::string& path, const std::function<void()>& goes_on) {
-  std::unique_ptr<rocksdb::DB> to;
-  std::vector<rocksdb::ColumnFamilyHandle*> made;
-  if (const auto opened = open_new(from, families, path, made, to); !opened.ok()) {
-    return tl::unexpected(cannot_write(opened));
-  }
-  Salvage::Families by_name, new_by_name;
-  for (std::size_t i = 0; i < families.size(); ++i) {
-    by_name.emplace(families[i]->GetName(), families[i]);
-    new_by_name.emplace(families[i]->GetName(), made[i]);
-  }
-  auto done = Salvage(from, std::move(by_name), *to, std::move(new_by_name), goes_on).run();
-  const auto flushed = to->Flush(rocksdb::FlushOptions(), made);
-  for (auto* family : made) to->DestroyColumnFamilyHandle(family);
-  if (done && !flushed.ok()) return tl::unexpected(cannot_write(flushed));
+}  // namespace
+
+Result<Salvaged> write_new_database(const std::string& path, const std::function<void()>& goes_on,
+                                    const SalvageOptions& options) {
+  auto old = OfflineStore::open_claimed(path);
+  if (!old) return pass(std::move(old));
+  const std::string folder = path + "/db.new";
+  std::error_code ignored;
+  std::filesystem::remove_all(folder, ignored);
+  if (auto fits = check_room_for_copy(path); !fits) return pass(std::move(fits));
+  OpenedDatabase made;
+  const auto status = create_database(folder, made);
+  auto done = status.ok() ? Salvage(**old, made, goes_on, options).run() : tl::unexpected(cannot_write(status));
+  for (auto* family : made.families) made.db->DestroyColumnFamilyHandle(family);
+  made.db.reset();
+  if (!done) std::filesystem::remove_all(folder, ignored);
   return done;
 }
 

@@ -11,9 +11,7 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <chrono>
 #include <filesystem>
-#include <future>
 #include <mutex>
 #include <set>
 
@@ -33,6 +31,7 @@
 #include "storage/disk/rocks_order.h"
 #include "storage/disk/rocks_past.h"
 #include "storage/disk/rocks_patches.h"
+#include "storage/disk/rocks_purge.h"
 #include "storage/disk/rocks_refs.h"
 #include "storage/disk/rocks_salvage.h"
 #include "storage/model/block_patch.h"
@@ -43,8 +42,8 @@ namespace {
 
 using rocksdb::Slice;
 
-// Keys in kMeta. Earlier releases read the first alone, and refuse new fields in their records.
-constexpr ByteView kMetaKey = "node", kContactsKey = "contacts", kLevelWordsKey = "levels";
+// More keys in kMeta. Earlier releases read kMetaKey alone, and refuse new fields in their records.
+constexpr ByteView kContactsKey = "contacts", kLevelWordsKey = "levels";
 constexpr ByteView kDatesKey = "dates", kDatesSumKey = "dates-sum";
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
 
@@ -54,9 +53,6 @@ class Rocks : public Store {
   ~Rocks() override;
   Result<void> start();
   Result<void> mark_what_was_cut();
-  Result<Salvaged> salvage(const std::function<void()>& goes_on) const;
-  /// Closes everything but the directory, which it returns. The object is useless afterwards.
-  DataDirectory close();
 
   Result<Row> get(const RowKey& key) const override;
   Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const override;
@@ -133,6 +129,7 @@ class Rocks : public Store {
   Result<void> enter_block(rocksdb::WriteBatch& out, const BlockKey& key, BlockLocation at, ByteView bytes,
                            std::uint64_t put_at);
   Result<void> renew_block(const BlockKey& key, BlockLocation at, std::uint64_t put_at);
+  Result<void> move_block(const BlockKey& key, const std::optional<BlockKey>& base);
 
   DataDirectory directory_;
   std::unique_ptr<rocksdb::DB> db_;
@@ -154,26 +151,19 @@ class Rocks : public Store {
   std::atomic<bool> must_be_reopened_ = false;  // Resume() cannot help
 
   DiskRoom room_;
-  std::shared_future<Result<void>> purge_;
+  std::optional<RocksPurge> purge_;
 
   std::mutex freed_mutex_;
   std::vector<BlockLocation> freed_;  // the next sync() frees these
 };
 
-Rocks::~Rocks() { (void)close(); }
-
-DataDirectory Rocks::close() {
-  if (db_ == nullptr) return std::move(directory_);
-  if (purge_.valid()) {
-    db_->DisableManualCompaction();
-    purge_.wait();
-  }
+Rocks::~Rocks() {
+  purge_.reset();
   for (auto* family : families_) {
     if (family != nullptr) db_->DestroyColumnFamilyHandle(family);
   }
   if (past_ != nullptr) db_->DestroyColumnFamilyHandle(past_);
   db_.reset();
-  return std::move(directory_);
 }
 
 Result<void> Rocks::start() {
@@ -239,6 +229,7 @@ Result<void> Rocks::mark_what_was_cut() {
     std::set<std::uint16_t> all;
     for (std::uint16_t p = 0; p < kPartitions; ++p) all.insert(p);
     Batch batch;
+    if (has_cut_log(path())) batch.put_past.emplace_back(kLossKey, "");
     (**known).run.clear();  // this disk does not have all that the last run wrote
     batch.meta = has_cut_log(path()) ? after_damage(std::move(**known), all) : std::move(**known);
     if (auto ok = apply(batch); !ok) return ok;
@@ -262,30 +253,46 @@ Result<void> Rocks::mark_all_blocks() {
   return {};
 }
 
-Store::Purge Rocks::purge(PurgeOf /*what*/) {
+Store::Purge Rocks::purge(PurgeOf what) {
+  purge_.reset();
   std::uint64_t table_bytes = 0;
   db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &table_bytes);
   const auto disk = usage();
   const std::lock_guard lock(log_mutex_);
   if (must_resume_ || log_failed_ || disk.full || disk.free_bytes < table_bytes + reserve_of(disk.total_bytes))
     return [] { return std::optional<Result<void>>(fail(Errc::kNoSpace, "the disk is too full")); };
-  purge_ = std::async(std::launch::async, [this]() -> Result<void> {
-    // A log goes only when all families are flushed.
-    std::vector all(families_.begin(), families_.end());
-    all.push_back(past_);
-    auto status = db_->Flush(rocksdb::FlushOptions(), all);
-    rocksdb::CompactRangeOptions options;
-    options.exclusive_manual_compaction = false;
-    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-    for (auto* family : {families_[kRows], past_}) {
-      if (status.ok()) status = db_->CompactRange(options, family, nullptr, nullptr);
-    }
-    return status.ok() ? Result<void>() : rocks_fail(status, path());
-  });
-  return [outcome = purge_]() -> std::optional<Result<void>> {
-    if (outcome.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return std::nullopt;
-    return outcome.get();
+  RocksPurge::Parts parts{*db_, {families_.begin(), families_.end()}, *blocks_, *patches_, path()};
+  parts.families.push_back(past_);
+  parts.move = std::bind_front(&Rocks::move_block, this);
+  parts.write = [this](rocksdb::WriteBatch& out) { return write(out, /*frees=*/true, {}, /*drops_checkpoint=*/false); };
+  parts.sync = [this] {
+    auto done = sync();
+    if (!done && done.error().code != Errc::kBusy) must_be_reopened_ = true;  // the next sync might report success
+    return done;
   };
+  purge_.emplace(std::move(parts), what);
+  return [this] { return purge_->go_on(); };
+}
+
+/// The block keeps its age and its marks, so nothing above the store notices.
+Result<void> Rocks::move_block(const BlockKey& key, const std::optional<BlockKey>& base) {
+  const auto old = find_block(key);
+  auto bytes = read_block(key, {});
+  if (!old || !bytes) return tl::unexpected(old ? bytes.error() : old.error());
+  if (auto ok = room_.take(path(), (*bytes)->size(), kBlockReserves); !ok) return ok;
+  rocksdb::WriteBatch out;
+  const auto freed = release(out, {{key, *old}});
+  const auto of_base = base ? read_block(*base, {}).value_or(nullptr) : nullptr;
+  const auto patch = of_base ? make_patch(base->hash, *of_base, **bytes) : nullptr;
+  const auto group = patch ? location_of(*base).value_or(std::nullopt) : std::nullopt;
+  const auto patched =
+      group && !group->has_place_of(*old) ? patches_->add(out, *group, key.hash, *patch) : std::nullopt;
+  auto at = patched ? Result<BlockLocation>(*patched) : blocks_->append(**bytes);
+  if (!at) return pass(std::move(at));
+  std::tie(at->put_at, at->first_put_at, at->anchors) = std::tie(old->put_at, old->first_put_at, old->anchors);
+  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(*at));
+  RocksMarks::add(out, past_, key, *at);
+  return write(out, /*frees=*/false, {}, /*drops_checkpoint=*/false).map([&] { to_free(freed); });
 }
 
 void Rocks::release_memory() {
@@ -705,7 +712,7 @@ Result<void> Rocks::sync() {
   if (!status.ok()) return write_fail(status, path());
   // No entry points to these blocks any more, even after a power cut.
   if (!freed.empty() && !blocks_->sync_mark()) to_free(std::exchange(freed, {}));
-  for (const auto& at : freed) blocks_->free(at);
+  blocks_->free(std::move(freed));
   return {};
 }
 
@@ -742,38 +749,18 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
   if (!it->status().ok()) return rocks_fail(it->status(), path());
   (void)release(lost, gone);  // the places are freed below
   if (auto ok = gone.empty() ? Result<void>() : write(lost, true, sums); !ok) return pass(std::move(ok));
-  // Damaged parts of the index may point to more blocks, so free nothing then.
-  const bool has_all = noted_damage(path()).empty() && !has_damaged_database(path()) && kept_databases(path()).empty();
-  if (has_all && sync() && blocks_->sync_mark()) blocks_->free_all_but(std::move(there));
+  if (!may_have_unlisted_blocks(path()) && sync() && blocks_->sync_mark()) blocks_->free_all_but(std::move(there));
   return gone.size();
-}
-
-Result<Salvaged> Rocks::salvage(const std::function<void()>& goes_on) const {
-  std::vector<rocksdb::ColumnFamilyHandle*> all(families_.begin(), families_.end());
-  all.push_back(past_);
-  const std::string made = path() + "/db.new";
-  std::error_code ignored;
-  std::filesystem::remove_all(made, ignored);
-  const auto room = usage();
-  const auto needed = bytes_of_tables(*db_, all) + reserve_of(room.total_bytes);
-  if (room.free_bytes < needed) {
-    return fail(Errc::kNoSpace, fmt::format("its disk has {} MiB left, and a new database needs {} MiB",
-                                            room.free_bytes >> 20, needed >> 20));
-  }
-  auto done = kinfs::salvage(*db_, all, made, goes_on);
-  if (!done) std::filesystem::remove_all(made, ignored);
-  return done;
 }
 
 }  // namespace
 
-Result<Salvaged> RocksStore::salvage(const std::string& path, const std::function<void()>& goes_on) {
+Result<Salvaged> RocksStore::salvage(const std::string& path, const std::function<void()>& goes_on,
+                                     const SalvageOptions& options) {
   auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
   if (!directory) return pass(std::move(directory));
-  Rocks old(std::move(*directory));
-  if (auto ok = old.start(); !ok) return pass(std::move(ok));
-  auto done = old.salvage(goes_on);
-  const auto held = old.close();
+  finish_replacing(path);
+  auto done = write_new_database(path, goes_on, options);
   if (!done) return done;
   if (auto ok = replace_database(path); !ok) {
     std::error_code ignored;

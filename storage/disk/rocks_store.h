@@ -24,9 +24,17 @@
 #include <string>
 
 #include "storage/disk/damage.h"
+#include "storage/disk/rocks_offline.h"
 #include "storage/disk/store.h"
 
 namespace kinfs {
+
+struct SalvageOptions {
+  /// Hears of each row that is not Trust::kSound, and decides whether to keep it, unless it is damaged. By default all
+  /// are left out, which is right if other hosts have copies.
+  std::function<bool(const OfflineStore& old, const RowKey& key, const Row& row, Trust trust)> keeps;
+  bool needs_record = true;  // fail with kCorrupt if the node's own record is lost
+};
 
 class RocksStore {
  public:
@@ -41,8 +49,10 @@ class RocksStore {
   /// reports that.
   static Result<std::unique_ptr<Store>> open(const std::string& path);
   /// Writes the readable part of the database to a new one, which replaces it. No process may have the store open.
-  /// The old database is kept (drop_damaged_database). Calls `goes_on` now and then.
-  static Result<Salvaged> salvage(const std::string& path, const std::function<void()>& goes_on);
+  /// The old database is kept (drop_damaged_database), and need not be one that open() accepts. Calls `goes_on` now and
+  /// then.
+  static Result<Salvaged> salvage(const std::string& path, const std::function<void()>& goes_on,
+                                  const SalvageOptions& options = {});
 };
 
 }  // namespace kinfs

@@ -3,6 +3,7 @@ import glob
 import json
 import os
 import shutil
+import subprocess
 import tempfile
 import unittest
 
@@ -19,12 +20,12 @@ def damage(path, at):
         file.write(b"damaged")
 
 
-class Exporting(unittest.TestCase):
+class ExportTest(unittest.TestCase):
     maxDiff = None
 
     def new_folder(self):
         folder = tempfile.mkdtemp(prefix="kinfs-export-", dir="/var/tmp")
-        self.addCleanup(shutil.rmtree, folder)
+        self.addCleanup(must, "rm", "-rf", folder)
         return folder
 
     def export(self, data, code, *words, to=None, options=()):
@@ -40,6 +41,42 @@ class Exporting(unittest.TestCase):
 
     def copy_of(self, data):
         return shutil.copytree(data, self.new_folder() + "/data")
+
+
+class Exporting(ExportTest):
+    def test_snapshots_are_written_or_named(self):
+        with Lab(1) as lab:
+            os.makedirs(lab.at(1, "all", "papers"))
+            plant(lab.at(1, "all", "papers"))
+            expected = described(lab.at(1, "all", "papers"))
+            must(e2e.program("kinfs"), "local", lab.at(1, "all", "papers", "own"))
+            for name in ("tax", "dropped"):
+                must(e2e.program("kinfs"), "snapshot", "create", name, lab.at(1, "all", "papers"))
+            must(e2e.program("kinfs"), "snapshot", "remove", "dropped", lab.at(1))
+            shutil.rmtree(lab.at(1, "all"))
+            lab.lab("kill", 1)
+            data = lab.state("host1", "data")
+            self.assertEqual(os.listdir(self.export(data, DONE, "left out: snapshot tax", "left out: the history")), [])
+            out = self.export(data, DONE, options=["--snapshots"]) + "/kinfs-snapshots"
+            self.assertEqual((os.listdir(out), os.stat(out).st_mode & 0o777), (["tax"], 0o700))
+            self.assertEqual(described(out + "/tax"), expected)
+
+    def test_depth_costs_neither_stack_nor_descriptors(self):
+        with Lab(1) as lab:
+            here = os.open(lab.at(1), os.O_RDONLY)
+            for _ in range(300):
+                os.mkdir("d" * 30, dir_fd=here)
+                above, here = here, os.open("d" * 30, os.O_RDONLY, dir_fd=here)
+                os.close(above)
+            os.close(os.open("a", os.O_CREAT, dir_fd=here))
+            os.link("a", "b", src_dir_fd=here, dst_dir_fd=here)
+            os.close(here)
+            lab.lab("kill", 1)
+            out = self.new_folder()
+            must("prlimit", "--nofile=64", "--stack=262144", e2e.program("kinfs"), "export", lab.state("host1", "data"),
+                 out)
+            found = subprocess.check_output(["find", out, "-type", "f", "-printf", "%d %n,"], timeout=60)
+            self.assertEqual(found, b"301 2,301 2,")
 
     def test_older_releases(self):
         files = glob.glob(RELEASES + "/*.tar.xz")

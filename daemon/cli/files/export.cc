@@ -10,6 +10,7 @@
 #include "daemon/cli/files/file_copy.h"
 #include "daemon/cli/files/tree_export.h"
 #include "fs/format/keys.h"
+#include "storage/disk/raw_files.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -17,7 +18,7 @@ namespace {
 /// Fails if the store itself shows that it may lack names.
 Result<void> check_has_all_names(const OfflineStore& store, const std::string& path) {
   const auto doubt = [&](const std::string& why) { return stays(path, "may lack files or changes: " + why); };
-  if (store.has_lost_writes()) return doubt("its database is damaged");
+  if (store.files().has_lost_writes()) return doubt("its database is damaged");
   const auto meta = store.meta();
   if (!meta) return doubt("it has no readable record of its host");
   if (meta->incomplete.find_first_not_of('\0') != Bytes::npos)
@@ -89,7 +90,7 @@ int export_files(const ExportOptions& options) {
     all.note(local ? check_has_all_names(*sources.local, path)
                    : corrupt("local folders are left empty: " + local.error().text));
   }
-  all.everything(*to);
+  all.everything(*to, options.with_snapshots);
   if (::syncfs(to->fd()) != 0) all.note(failure_at("sync", to->path()));
   return report_export(all.outcome(), to->path());
 }

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cerrno>
+#include <climits>
 
 #include "daemon/base/config.h"
 #include "daemon/cli/files/file_copy.h"
@@ -14,19 +15,33 @@
 #include "fs/format/file_time.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/format/orphans.h"
 #include "fs/format/tops.h"
+#include "fs/past/snapshots.h"
+#include "storage/disk/raw_files.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::string_view kIncompleteSuffix = ".kinfs-incomplete";
+constexpr std::string_view kIncompleteSuffix = ".kinfs-incomplete", kOutdatedSuffix = ".kinfs-outdated";
+constexpr const char* kMayBeOutdated = "is exported, but a later change or its removal may be lost";
 
-/// Returns the names of files in a row. The rows that kinfs keeps for itself have none.
-std::vector<fs::Shown> exported_names(const RowKey& key, const Row& row) {
-  const auto name = fs::name_of(key.sort_key);
-  if (name.empty() || name == "." || name == ".." || name.find('/') != std::string_view::npos) return {};
-  return fs::view_of(row, name).names;
+/// False for the rows that kinfs keeps for itself.
+bool is_exported_name(std::string_view name) {
+  return !name.empty() && name != "." && name != ".." && name.find('/') == std::string_view::npos;
+}
+
+/// `path` may be longer than the kernel takes in one call.
+bool link_exported(std::string_view path, const OpenPath& to, const std::string& name) {
+  Descriptor above(AT_FDCWD);
+  while (path.size() >= PATH_MAX) {
+    const std::string part(path.substr(0, path.rfind('/', PATH_MAX - 1)));
+    above = Descriptor(::openat(above.get(), part.c_str(), O_PATH | O_CLOEXEC));
+    if (!above) return false;
+    path.remove_prefix(part.size() + 1);
+  }
+  return ::linkat(above.get(), std::string(path).c_str(), to.fd(), name.c_str(), 0) == 0;
 }
 
 /// Returns STEM and `suffix`, with a number between them if `folder` has that name.
@@ -57,58 +72,113 @@ void TreeExport::note(const Result<void>& done) {
   ++outcome_.problems;
 }
 
-const OfflineStore* TreeExport::store_of(const fs::DirectoryId& id) const {
-  return (fs::is_local(id) ? sources_.local : sources_.shared).get();
-}
-
-void TreeExport::everything(const OpenPath& to) {
-  contents(fs::root_directory(), to);
+void TreeExport::everything(const OpenPath& to, bool with_snapshots) {
+  tree_ = StoredTree::live(sources_);
+  note(folders(files(fs::root_directory(), to), to));
   other_volumes(to);
-  strays(to);
+  const auto rest = survey();
+  strays(rest, to);
+  snapshots(rest.snapshots, to, with_snapshots);
+  auto versions = rest.orphans;
+  sources_.shared->files().scan(RawFamily::kPast, "j", [&](ByteView, ByteView, Trust) { ++versions; });
+  if (versions != 0) fmt::print("left out: the history; its versions: {}\n", versions);
+  if (rest.keys != 0) fmt::print("left out: the volumes of keys and values; their keys: {}\n", rest.keys);
   // Until now `to` was closed to other users, and had no default ACL that other volumes could inherit.
+  tree_ = StoredTree::live(sources_);
   note(finish_folder(fs::root_directory(), to));
 }
 
-void TreeExport::contents(const fs::DirectoryId& directory, const OpenPath& to) {
+std::string TreeExport::name_by_trust(Trust trust, const OpenPath& to, const std::string& name) {
+  if (trust == Trust::kDoubtful) note(stays(to.path_of(name), kMayBeOutdated));
+  if (trust != Trust::kOutdated) return name;
+  auto other = unused_name(to, name, kOutdatedSuffix);
+  note(stays(to.path_of(other), "is an earlier version: the file was removed, or its last version is lost"));
+  return other;
+}
+
+TreeExport::Folders TreeExport::files(const fs::DirectoryId& directory, const OpenPath& to) {
   seen_.insert(directory);
-  const auto visit = [&](const RowKey& key, const Row& row) {
-    for (const auto& shown : exported_names(key, row)) {
+  Folders below;
+  Remains::Names damaged;
+  const bool is_whole = tree_->each_row(directory, [&](const std::string& name, const Row& row, Trust trust) {
+    if (trust == Trust::kDamaged) damaged.try_emplace(name);
+    if (!is_exported_name(name)) return;
+    for (auto view = fs::view_of(row, name); auto& shown : view.names) {
       const auto& entry = shown.entry;
+      const bool is_folder = entry.type == fs::FileType::kDirectory && !entry.unreadable;
+      if (is_folder && trust == Trust::kOutdated) continue;  // its files come under its later name, or as strays
       outcome_.siblings += shown.plain ? 0 : 1;
-      if (entry.type == fs::FileType::kDirectory && !entry.unreadable) {
-        note(folder(entry.directory_id, to, shown.name));
+      shown.name = name_by_trust(trust, to, shown.name);
+      if (is_folder && fs::is_local(entry.directory_id) && !tree_->has_local_folders()) {
+        fmt::print("left out: {}, because no snapshot has local folders\n", printable(to.path_of(shown.name)));
+      } else if (is_folder) {
+        below.emplace_back(shown.name, entry.directory_id);
       } else {
         note(entry.body ? linked(shown, to) : file(entry, to, shown.name));
       }
     }
-  };
-  const auto* store = store_of(directory);
-  if (store != nullptr && !store->each_row(row_key_prefix(kVolumeHome, fs::partition_key(directory)), visit)) {
-    note(stays(to.path(), "may lack files, because the database is damaged"));
+  });
+  if (fs::is_local_top(directory)) name_other_holders(directory, to);
+  if (is_whole) return below;
+  note(stays(to.path(), "may lack files, because the database is damaged or incomplete"));
+  auto lost = tree_->lost_names(directory);
+  lost.merge(damaged);
+  for (const auto& [name, id] : lost) {
+    if (!is_exported_name(name)) continue;
+    if (id) below.emplace_back(name, *id);
+    if (!id) note(stays(to.path_of(name), "is left out: its record is damaged or lost"));
+  }
+  return below;
+}
+
+void TreeExport::name_other_holders(const fs::DirectoryId& top, const OpenPath& to) {
+  const auto self = sources_.shared->meta().value_or(NodeMeta{}).node;
+  const auto own = CanonicalWriter().u64(static_cast<std::uint64_t>(self)).out();
+  for (const auto row = tree_->get(top, fs::kHoldersName).first; const auto& holder : row.versions) {
+    if (holder.tombstone) continue;
+    if (fs::decode_entry(holder.value).value_or(fs::Entry{}).content != own) {
+      fmt::print("left out: what {} has in the local folder {}\n", printable(holder.host), printable(to.path()));
+    } else if (!sources_.local) {
+      note(stays(to.path(), "is left empty: the data directory lacks the store of local folders"));
+    }
   }
 }
 
-Result<void> TreeExport::folder(const fs::DirectoryId& id, const OpenPath& to, const std::string& name) {
-  if (seen_.contains(id)) {
-    complain(printable(to.path_of(name)) + " was being moved; its files are exported under its other name");
-    return {};
+Result<void> TreeExport::folders(Folders all, const OpenPath& to) {
+  std::vector<std::pair<fs::DirectoryId, Folders>> way(1);  // down to `here`, each with the folders that are left in it
+  way.back().second = std::move(all);
+  std::optional<OpenPath> here;
+  while (way.size() > 1 || !way.back().second.empty()) {
+    const auto& folder = here ? *here : to;
+    if (auto& left = way.back().second; !left.empty()) {
+      const auto [name, id] = std::move(left.back());
+      left.pop_back();
+      if (seen_.contains(id)) {
+        complain(printable(folder.path_of(name)) + " was being moved; its files are exported under its other name");
+      } else if (auto made = make_private_folder(folder, name)) {
+        here = std::move(*made);
+        way.emplace_back(id, files(id, *here));
+      } else {
+        note(pass(std::move(made)));
+      }
+      continue;
+    }
+    auto above = folder.parent();  // its own mode may forbid this
+    note(finish_folder(way.back().first, folder));
+    if (!above) return pass(std::move(above));
+    here = std::move(*above);
+    way.pop_back();
   }
-  return make_private_folder(to, name).and_then([&](const OpenPath& made) {
-    contents(id, made);
-    return finish_folder(id, made);
-  });
+  return {};
 }
 
 Result<void> TreeExport::finish_folder(const fs::DirectoryId& id, const OpenPath& to) {
-  const auto key = fs::partition_key(id);
-  const auto* of_names = store_of(id);
-  const auto* of_attributes = fs::is_local_top(id) || of_names == nullptr ? sources_.shared.get() : of_names;
-  const auto row = of_attributes->get({kVolumeHome, key, ""});
-  if (!row || (row->versions.empty() && !fs::is_top(id))) {
+  const auto [row, trust] = tree_->get(id, "");
+  if (trust == Trust::kDamaged || (row.versions.empty() && !fs::is_top(id)))
     return stays(to.path(), "may lack files: the data directory has no readable record of this folder");
-  }
-  const auto own = fs::merge_attributes(*row);
-  const auto last = of_names != nullptr ? of_names->stat(kVolumeHome, key).value_or(PartitionStat{}) : PartitionStat{};
+  if (trust != Trust::kSound) return stays(to.path(), "stays closed to other users: its last mode may be lost");
+  const auto own = fs::merge_attributes(row);
+  const auto last = tree_->stat(id);
   const bool has_owner = !fs::is_top(id) || own.owner_set != Hlc{};
   give_attributes({.type = fs::FileType::kDirectory,
                    .mode = own.mode,
@@ -124,16 +194,15 @@ Result<void> TreeExport::finish_folder(const fs::DirectoryId& id, const OpenPath
 
 Result<void> TreeExport::linked(const fs::Shown& pointer, const OpenPath& to) {
   const auto& body = *pointer.entry.body;
-  const auto* store = store_of(body);
-  const RowKey key{kVolumeHome, fs::partition_key(body), fs::sort_key(fs::kBodyName)};
-  const auto view = fs::view_of(store != nullptr ? store->get(key).value_or(Row{}) : Row{}, fs::kBodyName);
+  const auto [row, trust] = tree_->get(body, fs::kBodyName);
+  const auto view = fs::view_of(row, fs::kBodyName);
   if (view.names.empty()) return stays(to.path_of(pointer.name), "is left out: the data directory has only its name");
   for (const auto& shown : view.names) {
     if (!shown.plain && !pointer.plain) continue;
     outcome_.siblings += shown.plain ? 0 : 1;
-    const auto name = fs::linked_name(shown, pointer.name);
+    const auto name = name_by_trust(trust, to, fs::linked_name(shown, pointer.name));
     auto& first = first_paths_[{body, shown.name}];
-    if (!first.empty() && ::linkat(AT_FDCWD, first.c_str(), to.fd(), name.c_str(), 0) == 0) {
+    if (!first.empty() && link_exported(first, to, name)) {
       outcome_.whole.add(1, 0);
       continue;
     }
@@ -194,8 +263,7 @@ Result<std::uint64_t> TreeExport::blocks(const fs::Entry& entry, const cluster::
   if (offset >= entry.size) return 0;
   const BlockKey key{kVolumeHome, Bytes(bytes_view(entry.file_id)), cluster::span_of(part.level, part.index),
                      part.hash};
-  const auto* store = store_of(entry.file_id);
-  auto bytes = (store != nullptr ? *store : *sources_.shared).get_block(key);
+  auto bytes = sources_.store_of(entry.file_id).get_block(key);
   for (const auto& other : sources_.others) {
     if (!bytes) bytes = other->get_block(key);
   }
@@ -242,41 +310,86 @@ void TreeExport::give_attributes(const fs::Entry& entry, const OpenPath& to, con
 void TreeExport::other_volumes(const OpenPath& to) {
   std::vector<std::string> volumes;
   // strays() finds the files of a volume whose row is damaged.
-  (void)sources_.shared->each_row(row_key_prefix(kVolumeHome, fs::kTopsPartition), [&](const RowKey& key, const Row&) {
-    if (check_name(key.sort_key)) volumes.push_back(key.sort_key);
-  });
+  (void)sources_.shared->each_row(row_key_prefix(kVolumeHome, fs::kTopsPartition),
+                                  [&](const RowKey& key, const Row&, Trust trust) {
+                                    if (trust != Trust::kDamaged && check_name(key.sort_key))
+                                      volumes.push_back(key.sort_key);
+                                  });
   for (const auto& volume : volumes) {
     const auto name = unused_name(to, "kinfs-volume-" + volume, "");
-    note(folder(fs::top_of(volume), to, name));
+    note(folders({{name, fs::top_of(volume)}}, to));
     fmt::print("volume {} is in {}\n", volume, printable(to.path_of(name)));
   }
 }
 
-void TreeExport::strays(const OpenPath& to) {
-  std::set<fs::DirectoryId> found, named;
-  const auto visit = [&](const RowKey& key, const Row& row) {
+TreeExport::Rest TreeExport::survey() {
+  Rest out;
+  const auto visit = [&](const RowKey& key, const Row& row, Trust trust) {
+    if (!row.is_live() || trust == Trust::kOutdated) return;
+    out.keys += key.volume != kVolumeHome ? 1 : 0;
+    if (key.volume != kVolumeHome) return;
+    out.orphans += fs::orphaned_name(key) ? 1 : 0;
+    if (key.partition_key.starts_with(fs::kSnapshotPrefix) && fs::record_in_snapshot(key.sort_key, row))
+      out.snapshots.insert(key.partition_key);
     const auto id = fs::directory_of(key.partition_key);
-    if (key.volume != kVolumeHome || !id || seen_.contains(*id)) return;
-    for (const auto& shown : exported_names(key, row)) {
-      if (!shown.entry.unreadable) found.insert(*id);
-      named.insert(shown.entry.directory_id);
+    const auto name = fs::name_of(key.sort_key);
+    if (!id || seen_.contains(*id) || !is_exported_name(name)) return;
+    for (const auto view = fs::view_of(row, name); const auto& shown : view.names) {
+      if (!shown.entry.unreadable) out.folders.insert(*id);
+      out.named.insert(shown.entry.directory_id);
     }
   };
   bool is_whole = true;
   for (const auto* store : {sources_.shared.get(), sources_.local.get()}) {
-    // Damage ends a scan, so each partition has its own.
-    for (std::uint16_t p = 0; store != nullptr && p < kPartitions; ++p)
-      is_whole &= store->each_row(partition_prefix(p), visit);
+    if (store == nullptr) continue;
+    for (std::uint16_t p = 0; p < kPartitions; ++p) is_whole &= store->each_row(partition_prefix(p), visit);
+    note(store->files().failure());
   }
   if (!is_whole) note(corrupt("parts of the database cannot be read"));
-  if (found.empty()) return;
+  return out;
+}
+
+void TreeExport::strays(const Rest& rest, const OpenPath& to) {
+  if (rest.folders.empty()) return;
   const auto home = make_private_folder(to, unused_name(to, "kinfs-found", ""));
   if (!home) return note(tl::unexpected(home.error()));
   note(stays(home->path(), "holds folders whose names are not known"));
   for (const bool takes_loops : {false, true}) {
-    for (const auto& id : found) {
-      if (!seen_.contains(id) && (takes_loops || !named.contains(id))) note(folder(id, *home, to_hex(bytes_view(id))));
+    for (const auto& id : rest.folders) {
+      if (!seen_.contains(id) && (takes_loops || !rest.named.contains(id)))
+        note(folders({{to_hex(bytes_view(id)), id}}, *home));
     }
+  }
+}
+
+void TreeExport::snapshots(std::set<Bytes> unlisted, const OpenPath& to, bool writes) {
+  std::vector<fs::Snapshot> all;
+  const auto heads = row_key_prefix(kVolumeHome, fs::kSnapshotsPartition);
+  sources_.shared->each_row(heads, [&](const RowKey& key, const Row& row, Trust trust) {
+    if (trust == Trust::kDamaged) return;
+    unlisted.erase(key.sort_key);
+    if (row.versions.empty() || std::ranges::any_of(row.versions, &Version::tombstone)) return;
+    if (auto one = fs::unpack<fs::Snapshot>(row.versions.front().value); one && !one->way.empty())
+      all.push_back(std::move(*one));
+  });
+  for (const auto& key : unlisted)
+    all.push_back({.name = "unnamed", .way = {{{fs::root_directory(), ""}}}, .key = key});
+  std::ranges::stable_sort(all, {}, &fs::Snapshot::time_ns);
+  if (!writes || all.empty()) {
+    for (const auto& one : all) fmt::print("left out: snapshot {}; --snapshots writes it\n", printable(one.name));
+    return;
+  }
+  // The folder stays closed: a file may have been made private since a snapshot took it.
+  const auto home = make_private_folder(to, unused_name(to, "kinfs-snapshots", ""));
+  if (!home) return note(tl::unexpected(home.error()));
+  for (const auto& one : all) {
+    const auto name = unused_name(*home, is_exported_name(one.name) ? one.name : "unnamed", "");
+    tree_ = StoredTree::of_snapshot(sources_, one.key);
+    seen_.clear();
+    first_paths_.clear();
+    note(folders({{name, one.way.back().place.first}}, *home));
+    fmt::print("snapshot {} is in {}\n", printable(one.name), printable(home->path_of(name)));
+    if (!one.is_whole) note(stays(home->path_of(name), "may lack files: the snapshot is not known to be finished"));
   }
 }
 

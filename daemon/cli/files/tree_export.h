@@ -3,7 +3,9 @@
 // Invariants:
 //  - A file gets its own name only when all of its bytes are written and have matched their hashes.
 //  - Nothing is overwritten, and nothing is written through a symbolic link.
-//  - Each thing that is left out is named on standard error and counted; the export goes on.
+//  - Each thing that is missing is named on standard error and counted; the export goes on. What an export does not
+//    write, such as the history, is named on standard output.
+//  - The depth of a tree costs neither stack nor descriptors.
 #pragma once
 
 #include <map>
@@ -14,23 +16,17 @@
 #include "cluster/core/upkeep/tree_shape.h"
 #include "daemon/cli/files/file_count.h"
 #include "daemon/cli/files/open_path.h"
+#include "daemon/cli/files/stored_tree.h"
 #include "fs/merge/siblings.h"
-#include "storage/disk/rocks_offline.h"
 
 namespace kinfs::daemon {
-
-struct ExportSources {
-  std::unique_ptr<OfflineStore> shared;
-  std::unique_ptr<OfflineStore> local;                // of local folders; may be null
-  std::vector<std::unique_ptr<OfflineStore>> others;  // of other hosts, for the blocks that `shared` lacks
-};
 
 class TreeExport {
  public:
   explicit TreeExport(const ExportSources& sources) : sources_(sources) {}
 
   /// Writes home into `to`, and all else into new folders there. Then gives `to` the attributes of home.
-  void everything(const OpenPath& to);
+  void everything(const OpenPath& to, bool with_snapshots);
   /// Prints and counts the error, if there is one.
   void note(const Result<void>& done);
 
@@ -44,14 +40,28 @@ class TreeExport {
   const Outcome& outcome() const { return outcome_; }
 
  private:
-  void contents(const fs::DirectoryId& directory, const OpenPath& to);
+  using Folders = std::vector<std::pair<std::string, fs::DirectoryId>>;
+  /// What the rows have besides the trees that were written.
+  struct Rest {
+    std::set<fs::DirectoryId> folders, named;  // with files; and those to which a name in one of these leads
+    std::set<Bytes> snapshots;                 // with records
+    std::uint64_t keys = 0, orphans = 0;
+  };
+
+  /// Writes the files of one directory, and returns its folders.
+  Folders files(const fs::DirectoryId& directory, const OpenPath& to);
+  /// Writes these folders into `to`, with all that is below them.
+  Result<void> folders(Folders all, const OpenPath& to);
+  Rest survey();
+  void snapshots(std::set<Bytes> unlisted, const OpenPath& to, bool writes);
+  void name_other_holders(const fs::DirectoryId& top, const OpenPath& to);
+  /// Returns the name under which a file is written, and says so if it is not sound.
+  std::string name_by_trust(Trust trust, const OpenPath& to, const std::string& name);
   /// Writes each volume but home into a new folder in `to`, and prints where.
   void other_volumes(const OpenPath& to);
   /// Writes the directories with files that no other call has reached, into a new folder in `to`. Damage leaves
   /// such directories, and so does a daemon that stopped while it merged the changes of two hosts.
-  void strays(const OpenPath& to);
-  const OfflineStore* store_of(const fs::DirectoryId& id) const;
-  Result<void> folder(const fs::DirectoryId& id, const OpenPath& to, const std::string& name);
+  void strays(const Rest& rest, const OpenPath& to);
   Result<void> finish_folder(const fs::DirectoryId& id, const OpenPath& to);
   Result<void> linked(const fs::Shown& pointer, const OpenPath& to);
   Result<void> file(const fs::Entry& entry, const OpenPath& to, const std::string& name);
@@ -61,6 +71,7 @@ class TreeExport {
   void give_attributes(const fs::Entry& entry, const OpenPath& to, const std::string& name);
 
   const ExportSources& sources_;
+  std::unique_ptr<StoredTree> tree_;  // that is being written; the next two belong to it
   std::set<fs::DirectoryId> seen_;
   std::map<std::pair<fs::DirectoryId, std::string>, std::string> first_paths_;  // by body, and the name in it
   Outcome outcome_;

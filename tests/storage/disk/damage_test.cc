@@ -154,7 +154,7 @@ TEST_F(DamagedDatabase, IsWrittenAnewWithAllThatCanBeRead) {
   EXPECT_GT(done->partitions.size(), 0u);
   EXPECT_LT(done->partitions.size(), 50u);
   const auto store = open_rocks(path);
-  EXPECT_GE(whole(*store, done->partitions), before - 10);  // between two damaged blocks some may be passed by
+  EXPECT_GE(whole(*store, done->partitions), before);
   EXPECT_TRUE(has_all_in_order(*store));
   EXPECT_EQ(**store->get_block(block_key(block_bytes(1))), block_bytes(1));
   const auto meta = **store->meta();

@@ -1,6 +1,10 @@
 // Blocks that are kept as patches, and reads of ranges.
 #include <gtest/gtest.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
+#include <atomic>
+#include <cerrno>
 #include <filesystem>
 #include <map>
 #include <random>
@@ -9,6 +13,17 @@
 #include "storage/disk/checkpoint.h"
 #include "storage/model/block_patch.h"
 #include "store_fixture.h"
+
+namespace {
+std::atomic<bool> lacks_holes{false};
+}  // namespace
+
+/// In place of the C library's, for all of this program.
+extern "C" int fallocate(int fd, int mode, off_t at, off_t bytes) {
+  if (!lacks_holes) return static_cast<int>(::syscall(SYS_fallocate, fd, mode, at, bytes));
+  errno = EOPNOTSUPP;
+  return -1;
+}
 
 namespace kinfs::test {
 namespace {
@@ -37,6 +52,14 @@ class Patches : public testing::Test {
   void reopen() {
     store.reset();
     store = open_rocks(tmp.path());
+  }
+  bool is_on_disk(ByteView bytes) {
+    store.reset();
+    bool out = false;
+    for (const auto& file : std::filesystem::recursive_directory_iterator(tmp.path()))
+      out |= file.is_regular_file() && read_file(file.path()).find(bytes) != Bytes::npos;
+    reopen();
+    return out;
   }
   void damage_stem(std::size_t at) {
     const auto segment = tmp / "blocks/0000000001.blocks";
@@ -80,6 +103,35 @@ TEST_F(Patches, ABlockOutlivesItsBasesAndTheLastOneFreesTheStem) {
   erase(grandchild);
   ASSERT_TRUE(store->sync());
   EXPECT_EQ(store->usage().block_bytes, before - stem.size());
+}
+
+TEST_F(Patches, AnErasedBlockLeavesNoEdgesAlsoWithoutHolesOrASync) {
+  for (int turn = 0; turn < 4; ++turn) {
+    lacks_holes = turn % 2 == 0;
+    const auto before = noise(100), secret = "SECRET" + noise(9000) + "SECRET", after = noise(100);
+    for (const auto& block : {before, secret, after}) ASSERT_TRUE(store->put_block(block_key(block), share(block), 1));
+    ASSERT_TRUE(store->sync());
+    erase(secret);
+    EXPECT_TRUE(turn < 2 || is_on_disk("SECRET"));  // this ends the store before its next sync
+    EXPECT_TRUE(turn < 2 ? store->sync() : purge_and_wait(*store, Store::PurgeOf::kBlocks));
+    EXPECT_FALSE(is_on_disk("SECRET")) << turn;
+    EXPECT_TRUE(has(before) && has(after) && has(stem));
+  }
+}
+
+TEST_F(Patches, APurgeTakesErasedStemsAndPatchesFromLivingGroups) {
+  const auto rest = noise(64 << 10), base = "SECRET" + rest, clean = "public" + rest, later = clean + "more";
+  ASSERT_TRUE(store->put_block(block_key(base), share(base), 1));
+  ASSERT_TRUE(put(base, clean) && put(clean, later) && put(stem, stem + "HIDDEN"));
+  erase(base);
+  erase(stem + "HIDDEN");
+  ASSERT_TRUE(store->sync());
+  ASSERT_TRUE(is_on_disk("SECRET") && is_on_disk("HIDDEN"));
+  const auto before = store->usage().block_bytes;
+  ASSERT_TRUE(purge_and_wait(*store, Store::PurgeOf::kBlocks));
+  EXPECT_LT(store->usage().block_bytes, before + 100);
+  EXPECT_FALSE(is_on_disk("SECRET") || is_on_disk("HIDDEN"));
+  EXPECT_TRUE(has(stem) && has(clean) && has(later));
 }
 
 TEST_F(Patches, ASalvageKeepsWholeChainsAndForgetsBrokenOnes) {

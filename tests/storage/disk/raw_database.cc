@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
+#include <rocksdb/table.h>
 
 #include <filesystem>
 #include <map>
@@ -55,6 +56,10 @@ void take_digests_from_rows(const std::string& database) {
 std::vector<std::string> into_small_tables(const std::string& database) {
   rocksdb::ColumnFamilyOptions options;
   options.target_file_size_base = 256 << 10;
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = 5;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options.compression = rocksdb::kLZ4Compression;
   options.disable_auto_compactions = true;
   const RawDatabase raw(database, options);
   rocksdb::CompactRangeOptions all;

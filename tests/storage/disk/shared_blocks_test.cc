@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <map>
 #include <random>
+#include <thread>
 
 #include "../samples.h"
 #include "storage/base/compression.h"
@@ -154,7 +155,12 @@ TEST_F(SharedBlocks, RandomCopiesPatchesAndErasuresKeepEachBlockAndLeakNone) {
   std::map<BlockKey, Bytes> kept{{put("0", film), film}};
   const auto without = used() - film.size();
   const auto any = [&] { return *std::next(kept.begin(), static_cast<std::ptrdiff_t>(random() % kept.size())); };
+  Store::Purge purge;
   for (int i = 1; i <= 1500; ++i) {
+    // The changes go on while a purge does.
+    if (i % 100 == 1) purge = store->purge(Store::PurgeOf::kBlocks);
+    while (!purge() && i % 100 == 0) std::this_thread::yield();
+    ASSERT_TRUE(purge().value_or(Result<void>()));
     const auto [key, bytes] = any();
     const auto choice = random() % 10;
     if (choice < 3) {

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <thread>
 
 #include "sim/mem_store.h"
 #include "storage/disk/rocks_store.h"
@@ -71,6 +72,12 @@ std::unique_ptr<Store> open_rocks(const std::string& path) {
     std::abort();
   }
   return std::move(*store);
+}
+
+Result<void> purge_and_wait(Store& store, Store::PurgeOf what) {
+  for (const auto purge = store.purge(what);; std::this_thread::yield()) {
+    if (auto outcome = purge()) return std::move(*outcome);
+  }
 }
 
 std::string read_file(const std::string& path) {

@@ -38,6 +38,8 @@ std::unique_ptr<Harness> make_rocks_harness();
 /// Fails the test when the store cannot be opened.
 std::unique_ptr<Store> open_rocks(const std::string& path);
 
+Result<void> purge_and_wait(Store& store, Store::PurgeOf what);
+
 std::string read_file(const std::string& path);
 void write_file(const std::string& path, const std::string& bytes);
 

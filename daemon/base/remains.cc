@@ -1,0 +1,91 @@
+#include "daemon/base/remains.h"
+
+#include <algorithm>
+
+#include "fs/format/tops.h"
+#include "fs/past/records.h"
+#include "storage/disk/raw_files.h"
+#include "storage/model/record_codec.h"
+
+namespace kinfs::daemon {
+namespace {
+
+fs::DirectoryId leading_id(ByteView bytes) {
+  fs::DirectoryId out{};
+  std::ranges::copy(bytes.substr(0, out.size()), out.begin());
+  return out;
+}
+
+/// The first fields of an entry in the journal of the history.
+struct JournalHead {
+  fs::DirectoryId directory{};
+  fs::PastVersion record;
+  static auto fields(auto& v) { return std::tie(v.directory, v.record); }
+};
+
+}  // namespace
+
+std::optional<fs::NamePlace> place_of_row(const RowKey& key) {
+  const auto directory = fs::directory_of(key.partition_key);
+  const auto name = fs::name_of(key.sort_key);
+  if (key.volume != kVolumeHome || !directory || fs::sort_key(name) != key.sort_key) return std::nullopt;
+  return fs::NamePlace{*directory, name};
+}
+
+Trust Remains::trust_of(const RowKey& key, const Row& row, Trust said) {
+  const auto place = said == Trust::kDoubtful && row.is_live() ? place_of_row(key) : std::nullopt;
+  if (!place) return said;
+  if (!departed_) {
+    departed_.emplace();
+    const auto add = [this](const fs::DirectoryId& directory, const fs::PastVersion& record, Trust trust) {
+      if (trust != Trust::kDamaged && record.was_in_row())
+        departed_->insert({{directory, record.name}, record.version.event});
+    };
+    store_.files().scan(RawFamily::kPast, "j", [&](ByteView, ByteView value, Trust trust) {
+      if (const auto head = fs::unpack<JournalHead>(value)) add(head->directory, head->record, trust);
+    });
+    store_.files().scan(RawFamily::kPast, "v", [&](ByteView at, ByteView value, Trust trust) {
+      if (const auto record = fs::unpack<fs::PastVersion>(value)) add(leading_id(at.substr(1)), *record, trust);
+    });
+  }
+  const auto has_left = [&](const Version& one) { return one.tombstone || departed_->contains({*place, one.event}); };
+  return std::ranges::all_of(row.versions, has_left) ? Trust::kOutdated : said;
+}
+
+void Remains::read_names() {
+  constexpr ByteView kNamesOfFolders = "id";
+  if (std::exchange(has_read_names_, true)) return;
+  store_.files().scan(RawFamily::kRefs, {}, [this](ByteView, ByteView value, Trust trust) {
+    const auto ref = decode_tree_ref(kVolumeHome, value);
+    const auto place = ref && trust == Trust::kSound && ref->unused_since == 0 ? place_of_row(ref->row) : std::nullopt;
+    if (place) names_[place->first].try_emplace(place->second);
+  });
+  store_.files().scan(RawFamily::kPast, kNamesOfFolders, [&](ByteView at, ByteView, Trust trust) {
+    RawFields in(at.substr(kNamesOfFolders.size()));
+    const auto id = leading_id(in.take(sizeof(fs::DirectoryId)));
+    const auto place = place_of_row(parse_row_key(in.rest()).value_or(RowKey{}));
+    if (!place || trust == Trust::kDamaged) return;
+    names_[place->first][place->second] = id;
+    places_[id] = *place;
+  });
+}
+
+const Remains::Names& Remains::names_in(const fs::DirectoryId& directory) {
+  read_names();
+  return names_[directory];
+}
+
+std::string Remains::path_of(const fs::NamePlace& place) {
+  constexpr std::size_t kLongestPath = 4096;  // moves on two hosts may have made a loop
+  read_names();
+  auto out = "/" + place.second;
+  for (auto id = place.first; !fs::is_top(id);) {
+    const auto above = places_.find(id);
+    if (above == places_.end() || out.size() > kLongestPath) return "..." + out;
+    out.insert(0, "/" + above->second.second);
+    id = above->second.first;
+  }
+  return out;
+}
+
+}  // namespace kinfs::daemon

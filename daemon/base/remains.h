@@ -1,0 +1,41 @@
+// What the other records of a damaged data directory tell of its rows: the history, the index of rows, and the
+// references to blocks. These lie in other tables. See "Column families" in man/internals/storage.md for their keys.
+//
+// Threading: that of the store.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+
+#include "fs/format/keys.h"
+#include "storage/disk/rocks_offline.h"
+
+namespace kinfs::daemon {
+
+/// Returns the directory and name of a row of the file layer; nullopt for other rows, and if the name is garbled.
+std::optional<fs::NamePlace> place_of_row(const RowKey& key);
+
+class Remains {
+ public:
+  explicit Remains(const OfflineStore& store) : store_(store) {}
+
+  /// Turns kDoubtful into kOutdated if the history has seen each version of the row leave it.
+  Trust trust_of(const RowKey& key, const Row& row, Trust said);
+  /// Returns the names that a directory had for folders, with their ids, and for large files, without.
+  using Names = std::map<std::string, std::optional<fs::DirectoryId>>;
+  const Names& names_in(const fs::DirectoryId& directory);
+  /// Returns the path of a name below its volume. It begins with "..." if the names above are unknown.
+  std::string path_of(const fs::NamePlace& place);
+
+ private:
+  void read_names();
+
+  const OfflineStore& store_;
+  std::optional<std::set<std::pair<fs::NamePlace, EventId>>> departed_;
+  bool has_read_names_ = false;
+  std::map<fs::DirectoryId, Names> names_;
+  std::map<fs::DirectoryId, fs::NamePlace> places_;
+};
+
+}  // namespace kinfs::daemon

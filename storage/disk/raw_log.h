@@ -1,0 +1,27 @@
+// Parses RocksDB's logs, and its manifest, which is a log of changes to the set of tables. See raw_files.h.
+//
+// Pure functions.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "storage/disk/raw_table.h"
+
+namespace kinfs {
+
+/// Visits the entries of all readable batches, in their order. Returns false if a batch is damaged. One that the end of
+/// the file cuts short was never confirmed, and is no damage.
+bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit);
+
+struct RawManifest {
+  std::map<std::uint64_t, RawTable::Scope> tables;  // by their numbers
+  std::map<RawFamily, std::uint64_t> first_logs;    // the tables of a family have all that earlier logs have
+  std::set<std::uint64_t> logs;                     // that must be there; the newest ones are not listed
+};
+/// Returns nullopt unless all of the manifest can be read.
+std::optional<RawManifest> parse_raw_manifest(ByteView file);
+
+}  // namespace kinfs

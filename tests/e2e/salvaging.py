@@ -1,0 +1,137 @@
+"""Tests that damage to the only host's database costs an export and a salvage only the files that it has hit."""
+import glob
+import os
+import random
+import shutil
+import subprocess
+import time
+import unittest
+
+import lab as e2e
+from exporting import ExportTest, damage
+from joining import ATTENTION, DONE, INTERNAL, REFUSED
+from lab import Lab, must, read, wait_until, write
+
+
+class Salvaging(ExportTest):
+    def setUp(self):
+        self.lab = self.enterContext(Lab(1))
+        self.data = self.lab.state("host1", "data")
+        self.random = random.Random(1)
+        self.files = {}
+
+    def put(self, *names, size=1000):
+        for name in names:
+            os.makedirs(os.path.dirname(self.lab.at(1, name)), exist_ok=True)
+            self.files[name] = self.random.randbytes(size)
+            write(self.lab.at(1, name), self.files[name])
+
+    def into_tables(self):
+        self.lab.lab("kill", 1)
+        self.lab.lab("start", 1)
+
+    def table_with(self, family, some):
+        tables = [(path, read(path)) for path in glob.glob(self.data + "/db/*.sst")]
+        return next(path for path, has in tables if b"name" + family in has[-2000:] and some in has)
+
+    def salvage(self, code=DONE):
+        command = [e2e.program("kinfsd"), "--config", self.lab.state("host1", "kinfsd.toml"), "--salvage"]
+        done = subprocess.run(command, capture_output=True, timeout=120, check=False, text=True)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout
+
+    def has_the_files(self, top):
+        paths = [path for path in glob.glob("**", root_dir=top, recursive=True) if os.path.isfile(f"{top}/{path}")]
+        self.assertEqual(sorted(paths), sorted(self.files))
+        self.assertEqual([path for path in paths if read(f"{top}/{path}") != self.files[path]], [])
+
+    def test_both_databases_lose_their_manifests(self):
+        must(e2e.program("kinfs"), "local", self.lab.at(1, "own"))
+        self.put("a", "removed", "own/a", "own/removed")
+        self.into_tables()
+        self.put("a", "own/a", size=100_000)
+        for name in ("removed", "own/removed"):
+            os.unlink(self.lab.at(1, name))
+            del self.files[name]
+        self.lab.lab("kill", 1)
+        self.salvage(REFUSED)
+        for path in (*glob.glob(self.data + "/db/MANIFEST-*"), self.data + "/local/db/CURRENT"):
+            os.unlink(path)
+        self.has_the_files(self.export(self.data, ATTENTION, "its database is damaged"))
+        self.assertIn("local folders", self.salvage())
+        self.lab.lab("start", 1)
+        self.has_the_files(self.lab.at(1))
+
+    def test_a_lost_table_brings_no_removed_file_back(self):
+        self.put(*(f"docs/{i}" for i in range(60)))
+        self.into_tables()
+        earlier = {name: self.files[name] for name in ("docs/1", "docs/2")}
+        self.put("docs/1")
+        self.put("docs/large", size=100_000)
+        os.unlink(self.lab.at(1, "docs/2"))
+        then = f"@{time.time()}"
+        self.into_tables()
+        self.lab.lab("kill", 1)
+        os.unlink(self.table_with(b"rows", self.files["docs/1"][100:120]))
+        for name in (*earlier, "docs/large"):
+            del self.files[name]
+        out = self.export(self.data, ATTENTION, "2.kinfs-outdated is an earlier version", "docs/large is left out")
+        for name, content in earlier.items():
+            self.assertEqual(read(f"{out}/{name}.kinfs-outdated"), content)
+            os.unlink(f"{out}/{name}.kinfs-outdated")
+        self.has_the_files(out)
+        self.assertIn("/docs/1 is left out", self.salvage())
+        self.lab.lab("start", 1)
+        self.has_the_files(self.lab.at(1))
+        self.assertIn(b"complete only since", e2e.kinfs("log", self.lab.at(1, "docs/1")).stderr)
+        done = e2e.kinfs("restore", "--dry-run", "--at", then, self.lab.at(1, "docs"))
+        self.assertIn(b"complete only since", done.stdout + done.stderr)
+        self.assertNotEqual(done.returncode, DONE)
+
+    def test_a_folder_whose_name_is_hit_keeps_its_place(self):
+        self.put("above/Qz7Xw9Kj/below/a", "other")
+        self.into_tables()
+        self.lab.lab("kill", 1)
+        table = self.table_with(b"rows", b"Qz7Xw9Kj")
+        damage(table, read(table).index(b"Qz7Xw9Kj"))
+        self.has_the_files(self.export(self.data, ATTENTION, "above may lack files"))
+        shutil.rmtree(self.data + "/db")
+        self.export(self.data, INTERNAL, "cannot open the database")
+
+
+class Forgetting(unittest.TestCase):
+    def reclaim_soon(self, lab, host):
+        """Starts the daemon itself, because the lab would write the configuration anew."""
+        lab.lab("kill", host, "--daemon")
+        config = lab.state(f"host{host}", "kinfsd.toml")
+        write(config, read(config).replace(b"[cluster]\n", b"[cluster]\nreclaim_after_s = 10\n"))
+        daemon = subprocess.Popen([e2e.program("kinfsd"), "--config", config], stderr=subprocess.DEVNULL)
+        self.addCleanup(daemon.wait, 60)
+        self.addCleanup(daemon.kill)
+        socket = lab.state(f"host{host}", "kinfsd.sock")
+        wait_until(lambda: e2e.kinfs("--socket", socket, "status").returncode == DONE, 60, "the daemon is back")
+
+    def test_no_host_keeps_the_bytes_of_large_files(self):
+        def secrets():
+            return e2e.run("grep", "-rlas", "SECRET", *(lab.state(f"host{host}", "data") for host in lab.each())).stdout
+
+        lab = self.enterContext(Lab(2))
+        noise = random.Random(1).randbytes(90_000)
+        write(lab.at(1, "log"), noise + b"SECRET")
+        write(lab.at(1, "base"), noise[::-1] + b"SECRET..")
+        damage(lab.at(1, "base"), len(noise))
+        write(lab.at(1, "patch"), noise[1:])
+        write(lab.at(1, "patch"), "SECRET", mode="a")
+        os.truncate(lab.at(1, "patch"), len(noise) - 1)
+        os.unlink(lab.at(1, "log"))
+        wait_until(lambda: b"host2" in secrets(), 30, "host 2 has the files")
+        must(e2e.program("kinfs"), "forget", lab.at(1))
+        for host in lab.each():
+            self.reclaim_soon(lab, host)
+        wait_until(lambda: not secrets(), 150, lambda: secrets().decode())
+        self.assertEqual(read(lab.at(2, "base")), noise[::-1] + b"damaged.")
+        self.assertEqual(read(lab.at(2, "patch")), noise[1:])
+
+
+if __name__ == "__main__":
+    e2e.main()

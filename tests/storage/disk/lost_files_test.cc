@@ -1,0 +1,138 @@
+// A database that has lost whole files, or the parts of a table by which RocksDB finds its entries.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <map>
+#include <random>
+
+#include "../samples.h"
+#include "storage/disk/raw_files.h"
+#include "storage/disk/rocks_store.h"
+#include "storage/model/record_codec.h"
+#include "store_fixture.h"
+
+namespace kinfs::test {
+namespace {
+
+/// A large table of rows, a small one that replaces and erases some of these, and a log with one more.
+class LostFiles : public testing::Test {
+ protected:
+  static constexpr std::uint64_t kOldRows = 200;
+  static RowKey key(std::uint64_t i) { return {kVolume, "folder", std::to_string(i)}; }
+
+  void SetUp() override {
+    Batch first, second, third;
+    first.meta = NodeMeta{NodeId{1}, Bytes(16, 'c'), 1000, {1000}, 1};
+    for (std::uint64_t i = 1; i <= kOldRows; ++i)  // only some pages can be compressed
+      first.rows.emplace_back(key(i), sample_row(i, random_bytes(random, 700) + Bytes(i < 100 ? 700 : 0, 'x')));
+    for (const auto i : {1U, 99U}) second.rows.emplace_back(key(i), sample_row(300 + i, random_bytes(random, 700)));
+    second.erase_rows = {key(50)};
+    third.rows.emplace_back(key(7), sample_row(500, "in the log"));
+    for (const auto* batch : {&first, &second, &third}) {
+      ASSERT_TRUE(open_rocks(path)->apply(*batch));
+      for (const auto& [at, row] : batch->rows) rows[at] = row;
+    }
+    rows.erase(key(50));
+  }
+  std::string table_with(std::uint64_t i) {
+    for (const auto& file : std::filesystem::directory_iterator(path + "/db")) {
+      if (read_file(file.path()).find(rows[key(i)].versions[0].value.substr(100, 16)) != Bytes::npos)
+        return file.path();
+    }
+    return {};
+  }
+  /// Counts the rows by their trust. A sound one must be the latest, and no loss may pass in silence.
+  std::map<Trust, std::size_t> read_rows() {
+    std::map<Trust, std::size_t> out;
+    const auto visit = [&](const RowKey& at, const Row& row, Trust trust) {
+      const bool is_latest = rows.contains(at) && rows.at(at) == row;
+      EXPECT_NE(trust, is_latest ? Trust::kOutdated : Trust::kSound) << at.sort_key;
+      ++out[trust];
+    };
+    const bool is_whole = OfflineStore::open(path).value()->each_row(row_key_prefix(kVolume, "folder"), visit);
+    EXPECT_TRUE(!is_whole || out[Trust::kSound] == rows.size());
+    return out;
+  }
+  /// Returns the number of rows in the new database. All must be the latest ones.
+  std::size_t salvaged_rows() {
+    EXPECT_TRUE(RocksStore::salvage(path, [] {}));
+    const auto page = open_rocks(path)->scan(kVolume, "folder", {}, {.bytes = 1 << 20}).value();
+    for (const auto& [name, row] : page.rows) EXPECT_TRUE(row == rows.at({kVolume, "folder", name})) << name;
+    return page.rows.size();
+  }
+  bool tells_the_history() const { return !open_rocks(path)->past(kLossKey, {}, {}).value().empty(); }
+
+  std::mt19937_64 random{1};
+  const TempDirectory tmp;
+  const std::string path = tmp / "data";
+  std::map<RowKey, Row> rows;
+};
+
+TEST_F(LostFiles, ASoundDatabaseIsReadAsRocksDBReadsIt) {
+  EXPECT_TRUE(OfflineStore::open(path).value()->files().is_sound());
+  EXPECT_EQ(salvaged_rows(), rows.size());
+  EXPECT_FALSE(tells_the_history());
+  auto store = open_rocks(path);
+  ASSERT_TRUE(store->apply({.erase_rows = {key(3)}}));
+  rows.erase(key(3));
+  ASSERT_TRUE(purge_and_wait(*store, Store::PurgeOf::kAll));  // so the manifest also drops and moves tables
+  store.reset();
+  EXPECT_TRUE(OfflineStore::open(path).value()->files().is_sound());
+  EXPECT_EQ(read_rows()[Trust::kSound], rows.size());
+}
+
+TEST_F(LostFiles, TheManifestAndItsNameCostNoRow) {
+  const auto current = path + "/db/CURRENT", name = read_file(current);
+  const auto manifest = path + "/db/" + name.substr(0, name.size() - 1);
+  for (const auto& file : {current, manifest}) {
+    const auto bytes = read_file(file);
+    for (const auto& left : {Bytes(), bytes.substr(0, bytes.size() / 2), Bytes(bytes).replace(10, 2, "?!"), bytes}) {
+      write_file(file, left);
+      EXPECT_EQ(read_rows()[Trust::kSound], rows.size());
+    }
+  }
+  std::filesystem::remove(manifest);
+  EXPECT_FALSE(RocksStore::open(path));
+  EXPECT_EQ(salvaged_rows(), rows.size());
+  EXPECT_TRUE(tells_the_history());
+}
+
+TEST_F(LostFiles, BadBytesAnywhereInATableCostAtMostTheirPage) {
+  for (const auto& table : {table_with(2), table_with(1)}) {
+    const auto bytes = read_file(table);
+    for (std::size_t from_end = 2; from_end <= bytes.size(); from_end += 1 + from_end / 8) {
+      write_file(table, Bytes(bytes).replace(bytes.size() - from_end, 2, "?!"));
+      EXPECT_GE(read_rows()[Trust::kSound], rows.size() - (from_end < 500 ? 0 : 12)) << from_end;
+    }
+    write_file(table, bytes);
+  }
+}
+
+TEST_F(LostFiles, TheNeighboursOfADamagedRowProveThemselves) {
+  const auto table = table_with(150);
+  auto bytes = read_file(table);
+  bytes.at(bytes.find(rows[key(150)].versions[0].value.substr(100, 16))) ^= 1;
+  write_file(table, bytes);
+  EXPECT_EQ(read_rows()[Trust::kDamaged], 1U);
+  EXPECT_EQ(salvaged_rows(), rows.size() - 1);
+}
+
+TEST_F(LostFiles, PagesAreFoundBehindDamageWithoutAnIndex) {
+  const auto table = table_with(2);
+  auto bytes = read_file(table);
+  bytes.resize(bytes.size() - 3000);
+  for (const auto at : {bytes.size() / 4, bytes.size() / 4 * 3}) bytes.replace(at, 512, 512, '\0');
+  write_file(table, bytes);
+  EXPECT_GE(read_rows()[Trust::kSound], rows.size() - 25);
+}
+
+TEST_F(LostFiles, ALostTableBringsNoOlderRowBackAndSparesTheOthers) {
+  ASSERT_TRUE(std::filesystem::remove(table_with(1)));
+  EXPECT_GE(read_rows()[Trust::kSound], rows.size() - 12);
+  ASSERT_TRUE(std::filesystem::remove(path + "/db/CURRENT"));  // now only the sums tell of that table
+  EXPECT_GE(read_rows()[Trust::kSound], rows.size() - 12);
+  EXPECT_GE(salvaged_rows(), rows.size() - 12);
+}
+
+}  // namespace
+}  // namespace kinfs::test
