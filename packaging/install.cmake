@@ -15,7 +15,7 @@ message(STATUS "Installing: ${template}")
 string(REPLACE "the shared directory\n" "the instance %i\n" text "${text}")
 string(REPLACE "/kinfsd\n" "/kinfsd --config /etc/kinfs/kinfs.toml\n" text "${text}")
 string(REPLACE "/etc/kinfs/" "/etc/kinfs/instances/%i/" text "${text}")
-string(REGEX REPLACE "(Runtime|State)Directory=kinfs" "\\0-%i" text "${text}")
+string(REGEX REPLACE "(Runtime|State)Directory=kinfs\n" "\\1Directory=kinfs-%i\n" text "${text}")
 file(WRITE "${template}" "${text}")
 file(CHMOD "${unit}" "${template}" PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ)
 

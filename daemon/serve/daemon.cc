@@ -24,6 +24,7 @@
 #include "cluster/net/pause_watch.h"
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
+#include "daemon/base/disk_note.h"
 #include "daemon/find/peer_finder.h"
 #include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
@@ -173,6 +174,7 @@ Result<void> Daemon::Impl::open_all() {
   if (!members) return pass(std::move(members));
   announce(*members, *keys);
   self = cluster::node_id_of(keys->public_key);
+  if (auto there = check_data_disk(config, keys->public_key); !there) return there;
   if (auto opened = open_store(); !opened) return opened;
   auto pinned = Pins::open(config.data_dir);
   if (!pinned) return pass(std::move(pinned));
@@ -196,6 +198,8 @@ Result<void> Daemon::Impl::open_all() {
     return fail(started.error().code, fmt::format("{}: {}", config.data_dir, started.error().text));
   }
   run_file->note(store->written());
+  if (const auto noted = note_data_disk(config, keys->public_key); !noted)
+    spdlog::warn("a later start cannot tell a missing data disk from a new one: {}", noted.error().text);
   host_log.emplace(*node, [](bool is_warning, const std::string& words) {
     spdlog::log(is_warning ? spdlog::level::warn : spdlog::level::info, "{}", words);
   });

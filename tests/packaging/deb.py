@@ -155,7 +155,7 @@ class DebTest(unittest.TestCase):
             text = unit.read()
         for line in ("ExecStart=/usr/sbin/kinfsd --config /etc/kinfs/instances/%i/kinfs.toml", "ProtectSystem=strict",
                      "ConditionPathExists=/etc/kinfs/instances/%i/node.key", "RuntimeDirectory=kinfs-%i",
-                     "StateDirectory=kinfs-%i"):
+                     "StateDirectory=kinfs-%i", "StateDirectory=kinfsd"):
             self.assertIn(line + "\n", text)
 
     def script(self, name, *arguments, root):

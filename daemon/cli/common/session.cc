@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "daemon/base/config.h"
+#include "daemon/base/disk_note.h"
 #include "daemon/base/status_json.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
@@ -44,6 +45,21 @@ std::string how_to_start(const std::string& socket) {
     return fmt::format("start it with `{} mount home DIR`", of_instance("kinfs", " --instance "));
   }
   return "start it with `kinfsd --config FILE`";
+}
+
+/// Returns a further line for the error; empty if no reason is known.
+std::string why_it_is_down(const std::string& socket) {
+  if (const auto words = missing_disk_words(socket); !words.empty())
+    return "\nkinfs: kinfsd has refused to start, because " + printable(words);
+  // systemd does not even start a daemon whose disk has failed to mount.
+  for (const auto& one : instances()) {
+    const auto config = load_config(one.config_file);
+    if (config && config->socket == socket && ::access((config->data_dir + "/FORMAT").c_str(), F_OK) != 0 &&
+        errno == ENOENT)
+      return fmt::format("\nkinfs: {} has no data; if it belongs on a disk of its own, mount that first",
+                         printable(config->data_dir));
+  }
+  return {};
 }
 
 }  // namespace
@@ -111,9 +127,9 @@ Result<Session> Session::open(const std::string& socket_path, std::uint32_t time
     const auto& why = client.error().text;
     return fail(Errc::kUnavailable,
                 fmt::format("no kinfsd answers at {}{}; {}, or name another socket with --socket or "
-                            "KINFS_SOCKET",
+                            "KINFS_SOCKET{}",
                             socket_path, why.starts_with("no kinfsd listens") ? "" : " (" + why + ")",
-                            how_to_start(socket_path)));
+                            how_to_start(socket_path), why_it_is_down(socket_path)));
   }
   session.client_ = std::move(*client);
   return session;

@@ -9,6 +9,7 @@
 #include <set>
 #include <sstream>
 
+#include "daemon/base/disk_note.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/admission.h"
@@ -214,6 +215,7 @@ Result<void> DiskChange::move() {
 }
 
 Result<void> DiskChange::start() const {
+  if (auto done = forget_data_disk(old_); !done) return done;
   const bool is_copy = ::unlink(copy_mark().c_str()) == 0;
   if (auto done = launcher_.use_data_dir(to_); !done) return done;
   if (auto done = launcher_.start(old_, true); !done) return done;

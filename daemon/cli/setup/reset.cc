@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "daemon/base/disk_note.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/terminal.h"
@@ -107,6 +108,7 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config) {
   auto kept = set_data_aside(launcher, data, suffix);
   if (!kept) return pass(std::move(kept));
   if (!kept->empty()) fmt::print("kept {}\n", printable(*kept));
+  if (auto done = forget_data_disk(config); !done) return done;
   ::unlink(launcher.unfinished_mark().c_str());
   for (const auto& file : {config.key_file, launcher.file()}) {
     if (!path_exists(file)) continue;

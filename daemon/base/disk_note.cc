@@ -1,0 +1,89 @@
+#include "daemon/base/disk_note.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <filesystem>
+
+#include "storage/base/whole_file.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kMostDiskNoteBytes = 16 << 10;
+
+/// The first one that exists counts. That of the service comes first: root may have left the other one, by a start
+/// without systemd, and the service cannot correct that.
+std::array<std::string, 2> disk_note_files(const Config& config) {
+  return {fmt::format("/var/lib/kinfsd/{}.disk", to_hex(bytes_view(md5(config.key_file)))), config.key_file + ".disk"};
+}
+
+std::string disk_note_file(const Config& config) {
+  const auto [of_service, beside_key] = disk_note_files(config);
+  return ::access(of_service.c_str(), F_OK) == 0 ? of_service : beside_key;
+}
+
+std::string refusal_file(const std::string& socket) { return socket + ".no-disk"; }
+
+/// Returns the id of the file system on which `path` lies, or would be made. Most ids outlast a boot. One that does not
+/// can only cause a refusal too many, and only for an emptied directory.
+std::string file_system_id(const std::filesystem::path& path) {
+  struct statvfs disk {};
+  struct stat folder {};
+  if (::statvfs(path.c_str(), &disk) == 0 && ::stat(path.c_str(), &folder) == 0)
+    return fmt::format("{:x}\n", disk.f_fsid != 0 ? disk.f_fsid : folder.st_dev);
+  return path.has_relative_path() ? file_system_id(path.parent_path()) : "";
+}
+
+std::string disk_note_head(const Config& config, ByteView public_key) {
+  return fmt::format("{}\n{}\n{}\n", to_hex(public_key), config.cluster_id, config.data_dir);
+}
+
+}  // namespace
+
+Result<void> check_data_disk(const Config& config, ByteView public_key) {
+  ::unlink(refusal_file(config.socket).c_str());
+  if (::access((config.data_dir + "/FORMAT").c_str(), F_OK) == 0) return {};
+  const auto file = disk_note_file(config), head = disk_note_head(config, public_key);
+  const auto note = read_whole_file(file, kMostDiskNoteBytes).value_or("");
+  if (!note.starts_with(head) || note == head + file_system_id(config.data_dir)) return {};
+  const auto words = fmt::format(
+      "the data disk is missing: {} has no data, and lies on another file system than before. Mount the disk, and "
+      "start kinfsd again. If the disk is new or gone for good, {}",
+      config.data_dir,
+      config.by_invitation ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here"
+                           : "remove " + file + " first; the other hosts then fill the directory");
+  // The log has these words too, so a failure here does no harm.
+  ::mkdir(std::filesystem::path(config.socket).parent_path().c_str(), 0755);
+  (void)write_whole_file(refusal_file(config.socket), words, 0644);
+  return fail(Errc::kRefused, words);
+}
+
+Result<void> note_data_disk(const Config& config, ByteView public_key) {
+  const auto file = disk_note_file(config);
+  const auto note = disk_note_head(config, public_key) + file_system_id(config.data_dir);
+  if (read_whole_file(file, kMostDiskNoteBytes).value_or("") == note) return {};
+  auto written = write_whole_file(file, note, 0644);
+  if (!written && write_whole_file(disk_note_files(config).front(), note, 0644)) return {};
+  return written;
+}
+
+Result<void> forget_data_disk(const Config& config) {
+  ::unlink(refusal_file(config.socket).c_str());
+  for (const auto& file : disk_note_files(config)) {
+    if (::access(file.c_str(), F_OK) != 0) continue;
+    if (::unlink(file.c_str()) != 0) return file_error("cannot remove", file, errno);
+    if (auto synced = sync_folder_of(file); !synced) return synced;
+  }
+  return {};
+}
+
+std::string missing_disk_words(const std::string& socket) {
+  return read_whole_file(refusal_file(socket), kMostDiskNoteBytes).value_or("");
+}
+
+}  // namespace kinfs::daemon

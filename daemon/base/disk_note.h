@@ -1,0 +1,26 @@
+// Tells a missing data disk from an emptied one. A daemon that took the bare mount point for a new disk would fill the
+// system's disk, and the real disk would later hide all that was saved meanwhile.
+//
+// A note outside of the data directory names that directory's file system. It lies beside the key, or, since the
+// packaged service may not write there, in /var/lib/kinfsd. It holds for one key, one cluster and one path.
+//
+// Threading: none.
+#pragma once
+
+#include <string>
+
+#include "daemon/base/config.h"
+
+namespace kinfs::daemon {
+
+/// Fails with kRefused if the data directory has no data, and lies on another file system than the note says. Call it
+/// before the directory is made.
+Result<void> check_data_disk(const Config& config, ByteView public_key);
+/// Writes the note, unless it is right already. Fails with kIo.
+Result<void> note_data_disk(const Config& config, ByteView public_key);
+/// Removes the note, so that the next start takes any disk.
+Result<void> forget_data_disk(const Config& config);
+/// Returns the words with which check_data_disk() has refused the last start of the daemon at `socket`; else nothing.
+std::string missing_disk_words(const std::string& socket);
+
+}  // namespace kinfs::daemon
