@@ -559,7 +559,8 @@ void add_mounts(CLI::App& app, Words& w, Run& run) {
   });
   auto* u = app.add_subcommand("umount", "unmount, and wait until the cluster has all changes");
   u->add_option("DIR", w.umount.directory, "the mounted folder")->required();
-  u->callback([&] { run = [&] { return umount(w.umount); }; });
+  u->add_flag("--keep", w.umount.keeps, "expect the mount again after the next boot");
+  u->callback([&] { run = [&] { return umount(w.umount, w.socket); }; });
 }
 
 void add_lab(CLI::App& app, Words& w, Run& run) {

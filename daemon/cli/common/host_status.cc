@@ -24,6 +24,7 @@
 #include "daemon/cli/common/user_mounts.h"
 #include "fs/mount/mount_note.h"
 #include "fs/mount/mount_table.h"
+#include "storage/base/user_paths.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -117,12 +118,25 @@ bool is_disabled(const UserMount& mount) {
 
 using UserMounts = std::map<std::string, UserMount>;
 
-std::string mount_command(const std::string& directory, const UserMounts& of_user) {
+/// /etc/fstab has the last word on a directory of a host with root.
+UserMounts mounts_beside_fstab(const std::string& socket) {
+  auto out = user_mounts(socket);
+  const auto listed = fstab_directories(absolute_path(socket));
+  std::erase_if(out, [&](const auto& one) {
+    return !one.second.is_wanted || (!one.second.is_own && listed.contains(one.first));
+  });
+  return out;
+}
+
+std::string mount_command(const std::string& socket, const std::string& directory, const UserMounts& of_user) {
   const auto found = of_user.find(directory);
   if (found == of_user.end()) return "mount " + pasteable(directory);
-  const auto& [volume, unit] = found->second;
-  return unit.empty() ? fmt::format("kinfs mount {} {}", volume, pasteable(directory))
-                      : "systemctl --user restart " + unit;
+  const auto& mount = found->second;
+  if (!mount.unit.empty()) return "systemctl --user restart " + mount.unit;
+  return fmt::format(
+      "{} mount {} {}{}",
+      socket == usual_socket() ? of_instance("kinfs", " --instance ") : "kinfs --socket " + pasteable(socket),
+      pasteable(mount.volume), pasteable(directory), mount.options.empty() ? "" : " -o " + pasteable(mount.options));
 }
 
 std::map<std::string, MountState> states_of_mounts(const std::string& socket, const UserMounts& of_user) {
@@ -155,12 +169,12 @@ std::vector<Problem> files_outside(const std::string& directory, MountState stat
   const auto add = [&out](const std::string& place, const std::string& words, const std::string& way_out) {
     out.push_back({Problem::Kind::kFilesOutside, place, fmt::format("{}; {}", words, way_out), way_out});
   };
+  const bool takes_them_in = of_user.contains(directory) && of_user.at(directory).is_own;
   if (state == MountState::kMissing && has_early_files(directory)) {
     add(directory, fmt::format("the files in {} are not shared", directory),
-        of_user.contains(directory) ? "the mount takes them in when it starts"
-                                    : "move them away, mount it, and copy them in");
+        takes_them_in ? "the mount takes them in when it starts" : "move them away, mount it, and copy them in");
   }
-  for (const auto& folder : of_user.contains(directory) ? early_folders(directory) : std::vector<std::string>()) {
+  for (const auto& folder : takes_them_in ? early_folders(directory) : std::vector<std::string>()) {
     add(folder, fmt::format("the files in {} were saved before the mount was up, and are not shared", folder),
         fmt::format("move them into {}, and remove the folder", directory));
   }
@@ -178,14 +192,19 @@ std::string mount_words(MountState state, const std::string& directory, const st
 
 void add_mount_status(Status& status, const std::string& socket) {
   auto& all = status.mounts.emplace();
-  const auto of_user = user_mounts(socket);
+  const auto of_user = mounts_beside_fstab(socket);
   for (const auto& [directory, state] : states_of_mounts(absolute_path(socket), of_user)) {
-    const auto command = mount_command(directory, of_user);
+    const auto command = mount_command(socket, directory, of_user);
     all.push_back({directory, state});
     if (state == MountState::kMissing) all.back().command = command;
     if (const auto* trouble = verdict_of(state).trouble) {
-      status.problems.push_back({Problem::Kind::kMount, directory, fmt::format("the mount {} {}", directory, trouble),
-                                 mount_words(state, directory, command)});
+      auto words = fmt::format("the mount {} {}", directory, trouble);
+      if (state == MountState::kMissing && of_user.contains(directory) && !of_user.at(directory).is_own) {
+        words += fmt::format(
+            ", and not in /etc/fstab; `{} --keep` mounts it and prints its line, and `kinfs umount {}` gives it up",
+            command, pasteable(directory));
+      }
+      status.problems.push_back({Problem::Kind::kMount, directory, words, mount_words(state, directory, command)});
     }
     std::ranges::move(files_outside(directory, state, of_user), std::back_inserter(status.problems));
   }
@@ -199,10 +218,10 @@ void print_mounts(const Status& status, std::FILE* out) {
 
 bool complain_of_mounts(const std::string& socket) {
   bool has_files_outside = false;
-  const auto of_user = user_mounts(socket);
+  const auto of_user = mounts_beside_fstab(socket);
   for (const auto& [directory, state] : states_of_mounts(absolute_path(socket), of_user)) {
     if (verdict_of(state).trouble != nullptr)
-      complain(mount_words(state, directory, mount_command(directory, of_user)));
+      complain(mount_words(state, directory, mount_command(socket, directory, of_user)));
     for (const auto& problem : files_outside(directory, state, of_user)) {
       complain(printable(problem.words));
       has_files_outside = true;

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "daemon/base/config.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "storage/base/bytes.h"
 #include "storage/base/printable.h"
@@ -16,8 +18,7 @@ namespace {
 
 constexpr const char* kEarlySuffix = ".kinfs-early-";
 constexpr std::string_view kVolumeUnitPrefix = "kinfs-mount-";
-
-std::string mount_link_prefix() { return user_config_folder() + "/mount-"; }
+constexpr const char* kLastMountSuffix = "@last";  // no volume has this in its name
 
 /// Returns the paths in one folder that begin with `prefix`, sorted.
 std::vector<std::string> paths_beginning(const std::string& prefix) {
@@ -55,6 +56,29 @@ bool is_of_user_host(const std::string& socket) {
   return !own.empty() && absolute_path(own) == absolute_path(socket);
 }
 
+/// The links lie beside the configuration. Commands know only the socket of a host that has its configuration
+/// elsewhere.
+std::string mount_link_prefix(const std::string& socket) {
+  if (is_of_user_host(socket)) return user_config_folder() + "/mount-";
+  for (const auto& one : instances()) {
+    const auto config = load_config(one.config_file);
+    if (config && absolute_path(config->socket) == absolute_path(socket))
+      return std::filesystem::path(one.config_file).replace_filename("mount-");
+  }
+  return absolute_path(socket) + ".mount-";
+}
+
+/// Returns a line that differs after each start of the daemon, which makes its socket anew.
+std::string daemon_start_line(const std::string& socket) {
+  std::error_code error;
+  return fmt::format("{}\n", std::filesystem::last_write_time(socket, error).time_since_epoch().count());
+}
+
+bool remove_mount_link(const std::string& link) {
+  ::unlink((link + kLastMountSuffix).c_str());
+  return ::unlink(link.c_str()) == 0;
+}
+
 }  // namespace
 
 std::string user_unit_path(const std::string& name) {
@@ -79,13 +103,19 @@ std::vector<std::string> volumes_with_units() {
 
 std::map<std::string, UserMount> user_mounts(const std::string& socket) {
   std::map<std::string, UserMount> out;
-  if (!is_of_user_host(socket)) return out;
-  for (const auto& link : paths_beginning(mount_link_prefix())) {
+  const bool is_own = is_of_user_host(socket);
+  const auto prefix = mount_link_prefix(socket);
+  for (const auto& link : paths_beginning(prefix)) {
     std::error_code error;
     const auto directory = std::filesystem::read_symlink(link, error).string();
-    if (mount_at(directory) || std::filesystem::is_directory(directory, error))
-      out[directory] = {link.substr(mount_link_prefix().size()), ""};
+    if (!mount_at(directory) && !std::filesystem::is_directory(directory, error)) continue;
+    const auto last = read_small(link + kLastMountSuffix);
+    out[directory] = {.volume = link.substr(prefix.size()),
+                      .is_own = is_own,
+                      .is_wanted = is_own || !last.starts_with(daemon_start_line(socket)),
+                      .options = last.substr(last.find('\n') + 1)};
   }
+  if (!is_own) return out;
   for (const auto& volume : volumes_with_units()) {
     if (const auto directory = directory_in_unit(volume); directory.starts_with('/'))
       out[absolute_path(directory)] = {volume, mount_unit_of(volume)};
@@ -93,18 +123,28 @@ std::map<std::string, UserMount> user_mounts(const std::string& socket) {
   return out;
 }
 
-Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory) {
-  const auto is_taken = [&](const auto& mount) { return mount.first == directory || mount.second.volume == volume; };
-  if (!is_of_user_host(socket) || std::ranges::any_of(user_mounts(socket), is_taken)) return {};
-  const auto link = mount_link_prefix() + volume;
+Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory,
+                                 const std::string& options) {
+  const auto link = mount_link_prefix(socket) + volume;
+  if (::access(std::filesystem::path(link).parent_path().c_str(), W_OK) != 0) return {};
+  for (const auto& [place, mount] : user_mounts(socket)) {
+    if ((place == directory) != (mount.volume == volume) && (mount.is_wanted || mount_at(place))) return {};
+  }
   ::unlink(link.c_str());
   if (::symlink(directory.c_str(), link.c_str()) != 0) return file_error("cannot make", link, errno);
-  return sync_folder_of(link);
+  return write_whole_file(link + kLastMountSuffix, daemon_start_line(socket) + options, 0644);
 }
 
-void forget_user_mounts() {
-  for (const auto& link : paths_beginning(mount_link_prefix())) {
-    if (std::error_code error; std::filesystem::is_symlink(link, error)) ::unlink(link.c_str());
+bool forget_user_mount(const std::string& socket, const std::string& directory) {
+  const auto all = user_mounts(socket);
+  const auto found = all.find(directory);
+  return found != all.end() && !found->second.is_own &&
+         remove_mount_link(mount_link_prefix(socket) + found->second.volume);
+}
+
+void forget_user_mounts(const std::string& socket) {
+  for (const auto& link : paths_beginning(mount_link_prefix(socket))) {
+    if (std::error_code error; std::filesystem::is_symlink(link, error)) remove_mount_link(link);
   }
 }
 

@@ -1,7 +1,8 @@
-// The mounts that a host without root should have, as /etc/fstab has them for a host with root.
+// The mounts that a host should have, apart from those in /etc/fstab.
 //
-// With systemd, the user's units name them. Without it, a symbolic link for each volume remembers where it was first
-// mounted, and counts while that directory exists.
+// On a host without root, the user's systemd units name them. Otherwise a symbolic link for each volume remembers where
+// it was first mounted, and counts while that directory exists. A file beside the link has the options of the last
+// mount there, and names the start of the daemon that served it.
 #pragma once
 
 #include <map>
@@ -21,13 +22,22 @@ std::vector<std::string> volumes_with_units();
 struct UserMount {
   std::string volume;
   std::string unit;  // empty without systemd
+  /// Whether it is of this user's own host. Such a mount is always wanted, and takes early files in. Any other is
+  /// wanted from a start of the daemon until it has been mounted, so that umount(8) raises no alarm, but a boot does.
+  bool is_own = true;
+  bool is_wanted = true;
+  std::string options;  // for -o
 };
-/// Returns the mounts by directory; none unless `socket` is that of this user's own host. Touches no mount.
+/// Returns the mounts of the daemon at `socket`, by directory. Touches no mount.
 std::map<std::string, UserMount> user_mounts(const std::string& socket);
-/// Makes the link for `volume`, unless the volume or the directory is among these mounts.
-Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory);
+/// Notes a mount that has just begun. Does nothing if the volume has another directory, or this user may not write
+/// links.
+Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory,
+                                 const std::string& options);
+/// Removes the link to `directory`, unless UserMount::is_own. Returns whether it has done so.
+bool forget_user_mount(const std::string& socket, const std::string& directory);
 /// Removes all links.
-void forget_user_mounts();
+void forget_user_mounts(const std::string& socket);
 
 /// Whether `directory`, which is not mounted, has early files: those that programs have put there meanwhile.
 bool has_early_files(const std::string& directory);

@@ -257,7 +257,6 @@ Result<void> Launcher::forget() const {
   std::vector<std::string> files;
   if (kind_ == Kind::kSystem) files.emplace_back(drop_in_path());
   if (is_of_user()) {
-    forget_user_mounts();
     files.push_back(user_socket_link());
     for (const auto& unit : user_units()) {
       if (kind_ == Kind::kUser) (void)systemctl({"disable", "--now", unit});

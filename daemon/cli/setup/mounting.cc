@@ -144,7 +144,8 @@ int mount(const MountOptions& options) {
   const auto directory = absolute_path(options.directory);
   const auto socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
   const auto wanted = user_mounts(socket);
-  const bool is_wanted = wanted.contains(directory) && wanted.at(directory).volume == options.volume;
+  const bool is_wanted =
+      wanted.contains(directory) && wanted.at(directory).is_own && wanted.at(directory).volume == options.volume;
   if ((options.keeps || is_wanted) && !mount_at(directory)) {
     if (auto made = make_folders(directory, 0755); !made) return give_up(made.error());
   }
@@ -186,7 +187,9 @@ int mount(const MountOptions& options) {
   if (*code != kExitDone) return *code;
   if (options.keeps) print_fstab_line(whole, node.value("name", own_host_name()));
   if (!path_exists(user_unit_path(daemon_unit()))) {
-    if (auto noted = remember_user_mount(socket, options.volume, directory); !noted) complain(noted.error().text);
+    const auto given = fmt::format("{}", fmt::join(options.options, ","));
+    if (auto noted = remember_user_mount(socket, options.volume, directory, given); !noted)
+      complain(noted.error().text);
   }
   return kExitDone;
 }

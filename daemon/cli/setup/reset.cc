@@ -9,6 +9,7 @@
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/terminal.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/setup/launcher.h"
 #include "fs/mount/mount_note.h"
 #include "storage/disk/data_directory.h"
@@ -102,6 +103,7 @@ Result<std::string> set_data_aside(const Launcher& launcher, const std::string& 
 Result<void> take_setup_off(const Launcher& launcher, const Config& config) {
   if (auto done = unmount_all(config); !done) return done;
   if (auto done = launcher.stop(config); !done) return done;
+  forget_user_mounts(config.socket);
   if (auto done = launcher.forget(); !done) return done;
   const auto data = absolute_path(config.data_dir);
   const auto suffix = unused_suffix(data, config.key_file, launcher.file());

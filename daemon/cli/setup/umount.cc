@@ -14,6 +14,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "storage/base/bytes.h"
 #include "storage/base/lost_note.h"
 #include "storage/base/whole_file.h"
@@ -41,10 +42,13 @@ bool is_still_mounted(const kinfs::fs::Mounted& unmounted, const std::vector<Mou
 
 }  // namespace
 
-int umount(const UmountOptions& options) {
+int umount(const UmountOptions& options, const std::string& socket_option) {
   const auto directory = absolute_path(options.directory);
   const auto there = kinfs::fs::mounted_at(directory);
+  const auto socket = there ? socket_of_mount(directory, "") : socket_path_of(socket_option);
+  const auto forget = [&] { return !options.keeps && forget_user_mount(socket, directory); };
   if (!there) {
+    if (forget()) return complain(printable(directory) + " is no longer expected to be mounted"), kExitDone;
     return give_up({Errc::kRefused, fmt::format("nothing is mounted at {}", directory)});
   }
   if (there->type != kinfs::fs::kMountType) {
@@ -59,6 +63,7 @@ int umount(const UmountOptions& options) {
   // Look before unmounting: afterwards a new file system may get the device.
   const auto places = places_of_device(there->device);
   if (auto done = unmount(directory, /*detach=*/false); !done) return give_up(done.error());
+  forget();
   if (!is_served || is_still_mounted(*there, places)) return kExitDone;
   if (process == nullptr) {
     complain(fmt::format(

@@ -7,10 +7,11 @@ namespace kinfs::daemon {
 
 struct UmountOptions {
   std::string directory;
+  bool keeps = false;  // the mount is expected again after a boot; see user_mounts.h
 };
 
 /// Unmounts. Returns when the mount's process has published everything and ended, or at once if it still serves a
 /// bind mount.
-int umount(const UmountOptions& options);
+int umount(const UmountOptions& options, const std::string& socket_option);
 
 }  // namespace kinfs::daemon
