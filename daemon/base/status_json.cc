@@ -349,6 +349,7 @@ void list_fields(JsonFields& f, Status& v) {
   f("hints", v.hints);
   f("only_here", v.only_here);
   f("withheld", v.withheld);
+  f("withheld_paths", v.withheld_paths);
   f("own_copy", v.own_copy);
   f("conflicts", v.conflicts);
   f("tasks", v.tasks);

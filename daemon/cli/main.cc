@@ -11,6 +11,7 @@
 #include "daemon/base/usage.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/files/accept.h"
 #include "daemon/cli/files/conflicts.h"
 #include "daemon/cli/files/diff.h"
 #include "daemon/cli/files/export.h"
@@ -72,6 +73,7 @@ struct Words {
   ResolveOptions resolve;
   MountOptions mount;
   UmountOptions umount;
+  AcceptOptions accept;
   ImportOptions importing;
   ImportCommand importer{importing};
   InitOptions init;
@@ -489,6 +491,12 @@ void add_pins(CLI::App& app, Words& w, Run& run) {
       "unpin", "remove a pin, so that its large files may make room for others; exit 1 when there is no pin");
   u->add_option("PATH", w.pin.path, "as `kinfs pin --list` prints it")->required();
   u->callback([&] { run = [&] { return unpin(w.pin); }; });
+  auto* a = app.add_subcommand("accept", "share changes of a stolen host that stay on this one");
+  a->add_option("PATH", w.walk.path, "a file or folder in a mount")->check(is_word);
+  a->add_flag("-r,--recursive", w.accept.recursive, "also all changes below a folder");
+  a->add_flag("--all", w.accept.all, "all changes, also those without a path");
+  a->add_flag("-n,--dry-run", w.accept.dry_run, "print the paths, and change nothing");
+  a->callback([&] { run = [&] { return accept_changes(w.walk, w.accept); }; });
   auto* n = app.add_subcommand("not-here", "list the large files that this host lacks; exit 1 when there are any");
   n->add_option("PATH", w.walk.path, "a file or folder in a mount; without it, all volumes");
   n->add_flag("--json", w.walk.json, "one object a line: path, size");

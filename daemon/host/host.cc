@@ -18,6 +18,7 @@
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/pattern_audit.h"
 #include "daemon/host/tree/tree_care.h"
+#include "daemon/host/tree/withheld.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -93,6 +94,7 @@ void Host::add_services(const Checkpoint& last) {
   const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
   add<ForkLog>(store_, node_, std::bind_front(&PastService::way_to, &past));
   add<SnapshotCare>(*history_, store_, client(), env);
+  add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env);
   add<Seeding>(*this, node_);
   add<PatternAudit>(store_, *index_, env, node_.self());

@@ -14,6 +14,7 @@ import lab as e2e
 from hosts import SHARED
 from joining import ATTENTION, DONE, REFUSED, USAGE, Joining
 from lab import Lab, read, wait_until, write
+from sample_tree import described
 
 OLDER = sys.argv.pop(sys.argv.index("--with") + 1) if "--with" in sys.argv else ""
 if OLDER:
@@ -118,6 +119,7 @@ class Theft(Joining):
         self.hosts.heal(server)
         wait_until(lambda: laptop.status()["withheld"] == 1, 30, laptop.log)
         self.says(laptop.run("kinfs", "status"), ATTENTION, "came from a stolen host stay on this host alone")
+        self.says(laptop.run("kinfs", "accept", "--all"), ATTENTION, "work/small is not accepted", "kinfs resolve")
         self.says(laptop.run("kinfs", "nodes", "host2", "--roaming", "no"), REFUSED, "on this host alone")
         laptop.must("kinfs", "umount", SHARED)
         self.says(laptop.run("kinfs", "leave"), REFUSED, "some files are on this host alone")
@@ -129,6 +131,38 @@ class Theft(Joining):
         laptop.must("kinfs", "umount", SHARED)
         self.says(laptop.run("kinfs", "leave"), DONE, "the other hosts have all of its data")
         self.assertEqual(read(self.on(server, "work/small")), b"mine")
+
+    def test_changes_of_a_stolen_host_are_named_and_accepted(self):
+        server, laptop, stolen, _ = self.hosts.all
+
+        def accept(*words):
+            return sorted(laptop.must("kinfs", "accept", *words).replace(SHARED, "").splitlines())
+        self.found(server, laptop, stolen, roaming=[laptop, stolen])
+        self.hosts.cut(server)
+        stolen.must("sh", "-ec", f"cd {SHARED}; mkdir -m 750 trip junk; mv work/large trip; rm work/small; "
+                    "mv work job; seq 99999 >trip/plan; ln trip/plan trip/link; echo x >junk/x; echo x >tripwire")
+        wait_until(lambda: read(self.on(laptop, "tripwire")), 30, laptop.log)
+        write(self.on(laptop, "trip/mine"), "notes")
+        stolen.kill("kinfsd", "mount.kinfs")
+        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        self.hosts.heal(server)
+        wait_until(lambda: (status := laptop.status())["withheld"] and not status["only_here"], 30, laptop.log)
+        for command in (["status"], ["sync", SHARED]):
+            self.says(laptop.run("kinfs", *command), ATTENTION, "/trip, ", "/job/small", "kinfs accept PATH")
+        self.says(laptop.run("kinfs", "accept"), USAGE, "--all")
+        self.says(laptop.run("kinfs", "accept", f"{SHARED}/trip/mine"), ATTENTION, "no change")
+        self.assertEqual(accept("-nr", f"{SHARED}/trip"), ["/trip", "/trip/large", "/trip/link", "/trip/plan"])
+        self.assertEqual(accept(f"{SHARED}/trip"), ["/trip"])
+        wait_until(lambda: os.listdir(self.on(server, "trip")) == ["mine"], 30, "only the own file arrives")
+        self.assertEqual(os.stat(self.on(server, "trip")).st_mode & 0o777, 0o750)
+        self.has_files(server)
+        laptop.must("rm", "-r", f"{SHARED}/junk", f"{SHARED}/tripwire")
+        files = described(laptop.path(SHARED), False)
+        accept("-r", SHARED)
+        laptop.must("kinfs", "sync")
+        self.settled(server, laptop)
+        for host in (server, laptop):
+            self.assertEqual(described(host.path(SHARED), False), files)
 
     def test_a_lost_host_is_reported_as_stolen_later(self):
         server, desktop, laptop, _ = self.hosts.all

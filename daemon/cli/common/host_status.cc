@@ -255,9 +255,18 @@ void add_pin_status(Status& status) {
 std::string withheld_words(const Status& status) {
   const auto count = status.withheld;
   if (count == 0) return {};
+  constexpr std::size_t kMostNamed = 10;
+  const auto& paths = status.withheld_paths;
+  std::string names;
+  for (std::size_t i = 0; i < std::min(paths.size(), kMostNamed); ++i)
+    names += (i == 0 ? ": " : ", ") + pasteable(paths[i]);
+  if (paths.size() > kMostNamed) names += " and more";
   return fmt::format(
-      "changes that came from a stolen host stay on this host alone ({} in all); see `Laptops that meet` in kinfs(7)",
-      count);
+      "changes that came from a stolen host stay on this host alone ({} in all){}. Other hosts do not show a folder "
+      "that it made, "
+      "nor your files in it. `kinfs accept -n --all` lists the paths; check each, then share it with `kinfs accept "
+      "PATH`",
+      count, names);
 }
 
 std::string size_limit_words(std::size_t hosts) {

@@ -39,8 +39,12 @@ Left waiting_for(const std::string& words, std::uint64_t count, const std::strin
   return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
 }
 
-Left left_withheld(const Status& status, Session& /*session*/) {
-  auto words = withheld_words(status);
+Left left_withheld(const Status& status, Session& session) {
+  if (status.withheld == 0) return {};
+  if (session.mount().empty()) return {withheld_words(status), true, true};
+  // A mount tells no paths, but this user may have the socket too.
+  auto daemon = Session::open(socket_of_mount(session.mount(), ""));
+  auto words = withheld_words(daemon ? daemon->status().value_or(status) : status);
   return words.empty() ? Left{} : Left{std::move(words), true, true};
 }
 

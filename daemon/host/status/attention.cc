@@ -46,7 +46,8 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
   if (node.journal_waits())
     s.add_own(kUnsentChanges, "has changes that have reached no near host", "let it reach one, and run `kinfs sync`");
   if (s.withheld != 0)
-    s.add_own(kWithheldChanges, "keeps changes of a stolen host", "see `Laptops that meet` in kinfs(7)");
+    s.add_own(kWithheldChanges, "keeps changes of a stolen host",
+              "check them, then `kinfs accept` or undo them; see `Laptops that meet` in kinfs(7)");
   if (s.disk.full) s.add_own(kDiskFull, "has a full disk", kFreeItsDisk);
   if (saves_fail) s.add_own(kFailedWrites, "has failed writes", "read the daemon's log, and check the disk");
   if (s.scrub.beyond_repair != 0) s.add_own(kDamagedData, "has damaged data", "start all hosts, and run `kinfs scrub`");

@@ -15,6 +15,7 @@ constexpr const char* kReleasedStatus = R"({"safe":false,"attention":["b is down
   "reached_by":["c"],"linked_with":["c","d"],"hints":1,"keeps_for_others":2,"keeps_for_this":3,"answers":4,
   "incomplete":true,"reached_at":"tcp://b:2"}],
 "alone_since":"2025-01-30T12:00:00Z","under_replicated":99,"hints":99,"only_here":5,"withheld":6,
+"withheld_paths":["/trip"],
 "own_copy":{"first_copy_percent":100,"room":7,"short_of_room":true,"awaits_import":false,"files_not_here":8,
  "pins":[{"path":"/secret","found":false}],"pinned_are_here":false,"pin_passes":9,"pinned_files":10,
  "pinned_not_here":11,"pinned_bytes_to_come":12,"obstacle":"/secret is damaged","is_stuck":true},
