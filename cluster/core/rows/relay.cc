@@ -111,7 +111,6 @@ bool Relay::begin_step(std::uint64_t id, Part& part) {
 }
 
 void Relay::ask(std::uint64_t id, Part& part, NodeId owner, std::size_t begin, std::size_t end, bool sync) {
-  part.owners.insert(owner);
   if (!core_.peers.healthy(owner)) return keep_hints(id, owner, begin, end);
   HandOver out{{}, sync};
   for (auto i = begin; i < end; ++i) {
@@ -119,6 +118,7 @@ void Relay::ask(std::uint64_t id, Part& part, NodeId owner, std::size_t begin, s
   }
   const auto then = [this, id, &part, begin, end](const Outcome& got) {
     if (!got) return go_on_without(id, got.from, begin, end);
+    part.owners.insert(got.from);
     if (begin == part.begin) part.have.push_back(got.from);
     go_on(id);
   };
@@ -140,7 +140,6 @@ void Relay::keep_hints(std::uint64_t id, NodeId owner, std::size_t begin, std::s
 
 /// `owner` may lack these writes.
 void Relay::go_on_without(std::uint64_t id, NodeId owner, std::size_t begin, std::size_t end) {
-  parts_.at(id).owners.erase(owner);
   keep_hints(id, owner, begin, end);
   go_on(id);
 }
@@ -149,7 +148,10 @@ void Relay::go_on_without(std::uint64_t id, NodeId owner, std::size_t begin, std
 void Relay::sync(std::uint64_t id, Part& part) {
   if (!std::exchange(part.is_syncing, true)) {
     for (const auto owner : part.owners) {
-      if (!core_.peers.healthy(owner)) continue;
+      if (!core_.peers.healthy(owner)) {
+        keep_hints(id, owner, 0, part.writes.size());  // it may have lost power, and so all that it has confirmed
+        continue;
+      }
       core_.calls.ask(part.open, owner, SyncStore{}, {.wait_ms = core_.config.request_timeout_ms},
                       std::bind_front(&Relay::synced, this, id));
     }

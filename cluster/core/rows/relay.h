@@ -33,7 +33,7 @@ class Relay {
     std::vector<std::uint32_t> withheld;  // see WriteRowsReply
     std::size_t begin = 0, end = 0;  // of the present step
     std::vector<NodeId> have;        // the present step: this node, and owners
-    std::set<NodeId> owners;         // that have confirmed all that they were sent
+    std::set<NodeId> owners;         // that have confirmed a step, which they may not have synced
     std::map<NodeId, Bytes> runs;    // runs_ when the part came
     OpenCalls open;
     bool is_syncing = false;
