@@ -40,6 +40,7 @@
 #include "daemon/serve/first_members.h"
 #include "daemon/serve/host_log.h"
 #include "daemon/serve/key_service.h"
+#include "daemon/serve/local_health.h"
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/loop_platform.h"
 #include "daemon/serve/metrics.h"
@@ -377,6 +378,10 @@ void Daemon::Impl::add_services() {
   host->add<KeyService>(loop, *host, config, run_file->name(), count);
   pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
   pin_keeper->pins_changed();
+  host->add<LocalHealth>(config, [this]() -> Result<const LocalNode*> {
+    if (!local && local_failure) return tl::unexpected(local_failure->first);
+    return local.get();
+  });
   host->add<ScrubPlace>(*node, *platform, config.data_dir);
 }
 

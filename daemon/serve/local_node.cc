@@ -9,6 +9,7 @@
 #include "daemon/serve/rebuild.h"
 #include "daemon/serve/scrub_place.h"
 #include "storage/base/whole_file.h"
+#include "storage/disk/data_directory.h"
 #include "storage/disk/rocks_store.h"
 #include "storage/model/local_volume.h"
 
@@ -33,7 +34,9 @@ Result<std::unique_ptr<LocalNode>> LocalNode::open(cluster::EventLoop& loop, con
                                                    const Bytes& machine_boot, Hooks hooks) {
   std::unique_ptr<LocalNode> local(new LocalNode(config, machine_boot));
   if (const auto started = local->start(loop, config, std::move(hooks)); !started) {
-    return fail(started.error().code, fmt::format("local folders cannot be served: {}", started.error().text));
+    // The store's advice to fill the directory from the other hosts is wrong for this one.
+    const auto& [code, why] = started.error();
+    return fail(code, fmt::format("local folders cannot be served: {}", why.substr(0, why.find(kBeginEmpty))));
   }
   return local;
 }

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "daemon/base/config.h"
+#include "daemon/base/status.h"
 #include "daemon/host/host.h"
 #include "daemon/serve/loop_platform.h"
 #include "daemon/serve/run_file.h"
@@ -38,6 +39,7 @@ class LocalNode {
   /// own: it shares those of the daemon's main node.
   void tick();
   bool is_busy() const;
+  Status status() const { return host_->status(); }
   /// See Node::rested_ms and Store::release_memory.
   std::int64_t rested_ms() const { return host_ ? host_->node().rested_ms() : 0; }
   void release_memory() { store_->release_memory(); }

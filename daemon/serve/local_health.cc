@@ -1,0 +1,45 @@
+#include "daemon/serve/local_health.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+
+#include "daemon/base/status.h"
+#include "storage/disk/damage.h"
+
+namespace kinfs::daemon {
+
+void LocalHealth::report(Status& status) const {
+  using enum Problem::Kind;
+  const auto add = [&status](const std::string& trouble, const std::string& way_out) {
+    status.add_own(kLocalStore, fmt::format("{}; {}", trouble, way_out), way_out);
+  };
+  const auto path = LocalNode::path_of(config_);
+  const auto node = node_();
+  if (!node && (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)) {
+    add("cannot open its local folders, of which no other host has a copy",
+        fmt::format("the daemon's log says why. If {} is damaged, stop kinfsd, and get the files out with `kinfs "
+                    "export {} FOLDER`. "
+                    "Then move it away, and the local folders begin empty",
+                    path, config_.data_dir));
+  } else if (!noted_damage(path).empty()) {
+    add("has a damaged database of local folders, of which no other host has a copy",
+        fmt::format("stop kinfsd. Then put {} back from a backup, or run `kinfsd --salvage` to keep what can be read",
+                    path));
+  }
+  for (const auto& kept : kept_databases(path))
+    add("has kept a damaged database of local folders",
+        fmt::format("delete {} once you know that no file is missing", kept));
+  if (!node || *node == nullptr) return;
+  // The node's other problems are those of the disk that both stores share, or of a cluster.
+  for (const auto& problem : (*node)->status().problems) {
+    if (problem.kind == kFailedWrites) add("has failed writes in local folders", problem.way_out);
+    if (problem.kind == kLostData) add("has lost data in local folders", problem.way_out);
+    if (problem.kind == kDamagedData)
+      add("has damaged data in local folders",
+          "check the disk, replace the files that cannot be read, and restart kinfsd");
+  }
+}
+
+}  // namespace kinfs::daemon

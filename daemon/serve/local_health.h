@@ -1,0 +1,25 @@
+// Reports trouble with the store of local folders (local_node.h). No other host can notice it, or repair it.
+//
+// Threading: the loop's thread.
+#pragma once
+
+#include <functional>
+#include <utility>
+
+#include "daemon/serve/local_node.h"
+
+namespace kinfs::daemon {
+
+class LocalHealth : public Service {
+ public:
+  /// Returns the node; null if none was needed yet. Fails as the last try to open it did.
+  using Source = std::function<Result<const LocalNode*>()>;
+  LocalHealth(const Config& config, Source node) : config_(config), node_(std::move(node)) {}
+  void report(Status& status) const override;
+
+ private:
+  const Config& config_;
+  const Source node_;
+};
+
+}  // namespace kinfs::daemon
