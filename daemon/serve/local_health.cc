@@ -19,10 +19,9 @@ void LocalHealth::report(Status& status) const {
   const auto node = node_();
   if (!node && (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)) {
     add("cannot open its local folders, of which no other host has a copy",
-        fmt::format("the daemon's log says why. If {} is damaged, stop kinfsd, and get the files out with `kinfs "
-                    "export {} FOLDER`. "
-                    "Then move it away, and the local folders begin empty",
-                    path, config_.data_dir));
+        fmt::format("the daemon's log says why. If {} is damaged, stop kinfsd, and run `kinfsd --salvage`. If that "
+                    "fails, move it away, and the local folders begin empty",
+                    path));
   } else if (!noted_damage(path).empty()) {
     add("has a damaged database of local folders, of which no other host has a copy",
         fmt::format("stop kinfsd. Then put {} back from a backup, or run `kinfsd --salvage` to keep what can be read",

@@ -93,6 +93,9 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(fstab 10)
   kinfs_e2e(local_folders 50 sanitize)
   kinfs_e2e(local_store 50)
+  kinfs_e2e(booting 40 QUICK Booting.test_a_missing_disk_is_no_new_disk
+            Booting.test_damaged_local_folders_need_attention
+            Booting.test_a_folder_that_was_set_up_is_missed_after_a_boot)
   kinfs_e2e(output 10)
   kinfs_e2e(user_numbers 15)
   kinfs_e2e(surviving 20)

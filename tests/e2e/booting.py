@@ -1,0 +1,137 @@
+"""Tests a host that comes back without its data disk, without its mount, or with damage in files that only it has."""
+import glob
+import os
+import re
+import signal
+
+import lab as e2e
+from hosts import SHARED
+from joining import ATTENTION, DONE, REFUSED, UNREACHABLE, Joining
+from lab import read, wait_until, write
+
+DATA = "/var/lib/kinfs"
+
+
+class Booting(Joining):
+    COUNT = 2
+
+    def setUp(self):
+        super().setUp()
+        self.one, self.two = self.hosts.all
+
+    def stop(self, host):
+        host.signal(signal.SIGTERM, "kinfsd")
+        wait_until(lambda: not host.pids("kinfsd"), 30, host.log)
+        host.kill("kinfsd")  # waits for its last thread
+
+    def start(self, host):
+        host.must("sh", "-c", "kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null & exit 0")
+        wait_until(lambda: host.run("kinfs", "status").returncode != UNREACHABLE, 30, host.log)
+
+    def restart(self, host):
+        self.stop(host)
+        self.start(host)
+
+    def is_well(self, host):
+        wait_until(lambda: host.status()["safe"], 30, lambda: host.status()["problems"])
+
+    def test_a_missing_disk_is_no_new_disk(self):
+        host = self.two
+
+        def is_refused():
+            self.says(host.run("timeout", "20", "kinfsd"), REFUSED, "data disk is missing")
+            self.says(host.run("kinfs", "status"), UNREACHABLE, "data disk is missing", "replace-disk CODE")
+            self.assertEqual(os.listdir(host.path(DATA)), [])
+        host.must("sh", "-ec", f"mount -t tmpfs none /var/lib; mkdir {DATA} /var/lib/kinfsd /srv/disk")
+        host.must("mount", "--bind", "/srv/disk", DATA)
+        self.init(self.one, "--mount", SHARED)
+        write(self.on(self.one, "letter"), "kept")
+        self.join(host, self.invite(self.one))
+        self.is_well(host)
+        self.stop(host)
+        host.must("umount", DATA)
+        self.says(host.run("kinfs", "status"), UNREACHABLE, f"{DATA} has no data")
+        is_refused()
+        # A packaged host after an upgrade has no note yet, and may not write beside its key.
+        host.must("sh", "-ec", f"rm /etc/kinfs/node.key.disk; mount --bind -r /etc/kinfs /etc/kinfs; "
+                  f"mount --bind /srv/disk {DATA}")
+        self.start(host)
+        self.stop(host)
+        self.assertNotIn("disk", self.says(host.run("kinfs", "status"), UNREACHABLE))
+        host.must("umount", DATA, "/etc/kinfs")
+        is_refused()
+        host.must("kinfs", "replace-disk", self.invite(self.one))
+        host.must("kinfs", "mount", "--keep", "home", SHARED)
+        wait_until(lambda: read(self.on(host, "letter")) == b"kept", 30, host.log)
+        host.must("kinfs", "reset", "--force", "--yes")
+        self.assertEqual(sorted(os.listdir(host.path("/etc/kinfs"))), ["kinfs.toml.old-1", "node.key.old-1"])
+
+    def test_a_folder_that_was_set_up_is_missed_after_a_boot(self):
+        host, command = self.one, f"kinfs mount home {SHARED} -o uidmap=7:8"
+        self.init(host, "--mount", SHARED, "--uidmap", "7:8")
+        host.must("kinfs", "umount", "--keep", SHARED)  # as a shutdown does
+        self.is_well(host)
+        self.restart(host)
+        words = self.says(host.run("kinfs", "status"), ATTENTION, f"{SHARED} is not mounted", "not in /etc/fstab")
+        self.says(host.run("sh", "-c", re.search("`([^`]*--keep)`", words)[1]), DONE, "kinfs uidmap=7:8,nofail")
+        self.is_well(host)
+        host.must("kinfs", "umount", SHARED)
+        self.restart(host)
+        self.is_well(host)
+        host.must("sh", "-ec", f"{command}; umount {SHARED}; echo early >{SHARED}/file")
+        self.restart(host)
+        self.says(host.run("kinfs", "status"), ATTENTION, "move them away")
+        self.says(host.run("kinfs", "umount", SHARED), DONE, "no longer expected")
+        self.is_well(host)
+
+    def test_damaged_local_folders_need_attention(self):
+        host = self.one
+        self.init(host, "--mount", SHARED)
+        wait_until(lambda: host.run("kinfs", "local", f"{SHARED}/d").returncode == DONE, 30, "level 2")
+        write(self.on(host, "d/f"), "the only copy")
+        write(host.path(f"{DATA}/local/DAMAGED"), "a table cannot be read")
+        self.says(host.run("kinfs", "status"), ATTENTION, "damaged database of local folders", "kinfsd --salvage")
+        self.stop(host)
+        host.must("kinfsd", "--salvage")
+        self.start(host)
+        self.says(host.run("kinfs", "status"), ATTENTION, f"delete {DATA}/local/db.damaged.1")
+        self.stop(host)
+        host.must("sh", "-ec", f"rm -r {DATA}/local/db.damaged.1 {DATA}/local/db/MANIFEST-*")
+        self.start(host)
+        self.says(host.run("kinfs", "status"), ATTENTION, "cannot open its local folders", "kinfsd --salvage")
+        self.stop(host)
+        host.must("kinfsd", "--salvage")
+        host.start()
+        self.assertEqual(read(self.on(host, "d/f")), b"the only copy")
+        self.stop(host)
+        host.must("mv", f"{DATA}/local", "/srv")
+        host.start()
+        write(self.on(host, "d/new"), "again")
+        self.is_well(host)
+
+    def test_a_damaged_block_stops_no_journal_and_the_earlier_version_comes_back(self):
+        server, laptop, sound = self.one, self.two, os.urandom(1 << 20)
+        self.init(server, "--mount", SHARED)
+        self.join(laptop, self.invite(server), "--mount", SHARED, "--roaming")
+        write(self.on(server, "thesis"), sound)
+        laptop.must("kinfs", "sync")
+        laptop.must("kinfs", "pause")
+        before = laptop.must("date", "-u", "+%FT%T.%3NZ").strip()
+        write(self.on(laptop, "thesis"), b"NEEDLE" + os.urandom(1 << 20))
+        write(self.on(laptop, "later"), sound[::-1])
+        laptop.must("sync", f"{SHARED}/thesis", f"{SHARED}/later")
+        self.stop(laptop)
+        (segment,) = glob.glob(laptop.path(f"{DATA}/blocks/*.blocks"))
+        write(segment, read(segment).replace(b"NEEDLE", b"ROTTEN"))
+        laptop.start()
+        laptop.must("kinfs", "resume")
+        wait_until(lambda: read(self.on(server, "later")) == sound[::-1] and not laptop.status()["only_here"], 30,
+                   laptop.status)
+        self.says(laptop.run("kinfs", "sync"), ATTENTION, "thesis")
+        self.says(laptop.run("kinfs", "restore", "--at", before, f"{SHARED}/thesis"), DONE)
+        wait_until(lambda: read(self.on(server, "thesis")) == sound, 30, "the earlier version is back")
+        self.says(laptop.run("kinfs", "sync"), DONE)
+
+
+if __name__ == "__main__":
+    e2e.main()
