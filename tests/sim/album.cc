@@ -196,6 +196,7 @@ void Album::change_some(const Trial& trial) {
 void Album::prepare(const Trial& trial) {
   judge_ = trial.mounts.at(world_.between(0, std::ssize(trial.mounts) - 1));
   for (std::size_t host = 0; host < world_.hosts(); ++host) {
+    if (world_.gone(host)) continue;
     const bool is_wrong = host != judge_->client().home() && world_.chance() < 0.5;
     if (trial.clock_ms != 0)
       world_.set_clock(host, trial.clock_ms + 120'000 + (is_wrong ? world_.between(0, trial.clock_ms) : 0));

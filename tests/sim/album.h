@@ -22,6 +22,9 @@ class Album {
   /// Makes one change, or a restore. Adds the line of a save to `confirmed`.
   Task<Unit> browse(SimMount& mount, std::vector<Bytes>* confirmed);
 
+  /// Returns .kinfs of that mount.
+  fs::PastTree& past_of(SimMount& mount) { return commands_of(mount).past; }
+
   struct Trial {
     std::vector<SimMount*> mounts;  // by host
     std::int64_t clock_ms = 0;      // no clock has been further ahead; 0: all stay right

@@ -67,4 +67,15 @@ Result<void> take_lease(World& world, std::size_t host) {
   return fail(Errc::kInvalid, "it gets no lease");
 }
 
+Result<void> check_rest(World& world, std::int64_t ms) {
+  const auto ticks = world.ticks, calls = world.calls, messages = world.counters().messages_out;
+  world.run_until(world.now_us() + ms * 1000);
+  const auto host_seconds = world.hosts() * static_cast<std::uint64_t>(ms / 1000);
+  if (world.calls != calls) return fail(Errc::kInvalid, fmt::format("{} calls", world.calls - calls));
+  if (world.ticks - ticks > host_seconds * 3 / 2)
+    return fail(Errc::kInvalid, fmt::format("{} ticks", world.ticks - ticks));
+  const auto sent = world.counters().messages_out - messages;
+  return sent <= host_seconds / 3 ? Result<void>() : fail(Errc::kInvalid, fmt::format("{} messages", sent));
+}
+
 }  // namespace kinfs::sim

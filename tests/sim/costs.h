@@ -13,4 +13,8 @@ Result<void> check_costs(World& world, const RowKey& key, std::size_t writer, do
 /// Reads a file through `host` until that answers under a lease. Fails after ten seconds.
 Result<void> take_lease(World& world, std::size_t host);
 
+/// Waits `ms`. Fails if hosts have more than 1.5 ticks a second, or a message in 3 s, or if a service calls another
+/// host.
+Result<void> check_rest(World& world, std::int64_t ms);
+
 }  // namespace kinfs::sim

@@ -226,7 +226,9 @@ int run_one(const RunOptions& options) {
 struct Totals {
   std::uint64_t seeds = 0, operations = 0, faults = 0, siblings = 0, lossy_cuts = 0, lines = 0;
   std::uint64_t degraded_puts = 0, hints = 0, repairs = 0, retries = 0;
+  std::multiset<Case> reached;
   void add(const RunResult& r) {
+    reached.insert(r.reached.begin(), r.reached.end());
     ++seeds;
     operations += r.operations;
     faults += r.faults.events();
@@ -242,6 +244,36 @@ struct Totals {
     return seeds == 0 ? 0 : static_cast<double>(sum) / static_cast<double>(seeds);
   }
 };
+
+/// Returns the exit code: 1 if too little has happened in the runs from seed `first` on.
+int check_floors(std::uint64_t first, const RunOptions& options, const Totals& totals) {
+  if (options.all && first >= kFirstSeedOfAll && !check_cases(totals.reached, totals.seeds)) return 1;
+  if (options.all || options.imports) {
+    fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
+    return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
+  }
+  if (options.links) {
+    fmt::print("{:.1f} changes were tried per seed; 40 are the least\n", totals.mean(totals.operations));
+    return totals.seeds >= 20 && totals.mean(totals.operations) < 40 ? 1 : 0;
+  }
+  if (options.mutex) {
+    fmt::print("the name was taken {:.1f} times per seed; 10 are the least\n", totals.mean(totals.lines));
+    return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
+  }
+  if (options.locks || options.leases) {
+    fmt::print("{:.1f} reads were checked per seed; 20 are the least\n", totals.mean(totals.lines));
+    return totals.seeds >= 20 && totals.mean(totals.lines) < 20 ? 1 : 0;
+  }
+  const bool thin = !options.days && totals.seeds >= 20 &&
+                    (totals.mean(totals.operations) < 200 || totals.mean(totals.faults) < 3 ||
+                     (options.files ? totals.mean(totals.lines) < 20
+                                    : totals.mean(totals.siblings) < 1 || totals.mean(totals.lossy_cuts) < 1));
+  if (thin)
+    fmt::print(
+        "too little happened for this to prove anything: 200 operations and 3 faults are the least per seed, and {}\n",
+        options.files ? "20 lines that must be there" : "1 sibling and 1 power cut that loses data");
+  return thin ? 1 : 0;
+}
 
 // `find`: stop at the first seed that finds something, and succeed then.
 int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options, bool find, unsigned threads) {
@@ -287,31 +319,7 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
-  if (options.all || options.imports) {
-    fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
-    return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
-  }
-  if (options.links) {
-    fmt::print("{:.1f} changes were tried per seed; 40 are the least\n", totals.mean(totals.operations));
-    return totals.seeds >= 20 && totals.mean(totals.operations) < 40 ? 1 : 0;
-  }
-  if (options.mutex) {
-    fmt::print("the name was taken {:.1f} times per seed; 10 are the least\n", totals.mean(totals.lines));
-    return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
-  }
-  if (options.locks || options.leases) {
-    fmt::print("{:.1f} reads were checked per seed; 20 are the least\n", totals.mean(totals.lines));
-    return totals.seeds >= 20 && totals.mean(totals.lines) < 20 ? 1 : 0;
-  }
-  const bool thin = !options.days && totals.seeds >= 20 &&
-                    (totals.mean(totals.operations) < 200 || totals.mean(totals.faults) < 3 ||
-                     (options.files ? totals.mean(totals.lines) < 20
-                                    : totals.mean(totals.siblings) < 1 || totals.mean(totals.lossy_cuts) < 1));
-  if (thin)
-    fmt::print(
-        "too little happened for this to prove anything: 200 operations and 3 faults are the least per seed, and {}\n",
-        options.files ? "20 lines that must be there" : "1 sibling and 1 power cut that loses data");
-  return thin ? 1 : 0;
+  return check_floors(first, options, totals);
 }
 
 /// Returns how many scenarios are not as told, or nullopt if a step has thrown an exception.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "fs/control/service.h"
+#include "fs/past/requests.h"
 #include "fs/settle/auto_merge.h"
 #include "sim/reach.h"
 
@@ -162,6 +163,40 @@ Task<Unit> Programs::resolve(SimMount& mount) {
   co_return Unit{};
 }
 
+Task<Unit> Programs::regret(SimMount& mount) {
+  if (world_.chance() < 0.7) co_return Unit{};
+  const auto line = new_line("regretted");
+  const std::string name = fmt::format("draft{}", steps_), versions = "versions";
+  const auto text = line + Bytes(world_.chance() < 0.5 ? kPaddingBytes : 0, '.');
+  const auto is_saved = co_await mount.save(fs::kRootNode, name, text, kDiarist);
+  if (!is_saved) co_return Unit{};
+  co_await rest(world_, world_.between(0, 1'200'000));
+  if (world_.chance() < 0.5) {
+    const auto is_replaced = co_await mount.save(fs::kRootNode, name, name, kDiarist);
+    if (!is_replaced) co_return Unit{};
+  } else {
+    const auto is_removed = co_await mount.files().unlink(fs::kRootNode, name, kDiarist);
+    if (!is_removed) co_return Unit{};
+  }
+  auto& past = album_.past_of(mount);
+  const auto user = user_with(kUser);
+  auto found = co_await past.lookup(fs::kPastBit, versions, user);
+  if (found) found = co_await past.lookup(found->attr.node, name, user);
+  if (!found || found->attr.node == 0) co_return Unit{};
+  settle::HistoryCall call;
+  call.set_forgets(true);
+  call.set_path(name);
+  const auto done = co_await fs::answer_history_call(past, found->attr.node, call, user);
+  tell(mount, fmt::format("forgets {} in {}{}", line, name, done ? "" : ", and fails"));
+  if (done && done->forgotten() != 0) promises_.forgotten.push_back(line);
+  co_return Unit{};
+}
+
+Task<Result<Unit>> Programs::secure(SimMount& mount, std::uint64_t folder) {
+  if (!habits_.needs_fsync) co_return Unit{};
+  co_return co_await mount.files().fsync_directory(folder);
+}
+
 Task<Result<Unit>> Programs::set_diary_mode(SimMount& mount, std::uint32_t mode) {
   tell(mount, fmt::format("sets the mode of diary to {:o}", mode));
   return mount.chmod(fs::kRootNode, "diary", mode, kDiarist);
@@ -174,7 +209,8 @@ Task<Unit> Programs::keep_diary(SimMount& mount) {
   const auto noted = promises_.notes.emplace_back(new_line("noted"));
   const auto has_note = co_await mount.save(*folder, note, noted, kDiarist);
   if (!has_note) co_return Unit{};
-  const auto is_closed = co_await set_diary_mode(mount, 0700);
+  auto is_closed = co_await set_diary_mode(mount, 0700);
+  if (is_closed) is_closed = co_await secure(mount, *folder);
   if (!is_closed) co_return Unit{};
   for (auto left = world_.between(1, 2); left > 0; --left) {
     co_await rest(world_, world_.between(0, 1'200'000));
@@ -186,7 +222,8 @@ Task<Unit> Programs::keep_diary(SimMount& mount) {
   co_await rest(world_, world_.between(0, 1'200'000));
   const fs::Change touch{.mtime_ns = world_.wall_ms(mount.client().home()) * 1'000'000};
   if (world_.chance() < 0.5) (void)co_await mount.files().setattr(*folder, touch, 0, kDiarist);
-  const auto is_removed = co_await mount.files().unlink(*folder, secret, kDiarist);
+  auto is_removed = co_await mount.files().unlink(*folder, secret, kDiarist);
+  if (is_removed) is_removed = co_await secure(mount, *folder);
   if (!is_removed) co_return Unit{};
   const auto is_open = co_await set_diary_mode(mount, 0755);
   has_diary_failed_ = !is_open;

@@ -30,6 +30,7 @@ struct Promises {
   /// The database on which a log with a commit was begun; none once a person has parted the two knowingly.
   std::optional<Bytes> logged_database;
   std::vector<Bytes> locked_away;  // written behind a mode that no chmod(2) has opened knowingly
+  std::vector<Bytes> forgotten;    // by a `kinfs forget` that has succeeded
 };
 
 class Programs {
@@ -60,6 +61,8 @@ class Programs {
   Task<Unit> resolve(SimMount& mount);
   /// Closes a folder, keeps a secret there for a while, and opens it again. Only one mount may run it.
   Task<Unit> keep_diary(SimMount& mount);
+  /// Writes a file, replaces or removes it, and has its past forgotten.
+  Task<Unit> regret(SimMount& mount);
   /// Adds a line to a file under a lock.
   Task<Unit> tally(SimMount& mount);
   /// Writes a file into a local folder.
@@ -93,6 +96,8 @@ class Programs {
   Bytes new_line(const char* kind);
   /// Returns the node of the folder of a scan; 0 if it is not there.
   Task<std::uint64_t> folder_of(SimMount& mount, const Promises::Scan& scan, fs::Caller caller);
+  /// Syncs a folder if power cuts may come: they may take one change, and spare a later one.
+  Task<Result<Unit>> secure(SimMount& mount, std::uint64_t folder);
   Task<Result<Unit>> set_diary_mode(SimMount& mount, std::uint32_t mode);
   /// Writes a new line at `offset`, and syncs it. Returns whether it was confirmed.
   Task<bool> commit(SimMount& mount, std::uint64_t handle, std::uint64_t offset, const char* kind);

@@ -151,8 +151,11 @@ Task<Unit> Programs::lock_away(SimMount& mount) {
   const auto is_closed = co_await mount.chmod(fs::kRootNode, name, 0700, kRival);
   const auto safe = co_await mount.find(fs::kRootNode, kSafe, kRival);
   if (!is_closed || safe.value_or(0) == 0) co_return Unit{};
+  const auto folder = name == kSafe ? *safe : fs::kRootNode;
+  const auto is_secure = co_await secure(mount, folder);
+  if (!is_secure) co_return Unit{};
   if (!has_opened_) promises_.locked_away.push_back(line);
-  (void)co_await mount.save(name == kSafe ? *safe : fs::kRootNode, kLetter, line, kRival);
+  (void)co_await mount.save(folder, kLetter, line, kRival);
   co_return Unit{};
 }
 

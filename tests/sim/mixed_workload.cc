@@ -9,6 +9,7 @@
 #include "daemon/host/host.h"
 #include "daemon/host/name_feed.h"
 #include "fs/format/keys.h"
+#include "sim/decay.h"
 #include "sim/enemy.h"
 #include "sim/local_host.h"
 #include "sim/mixed_programs.h"
@@ -48,12 +49,17 @@ class Mix {
     kRestores,
     kShortHistory,
     kFarClocks,
+    kForgets,
+    kRot,
+    kNewDisks,
+    kLeaves,
     kParts
   };
   explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
     if (!parts_[kEdits] && !parts_[kDiary]) parts_.set(kScans);
     if (seed < kFirstWithRivals) parts_ &= (1U << kLocks) - 1;
-    if (seed < kFirstWithRestores) parts_ &= (1U << kRestores) - 1;
+    if (!parts_[kJoins]) parts_.reset(kLeaves);  // a fixed list of hosts cannot change
+    if (seed < kFirstSeedOfAll) parts_ &= (1U << kRestores) - 1;
   }
   bool has_rivals() const { return (parts_ >> kLocks).any(); }
   bool operator[](Part part) const { return parts_[part]; }
@@ -62,7 +68,8 @@ class Mix {
         "scans",       "sweeps",        "edits",      "merges",       "resolves",      "diary",       "links",
         "large files", "leases",        "roaming",    "upkeep",       "joins",         "cuts",        "crashes",
         "power cuts",  "pauses",        "full disks", "wrong clocks", "clock jumps",   "bad network", "locks",
-        "database",    "local folders", "modes",      "restores",     "short history", "far clocks"};
+        "database",    "local folders", "modes",      "restores",     "short history", "far clocks",  "forgets",
+        "rot",         "new disks",     "leaves"};
     std::string out = "this run has";
     for (std::size_t part = 0; part < kParts; ++part) out += parts_[part] ? fmt::format(" [{}]", kNames[part]) : "";
     return out;
@@ -70,7 +77,6 @@ class Mix {
 
  private:
   static constexpr std::uint64_t kFirstWithRivals = 1000;  // some lower seeds replay faults, and must stay as they are
-  static constexpr std::uint64_t kFirstWithRestores = 20'000;
   std::bitset<kParts> parts_;
 };
 
@@ -96,17 +102,22 @@ class MixedRun {
   Task<Unit> repeat(Programs::Program program, SimMount& mount);
   void watch(daemon::Host& host);
   void saved(const Batch& batch);
+  void reboot(std::size_t host, bool loses_power);
   void work();
   void settle();
   void judge_lines(RunResult* result);
   void judge_rivals(const Texts& files);
   void judge_privacy(const std::vector<Bytes>& lines, const char* when);
+  void judge_copies();
   Texts must(Result<Texts> texts);
 
   World& world_;
   const Mix mix_;
   const std::size_t keeper_ = Programs::keeper_among(world_.hosts());
   const std::int64_t most_clock_error_ms_ = mix_[Mix::kFarClocks] ? 400 * 86'400'000L : 25 * 60'000L;
+  const std::int64_t clock_error_ms_ = mix_[Mix::kWrongClocks] || mix_[Mix::kClockJumps] ? most_clock_error_ms_ : 0;
+  // The judge of the album sets clocks further ahead than the enemy does.
+  Decay decay_{world_, {mix_[Mix::kRot], mix_[Mix::kNewDisks], mix_[Mix::kLeaves], 3 * clock_error_ms_}, keeper_ + 1};
   Programs programs_;
   std::deque<LocalHost> locals_;
   std::vector<std::unique_ptr<SimMount>> mounts_;  // the dead ones too
@@ -138,7 +149,8 @@ void MixedRun::admit(std::size_t host) {
 
 bool MixedRun::set_up() {
   constexpr std::int64_t kSetUpUs = 120'000'000;
-  for (std::size_t host = 0; host <= keeper_; ++host) {
+  for (std::size_t host = 0; host < world_.hosts(); ++host) {
+    if (host > keeper_ && (host != decay_.leaver() || world_.chance() < 0.3)) continue;
     if (!world_.joined(host)) admit(host);
     const auto is_in_cluster = [&] { return world_.up(host) && world_.node(host).knows_members(); };
     if (!world_.run_until([&] { return is_in_cluster() && !world_.node(host).layouts().changing(); }, kSetUpUs))
@@ -172,14 +184,14 @@ void MixedRun::start_programs(SimMount& mount) {
   start(mix_[Mix::kSweeps], &Programs::sweep);
   start(mix_[Mix::kEdits], &Programs::edit);
   start(mix_[Mix::kResolves], &Programs::resolve);
-  // A power cut may take the removal of a secret, and spare the opening of its folder.
-  start(mix_[Mix::kDiary] && !mix_[Mix::kPowerCuts] && mount.client().home() == keeper_, &Programs::keep_diary);
   const bool is_keeper = mount.client().home() == keeper_;
+  start(mix_[Mix::kDiary] && is_keeper, &Programs::keep_diary);
+  start(mix_[Mix::kForgets], &Programs::regret);
   start(mix_[Mix::kRestores], &Programs::browse);
   start(mix_[Mix::kLocks], &Programs::tally);
   start(mix_[Mix::kLocalFolders], &Programs::build);
   start(mix_[Mix::kDatabase], is_keeper ? &Programs::keep_catalogue : &Programs::visit_catalogue);
-  start(mix_[Mix::kModes] && !mix_[Mix::kPowerCuts], is_keeper ? &Programs::lock_away : &Programs::tidy_modes);
+  start(mix_[Mix::kModes], is_keeper ? &Programs::lock_away : &Programs::tidy_modes);
 }
 
 void MixedRun::watch(daemon::Host& host) {
@@ -202,6 +214,14 @@ void MixedRun::saved(const Batch& batch) {
   }
 }
 
+void MixedRun::reboot(std::size_t host, bool loses_power) {
+  if (current_[host] == nullptr) return;
+  current_[host]->die();
+  locals_[host].end(loses_power);
+  current_[host] = &new_mount(host);
+  start_programs(*current_[host]);
+}
+
 void MixedRun::work() {
   end_us_ = world_.now_us() + kWorkUs;
   for (std::size_t host = 0; host < world_.hosts(); ++host) {
@@ -217,17 +237,18 @@ void MixedRun::work() {
       if (world_.member(host).node == started.node().self()) locals_[host].end(/*loses_power=*/false);
     }
   };
-  world_.on_save = [this](std::size_t, const Batch& batch) { saved(batch); };
+  world_.on_save = [this](std::size_t host, const Batch& batch) {
+    saved(batch);
+    decay_.saved(host, batch);
+  };
   Enemy enemy(world_, mix_[Mix::kPowerCuts]);
   enemy.limit_to({mix_[Mix::kCuts], mix_[Mix::kCrashes] || mix_[Mix::kPowerCuts], mix_[Mix::kPauses],
                   mix_[Mix::kFullDisks], mix_[Mix::kClockJumps] ? most_clock_error_ms_ : 0});
   enemy.on_power_cut = [this](std::size_t host) {
-    if (current_[host] == nullptr) return;
-    current_[host]->die();
-    locals_[host].end(/*loses_power=*/true);
-    current_[host] = &new_mount(host);
-    start_programs(*current_[host]);
+    decay_.lost_power(host);
+    reboot(host, /*loses_power=*/true);
   };
+  decay_.begin(end_us_, [this](std::size_t host) { reboot(host, /*loses_power=*/false); });
   enemy.run_until(end_us_);
   world_.run_until(end_us_);
   world_.calm();
@@ -237,7 +258,7 @@ void MixedRun::work() {
 
 void MixedRun::settle() {
   world_.run_until(world_.now_us() + 6'000'000);
-  if (!world_.run_until([this] { return world_.services_idle() && world_.idle(); }, 600'000'000))
+  if (!world_.run_until([this] { return !decay_.is_busy() && world_.services_idle() && world_.idle(); }, 600'000'000))
     world_.complaints.insert("the hosts do not come to rest:" + world_.why_not_idle());
 }
 
@@ -259,6 +280,12 @@ void MixedRun::judge_lines(RunResult* result) {
   }
   for (const auto& line : promised.edited) {
     if (!mix_[Mix::kResolves] && !is_in(files, line)) world_.complaints.insert(line + " was overwritten unseen");
+  }
+  for (const auto& line : promised.forgotten) {
+    world_.reached.insert(Case::kForget);
+    // A power cut may have taken the removal.
+    if (is_in(history, line) && !(mix_[Mix::kPowerCuts] && is_in(files, line)))
+      world_.complaints.insert(line + " was forgotten, and is in the history");
   }
   for (const auto& [name, scan] : promised.scans) {
     const auto file = files.find("/" + name);
@@ -290,6 +317,7 @@ void MixedRun::judge_rivals(const Texts& files) {
 
 void MixedRun::judge_privacy(const std::vector<Bytes>& lines, const char* when) {
   if (lines.empty()) return;
+  if (world_.faults.power_cuts != 0) world_.reached.insert(Case::kSecretAndPowerCut);
   std::vector<std::string> views{"versions", "removed"};
   for (int looks = 0; looks < 4; ++looks)
     views.push_back(fmt::format("at/@{}", (began_ms_ + world_.between(0, kWorkUs / 1000)) / 1000));
@@ -302,6 +330,15 @@ void MixedRun::judge_privacy(const std::vector<Bytes>& lines, const char* when) 
   }
 }
 
+void MixedRun::judge_copies() {
+  world_.heal();
+  auto* last = current_[world_.between(0, static_cast<std::int64_t>(keeper_))];
+  for (auto& mount : mounts_) {
+    if (mount.get() != last) mount->die();
+  }
+  decay_.finish(*last);
+}
+
 void MixedRun::run(RunResult* result) {
   world_.trace(mix_.in_words());
   if (set_up()) {
@@ -310,10 +347,8 @@ void MixedRun::run(RunResult* result) {
     const auto& promised = programs_.promises();
     judge_privacy(promised.secrets, "with all hosts in reach");
     if (mix_[Mix::kRestores] && world_.complaints.empty()) {
-      const bool has_wrong_clocks = mix_[Mix::kWrongClocks] || mix_[Mix::kClockJumps];
-      programs_.album().judge({{current_.begin(), std::ranges::find(current_, nullptr)},
-                               has_wrong_clocks ? most_clock_error_ms_ : 0,
-                               mix_[Mix::kShortHistory]});
+      programs_.album().judge(
+          {{current_.begin(), std::ranges::find(current_, nullptr)}, clock_error_ms_, mix_[Mix::kShortHistory]});
     }
     if (!promised.notes.empty() && world_.chance() < 0.5) {
       if (!programs_.close_diary(*current_[keeper_])) world_.complaints.insert("the diary cannot be closed");
@@ -324,6 +359,7 @@ void MixedRun::run(RunResult* result) {
       world_.run_until(world_.now_us() + 3'000'000);
       judge_privacy(promised.secrets, "while its writer's host is away");
     }
+    if (world_.complaints.empty()) judge_copies();
   } else {
     world_.complaints.insert("the hosts cannot be set up");
   }

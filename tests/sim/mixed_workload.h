@@ -8,14 +8,18 @@
 //  - a log lies beside the version of its database on which it was begun;
 //  - a line in a local folder is on its own host, and reaches no other;
 //  - no watcher hears of the close of a scan that its program still writes, and each whole scan that has kept its name
-//    has had a version that says that it is closed.
-//
-// Seeds from 20,000 on also have restores (album.h), and clocks that are wrong by up to 400 days.
+//    has had a version that says that it is closed;
+//  - a line that `kinfs forget` has taken is in no history;
+//  - the count of copies and the status agree with the disks (copy_checker.h).
 #pragma once
 
 #include "sim/workload.h"
 
 namespace kinfs::sim {
+
+/// Seeds from this one on also have restores (album.h), `kinfs forget`, the faults of decay.h, and clocks that are
+/// wrong by up to 400 days.
+inline constexpr std::uint64_t kFirstSeedOfAll = 20'000;
 
 /// The same options give the same run.
 RunResult run_mixed(RunOptions options);

@@ -188,6 +188,24 @@ Task<Result<bool>> SimMount::save(std::uint64_t directory, std::string name, Byt
   co_return co_await write_and_close(*file, std::move(text), false);
 }
 
+Task<Result<Unit>> SimMount::save_sparse(std::string name, std::uint64_t pieces, std::uint64_t stride) {
+  const fs::OpenFlags flags{.write = true, .exclusive = true};
+  const fs::Caller root{0, 0, 1};
+  auto made = co_await files_.create(fs::kRootNode, name, 0644, flags, root);
+  if (!made) co_return pass(std::move(made));
+  const auto handle = made->opened.handle;
+  Result<Unit> done;
+  for (std::uint64_t piece = 0; done && piece < pieces; ++piece) {
+    const auto text = fmt::format("piece {} of {}", piece, name);
+    auto written = co_await files_.write(handle, piece * stride, text, false);
+    if (!written) done = pass(std::move(written));
+  }
+  if (done) done = co_await files_.fsync(handle);
+  if (done) done = co_await files_.flush(handle);
+  files_.release(handle);
+  co_return done;
+}
+
 Task<Result<bool>> SimMount::append(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller) {
   auto file = co_await open(directory, std::move(name), {.read = true, .write = true}, caller);
   if (!file) co_return pass(std::move(file));

@@ -134,6 +134,9 @@ class SimMount {
   /// echo TEXT > NAME. Returns whether the file still had a name when it was closed.
   Task<Result<bool>> save(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller,
                           std::uint32_t mode = 0644);
+  /// Makes and syncs a file in the top directory, with `pieces` short and different texts that lie `stride` bytes
+  /// apart.
+  Task<Result<Unit>> save_sparse(std::string name, std::uint64_t pieces, std::uint64_t stride);
   /// echo TEXT >> NAME, for a file that is there. Returns the same.
   Task<Result<bool>> append(std::uint64_t directory, std::string name, Bytes text, fs::Caller caller);
   Task<Result<Unit>> chmod(std::uint64_t directory, std::string name, std::uint32_t mode, fs::Caller caller);

@@ -19,6 +19,7 @@
 #include "sim/history.h"
 #include "sim/named_blocks.h"
 #include "sim/recovery.h"
+#include "sim/scenario_copies.h"
 #include "sim/scenario_files.h"
 #include "sim/verdict.h"
 #include "sim/world.h"
@@ -97,7 +98,6 @@ class Scenario {
   Result<void> replica(const Words& w);
   Result<void> hidden(const Words& w);
   Result<void> hints(const Words& w);
-  Result<void> rests(std::int64_t ms);
   Result<void> sees(const Words& w);
   Result<void> store(const Words& w);
   Result<void> fetch(const std::string& block, std::size_t host);
@@ -138,6 +138,7 @@ Result<void> Scenario::line(const Words& w) {
   const auto is = [&](const char* what, std::size_t words) { return w[0] == what && w.size() == words; };
   if (w[0] == "hosts") return hosts(w);
   if (world_ == nullptr) return bad("the first command is `hosts N`");
+  if (auto done = files_ ? step_of_copies(*world_, w) : std::nullopt) return *done;
   if (w.size() == 1) return step_of_one_word(w[0]);
   if (w[0] == "put" || w[0] == "remove") return put(w);
   if (w[0] == "status") return with_host(w[1], [&](std::size_t host) { return check_verdict(*world_, host, w); });
@@ -162,7 +163,7 @@ Result<void> Scenario::line(const Words& w) {
   if (is("ban", 4)) return with_hosts(w[1], w[3], [&](std::size_t host, std::size_t by) { return ban(host, by); });
   if (w[0] == "banned") return banned(w);
   if (is("hints", 7)) return hints(w);
-  if (is("rests", 2)) return rests(std::stol(w[1]));
+  if (is("rests", 2)) return check_rest(*world_, std::stol(w[1]));
   if (is("costs", 7))
     return with_host(w[3], [&](std::size_t h) { return check_costs(*world_, key_of(w[1]), h, std::stod(w[6])); });
   if (is("lives", 8)) return live_through(*world_, {std::stoul(w[4]), std::stoul(w[6])}, std::stoi(w[1]));
@@ -681,17 +682,6 @@ Result<void> Scenario::hints(const Words& w) {
     if (std::to_string(count) == w[6]) return {};
     return bad(fmt::format("there are {} hints, not {}", count, w[6]));
   });
-}
-
-// rests MS
-Result<void> Scenario::rests(std::int64_t ms) {
-  const auto ticks = world_->ticks;
-  const auto messages = world_->counters().messages_out;
-  world_->run_until(world_->now_us() + ms * 1000);
-  const auto host_seconds = world_->hosts() * static_cast<std::uint64_t>(ms / 1000);
-  if (world_->ticks - ticks > host_seconds * 3 / 2) return bad(fmt::format("{} ticks", world_->ticks - ticks));
-  const auto sent = world_->counters().messages_out - messages;
-  return sent <= host_seconds / 3 ? Result<void>() : bad(fmt::format("{} messages", sent));
 }
 
 // sees HOST HOST up|down

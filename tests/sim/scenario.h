@@ -11,7 +11,7 @@
 //       roaming=N                       and the last N roam
 //       leasing                         hosts take read leases, and compare as seldom as kinfsd does
 //       latest                          all hosts read the latest format level
-//       files                           hosts have all services and a mount; scenario_files.h has the steps
+//       files                           hosts have all services and a mount; see scenario_files.h and scenario_copies.h
 //       cramped                         a roaming host has room for one block with a name of four letters
 //   key KEY                             names the owners of KEY owner1, owner2, ... and the first other host other
 //   put VALUE to KEY [and VALUE to KEY ...] via HOST [over V ...] [with BLOCK] [as CLIENT] [synced] [w=W] [is OUTCOME]
@@ -60,15 +60,17 @@
 //   kept KEY                            in half a minute some host still has something of it
 //   stop HOST ... | continue HOST ...   its process stands still, or goes on
 //   sees HOST HOST up|down              whether the first host suspects the second
-//   status HOST is safe | status HOST has KIND[:SUBJECT] ...    all its problems, in their order
-//   (daemon/base/problem.h) rests MS                            waits; a host has at most 1.5 ticks a second, and sends
-//   a message in 3 s costs KEY via HOST at most N        one put a second costs no other host more than N messages a
-//   second (costs.h) lives N days with N servers N laptops    see year.h leased HOST                         it takes a
-//   read lease wait MS compare                             hosts compare what they have, twice catch-up HOST waits as
-//   `kinfs sync` does until it has all that the near hosts have notice                              waits until
-//   suspicion has settled settle                              waits until nothing is under way and all hints are handed
-//   over recover                             ends every fault; then the checkers look at all disks, rows and blocks, as
-//   at
+//   status HOST is safe | status HOST has KIND[:SUBJECT] ...    all its problems in order (daemon/base/problem.h)
+//   rests MS                            waits, and the hosts do next to nothing (costs.h)
+//   costs KEY via HOST at most N        one put a second costs no other host more than N messages a second (costs.h)
+//   lives N days with N servers N laptops    see year.h
+//   leased HOST                         it takes a read lease
+//   wait MS
+//   compare                             hosts compare what they have, twice
+//   catch-up HOST                       waits as `kinfs sync` does until it has all that the near hosts have
+//   notice                              waits until suspicion has settled
+//   settle                              waits until nothing is under way and all hints are handed over
+//   recover                             ends every fault; then the checkers look at all disks, rows and blocks, as at
 //                                       the end of each random run
 // A HOST is a number, or one of those names. A KEY of the form DIRECTORY/NAME shares its owners with DIRECTORY.
 // A KEY that begins with "home" is a row of a file, and such a BLOCK belongs to a file.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "fs/past/requests.h"
 #include "fs/restore/restore.h"
 #include "sim/reach.h"
 
@@ -65,6 +66,20 @@ Result<void> ScenarioFiles::step(std::size_t host, const std::vector<std::string
     return fail(Errc::kInvalid, "it is: " + found);
   };
   if (is("save", 5)) return run(at.mount.save(fs::kRootNode, words[3], words[4], kRoot));
+  if (is("write", 6))
+    return run(
+        at.mount.save_sparse(words[3], std::stoul(words[4]), words[5] == "spans" ? kSpanBytes : BlockTree::kLeafBytes));
+  if (is("link", 5)) {
+    return run_to_end(world_, at.mount.find(fs::kRootNode, words[3], kRoot)).and_then([&](std::uint64_t node) {
+      return run(at.mount.files().link(node, fs::kRootNode, words[4], kRoot));
+    });
+  }
+  if (is("snapshot", 4)) {
+    settle::HistoryCall call;
+    call.set_create_snapshot(words[3]);
+    return run(fs::answer_history_call(at.past, fs::kPastBit, call, user_with(0)));
+  }
+  if (is("unmount", 3)) return at.mount.die(), Result<void>();
   if (is("remove", 4)) return run(at.mount.files().unlink(fs::kRootNode, words[3], kRoot));
   if (is("history", 4)) return run(at.past.reader().state({.days = std::stol(words[3])}, 0));
   if (is("restore", 4)) return at.begin_restore(words[3]), Result<void>();

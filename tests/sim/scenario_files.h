@@ -1,6 +1,8 @@
 // The steps of a scenario that go through mounts. Each NAME lies in the top directory.
 //
 //   on HOST save NAME TEXT | on HOST remove NAME
+//   on HOST write NAME N blocks|spans   a new file with N leaves: side by side, or each in a span of its own
+//   on HOST link NAME NAME | on HOST snapshot NAME | on HOST unmount
 //   on HOST read NAME TEXT              the file has this text
 //   on HOST history DAYS                sets the limit of that host's history
 //   on HOST restore NAME                begins what `kinfs restore` does; the next steps come before its end

@@ -10,6 +10,7 @@ Result<daemon::Status> fresh_status(World& world, std::size_t host) {
   world.wake(host);
   world.run_until([&] { return !world.up(host) || world.node(host).knows_peers(); }, 5'000'000);
   if (!world.up(host)) return fail(Errc::kUnavailable, "the host does not run");
+  world.input(host, [](daemon::Host& asked) { (void)asked.fresh_status(); });
   return world.daemon_of(host).status();
 }
 

@@ -651,6 +651,7 @@ RunResult run_in_world(const WorldOptions& options, const std::function<void(Wor
   RunResult result;
   result.hosts = options.hosts;
   work(world, &result);
+  result.reached = world.reached;
   result.faults = world.faults;
   result.counters = world.counters();
   result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());

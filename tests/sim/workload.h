@@ -39,6 +39,7 @@ struct RunOptions {
 struct RunResult {
   std::vector<std::string> violations;
   Faults faults;
+  std::set<Case> reached;
   cluster::Counters counters;
   std::uint64_t operations = 0;
   std::uint64_t answered = 0;

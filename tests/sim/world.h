@@ -20,6 +20,7 @@
 #include "cluster/core/members/layout.h"
 #include "cluster/core/node.h"
 #include "cluster/core/planted_bug.h"
+#include "sim/cases.h"
 #include "sim/mem_store.h"
 #include "sim/theft_checker.h"
 
@@ -125,8 +126,10 @@ class World {
   bool up(std::size_t host) const { return hosts_[host].node != nullptr; }
   const MemStore& store(std::size_t host) const { return *hosts_[host].store; }
   const cluster::Node& node(std::size_t host) const { return *hosts_[host].node; }
-  /// The host must be up. Only the world may give it an input.
+  /// The host must be up. Use input() for a call that has effects.
   daemon::Host& daemon_of(std::size_t host);
+  /// Calls `what` at once, or when the pause of the host ends; never if the host is down.
+  void input(std::size_t host, const std::function<void(daemon::Host&)>& what);
   /// The hosts that are to have the rows or the blocks of a partition key, owners first. Where hosts join and leave: as
   /// the first host that is up says.
   std::vector<std::size_t> keepers(ItemKind kind, VolumeId volume, const Bytes& partition_key) const;
@@ -234,6 +237,10 @@ class World {
   void flip_a_bit(std::size_t host);
   /// The host cannot read that row any more. False: it is not there.
   bool damage_row(std::size_t host, const RowKey& key);
+  /// Flips a bit of that block, if it is there.
+  void damage_block(std::size_t host, const BlockKey& key);
+  /// The kernel syncs the disk unasked.
+  void write_back(std::size_t host) { (void)hosts_[host].store->sync(); }
   /// Of a partition that the host owns something in; the process ends first.
   void lose_rows(std::size_t host);
   bool reaps() const { return options_.reap_after_ms != 0; }
@@ -244,6 +251,8 @@ class World {
   /// These two end the process first.
   void restore_disk(std::size_t host);
   void empty_disk(std::size_t host);
+  /// As empty_disk(), but the host, which must be up, keeps the addresses of the present members.
+  void renew_disk(std::size_t host);
   /// As restore_disk(), but nothing tells the next start of it, so that it uses the same dots again.
   void replay_disk(std::size_t host);
   /// Sets the clock back to the time of that copy, as on a machine without a battery. set_clock(host, 0) sets it again.
@@ -268,7 +277,9 @@ class World {
   std::function<void(daemon::Host& host)> on_start;
 
   Faults faults;
+  std::set<Case> reached;
   std::uint64_t ticks = 0;  // of all nodes
+  std::uint64_t calls = 0;  // that services have sent to other hosts
   TheftChecker thefts;
   /// What one side sent and the decoder of the other refused, in words: never, between nodes of one version.
   std::vector<std::string> malformed;
@@ -319,7 +330,6 @@ class World {
   cluster::Time time_of(const Host& host) const;
   bool step();
   std::optional<RowKey> some_row_of(std::size_t host);
-  void input(std::size_t host, const std::function<void(daemon::Host&)>& what);
   void look_at_layouts(std::size_t host);
   void bury_if_dead(std::size_t host);
   void reply(std::size_t host, std::uint64_t client, cluster::Answer given);

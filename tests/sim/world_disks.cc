@@ -51,8 +51,11 @@ void World::flip_a_bit(std::size_t host) {
   }
   const auto keys = store.block_keys();
   if (keys.empty()) return;
-  const auto& key = keys[static_cast<std::size_t>(between(0, std::ssize(keys) - 1))];
-  if (!store.damage_block(key)) return;
+  damage_block(host, keys[static_cast<std::size_t>(between(0, std::ssize(keys) - 1))]);
+}
+
+void World::damage_block(std::size_t host, const BlockKey& key) {
+  if (!hosts_[host].store->damage_block(key)) return;
   ++faults.bit_flips;
   if (tracing()) trace(fmt::format("host{}: a bit of a block is flipped", host + 1));
   if (observer_ != nullptr) observer_->lost_block(host, key);
@@ -94,6 +97,11 @@ void World::empty_disk(std::size_t host) {
   ++faults.emptied_disks;
   if (tracing()) trace(fmt::format("host{}: its disk is emptied", host + 1));
   replace_disk(host, std::make_unique<MemStore>(), true);
+}
+
+void World::renew_disk(std::size_t host) {
+  if (joins()) hosts_[host].told = node(host).members();
+  empty_disk(host);
 }
 
 void World::replace_disk(std::size_t host, std::unique_ptr<MemStore> disk, bool emptied) {
