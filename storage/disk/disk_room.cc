@@ -7,11 +7,6 @@
 
 namespace kinfs {
 
-std::uint64_t reserve_of(std::uint64_t total_bytes) {
-  constexpr std::uint64_t kReserveBytes = 64 << 20;
-  return std::min(kReserveBytes, total_bytes / 4);
-}
-
 StoreUsage usage_of_disk(const std::string& path) {
   StoreUsage usage;
   struct statvfs fs {};

@@ -3,6 +3,7 @@
 // Threading: take() on the thread that writes; the other functions on any.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -16,7 +17,10 @@ namespace kinfs {
 inline constexpr std::uint64_t kBlockReserves = 2;
 
 /// Returns the reserve of a disk: enough to flush all buffers, or a quarter of a smaller disk.
-std::uint64_t reserve_of(std::uint64_t total_bytes);
+constexpr std::uint64_t reserve_of(std::uint64_t total_bytes) {
+  constexpr std::uint64_t kReserveBytes = 64 << 20;
+  return std::min(kReserveBytes, total_bytes / 4);
+}
 /// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
 /// tell.
 StoreUsage usage_of_disk(const std::string& path);

@@ -48,6 +48,7 @@ Task<Unit> CopyCount::ask_for_sums(Witness* witness) {
   witness->host.state = CountedHost::State::kCounted;
   witness->host.is_leaving = got->is_leaving || !parts_.own.node.layouts().is_member(witness->node);
   witness->host.unsent = got->unsent;
+  witness->host.free_bytes = got->free_bytes;
   witness->sums = std::move(got->sums);
   co_return Unit{};
 }

@@ -1,6 +1,7 @@
 #include "daemon/host/copies/service.h"
 
 #include "cluster/core/planted_bug.h"
+#include "storage/disk/disk_room.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -123,12 +124,20 @@ CopyWord CopyService::word() const {
   return out;
 }
 
+void CopyService::give_up() { gives_up_until_ms_ = parts_.env.mono_ms() + kCountPatienceMs; }
+
+bool CopyService::is_leaving() const {
+  return gives_up_until_ms_ > parts_.env.mono_ms() || !parts_.node.layouts().is_member(parts_.node.self());
+}
+
 WordResponse CopyService::answer_to(NodeId asker, const WordRequest& request) {
   if (request.has_news) words_.ask(asker);
   const auto& node = parts_.node;
-  return {words_.own(), gives_up_until_ms_ > parts_.env.mono_ms() || !node.layouts().is_member(node.self()),
-          node.only_here() + node.withheld() + parts_.store.hint_count(asker),
-          request.wants_sums ? holdings_.sums() : std::vector<std::uint64_t>()};
+  const auto disk = parts_.store.usage();
+  const auto reserve = std::min(disk.free_bytes, kBlockReserves * reserve_of(disk.total_bytes));
+  return {words_.own(), is_leaving(), node.only_here() + node.withheld() + parts_.store.hint_count(asker),
+          request.wants_sums ? holdings_.sums() : std::vector<std::uint64_t>(),
+          disk.full ? 0 : disk.free_bytes - reserve};
 }
 
 Result<CopyService::Job> CopyService::job_for(const CountRequest& request) {
@@ -139,8 +148,11 @@ Result<CopyService::Job> CopyService::job_for(const CountRequest& request) {
     return fail(Errc::kUnavailable, "this host does not know the members yet; let it reach one of them");
   look();
   const auto own = answer_to(node.self(), {});
-  std::vector<Witness> witnesses{
-      {node.self(), {.name = parts_.client.host(), .roams = node.roams(node.self()), .is_leaving = own.is_leaving}}};
+  std::vector<Witness> witnesses{{node.self(),
+                                  {.name = parts_.client.host(),
+                                   .roams = node.roams(node.self()),
+                                   .is_leaving = own.is_leaving,
+                                   .free_bytes = own.free_bytes}}};
   for (const auto& [id, other] : words_.others()) witnesses.push_back(other);
   const auto of_local = local_().map([](const CopyService* one) { return one != nullptr ? &one->sources_ : nullptr; });
   const NameWalk::Parts parts{sources_, of_local, parts_.client, parts_.env};
@@ -156,7 +168,7 @@ void CopyService::count(const CountRequest& request, const Respond<CountCall>& r
   auto job = job_for(request);
   if (!job) return respond(tl::unexpected(job.error()));
   job->until_ms = parts_.env.mono_ms() + kCountPatienceMs;
-  if (job->gives_up) gives_up_until_ms_ = job->until_ms;
+  if (job->gives_up) give_up();
   spawn(job->count->step(), [this, job = *job, respond](Result<CountReport> report) {
     if (report && !job.count->is_done()) {
       if (jobs_.size() == kMostCounts) jobs_.erase(jobs_.begin());

@@ -36,6 +36,10 @@ class CopyService : public Service {
   /// Whether the status has all changes here so far, and the words that were announced.
   bool is_current() const { return !is_member() || (watch_.is_current() && !words_.is_asking()); }
   const Holdings& holdings() const { return holdings_; }
+  const CopySources& sources() const { return sources_; }
+  /// See CountRequest::Intent::kGiveUp, and CountedHost::is_leaving.
+  void give_up();
+  bool is_leaving() const;
   /// For the checkpoint.
   WatchState state() const { return may_store() ? watch_.state() : WatchState(); }
 

@@ -37,7 +37,8 @@ struct WordResponse {
   bool is_leaving = false;  // see CountedHost for these two
   std::uint64_t unsent = 0;
   std::vector<std::uint64_t> sums;  // Holdings::sums()
-  static auto fields(auto& v) { return std::tie(v.word, v.is_leaving, v.unsent, v.sums); }
+  std::uint64_t free_bytes = 0;
+  static auto fields(auto& v) { return std::tie(v.word, v.is_leaving, v.unsent, v.sums, v.free_bytes); }
 };
 struct WordCall : PackedCall<WordRequest, WordResponse> {
   static constexpr const char* kName = "copy-word";
