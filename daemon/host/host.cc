@@ -9,6 +9,7 @@
 #include "daemon/host/copies/service.h"
 #include "daemon/host/name_feed.h"
 #include "daemon/host/past/fork_log.h"
+#include "daemon/host/past/handover.h"
 #include "daemon/host/past/service.h"
 #include "daemon/host/past/snapshot_care.h"
 #include "daemon/host/rows_before.h"
@@ -92,7 +93,8 @@ void Host::add_services(const Checkpoint& last) {
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
   const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
-  add<ForkLog>(store_, node_, std::bind_front(&PastService::way_to, &past));
+  add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
+  add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
   add<SnapshotCare>(*history_, store_, client(), env);
   add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env);
@@ -158,7 +160,23 @@ bool Host::serve_peer(const cluster::Message& message) {
 }
 
 void Host::synced(std::vector<std::uint64_t> tokens, Result<void> outcome) {
+  const auto rest = std::ranges::stable_partition(tokens, [this](auto token) { return !own_.contains(token); });
+  const std::vector own(rest.begin(), rest.end());
+  tokens.erase(rest.begin(), rest.end());
+  const auto given = to_answer(outcome.map([] { return Bytes(); }));
   runner_.synced(std::move(tokens), std::move(outcome));
+  for (const auto number : own) end_own(number, given);
+}
+
+/// The node's tokens begin at its clock, far above these numbers.
+Task<Result<Unit>> Host::sync() {
+  if (is_closed_) co_return tl::unexpected(no_answer());
+  const Promise<cluster::Answer> ended;
+  const auto number = ++last_number_;
+  own_.emplace(number, [ended](cluster::Answer given) { ended.set(std::move(given)); });
+  platform_.sync(number);
+  auto given = co_await ended;
+  co_return to_result(std::move(given)).map([](const Bytes&) { return Unit{}; });
 }
 
 Result<void> Host::apply(Batch& batch) {

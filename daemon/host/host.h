@@ -88,6 +88,8 @@ class Host final : public NodeAccess {
   void request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) override;
   /// See Platform::compute(). Fails with kTimeout if the host is closed first.
   Task<Result<Bytes>> compute(Platform::Work work);
+  /// Ends when all that the store has taken is on the disk. Fails as Store::sync() and compute() do.
+  Task<Result<Unit>> sync();
   /// These need start(). client() and copies() need the menders, and those after them need all services.
   PeerCalls& peers() { return *peers_; }
   Client& client();

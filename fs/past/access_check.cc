@@ -11,7 +11,7 @@ constexpr std::uint64_t kNoStamp = UINT64_MAX;
 
 /// Returns the stamp of `record` on `host`, if it went there after the record with `stamp`.
 std::uint64_t stamp_after(const PastVersion& record, const std::string& host, std::uint64_t stamp) {
-  const auto own = record.stamps.find(host);
+  const auto own = record.stamps.find(host.starts_with(kAdoptedMark) ? host.substr(1) : host);
   return own != record.stamps.end() && own->second > stamp ? own->second : kNoStamp;
 }
 

@@ -122,7 +122,8 @@ void PastFolder::add_live(const std::string& name, Row row) {
 void PastFolder::Receipts::add(const PastVersion& record) {
   if (record.received_ns == 0) return;
   all_ns.insert(record.received_ns);
-  if (record.keeper.empty() && record.received_ns + kSecondNs > static_cast<std::int64_t>(record.stamp))
+  if (record.keeper.empty() && record.adopted_at == 0 &&
+      record.received_ns + kSecondNs > static_cast<std::int64_t>(record.stamp))
     own_ns = std::min(own_ns, record.received_ns);
 }
 

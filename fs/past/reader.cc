@@ -85,6 +85,17 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
   }
 }
 
+/// The stamps of a former keeper stay an order of their own, under a key that is no host's name.
+void note_keeper(const std::string& host, PastVersion* record) {
+  const auto note = [record](const std::string& key, std::uint64_t stamp, bool is_adopted) {
+    record->stamps.emplace(is_adopted ? kAdoptedMark + key : key, stamp);
+  };
+  record->keeper = host;
+  note(host, record->adopted_at != 0 ? record->adopted_at : record->stamp, record->adopted_at != 0);
+  for (const auto& former : record->former_stamps)
+    note("/" + std::to_string(static_cast<std::uint64_t>(former.host)), former.stamp, former.is_adopted);
+}
+
 bool has_all_shared(const Facts& base, const Facts& one, const Facts& other) {
   const auto is_missed = [&](const Save& save) {
     return one.has_seen(save) && other.has_seen(save) && save.event != base.self.event && !base.has_seen(save);
@@ -188,9 +199,9 @@ Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastF
     question.place.second = page->back().name;
     question.stamp = page->back().stamp;
     for (auto& record : *page) {
-      record.keeper = host;
-      record.stamps[host] = record.stamp;
-      if (record.fate == Fate::kRemoved) record.removed_on.push_back(host.empty() ? client_.host() : host);
+      note_keeper(host, &record);
+      if (record.fate == Fate::kRemoved && record.adopted_at == 0)
+        record.removed_on.push_back(host.empty() ? client_.host() : host);
       folder->add_past(std::move(record));
     }
     if (is_last) co_return Unit{};

@@ -45,6 +45,17 @@ inline constexpr std::int64_t kMostLagNs = 5 * kSecondNs;
 /// Returns when the version was made, by the clock of its writer. For a hybrid clock alone, the result may be late.
 std::int64_t came_ns(const Version& version);
 
+/// The place of a record among those of a host that has handed its history over.
+struct FormerStamp {
+  NodeId host{};
+  std::uint64_t stamp = 0;
+  bool is_adopted = false;  // then `stamp` is that host's PastVersion::adopted_at
+  bool operator==(const FormerStamp&) const = default;
+  static auto fields(auto& v) { return std::tie(v.host, v.stamp, v.is_adopted); }
+};
+/// Precedes a key of PastVersion::stamps if that host has not seen the version go. It had gone by that stamp.
+inline constexpr char kAdoptedMark = '+';
+
 struct PastVersion {
   std::string name;  // of its row
   Version version;
@@ -68,6 +79,9 @@ struct PastVersion {
   bool is_text = false;      // the content that was abridged has no zero byte
   std::int64_t from_ns = 0;  // when the version came: see PastFolder::label(); not stored
   Bytes snapshot;            // the partition key, if the record is of a snapshot; not stored
+  std::vector<FormerStamp> former_stamps;
+  /// If the keeper has the record from another host: the keeper's last stamp at that moment.
+  std::uint64_t adopted_at = 0;
   static constexpr int kFirstFields = 12;
 
   bool is_gap() const { return !stub.empty(); }
@@ -80,7 +94,7 @@ struct PastVersion {
   static auto fields(auto& v) {
     return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
                     v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end, v.received_ns, v.stub,
-                    v.is_text, v.names);
+                    v.is_text, v.names, v.former_stamps, v.adopted_at);
   }
 };
 

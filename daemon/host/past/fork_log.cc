@@ -7,7 +7,6 @@
 
 #include "daemon/base/status.h"
 #include "fs/format/links.h"
-#include "fs/format/tops.h"
 #include "fs/merge/forks.h"
 #include "fs/merge/siblings.h"
 
@@ -18,8 +17,8 @@ constexpr std::ptrdiff_t kMostForksOfHost = 100;
 
 }  // namespace
 
-ForkLog::ForkLog(Store& store, const cluster::Node& node, WayTo way_to)
-    : store_(store), node_(node), way_to_(std::move(way_to)) {
+ForkLog::ForkLog(Store& store, const cluster::Node& node, PathOf path_of)
+    : store_(store), node_(node), path_of_(std::move(path_of)) {
   if (const auto found = store.past(kForksKey, {}, {.rows = 1}); found && !found->empty())
     forks_ = fs::unpack<std::vector<Fork>>(found->front().second).value_or(std::vector<Fork>());
 }
@@ -61,18 +60,6 @@ void ForkLog::saved(const Batch& /*batch*/) {
   is_unsaved_ = !store_.apply(own);
 }
 
-std::string ForkLog::path_of(const fs::NamePlace& place) const {
-  const auto way = way_to_(place.first);
-  if (way.empty()) return ".../" + place.second;
-  std::string out;
-  for (const auto& volume :
-       fs::volumes_in(store_.scan(kVolumeHome, fs::kTopsPartition, {}, {}).value_or(RowPage{}).rows)) {
-    if (fs::top_of(volume) == way.front().place.first) out = fs::path_prefix_of(volume);
-  }
-  for (const auto& folder : way) out += folder.place.second + "/";
-  return out + place.second;
-}
-
 void ForkLog::report(Status& status) const {
   if (status.dot_clashes == dismissed_clashes_)
     std::erase_if(status.problems, [](const Problem& one) { return one.kind == Problem::Kind::kDotClash; });
@@ -80,7 +67,7 @@ void ForkLog::report(Status& status) const {
   status.forks.emplace();
   std::map<std::string, std::ptrdiff_t> counts;
   for (const auto& [host, place] : forks_) {
-    status.forks->push_back({host, path_of(place)});
+    status.forks->push_back({host, path_of_(place)});
     ++counts[host];
   }
   for (const auto& [host, count] : counts) {

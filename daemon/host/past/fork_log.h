@@ -21,9 +21,9 @@ inline constexpr const char* kForksKey = "forks";
 
 class ForkLog : public Service {
  public:
-  /// See PastService::way_to().
-  using WayTo = std::function<std::vector<fs::DirectoryName>(fs::DirectoryId)>;
-  ForkLog(Store& store, const cluster::Node& node, WayTo way_to);
+  /// See PastService::path_of().
+  using PathOf = std::function<std::string(const fs::NamePlace&)>;
+  ForkLog(Store& store, const cluster::Node& node, PathOf path_of);
 
   std::vector<Command> commands() override;
   void report(Status& status) const override;
@@ -39,11 +39,10 @@ class ForkLog : public Service {
   };
 
   Result<Bytes> dismiss();
-  std::string path_of(const fs::NamePlace& place) const;
 
   Store& store_;
   const cluster::Node& node_;
-  WayTo way_to_;
+  PathOf path_of_;
   std::vector<Fork> forks_;
   bool is_unsaved_ = false;
   std::uint64_t dismissed_clashes_ = 0;  // of Counters::dot_clashes, which a fork raises too

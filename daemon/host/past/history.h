@@ -16,6 +16,19 @@
 
 namespace kinfs::daemon {
 
+/// A record on its way to another host's history.
+struct OfferedRecord {
+  PastAge age;  // with the time since the stamp in place of the stamp, since the two clocks may differ
+  fs::PastVersion record;
+  static auto fields(auto& v) { return std::tie(v.age, v.record); }
+};
+/// The answer to an offer. The numbers are sent.
+enum class Adoption : std::uint8_t {
+  kKept = 0,    // or forgotten
+  kWanted = 1,  // offer it again, unabridged
+  kBeyondLimits = 2,
+};
+
 class History {
  public:
   explicit History(Store& store);
@@ -76,6 +89,16 @@ class History {
   void ignore_sizes() { by_size_.ignore_sizes(), by_blocks_.ignore_sizes(); }
   const PastTable& table() const { return table_; }
 
+  // adoption.cc; see handover.h
+  /// Returns some records from the stamp `next` on, and moves that on; to 0 at the end. `self` is this host.
+  Result<std::vector<OfferedRecord>> offer(NodeId self, std::uint64_t* next, std::int64_t wall_ns);
+  /// Takes in the records that this history lacks, as far as they displace none. They keep their ages. May be repeated.
+  Result<std::vector<Adoption>> adopt(const std::vector<OfferedRecord>& offers, std::int64_t wall_ns);
+  /// This history has adopted each record of a version that went after this time.
+  Result<void> adopt_bound(std::int64_t since_ns);
+  /// Frees the memory that speeds up the next adopt().
+  void end_adoption() { twins_.clear(); }
+
  private:
   /// The recent versions of a row, or the recent removals in a directory.
   struct Pace {
@@ -105,6 +128,16 @@ class History {
   Pace& pace_of(const fs::NamePlace& place);
   void note_snapshot_row(const RowKey& key, const Row& row);
   std::uint64_t block_room() const { return std::min(full_room_, others_room_.full_bytes); }
+
+  // adoption.cc
+  /// The stamps of a name's records. Some may have gone.
+  struct Twins {
+    std::multimap<EventId, std::uint64_t> stamps;
+    std::uint64_t next = 0;  // from this stamp on, the table has not been read
+  };
+  /// Returns the stamp of a record here that tells all that `record` does; else 0.
+  Result<std::uint64_t> twin_of(const fs::NamePlace& place, const fs::PastVersion& record);
+  Result<Adoption> adopt_one(OfferedRecord offered, std::int64_t now_ns, bool is_full);
 
   // orphans.cc
   struct Orphan {
@@ -154,6 +187,7 @@ class History {
   std::int64_t appended_ns_ = 0;
   std::int64_t trimmed_ns_ = 0;
   std::unordered_map<std::size_t, Pace> paces_;
+  std::map<fs::NamePlace, Twins> twins_;
   std::map<fs::OrphanId, Orphan> orphans_;
   std::vector<std::pair<std::uint64_t, std::uint64_t>> new_orphans_;  // the stamps of the last state, or 0, and the new
   std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;

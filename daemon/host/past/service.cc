@@ -124,6 +124,23 @@ std::vector<fs::DirectoryName> PastService::way_to(fs::DirectoryId id) const {
   return out;
 }
 
+std::string PastService::path_of(fs::NamePlace place) const {
+  if (place.second == fs::kBodyName) {
+    const auto body = store_.get({kVolumeHome, fs::partition_key(place.first), fs::sort_key(fs::kBodyName)});
+    const auto links = fs::view_of(body.value_or(Row{}), fs::kBodyName).links;
+    if (!links.empty()) place = links.front().second.place;
+  }
+  const auto way = way_to(place.first);
+  if (way.empty()) return ".../" + place.second;
+  std::string out;
+  for (const auto& volume :
+       fs::volumes_in(store_.scan(kVolumeHome, fs::kTopsPartition, {}, {}).value_or(RowPage{}).rows)) {
+    if (fs::top_of(volume) == way.front().place.first) out = fs::path_prefix_of(volume);
+  }
+  for (const auto& folder : way) out += folder.place.second + "/";
+  return out + place.second;
+}
+
 /// In a large cluster, a host that was away may own none of these rows.
 Task<Result<Bytes>> PastService::fetch_orders() {
   for (Bytes from;;) {

@@ -311,6 +311,7 @@ void PastTable::drop(const PastAge& age, const std::optional<BlockTree>& tree, B
   batch->drop_past.push_back(with_stamp("a", age.stamp));
   batch->drop_past.push_back(with_stamp("j", age.stamp));
   if (tree) batch->put_refs.push_back(past_ref(*tree, age.stamp, false));
+  dropped_until_ns_ = std::max(dropped_until_ns_, age.went_ns);
   sums_.versions -= std::min<std::uint64_t>(sums_.versions, age.is_gap ? 0 : 1);
   sums_.record_bytes -= std::min(sums_.record_bytes, age.record_bytes);
   sums_.block_bytes -= std::min(sums_.block_bytes, age.block_bytes);
@@ -322,6 +323,38 @@ void PastTable::leave_gap(const PastAge& age, const std::optional<BlockTree>& tr
   std::erase(batch->drop_past, version_key(age.place, age.stamp));
   std::erase(batch->drop_past, with_stamp("a", age.stamp));
   add({age.place}, gap, batch);
+}
+
+std::uint64_t PastTable::insert(PastAge age, fs::PastVersion record, Batch* batch) {
+  for (record.stamp = age.stamp; age_of(record.stamp);) ++record.stamp;
+  record.adopted_at = sums_.last_stamp = last_appended_ = std::max(last_appended_, record.stamp);
+  age.record_bytes = 0;
+  if (!has_no_value(record)) {
+    const PastArrival arrival{age.place.first, record, age.block_bytes};
+    age.record_bytes = batch->put_past.emplace_back(with_stamp("j", record.stamp), fs::pack(arrival)).second.size();
+    if (record.version.tree) batch->put_refs.push_back(past_ref(*record.version.tree, record.stamp, true));
+  }
+  record.version.value.clear();
+  record.version.tree.reset();
+  add(std::move(age), record, batch);
+  return record.stamp;
+}
+
+Result<void> PastTable::add_former_stamps(const fs::NamePlace& place, std::uint64_t stamp,
+                                          const std::vector<fs::FormerStamp>& stamps) {
+  auto found = store_.past(version_key(place, stamp), {}, {.rows = 1});
+  if (!found) return pass(std::move(found));
+  auto record = fs::unpack<fs::PastVersion>(found->empty() ? ByteView() : ByteView(found->front().second));
+  if (!record) return pass(std::move(record));
+  auto& known = record->former_stamps;
+  const auto before = known.size();
+  for (const auto& one : stamps) {
+    if (std::ranges::count(known, one) == 0) known.push_back(one);
+  }
+  if (known.size() == before) return {};
+  Batch batch;
+  batch.put_past.emplace_back(version_key(place, stamp), fs::pack(*record));
+  return store_.apply(batch);
 }
 
 void PastTable::set_block_bytes(PastAge age, std::uint64_t bytes, Batch* batch) {

@@ -114,6 +114,14 @@ class PastTable {
 
   /// Gives the record its stamp, and returns that. The batch needs no commit().
   std::uint64_t append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
+  /// Adds a record of another host, at the first free stamp from that of `age` on. Needs an empty backlog. Takes the
+  /// place, the blocks and the flags from `age`. Returns the stamp.
+  std::uint64_t insert(PastAge age, fs::PastVersion record, Batch* batch);
+  /// Adds those that the record lacks. Needs no commit().
+  Result<void> add_former_stamps(const fs::NamePlace& place, std::uint64_t stamp,
+                                 const std::vector<fs::FormerStamp>& stamps);
+  /// Returns the latest end of the records that were dropped, or made gaps, since the start.
+  std::int64_t dropped_until_ns() const { return dropped_until_ns_; }
   const PastBacklog& backlog() const { return backlog_; }
   /// Makes the next part of the backlog known to the other calls. `keeps` completes an entry, or has it dropped.
   Result<void> index_some(const std::function<bool(PastArrival&)>& keeps);
@@ -147,6 +155,7 @@ class PastTable {
   PastSums sums_, stored_;
   PastBacklog backlog_;
   std::uint64_t last_appended_ = 0;
+  std::int64_t dropped_until_ns_ = 0;
 };
 
 }  // namespace kinfs::daemon

@@ -1,0 +1,174 @@
+#include "daemon/host/past/handover.h"
+
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+
+#include "daemon/host/copies/service.h"
+#include "fs/format/links.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::uint32_t kAdoptTimeoutMs = 30'000;
+
+/// Whether a user may miss the record itself. The others only lead to such ones.
+bool has_file_content(fs::PastVersion record) { return record.fate == fs::Fate::kOrphaned || record.drop_content(); }
+
+}  // namespace
+
+Arguments AdoptCall::encode_request(const Request& request) {
+  const auto bytes = fs::pack(request);
+  Arguments out;
+  for (std::size_t at = 0; at < bytes.size(); at += kMaxKeyBytes) out.push_back(bytes.substr(at, kMaxKeyBytes));
+  return out;
+}
+
+Result<AdoptRequest> AdoptCall::decode_request(const Arguments& arguments) {
+  Arguments joined(1);
+  for (const auto& part : arguments) joined.front() += part;
+  return PackedCall::decode_request(joined);
+}
+
+std::vector<Command> HistoryHandover::commands() {
+  auto handing = command_for<HandoverCall>(
+      [this](const Call&, const auto& request, const auto& respond) { spawn(hand_over(request), respond); });
+  handing.access = Access::kAdmins;
+  const auto adopting = [this](const Call& call, const AdoptRequest& request, const Respond<AdoptCall>& respond) {
+    if (call.caller != Caller::kPeer) return respond(fail(Errc::kRefused, "only another host can hand a history over"));
+    spawn(adopt(request), respond);
+  };
+  return {handing, command_for<AdoptCall>(adopting)};
+}
+
+void HistoryHandover::tick() {
+  if (env_.mono_ms() > adopts_until_ms_) host_.history().end_adoption();
+}
+
+Result<void> HistoryHandover::check_level() const {
+  if (host_.node().format_level() >= FormatLevel::kCopies) return {};
+  return fail(Errc::kUnsupported, "not all hosts are upgraded; see kinfs-upgrade(7)");
+}
+
+Task<Result<AdoptResponse>> HistoryHandover::adopt(AdoptRequest request) {
+  if (auto good = check_level(); !good) co_return pass(std::move(good));
+  if (host_.copies().is_leaving()) co_return fail(Errc::kRefused, "it gives up its own disk");
+  auto& history = host_.history();
+  adopts_until_ms_ = env_.mono_ms() + kAdoptTimeoutMs;
+  auto answers = history.adopt(request.offers, env_.wall_ns());
+  if (!answers) co_return pass(std::move(answers));
+  if (request.known_since_ns != 0) (void)history.adopt_bound(request.known_since_ns);  // the later bound is true too
+  auto synced = co_await host_.sync();
+  if (!synced) co_return pass(std::move(synced));
+  co_return AdoptResponse{std::move(*answers), history.table().dropped_until_ns()};
+}
+
+Task<Result<std::vector<Adoption>>> HistoryHandover::ask(Heir* heir, AdoptRequest request) {
+  const auto offers = request.offers.size();
+  auto asking = ask_peer<AdoptCall>(host_.peers(), host_.node(), heir->node, std::move(request), kAdoptTimeoutMs);
+  auto got = co_await asking;
+  if (!got) co_return pass(std::move(got));
+  if (got->answers.size() != offers) co_return fail(Errc::kInvalid, "the answer is malformed");
+  heir->known_since_ns = std::max(heir->known_since_ns, got->dropped_until_ns);
+  co_return std::move(got->answers);
+}
+
+/// An heir mostly has the records already, so the contents of small files follow only on demand.
+Task<Result<std::vector<Adoption>>> HistoryHandover::offer_to(Heir* heir, const Offers* offers, bool is_last) {
+  AdoptRequest abridged{*offers}, whole;
+  for (auto& one : abridged.offers) one.record.abridge();
+  const auto own_ns = host_.history().table().sums().known_since_ns;
+  if (is_last && own_ns != 0 && host_.node().keeps_all_files())
+    abridged.known_since_ns = std::max(own_ns, heir->known_since_ns);
+  auto asking = ask(heir, std::move(abridged));
+  auto out = co_await asking;
+  if (!out) co_return out;
+  for (std::size_t i = 0; i < offers->size(); ++i) {
+    if ((*out)[i] == Adoption::kWanted) whole.offers.push_back((*offers)[i]);
+  }
+  if (!whole.offers.empty()) {
+    auto sending = ask(heir, std::move(whole));
+    auto later = co_await sending;
+    if (!later) co_return later;
+    auto next = later->begin();
+    for (auto& answer : *out) answer = answer == Adoption::kWanted ? *next++ : answer;
+  }
+  for (std::size_t i = 0; i < offers->size(); ++i) {
+    if ((*out)[i] != Adoption::kKept)
+      heir->known_since_ns = std::max(heir->known_since_ns, (*offers)[i].record.went_ns);
+  }
+  co_return out;
+}
+
+Task<std::vector<bool>> HistoryHandover::offer_to_all(std::vector<Heir>* heirs, const Offers* offers, bool is_last) {
+  auto asked = std::exchange(*heirs, {});
+  std::vector<Task<Result<std::vector<Adoption>>>> calls;
+  calls.reserve(asked.size());
+  for (auto& heir : asked) calls.push_back(offer_to(&heir, offers, is_last));
+  auto asking = when_all(std::move(calls));
+  const auto results = co_await asking;
+  std::vector<bool> out(offers->size());
+  for (std::size_t k = 0; k < asked.size(); ++k) {
+    if (!results[k]) {
+      spdlog::warn("{} does not take the history: {}", host_.node().name_of(asked[k].node), results[k].error().text);
+      continue;
+    }
+    heirs->push_back(asked[k]);
+    for (std::size_t i = 0; i < out.size(); ++i) out[i] = out[i] || (*results[k])[i] == Adoption::kKept;
+  }
+  co_return out;
+}
+
+/// Roaming hosts come last, because no host keeps blocks for the history of one that is away.
+Task<std::vector<HandoverRequest::Heir>> HistoryHandover::find_heirs() {
+  const auto& node = host_.node();
+  const Offers none;
+  std::vector<Heir> near, roaming;
+  for (const auto& peer : node.peers()) {
+    const auto id = peer.member.node;
+    const bool is_up = !peer.suspected && peer.last_heard_ms >= 0;
+    if (id != node.self() && is_up && node.layouts().is_member(id) && !node.is_banned(id))
+      (node.roams(id) ? roaming : near).push_back({id});
+  }
+  (void)co_await offer_to_all(&near, &none, /*is_last=*/false);
+  if (near.empty()) co_return roaming;
+  co_return near;
+}
+
+Task<std::vector<bool>> HistoryHandover::count_blocks(const std::vector<Heir>* heirs, const Offers* offers) {
+  std::vector<Witness> witnesses(1 + heirs->size());
+  witnesses.front().node = host_.node().self();
+  witnesses.front().host.is_left_out = true;
+  for (std::size_t i = 0; i < heirs->size(); ++i) witnesses[i + 1].node = (*heirs)[i].node;
+  Census census(host_.copies().sources(), std::move(witnesses));
+  for (const auto& one : *offers) census.add({}, one.record.version, Census::Rows::kIgnored);
+  while (!census.is_done()) (void)co_await census.step(HoldingsCall::kMostWanted);
+  std::vector<bool> out;
+  std::ranges::transform(census.take(), std::back_inserter(out), &Copies::is_at_stake);
+  co_return out;
+}
+
+Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request) {
+  if (auto good = check_level(); !good) co_return pass(std::move(good));
+  host_.copies().give_up();
+  if (request.next == 0) request.heirs = co_await find_heirs();
+  auto offers = host_.history().offer(host_.node().self(), &request.next, env_.wall_ns());
+  if (!offers) co_return pass(std::move(offers));
+  const auto is_kept = co_await offer_to_all(&request.heirs, &*offers, /*is_last=*/false);
+  const Offers none;
+  if (request.next == 0) (void)co_await offer_to_all(&request.heirs, &none, /*is_last=*/true);
+  std::vector<bool> lacks_blocks(offers->size());
+  if (!request.moves_blocks && !request.heirs.empty()) lacks_blocks = co_await count_blocks(&request.heirs, &*offers);
+  HandoverReport out{.rest = std::move(request), .total = host_.history().table().sums().versions};
+  for (const auto& heir : out.rest.heirs) out.heirs.push_back(host_.node().name_of(heir.node));
+  for (std::size_t i = 0; i < offers->size(); ++i) {
+    const auto& [age, record] = (*offers)[i];
+    out.offered += age.is_gap ? 0 : 1;
+    if ((is_kept[i] && !lacks_blocks[i]) || !has_file_content(record)) continue;
+    const bool was_linked = record.name == fs::kBodyName && !record.from.second.empty();
+    out.left_behind.push_back({path_of_(was_linked ? record.from : age.place), record.size, record.went_ns});
+  }
+  co_return out;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,66 @@
+// Hands this host's history over before it gives up its disk, and adopts the histories of other hosts.
+//
+// The *heirs* are the near hosts that answer and stay; without any, the roaming ones. Each is offered all records.
+//
+// Invariants:
+//  - A version counts as handed over only when an heir has its record on the disk.
+//  - A host that gives up its disk adopts nothing, and says so before it offers anything. So two hosts never rely on
+//    each other.
+//  - The stamps of two hosts are never compared (fs::FormerStamp): the rights of other users rest on their order.
+//
+// Threading: the thread of the host.
+#pragma once
+
+#include "daemon/base/history_handover.h"
+#include "daemon/host/host.h"
+#include "daemon/host/past/history.h"
+
+namespace kinfs::daemon {
+
+struct AdoptRequest {
+  std::vector<OfferedRecord> offers;
+  std::int64_t known_since_ns = 0;  // set in the last call; see History::adopt_bound()
+  static auto fields(auto& v) { return std::tie(v.offers, v.known_since_ns); }
+};
+struct AdoptResponse {
+  std::vector<Adoption> answers;      // one for each offer
+  std::int64_t dropped_until_ns = 0;  // see PastTable; the heir forgets that in a restart
+  static auto fields(auto& v) { return std::tie(v.answers, v.dropped_until_ns); }
+};
+/// The request is cut into several arguments, since a record may be larger than one.
+struct AdoptCall : PackedCall<AdoptRequest, AdoptResponse> {
+  static constexpr const char* kName = "adopt-history";
+  static Arguments encode_request(const Request& request);
+  static Result<Request> decode_request(const Arguments& arguments);
+};
+
+class HistoryHandover : public Service {
+ public:
+  /// See PastService::path_of().
+  using PathOf = std::function<std::string(const fs::NamePlace&)>;
+  HistoryHandover(Host& host, fs::Env& env, PathOf path_of) : host_(host), env_(env), path_of_(std::move(path_of)) {}
+
+  std::vector<Command> commands() override;
+  void tick() override;
+
+ private:
+  using Heir = HandoverRequest::Heir;
+  using Offers = std::vector<OfferedRecord>;
+  Result<void> check_level() const;
+  Task<Result<AdoptResponse>> adopt(AdoptRequest request);
+  Task<Result<std::vector<Adoption>>> ask(Heir* heir, AdoptRequest request);
+  Task<Result<std::vector<Adoption>>> offer_to(Heir* heir, const Offers* offers, bool is_last);
+  /// Returns for each offer whether an heir keeps it. Takes the hosts that fail out of `heirs`.
+  Task<std::vector<bool>> offer_to_all(std::vector<Heir>* heirs, const Offers* offers, bool is_last);
+  Task<std::vector<Heir>> find_heirs();
+  /// Returns for each offer whether this host has a block of it that all heirs lack.
+  Task<std::vector<bool>> count_blocks(const std::vector<Heir>* heirs, const Offers* offers);
+  Task<Result<HandoverReport>> hand_over(HandoverRequest request);
+
+  Host& host_;
+  fs::Env& env_;
+  const PathOf path_of_;
+  std::int64_t adopts_until_ms_ = 0;
+};
+
+}  // namespace kinfs::daemon
