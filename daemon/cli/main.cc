@@ -190,6 +190,8 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
   l->add_option("--stolen", w.leave.stolen, "shut the host with this name or id out, at once and for good")
       ->check(is_name)
       ->excludes(lost);
+  l->add_flag("--drop-history", w.leave.drops_history, "even if no other host takes all of this host's history")
+      ->excludes("--lost", "--stolen");
   l->callback([&] { run = [&] { return leave(w.leave); }; });
 }
 

@@ -55,8 +55,10 @@ class Reader(joining.Joining):
         return host.run("setpriv", "--reuid=4321", "--regid=4321", "--clear-groups", "env", "-i", f"HOME={HOME}",
                         "PATH=/srv/bin:/usr/bin:/usr/sbin", *settings, "sh", "-ec", line)
 
-    def follow(self, section):
+    def follow(self, section, adapt=lambda line: line):
+        """Returns all that the commands have printed."""
         self.followed.add(section)
+        said = []
         for name, prompt, line in SECTIONS[section]:
             host = getattr(self, name)
             print(f"{name}{prompt} {line}", flush=True)
@@ -65,11 +67,13 @@ class Reader(joining.Joining):
                 host.must("sh", "-c", "kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null & exit 0")
                 wait_until(host.is_whole, 30, host.log)
                 continue
-            line = line.replace("CODE", self.code)
+            line = adapt(line).replace("CODE", self.code)
             done = host.run("sh", "-c", line) if prompt == "#" else self.as_user(host, line)
-            print(self.says(done, DONE), end="", flush=True)
+            said.append(self.says(done, DONE))
+            print(said[-1], end="", flush=True)
             if line == "kinfs invite":
                 self.code = done.stdout.decode().strip()
+        return "".join(said)
 
     def stop(self, host):
         host.signal(signal.SIGTERM, "kinfsd")
@@ -171,21 +175,17 @@ class Howto(Reader):
         self.assertEqual(described(self.server.path("/srv/rescued"), False), self.files)
 
     def test_a_new_disk_leaves_no_last_copy_behind(self):
-        server, desktop, laptop = self.hosts.all
-
-        def replace(*options):
-            return server.run("kinfs", "replace-disk", code, "--data-dir", "/mnt/new/a", *options)
+        server, desktop, _ = self.hosts.all
 
         def is_refused(why):
-            self.says(replace(), REFUSED, "only copy", why, "leave the code out", "--force")
+            done = server.run("kinfs", "replace-disk", code, "--data-dir", "/mnt/new/a")
+            self.says(done, REFUSED, "only copy", why, "leave the code out", "--force")
             self.assertEqual((server.pids("kinfsd"), os.listdir(server.path("/mnt/new"))), (daemon, []))
         self.init(server, "--mount", SHARED)
         daemon = server.pids("kinfsd")
-        self.join(laptop, self.invite(server), "--roaming")
-        wait_until(lambda: not server.status()["tasks"], 30, server.status)
-        code = self.invite(laptop)
-        is_refused("the only near host")
+        write(self.on(server, "photo"), LARGE)
         self.join(desktop, self.invite(server))
+        code = self.invite(desktop)
         wait_until(lambda: server.status()["safe"], 30, server.status)
         time.sleep(20)  # tidy: allow sleep, the hosts come to rest, and each question would wake them
         desktop.signal(signal.SIGSTOP, "kinfsd")
@@ -199,8 +199,6 @@ class Howto(Reader):
         self.wait_for_absence("desktop")
         write(self.on(server, "film"), LARGE)
         is_refused("desktop does not answer")
-        self.says(replace("--force"), DONE, "/var/lib/kinfs may have the only copy")
-        self.assertEqual(server.status()["disk"]["path"], "/mnt/new/a")
 
     def test_an_import_removes_nothing_until_all_is_verified(self):
         host, command = self.server, ["kinfs", "init", "--mount", SHARED, "--import"]

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 
 #include "daemon/base/copy_count.h"
@@ -12,6 +13,8 @@ namespace kinfs::daemon {
 /// and all uncounted places. Fails as CountCall and Session::open() do, and with kUnsupported for an older daemon.
 Result<CountReport> count_copies(const std::string& socket, CountRequest request,
                                  const std::function<void(const CountedFile&)>& each);
+/// Returns a path of a count as the user sees it. `mounted`: see mounted_volumes().
+std::string path_in_mount(const std::string& path, const std::map<std::string, std::string>& mounted);
 /// Returns words such as "3 files (1.5 MiB)".
 std::string amount_words(const CopyAmount& amount, std::string_view noun = "file");
 /// Returns words such as "2 copies: desktop, server".

@@ -6,7 +6,10 @@
 #include <algorithm>
 #include <vector>
 
+#include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/common/waiting.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -17,6 +20,116 @@ const char* doubt_about(const Status::Host& host) {
   if (host.full) return "has a full disk";
   if (host.incomplete) return "is incomplete";
   return host.hints != 0 ? "lacks changes that wait here" : nullptr;
+}
+
+}  // namespace
+
+GivingUp::~GivingUp() {
+  constexpr std::uint32_t kPatienceMs = 3000;
+  // After an error the intent ends by itself.
+  if (auto session = Session::open(socket_, kPatienceMs))
+    (void)session->ask<CountCall>({.intent = CountRequest::Intent::kStay});
+}
+
+void FileList::add(const std::string& words, std::uint64_t size) {
+  if (amount.files < most) lines += "\n  " + printable(words);
+  amount = amount + CopyAmount{1, size};
+}
+
+std::string FileList::text() const {
+  return amount.files <= most ? lines : fmt::format("{}\n  and {} more", lines, amount.files - most);
+}
+
+bool LastCopies::has_older_host() const {
+  return std::ranges::any_of(report.hosts, [](const CountedHost& host) {
+    return host.state == CountedHost::State::kOlder && !host.is_left_out;
+  });
+}
+
+std::string LastCopies::failures() const {
+  FileList out;
+  for (const auto& place : report.uncounted) {
+    if (place.host.empty()) out.add(fmt::format("{}: {}", place.path, place.reason), 0);
+  }
+  return out.text();
+}
+
+Result<LastCopies> count_last_copies(const std::string& socket, const CountRequest& request, std::uint64_t most) {
+  const auto mounted = mounted_volumes(socket);
+  LastCopies out{.shared = {most}, .local = {most}, .broken = {most}};
+  auto report = count_copies(socket, request, [&](const CountedFile& file) {
+    const auto path = path_in_mount(file.path, mounted);
+    if (file.is_at_stake) (file.kind == CountedFile::Kind::kLocal ? out.local : out.shared).add(path, file.size);
+    if (file.copies == 0 && file.is_at_risk) out.broken.add(path, file.size);
+  });
+  if (!report) return pass(std::move(report));
+  out.report = std::move(*report);
+  if (const auto& keys = out.report.keys.at_stake; keys.files != 0)
+    out.shared.add(amount_words(keys, "value") + " in volumes of keys", keys.bytes);
+  return out;
+}
+
+Result<void> check_room_for(const LastCopies& last, const std::string& host, std::uint64_t stored_bytes) {
+  if (last.shared.empty() || last.has_older_host()) return {};
+  const auto stays = [](const CountedHost& one) { return !one.is_left_out && !one.is_leaving; };
+  // Without a near host, all hosts count as near.
+  const bool has_near =
+      std::ranges::any_of(last.report.hosts, [&](const auto& one) { return stays(one) && !one.roams; });
+  std::uint64_t room = 0;
+  std::vector<std::string> reasons;
+  for (const auto& one : last.report.hosts) {
+    if (!stays(one) || (has_near && one.roams)) continue;
+    const bool answers = one.state == CountedHost::State::kCounted;
+    room += answers ? one.free_bytes : 0;
+    reasons.push_back(one.name + (!answers              ? " does not answer"
+                                  : one.free_bytes == 0 ? " has a full disk"
+                                                        : " has room for " + bytes_words(one.free_bytes)));
+  }
+  if (room > std::min(last.shared.amount.bytes, stored_bytes)) return {};
+  return fail(Errc::kRefused, fmt::format("{} has the only copy in reach of {}:{}\nkinfs: no other host can take them: "
+                                          "{}. Correct that, or let another host join first",
+                                          printable(host), amount_words(last.shared.amount), last.shared.text(),
+                                          printable(fmt::format("{}", fmt::join(reasons, ", ")))));
+}
+
+std::string loss_words(const std::string& socket, const std::string& host, bool is_gone) {
+  const auto last =
+      count_last_copies(socket, is_gone ? CountRequest() : CountRequest{.without = {host}}, FileList::kAll);
+  if (!is_gone && !last && last.error().code == Errc::kNotFound) return loss_words(socket, host, true);
+  if (last ? last->has_older_host() : last.error().code == Errc::kUnsupported)
+    return "a host runs an older release, so kinfs cannot count whether files are lost";
+  if (!last) return "cannot count whether files are lost; run `kinfs copies` later: " + last.error().text;
+  std::vector<std::string> out;
+  if (const auto& lost = is_gone ? last->broken : last->shared; !lost.empty())
+    out.push_back(fmt::format("without {}, {}", printable(host), lost_words(lost, last->report)));
+  const auto mounted = mounted_volumes(socket);
+  FileList folders{FileList::kAll};
+  for (const auto& place : last->report.uncounted) {
+    if (place.host == host) folders.add(path_in_mount(place.path, mounted), 0);
+  }
+  if (!folders.empty())
+    out.push_back(fmt::format("only {} has its files in these local folders:{}", printable(host), folders.text()));
+  if (const auto failures = last->failures(); !failures.empty())
+    out.push_back("these places could not be counted; run `kinfs copies` later:" + failures);
+  return fmt::format("{}", fmt::join(out, "\nkinfs: "));
+}
+
+std::string lost_words(const FileList& files, const CountReport& report) {
+  std::vector<std::string> away;
+  for (const auto& host : report.hosts) {
+    if (host.state == CountedHost::State::kAway && !host.is_left_out) away.push_back(printable(host.name));
+  }
+  return fmt::format("{} {} lost{}:{}", amount_words(files.amount), files.amount.files == 1 ? "is" : "are",
+                     away.empty() ? "" : fmt::format(", unless {} comes back with a copy", fmt::join(away, " or ")),
+                     files.text());
+}
+
+std::string unsent_words(const Status& status) {
+  if (status.line && status.line->paused) return "it is paused; run `kinfs resume` and `kinfs sync` first";
+  if (status.only_here != 0 || (status.hints != 0 && others_up(status).empty()))
+    return "it has unsent changes; run `kinfs sync` first";
+  if (auto words = withheld_words(status); !words.empty()) return words;
+  return status.tasks.empty() ? "" : "the members are changing; `kinfs status` shows when that has ended";
 }
 
 std::string other_owners_words(const Status& status) {
@@ -36,18 +149,6 @@ std::string other_owners_words(const Status& status) {
     return "it is the only near host, and a roaming host may lack files; `kinfs not-here` lists them there";
   if (owners == own) return "this cluster keeps one copy of each file";
   return fmt::format("{}; correct that, and run `kinfs sync` first", fmt::join(doubts, ", "));
-}
-
-}  // namespace
-
-std::string last_copy_words(const Status& status) {
-  // A daemon on a new disk has nothing to lose until it has reached another host.
-  if (!status.cluster.knows_members && status.disk.block_bytes == 0) return {};
-  if (status.line && status.line->paused) return "it is paused; run `kinfs resume` and `kinfs sync` first";
-  if (status.only_here != 0) return "it has unsent changes; run `kinfs sync` first";
-  if (auto words = withheld_words(status); !words.empty()) return words;
-  if (!status.tasks.empty()) return "the members are changing; `kinfs status` shows when that has ended";
-  return other_owners_words(status);
 }
 
 }  // namespace kinfs::daemon

@@ -10,6 +10,8 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/setup/handing_over.h"
+#include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/stolen.h"
 
 namespace kinfs::daemon {
@@ -31,8 +33,52 @@ bool is_leaving(const Status::Cluster& cluster) {
   return cluster.knows_members && !cluster.is_member && !cluster.is_excused;
 }
 
+Result<void> check_can_leave(const LastCopies& last, const Status& status) {
+  if (!last.local.empty()) {
+    return fail(
+        Errc::kRefused,
+        fmt::format("this host has files in local folders, and no other host has a copy of them:{}\nkinfs: mount "
+                    "it, and remove them or move them elsewhere first; `kinfs local --list` shows the folders",
+                    last.local.text()));
+  }
+  const auto stays = [](const CountedHost& host) {
+    return !host.is_left_out && !host.is_leaving && host.state != CountedHost::State::kAway;
+  };
+  if (std::ranges::none_of(last.report.hosts, stays)) {
+    return fail(Errc::kRefused,
+                fmt::format("this would remove THIS host, {}, and it reaches no other host that stays and could take "
+                            "over its data. To remove another host that is lost, run 'kinfs leave --lost NAME'",
+                            status.node.name));
+  }
+  return check_room_for(last, status.node.name, status.disk.block_bytes);
+}
+
+/// The change of members brings all rows and blocks along, but cannot be taken back. So this checks that it can end,
+/// and hands the history over while the others still listen. Returns words for what stays behind.
+Result<std::vector<std::string>> prepare_departure(const std::string& socket, const Status& status,
+                                                   bool drops_history) {
+  std::vector<std::string> out;
+  // The daemon refuses in these cases, and says why.
+  if (!status.cluster.by_invitation || !status.cluster.knows_members || status.hosts.size() <= 1 ||
+      status.withheld != 0)
+    return out;
+  auto last = count_last_copies(socket, {.without = {status.node.name}, .intent = CountRequest::Intent::kGiveUp},
+                                FileList::kSome);
+  if (!last && last.error().code != Errc::kUnsupported) return pass(std::move(last));
+  if (auto good = last ? check_can_leave(*last, status) : Result<void>(); !good) return pass(std::move(good));
+  if (last && !last->broken.empty()) out.push_back("already before this, " + lost_words(last->broken, last->report));
+  if (const auto failures = last ? last->failures() : ""; !failures.empty())
+    out.push_back("these places could not be counted; run `kinfs copies` on another host:" + failures);
+  auto left = hand_history_over(
+      socket,
+      {.moves_blocks = true, .may_drop = drops_history, .way_out = "to leave all the same, add --drop-history"});
+  if (!left) return pass(std::move(left));
+  if (!left->empty()) out.push_back(std::move(*left));
+  return out;
+}
+
 /// A near host may have refused some changes while this host was leaving.
-int tell_departure(const std::string& socket) {
+int tell_departure(const std::string& socket, bool has_exceptions) {
   auto session = Session::open(socket);
   const auto status = session ? session->status() : pass(std::move(session));
   if (!status) return give_up(status.error());
@@ -44,9 +90,51 @@ int tell_departure(const std::string& socket) {
     return kExitAttention;
   }
   fmt::print(
-      "{}, and the other hosts have all of its data.\nYou can now stop kinfsd and delete {}. "
+      "{}, and the other hosts have all of its data{}.\nYou can now stop kinfsd and delete {}. "
       "To use this machine in a cluster again, see `kinfs help reset`.\n",
-      has_left, data);
+      has_left, has_exceptions ? ", except for what is named above" : "", data);
+  return kExitDone;
+}
+
+int leave_itself(const std::string& socket, Session& session, const Status& status, bool drops_history) {
+  if (status.cluster.is_excused) {
+    return give_up({Errc::kRefused,
+                    fmt::format("{} was taken for lost, and is no longer a member, so it cannot leave. It may have "
+                                "files that no other host has, so do not delete {}; see leave --lost in kinfs(1)",
+                                status.node.name, status.disk.path)});
+  }
+  std::vector<std::string> exceptions;
+  if (!is_leaving(status.cluster)) {
+    const GivingUp intent(socket);
+    const auto changed = prepare_departure(socket, status, drops_history).and_then([&](std::vector<std::string> words) {
+      exceptions = std::move(words);
+      return session.change_member({status.node.id, cluster::ChangeMemberRequest::Change::kLeave, false, 1, ""});
+    });
+    // The request of an interrupted command may have come first.
+    if (!changed && !is_leaving(session.status().value_or(status).cluster)) return give_up(changed.error());
+  }
+  for (const auto& words : exceptions) complain(words);
+  if (auto followed = follow_change(socket, true); !followed) return give_up(followed.error());
+  return tell_departure(socket, !exceptions.empty());
+}
+
+int remove_lost(const std::string& socket, Session& session, const Status& status, const LeaveOptions& options) {
+  auto name = options.lost;
+  for (const auto& host : status.ring.value_or(Status::Ring()).hosts) {
+    if (host.id == options.lost) name = host.name;
+  }
+  // Afterwards the hosts forget in which local folders it had files.
+  const auto loss = loss_words(socket, name);
+  const auto changed =
+      session.change_member({options.lost, cluster::ChangeMemberRequest::Change::kExcuse, options.force, 1, ""});
+  if (!changed) return give_up(changed.error());
+  if (!loss.empty()) complain(loss);
+  say_what_lost_allows(status, options.lost);
+  if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());
+  fmt::print(
+      "{} is no longer a member. The other hosts have replaced its copies from their own{}.\n"
+      "Unsent changes and history that only it had are not among them.\n",
+      printable(options.lost), loss.empty() ? "" : ", as far as they had any");
   return kExitDone;
 }
 
@@ -70,31 +158,8 @@ int leave(const LeaveOptions& options) {
   if (!session) return give_up(session.error());
   auto status = session->status();
   if (!status) return give_up(status.error());
-  using Change = cluster::ChangeMemberRequest::Change;
-  const auto host = self_leaves ? status->node.id : options.lost;
-  const cluster::ChangeMemberRequest request{host, self_leaves ? Change::kLeave : Change::kExcuse, options.force, 1,
-                                             ""};
-  const auto& cluster = status->cluster;
-  if (self_leaves && cluster.is_excused) {
-    return give_up({Errc::kRefused,
-                    fmt::format("{} was taken for lost, and is no longer a member, so it cannot leave. It may have "
-                                "files that no other host has, so do not delete {}; see leave --lost in kinfs(1)",
-                                status->node.name, status->disk.path)});
-  }
-  const auto leaves_already = [self_leaves](const Result<Status>& now) {
-    return self_leaves && now && is_leaving(now->cluster);
-  };
-  if (!leaves_already(status)) {
-    auto changed = session->change_member(request);
-    // The request of an interrupted command may have come first.
-    if (!changed && !leaves_already(session->status())) return give_up(changed.error());
-  }
-  if (!self_leaves) say_what_lost_allows(*status, options.lost);
-  if (auto followed = follow_change(socket, self_leaves); !followed) return give_up(followed.error());
-  if (self_leaves) return tell_departure(socket);
-  fmt::print("{} is no longer a member. The other hosts have replaced its copies from their own.\n",
-             printable(options.lost));
-  return kExitDone;
+  return self_leaves ? leave_itself(socket, *session, *status, options.drops_history)
+                     : remove_lost(socket, *session, *status, options);
 }
 
 }  // namespace kinfs::daemon

@@ -7,6 +7,7 @@
 #include "daemon/base/config.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/setup/last_copies.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -54,9 +55,27 @@ Result<std::optional<cluster::ChangeMemberRequest>> request_of(const NodesOption
   return out;
 }
 
+/// A host drops a copy only after the new owners have it. But a change whose last copies find no room would never end.
+Result<void> check_can_roam(const std::string& socket, Session& session, const std::string& id) {
+  auto status = session.status();
+  if (!status) return pass(std::move(status));
+  const auto hosts = status->ring.value_or(Status::Ring()).hosts;
+  const auto host = std::ranges::find(hosts, id, &Status::Ring::Share::id);
+  // The daemon refuses in these cases, and says why.
+  if (!status->cluster.by_invitation || host == hosts.end() ||
+      std::ranges::count(hosts, false, &Status::Ring::Share::roaming) == 1)
+    return {};
+  auto last = count_last_copies(socket, {.without = {host->name}}, FileList::kSome);
+  if (!last) return last.error().code == Errc::kUnsupported ? Result<void>() : pass(std::move(last));
+  return check_room_for(*last, host->name, id == status->node.id ? status->disk.block_bytes : UINT64_MAX);
+}
+
 int change(const NodesOptions& options, Session& session, const Json& ring, const std::string& socket) {
   const auto request = request_of(options, ring);
   if (!request) return give_up(request.error());
+  if (*request && (*request)->change == cluster::ChangeMemberRequest::Change::kRoam) {
+    if (auto good = check_can_roam(socket, session, (*request)->host); !good) return give_up(good.error());
+  }
   if (*request) {
     auto changed = session.change_member(**request);
     if (!changed) return give_up(changed.error());

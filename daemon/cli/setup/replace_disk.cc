@@ -16,6 +16,7 @@
 #include "daemon/cli/setup/host_config.h"
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/launcher.h"
+#include "daemon/cli/setup/old_disk.h"
 #include "daemon/join/key_file.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/rocks_offline.h"
@@ -29,27 +30,9 @@ bool is_unused_store(const std::string& path) {
   const auto names = data_entries(path);
   if (!names || std::set(names->begin(), names->end()) != usual) return false;
   const auto store = OfflineStore::open(path);
-  if (!store || (*store)->has_lost_writes()) return false;
+  if (!store || (*store)->files().has_lost_writes()) return false;
   const auto meta = (*store)->meta();
   return !meta && meta.error().code == Errc::kNotFound;
-}
-
-/// Fails while a running daemon may have files that a refill would leave behind. With `force` it only warns.
-Result<void> check_no_last_copy(const Config& config, bool force) {
-  // With a short time limit, a daemon at rest would answer before it has noticed a dead peer.
-  auto session = Session::open(config.socket);
-  const auto status = session ? session->status() : Result<Status>(pass(std::move(session)));
-  if (!status && !daemon_listens(config)) return {};
-  const auto why = status ? last_copy_words(*status) : "kinfsd runs, but does not answer";
-  if (why.empty()) return {};
-  if (force) {
-    complain(fmt::format("warning: {} may have the only copy of some files; keep it", config.data_dir));
-    return {};
-  }
-  return fail(Errc::kRefused,
-              fmt::format("this host may have the only copy of some files: {}\nkinfs: to keep all files, leave the "
-                          "code out, which copies the old disk. If that fails, add --force, and keep the old disk",
-                          printable(why)));
 }
 
 /// Gives the new daemon the rate limits that lie on the old disk, if that can be read (daemon/serve/line.h).
@@ -82,7 +65,9 @@ class DiskChange {
   /// Lies in a copy until the configuration names the copy, and holds the path of the original.
   std::string copy_mark() const { return to_ + "/COPYING"; }
   bool has_unfinished_copy() const { return moves() && read_small(copy_mark()) == old_.data_dir; }
+  bool has_old_data() const { return path_exists(old_.data_dir + "/FORMAT") && !is_unused_store(old_.data_dir); }
   Result<void> plan();
+  Result<void> release(cluster::Invitation& invitation, const Member& self, bool force);
   Result<void> clear() const;
   Result<void> copy() const;
   Result<void> commit() const;
@@ -91,6 +76,7 @@ class DiskChange {
   const Config& old_;
   const std::string to_;
   std::string text_;  // of the new configuration
+  bool is_counted_ = false;  // the old disk
 };
 
 /// Changes nothing.
@@ -140,6 +126,19 @@ Result<void> DiskChange::commit() const {
   return write_whole_file(absolute_path(launcher_.file()), text_, 0644);
 }
 
+/// Stops the daemon, if the other hosts can fill a new disk.
+Result<void> DiskChange::release(cluster::Invitation& invitation, const Member& self, bool force) {
+  const GivingUp intent(old_.socket);
+  auto is_counted = daemon_listens(old_) ? release_old_disk(old_, force) : Result<bool>(false);
+  if (!is_counted) return pass(std::move(is_counted));
+  is_counted_ = *is_counted;
+  auto others = ask_to_admit(invitation, {.member = self, .only_asks = true}, old_.listen);
+  if (!others) return pass(std::move(others));
+  text_ = with_members(text_, *others);
+  if (auto config = parse_config(text_, launcher_.file(), old_.name); !config) return pass(std::move(config));
+  return launcher_.stop(old_);
+}
+
 Result<void> DiskChange::refill(cluster::Invitation invitation, bool force) {
   if (invitation.cluster_id != old_.cluster_id) {
     return fail(Errc::kRefused,
@@ -156,15 +155,15 @@ Result<void> DiskChange::refill(cluster::Invitation invitation, bool force) {
   if (keys->public_key == invitation.public_key)
     return fail(Errc::kRefused, "this code is from this host; run `kinfs invite` on another one");
   if (auto good = plan(); !good) return good;
-  if (auto safe = check_no_last_copy(old_, force); !safe) return safe;
-  auto others =
-      ask_to_admit(invitation, {.member = member_of(*keys, old_.name, old_.address), .only_asks = true}, old_.listen);
-  if (!others) return pass(std::move(others));
-  text_ = with_members(text_, *others);
-  if (auto config = parse_config(text_, launcher_.file(), old_.name); !config) return pass(std::move(config));
-  if (auto done = launcher_.stop(old_); !done) return done;
+  // A start writes to the disk, which --force spares a failing one.
+  const bool starts = !force && !daemon_listens(old_) && has_old_data();
+  if (starts) start_on_old_disk(launcher_, old_);
+  if (auto done = release(invitation, member_of(*keys, old_.name, old_.address), force); !done) {
+    if (const auto stopped = starts ? launcher_.stop(old_) : Result<void>(); !stopped) complain(stopped.error().text);
+    return done;
+  }
   if (auto done = clear(); !done) return done;
-  if (old_.quorum.n == 1)
+  if (old_.quorum.n == 1 && !is_counted_)
     complain("this cluster keeps one copy of each file, so the other hosts may lack files of the old disk");
   return commit();
 }
@@ -193,7 +192,7 @@ Result<void> DiskChange::move() {
     return fail(Errc::kRefused,
                 fmt::format("kinfsd already runs on {}. To move to another place, name it with --data-dir", to_));
   }
-  if (!moves() || !path_exists(old_.data_dir + "/FORMAT") || is_unused_store(old_.data_dir)) {
+  if (!moves() || !has_old_data()) {
     return fail(
         Errc::kRefused,
         fmt::format("if {} can still be read, name its new place with --data-dir. If it is lost, {}", old_.data_dir,
@@ -222,11 +221,11 @@ Result<void> DiskChange::start() const {
   if (auto known = Launcher::wait_for_members(old_); !known) return pass(std::move(known));
   if (!is_copy) keep_limits(old_);
   ::unlink(launcher_.unfinished_mark().c_str());
+  if (!is_copy && !is_counted_) name_lost_with_disk(old_);
   fmt::print("{} runs again, with its data in {}; `kinfs sync` waits until it has everything\n", old_.name, to_);
   if (moves() && path_exists(old_.data_dir + "/FORMAT")) {
     fmt::print("{} is no longer used; {}\n", old_.data_dir,
-               is_copy ? "delete it when `kinfs status` says that all is well"
-                       : "`kinfs export` gets local folders and unsent changes out of it");
+               is_copy ? "delete it when `kinfs status` says that all is well" : "`kinfs export` gets its files out");
   }
   if (const auto kept = old_.data_dir + "/lost+found";
       moves() && !data_entries(kept).value_or(std::vector<std::string>()).empty()) {

@@ -7,9 +7,11 @@
 
 #include "daemon/base/disk_note.h"
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/terminal.h"
 #include "daemon/cli/common/user_mounts.h"
+#include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/launcher.h"
 #include "fs/mount/mount_note.h"
 #include "storage/disk/data_directory.h"
@@ -38,6 +40,25 @@ Result<void> check_dispensable(const Launcher& launcher, const Config& config) {
               fmt::format("{} is still a member of a cluster with other hosts. Run `kinfs leave` first, which hands "
                           "its data over to them. If they are gone, or have shut this host out, add --force",
                           config.name));
+}
+
+/// Names the last copies that a reset sets aside. Returns whether there may be any.
+bool tell_last_copies(const Config& config) {
+  const auto status = Session::open(config.socket).and_then([](Session&& open) { return open.status(); });
+  if (status && status->cluster.has_left && !status->cluster.is_excused && status->withheld == 0) return false;
+  const auto last = status.and_then([&](const Status& own) {
+    return count_last_copies(config.socket, {.without = {own.node.name}, .intent = CountRequest::Intent::kGiveUp},
+                             FileList::kSome);
+  });
+  const bool has_some = last && !(last->shared.empty() && last->local.empty());
+  if (has_some) {
+    complain(fmt::format("this sets aside the only copy that kinfs can find of {}:{}{}",
+                         amount_words(last->shared.amount + last->local.amount), last->shared.text(),
+                         last->local.text()));
+  }
+  if (last && last->failures().empty()) return has_some;
+  complain("not all copies can be counted, so this may set aside the only copy of some files");
+  return true;
 }
 
 Result<void> confirm_reset(const Config& config) {
@@ -100,7 +121,7 @@ Result<std::string> set_data_aside(const Launcher& launcher, const std::string& 
   return inside;
 }
 
-Result<void> take_setup_off(const Launcher& launcher, const Config& config) {
+Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool has_last_copies) {
   if (auto done = unmount_all(config); !done) return done;
   if (auto done = launcher.stop(config); !done) return done;
   forget_user_mounts(config.socket);
@@ -117,9 +138,9 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config) {
     if (auto moved = rename_synced(file, file + suffix); !moved) return moved;
     fmt::print("kept {}\n", printable(file + suffix));
   }
-  fmt::print(
-      "{} is reset, and ready for `kinfs init` or `kinfs join`. Delete what was kept when you no longer need it.\n",
-      config.name);
+  fmt::print("{} is reset, and ready for `kinfs init` or `kinfs join`. {}\n", config.name,
+             has_last_copies && !kept->empty() ? "Export the last copies before you delete what was kept."
+                                               : "Delete what was kept when you no longer need it.");
   if (!kept->empty()) fmt::print("To get the old files: kinfs export {} FOLDER\n", pasteable(*kept));
   if (!launcher.is_of_user() && read_small("/etc/fstab").find("kinfs") != std::string::npos) {
     fmt::print("Remove the line with {} from /etc/fstab, unless you will mount at the same place again.\n",
@@ -136,12 +157,14 @@ int reset_host(const ResetOptions& options, const std::string& socket) {
   const auto& [launcher, config] = *host;
   const auto dispensable = check_dispensable(launcher, config);
   if (!dispensable && !options.force) return give_up(dispensable.error());
+  const GivingUp intent(config.socket);
+  const bool has_last_copies = tell_last_copies(config);
   if (auto agreed = options.yes ? Result<void>() : confirm_reset(config); !agreed) return give_up(agreed.error());
-  if (auto done = take_setup_off(launcher, config); !done) return give_up(done.error());
+  if (auto done = take_setup_off(launcher, config, has_last_copies); !done) return give_up(done.error());
   if (!dispensable)
     fmt::print(
-        "The kept data may have changes that no other host has: export it before you delete it.\nIf other hosts still "
-        "list this one, run on one of them: kinfs leave --lost {}\n",
+        "The kept data may have changes that no other host has: export it before you delete it. Its history was not "
+        "handed over.\nIf other hosts still list this one, run on one of them: kinfs leave --lost {}\n",
         config.name);
   return kExitDone;
 }

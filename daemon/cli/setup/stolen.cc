@@ -8,6 +8,7 @@
 
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/thefts.h"
+#include "daemon/cli/setup/last_copies.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -80,7 +81,9 @@ int shut_out(const std::string& socket, const std::string& host) {
   });
   if (!status) return give_up(status.error());
   if (!stolen) return give_up({Errc::kInternal, "kinfsd does not list that host as stolen; run this again"});
-  return report_theft(*status, *stolen);
+  const int code = report_theft(*status, *stolen);
+  if (const auto loss = loss_words(socket, stolen->name, /*is_gone=*/true); !loss.empty()) complain(loss);
+  return code;
 }
 
 }  // namespace kinfs::daemon

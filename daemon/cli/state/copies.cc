@@ -143,23 +143,19 @@ int copies(const WalkOptions& walk, const CopiesOptions& options) {
     request.path = kinfs::fs::path_prefix_of(start->volume) +
                    (start->path == start->top ? "/" : start->path.substr(start->top.size()));
   }
-  const auto in_mount = [&mounted](const std::string& path) {
-    const auto [volume, below] = kinfs::fs::split_volume(path);
-    return mounted.contains(volume) ? mounted[volume] + below : path;
-  };
   // The names may be millions, so each is printed as it comes.
   bool has_names = false, is_one_file = false;
   auto report = count_copies(start->socket, request, [&](CountedFile file) {
     is_one_file = file.path == request.path;
     if (!options.without.empty() && !options.all && !is_one_file && !file.is_at_stake && file.copies != 0) return;
-    file.path = in_mount(file.path);
+    file.path = path_in_mount(file.path, mounted);
     const bool is_first = !std::exchange(has_names, true);
     if (!walk.json) return fmt::print("{}: {}\n", printable(file.path), copies_words(file));
     fmt::print("{}{}", is_first ? "{\"files\":[" : ",",
                counted_json(file).dump(-1, ' ', false, Json::error_handler_t::replace));
   });
   if (!report) return give_up(report.error());
-  for (auto& place : report->uncounted) place.path = in_mount(place.path);
+  for (auto& place : report->uncounted) place.path = path_in_mount(place.path, mounted);
   const auto wanting = report->sum(options.without.empty() ? &CopyTally::at_risk : &CopyTally::at_stake);
   const bool is_in_order = (wanting + report->sum(&CopyTally::none)).files == 0 && !is_partial_count(*report, options);
   if (walk.json) {

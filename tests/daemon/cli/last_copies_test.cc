@@ -1,4 +1,4 @@
-// Tests when a status shows that the other hosts can fill a new disk.
+// Tests when the other hosts can fill a new disk, or take the last copies of a host.
 #include "daemon/cli/setup/last_copies.h"
 
 #include <gtest/gtest.h>
@@ -9,7 +9,10 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string risk_in(const Json& told) { return last_copy_words(status_from(told).value()); }
+std::string risk_in(const Json& told) {
+  const auto status = status_from(told).value();
+  return unsent_words(status) + other_owners_words(status);
+}
 
 /// The status of host0 in a cluster of near hosts that are all well.
 Json sound_status(int hosts, int copies) {
@@ -54,12 +57,26 @@ TEST(LastCopies, DataThatHasNotReachedItsOwnersCounts) {
   }
 }
 
-TEST(LastCopies, ARefillThatHasNotBegunMayBeginAnew) {
-  auto status = sound_status(1, 1);
-  status["cluster"]["knows_members"] = false;
-  EXPECT_EQ(risk_in(status), "");
-  status["disk"]["block_bytes"] = 1;
-  EXPECT_NE(risk_in(status), "");
+TEST(LastCopies, TheyNeedRoomOnTheHostsThatWillOwnThem) {
+  LastCopies last;
+  last.report.hosts = {{.name = "old", .is_left_out = true, .free_bytes = 9000},
+                       {.name = "laptop", .roams = true, .free_bytes = 9000},
+                       {.name = "small"}};
+  auto& small = last.report.hosts.back();
+  const auto is_refused = [&](const char* why, std::uint64_t stored_bytes = UINT64_MAX) {
+    const auto good = check_room_for(last, "old", stored_bytes);
+    return !good && good.error().text.find(why) != std::string::npos;
+  };
+  EXPECT_FALSE(is_refused(""));
+  last.shared.add("/film", 1000);
+  EXPECT_TRUE(is_refused("small has a full disk", 0));
+  small.free_bytes = 500;
+  EXPECT_TRUE(is_refused("/film"));
+  EXPECT_FALSE(is_refused("", 100)) << "the file has holes";
+  small.state = CountedHost::State::kAway;
+  EXPECT_TRUE(is_refused("small does not answer", 100));
+  small.is_leaving = true;
+  EXPECT_FALSE(is_refused("")) << "the laptop becomes a near host";
 }
 
 }  // namespace

@@ -1,0 +1,67 @@
+#include "daemon/cli/setup/handing_over.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "daemon/base/history_handover.h"
+#include "daemon/cli/common/copy_counts.h"
+#include "daemon/cli/common/progress_line.h"
+#include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/setup/last_copies.h"
+#include "fs/past/times.h"
+
+namespace kinfs::daemon {
+namespace {
+
+/// Returns the last report.
+Result<HandoverReport> run_handover(const std::string& socket, HandoverRequest request, FileList* left) {
+  constexpr std::uint32_t kStepTimeoutMs = 180'000;  // a step may wait for silent hosts several times
+  constexpr std::int64_t kQuietMs = 1000;
+  auto session = Session::open(socket, kStepTimeoutMs);
+  if (!session) return pass(std::move(session));
+  const auto mounted = mounted_volumes(socket);
+  ProgressLine progress(kQuietMs);
+  for (double offered = 0;;) {
+    auto report = session->ask<HandoverCall>(request);
+    if (!report) return report;
+    for (const auto& one : report->left_behind) {
+      left->add(fmt::format("{}, until {}", path_in_mount(one.path, mounted), kinfs::fs::local_time(one.went_ns)),
+                one.size);
+    }
+    request = report->rest;
+    if (request.next == 0) return report;
+    offered += static_cast<double>(report->offered);
+    const auto total = std::max(offered, static_cast<double>(report->total));
+    progress.show(
+        {"handing the history over", {.left = total - offered, .total = total, .moved = offered, .unit = "versions"}});
+  }
+}
+
+}  // namespace
+
+Result<std::string> hand_history_over(const std::string& socket, const HandoverOptions& options) {
+  FileList left{options.may_drop ? FileList::kAll : FileList::kSome};
+  auto report = run_handover(socket, {.moves_blocks = options.moves_blocks}, &left);
+  if (!report) {
+    const auto& error = report.error();
+    if (options.may_drop || error.code == Errc::kUnsupported) {
+      return "the history of this host is not handed over, so removed files and old versions that only it has stay "
+             "behind: " +
+             error.text;
+    }
+    if (error.code == Errc::kRefused) return pass(std::move(report));
+    return fail(Errc::kRefused,
+                fmt::format("cannot hand the history over: {}\nkinfs: {}", error.text, options.way_out));
+  }
+  if (left.empty()) return "";
+  auto words = fmt::format("no other host takes {} of this host's history:{}", amount_words(left.amount, "version"),
+                           left.text());
+  if (options.may_drop) return words;
+  const auto remedy = report->heirs.empty()
+                          ? "no host that stays has answered; try again later"
+                          : fmt::format("check the free space on {}, and the limits that `kinfs history` shows there",
+                                        fmt::join(report->heirs, " or "));
+  return fail(Errc::kRefused, fmt::format("{}\nkinfs: {}\nkinfs: {}", words, printable(remedy), options.way_out));
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,19 @@
+// Has a daemon hand its history over (daemon/base/history_handover.h), and shows the progress.
+#pragma once
+
+#include <string>
+
+#include "storage/base/result.h"
+
+namespace kinfs::daemon {
+
+struct HandoverOptions {
+  bool moves_blocks = false;  // see HandoverRequest
+  bool may_drop = false;      // the user has agreed to lose versions
+  std::string way_out;        // ends a refusal
+};
+/// Returns words for what stays behind; none if nothing does. Without `may_drop`, it fails with kRefused instead,
+/// unless an older release is the cause.
+Result<std::string> hand_history_over(const std::string& socket, const HandoverOptions& options);
+
+}  // namespace kinfs::daemon
