@@ -14,6 +14,9 @@ target_sources(daemon_test PRIVATE ../fs/fake_client.cc host/past/conflicts_test
 add_executable(forks_test host/past/forks_test.cc)
 target_link_libraries(forks_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(forks_test PROPERTIES TIMEOUT 60)
+add_executable(handover_test host/past/handover_test.cc)
+target_link_libraries(handover_test PRIVATE kinfs_simulation GTest::gtest_main)
+gtest_discover_tests(handover_test PROPERTIES TIMEOUT 60)
 target_sources(daemon_test PRIVATE host/past/snapshots_test.cc)
 
 # Runs the built programs as a user does, without mounts. All of them are built into one folder.
