@@ -12,9 +12,17 @@ template <class Question, class Answer>
 struct PackedCall {
   using Request = Question;
   using Response = Answer;
-  static std::vector<std::string> encode_request(const Request& request) { return {fs::pack(request)}; }
+  /// The wire limits the size of one argument, so a large request takes several.
+  static std::vector<std::string> encode_request(const Request& request) {
+    const auto bytes = fs::pack(request);
+    std::vector<std::string> out;
+    for (std::size_t at = 0; at < bytes.size(); at += kMaxKeyBytes) out.push_back(bytes.substr(at, kMaxKeyBytes));
+    return out;
+  }
   static Result<Request> decode_request(const std::vector<std::string>& arguments) {
-    return decode<Request>(arguments.empty() ? ByteView() : ByteView(arguments.front()));
+    Bytes joined;
+    for (const auto& part : arguments) joined += part;
+    return decode<Request>(joined);
   }
   static Bytes encode_response(const Response& response) { return fs::pack(response); }
   static Result<Response> decode_response(ByteView bytes) { return decode<Response>(bytes); }

@@ -85,6 +85,20 @@ class Copies(Counting):
         self.assertNotIn("/old", self.says(1, 1, ["copies"], "/new: 1 copy: host1\n", "host2 is away"))
         self.says(1, 1, ["copies", "--without", "host1"], "/old: 2 copies: host1, host2 (away)")
 
+    def test_a_host_is_asked_about_hundreds_of_blocks_at_once(self):
+        lab = self.start(2)
+        data = os.urandom(400)
+        for name in "abc":
+            with open(lab.at(1, name), "wb") as file:
+                for block in range(256):
+                    os.pwrite(file.fileno(), data[block:block + 100], block << 18)
+        self.says(1, 0, ["sync"])
+        for segment in glob.glob(lab.state("host2", "data", "blocks", "*.blocks")):
+            write(segment, bytes(os.path.getsize(segment)), "r+")
+        count = self.count(2)
+        self.assertEqual([host["state"] for host in count["hosts"]], ["counted", "counted"])
+        self.assertEqual([file["hosts"] for file in count["files"]], [["host1"]] * 3)
+
 
 class Losses(Counting):
     def test_a_loss_is_named_on_each_host_until_the_file_is_removed(self):

@@ -8,7 +8,7 @@ namespace {
 
 using Extent = Holding::Extent;
 
-constexpr std::size_t kEffortOfNode = 8;
+constexpr std::size_t kEffortOfNode = 8, kKeyBytesPerEffort = 256;
 constexpr std::uint32_t kHoldingsTimeoutMs = 10'000;
 
 bool has_top(Extent extent) { return extent == Extent::kWhole || extent == Extent::kTop; }
@@ -137,7 +137,8 @@ void Census::descend(Question& question) {
 Task<Unit> Census::step(std::size_t effort) {
   round_.clear();
   for (std::size_t spent = 0; spent < effort && !left_.empty(); left_.pop_back()) {
-    spent += left_.back().wanted.part.level == 0 ? 1 : kEffortOfNode;
+    const auto& wanted = left_.back().wanted;
+    spent += wanted.part.level == 0 ? 1 + wanted.row.size() / kKeyBytesPerEffort : kEffortOfNode;
     look_here(round_.emplace_back(std::move(left_.back())));
   }
   std::vector<Task<Unit>> calls;

@@ -17,19 +17,6 @@ bool has_file_content(fs::PastVersion record) { return record.fate == fs::Fate::
 
 }  // namespace
 
-Arguments AdoptCall::encode_request(const Request& request) {
-  const auto bytes = fs::pack(request);
-  Arguments out;
-  for (std::size_t at = 0; at < bytes.size(); at += kMaxKeyBytes) out.push_back(bytes.substr(at, kMaxKeyBytes));
-  return out;
-}
-
-Result<AdoptRequest> AdoptCall::decode_request(const Arguments& arguments) {
-  Arguments joined(1);
-  for (const auto& part : arguments) joined.front() += part;
-  return PackedCall::decode_request(joined);
-}
-
 std::vector<Command> HistoryHandover::commands() {
   auto handing = command_for<HandoverCall>(
       [this](const Call&, const auto& request, const auto& respond) { spawn(hand_over(request), respond); });

@@ -30,8 +30,6 @@ struct AdoptResponse {
 /// The request is cut into several arguments, since a record may be larger than one.
 struct AdoptCall : PackedCall<AdoptRequest, AdoptResponse> {
   static constexpr const char* kName = "adopt-history";
-  static Arguments encode_request(const Request& request);
-  static Result<Request> decode_request(const Arguments& arguments);
 };
 
 class HistoryHandover : public Service {
