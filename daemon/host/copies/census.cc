@@ -21,7 +21,7 @@ bool is_owner(const cluster::Node& node, NodeId host, Shard shard) {
 
 void Census::add(const RowKey& row, const Version& version, Rows rows) {
   const auto index = subjects_.size();
-  auto& subject = subjects_.emplace_back(Subject{row, version.hlc});
+  auto& subject = subjects_.emplace_back(Subject{row, version.hlc, version.dot.node});
   subject.copies.shares.resize(witnesses_.size());
   if (rows != Rows::kIgnored) {
     left_.push_back({index, shard_of(row.volume, row.partition_key), {row_key_bytes(row), version.dot}});
@@ -82,7 +82,13 @@ Task<Unit> Census::ask(std::size_t witness) {
 bool Census::has_by_word(const Witness& witness, const Question& question) const {
   const auto& subject = subjects_[question.subject];
   const auto& word = witness.word;
-  if (subject.clock > witness.heard) return false;
+  // A roaming host may hand a version over long after its time, through a third host that then has the hint.
+  const auto& node = own_.node;
+  const auto is_near = [](const Witness& one) { return !one.host.roams; };
+  const bool has_one_gate =
+      std::ranges::count_if(witnesses_, is_near) == 1 && (is_near(witness) || is_near(witnesses_.front()));
+  const bool may_be_late = node.roams(subject.writer) && subject.writer != witness.node && !has_one_gate;
+  if (subject.clock > (may_be_late ? witness.horizon : witness.heard)) return false;
   const bool is_row = !question.wanted.row.empty();
   if (is_row ? !word.has_rows : !word.has_blocks || std::ranges::binary_search(word.missing, *subject.root))
     return false;

@@ -60,6 +60,7 @@ class Census {
   struct Subject {
     RowKey row;
     Hlc clock;
+    NodeId writer{};
     std::optional<FilePart> root;
     Copies copies;
   };

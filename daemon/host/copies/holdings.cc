@@ -6,6 +6,7 @@
 namespace kinfs::daemon {
 namespace {
 
+constexpr std::size_t kMostWholeSpans = 16'384;
 constexpr std::size_t kIndexEntriesAtOnce = 32;  // the history may have many more between those of one version
 
 Bytes prefix_of_span(const BlockKey& key) {
@@ -46,6 +47,18 @@ bool Holdings::has_all(BlockKey span, const std::set<Digest256>& hashes) const {
   return true;
 }
 
+bool Holdings::has_span(const FilePart& part, const Bytes& node) const {
+  const auto key = part.key();
+  const auto now = part.index == 0 ? kNoSum : sum(partition_of(key.volume, block_partition_key(key)));
+  if (const auto known = whole_spans_.find(part); known != whole_spans_.end() && known->second == now) return true;
+  std::set<Digest256> below;
+  for (const auto& child : cluster::children({part.level, part.index, part.hash}, node)) below.insert(child.hash);
+  if (!has_all(key, below)) return false;
+  if (whole_spans_.size() == kMostWholeSpans) whole_spans_.clear();
+  if (now != kNoSum) whole_spans_[part] = now;
+  return true;
+}
+
 bool Holdings::has_any(const BlockKey& span) const {
   const auto prefix = prefix_of_span(span);
   const auto page = store_.items(ItemKind::kBlock, partition_of(span.volume, block_partition_key(span)), prefix, 1);
@@ -65,9 +78,7 @@ Holding Holdings::of(const Wanted& wanted) const {
   const auto node = store_.get_block(key);
   if (!node || (*node)->size() > BlockTree::kFanOut * sizeof(Digest256))
     return {part.level > 1 || has_any(key) ? kBelow : kNothing};
-  std::set<Digest256> below;
-  for (const auto& child : cluster::children({part.level, part.index, part.hash}, **node)) below.insert(child.hash);
-  return {part.level == 1 && has_all(key, below) ? kWhole : kTop, wanted.wants_node ? **node : Bytes()};
+  return {part.level == 1 && has_span(part, **node) ? kWhole : kTop, wanted.wants_node ? **node : Bytes()};
 }
 
 std::optional<std::vector<FilePart>> Holdings::rest_of(const FilePart& part) const {

@@ -72,11 +72,14 @@ class Holdings {
 
  private:
   bool has_all(BlockKey span, const std::set<Digest256>& hashes) const;
+  bool has_span(const FilePart& part, const Bytes& node) const;
   bool has_any(const BlockKey& span) const;
 
   const cluster::Node& node_;
   const DamageLog& store_;
   const cluster::PlantedBug bug_;
+  /// Later spans that were whole, with the sum of their partition then. Most spans of a large file outlast a save.
+  mutable std::map<FilePart, std::uint64_t> whole_spans_;
 };
 
 }  // namespace kinfs::daemon

@@ -11,27 +11,31 @@ constexpr const char* kFetchCopies = "run `kinfs sync` and `kinfs scrub` on that
 
 std::string number_of_files(std::uint64_t count) { return fmt::format("{} file{}", count, count == 1 ? "" : "s"); }
 
+Problem still_counting(const std::string& host) {
+  return {Problem::Kind::kCannotTell, host, host + " has not counted its copies yet",
+          "wait; if this stays, run `kinfs scrub` on that host"};
+}
+
 void add_missing_files(const CopyWatch& watch, FilePaths& paths, Status& status) {
   auto& copies = *status.copies;
   copies.at_least |= watch.has_more_findings();
   copies.counting |= watch.is_in_doubt();
   for (const auto& [key, found] : watch.findings()) {
     if (!found.is_missing()) continue;
-    copies.counting |= watch.is_outdated(key);
+    copies.counting |= found.is_outdated;
     const bool is_lost = found.verdict == CopyWatch::Verdict::kLost;
     ++(is_lost ? copies.lost : copies.unreachable);
     auto& names = is_lost ? *status.lost_files : copies.unreachable_files;
     if (names.size() == CopyWord::kMostNamed) continue;
     names.push_back(paths.of(found.file).value_or("/.../" + found.file.place.second));
-    if (is_lost) status.scrub.lost_parts.push_back({to_hex(found.file.version.tree->file_id), found.span});
+    status.scrub.lost_parts.push_back({to_hex(found.file.version.tree->file_id), found.span});
   }
 }
 
 void add_copy_problems(bool has_counted, Status& status) {
   using enum Problem::Kind;
   const auto& copies = *status.copies;
-  if (!has_counted)
-    status.add_own(kCannotTell, "has not counted its copies yet", "wait a moment; if this stays, run `kinfs scrub`");
+  if (!has_counted) status.problems.push_back(still_counting(status.node.name));
   if (copies.lacked_here != 0)
     status.add_own(kLacksCopies, "lacks its copy of " + number_of_files(copies.lacked_here), kFetchCopies);
   if (copies.lost != 0) {
@@ -55,6 +59,10 @@ void CopyService::report_others(Status& status) const {
     const auto& word = other.word;
     if (other.host.state == CountedHost::State::kOlder) copies.not_counted.push_back(name);
     if (!other.answers()) continue;
+    if (word.is_counting && !other.host.roams) {
+      copies.counting = true;
+      status.problems.push_back(still_counting(name));
+    }
     copies.at_least |= missing != 0 && word.missing_files > missing;
     // A host with all rows counts the missing files itself.
     const auto lacked = word.lacked_files + (missing == 0 && !parts_.node.keeps_all_files() ? word.missing_files : 0);
@@ -87,8 +95,11 @@ void CopyService::report(Status& status) const {
   std::ranges::sort(*status.lost_files);
   std::ranges::sort(copies.unreachable_files);
   add_copy_problems(has_counted, status);
-  // A damaged block that only the history needs is no reason for attention: nothing would ever end it.
-  if (watch_.findings().empty() && !watch_.is_in_doubt() && parts_.node.rows_waiting() == 0)
+  // The history may keep the damaged block of a removed file for weeks. That needs no attention.
+  const auto is_damaged = [this](const auto& entry) {
+    return parts_.damage.has_damage_of(entry.second.file.version.tree->file_id);
+  };
+  if (std::ranges::none_of(watch_.findings(), is_damaged) && !watch_.is_in_doubt() && parts_.node.rows_waiting() == 0)
     std::erase_if(status.problems, [](const Problem& one) { return one.kind == Problem::Kind::kDamagedData; });
 }
 

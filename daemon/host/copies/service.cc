@@ -8,6 +8,7 @@ namespace {
 
 constexpr std::int64_t kCopiesLookMs = 900;  // less than the time between two ticks at rest
 constexpr std::int64_t kOnItsWayMs = 5000;   // a row may overtake its blocks
+constexpr std::int64_t kLongestWayMs = 600'000;  // a busy host always receives something
 constexpr std::int64_t kCountPatienceMs = 600'000;
 constexpr std::size_t kMostCounts = 16;
 
@@ -99,24 +100,30 @@ void CopyService::refresh() {
 }
 
 std::uint64_t CopyService::lacked_files() const {
-  const auto before_ms = parts_.env.mono_ms() - kOnItsWayMs;
+  const auto now_ms = parts_.env.mono_ms();
   return std::ranges::count_if(watch_.findings(), [&](const auto& entry) {
-    const auto& [key, found] = entry;
-    return found.verdict == CopyWatch::Verdict::kLacked && std::max(found.since_ms, receiving_ms_) < before_ms &&
-           !watch_.is_outdated(key);
+    const auto& found = entry.second;
+    const bool may_arrive = found.is_outdated || now_ms < std::max(found.since_ms, receiving_ms_) + kOnItsWayMs;
+    return found.verdict == CopyWatch::Verdict::kLacked && (!may_arrive || now_ms >= found.since_ms + kLongestWayMs);
   });
 }
 
 CopyWord CopyService::word() const {
   const auto& node = parts_.node;
   CopyWord out{.lacked_files = lacked_files(), .damaged = parts_.damage.files(CopyWord::kMostNamed)};
-  std::set<FilePart> missing;
+  std::map<FilePart, bool> missing;
   for (const auto& [key, found] : watch_.findings()) {
-    if (!found.is_missing() || found.is_told || parts_.bug == cluster::PlantedBug::kKeepLossQuiet) continue;
+    const bool is_lost = found.verdict == CopyWatch::Verdict::kLost;
+    if (!found.is_missing() || (found.is_told && !is_lost) || parts_.bug == cluster::PlantedBug::kKeepLossQuiet)
+      continue;
     ++out.missing_files;
-    if (missing.size() < CopyWord::kMostNamed) missing.insert(FilePart::of(*found.file.version.tree));
+    if (missing.size() < CopyWord::kMostNamed) missing[FilePart::of(*found.file.version.tree)] = is_lost;
   }
-  out.missing.assign(missing.begin(), missing.end());
+  for (const auto& [root, is_lost] : missing) {
+    out.missing.push_back(root);
+    if (is_lost) out.lost.push_back(root);
+  }
+  out.is_counting = !watch_.has_counted();
   out.has_rows = node.incomplete() == 0 && !node.layouts().changing();
   out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !node.room().is_short &&
                    out.lacked_files == 0 && missing.size() < CopyWord::kMostNamed &&

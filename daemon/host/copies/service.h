@@ -1,6 +1,6 @@
 // Counts copies: all the time for the status (watch.h), and on request for commands (count.h).
 //
-// Below FormatLevel::kCopies it stores nothing, so each start looks at all files.
+// Below FormatLevel::kCopies it stores neither damage nor words.
 //
 // Threading: the thread of the host.
 #pragma once
@@ -41,7 +41,7 @@ class CopyService : public Service {
   void give_up();
   bool is_leaving() const;
   /// For the checkpoint.
-  WatchState state() const { return may_store() ? watch_.state() : WatchState(); }
+  WatchState state() const { return watch_.state(); }
 
   std::vector<Command> commands() override;
   void report(Status& status) const override;

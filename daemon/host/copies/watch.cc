@@ -5,9 +5,10 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kWatchRefsPerPage = 128, kWatchEffort = 256;
+constexpr std::size_t kWatchRefsPerPage = 128, kWatchEffort = 512;
 constexpr std::int64_t kGatherChangesMs = 1000;
 constexpr std::int64_t kRestPerStepMs = 100;  // so a large file that changes all the time costs little
+constexpr std::int64_t kLongestRestMs = 5000;
 constexpr std::int64_t kFirstRecountMs = 5000, kLastRecountMs = 3'600'000;
 
 Bytes prefix_of_file(const Bytes& file_id) { return tree_ref_prefix(kVolumeHome, file_id); }
@@ -40,15 +41,10 @@ void CopyWatch::add_findings_to(cluster::ChangedFiles& files) const {
   for (const auto& [key, found] : pass_->page) files.add(prefix_of_ref(key));
 }
 
-bool CopyWatch::has_finding(const Bytes& prefix) const {
-  const auto has = [&prefix](const Findings& among) {
-    const auto next = among.lower_bound(prefix);
-    return next != among.end() && next->first.starts_with(prefix);
-  };
-  return has(findings_) || (pass_ && has(pass_->page));
+bool CopyWatch::is_in_doubt() const {
+  if (is_urgent_ || (due_.is_all() && !has_more_)) return true;
+  return pass_ && (pass_->is_urgent || pass_->circle != Circle::kSelf || (pass_->files.is_all() && !has_more_));
 }
-
-bool CopyWatch::is_outdated(const Bytes& key) const { return !due_.is_all() && due_.contains(prefix_of_ref(key)); }
 
 bool CopyWatch::has_seen_trouble(const Bytes& file_id) const {
   return own_.store.has_damage_of(file_id) || unreadable_.contains(file_id);
@@ -62,7 +58,15 @@ void CopyWatch::changed(const Bytes& file_id) {
 
 void CopyWatch::may_be_mended(const Bytes& file_id) {
   if (findings_.empty() && !pass_) return;
-  if (const auto prefix = prefix_of_file(file_id); has_finding(prefix)) add_due(prefix);
+  const auto prefix = prefix_of_file(file_id);
+  const auto outdate = [&](Findings& among) {
+    for (auto it = among.lower_bound(prefix); it != among.end() && it->first.starts_with(prefix); ++it) {
+      it->second.is_outdated = true;
+      add_due(prefix);
+    }
+  };
+  outdate(findings_);
+  if (pass_) outdate(pass_->page);
 }
 
 void CopyWatch::suspect(const Bytes& file_id) {
@@ -206,25 +210,28 @@ CopyWatch::Verdict CopyWatch::verdict_on_missing(const Bytes& key, const Finding
   if (any_is(CountedHost::State::kOlder) && !unreadable_.contains(found.file.version.tree->file_id))
     return Verdict::kUndecided;
   const auto before = findings_.find(key);
-  const bool was_lost = before != findings_.end() && before->second.verdict == Verdict::kLost;
+  bool was_lost = before != findings_.end() && before->second.verdict == Verdict::kLost;
+  for (const auto& [node, other] : words_.others())
+    was_lost |= std::ranges::binary_search(other.word.lost, FilePart::of(*found.file.version.tree));
   return any_is(CountedHost::State::kAway) && !was_lost ? Verdict::kUnreachable : Verdict::kLost;
 }
 
 void CopyWatch::keep(const Bytes& key, Finding found) {
-  const auto before = findings_.find(key);
-  if (before == findings_.end() && findings_.size() >= (found.is_missing() ? 2 : 1) * kMostFindings) {
+  if (!findings_.contains(key) && findings_.size() >= (found.is_missing() ? 2 : 1) * kMostFindings) {
     has_more_ = pass_->has_more = true;
     return;
   }
   found.file.version = {.tree = found.file.version.tree};
-  found.since_ms = before != findings_.end() ? before->second.since_ms : env_.mono_ms();
+  const auto before = findings_.lower_bound(prefix_of_ref(key));
+  const bool is_known = before != findings_.end() && before->first.starts_with(prefix_of_ref(key));
+  found.since_ms = is_known ? before->second.since_ms : env_.mono_ms();
   found.pass = passes_;
   findings_[key] = std::move(found);
 }
 
 void CopyWatch::end_pass() {
   const auto pass = std::move(pass_);
-  rests_until_ms_ = env_.mono_ms() + (pass->is_urgent ? 0 : kRestPerStepMs * pass->steps);
+  rests_until_ms_ = env_.mono_ms() + (pass->is_urgent ? 0 : std::min(kRestPerStepMs * pass->steps, kLongestRestMs));
   has_counted_ = !pass->has_failed && pass->duty == duty_;
   if (pass->has_failed) {
     due_.add(pass->files);

@@ -31,8 +31,9 @@ class CopyWatch {
     RowFile file;
     Verdict verdict = Verdict::kLacked;
     bool is_told = false;  // only the word of another host has led to it
+    bool is_outdated = false;  // the file has changed here since
     std::uint64_t span = 0;
-    std::int64_t since_ms = 0;
+    std::int64_t since_ms = 0;  // of the file, whichever version it had
     std::uint64_t pass = 0;
     bool is_missing() const { return verdict >= Verdict::kUnreachable; }
   };
@@ -56,14 +57,12 @@ class CopyWatch {
   bool is_current() const { return !pass_ && due_.empty(); }
   /// Whether a pass has ended since the start, and since the last change of owners.
   bool has_counted() const { return has_counted_; }
-  /// Whether it looks into a suspicion, so that the findings may change in a moment.
-  bool is_in_doubt() const { return is_urgent_ || (pass_ && (pass_->is_urgent || pass_->circle != Circle::kSelf)); }
+  /// Whether it looks into a suspicion or at all files, so that the findings may change in a moment.
+  bool is_in_doubt() const;
   /// Has at most kMostFindings of lacked files, and as many of others.
   const Findings& findings() const { return findings_; }
   static constexpr std::size_t kMostFindings = 10'000;
   bool has_more_findings() const { return has_more_; }
-  /// Whether the file has changed since it was found so.
-  bool is_outdated(const Bytes& key) const;
   WatchState state() const;
 
  private:
@@ -82,7 +81,6 @@ class CopyWatch {
   };
   void add_due(const Bytes& prefix);
   void add_findings_to(cluster::ChangedFiles& files) const;
-  bool has_finding(const Bytes& prefix) const;
   bool has_seen_trouble(const Bytes& file_id) const;
   void look_at_duty();
   void look_at_words();

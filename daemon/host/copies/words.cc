@@ -10,6 +10,7 @@ constexpr std::uint32_t kWordTimeoutMs = 6000;
 
 CopyWords::CopyWords(const cluster::Node& node, PeerCalls& calls, const Store& store) : node_(node), calls_(calls) {
   own_.run = node.hlc().value;
+  own_.is_counting = true;
   for (const auto& [key, value] : store.past(kWordsKey, {}, {.rows = 1}).value_or(PastEntries())) {
     for (auto& one : fs::unpack<std::vector<Witness>>(value).value_or(std::vector<Witness>())) {
       one.host.state = CountedHost::State::kAway;
@@ -54,8 +55,10 @@ void CopyWords::look(const std::vector<cluster::PeerView>& peers) {
       ++changes_;
     }
     if (!is_up) other.host.state = CountedHost::State::kAway;
-    if (std::exchange(state.heard_ms, peer.last_heard_ms) != peer.last_heard_ms && peer.hints == 0)
+    if (std::exchange(state.heard_ms, peer.last_heard_ms) != peer.last_heard_ms && peer.hints == 0) {
       other.heard = node_.hlc();
+      other.horizon = node_.horizon();
+    }
     exchange(node);
   }
   const auto is_gone = [&](const auto& entry) { return !members.contains(entry.first); };
@@ -83,6 +86,7 @@ void CopyWords::answered(NodeId node, std::optional<Result<WordResponse>> got) {
   }
   if (state.is_up) other.host.state = *got ? CountedHost::State::kCounted : CountedHost::State::kOlder;
   auto word = std::move(*got).value_or(WordResponse()).word;
+  if (word.is_counting) std::tie(word.missing, word.lost) = std::tie(other.word.missing, other.word.lost);
   if (word != other.word) ++changes_;
   other.word = std::move(word);
   exchange(node);

@@ -21,9 +21,12 @@ struct CopyWord {
   std::uint64_t lacked_files = 0, missing_files = 0;  // that another host has; that no host in its reach has
   std::vector<FilePart> missing;                      // the roots of some of the latter, ascending
   std::vector<Bytes> damaged;                         // the ids of some files with damaged blocks there
+  std::vector<FilePart> lost;                         // those of `missing` for which all hosts have answered
+  bool is_counting = false;  // it has not looked at all files yet, so its earlier lists still count
   bool operator==(const CopyWord&) const = default;
   static auto fields(auto& v) {
-    return std::tie(v.run, v.has_rows, v.has_blocks, v.lacked_files, v.missing_files, v.missing, v.damaged);
+    return std::tie(v.run, v.has_rows, v.has_blocks, v.lacked_files, v.missing_files, v.missing, v.damaged, v.lost,
+                    v.is_counting);
   }
 };
 
@@ -50,6 +53,7 @@ struct Witness {
   CountedHost host;
   CopyWord word;
   Hlc heard;                        // this host's clock when it last heard that one
+  Hlc horizon;                      // Node::horizon() at that time
   std::vector<std::uint64_t> sums;  // empty: not asked for
   bool answers() const { return host.state == CountedHost::State::kCounted; }
   /// A call to the host has failed.
@@ -57,7 +61,7 @@ struct Witness {
     host.state = error.code == Errc::kUnsupported ? CountedHost::State::kOlder : CountedHost::State::kAway;
   }
   /// These are stored.
-  static auto fields(auto& v) { return std::tie(v.node, v.word, v.heard.value); }
+  static auto fields(auto& v) { return std::tie(v.node, v.word, v.heard.value, v.horizon.value); }
 };
 
 class CopyWords {
