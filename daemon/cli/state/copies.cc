@@ -109,7 +109,9 @@ bool is_partial_count(const CountReport& report, const CopiesOptions& options) {
   const auto matters = [&](const UncountedPlace& place) {
     return place.host.empty() || std::ranges::count(options.without, place.host) != 0;
   };
-  const auto has_more = [](const CountedHost& host) { return host.is_left_out && host.unsent != 0; };
+  const auto has_more = [](const CountedHost& host) {
+    return host.is_left_out && (host.unsent != 0 || host.state == CountedHost::State::kAway);
+  };
   return std::ranges::any_of(report.uncounted, matters) || std::ranges::any_of(report.hosts, has_more);
 }
 
@@ -122,7 +124,7 @@ std::string verdict_of_count(const CountReport& report, const CopiesOptions& opt
   if (const auto amount = report.sum(&CopyTally::at_risk); amount.files != 0 && gone.empty())
     return fmt::format("There are too few copies of {}. `kinfs status` says which host needs attention.",
                        amount_words(amount));
-  if (is_partial_count(report, options)) return "The count is incomplete.";
+  if (is_partial_count(report, options)) return "The counted files are in order, but the count is incomplete.";
   if (!gone.empty()) return fmt::format("Without {}, no counted file would be lost.", gone);
   if (report.sum(&CopyTally::unknown).files != 0) return "Count again when all hosts are upgraded.";
   if (report.files.one.files + report.snapshots.one.files + report.keys.one.files != 0)

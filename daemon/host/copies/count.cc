@@ -14,6 +14,14 @@ bool has_state(const std::vector<Witness>& witnesses, CountedHost::State state) 
   return std::ranges::any_of(witnesses, [state](const Witness& one) { return one.host.state == state; });
 }
 
+/// Whether that host has keys in a partition of which this one does not keep them.
+bool has_other_keys(const cluster::Node& node, const Witness& witness) {
+  for (Shard shard = key_shard(0); shard < witness.sums.size() && shard < kShards; ++shard) {
+    if (witness.sums[shard] != Holdings::kEmptySum && !node.has_rows(shard)) return true;
+  }
+  return false;
+}
+
 void add_to_report(const CountedFile& file, CountReport& report) {
   auto& tally = *std::array{&report.files, &report.snapshots, &report.local, &report.keys}.at(
       static_cast<std::size_t>(file.kind));
@@ -66,6 +74,10 @@ Task<Result<Unit>> CopyCount::begin() {
   }
   auto asking = when_all(std::move(calls));
   (void)co_await asking;
+  for (const auto& one : witnesses_) {
+    if (one.host.is_left_out && request_.path.empty() && has_other_keys(parts_.own.node, one))
+      report_.uncounted.push_back({"keys:/", "", "this host has only some of the keys; count on " + one.host.name});
+  }
   report_.wanted = parts_.own.node.quorum().n;
   report_.rows_estimate = parts_.own.store.usage().rows_estimate;
   if (const auto* local = parts_.local.value_or(nullptr)) {

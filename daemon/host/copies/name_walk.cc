@@ -47,6 +47,8 @@ Task<NameWalk::Page> NameWalk::read(Bytes partition, Bytes from, std::size_t row
   if (here && parts_.own.node.has_rows(shard_of(kVolumeHome, partition))) co_return Page{std::move(*here)};
   auto scanning = parts_.client.scan(kVolumeHome, partition, from, limit);
   auto got = co_await scanning;
+  if (got && got->degraded && !std::exchange(is_degraded_, true))
+    leave_out(path, {Errc::kUnavailable, "too few hosts have answered, so names may be missing here and elsewhere"});
   if (got) co_return Page{{std::move(got->rows), got->complete}, Census::Rows::kElsewhere};
   leave_out(path, got.error());
   co_return Page{std::move(here).value_or(RowPage())};

@@ -60,7 +60,7 @@ class NameWalk {
   std::map<Bytes, std::set<fs::DirectoryId>> seen_;  // by snapshot
   std::uint16_t key_partition_ = 0;
   Bytes after_key_;
-  bool has_begun_ = false, has_found_ = false;
+  bool has_begun_ = false, has_found_ = false, is_degraded_ = false;
 };
 
 }  // namespace kinfs::daemon
