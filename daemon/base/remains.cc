@@ -75,6 +75,16 @@ const Remains::Names& Remains::names_in(const fs::DirectoryId& directory) {
   return names_[directory];
 }
 
+void Remains::each_lost_name(const std::function<void(const fs::NamePlace&, bool is_folder)>& visit) {
+  read_names();
+  for (const auto& [directory, names] : names_) {
+    for (const auto& [name, id] : names) {
+      if (store_.get({kVolumeHome, fs::partition_key(directory), fs::sort_key(name)}).second == Trust::kDamaged)
+        visit({directory, name}, id.has_value());
+    }
+  }
+}
+
 std::string Remains::path_of(const fs::NamePlace& place) {
   constexpr std::size_t kLongestPath = 4096;  // moves on two hosts may have made a loop
   read_names();

@@ -25,6 +25,8 @@ class Remains {
   /// Returns the names that a directory had for folders, with their ids, and for large files, without.
   using Names = std::map<std::string, std::optional<fs::DirectoryId>>;
   const Names& names_in(const fs::DirectoryId& directory);
+  /// Visits those of all directories whose rows are damaged or lost.
+  void each_lost_name(const std::function<void(const fs::NamePlace&, bool is_folder)>& visit);
   /// Returns the path of a name below its volume. It begins with "..." if the names above are unknown.
   std::string path_of(const fs::NamePlace& place);
 

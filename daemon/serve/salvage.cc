@@ -41,9 +41,25 @@ bool keeps_and_names(Remains& remains, const RowKey& key, const Row& row, Trust 
   return keeps;
 }
 
+/// Names the folders and large files whose rows are gone. The salvage itself reports a store that cannot be opened.
+std::set<fs::NamePlace> name_lost_rows(const std::string& path) {
+  std::set<fs::NamePlace> out;
+  const auto store = OfflineStore::open(path);
+  if (!store) return out;
+  Remains remains(**store);
+  remains.each_lost_name([&](const fs::NamePlace& place, bool is_folder) {
+    out.insert(place);
+    fmt::print("{} is left out: its record is damaged or lost{}\n", printable(remains.path_of(place)),
+               is_folder ? "; kinfs export still writes the files that are left in this folder" : "");
+  });
+  return out;
+}
+
 Result<void> salvage_store(const std::string& path, bool is_local) {
+  const auto named = name_lost_rows(path);
   std::optional<Remains> remains;
   const auto keeps = [&](const OfflineStore& old, const RowKey& key, const Row& row, Trust trust) {
+    if (const auto place = place_of_row(key); place && named.contains(*place)) return false;
     return keeps_and_names(remains ? *remains : remains.emplace(old), key, row, trust);
   };
   auto done = RocksStore::salvage(path, [] {}, {.keeps = keeps, .needs_record = !is_local});

@@ -95,6 +95,9 @@ class Salvaging(ExportTest):
         table = self.table_with(b"rows", b"Qz7Xw9Kj")
         damage(table, read(table).index(b"Qz7Xw9Kj"))
         self.has_the_files(self.export(self.data, ATTENTION, "above may lack files"))
+        self.assertIn("/above/Qz7Xw9Kj is left out", self.salvage())
+        found = glob.glob(self.export(self.data, ATTENTION) + "/kinfs-found/*/below/a")
+        self.assertEqual([read(path) for path in found], [self.files["above/Qz7Xw9Kj/below/a"]])
         shutil.rmtree(self.data + "/db")
         self.export(self.data, INTERNAL, "cannot open the database")
 
