@@ -22,7 +22,7 @@
 namespace kinfs::daemon {
 namespace {
 
-namespace fs = std::filesystem;
+namespace stdfs = std::filesystem;
 
 std::string random_hex() {
   std::random_device device;
@@ -47,13 +47,13 @@ Result<bool> take_directory(const std::string& directory) {
   if (::mkdir(directory.c_str(), 0755) == 0) return true;
   if (errno == ENOENT) {
     return fail(Errc::kRefused, fmt::format("cannot make {}: its parent folder does not exist; mkdir -p {}", directory,
-                                            shell_word(fs::path(directory).parent_path())));
+                                            shell_word(stdfs::path(directory).parent_path())));
   }
   if (errno != EEXIST) return fail(Errc::kRefused, fmt::format("cannot make {}: {}", directory, std::strerror(errno)));
   std::error_code error;
-  const fs::directory_iterator entry(directory, error);
+  const stdfs::directory_iterator entry(directory, error);
   if (error) return fail(Errc::kRefused, fmt::format("{} cannot be used: {}", directory, error.message()));
-  if (entry != fs::directory_iterator()) {
+  if (entry != stdfs::directory_iterator()) {
     return fail(Errc::kRefused, fmt::format("{} is not empty (it holds {}); name an empty folder, or one that does not "
                                             "exist yet",
                                             directory, printable(entry->path().filename().string())));

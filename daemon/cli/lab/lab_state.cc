@@ -27,7 +27,7 @@ namespace kinfs::daemon {
 namespace {
 
 using Json = nlohmann::ordered_json;
-namespace fs = std::filesystem;
+namespace stdfs = std::filesystem;
 
 constexpr const char* kHome = "/var/tmp/kinfs-lab";
 // Below the kernel's ephemeral ports (32768 and up), which any connection may take at any time.
@@ -57,7 +57,7 @@ Result<Json> read_json(const std::string& file) {
   auto json = Json::parse(text.str(), nullptr, false);
   if (!in || json.is_discarded() || !json.is_object()) {
     return fail(Errc::kCorrupt, fmt::format("{} cannot be read: end the lab's processes by hand, then remove {}", file,
-                                            fs::path(file).parent_path().string()));
+                                            stdfs::path(file).parent_path().string()));
   }
   return json;
 }
@@ -65,7 +65,7 @@ Result<Json> read_json(const std::string& file) {
 std::set<std::uint16_t> ports_of_labs() {
   std::set<std::uint16_t> out;
   std::error_code error;
-  for (const auto& entry : fs::directory_iterator(kHome, error)) {
+  for (const auto& entry : stdfs::directory_iterator(kHome, error)) {
     auto json = read_json(entry.path() / "lab.json");
     if (!json) continue;
     for (const auto& host : json->value("hosts", Json::array())) out.insert(host.value("port", std::uint16_t{0}));
@@ -94,7 +94,7 @@ bool is_free(std::uint16_t port) {
 std::vector<std::string> LabState::all() {
   std::vector<std::string> out;
   std::error_code error;
-  for (const auto& entry : fs::directory_iterator(kHome, error)) {
+  for (const auto& entry : stdfs::directory_iterator(kHome, error)) {
     if (!is_ours(entry.path())) continue;
     auto json = read_json(entry.path() / "lab.json");
     if (json && json->contains("directory")) out.push_back((*json)["directory"].get<std::string>());
@@ -109,7 +109,7 @@ Result<LabState> LabState::open(const std::string& directory) {
   if (fd >= 0) ::flock(fd, LOCK_EX);
   LabState state(folder, fd);
   // Another command may have ended the lab while we waited for the lock.
-  if (fd < 0 || !fs::exists(folder + "/lab.json")) {
+  if (fd < 0 || !stdfs::exists(folder + "/lab.json")) {
     const auto labs = all();
     return fail(Errc::kRefused,
                 fmt::format("there is no lab at {}; {}", directory,
@@ -137,13 +137,13 @@ Result<LabState> LabState::create(const std::string& directory) {
   const int fd = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
   LabState state(folder, fd);
   // A folder without lab.json is left of an `up` that was killed early, and can be used.
-  if (fd < 0 || ::flock(fd, LOCK_EX | LOCK_NB) != 0 || fs::exists(folder + "/lab.json")) {
+  if (fd < 0 || ::flock(fd, LOCK_EX | LOCK_NB) != 0 || stdfs::exists(folder + "/lab.json")) {
     return fail(Errc::kExists, fmt::format("a lab is up at {} already; see `kinfs lab status {}`, or end it with "
                                            "`kinfs lab down {}`",
                                            directory, directory, directory));
   }
   std::error_code error;
-  for (const auto& entry : fs::directory_iterator(folder, error)) fs::remove_all(entry.path(), error);
+  for (const auto& entry : stdfs::directory_iterator(folder, error)) stdfs::remove_all(entry.path(), error);
   state.directory = directory;
   return state;
 }
@@ -198,7 +198,7 @@ Result<void> LabState::save() const {
 
 Result<void> LabState::erase() {
   std::error_code error;
-  fs::remove_all(folder_, error);
+  stdfs::remove_all(folder_, error);
   if (error) return fail(Errc::kIo, fmt::format("cannot delete {}: {}", folder_, error.message()));
   return {};
 }

@@ -19,6 +19,7 @@
 #include "daemon/cli/setup/old_disk.h"
 #include "daemon/join/key_file.h"
 #include "storage/base/whole_file.h"
+#include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_offline.h"
 
 namespace kinfs::daemon {
