@@ -66,7 +66,7 @@ Result<std::vector<std::string>> prepare_departure(const std::string& socket, co
                                 FileList::kSome);
   if (!last && last.error().code != Errc::kUnsupported) return pass(std::move(last));
   if (auto good = last ? check_can_leave(*last, status) : Result<void>(); !good) return pass(std::move(good));
-  if (last && !last->broken.empty()) out.push_back("already before this, " + lost_words(last->broken, last->report));
+  if (last && !last->broken.empty()) out.push_back("even with this host, " + lost_words(last->broken, last->report));
   if (const auto failures = last ? last->failures() : ""; !failures.empty())
     out.push_back("these places could not be counted; run `kinfs copies` on another host:" + failures);
   auto left = hand_history_over(
@@ -112,6 +112,10 @@ int leave_itself(const std::string& socket, Session& session, const Status& stat
     });
     // The request of an interrupted command may have come first.
     if (!changed && !is_leaving(session.status().value_or(status).cluster)) return give_up(changed.error());
+  } else if (!status.format || status.format->level < number_of(FormatLevel::kCopies)) {
+    exceptions.emplace_back("the history of this host was not handed over, because not all hosts are upgraded");
+  } else if (drops_history) {
+    exceptions.emplace_back("versions of the history that the first run of this command has named stay behind");
   }
   for (const auto& words : exceptions) complain(words);
   if (auto followed = follow_change(socket, true); !followed) return give_up(followed.error());

@@ -226,7 +226,8 @@ Result<void> DiskChange::start() const {
   fmt::print("{} runs again, with its data in {}; `kinfs sync` waits until it has everything\n", old_.name, to_);
   if (moves() && path_exists(old_.data_dir + "/FORMAT")) {
     fmt::print("{} is no longer used; {}\n", old_.data_dir,
-               is_copy ? "delete it when `kinfs status` says that all is well" : "`kinfs export` gets its files out");
+               is_copy ? "delete it when `kinfs status` says that all is well"
+                       : "keep it until `kinfs sync` has succeeded. `kinfs export` gets its files out");
   }
   if (const auto kept = old_.data_dir + "/lost+found";
       moves() && !data_entries(kept).value_or(std::vector<std::string>()).empty()) {
