@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "daemon/base/history_handover.h"
 #include "sim/copy_checker.h"
+#include "sim/reach.h"
 
 namespace kinfs::sim {
 
@@ -77,13 +79,34 @@ void Decay::replace_spare_disk() {
   world_.after(world_.between(50'000, 2'000'000), [this] { world_.restart(frail_); });
 }
 
-/// Asks until the host has gone: it may be down, and a power cut may take the request.
+/// Returns whether no version stays behind.
+Task<bool> Decay::hand_history_over(std::size_t host) {
+  using daemon::HandoverCall;
+  for (daemon::HandoverRequest request{.moves_blocks = true};;) {
+    auto asking = ask_daemon(world_, host, HandoverCall::kName, HandoverCall::encode_request(request));
+    const auto answer = co_await asking;
+    const auto report = answer.and_then(HandoverCall::decode_response);
+    if (!report || !report->left_behind.empty()) co_return false;
+    request = report->rest;
+    if (request.next == 0) co_return true;
+  }
+}
+
+/// Does as `kinfs leave`, until the host has gone: it may be down, and a power cut may take the request.
+Task<Unit> Decay::leave(std::size_t host) {
+  const auto name = world_.member(host).name;
+  for (; !world_.gone(host); world_.retire_who_left()) {
+    bool is_ready = !world_.says_gone(host, name);
+    // In the last phase the history has been judged, and the heirs may be short of room for it.
+    if (is_ready && !is_finishing_) is_ready = co_await hand_history_over(host);
+    if (is_ready) world_.request(host, cluster::ChangeMemberRequest{name}, 5000, [](const auto&) {});
+    co_await rest(world_, 300'000);
+  }
+  co_return Unit{};
+}
+
 void Decay::dismiss(std::size_t host) {
-  world_.retire_who_left();
-  if (world_.gone(host)) return void(world_.reached.insert(Case::kLeave));
-  const auto& name = world_.member(host).name;
-  if (!world_.says_gone(host, name)) world_.request(host, cluster::ChangeMemberRequest{name}, 5000, [](const auto&) {});
-  world_.after(300'000, [this, host] { dismiss(host); });
+  spawn(leave(host), [this](Unit) { world_.reached.insert(Case::kLeave); });
 }
 
 // --- The last phase ---
@@ -170,6 +193,7 @@ void Decay::check() {
 }
 
 void Decay::finish(SimMount& mount) {
+  is_finishing_ = true;
   if (kinds_.rot) write_photos(mount);
   mount.die();
   await_copying();

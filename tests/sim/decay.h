@@ -43,6 +43,8 @@ class Decay {
   bool is_disk_spare() const;
   void rot_spare_blocks();
   void replace_spare_disk();
+  Task<bool> hand_history_over(std::size_t host);
+  Task<Unit> leave(std::size_t host);
   void dismiss(std::size_t host);
 
   void write_photos(SimMount& mount);
@@ -58,6 +60,7 @@ class Decay {
   std::optional<std::size_t> leaver_;
   std::size_t frail_ = 0;
   std::int64_t end_us_ = 0;
+  bool is_finishing_ = false;
   std::function<void(std::size_t host)> on_new_disk_;
   std::map<std::pair<RowKey, EventId>, HostSet> histories_;  // the hosts that have stored each version
 };

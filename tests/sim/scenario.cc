@@ -235,8 +235,8 @@ Result<void> Scenario::hosts(const Words& w) {
       continue;
     } else if (w[i] == "files") {
       options.has_files = options.keeps_history = true;
-    } else if (w[i] == "cramped") {
-      options.room_bytes = 4;
+    } else if (w[i] == "cramped" || w[i] == "roomless") {
+      options.room_bytes = w[i] == "cramped" ? 4 : 0;
     } else if (w[i] == "reclaiming") {
       options.reclaim_after_ms = 12'000;
     } else if (w[i] != "comparing") {

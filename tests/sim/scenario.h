@@ -13,6 +13,7 @@
 //       latest                          all hosts read the latest format level
 //       files                           hosts have all services and a mount; see scenario_files.h and scenario_copies.h
 //       cramped                         a roaming host has room for one block with a name of four letters
+//       roomless                        it has room for none
 //   key KEY                             names the owners of KEY owner1, owner2, ... and the first other host other
 //   put VALUE to KEY [and VALUE to KEY ...] via HOST [over V ...] [with BLOCK] [as CLIENT] [synced] [w=W] [is OUTCOME]
 //                                       over: replaces V of what the last get of KEY showed. with: the version needs
