@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "daemon/base/withheld_calls.h"
 #include "daemon/cli/common/conflict_search.h"
@@ -12,13 +13,39 @@
 namespace kinfs::daemon {
 namespace {
 
+/// Fails if a folder above one of `meant` stays back. Other hosts would then show that file with other rights or at
+/// another place, or not at all. A linked file lies below the folders of all its names.
+Result<void> check_folders_above(const std::vector<WithheldCall::Change>& meant,
+                                 const std::vector<WithheldCall::Change>& others) {
+  std::set<RowKey> rows;
+  std::set<std::string> paths;
+  for (const auto& [row, path] : meant) {
+    rows.insert(row);
+    paths.insert(path);
+  }
+  for (const auto& [row, path] : others) {
+    if (rows.contains(row)) paths.insert(path);
+  }
+  for (const auto& other : others) {
+    const auto folder = join_path(other.path, "");
+    if (const auto below = paths.lower_bound(folder); below != paths.end() && below->starts_with(folder)) {
+      return fail(
+          Errc::kRefused,
+          fmt::format(
+              "{} lies in a folder that the stolen host has changed too; check that, and run `kinfs accept {}` first",
+              printable(*below), pasteable(other.path)));
+    }
+  }
+  return {};
+}
+
 /// Returns the changes that the command means, with their paths in the mounts.
 Result<std::vector<WithheldCall::Change>> changes_to_accept(Session& session, const WalkStart& start,
                                                             const AcceptOptions& options) {
   auto mounted = mounted_volumes(start.socket);
   if (!options.all) mounted[start.volume] = start.top;
   const auto meant = join_path(start.path, "");
-  std::vector<WithheldCall::Change> out;
+  std::vector<WithheldCall::Change> out, others;
   std::uint64_t after = 0;
   do {
     auto page = session.ask<WithheldCall>(after);
@@ -29,10 +56,15 @@ Result<std::vector<WithheldCall::Change>> changes_to_accept(Session& session, co
       const auto path = join_path(change.path, "");
       const bool is_meant =
           place.volume == start.volume && (options.recursive ? path.starts_with(meant) : path == meant);
-      if (options.all || is_meant) out.push_back(std::move(change));
+      if (options.all || is_meant) {
+        out.push_back(std::move(change));
+      } else if (place.volume == start.volume) {
+        others.push_back(std::move(change));
+      }
     }
     after = page->next;
   } while (after != 0);
+  if (auto good = check_folders_above(out, others); !good && !options.dry_run) return pass(std::move(good));
   // A folder's rights must arrive before its name, which shows the files that wait in it.
   std::ranges::stable_partition(out, [](const auto& change) { return change.row.sort_key.empty(); });
   return out;

@@ -34,6 +34,25 @@ Version accepted_copy(Version version, const EventId& event, Hlc hlc) {
 
 }  // namespace
 
+Result<void> check_named_folders(NodeAccess& access, const cluster::PutRequest& put) {
+  if (put.volume != kVolumeHome || access.node().withheld() == 0) return {};
+  const auto is_stolen = [&](const Version& version) { return access.node().is_banned(version.dot.node); };
+  for (const auto& row : put.rows) {
+    if (fs::name_of(row.sort_key).empty()) continue;
+    for (const auto& version : row.add) {
+      if (version.tombstone || !fs::may_be_directory(version.value)) continue;
+      const auto entry = fs::decode_entry(version.value);
+      if (!entry || entry->type != fs::FileType::kDirectory) continue;
+      const RowKey key{kVolumeHome, fs::partition_key(entry->directory_id), ""};
+      if (!access.store().has_hint(cluster::kWithheld, key)) continue;
+      if (const auto rights = access.store().get(key); !rights || std::ranges::any_of(rights->versions, is_stolen))
+        return fail(Errc::kRefused,
+                    "the rights of this folder came from a stolen host; run `kinfs accept` on it first");
+    }
+  }
+  return {};
+}
+
 std::vector<Command> Withheld::commands() {
   const auto listing = [this](const Arguments& arguments) {
     return WithheldCall::decode_request(arguments)

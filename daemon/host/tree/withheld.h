@@ -17,6 +17,10 @@
 
 namespace kinfs::daemon {
 
+/// Fails with kRefused if `put` gives a name to a folder whose rights are withheld. The name would go to the other
+/// hosts alone, and they would show the files in that folder to all users.
+Result<void> check_named_folders(NodeAccess& access, const cluster::PutRequest& put);
+
 class Withheld : public Service {
  public:
   Withheld(NodeAccess& access, const RowIndex& index, Client& client, fs::Env& env)
