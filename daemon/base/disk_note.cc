@@ -1,7 +1,9 @@
 #include "daemon/base/disk_note.h"
 
 #include <fmt/format.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -29,14 +31,54 @@ std::string disk_note_file(const Config& config) {
 
 std::string refusal_file(const std::string& socket) { return socket + ".no-disk"; }
 
-/// Returns the id of the file system on which `path` lies, or would be made. Most ids outlast a boot. One that does not
-/// can only cause a refusal too many, and only for an emptied directory.
-std::string file_system_id(const std::filesystem::path& path) {
+struct DataDisk {
+  /// Most ids outlast a boot. One that does not can only cause a refusal too many, and only for an emptied directory.
+  std::string id;
+  std::string mount_point;  // with a slash at the end
+};
+
+/// Goes by devices and not by the table of mounts, in which systemd makes the data directory a mount point of its own.
+std::string top_of_device(std::filesystem::path path, dev_t device) {
+  struct stat above {};
+  while (path.has_relative_path() && ::stat(path.parent_path().c_str(), &above) == 0 && above.st_dev == device)
+    path = path.parent_path();
+  return path / "";
+}
+
+/// Returns the file system on which `path` lies, or would be made.
+DataDisk data_disk_at(const std::filesystem::path& path) {
   struct statvfs disk {};
+  struct statfs kind {};
   struct stat folder {};
-  if (::statvfs(path.c_str(), &disk) == 0 && ::stat(path.c_str(), &folder) == 0)
-    return fmt::format("{:x}\n", disk.f_fsid != 0 ? disk.f_fsid : folder.st_dev);
-  return path.has_relative_path() ? file_system_id(path.parent_path()) : "";
+  if (::statvfs(path.c_str(), &disk) != 0 || ::statfs(path.c_str(), &kind) != 0 || ::stat(path.c_str(), &folder) != 0)
+    return path.has_relative_path() ? data_disk_at(path.parent_path()) : DataDisk();
+  std::error_code error;
+  const auto top = top_of_device(std::filesystem::canonical(path, error), folder.st_dev);
+  // Each boot makes a tmpfs anew, so only its place identifies it.
+  if (kind.f_type == TMPFS_MAGIC) return {"tmpfs " + to_hex(top), top};
+  return {fmt::format("{:x}", disk.f_fsid != 0 ? disk.f_fsid : folder.st_dev), top};
+}
+
+/// Returns why the daemon must not start; empty if it may.
+std::string disk_refusal(const Config& config, const DataDisk& noted) {
+  const auto now = data_disk_at(config.data_dir);
+  if (now.id == noted.id) return "";
+  if (::access((config.data_dir + "/FORMAT").c_str(), F_OK) != 0) {
+    return fmt::format(
+        "the data disk is missing: {} has no data, and lies on another file system than before. Mount the disk, and "
+        "start kinfsd again. If the disk is new or gone for good, {}",
+        config.data_dir,
+        config.by_invitation ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here; if there is no "
+                               "other host, run `kinfs reset`"
+                             : "remove " + disk_note_file(config) + " first; any other hosts then fill the directory");
+  }
+  std::error_code error;
+  const auto place = std::filesystem::canonical(config.data_dir, error) / "";
+  if (!place.native().starts_with(noted.mount_point) || now.mount_point.starts_with(noted.mount_point)) return "";
+  return fmt::format(
+      "the data disk is missing: nothing is mounted at {}, so the data in {} may be an old copy. Mount the disk, and "
+      "start kinfsd again. If you have moved the data there, remove {} first",
+      noted.mount_point, config.data_dir, disk_note_file(config));
 }
 
 std::string disk_note_head(const Config& config, ByteView public_key) {
@@ -47,16 +89,12 @@ std::string disk_note_head(const Config& config, ByteView public_key) {
 
 Result<void> check_data_disk(const Config& config, ByteView public_key) {
   ::unlink(refusal_file(config.socket).c_str());
-  if (::access((config.data_dir + "/FORMAT").c_str(), F_OK) == 0) return {};
-  const auto file = disk_note_file(config), head = disk_note_head(config, public_key);
-  const auto note = read_whole_file(file, kMostDiskNoteBytes).value_or("");
-  if (!note.starts_with(head) || note == head + file_system_id(config.data_dir)) return {};
-  const auto words = fmt::format(
-      "the data disk is missing: {} has no data, and lies on another file system than before. Mount the disk, and "
-      "start kinfsd again. If the disk is new or gone for good, {}",
-      config.data_dir,
-      config.by_invitation ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here"
-                           : "remove " + file + " first; the other hosts then fill the directory");
+  const auto head = disk_note_head(config, public_key);
+  const auto note = read_whole_file(disk_note_file(config), kMostDiskNoteBytes).value_or("");
+  if (!note.starts_with(head)) return {};
+  const auto disk = note.substr(head.size());
+  const auto words = disk_refusal(config, {disk.substr(0, disk.find('\n')), disk.substr(disk.find('\n') + 1)});
+  if (words.empty()) return {};
   // The log has these words too, so a failure here does no harm.
   ::mkdir(std::filesystem::path(config.socket).parent_path().c_str(), 0755);
   (void)write_whole_file(refusal_file(config.socket), words, 0644);
@@ -65,7 +103,8 @@ Result<void> check_data_disk(const Config& config, ByteView public_key) {
 
 Result<void> note_data_disk(const Config& config, ByteView public_key) {
   const auto file = disk_note_file(config);
-  const auto note = disk_note_head(config, public_key) + file_system_id(config.data_dir);
+  const auto disk = data_disk_at(config.data_dir);
+  const auto note = disk_note_head(config, public_key) + disk.id + "\n" + disk.mount_point;
   if (read_whole_file(file, kMostDiskNoteBytes).value_or("") == note) return {};
   auto written = write_whole_file(file, note, 0644);
   if (!written && write_whole_file(disk_note_files(config).front(), note, 0644)) return {};

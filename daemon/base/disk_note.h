@@ -13,8 +13,8 @@
 
 namespace kinfs::daemon {
 
-/// Fails with kRefused if the data directory has no data, and lies on another file system than the note says. Call it
-/// before the directory is made.
+/// Fails with kRefused if the data directory lies on another file system than the note says, and either has no data or
+/// lies below the bare mount point. Call it before the directory is made.
 Result<void> check_data_disk(const Config& config, ByteView public_key);
 /// Writes the note, unless it is right already. Fails with kIo.
 Result<void> note_data_disk(const Config& config, ByteView public_key);

@@ -66,6 +66,20 @@ class Booting(Joining):
         host.must("kinfs", "reset", "--force", "--yes")
         self.assertEqual(sorted(os.listdir(host.path("/etc/kinfs"))), ["kinfs.toml.old-1", "node.key.old-1"])
 
+    def test_an_old_copy_below_the_mount_point_is_not_the_disk(self):
+        host = self.one
+        self.init(host)
+        self.stop(host)
+        host.must("sh", "-ec", f"cp -a {DATA} /srv/copy; mount -t tmpfs none {DATA}; cp -a /srv/copy/. {DATA}")
+        self.start(host)
+        self.stop(host)
+        host.must("mount", "-t", "tmpfs", "none", DATA)  # as each boot does
+        self.assertNotIn(b"disk is missing", host.run("timeout", "2", "kinfsd").stderr)
+        host.must("sh", "-ec", f"umount {DATA}; umount {DATA}")
+        words = self.says(host.run("timeout", "20", "kinfsd"), REFUSED, "may be an old copy")
+        host.must("rm", re.search(r"remove (\S+) first", words)[1])
+        self.start(host)
+
     def test_a_folder_that_was_set_up_is_missed_after_a_boot(self):
         host, command = self.one, f"kinfs mount home {SHARED} -o uidmap=7:8"
         self.init(host, "--mount", SHARED, "--uidmap", "7:8")

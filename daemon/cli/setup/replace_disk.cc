@@ -196,9 +196,11 @@ Result<void> DiskChange::move() {
   if (!moves() || !has_old_data()) {
     return fail(
         Errc::kRefused,
-        fmt::format("if {} can still be read, name its new place with --data-dir. If it is lost, {}", old_.data_dir,
-                    old_.by_invitation ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here"
-                                       : "start kinfsd with an empty directory there"));
+        fmt::format(
+            "if {} can still be read, name its new place with --data-dir. If it is lost, {}", old_.data_dir,
+            old_.by_invitation
+                ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here"
+                : "start kinfsd with an empty directory there; on a new disk, it names a note to remove first"));
   }
   if (auto good = plan(); !good) return good;
   if (auto done = clear(); !done) return done;
