@@ -98,6 +98,25 @@ class Booting(Joining):
         self.says(host.run("kinfs", "umount", SHARED), DONE, "no longer expected")
         self.is_well(host)
 
+    def test_a_passing_mount_neither_raises_nor_ends_an_alarm(self):
+        host = self.one
+        self.init(host, "--mount", SHARED)
+        host.must("sh", "-ec", f"kinfs umount --keep {SHARED}; mkdir /srv/brief; kinfs mount home /srv/brief; "
+                  "kinfs umount /srv/brief")
+        self.restart(host)
+        self.says(host.run("kinfs", "status"), ATTENTION, f"{SHARED} is not mounted")
+        host.must("kinfs", "mount", "home", "/srv/brief")
+        self.is_well(host)
+        host.must("sh", "-ec", "kinfs mount --keep home /srv/new; kinfs umount /srv/brief; "
+                  "kinfs umount --keep /srv/new; kinfs volume create spare --files; kinfs mount spare /srv/brief; "
+                  "kinfs umount --keep /srv/brief; kinfs volume remove spare")
+        self.restart(host)
+        self.assertEqual(re.findall(r"the mount (\S+) is", self.says(host.run("kinfs", "status"), ATTENTION)),
+                         ["/srv/new"])
+        write(host.path("/srv/fstab"), f"home {SHARED} kinfs nofail 0 0\n")
+        host.must("mount", "--bind", "/srv/fstab", "/etc/fstab")
+        self.assertNotIn("/srv/new", self.says(host.run("kinfs", "status"), ATTENTION, f"{SHARED} is not mounted"))
+
     def test_damaged_local_folders_need_attention(self):
         host = self.one
         self.init(host, "--mount", SHARED)

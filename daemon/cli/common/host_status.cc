@@ -22,6 +22,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/user_mounts.h"
+#include "daemon/cli/common/volume_lookup.h"
 #include "fs/mount/mount_note.h"
 #include "fs/mount/mount_table.h"
 #include "storage/base/user_paths.h"
@@ -87,9 +88,14 @@ MountState ask_systemd(const std::string& directory) {
   return code && *code == 0 && words.starts_with("failed") ? MountState::kFailed : MountState::kOnDemand;
 }
 
-/// Returns the directories of the lines in /etc/fstab that use `socket`, and whether each is to be mounted unasked.
-std::map<std::string, bool> fstab_directories(const std::string& socket) {
-  std::map<std::string, bool> out;
+struct FstabMount {
+  std::string volume;
+  bool is_wanted = false;  // it is to be mounted unasked
+};
+
+/// Returns the lines in /etc/fstab that use `socket`, by directory.
+std::map<std::string, FstabMount> fstab_directories(const std::string& socket) {
+  std::map<std::string, FstabMount> out;
   FILE* table = ::setmntent("/etc/fstab", "re");
   if (table == nullptr) return out;
   std::vector<char> buffer(std::size_t{8} * PATH_MAX);
@@ -102,8 +108,8 @@ std::map<std::string, bool> fstab_directories(const std::string& socket) {
       if (option.starts_with("socket=")) its_socket = option.substr(option.find('=') + 1);
     }
     if (absolute_path(its_socket) != socket) continue;
-    out[absolute_path(entry.mnt_dir)] =
-        ::hasmntopt(&entry, "noauto") == nullptr || ::hasmntopt(&entry, "x-systemd.automount") != nullptr;
+    out[absolute_path(entry.mnt_dir)] = {entry.mnt_fsname, ::hasmntopt(&entry, "noauto") == nullptr ||
+                                                               ::hasmntopt(&entry, "x-systemd.automount") != nullptr};
   }
   ::endmntent(table);
   return out;
@@ -118,12 +124,18 @@ bool is_disabled(const UserMount& mount) {
 
 using UserMounts = std::map<std::string, UserMount>;
 
-/// /etc/fstab has the last word on a directory of a host with root.
+/// /etc/fstab has the last word on a host with root. A volume that is mounted elsewhere is not missed either.
 UserMounts mounts_beside_fstab(const std::string& socket) {
   auto out = user_mounts(socket);
   const auto listed = fstab_directories(absolute_path(socket));
   std::erase_if(out, [&](const auto& one) {
-    return !one.second.is_wanted || (!one.second.is_own && listed.contains(one.first));
+    const auto& mount = one.second;
+    if (mount.is_own) return false;
+    const auto mounts_it = [&](const auto& line) {
+      return line.second.is_wanted && line.second.volume == mount.volume;
+    };
+    return !mount.is_wanted || listed.contains(one.first) || std::ranges::any_of(listed, mounts_it) ||
+           (!mount_at(one.first) && mounted_volumes(socket).contains(mount.volume));
   });
   return out;
 }
@@ -154,8 +166,8 @@ std::map<std::string, MountState> states_of_mounts(const std::string& socket, co
     if (!by_device.contains(mount.device)) by_device[mount.device] = ask_mount(directory);
     out[directory] = by_device[mount.device];
   }
-  for (const auto& [directory, is_wanted] : listed) {
-    if (is_wanted) out.try_emplace(directory, MountState::kMissing);
+  for (const auto& [directory, line] : listed) {
+    if (line.is_wanted) out.try_emplace(directory, MountState::kMissing);
   }
   for (const auto& [directory, mount] : of_user) {
     if (!out.contains(directory) && !is_disabled(mount)) out[directory] = MountState::kMissing;

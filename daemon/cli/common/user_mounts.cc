@@ -124,11 +124,12 @@ std::map<std::string, UserMount> user_mounts(const std::string& socket) {
 }
 
 Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory,
-                                 const std::string& options) {
+                                 const std::string& options, bool is_lasting) {
   const auto link = mount_link_prefix(socket) + volume;
   if (::access(std::filesystem::path(link).parent_path().c_str(), W_OK) != 0) return {};
   for (const auto& [place, mount] : user_mounts(socket)) {
-    if ((place == directory) != (mount.volume == volume) && (mount.is_wanted || mount_at(place))) return {};
+    if ((place == directory) == (mount.volume == volume)) continue;
+    if (!is_lasting || !forget_user_mount(socket, place)) return {};
   }
   ::unlink(link.c_str());
   if (::symlink(directory.c_str(), link.c_str()) != 0) return file_error("cannot make", link, errno);

@@ -30,10 +30,10 @@ struct UserMount {
 };
 /// Returns the mounts of the daemon at `socket`, by directory. Touches no mount.
 std::map<std::string, UserMount> user_mounts(const std::string& socket);
-/// Notes a mount that has just begun. Does nothing if the volume has another directory, or this user may not write
-/// links.
+/// Notes a mount that has just begun, if this user may write links. It replaces the link of another directory or volume
+/// only if it `is_lasting`, and never one that UserMount::is_own.
 Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory,
-                                 const std::string& options);
+                                 const std::string& options, bool is_lasting);
 /// Removes the link to `directory`, unless UserMount::is_own. Returns whether it has done so.
 bool forget_user_mount(const std::string& socket, const std::string& directory);
 /// Removes all links.

@@ -11,6 +11,7 @@
 
 #include "daemon/base/config.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/keys.h"
 #include "daemon/cli/kv/writes.h"
@@ -110,9 +111,15 @@ Result<void> remove_for_files(Session& session, const VolumeOptions& options) {
   auto is_used = has_files(session, name);
   if (!is_used) return pass(std::move(is_used));
   if (*is_used) return refuse("has files; remove them in a mount of it first");
-  if (const auto mounted = mounted_volumes(socket_path_of(options.socket)); mounted.contains(name))
+  const auto socket = socket_path_of(options.socket);
+  if (const auto mounted = mounted_volumes(socket); mounted.contains(name))
     return refuse(fmt::format("is mounted; run `kinfs umount {}` first", printable(mounted.at(name))));
-  return put_value(session, {kVolumeHome, kinfs::fs::kTopsPartition, name}, Bytes(kinfs::fs::kRemovedVolume));
+  auto done = put_value(session, {kVolumeHome, kinfs::fs::kTopsPartition, name}, Bytes(kinfs::fs::kRemovedVolume));
+  if (!done) return done;
+  for (const auto& [directory, mount] : user_mounts(socket)) {
+    if (mount.volume == name) forget_user_mount(socket, directory);
+  }
+  return {};
 }
 
 Result<void> remove_named(Session& session, const VolumeOptions& options) {

@@ -188,7 +188,8 @@ int mount(const MountOptions& options) {
   if (options.keeps) print_fstab_line(whole, node.value("name", own_host_name()));
   if (!path_exists(user_unit_path(daemon_unit()))) {
     const auto given = fmt::format("{}", fmt::join(options.options, ","));
-    if (auto noted = remember_user_mount(socket, options.volume, directory, given); !noted)
+    if (auto noted = remember_user_mount(socket, options.volume, directory, given, options.keeps || options.is_setup);
+        !noted)
       complain(noted.error().text);
   }
   return kExitDone;
@@ -221,6 +222,7 @@ int mount_and_import(MountOptions options, Importer& importer) {
   if (ready && !is_begun) ready = set_originals_aside(directory);
   if (ready && !is_mounted) ready = make_folders(directory, 0755);
   if (!ready) return give_up(ready.error());
+  options.is_setup = true;
   int code = is_mounted ? kExitDone : mount(options);
   if (code == kExitDone) {
     wait_until(kFirstListingMs, [&] { return mount_answers(directory, kFirstListingMs); });

@@ -16,6 +16,7 @@ struct MountOptions {
   bool keeps = false;                // mount it at each login or boot too, or say how
   /// Takes early files (user_mounts.h) into the mount. Without it, they keep the mount from starting.
   int (*importer)(const std::string& originals, const std::string& mount) = nullptr;
+  bool is_setup = false;  // the status expects this directory from now on, as with `keeps`
 };
 
 /// Asks the daemon about this host and runs mount.kinfs accordingly. Returns its exit code.
