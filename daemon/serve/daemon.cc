@@ -379,10 +379,6 @@ void Daemon::Impl::add_services() {
   host->add<KeyService>(loop, *host, config, run_file->name(), count);
   pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
   pin_keeper->pins_changed();
-  host->add<LocalHealth>(config, [this]() -> Result<const LocalNode*> {
-    if (!local && local_failure) return tl::unexpected(local_failure->first);
-    return local.get();
-  });
   host->add<ScrubPlace>(*node, *platform, config.data_dir);
 }
 
@@ -412,6 +408,11 @@ void Daemon::Impl::start_local_holders() {
     if (!local && local_failure) return tl::unexpected(local_failure->first);
     return local ? &local->copies() : nullptr;
   });
+  auto& health = host->add<LocalHealth>(config, [this]() -> Result<const LocalNode*> {
+    if (!local && local_failure) return tl::unexpected(local_failure->first);
+    return local.get();
+  });
+  for (const auto& key : health.note_loss(*store, self)) local_holders->note(key);
   // A store that exists is opened before any request waits. If that fails, the shared files are still served.
   if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();
 }

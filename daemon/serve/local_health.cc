@@ -3,12 +3,33 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "daemon/base/status.h"
+#include "daemon/host/tree/local_holders.h"
+#include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
 
 namespace kinfs::daemon {
+namespace {
+
+std::string local_loss_note(const Config& config) { return LocalNode::path_of(config) + ".lost"; }
+
+}  // namespace
+
+std::vector<RowKey> LocalHealth::note_loss(const Store& shared, NodeId self) {
+  if (::access((LocalNode::path_of(config_) + "/FORMAT").c_str(), F_OK) == 0 || errno != ENOENT) return {};
+  auto held = indexed_holder_rows(shared);
+  std::erase_if(held, [&](const RowKey& key) {
+    const auto row = shared.get(key).value_or(Row());
+    return std::ranges::none_of(row.versions, [self](const Version& version) { return holder_in(version) == self; });
+  });
+  if (held.empty()) return held;
+  has_unnoted_loss_ = !write_whole_file(local_loss_note(config_), "The store of local folders was missing.\n", 0600);
+  if (has_unnoted_loss_) held.clear();
+  return held;
+}
 
 void LocalHealth::report(Status& status) const {
   using enum Problem::Kind;
@@ -16,6 +37,11 @@ void LocalHealth::report(Status& status) const {
     status.add_own(kLocalStore, fmt::format("{}; {}", trouble, way_out), way_out);
   };
   const auto path = LocalNode::path_of(config_);
+  if (const auto note = local_loss_note(config_); has_unnoted_loss_ || ::access(note.c_str(), F_OK) == 0) {
+    add("has lost the files of its local folders, of which no other host has a copy",
+        fmt::format("if you have a backup of {}, stop kinfsd, and put it in that place. Delete {} to end this report",
+                    path, note));
+  }
   const auto node = node_();
   if (!node && (::access(path.c_str(), F_OK) == 0 || errno != ENOENT)) {
     add("cannot open its local folders, of which no other host has a copy",

@@ -15,11 +15,16 @@ class LocalHealth : public Service {
   /// Returns the node; null if none was needed yet. Fails as the last try to open it did.
   using Source = std::function<Result<const LocalNode*>()>;
   LocalHealth(const Config& config, Source node) : config_(config), node_(std::move(node)) {}
+  /// Call it before the store of local folders is opened. If that is gone although rows of `shared` list `self` as a
+  /// holder (local_holders.h), writes a note, which is reported until a person deletes it. Returns these rows once the
+  /// note is on the disk: they may be corrected then.
+  std::vector<RowKey> note_loss(const Store& shared, NodeId self);
   void report(Status& status) const override;
 
  private:
   const Config& config_;
   const Source node_;
+  bool has_unnoted_loss_ = false;
 };
 
 }  // namespace kinfs::daemon

@@ -140,6 +140,10 @@ class Booting(Joining):
         host.must("mv", f"{DATA}/local", "/srv")
         host.start()
         write(self.on(host, "d/new"), "again")
+        self.stop(host)
+        host.start()
+        self.says(host.run("kinfs", "status"), ATTENTION, "lost the files of its local folders", f"{DATA}/local.lost")
+        host.must("rm", f"{DATA}/local.lost")
         self.is_well(host)
 
     def test_a_damaged_block_stops_no_journal_and_the_earlier_version_comes_back(self):

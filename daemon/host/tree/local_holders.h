@@ -20,6 +20,8 @@ namespace kinfs::daemon {
 
 /// Returns the host for which a version of that row stands.
 std::optional<NodeId> holder_in(const Version& version);
+/// Returns the keys of such rows from the stored index (row_index.cc). Some are missing while that is being built.
+std::vector<RowKey> indexed_holder_rows(const Store& store);
 
 class LocalHolders : public Service {
  public:
@@ -35,6 +37,8 @@ class LocalHolders : public Service {
 
   /// One of the two stores has taken `batch`.
   void saved(const Batch& batch) override;
+  /// Has the holders of the folder of this row checked soon, if that is a local top.
+  void note(const RowKey& key);
   /// Goes through the local store, a page at each tick(). Call it after a start: the last run may have ended between a
   /// save and its report.
   void look_through() { next_partition_ = 0; }
@@ -44,7 +48,6 @@ class LocalHolders : public Service {
   bool holds_any();
 
  private:
-  void note(const RowKey& key);
   void look_through_page();
   Result<bool> has_contents(const fs::DirectoryId& top) const;
   /// Returns false if it must be tried again.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "daemon/host/tree/local_holders.h"
 #include "fs/format/keys.h"
 #include "fs/mend/mender.h"
 #include "fs/settle/auto_merge.h"
@@ -59,6 +60,19 @@ RowIndex::RowIndex(Store& store) : store_(store) {
   bool is_new = !meta;
   for (std::uint16_t p = 0; is_new && p < kPartitions; ++p) is_new = store.sum(ItemKind::kRow, p).items == 0;
   if (!is_new) build_ = Build{};
+}
+
+std::vector<RowKey> indexed_holder_rows(const Store& store) {
+  const auto prefix = index_prefix(RowIndex::List::kHolders);
+  std::vector<RowKey> out;
+  for (Bytes from;;) {
+    const auto page = store.past(prefix, from, {.rows = kIndexPageRows}).value_or(PastEntries());
+    if (page.empty()) return out;
+    from = page.back().first + '\0';
+    for (const auto& [entry, value] : page) {
+      if (auto key = parse_row_key(ByteView(entry).substr(prefix.size()))) out.push_back(std::move(*key));
+    }
+  }
 }
 
 PastEntries RowIndex::read(ByteView prefix, ByteView from) const {
