@@ -185,9 +185,11 @@ Result<void> BlockFiles::find_segments() {
 }
 
 Result<std::shared_ptr<Descriptor>> BlockFiles::file_of(std::uint32_t segment) const {
+  bool is_newest = false;
   {
     const std::lock_guard lock(mutex_);
     if (const auto it = files_.find(segment); it != files_.end()) return it->second;
+    is_newest = segment == current_;
   }
   const std::string path = path_of(segment);
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC);
@@ -196,9 +198,11 @@ Result<std::shared_ptr<Descriptor>> BlockFiles::file_of(std::uint32_t segment) c
   auto file = std::make_shared<Descriptor>(fd);
   Bytes header(kHeader.size(), '\0');
   const ssize_t n = read_fully(fd, header, 0);
-  if (n < 0) return file_error("cannot read", path, static_cast<int>(-n));
-  if (header != kHeader) {
-    const bool ours = header.starts_with(kHeader.substr(0, 13));
+  const bool ours = header.starts_with(kHeader.substr(0, 13));
+  // The newest segment has told the version. Damage to another header must not cost the blocks: each has its hash.
+  const bool reads_on = !is_newest && (n == -EIO || (n >= 0 && ours));
+  if (n < 0 && !reads_on) return file_error("cannot read", path, static_cast<int>(-n));
+  if (header != kHeader && !reads_on) {
     return fail(ours ? Errc::kFormat : Errc::kCorrupt, path + (ours ? " was written by another version of kinfs"
                                                                     : " is not a kinfs block file, or is damaged"));
   }

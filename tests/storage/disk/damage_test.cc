@@ -19,6 +19,7 @@
 
 #include "../samples.h"
 #include "raw_database.h"
+#include "storage/disk/block_files.h"
 #include "storage/disk/rocks_store.h"
 #include "storage/model/record_codec.h"
 #include "store_fixture.h"
@@ -77,6 +78,24 @@ constexpr std::uint64_t kRows = 4000;
 constexpr NodeId kAbsent{2};
 
 RowKey key_of(std::uint64_t i) { return {kVolume, "key" + std::to_string(i % 500), std::to_string(i)}; }
+
+TEST(BlockFiles, ADamagedHeaderOfAnOlderSegmentCostsNoBlock) {
+  const TempDirectory tmp;
+  const std::string block = "the only copy", segment = tmp / "0000000001.blocks";
+  const auto at = (*BlockFiles::open(tmp.path()))->append(block);
+  ASSERT_TRUE(at);
+  ASSERT_TRUE((*BlockFiles::open(tmp.path()))->append("in another segment"));
+  const auto files = *BlockFiles::open(tmp.path());
+  blocks_fail = true;
+  const auto unread = files->read(*at, sha256(block));
+  blocks_fail = false;
+  ASSERT_FALSE(unread);
+  EXPECT_EQ(unread.error().code, Errc::kCorrupt);
+  auto bytes = read_file(segment);
+  bytes[bytes.find('1')] = '3';
+  write_file(segment, bytes);
+  EXPECT_TRUE((*BlockFiles::open(tmp.path()))->read(*at, sha256(block)));
+}
 
 class DamagedDatabase : public testing::Test {
  protected:
