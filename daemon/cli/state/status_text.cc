@@ -92,8 +92,8 @@ void print_format(std::FILE* out, const Status& s) {
 void print_damage(std::FILE* out, const Status& s, const std::string& self) {
   if (const auto n = s.unreadable; n != 0) {
     fmt::print(out,
-               "damaged data      {} reads of a row or block failed on {}; other hosts have copies. Check the disk\n",
-               n, self);
+               "damaged data      {} reads of a row or block failed on {}. Check the disk, and run `kinfs scrub`\n", n,
+               self);
   }
   const auto& database = s.database;
   if (const auto n = database.incomplete; n != 0) {
