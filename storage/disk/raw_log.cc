@@ -5,6 +5,16 @@
 namespace kinfs {
 namespace {
 
+/// Returns `bytes` from the first fragment on that matches its checksum; nothing if there is none.
+ByteView from_next_fragment(ByteView bytes) {
+  for (; !bytes.empty(); bytes.remove_prefix(1)) {
+    RawFields in(bytes);
+    const auto crc = in.fixed(4);
+    if (const auto typed = in.take(in.fixed(2) + 1); in.ok() && crc == masked_crc(typed)) break;
+  }
+  return bytes;
+}
+
 /// A log is made of pages. A record lies in one or more fragments, each with a checksum (4), a length (2) and a type
 /// (1) before it. `takes` returns false for a record that it cannot parse.
 bool each_log_record(ByteView file, const std::function<bool(ByteView)>& takes) {
@@ -18,8 +28,9 @@ bool each_log_record(ByteView file, const std::function<bool(ByteView)>& takes) 
     for (RawFields in(page); in.rest().size() >= kHeadBytes && at + page.size() - in.rest().size() < end;) {
       const auto crc = in.fixed(4), size = in.fixed(2) + 1;
       const bool fits_page = page.size() - in.rest().size() + size <= kLogPageBytes;
-      const auto typed = in.take(size);
-      if (!in.ok() && fits_page) return is_whole;
+      const auto rest = in.rest(), typed = in.take(size);
+      // A later fragment shows that the length is damaged. It is not used: it may be the content of a user's file.
+      if (!in.ok() && fits_page) return is_whole && from_next_fragment(rest).empty();
       if (!in.ok() || crc != masked_crc(typed)) {
         is_whole = is_in_record = false;
         continue;

@@ -112,6 +112,9 @@ class Salvage {
           !has_all_patches && !RocksPatches(db_, families_.back(), {}, {}).apply(*at, block->hash, {0, 1}, unused))
         return true;
       if (trust == Trust::kSound) return false;
+      // In a group of patches, the hash proves neither the length nor the file. Wrong ones would free living bytes.
+      if (trust == Trust::kDamaged && (at->patch != 0 || RocksPatches(db_, families_.back(), {}, {}).stem_of(*at)))
+        return true;
       goes_on_();
       const auto bytes = old_.get_block(*block);
       return !bytes && (trust == Trust::kDamaged || bytes.error().code == Errc::kCorrupt);

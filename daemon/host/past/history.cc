@@ -268,7 +268,7 @@ void History::learn_order(ByteView key) {
 /// A purge rewrites all rows, so it takes at most a tenth of the time.
 void History::purge() {
   constexpr std::int64_t kLeastRestNs = 20 * fs::kSecondNs, kRetryNs = 600 * fs::kSecondNs;
-  constexpr std::int64_t kLongestPauseNs = 30 * fs::kDayNs;
+  constexpr std::int64_t kLongestPauseNs = 365 * fs::kDayNs;
   const auto since_ns = std::abs(trimmed_ns_ - purged_ns_);
   const bool follows_up = has_erased_blocks_ && block_purges_.pause_ns != 0 &&
                           std::abs(trimmed_ns_ - block_purges_.last_ns) >= block_purges_.pause_ns;
@@ -284,7 +284,8 @@ void History::purge() {
   } else if ((owes || follows_up) && !purge_ && to_obey_.empty() && to_sweep_.empty() && since_ns >= purge_rest_ns_) {
     has_forgotten_ = has_erased_blocks_ = false;
     purged_ns_ = trimmed_ns_;
-    block_purges_ = {trimmed_ns_, owes ? kLeastRestNs : std::min(2 * block_purges_.pause_ns, kLongestPauseNs)};
+    block_purges_ = {trimmed_ns_, owes ? kLeastRestNs : 2 * block_purges_.pause_ns};
+    if (block_purges_.pause_ns > kLongestPauseNs) block_purges_.pause_ns = 0;
     purge_ = store_.purge(owes ? Store::PurgeOf::kAll : Store::PurgeOf::kBlocks);
   }
   if (Batch batch; std::exchange(table_.sums().owes_purge, owes) != owes) (void)table_.commit(batch);

@@ -97,6 +97,15 @@ TEST_F(LostFiles, TheManifestAndItsNameCostNoRow) {
   EXPECT_TRUE(tells_the_history());
 }
 
+TEST_F(LostFiles, ADamagedLengthInALogIsNotTakenForItsEnd) {
+  for (const auto store = open_rocks(path); const auto i : {3U, 4U})
+    ASSERT_TRUE(store->apply({.erase_rows = {key(i)}}));
+  for (const auto& file : std::filesystem::directory_iterator(path + "/db")) {
+    if (file.path().extension() == ".log") write_file(file.path(), read_file(file.path()).replace(4, 2, "?!"));
+  }
+  EXPECT_TRUE(OfflineStore::open(path).value()->files().has_lost_writes());
+}
+
 TEST_F(LostFiles, BadBytesAnywhereInATableCostAtMostTheirPage) {
   for (const auto& table : {table_with(2), table_with(1)}) {
     const auto bytes = read_file(table);
