@@ -81,7 +81,9 @@ bool Facts::passes_over(const Save& save) const {
 }
 
 bool Facts::lists_other_clock(const Save& save) const {
-  return std::ranges::any_of(recent, [&](const Save& one) { return one.event == save.event && one.hlc != save.hlc; });
+  // The attributes of a directory list its first event without a clock.
+  return std::ranges::any_of(
+      recent, [&](const Save& one) { return one.event == save.event && one.hlc != save.hlc && one.hlc != Hlc{}; });
 }
 
 bool Facts::descends_from(const Save& save) const {

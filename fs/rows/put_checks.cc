@@ -41,20 +41,23 @@ Result<void> check_version(const Version& version, bool is_entry) {
 
 /// Puts the versions of `put` again, under new events, that were taken for retries although they are none. In doubt it
 /// does so too: that costs a sibling, if a true retry has got a new clock and was replaced before its answer came.
+/// A doubt does not bring back a removed file, attributes, or a name that only one program may make.
 Task<Result<Unit>> put_reused_anew(Client& client, VolumeId volume, Bytes partition, RowPut put, PutRowResult result,
                                    PutOptions options) {
   std::vector<Facts> heirs;
+  bool costs_a_sibling = false;
   if (result.reuse != PutRowResult::Reuse::kProved) {
     auto got = co_await client.get(volume, partition, put.sort_key);
     if (!got) co_return pass(std::move(got));
     std::ranges::transform(got->row.versions, std::back_inserter(heirs), facts_of);
+    costs_a_sibling = !options.exclusive && got->row.is_live() && !name_of(put.sort_key).empty();
   }
   const auto added = std::exchange(put.add, {});
   for (std::size_t i = 0; i < added.size(); ++i) {
     const auto save = facts_of(added[i]).self;
     const bool is_proved = result.reuse == PutRowResult::Reuse::kProved ||
                            std::ranges::any_of(heirs, [&](const Facts& heir) { return heir.passes_over(save); });
-    const auto has_other = [&](const Facts& heir) { return heir.lists_other_clock(save); };
+    const auto has_other = [&](const Facts& heir) { return costs_a_sibling && heir.lists_other_clock(save); };
     if (result.added.at(i) != Dot{} || (!is_proved && std::ranges::none_of(heirs, has_other))) continue;
     put.add.push_back(renumbered(added[i], client.next_event(), added[i].hlc,
                                  is_proved && client.format_level() >= FormatLevel::kCopies));

@@ -279,6 +279,15 @@ TEST(ReplayedMachine, AVersionThatJoinsTwoOfItsOwnRunIsNoFork) {
   EXPECT_EQ(fs::proof_of_fork({.versions = {second}}, {.versions = {both}}), nullptr);
 }
 
+TEST(ReplayedMachine, AnAncestorWithoutAClockHasNoOtherOne) {
+  const fs::Save made{.event = {ClientId{1}, 1, 1}, .hlc = Hlc{5}};
+  fs::Facts heir;
+  heir.recent = {{.event = made.event}};
+  EXPECT_FALSE(heir.lists_other_clock(made));
+  heir.recent.front().hlc = Hlc{6};
+  EXPECT_TRUE(heir.lists_other_clock(made));
+}
+
 TEST(ReplayedMachine, ThePlantedBugReuseIsRetryLosesASave) {
   ReplayedCluster hosts(PlantedBug::kReuseIsRetry);
   hosts.save_beside_undone(0, false);
