@@ -39,9 +39,11 @@ class KeptSnapshots : public HostsWithHistory {
   bool stranger_reads(const std::string& file) {
     past.reader().refresh();
     auto node = kPastBit;
-    for (const auto& name : names_in_path("at/kept/" + file))
+    for (const auto& name : names_in_path("at/kept/" + file)) {
       node = cluster.wait(past.lookup(node, name, user(kStrangerUid))).value().attr.node;
-    return node != 0 && cluster.wait(past.check_reading(node, user(kStrangerUid))).has_value();
+      if (node == 0) return false;
+    }
+    return cluster.wait(past.check_reading(node, user(kStrangerUid))).has_value();
   }
   /// Restores all of the snapshot "kept", and returns the paths that are missing.
   Contents missing_in_restore() {
@@ -152,6 +154,21 @@ TEST_F(KeptSnapshots, BringBackNoFileThatLacksALeaf) {
     agree({"replaced", "sound"});
     everywhere("replaced", "new");
   }
+}
+
+TEST_F(KeptSnapshots, KeepAClosedFolderClosedWhenAnOpenOneTakesItsName) {
+  did(a.mkdir("d"));
+  did(a.write("d/f", "secret"));
+  snapshot_on(a, "kept");
+  ASSERT_TRUE(stranger_reads("d/f"));
+  did(chmod(a, "d", 0700));
+  did(a.rm("d/f"));
+  did(a.rmdir("d"));
+  did(a.mkdir("d"));
+  EXPECT_FALSE(stranger_reads("d/f"));
+  turn_histories_off();
+  let_daemons_work();
+  EXPECT_FALSE(stranger_reads("d/f"));
 }
 
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
