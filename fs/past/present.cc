@@ -22,6 +22,23 @@ bool agree(const PastFolder::Versions& versions, const Row& row) {
          std::ranges::all_of(row.versions, [&](const Version& v) { return v.tombstone || versions.contains(v.event); });
 }
 
+/// Whether the marker of a file's removal tells of a mode, owner or group that none of its `known` versions has.
+bool has_missed_rights(const Row& row, const Facts& file, const std::vector<const PastVersion*>& known) {
+  for (const auto& version : row.versions) {
+    const auto marker = facts_of(version);
+    if (!marker.is_removal || !marker.is_same_file(file)) continue;
+    if (!marker.has_seen(file.self) && version.hlc < file.self.hlc) continue;  // of an earlier removal
+    for (const auto attribute : {kMode, kOwner, kGroup}) {
+      const auto& change = marker.changed.at(attribute);
+      const auto has_it = [&](const PastVersion* one) {
+        return facts_of(one->version).changed.at(attribute) == change;
+      };
+      if (change && std::ranges::none_of(known, has_it)) return true;
+    }
+  }
+  return false;
+}
+
 }  // namespace
 
 void PresentRights::expect(const PastWay* way) {
@@ -201,7 +218,9 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
     if (at.name != kBodyName) places.push_back(at.directory);
     for (const auto& [dot, link] : view.links) places.push_back(link.place.first);
   }
-  if (places.empty() && !later.empty() && ends_file(*later.back()) && !later.back()->has_unknown_end) {
+  const bool has_ended = places.empty() && !later.empty() && ends_file(*later.back()) && !later.back()->has_unknown_end;
+  // A restored file ends twice, and a snapshot may have only the first end.
+  if (has_ended && (search->snapshot.empty() || !has_missed_rights((*row)->row, file.facts, later))) {
     NamePlace last_name;
     for (const auto* record : later) {
       if (ends_file(*record)) limit(search, traits_of(*record).entry);

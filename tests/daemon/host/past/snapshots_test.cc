@@ -171,6 +171,21 @@ TEST_F(KeptSnapshots, KeepAClosedFolderClosedWhenAnOpenOneTakesItsName) {
   EXPECT_FALSE(stranger_reads("d/f"));
 }
 
+TEST_F(KeptSnapshots, HideAFileWhoseSecondEndIsLost) {
+  did(a.write("f", "secret"));
+  snapshot_on(a, "kept");
+  did(a.rm("f"));
+  turn_histories_off();
+  let_daemons_work();
+  ASSERT_TRUE(stranger_reads("f"));
+  ASSERT_EQ(missing_in_restore(), Contents{});
+  later();  // without record(), no daemon sees the file's second life
+  MUST(chmod(a, "f", 0600));
+  did(a.rm("f"));
+  let_daemons_work();
+  EXPECT_FALSE(stranger_reads("f"));
+}
+
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
   constexpr std::size_t kLevels = 100'000;
   Wanted top;
