@@ -69,9 +69,8 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
     auto may = co_await may_walk(tree, one.way, viewer, R_OK);
     if (!may) co_return pass(std::move(may));
     if (call.checks_snapshots() && one.is_whole) {
-      auto is_here = co_await snapshots.has_arrived(one, Snapshots::Parts::kRoots);
-      if (!is_here) co_return pass(std::move(is_here));
-      if (!*is_here) out->add_partial_snapshots(one.name);
+      const auto is_here = co_await snapshots.has_arrived(one, Snapshots::Parts::kRoots);
+      if (!is_here.value_or(false)) out->add_partial_snapshots(one.name);
     }
     if (!*may) one.way.clear();
     if (!acts_as(viewer, one.uid)) one.files = one.bytes = one.local_count = kUntold;

@@ -186,6 +186,18 @@ TEST_F(KeptSnapshots, HideAFileWhoseSecondEndIsLost) {
   EXPECT_FALSE(stranger_reads("f"));
 }
 
+TEST_F(KeptSnapshots, AreListedThoughTheCheckOfOneFails) {
+  write_far("f", "end");
+  send_head_alone();
+  reunite();
+  settle::HistoryCall listing;
+  listing.set_lists_snapshots(true);
+  listing.set_checks_snapshots(true);
+  cluster.fail_block_gets(Errc::kIo, 1);
+  EXPECT_EQ(partial_in(listing), Contents{"trip"});
+  EXPECT_EQ(partial_in(listing), Contents{});
+}
+
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
   constexpr std::size_t kLevels = 100'000;
   Wanted top;
