@@ -68,7 +68,7 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
   for (auto& one : *all) {
     auto may = co_await may_walk(tree, one.way, viewer, R_OK);
     if (!may) co_return pass(std::move(may));
-    if (call.checks_snapshots() && one.is_whole) {
+    if (call.checks_snapshots() && one.is_whole && *may) {
       const auto is_here = co_await snapshots.has_arrived(one, Snapshots::Parts::kRoots);
       if (!is_here.value_or(false)) out->add_partial_snapshots(one.name);
     }

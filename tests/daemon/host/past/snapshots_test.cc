@@ -198,6 +198,18 @@ TEST_F(KeptSnapshots, AreListedThoughTheCheckOfOneFails) {
   EXPECT_EQ(partial_in(listing), Contents{});
 }
 
+TEST_F(KeptSnapshots, AreNotCheckedForAUserWhoMayNotReadThem) {
+  did(cluster.wait(a.fs.setattr(*a.parent_of("f"), {.mode = 0700}, 0, a.caller)));
+  send_head_alone();
+  settle::HistoryCall listing;
+  listing.set_lists_snapshots(true);
+  listing.set_checks_snapshots(true);
+  const auto told = cluster.wait(answer_history_call(past, kPastBit, listing, user(kStrangerUid))).value();
+  EXPECT_EQ(told.snapshots_size(), 1);
+  EXPECT_EQ(told.partial_snapshots_size(), 0);
+  EXPECT_EQ(partial_in(listing), Contents{"trip"});
+}
+
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
   constexpr std::size_t kLevels = 100'000;
   Wanted top;
