@@ -58,7 +58,7 @@ Result<std::string> hand_history_over(const std::string& socket, const HandoverO
                            left.text());
   if (options.may_drop) return words;
   const auto remedy = report->heirs.empty()
-                          ? "no host that stays has answered; try again later"
+                          ? "the hosts that would take it are away, or give up their own disks; try again later"
                           : fmt::format("check the free space on {}, and the limits that `kinfs history` shows there",
                                         fmt::join(report->heirs, " or "));
   return fail(Errc::kRefused, fmt::format("{}\nkinfs: {}\nkinfs: {}", words, printable(remedy), options.way_out));

@@ -69,22 +69,25 @@ Result<LastCopies> count_last_copies(const std::string& socket, const CountReque
   return out;
 }
 
-Result<void> check_room_for(const LastCopies& last, const std::string& host, std::uint64_t stored_bytes) {
+Result<void> check_room_for(const LastCopies& last, const std::string& host, std::uint64_t stored_bytes,
+                            std::uint32_t copies) {
   if (last.shared.empty() || last.has_older_host()) return {};
   const auto stays = [](const CountedHost& one) { return !one.is_left_out && !one.is_leaving; };
   // Without a near host, all hosts count as near.
   const bool has_near =
       std::ranges::any_of(last.report.hosts, [&](const auto& one) { return stays(one) && !one.roams; });
-  std::uint64_t room = 0;
+  std::uint64_t room = 0, takers = 0;
   std::vector<std::string> reasons;
   for (const auto& one : last.report.hosts) {
     if (!stays(one) || (has_near && one.roams)) continue;
     const bool answers = one.state == CountedHost::State::kCounted;
+    takers += answers ? 1 : 0;
     room += answers ? one.free_bytes : 0;
     reasons.push_back(one.name + (!answers              ? " does not answer"
                                   : one.free_bytes == 0 ? " has a full disk"
                                                         : " has room for " + bytes_words(one.free_bytes)));
   }
+  room /= std::max<std::uint64_t>(1, std::min<std::uint64_t>(takers, copies));
   if (room > std::min(last.shared.amount.bytes, stored_bytes)) return {};
   return fail(Errc::kRefused, fmt::format("{} has the only copy in reach of {}:{}\nkinfs: no other host can take them: "
                                           "{}. Correct that, or let another host join first",
@@ -99,16 +102,18 @@ std::string loss_words(const std::string& socket, const std::string& host, bool 
   if (last ? last->has_older_host() : last.error().code == Errc::kUnsupported)
     return "a host runs an older release, so kinfs cannot count whether files are lost";
   if (!last) return "cannot count whether files are lost; run `kinfs copies` later: " + last.error().text;
+  const auto left_out = std::ranges::find_if(last->report.hosts, &CountedHost::is_left_out);
+  const auto& name = left_out != last->report.hosts.end() ? left_out->name : host;  // `host` may be an id
   std::vector<std::string> out;
   if (const auto& lost = is_gone ? last->broken : last->shared; !lost.empty())
-    out.push_back(fmt::format("without {}, {}", printable(host), lost_words(lost, last->report)));
+    out.push_back(fmt::format("without {}, {}", printable(name), lost_words(lost, last->report)));
   const auto mounted = mounted_volumes(socket);
   FileList folders{FileList::kAll};
   for (const auto& place : last->report.uncounted) {
-    if (place.host == host) folders.add(path_in_mount(place.path, mounted), 0);
+    if (place.host == name) folders.add(path_in_mount(place.path, mounted), 0);
   }
   if (!folders.empty())
-    out.push_back(fmt::format("only {} has its files in these local folders:{}", printable(host), folders.text()));
+    out.push_back(fmt::format("only {} has its files in these local folders:{}", printable(name), folders.text()));
   if (const auto failures = last->failures(); !failures.empty())
     out.push_back("these places could not be counted; run `kinfs copies` later:" + failures);
   return fmt::format("{}", fmt::join(out, "\nkinfs: "));
@@ -117,10 +122,11 @@ std::string loss_words(const std::string& socket, const std::string& host, bool 
 std::string lost_words(const FileList& files, const CountReport& report) {
   std::vector<std::string> away;
   for (const auto& host : report.hosts) {
-    if (host.state == CountedHost::State::kAway && !host.is_left_out) away.push_back(printable(host.name));
+    if ((host.state == CountedHost::State::kAway || host.is_leaving) && !host.is_left_out)
+      away.push_back(printable(host.name));
   }
   return fmt::format("{} {} lost{}:{}", amount_words(files.amount), files.amount.files == 1 ? "is" : "are",
-                     away.empty() ? "" : fmt::format(", unless {} comes back with a copy", fmt::join(away, " or ")),
+                     away.empty() ? "" : fmt::format(", unless {} still has a copy", fmt::join(away, " or ")),
                      files.text());
 }
 

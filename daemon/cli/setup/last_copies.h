@@ -44,8 +44,9 @@ struct LastCopies {
 /// Fails as count_copies() does.
 Result<LastCopies> count_last_copies(const std::string& socket, const CountRequest& request, std::uint64_t most);
 /// Fails with kRefused unless the hosts that are to get the files at stake answer and have room. These files take at
-/// most `stored_bytes`, although holes and snapshots make them look larger.
-Result<void> check_room_for(const LastCopies& last, const std::string& host, std::uint64_t stored_bytes);
+/// most `stored_bytes`, although holes and snapshots make them look larger. Up to `copies` hosts get each.
+Result<void> check_room_for(const LastCopies& last, const std::string& host, std::uint64_t stored_bytes,
+                            std::uint32_t copies);
 /// Counts, and says what goes with `host`; nothing if no loss is known. `is_gone`: it is known to be no member any
 /// more, so another host may have its name.
 std::string loss_words(const std::string& socket, const std::string& host, bool is_gone = false);

@@ -50,7 +50,7 @@ Result<void> check_can_leave(const LastCopies& last, const Status& status) {
                             "over its data. To remove another host that is lost, run 'kinfs leave --lost NAME'",
                             status.node.name));
   }
-  return check_room_for(last, status.node.name, status.disk.block_bytes);
+  return check_room_for(last, status.node.name, status.disk.block_bytes, status.quorum.wanted);
 }
 
 /// The change of members brings all rows and blocks along, but cannot be taken back. So this checks that it can end,
@@ -62,7 +62,7 @@ Result<std::vector<std::string>> prepare_departure(const std::string& socket, co
   if (!status.cluster.by_invitation || !status.cluster.knows_members || status.hosts.size() <= 1 ||
       status.withheld != 0)
     return out;
-  auto last = count_last_copies(socket, {.without = {status.node.name}, .intent = CountRequest::Intent::kGiveUp},
+  auto last = count_last_copies(socket, {.without = {status.node.id}, .intent = CountRequest::Intent::kGiveUp},
                                 FileList::kSome);
   if (!last && last.error().code != Errc::kUnsupported) return pass(std::move(last));
   if (auto good = last ? check_can_leave(*last, status) : Result<void>(); !good) return pass(std::move(good));
@@ -123,12 +123,8 @@ int leave_itself(const std::string& socket, Session& session, const Status& stat
 }
 
 int remove_lost(const std::string& socket, Session& session, const Status& status, const LeaveOptions& options) {
-  auto name = options.lost;
-  for (const auto& host : status.ring.value_or(Status::Ring()).hosts) {
-    if (host.id == options.lost) name = host.name;
-  }
   // Afterwards the hosts forget in which local folders it had files.
-  const auto loss = loss_words(socket, name);
+  const auto loss = loss_words(socket, options.lost);
   const auto changed =
       session.change_member({options.lost, cluster::ChangeMemberRequest::Change::kExcuse, options.force, 1, ""});
   if (!changed) return give_up(changed.error());

@@ -65,9 +65,10 @@ Result<void> check_can_roam(const std::string& socket, Session& session, const s
   if (!status->cluster.by_invitation || host == hosts.end() ||
       std::ranges::count(hosts, false, &Status::Ring::Share::roaming) == 1)
     return {};
-  auto last = count_last_copies(socket, {.without = {host->name}}, FileList::kSome);
+  auto last = count_last_copies(socket, {.without = {id}}, FileList::kSome);
   if (!last) return last.error().code == Errc::kUnsupported ? Result<void>() : pass(std::move(last));
-  return check_room_for(*last, host->name, id == status->node.id ? status->disk.block_bytes : UINT64_MAX);
+  return check_room_for(*last, host->name, id == status->node.id ? status->disk.block_bytes : UINT64_MAX,
+                        status->quorum.wanted);
 }
 
 int change(const NodesOptions& options, Session& session, const Json& ring, const std::string& socket) {

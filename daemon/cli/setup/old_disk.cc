@@ -60,7 +60,7 @@ DiskRisks risks_of_refill(const Config& config, std::uint64_t most) {
   // A daemon on a new disk has nothing to lose until it has reached another host.
   if (!status || (!status->cluster.knows_members && status->disk.block_bytes == 0)) return out;
   const auto last =
-      count_last_copies(config.socket, {.without = {status->node.name}, .intent = CountRequest::Intent::kGiveUp}, most);
+      count_last_copies(config.socket, {.without = {status->node.id}, .intent = CountRequest::Intent::kGiveUp}, most);
   if (last) {
     out.add_count(*last, *status);
   } else {

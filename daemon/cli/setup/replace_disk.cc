@@ -36,6 +36,12 @@ bool is_unused_store(const std::string& path) {
   return !meta && meta.error().code == Errc::kNotFound;
 }
 
+/// Whether the database at `path` shows no sign of a dead disk.
+bool is_readable_store(const std::string& path) {
+  const auto store = OfflineStore::open(path);
+  return store && !(*store)->files().has_lost_writes() && (*store)->meta();
+}
+
 /// Gives the new daemon the rate limits that lie on the old disk, if that can be read (daemon/serve/line.h).
 void keep_limits(const Config& old) {
   std::istringstream lines(read_small(old.data_dir + "/line"));
@@ -129,6 +135,12 @@ Result<void> DiskChange::commit() const {
 
 /// Stops the daemon, if the other hosts can fill a new disk.
 Result<void> DiskChange::release(cluster::Invitation& invitation, const Member& self, bool force) {
+  if (!force && !daemon_listens(old_) && has_old_data() && is_readable_store(old_.data_dir)) {
+    return fail(Errc::kRefused,
+                fmt::format("{} can be read, but its copies cannot be counted without kinfsd. Leave the "
+                            "code out, which copies it, or add --force and keep it",
+                            old_.data_dir));
+  }
   const GivingUp intent(old_.socket);
   auto is_counted = daemon_listens(old_) ? release_old_disk(old_, force) : Result<bool>(false);
   if (!is_counted) return pass(std::move(is_counted));

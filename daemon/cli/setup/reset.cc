@@ -47,7 +47,7 @@ bool tell_last_copies(const Config& config) {
   const auto status = Session::open(config.socket).and_then([](Session&& open) { return open.status(); });
   if (status && status->cluster.has_left && !status->cluster.is_excused && status->withheld == 0) return false;
   const auto last = status.and_then([&](const Status& own) {
-    return count_last_copies(config.socket, {.without = {own.node.name}, .intent = CountRequest::Intent::kGiveUp},
+    return count_last_copies(config.socket, {.without = {own.node.id}, .intent = CountRequest::Intent::kGiveUp},
                              FileList::kSome);
   });
   const bool has_some = last && !(last->shared.empty() && last->local.empty());

@@ -63,7 +63,12 @@ Task<Unit> CopyCount::ask_for_sums(Witness* witness) {
 
 Task<Result<Unit>> CopyCount::begin() {
   for (const auto& name : request_.without) {
-    const auto found = std::ranges::find_if(witnesses_, [&](const Witness& one) { return one.host.name == name; });
+    const auto is_meant = [&](const Witness& one) {
+      return one.host.name == name || fmt::format("{:016x}", static_cast<std::uint64_t>(one.node)) == name;
+    };
+    if (std::ranges::count_if(witnesses_, is_meant) > 1)
+      co_return fail(Errc::kRefused, fmt::format("several hosts are called {:?}; give an id from `kinfs nodes`", name));
+    const auto found = std::ranges::find_if(witnesses_, is_meant);
     if (found == witnesses_.end())
       co_return fail(Errc::kNotFound, fmt::format("no member has the name {:?}; `kinfs status` lists them", name));
     found->host.is_left_out = true;

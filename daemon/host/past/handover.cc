@@ -106,20 +106,18 @@ Task<std::vector<bool>> HistoryHandover::offer_to_all(std::vector<Heir>* heirs, 
   co_return out;
 }
 
-/// Roaming hosts come last, because no host keeps blocks for the history of one that is away.
-Task<std::vector<HandoverRequest::Heir>> HistoryHandover::find_heirs() {
+/// No host keeps blocks for the history of one that is away, so roaming hosts do not stand in for a silent near one.
+std::vector<HandoverRequest::Heir> HistoryHandover::find_heirs() const {
   const auto& node = host_.node();
-  const Offers none;
   std::vector<Heir> near, roaming;
+  bool has_near = false;
   for (const auto& peer : node.peers()) {
     const auto id = peer.member.node;
-    const bool is_up = !peer.suspected && peer.last_heard_ms >= 0;
-    if (id != node.self() && is_up && node.layouts().is_member(id) && !node.is_banned(id))
-      (node.roams(id) ? roaming : near).push_back({id});
+    if (id == node.self() || !node.layouts().is_member(id) || node.is_banned(id)) continue;
+    has_near |= !node.roams(id);
+    if (!peer.suspected && peer.last_heard_ms >= 0) (node.roams(id) ? roaming : near).push_back({id});
   }
-  (void)co_await offer_to_all(&near, &none, /*is_last=*/false);
-  if (near.empty()) co_return roaming;
-  co_return near;
+  return has_near ? near : roaming;
 }
 
 Task<std::vector<bool>> HistoryHandover::count_blocks(const std::vector<Heir>* heirs, const Offers* offers) {
@@ -138,7 +136,7 @@ Task<std::vector<bool>> HistoryHandover::count_blocks(const std::vector<Heir>* h
 Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request) {
   if (auto good = check_level(); !good) co_return pass(std::move(good));
   host_.copies().give_up();
-  if (request.next == 0) request.heirs = co_await find_heirs();
+  if (request.next == 0) request.heirs = find_heirs();
   auto offers = host_.history().offer(host_.node().self(), &request.next, env_.wall_ns());
   if (!offers) co_return pass(std::move(offers));
   const auto is_kept = co_await offer_to_all(&request.heirs, &*offers, /*is_last=*/false);

@@ -1,6 +1,6 @@
 // Hands this host's history over before it gives up its disk, and adopts the histories of other hosts.
 //
-// The *heirs* are the near hosts that answer and stay; without any, the roaming ones. Each is offered all records.
+// The *heirs* are the near hosts that answer and stay; the roaming ones if no other member is near.
 //
 // Invariants:
 //  - A version counts as handed over only when an heir has its record on the disk.
@@ -50,7 +50,7 @@ class HistoryHandover : public Service {
   Task<Result<std::vector<Adoption>>> offer_to(Heir* heir, const Offers* offers, bool is_last);
   /// Returns for each offer whether an heir keeps it. Takes the hosts that fail out of `heirs`.
   Task<std::vector<bool>> offer_to_all(std::vector<Heir>* heirs, const Offers* offers, bool is_last);
-  Task<std::vector<Heir>> find_heirs();
+  std::vector<Heir> find_heirs() const;
   /// Returns for each offer whether this host has a block of it that all heirs lack.
   Task<std::vector<bool>> count_blocks(const std::vector<Heir>* heirs, const Offers* offers);
   Task<Result<HandoverReport>> hand_over(HandoverRequest request);

@@ -64,7 +64,7 @@ TEST(LastCopies, TheyNeedRoomOnTheHostsThatWillOwnThem) {
                        {.name = "small"}};
   auto& small = last.report.hosts.back();
   const auto is_refused = [&](const char* why, std::uint64_t stored_bytes = UINT64_MAX) {
-    const auto good = check_room_for(last, "old", stored_bytes);
+    const auto good = check_room_for(last, "old", stored_bytes, 3);
     return !good && good.error().text.find(why) != std::string::npos;
   };
   EXPECT_FALSE(is_refused(""));
@@ -77,6 +77,8 @@ TEST(LastCopies, TheyNeedRoomOnTheHostsThatWillOwnThem) {
   EXPECT_TRUE(is_refused("small does not answer", 100));
   small.is_leaving = true;
   EXPECT_FALSE(is_refused("")) << "the laptop becomes a near host";
+  last.report.hosts = {{.name = "one", .free_bytes = 600}, {.name = "two", .free_bytes = 600}};
+  EXPECT_TRUE(is_refused("/film")) << "each of them gets all";
 }
 
 }  // namespace
