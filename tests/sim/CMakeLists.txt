@@ -115,7 +115,7 @@ scenario_finds(96_commits commit-rows-alone)
 scenario_finds(97_short_inventories shorten-inventory settle-unused)
 scenario_finds(98_checkpoints checkpoint-no-work)
 scenario_finds(120_a_name_that_was_shown_stands contest-without-vote)
-scenario_finds(130_a_file_in_halves count-damaged count-roots-alone)
+scenario_finds(138_a_file_in_halves count-damaged count-roots-alone)
 scenario_finds(131_giving_up_a_disk count-on-absent)
 scenario_finds(132_a_loss_outlasts_restarts keep-loss-quiet)
 
