@@ -51,6 +51,9 @@ Result<void> check_rule_counts(const LocalRules& present, const std::vector<Loca
 Task<bool> is_local_by_rule(Shared& shared, RowId at) {
   if (is_local(at.directory) || shared.client.format_level() < FormatLevel::kComplete) co_return false;
   auto path = at.name;
+  // The two scopes decide apart, or an exception of another host would upload what this one keeps back.
+  std::vector<NodeId> undecided(1, kAllHosts);
+  undecided.push_back(shared.client.host_id());
   std::set<DirectoryId> seen;  // moves on two hosts may have made a loop
   for (auto above = at.directory; seen.insert(above).second;) {
     const auto* state = shared.rows.known(above);
@@ -58,9 +61,10 @@ Task<bool> is_local_by_rule(Shared& shared, RowId at) {
       (void)co_await shared.rows.directory(above, Freshness::kRecent);
       state = shared.rows.known(above);
     }
-    if (state != nullptr) {
-      const auto* rule = state->attributes.local_rules.deciding(path, shared.client.host_id());
-      if (rule != nullptr) co_return !rule->is_exception();
+    for (auto scope = undecided.begin(); state != nullptr && scope != undecided.end();) {
+      const auto* rule = state->attributes.local_rules.deciding(path, *scope);
+      if (rule != nullptr && !rule->is_exception()) co_return true;
+      scope = rule != nullptr ? undecided.erase(scope) : std::next(scope);
     }
     const auto* inode = shared.inodes.find(shared.inodes.node_of(above));
     if (is_top(above) || inode == nullptr) break;

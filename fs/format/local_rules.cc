@@ -15,7 +15,7 @@ const LocalRule* LocalRules::deciding(std::string_view path, NodeId host) const 
   const bool is_of_git = ("/" + std::string(path) + "/").find("/.git/") != std::string::npos;
   const LocalRule* out = nullptr;
   for (const auto& [rule, state] : states_) {
-    if (!state.holds || (rule.host != kAllHosts && rule.host != host)) continue;
+    if (!state.holds || rule.host != host) continue;
     if (!rule.is_pattern && rule.name == (rule.at_any_depth ? name : path)) return &rule;
     if (is_of_git && rule.name != ".git" && rule.name != ".git/") continue;
     if (rule.is_pattern && (out == nullptr || rule.is_exception()) && matches_pattern(rule.name, path)) out = &rule;

@@ -13,9 +13,12 @@ RuleChain RuleChain::with(std::string folder, LocalRules rules) const {
 
 std::optional<RuleChain::Cause> RuleChain::cause_of(std::string_view path, NodeId host) const {
   for (const auto& level : levels_) {
-    if (const auto* rule = level->rules.deciding(path.substr(level->folder.size()), host))
-      return rule->is_exception() ? std::nullopt : std::optional(Cause{level->folder, *rule});
+    const auto* rule = level->rules.deciding(path.substr(level->folder.size()), host);
+    if (rule == nullptr) continue;
+    if (rule->is_exception()) break;
+    return Cause{level->folder, *rule};
   }
+  if (host != kAllHosts) return cause_of(path, kAllHosts);
   return std::nullopt;
 }
 
@@ -25,7 +28,7 @@ std::optional<RuleChain::Cause> RuleChain::foreign_cause_of(std::string_view pat
   for (const auto& level : levels_) {
     for (const auto& rule : level->rules.all()) {
       auto cause = tried.insert(rule.host).second ? cause_of(path, rule.host) : std::nullopt;
-      if (cause && cause->rule.host != kAllHosts) return cause;
+      if (cause) return cause;
     }
   }
   return std::nullopt;

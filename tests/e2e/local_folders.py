@@ -135,6 +135,15 @@ class Near(LabTest):
         self.sh(2, "kinfs local --undo --host host1 --name new a")
         wait_until(lambda: "pattern for" not in self.sh(2, "kinfs local --list ."), 10, "no pattern is left")
 
+    def test_the_patterns_of_one_host_and_of_all_do_not_lift_each_other(self):
+        self.sh(1, "printf '*\\n!keep/\\n' >.gitignore; kinfs local --from .gitignore || :;"
+                   "kinfs local --name '!own/' .; mkdir own keep; touch own/f keep/f")
+        self.is_held_by("own", "host1")
+        self.lists(2, "keep", "f")
+        self.assertIn("new folders: out/", self.sh(
+            1, "cd keep; echo out/ >.stignore; kinfs local --name out/ .; kinfs local --from .stignore;"
+               "kinfs local --undo --from .stignore; kinfs local --list ."))
+
     def follow_status(self, host, count):
         """Runs the commands that the status gives for this test's folder, once there are so many."""
         def commands():

@@ -94,7 +94,9 @@ TEST_F(Local, APatternOfOneHostLeavesTheFoldersOfOthersAlone) {
   EXPECT_EQ(kind_of(a, "pictures"), Kind::kShared);
   EXPECT_EQ(made(a, "pictures/own"), Kind::kTop);
   MUST(set(b, "", {.name = "!private", .is_pattern = true, .host = b.client.host_id()}));
+  for (const auto* folder : {"", "pictures"}) MUST(set(b, folder, pattern("!private")));
   later();
+  EXPECT_EQ(made(a, "pictures/private"), Kind::kTop);
   EXPECT_EQ(made(a, "private"), Kind::kTop);
   MUST(set(b, "", own, false));
   later();

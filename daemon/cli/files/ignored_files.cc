@@ -68,6 +68,7 @@ void IgnoredSearch::enter(const OpenPath& folder, const std::string& below) {
       const bool is_own = file.is_of_syncthing || (only_ == nullptr && below.empty()) ||
                           (fs::is_catch_all(pattern) && std::ranges::none_of(fs::kCacheMarks, has));
       rules.set({.name = pattern, .is_pattern = true, .host = is_own ? kSearchingHost : fs::kAllHosts}, true, {});
+      if (pattern.starts_with('!')) rules.set({.name = pattern, .is_pattern = true, .host = kSearchingHost}, true, {});
       add_pattern(below, pattern, is_own ? Scope::kThisHost : Scope::kAllHosts);
     }
     out_.files.emplace(below, file);
@@ -134,8 +135,7 @@ void IgnoredSearch::search(const OpenPath& folder, const std::string& below, boo
     const bool is_named = is_inside || is_ignored(path, is_folder);
     // The repository is shared. A commit on another host would undo each change to a tracked file that is local.
     const bool must_be_shared = is_folder && is_tracked(folder.path_of(name));
-    if (must_be_shared && (is_local || levels_.back().rules.cause_of(path, fs::kAllHosts)))
-      add_pattern(below, "!" + pattern_for(name), scope.value_or(Scope::kAllHosts));
+    if (is_local && must_be_shared) add_pattern(below, "!" + pattern_for(name), *scope);
     if ((is_local || is_named) && !must_be_shared) {
       (is_local ? out_.folders : out_.others).push_back(path + (is_folder ? "/" : ""));
       if (scope == Scope::kThisHost) out_.own_folders.insert(path + "/");

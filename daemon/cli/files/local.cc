@@ -152,11 +152,21 @@ int change_rules(const std::string& path, const LocalOptions& options) {
   return kExitDone;
 }
 
-int withdraw_ignore_file(const OpenPath& folder, NodeId own_host, const IgnoreFile& file, const std::string& name) {
+int withdraw_ignore_file(const OpenPath& folder, const settle::Folder& about, const IgnoreFile& file,
+                         const std::string& name) {
   const auto patterns = file.patterns();
-  for (const auto host : {own_host, fs::kAllHosts}) {
-    if (const auto done = change_patterns(folder, patterns, host, /*hold=*/false); !done) return give_up(done.error());
-  }
+  const NodeId self{about.own_host()};
+  const auto present = rules_of(about);
+  // Beside an own pattern, the same one for all hosts is not of this file, and other hosts rely on it.
+  auto of_all = patterns;
+  std::erase_if(of_all, [&](const std::string& one) {
+    return (file.is_of_syncthing || !one.starts_with('!')) &&
+           present.has({.name = one, .is_pattern = true, .host = self});
+  });
+  const auto done = change_patterns(folder, patterns, self, /*hold=*/false).and_then([&] {
+    return change_patterns(folder, of_all, fs::kAllHosts, /*hold=*/false);
+  });
+  if (!done) return give_up(done.error());
   fmt::print("Patterns withdrawn below {} from {}: {}\n", printable(folder.path()), printable(name), patterns.size());
   return kExitDone;
 }
@@ -166,7 +176,7 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   const auto folder = OpenPath::folder(path);
   const auto about = folder.and_then(description_of);
   if (!file || !about) return give_up(file ? about.error() : file.error());
-  if (options.undo) return withdraw_ignore_file(*folder, NodeId{about->own_host()}, *file, *options.from);
+  if (options.undo) return withdraw_ignore_file(*folder, *about, *file, *options.from);
   auto found = find_ignored(*folder, &*file);
   found.adapt_to(*about);
   std::erase_if(found.folders, [&](const std::string& below) {

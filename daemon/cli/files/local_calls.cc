@@ -69,7 +69,11 @@ Result<void> set_local_patterns(const OpenPath& folder, const ScopedPatterns& pa
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));
   std::vector<std::string> own, of_all;
-  for (const auto& [pattern, scope] : patterns) (scope == Scope::kThisHost ? own : of_all).push_back(pattern);
+  for (const auto& [pattern, scope] : patterns) {
+    if (scope == Scope::kAllHosts) of_all.push_back(pattern);
+    // An exception lifts only the patterns of its scope, and its file may have lines of both.
+    if (scope == Scope::kThisHost || (pattern.starts_with('!') && about->own_host() != 0)) own.push_back(pattern);
+  }
   if (!own.empty() && about->own_host() == 0)
     return fail(Errc::kRefused,
                 "patterns for one host need all hosts upgraded; `kinfs status` names those that are not");

@@ -118,7 +118,7 @@ void PatternAudit::changing(const RowKey& key, const Row& before, const Row& aft
   if (!folder) return;
   const auto name = fs::name_of(key.sort_key);
   if (name == fs::kHoldersName || name == kIgnoreFileOfDevice) due_.insert(*folder);
-  if (name.empty()) return;
+  if (name.empty() || fs::subdirectories_in(before) == fs::subdirectories_in(after)) return;
   for (const auto* state : {&before, &after}) {
     for (const auto& id : fs::subdirectories_in(*state)) due_.insert(id);
   }
