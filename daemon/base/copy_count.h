@@ -71,9 +71,9 @@ struct CountedHost {
   std::string name;
   State state = State::kCounted;
   bool roams = false;
-  bool is_left_out = false;  // by CountRequest::without
-  bool is_leaving = false;   // it leaves or gives up its disk, so no other host may rely on it
-  std::uint64_t unsent = 0;  // rows and blocks that it has not handed over; the count may lack their files
+  bool is_left_out = false;      // by CountRequest::without
+  bool is_leaving = false;       // it leaves or gives up its disk, so no other host may rely on it
+  std::uint64_t unsent = 0;      // rows and blocks that it has not handed over; the count may lack their files
   std::uint64_t free_bytes = 0;  // for blocks; 0 if the host has not said
   static auto fields(auto& v) {
     return std::tie(v.name, v.state, v.roams, v.is_left_out, v.is_leaving, v.unsent, v.free_bytes);

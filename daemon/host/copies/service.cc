@@ -6,8 +6,8 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::int64_t kCopiesLookMs = 900;  // less than the time between two ticks at rest
-constexpr std::int64_t kOnItsWayMs = 5000;   // a row may overtake its blocks
+constexpr std::int64_t kCopiesLookMs = 900;      // less than the time between two ticks at rest
+constexpr std::int64_t kOnItsWayMs = 5000;       // a row may overtake its blocks
 constexpr std::int64_t kLongestWayMs = 600'000;  // a busy host always receives something
 constexpr std::int64_t kCountPatienceMs = 600'000;
 constexpr std::size_t kMostCounts = 16;

@@ -30,7 +30,7 @@ class CopyWatch {
     RowKey row;
     RowFile file;
     Verdict verdict = Verdict::kLacked;
-    bool is_told = false;  // only the word of another host has led to it
+    bool is_told = false;      // only the word of another host has led to it
     bool is_outdated = false;  // the file has changed here since
     std::uint64_t span = 0;
     std::int64_t since_ms = 0;  // of the file, whichever version it had
