@@ -68,11 +68,9 @@ bool Scrub::step() {
     }
     ++looks;
     const auto& [partition, kind, after] = at_;
-    // Blocks that are not owned here are left out, since the owners have them. Rows must be readable to be given up.
-    const bool concerned = kind == ItemKind::kRow || core_.keeps(ItemKind::kBlock, partition);
-    auto page = last_page_ || !concerned
-                    ? ItemPage{}
-                    : core_.store.items(kind, partition, after, kind == ItemKind::kRow ? kRowPage : kPage);
+    // Data that is not owned here is read too: it counts as a copy, and may be the last one.
+    auto page =
+        last_page_ ? ItemPage{} : core_.store.items(kind, partition, after, kind == ItemKind::kRow ? kRowPage : kPage);
     if (!page || page->items.empty()) {
       next_place();
       continue;
