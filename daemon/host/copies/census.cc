@@ -92,6 +92,7 @@ bool Census::has_by_word(const Witness& witness, const Question& question) const
   const bool is_row = !question.wanted.row.empty();
   if (is_row ? !word.has_rows : !word.has_blocks || std::ranges::binary_search(word.missing, *subject.root))
     return false;
+  if (!is_row && std::ranges::binary_search(word.damaged, subject.root->file_id)) return false;
   for (const auto target : {witness.node, kJournal}) {
     if (own_.store.hint_count(target) == 0) continue;
     if (is_row ? own_.store.has_hint(target, subject.row) : own_.store.has_hint(target, question.wanted.part.key()))

@@ -128,6 +128,14 @@ CopyWord CopyService::word() const {
   out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !node.room().is_short &&
                    out.lacked_files == 0 && missing.size() < CopyWord::kMostNamed &&
                    (out.damaged.empty() || !node.roams(node.self()));
+  if (!out.has_blocks) return out;
+  // Blocks that may be on their way raise no alarm yet, but are no copies if this host goes away now.
+  std::set<Bytes> flawed(out.damaged.begin(), out.damaged.end());
+  for (const auto& [key, found] : watch_.findings()) {
+    if (!found.is_missing() && flawed.size() < CopyWord::kMostNamed) flawed.insert(found.file.version.tree->file_id);
+  }
+  out.damaged.assign(flawed.begin(), flawed.end());
+  out.has_blocks = flawed.size() < CopyWord::kMostNamed;
   return out;
 }
 

@@ -20,7 +20,7 @@ struct CopyWord {
   bool has_blocks = false;                            // likewise, but for those of `missing`
   std::uint64_t lacked_files = 0, missing_files = 0;  // that another host has; that no host in its reach has
   std::vector<FilePart> missing;                      // the roots of some of the latter, ascending
-  std::vector<Bytes> damaged;                         // the ids of some files with damaged blocks there
+  std::vector<Bytes> damaged;                         // ids of some files with damaged or late blocks, ascending
   std::vector<FilePart> lost;                         // those of `missing` for which all hosts have answered
   bool is_counting = false;  // it has not looked at all files yet, so its earlier lists still count
   bool operator==(const CopyWord&) const = default;
