@@ -170,14 +170,13 @@ class HostJudge {
   HostSet near_ = members_;
 };
 
-/// Waits until no host has had anything to count for longer than it takes to notice news. Returns false if that does
-/// not happen.
-bool await_counts(World& world) {
-  constexpr std::int64_t kQuietUs = 1'100'000, kLookUs = 50'000;
+/// Waits until no host has had anything to count for `least_us`. Returns false if that does not happen.
+bool await_counts(World& world, std::int64_t least_us) {
+  constexpr std::int64_t kLookUs = 50'000;
   const auto hosts = running_members(world);
   const auto is_current = [&](std::size_t host) { return world.daemon_of(host).copies().is_current(); };
   const auto until_us = world.now_us() + kCopiesPatienceUs;
-  for (std::int64_t quiet_us = 0; quiet_us < kQuietUs && world.now_us() < until_us;) {
+  for (std::int64_t quiet_us = 0; quiet_us < least_us && world.now_us() < until_us;) {
     world.run_until(world.now_us() + kLookUs);
     quiet_us = std::ranges::all_of(hosts, is_current) ? quiet_us + kLookUs : 0;
   }
@@ -221,7 +220,8 @@ std::vector<TrueFile> check_copies(World& world, const Counts& counts) {
   const auto members = members_of(world);
   for (int tries = 0; tries < 20; ++tries) {
     auto files = files_on_disks(world, members);
-    if (!await_counts(world)) break;
+    // A host at rest takes up to two seconds to notice news. Most runs need not wait for that.
+    if (!await_counts(world, tries == 0 ? 1'100'000 : 2'100'000)) break;
     world.trace("the copies are checked");
     std::map<HostSet, std::vector<TrueFile>> by_reach{{members, files}};
     std::set<std::string> findings;
@@ -232,7 +232,7 @@ std::vector<TrueFile> check_copies(World& world, const Counts& counts) {
     };
     for (const auto host : running_members(world)) judge_of(host).judge_status();
     for (const auto& [host, without] : counts) judge_of(host).judge_count(without);
-    if (!findings.empty() && files != files_on_disks(world, members)) continue;  // that was no rest
+    if (!findings.empty() && (tries == 0 || files != files_on_disks(world, members))) continue;  // that was no rest
     world.complaints.merge(findings);
     return files;
   }

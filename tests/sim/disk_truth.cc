@@ -79,7 +79,7 @@ class DiskWalk {
     const auto& version = name.shown.version;
     for (const auto host : members_) {
       const auto row = world_.store(host).get(name.row).value_or(Row{});
-      if (std::ranges::count(row.versions, version.event, &Version::event) != 0) out.row_holders.insert(host);
+      if (row.context.covers(version.dot)) out.row_holders.insert(host);
     }
     if (version.tree) add_blocks(*version.tree, 0, out);
     return out;

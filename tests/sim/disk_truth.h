@@ -24,7 +24,7 @@ struct TrueFile {
   };
   std::set<std::string> paths;  // a linked file has several
   std::uint64_t size = 0;
-  HostSet row_holders;
+  HostSet row_holders;        // of the version, or of one that has replaced it
   std::vector<Block> blocks;  // each node before those below it; nothing lies below a lost node
   bool operator==(const TrueFile&) const = default;
 
