@@ -312,15 +312,16 @@ void MixedRun::judge_rivals(const Texts& files) {
     if (is_in(must(read_files(world_, *current_[0], Programs::kStranger)), line))
       world_.complaints.insert("another user reads " + line);
   }
-  judge_privacy(promised.locked_away, "after a concurrent chmod");
 }
 
 void MixedRun::judge_privacy(const std::vector<Bytes>& lines, const char* when) {
   if (lines.empty()) return;
   if (world_.faults.power_cuts != 0) world_.reached.insert(Case::kSecretAndPowerCut);
   std::vector<std::string> views{"versions", "removed"};
-  for (int looks = 0; looks < 4; ++looks)
-    views.push_back(fmt::format("at/@{}", (began_ms_ + world_.between(0, kWorkUs / 1000)) / 1000));
+  for (int looks = 0; looks < 4; ++looks) {
+    const auto view = fmt::format("at/@{}", (began_ms_ + world_.between(0, kWorkUs / 1000)) / 1000);
+    if (std::ranges::count(views, view) == 0) views.push_back(view);
+  }
   auto& mount = new_mount(0);
   world_.run_until(world_.now_us() + 500'000);
   const auto files = must(read_files(world_, mount, Programs::kStranger));
@@ -345,7 +346,9 @@ void MixedRun::run(RunResult* result) {
     work();
     judge_lines(result);
     const auto& promised = programs_.promises();
-    judge_privacy(promised.secrets, "with all hosts in reach");
+    auto hidden = promised.secrets;
+    hidden.insert(hidden.end(), promised.locked_away.begin(), promised.locked_away.end());
+    judge_privacy(hidden, "with all hosts in reach");
     if (mix_[Mix::kRestores] && world_.complaints.empty()) {
       programs_.album().judge(
           {{current_.begin(), std::ranges::find(current_, nullptr)}, clock_error_ms_, mix_[Mix::kShortHistory]});
