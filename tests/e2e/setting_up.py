@@ -108,7 +108,8 @@ class SettingUp(joining.Joining):
             self.says(host.run(*command, "--name", "other"), REFUSED, "belongs to cluster")
             self.says(host.run(*command, "--mount", SHARED), DONE, "what is left", "mounted at")
             self.assertEqual(read(self.on(host, "file")), b"shared")
-            self.assertCountEqual(os.listdir(host.path("/etc/kinfs")), ["kinfs.toml", "node.key"])
+            self.assertCountEqual(os.listdir(host.path("/etc/kinfs")),
+                                  ["kinfs.toml", "node.key", "node.key.disk", "mount-home", "mount-home@last"])
         self.two.must("kinfs", "umount", SHARED)
         self.two.must("kinfs", "leave")
         self.two.kill("kinfsd")
