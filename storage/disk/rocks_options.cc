@@ -162,7 +162,7 @@ rocksdb::Status open_database(const std::string& path, bool create, DatabaseHook
   // RocksDB before 7.9 may list a log that it has removed as of no more use, and then miss it (its issue 10892). A log
   // that is really lost is like one that was cut: the caller takes the writes at its end for missing.
   options.track_and_verify_wals_in_manifest = false;
-  if (const auto again = open_with(options, path + "/db", rewrites, out); again.ok()) return again;
+  if (auto again = open_with(options, path + "/db", rewrites, out); again.ok()) return again;
   forget_damaged_log(path);
   return status;
 }

@@ -67,7 +67,7 @@ Result<std::uint64_t> History::twin_of(const fs::NamePlace& place, const fs::Pas
 }
 
 Result<Adoption> History::adopt_one(OfferedRecord offered, std::int64_t now_ns, bool is_full) {
-  auto& [age, record] = offered;
+  auto [age, record] = std::move(offered);
   age.place.second = record.name;
   if (is_forgotten(age.place.first, record) && !record.drop_content()) return Adoption::kKept;
   if (record.is_gap()) {
