@@ -71,6 +71,7 @@ class Copies(Counting):
         self.says(1, 1, ["copies", "--without", "host1"], "cache/object: 1 copy: host1")
         wait_until(lambda: self.count(2)["not_counted"], 10, "host 2 knows of the local files")
         self.says(2, 1, ["copies", "--without", "host1"], "cache is not counted on host1")
+        self.says(2, 1, ["copies", "--without", lab.status(1)["node"]["id"]], "cache is not counted on host1")
         self.says(2, 0, ["copies", "--without", "host2", "--without", "host3"])
         self.says(2, 1, ["copies", "--without", "nobody"], 'no member has the name "nobody"')
         self.says(2, 1, ["copies", lab.at(2, "nothing")], "/nothing")
@@ -143,6 +144,23 @@ class Losses(Counting):
         self.says(1, 0, ["snapshot", "remove", "done", lab.at(1)])
         os.unlink(lab.at(1, "cache", "object"))
         self.names_as_lost(1)
+
+    def test_no_command_waits_for_a_count_that_fails(self):
+        lab = self.start(1)
+        self.save(1, "film")
+        lab.lab("kill", 1)
+        lab.lab("start", 1)  # the references are in a table now
+        write(lab.at(1, "note"), "a change drops the checkpoint")
+        lab.lab("kill", 1)
+        tables = [path for path in glob.glob(lab.state("host1", "data", "db", "*.sst")) if b"namerefs" in read(path)]
+        self.assertTrue(tables)
+        for table in tables:
+            write(table, b"damaged", "r+")
+        e2e.kinfs("lab", "start", lab.root, "1")
+        if lab.status(1)["safe"]:  # a slow machine has written a checkpoint before the kill
+            self.save(1, "film")
+        for command in ("scrub", "sync"):
+            self.says(1, 1, [command], "cannot count its copies")
 
 
 if __name__ == "__main__":

@@ -49,6 +49,12 @@ bool may_have_lost_files(const Status& status) {
   return status.copies ? status.copies->lost + status.copies->unreachable != 0 : !status.scrub.lost_parts.empty();
 }
 
+std::string uncounted_words(const Status& status) {
+  const bool cannot_tell = std::ranges::count(status.problems, Problem::Kind::kCannotTell, &Problem::kind) != 0;
+  if (!cannot_tell || !status.copies || status.copies->counting) return {};
+  return status.node.name + " cannot count its copies; see `kinfs status`";
+}
+
 void print_lost_files(const Status& status, std::FILE* out) {
   if (!status.copies) return;
   const auto& copies = *status.copies;

@@ -105,9 +105,10 @@ void print_uncounted(const CountReport& report) {
 }
 
 /// Whether the count has left out something that its verdict depends on.
-bool is_partial_count(const CountReport& report, const CopiesOptions& options) {
+bool is_partial_count(const CountReport& report) {
   const auto matters = [&](const UncountedPlace& place) {
-    return place.host.empty() || std::ranges::count(options.without, place.host) != 0;
+    const auto has_it = [&](const CountedHost& host) { return host.is_left_out && host.name == place.host; };
+    return place.host.empty() || std::ranges::any_of(report.hosts, has_it);
   };
   const auto has_more = [](const CountedHost& host) {
     return host.is_left_out && (host.unsent != 0 || host.state == CountedHost::State::kAway);
@@ -124,7 +125,7 @@ std::string verdict_of_count(const CountReport& report, const CopiesOptions& opt
   if (const auto amount = report.sum(&CopyTally::at_risk); amount.files != 0 && gone.empty())
     return fmt::format("There are too few copies of {}. `kinfs status` says which host needs attention.",
                        amount_words(amount));
-  if (is_partial_count(report, options)) return "The counted files are in order, but the count is incomplete.";
+  if (is_partial_count(report)) return "The counted files are in order, but the count is incomplete.";
   if (!gone.empty()) return fmt::format("Without {}, no counted file would be lost.", gone);
   if (report.sum(&CopyTally::unknown).files != 0) return "Count again when all hosts are upgraded.";
   if (report.files.one.files + report.snapshots.one.files + report.keys.one.files != 0)
@@ -159,7 +160,7 @@ int copies(const WalkOptions& walk, const CopiesOptions& options) {
   if (!report) return give_up(report.error());
   for (auto& place : report->uncounted) place.path = path_in_mount(place.path, mounted);
   const auto wanting = report->sum(options.without.empty() ? &CopyTally::at_risk : &CopyTally::at_stake);
-  const bool is_in_order = (wanting + report->sum(&CopyTally::none)).files == 0 && !is_partial_count(*report, options);
+  const bool is_in_order = (wanting + report->sum(&CopyTally::none)).files == 0 && !is_partial_count(*report);
   if (walk.json) {
     const auto rest = counted_json(*report, is_in_order).dump(-1, ' ', false, Json::error_handler_t::replace);
     fmt::print("{}],{}\n", has_names ? "" : "{\"files\":[", rest.substr(1));

@@ -58,6 +58,7 @@ int scrub(const ScrubOptions& options) {
   auto status = counted_status(*again, INT32_MAX);
   if (!status) return give_up(status.error());
   print_lost_files(*status);
+  if (const auto words = uncounted_words(*status); !words.empty()) return complain(words), kExitAttention;
   return after->damaged == before->damaged && lost == 0 && !may_have_lost_files(*status) ? kExitDone : kExitAttention;
 }
 

@@ -52,6 +52,7 @@ Left left_withheld(const Status& status, Session& session) {
 Part copies_part() {
   return [has_named = false](const Status& status, Session& /*session*/) mutable -> Left {
     if (!status.copies) return {};
+    if (auto words = uncounted_words(status); !words.empty()) return {std::move(words), true, true};
     if (!may_have_lost_files(status)) return {status.copies->counting ? "counting copies" : ""};
     if (!std::exchange(has_named, true)) {
       ProgressLine::erase();

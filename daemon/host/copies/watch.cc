@@ -42,7 +42,8 @@ void CopyWatch::add_findings_to(cluster::ChangedFiles& files) const {
 }
 
 bool CopyWatch::is_in_doubt() const {
-  if (is_urgent_ || (due_.is_all() && !has_more_)) return true;
+  // A pass that has failed is due again, but nobody must wait for it: it may fail for ever.
+  if (is_urgent_ || (due_.is_all() && !has_more_ && has_counted_)) return true;
   return pass_ && (pass_->is_urgent || pass_->circle != Circle::kSelf || (pass_->files.is_all() && !has_more_));
 }
 
