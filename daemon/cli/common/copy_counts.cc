@@ -5,6 +5,7 @@
 
 #include "daemon/cli/common/progress_line.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/common/volume_lookup.h"
 #include "fs/format/tops.h"
 
 namespace kinfs::daemon {
@@ -37,7 +38,7 @@ Result<CountReport> count_copies(const std::string& socket, CountRequest request
 
 std::string path_in_mount(const std::string& path, const std::map<std::string, std::string>& mounted) {
   const auto [volume, below] = kinfs::fs::split_volume(path);
-  return mounted.contains(volume) ? mounted.at(volume) + below : path;
+  return top_path(volume, mounted) + below;
 }
 
 std::string amount_words(const CopyAmount& amount, std::string_view noun) {

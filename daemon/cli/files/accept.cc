@@ -15,8 +15,7 @@ namespace {
 
 /// Fails if a folder above one of `meant` stays back. Other hosts would then show that file with other rights or at
 /// another place, or not at all. A linked file lies below the folders of all its names.
-Result<void> check_folders_above(const std::vector<WithheldCall::Change>& meant,
-                                 const std::vector<WithheldCall::Change>& others) {
+Result<void> check_folders_above(const std::vector<WithheldChange>& meant, const std::vector<WithheldChange>& others) {
   std::set<RowKey> rows;
   std::set<std::string> paths;
   for (const auto& [row, path] : meant) {
@@ -40,15 +39,15 @@ Result<void> check_folders_above(const std::vector<WithheldCall::Change>& meant,
 }
 
 /// Returns the changes that the command means, with their paths in the mounts.
-Result<std::vector<WithheldCall::Change>> changes_to_accept(Session& session, const WalkStart& start,
-                                                            const AcceptOptions& options) {
+Result<std::vector<WithheldChange>> changes_to_accept(Session& session, const WalkStart& start,
+                                                      const AcceptOptions& options) {
   auto mounted = mounted_volumes(start.socket);
   if (!options.all) mounted[start.volume] = start.top;
   const auto meant = join_path(start.path, "");
-  std::vector<WithheldCall::Change> out, others;
+  std::vector<WithheldChange> out, others;
   std::uint64_t after = 0;
   do {
-    auto page = session.ask<WithheldCall>(after);
+    auto page = session.ask<WithheldCall>({after});
     if (!page) return pass(std::move(page));
     for (auto& change : page->changes) {
       const auto place = kinfs::fs::split_volume(change.path);

@@ -56,11 +56,11 @@ Result<void> check_named_folders(NodeAccess& access, const cluster::PutRequest& 
 std::vector<Command> Withheld::commands() {
   const auto listing = [this](const Arguments& arguments) {
     return WithheldCall::decode_request(arguments)
-        .and_then([this](std::uint64_t after) { return list(after); })
+        .and_then([this](const WithheldRequest& request) { return list(request.after); })
         .map(WithheldCall::encode_response);
   };
   const auto accepting = [this](const Call& call, const Reply& reply) {
-    const auto key = call.arguments.size() == 1 ? row_key_in_hex(call.arguments.front()) : std::nullopt;
+    const auto key = parse_row_key(from_hex(call.arguments.size() == 1 ? call.arguments.front() : "").value_or(""));
     if (!key) return reply(Error{Errc::kInvalid, "accept takes the key of one row"});
     spawn(accept(*key), [reply](Result<Bytes> done) { reply(to_answer(std::move(done))); });
   };
