@@ -1,5 +1,5 @@
-// What the other records of a damaged data directory tell of its rows: the history, the index of rows, and the
-// references to blocks. These lie in other tables. See "Column families" in man/internals/storage.md for their keys.
+// Learns of the rows of a damaged data directory from the history, the index of rows, and the references to blocks.
+// These lie in other tables. See "Column families" in man/internals/storage.md for their keys.
 //
 // Threading: that of the store.
 #pragma once

@@ -16,7 +16,7 @@ namespace kinfs {
 
 class RawFiles;
 
-/// What damage has done to an entry of the database.
+/// The state of an entry of the database after damage.
 enum class Trust : std::uint8_t {
   kSound,
   kDoubtful,  // its bytes are right, but a lost entry may have replaced or removed it

@@ -3,8 +3,8 @@
 // Invariants:
 //  - A file gets its own name only when all of its bytes are written and have matched their hashes.
 //  - Nothing is overwritten, and nothing is written through a symbolic link.
-//  - Each thing that is missing is named on standard error and counted; the export goes on. What an export does not
-//    write, such as the history, is named on standard output.
+//  - Each thing that is missing is named on standard error and counted; the export goes on. Standard output names the
+//    parts that no export writes, such as the history.
 //  - The depth of a tree costs neither stack nor descriptors.
 #pragma once
 
@@ -41,7 +41,7 @@ class TreeExport {
 
  private:
   using Folders = std::vector<std::pair<std::string, fs::DirectoryId>>;
-  /// What the rows have besides the trees that were written.
+  /// The contents of the rows that the written trees have left out.
   struct Rest {
     std::set<fs::DirectoryId> folders, named;  // with files; and those to which a name in one of these leads
     std::set<Bytes> snapshots;                 // with records

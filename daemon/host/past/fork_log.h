@@ -16,7 +16,7 @@ namespace kinfs::daemon {
 
 /// Takes no arguments. Fails if the disk refuses the change.
 inline constexpr const char* kDismissForksCommand = "dismiss-forks";
-/// Of the list in Store::past().
+/// The key of the list in Store::past().
 inline constexpr const char* kForksKey = "forks";
 
 class ForkLog : public Service {

@@ -27,7 +27,6 @@ struct AdoptResponse {
   std::int64_t dropped_until_ns = 0;  // see PastTable; the heir forgets that in a restart
   static auto fields(auto& v) { return std::tie(v.answers, v.dropped_until_ns); }
 };
-/// The request is cut into several arguments, since a record may be larger than one.
 struct AdoptCall : PackedCall<AdoptRequest, AdoptResponse> {
   static constexpr const char* kName = "adopt-history";
 };

@@ -37,7 +37,7 @@ class PatternAudit : public Service {
     std::string path;     // as fs::split_volume() takes it, with a slash at its end
     fs::RuleChain above;  // without the folder's own rules
   };
-  /// What a pattern does to a folder. The first two need attention.
+  /// The effect of a pattern on a folder. The first two need attention.
   enum class Effect : std::uint8_t { kKeepsForAnotherHost, kCoversByMistake, kCovers, kKeeps };
   using Finding = std::pair<Effect, fs::RuleChain::Cause>;
 

@@ -15,7 +15,7 @@ namespace {
 
 using Contents = std::set<Bytes>;
 
-/// Of a save: its dot, counted from the snapshot, and its event.
+/// The numbers of a save: its dot, counted from the snapshot, and its event.
 struct Numbers {
   std::uint64_t dot = 0, event = 0;
 };
