@@ -16,12 +16,15 @@ namespace {
 /// The channel's other failures have their meaning only for conflicts.
 auto as_refusal(const Error& error) { return fail(may_pass(error) ? Errc::kUnavailable : Errc::kRefused, error.text); }
 
+void tell_host_pattern(const LocalRule& rule, settle::HostPattern& told) {
+  told.set_pattern(rule.name);
+  told.set_host(static_cast<std::uint64_t>(rule.host));
+  told.set_host_name(rule.host_name);
+}
+
 void tell_rule(const LocalRule& rule, settle::Folder& folder) {
   if (rule.host != kAllHosts) {
-    auto& told = *folder.add_host_patterns();
-    told.set_pattern(rule.name);
-    told.set_host(static_cast<std::uint64_t>(rule.host));
-    told.set_host_name(rule.host_name);
+    tell_host_pattern(rule, *folder.add_host_patterns());
   } else if (rule.is_pattern) {
     folder.add_patterns(rule.name);
   } else {
@@ -111,6 +114,7 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   folder.mutable_holders()->Add(about->holders.begin(), about->holders.end());
   folder.set_own_host(static_cast<std::uint64_t>(about->own_host));
   for (const auto& rule : about->rules) tell_rule(rule, folder);
+  if (about->closed_by) tell_host_pattern(*about->closed_by, *folder.mutable_closed_by());
   co_return out;
 }
 

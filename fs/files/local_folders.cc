@@ -48,8 +48,9 @@ Result<void> check_rule_counts(const LocalRules& present, const std::vector<Loca
 
 }  // namespace
 
-Task<bool> is_local_by_rule(Shared& shared, RowId at) {
-  if (is_local(at.directory) || shared.client.format_level() < FormatLevel::kComplete) co_return false;
+Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at) {
+  std::optional<LocalRule> out;
+  if (is_local(at.directory) || shared.client.format_level() < FormatLevel::kComplete) co_return out;
   auto path = at.name;
   // The two scopes decide apart, or an exception of another host would upload what this one keeps back.
   std::vector<NodeId> undecided(1, kAllHosts);
@@ -63,7 +64,8 @@ Task<bool> is_local_by_rule(Shared& shared, RowId at) {
     }
     for (auto scope = undecided.begin(); state != nullptr && scope != undecided.end();) {
       const auto* rule = state->attributes.local_rules.deciding(path, *scope);
-      if (rule != nullptr && !rule->is_exception()) co_return true;
+      if (rule != nullptr && !rule->is_exception()) out = *rule;
+      if (out && out->host == kAllHosts) co_return out;
       scope = rule != nullptr ? undecided.erase(scope) : std::next(scope);
     }
     const auto* inode = shared.inodes.find(shared.inodes.node_of(above));
@@ -71,7 +73,21 @@ Task<bool> is_local_by_rule(Shared& shared, RowId at) {
     above = inode->at.directory;
     path.insert(0, inode->at.name + '/');
   }
-  co_return false;
+  co_return out;
+}
+
+Task<Result<std::optional<LocalRule>>> closing_pattern(Shared& shared, DirectoryId top) {
+  while (shared.rows.known(top) == nullptr) {
+    auto state = co_await shared.rows.directory(top, Freshness::kRecent);
+    if (!state) co_return pass(std::move(state));
+  }
+  auto out = shared.rows.known(top)->attributes.local_rules.foreign_origin(shared.client.host_id());
+  const auto* inode = shared.inodes.find(shared.inodes.node_of(top));
+  if (!out || inode == nullptr) co_return out;
+  const RowId at = inode->at;
+  const auto own = co_await local_rule_for(shared, at);
+  if (own) out.reset();
+  co_return out;
 }
 
 Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth) {
@@ -106,6 +122,9 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
     std::set<std::string> hosts;
     for (const auto& version : got->row.versions) hosts.insert(version.host);
     out.holders.assign(hosts.begin(), hosts.end());
+    auto closing = co_await closing_pattern(shared_, *id);
+    if (!closing) co_return pass(std::move(closing));
+    out.closed_by = std::move(*closing);
   } else if (is_local(*id)) {
     out.kind = Kind::kInside;
   } else {

@@ -71,8 +71,8 @@ Task<Result<bool>> LocalRename::rename(RowId from, RowId to, bool may_replace, C
   // `kinfs local` of each release needs these two renames to leave a folder shared.
   if (!id || is_local(*id) || from.name.starts_with(kUnfinishedPrefix) || to.name.ends_with(".kinfs-shared"))
     co_return false;
-  const bool has_rule = co_await is_local_by_rule(shared_, to);
-  if (!has_rule) co_return false;
+  const auto rule = co_await local_rule_for(shared_, to);
+  if (!rule) co_return false;
   const auto source = co_await parts_.lookup.locate(from.directory, from.name, Freshness::kRecent);
   const auto target = co_await parts_.lookup.locate(to.directory, to.name, Freshness::kRecent);
   const auto own = co_await shared_.rows.directory(*id, Freshness::kRecent);

@@ -19,6 +19,11 @@ constexpr std::uint32_t kSetGroup = 02000;
 }  // namespace
 
 Task<Result<Unit>> NameChanges::give_rights(DirectoryId directory, Caller caller, Entry* entry) {
+  if (is_local_top(directory)) {
+    auto closing = co_await closing_pattern(shared_, directory);
+    if (!closing) co_return pass(std::move(closing));
+    if (*closing) co_return fail(Errc::kRefused, "another host keeps this folder local; see `kinfs status`");
+  }
   // The known state is fresh enough: the kernel has just checked permissions with it.
   while (shared_.rows.known(directory) == nullptr) {
     auto state = co_await shared_.rows.directory(directory, Freshness::kRecent);
@@ -146,7 +151,8 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
     if (!parent) co_return pass(std::move(parent));
     directory.parent_uid = parent->attributes.uid;
   }
-  directory.is_local_top = co_await is_local_by_rule(shared_, at);
+  const auto rule = co_await local_rule_for(shared_, at);
+  directory.is_local_top = rule.has_value();
   auto again = co_await find_removed(directory, *generation);
   Made made;
   made.id = again ? again->id : id_of_new(directory, ++*generation);
@@ -156,6 +162,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
   auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false);
   attributes.mode_set = attributes.owner_set = attributes.mtime_set = version.hlc;
+  if (rule && rule->host != kAllHosts) attributes.local_rules.set(*rule, true, version.hlc);
   version.value = encode(attributes);
   note_replaced(shown->row, &version);
   const auto made_by = !again || again->is_empty ? std::optional(thread) : std::nullopt;

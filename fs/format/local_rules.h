@@ -1,10 +1,12 @@
 // The rules by which new folders become local ones. They are attributes of a shared directory, from
-// FormatLevel::kComplete on. Pure functions.
+// FormatLevel::kComplete on. The top of a local folder has a rule only if the pattern of a single host has made it: a
+// copy of that pattern, which outlasts a move of the folder and the withdrawal of the original. Pure functions.
 #pragma once
 
 #include <compare>
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -49,10 +51,13 @@ class LocalRules {
   /// Each host can have kMostPatterns of its own, as long as all of them fit into a row.
   static constexpr std::size_t kMostPatternsTogether = 2048;
 
-  /// Returns the rule that decides about a folder which `host` makes at `path` below the directory; null if none speaks
-  /// of it. Rules have no order, so a name wins over all patterns, and an exception over the others. Patterns leave
-  /// .git alone, unless they are just that name.
+  /// Returns the rule that decides about a new folder at `path` below the directory; null if none speaks of it. Only
+  /// the rules of exactly `host` count, so those for all hosts need a call with kAllHosts. Rules have no order, so a
+  /// name wins over all patterns, and an exception over the others. Patterns leave .git alone, unless they are just
+  /// that name.
   const LocalRule* deciding(std::string_view path, NodeId host) const;
+  /// For the top of a local folder: returns the pattern by which another host has made it, unless `host` has too.
+  std::optional<LocalRule> foreign_origin(NodeId host) const;
   bool has(const LocalRule& rule) const;
   /// Returns the rules that hold, ascending.
   std::vector<LocalRule> all() const;

@@ -1,7 +1,5 @@
 #include "fs/format/rule_chain.h"
 
-#include <set>
-
 namespace kinfs::fs {
 
 RuleChain RuleChain::with(std::string folder, LocalRules rules) const {
@@ -19,18 +17,6 @@ std::optional<RuleChain::Cause> RuleChain::cause_of(std::string_view path, NodeI
     return Cause{level->folder, *rule};
   }
   if (host != kAllHosts) return cause_of(path, kAllHosts);
-  return std::nullopt;
-}
-
-std::optional<RuleChain::Cause> RuleChain::foreign_cause_of(std::string_view path, NodeId host) const {
-  if (cause_of(path, host)) return std::nullopt;
-  std::set<NodeId> tried{host, kAllHosts};
-  for (const auto& level : levels_) {
-    for (const auto& rule : level->rules.all()) {
-      auto cause = tried.insert(rule.host).second ? cause_of(path, rule.host) : std::nullopt;
-      if (cause) return cause;
-    }
-  }
   return std::nullopt;
 }
 

@@ -22,8 +22,6 @@ class RuleChain {
   /// Returns the rule by which a folder that `host` makes at `path` is local; nullopt if that folder is shared. `path`
   /// lies below all folders of the chain, and has no slash at its end.
   std::optional<Cause> cause_of(std::string_view path, NodeId host) const;
-  /// Returns a pattern of another host by which that folder is local, unless it is local for `host` too.
-  std::optional<Cause> foreign_cause_of(std::string_view path, NodeId host) const;
 
  private:
   struct Level {

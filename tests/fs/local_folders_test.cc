@@ -105,6 +105,34 @@ TEST_F(Local, APatternOfOneHostLeavesTheFoldersOfOthersAlone) {
   REFUSED(set(a, "", own), Errc::kRefused);
 }
 
+TEST_F(Local, AFolderOfOneHostTakesNoFilesOfOthers) {
+  const LocalRule own{.name = "d*", .is_pattern = true, .host = a.client.host_id()};
+  MUST(set(a, "", own));
+  MUST(a.mkdir("d"));
+  REFUSED(b.write("d/photo", "x"), Errc::kRefused);
+  REFUSED(b.create("d/lock", /*exclusive=*/true), Errc::kRefused);
+  REFUSED(b.mkdir("d/album"), Errc::kRefused);
+  MUST(a.mv("d", "moved"));
+  MUST(set(a, "", own, false));
+  later();
+  MUST(a.write("moved/a", "x"));
+  REFUSED(b.write("moved/b", "x"), Errc::kRefused);
+  MUST(set(b, "", {.name = "mo*", .is_pattern = true, .host = b.client.host_id()}));
+  MUST(b.write("moved/b", "x"));
+  REFUSED(c.write("moved/c", "x"), Errc::kRefused);
+  MUST(set(c, "", {"moved"}));
+  MUST(c.write("moved/c", "x"));
+}
+
+TEST_F(Local, AFolderOfAllHostsStaysOpenBelowThePatternOfOne) {
+  MUST(a.mkdir("p"));
+  MUST(set(a, "", {"build", true}));
+  MUST(set(a, "p", {.name = "*", .is_pattern = true, .host = a.client.host_id()}));
+  EXPECT_EQ(made(a, "p/build"), Kind::kTop);
+  MUST(a.mv("p/build", "p/old"));
+  MUST(b.write("p/old/b", "x"));
+}
+
 TEST_F(Local, OnlyASmallFolderOfThisMountBecomesLocalByARename) {
   MUST(set(a, "", pattern("target*")));
   for (const std::string name : {"small", "large", "foreign", "open"}) {

@@ -14,7 +14,6 @@
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/pattern_check.h"
 #include "fs/format/file_time.h"
-#include "fs/format/rule_chain.h"
 #include "fs/merge/siblings.h"
 #include "fs/merge/units.h"
 #include "storage/base/whole_file.h"
@@ -88,13 +87,12 @@ class ImportPlanner {
   bool has_only_equal_files(const OpenPath& from, const OpenPath& to, const std::string& below);
   Result<void> set_apart(const OpenPath& from, const OpenPath& parent, const std::string& name,
                          const std::string& path);
-  Result<void> check_gets_copies(const OpenPath& to, const settle::Folder& about, const std::string& below) const;
+  Result<void> check_gets_copies(const OpenPath& to, const std::string& below) const;
   void compare_rights(const OpenPath& original, const OpenPath& present, const std::string& path);
 
   ImportPlan& out_;
   const OpenPath& mount_;
   const std::filesystem::path history_;
-  fs::RuleChain rules_;  // of the mount, down to the folder that is being compared
   TwinSearch twins_;
   std::uint64_t arrivals_ = 0;  // names so far that would come into the mount
 };
@@ -187,31 +185,27 @@ Result<void> ImportPlanner::set_apart(const OpenPath& from, const OpenPath& pare
 }
 
 /// Fails if only the ignore file of another host would keep new files in `to` from being copied.
-Result<void> ImportPlanner::check_gets_copies(const OpenPath& to, const settle::Folder& about,
-                                              const std::string& below) const {
-  if (!about.is_top() || std::ranges::binary_search(out_.local.folders, below)) return {};
-  const auto cause = rules_.foreign_cause_of(below.substr(0, below.size() - 1), NodeId{about.own_host()});
-  if (!cause) return {};
+Result<void> ImportPlanner::check_gets_copies(const OpenPath& to, const std::string& below) const {
+  auto about = description_of(to);
+  if (!about) return pass(std::move(about));
+  if (!about->has_closed_by() || std::ranges::binary_search(out_.local.folders, below)) return {};
+  const auto& cause = about->closed_by();
   return fail(Errc::kRefused,
               fmt::format("{0} is local by the pattern {1} of {2}, so your files in it would get no copies. To share "
                           "them, run `kinfs local --undo {0}`; to keep them on this host, run `kinfs local {0}`",
-                          pasteable(to.path()), pasteable(cause->rule.name), printable(cause->rule.host_name)));
+                          pasteable(to.path()), pasteable(cause.pattern()), printable(cause.host_name())));
 }
 
 Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath* to, const std::string& below) {
   if (to != nullptr && std::ranges::binary_search(out_.local.folders, below)) {
     if (auto is_local = check_is_local(*to); !is_local) return is_local;
   }
-  auto about = to != nullptr ? description_of(*to) : settle::Folder();
-  if (!about) return pass(std::move(about));
   auto names = from.names();
   if (!names) return pass(std::move(names));
   const auto before = arrivals_;
-  const auto above = std::exchange(rules_, rules_.with(below, rules_of(*about)));
   for (const auto& name : *names) {
     if (const auto done = compare(from, name, to, below + name); !done) out_.obstacles.push_back(done.error().text);
   }
-  rules_ = above;
   if (to == nullptr) return {};
   if (below.empty() && is_untouched(*to)) return {};
   compare_rights(from, *to, below);
@@ -220,7 +214,7 @@ Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath*
                  "has a branch that would hide the cluster's, or be hidden by it; run `git pack-refs --all` "
                  "in both copies of the repository");
   if (arrivals_ == before) return {};
-  return check_gets_copies(*to, *about, below).and_then([&] { return check_keeps_private(from, *to); });
+  return check_gets_copies(*to, below).and_then([&] { return check_keeps_private(from, *to); });
 }
 
 }  // namespace

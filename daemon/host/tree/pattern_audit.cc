@@ -89,10 +89,10 @@ std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const 
   const auto cause = folder.above.cause_of(path, fs::kAllHosts);
   if (fs::is_local(folder.id)) {
     const auto is_own = [this](const Version& version) { return holder_in(version) == self_; };
-    if (std::ranges::none_of(row(folder.id, fs::kHoldersName).versions, is_own)) return out;
-    if (cause) out.emplace(Effect::kKeeps, *cause);
-    if (const auto other = folder.above.foreign_cause_of(path, self_))
-      out.emplace(Effect::kKeepsForAnotherHost, *other);
+    if (cause && std::ranges::any_of(row(folder.id, fs::kHoldersName).versions, is_own))
+      out.emplace(Effect::kKeeps, *cause);
+    const auto other = fs::merge_attributes(row(folder.id, "")).local_rules.foreign_origin(self_);
+    if (other && !folder.above.cause_of(path, self_)) out.emplace(Effect::kCloses, fs::RuleChain::Cause{"", *other});
     return out;
   }
   const auto add = [&](const fs::RuleChain::Cause& by, bool is_sweeping) {
@@ -170,9 +170,11 @@ std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size
   const auto known = found_.find(finding);
   if (known == found_.end()) return out;
   auto& folders = known->second;
-  // A pattern that was withdrawn may have covered all folders there are.
-  const auto ruled = folder_at_path(store_, finding.second.folder);
-  if (!ruled || !fs::merge_attributes(row(*ruled, "")).local_rules.has(finding.second.rule)) folders.clear();
+  if (finding.first != Effect::kCloses) {
+    // A pattern that was withdrawn may have covered all folders there are.
+    const auto ruled = folder_at_path(store_, finding.second.folder);
+    if (!ruled || !fs::merge_attributes(row(*ruled, "")).local_rules.has(finding.second.rule)) folders.clear();
+  }
   for (auto at = folders.begin(); at != folders.end() && out.size() < most;) {
     const auto folder = locate(*at);
     const bool holds = folder && judge(*folder).contains(finding);
@@ -186,25 +188,24 @@ std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size
 void PatternAudit::report(Status& status) const {
   auto& patterns = status.patterns.emplace();
   std::set<fs::RuleChain::Cause> named;
-  std::set<Effect> effects;
+  bool has_mistake = false;
   for (const auto& [finding, folders] : found_) {
     const auto& [effect, cause] = finding;
     if (effect == Effect::kKeeps || patterns.size() == kMostPatternsNamed) break;
-    const bool is_foreign = effect == Effect::kKeepsForAnotherHost;
-    const auto paths = confirm(finding, is_foreign ? kMostKeptFoldersNamed : 1);
+    const auto paths = confirm(finding, 1);
     if (paths.empty() || !named.insert(cause).second) continue;
-    effects.insert(effect);
-    auto& one = patterns.emplace_back(Status::Pattern{plain_folder_path(cause.folder), cause.rule.name});
-    if (is_foreign) one.host = cause.rule.host_name;
-    if (!is_foreign) one.covers = paths.front();
-    one.local = is_foreign ? paths : confirm({Effect::kKeeps, cause}, kMostKeptFoldersNamed);
+    has_mistake |= effect == Effect::kCoversByMistake;
+    if (effect == Effect::kCloses) {
+      patterns.push_back({.folder = paths.front(), .pattern = cause.rule.name, .host = cause.rule.host_name});
+    } else {
+      patterns.push_back({.folder = plain_folder_path(cause.folder),
+                          .pattern = cause.rule.name,
+                          .covers = paths.front(),
+                          .local = confirm({Effect::kKeeps, cause}, kMostKeptFoldersNamed)});
+    }
   }
   std::erase_if(found_, [](const auto& one) { return one.second.empty(); });
-  if (effects.contains(Effect::kKeepsForAnotherHost)) {
-    status.add_own(Problem::Kind::kLocalPattern, "has files without copies in a folder that another host keeps local",
-                   "`kinfs status` names the folder for root; share it with `kinfs local --undo FOLDER`");
-  }
-  if (effects.contains(Effect::kCoversByMistake)) {
+  if (has_mistake) {
     status.add_own(
         Problem::Kind::kLocalPattern, "has a pattern for local folders that covers shared ones",
         "`kinfs status` names the pattern for root; withdraw it with `kinfs local --undo --name PATTERN FOLDER`");
