@@ -151,6 +151,7 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
   auto state = co_await shared_.rows.directory(*id, Freshness::kNow);
   if (!state) co_return pass(std::move(state));
   const auto& present = state->attributes.local_rules;
+  const auto held = present.all();
   Change change;
   for (auto& rule : rules) {
     if (auto good = check_local_rule(rule, shared_.client.format_level()); !good) co_return pass(std::move(good));
@@ -163,7 +164,11 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
     const RowId at{*id, rule.name};
     if (!is_allowed && !rule.at_any_depth && !rule.is_pattern) is_allowed = co_await owns_folder(at, acts_for);
     if (!is_allowed) co_return fail(Errc::kAccess, "only the owner of the folder, or root, may change what is local");
-    if (present.has(rule) != holds) change.local_rules.emplace_back(rule, holds);
+    rule.is_deliberate =
+        rule.is_pattern && rule.host == kAllHosts && shared_.client.format_level() >= FormatLevel::kCopies;
+    const auto known = std::ranges::find(held, rule);
+    const bool changes = known == held.end() ? holds : !holds || (rule.is_deliberate && !known->is_deliberate);
+    if (changes) change.local_rules.emplace_back(rule, holds);
   }
   if (change.local_rules.empty()) co_return Unit{};
   if (auto fit = holds ? check_rule_counts(present, rules) : Result<void>(); !fit) co_return pass(std::move(fit));

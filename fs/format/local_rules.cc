@@ -43,8 +43,9 @@ std::vector<LocalRule> LocalRules::all() const {
 }
 
 void LocalRules::set(const LocalRule& rule, bool holds, Hlc clock) {
-  auto& state = states_[rule];
-  state = std::max(state, State{clock, holds});
+  const State state{clock, holds};
+  if (const auto known = states_.find(rule); known != states_.end() && known->second < state) states_.erase(known);
+  states_.emplace(rule, state);  // the key is new too, for the fields that no comparison counts
 }
 
 void LocalRules::merge(const LocalRules& other) {
@@ -63,6 +64,7 @@ void LocalRules::write(format::DirectoryAttributes& out) const {
     to.set_is_pattern(rule.is_pattern);
     to.set_host(static_cast<std::uint64_t>(rule.host));
     to.set_host_name(rule.host_name);
+    to.set_is_deliberate(rule.is_deliberate);
     to.set_holds(state.holds);
     to.set_clock(state.clock.value);
   }
@@ -71,8 +73,9 @@ void LocalRules::write(format::DirectoryAttributes& out) const {
 bool LocalRules::read(const format::DirectoryAttributes& in) {
   bool knows_all = true;
   for (const auto& rule : in.local_rules()) {
-    set({rule.name(), rule.at_any_depth(), rule.is_pattern(), NodeId{rule.host()}, rule.host_name()}, rule.holds(),
-        Hlc{rule.clock()});
+    set({rule.name(), rule.at_any_depth(), rule.is_pattern(), NodeId{rule.host()}, rule.host_name(),
+         rule.is_deliberate()},
+        rule.holds(), Hlc{rule.clock()});
     knows_all &= !has_unknown(rule);
   }
   return knows_all;

@@ -35,6 +35,9 @@ struct LocalRule {
   /// name and a new disk, and no later host of the same name inherits it.
   NodeId host = kAllHosts;
   std::string host_name = {};  // for people; no comparison counts it
+  /// A pattern for all hosts that was set from FormatLevel::kCopies on, and so by no ignore file of one device. No
+  /// comparison counts it.
+  bool is_deliberate = false;
 
   bool is_exception() const { return is_pattern && name.starts_with('!'); }
   auto key() const { return std::tie(name, at_any_depth, is_pattern, host); }

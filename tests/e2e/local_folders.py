@@ -150,6 +150,7 @@ class Near(LabTest):
             notices = "".join(one for one in self.lab.status(host)["notices"] if self.path(host) in one)
             return re.findall("`(kinfs local --undo .*?)`", notices)
         wait_until(lambda: len(commands()) == count, 10, commands)
+        self.assertNotIn("local_pattern", [one["kind"] for one in self.lab.status(host)["problems"]])
         self.assertNotIn(self.folder, self.sh(host, "kinfs status || :", user=BERT))
         self.sh(host, "; ".join(commands()))
         wait_until(lambda: not commands(), 10, commands)

@@ -467,6 +467,37 @@ class PatternsOfLevel3(LabTest):
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
+class DeliberatePatterns(LabTest):
+    programs = OTHER
+
+    def test_an_old_one_needs_attention_only_beside_an_ignore_file_until_it_is_set_again(self):
+        lab, command = self.lab, ("local", "--name", "*", self.path(1))
+
+        def is_named(*problems):
+            def state():
+                status = lab.status(1)
+                return len(status["patterns"]), [one["kind"] for one in status["problems"]]
+            wait_until(lambda: state() == (1, list(problems)), 30, state)
+        if lab.status(1)["format"]["latest"] != 3:
+            self.skipTest("only at format level 3 do all patterns hold for all hosts")
+        wait_until(lambda: has_latest_level(lab), 90, "the format level has risen")
+        os.mkdir(self.path(1, "photos"))
+        lab.kinfs(1, *command).check_returncode()
+        for host in lab.each():
+            restart(lab, host, e2e.BIN)
+        for name in (".gitignore", ".stignore"):
+            is_named()
+            write(self.path(1, name), "*")
+            is_named("local_pattern")
+            os.remove(self.path(1, name))
+        write(self.path(1, ".stignore"), "*")
+        wait_until(lambda: has_latest_level(lab), 90, "the format level has risen again")
+        is_named("local_pattern")
+        wait_until(lambda: lab.kinfs(1, *command).returncode == 0 and lab.status(1)["safe"], 30, "all is well")
+        is_named()
+
+
+@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
 class Upgrade(LabTest):
     programs = OTHER
     options = ("--roaming",)

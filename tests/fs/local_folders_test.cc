@@ -133,6 +133,16 @@ TEST_F(Local, AFolderOfAllHostsStaysOpenBelowThePatternOfOne) {
   MUST(b.write("p/old/b", "x"));
 }
 
+TEST_F(Local, AnOlderPatternBecomesDeliberateWhenItIsSetAgain) {
+  for (const auto level : {FormatLevel::kWriters, FormatLevel::kCopies}) {
+    cluster.level = level;
+    MUST(set(a, "", pattern("*")));
+    const auto rules = cluster.wait(b.fs.local_folders().describe(kRootNode)).value().rules;
+    ASSERT_EQ(rules.size(), 1U);
+    EXPECT_EQ(rules.front().is_deliberate, level == FormatLevel::kCopies);
+  }
+}
+
 TEST_F(Local, OnlyASmallFolderOfThisMountBecomesLocalByARename) {
   MUST(set(a, "", pattern("target*")));
   for (const std::string name : {"small", "large", "foreign", "open"}) {

@@ -32,8 +32,13 @@ Result<void> check_is_local(const OpenPath& folder) {
 }
 
 Result<void> set_local_rule(const OpenPath& folder, const std::string& path, const fs::LocalRule& rule, bool holds) {
-  if (rule.is_pattern) return change_patterns(folder, {rule.name}, rule.host, holds);
   settle::Request request;
+  if (rule.is_pattern) {
+    // Setting an older pattern again makes it deliberate. That needs rights, but a mere repetition must not fail.
+    request.mutable_patterns()->add_patterns(rule.name);
+    if (holds && rule.host == fs::kAllHosts && ask_about(folder, path, request)) return {};
+    return change_patterns(folder, {rule.name}, rule.host, holds);
+  }
   request.mutable_rule()->set_name(rule.name);
   request.mutable_rule()->set_at_any_depth(rule.at_any_depth);
   request.mutable_rule()->set_is_withdrawn(!holds);

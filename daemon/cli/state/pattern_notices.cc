@@ -11,7 +11,7 @@ namespace kinfs::daemon {
 void add_pattern_notices(Status& status, const std::string& socket) {
   auto& notices = status.notices.emplace(items_of(status.notices));
   for (const auto& problem : status.problems) {
-    if (problem.kind == Problem::Kind::kLocalPattern && !status.patterns) notices.push_back(problem.way_out);
+    if (problem.kind == Problem::Kind::kLocalPattern) notices.push_back(problem.way_out);
   }
   if (!status.patterns || status.patterns->empty()) return;
   const bool is_upgraded = status.format && status.format->level >= number_of(FormatLevel::kCopies);

@@ -17,6 +17,7 @@ constexpr std::int64_t kAuditInTickMs = 5;
 constexpr std::size_t kMostPatternsNamed = 10, kMostKeptFoldersNamed = 10;
 constexpr std::size_t kDeepestAudit = PATH_MAX / 2;
 constexpr const char* kIgnoreFileOfDevice = ".stignore";
+constexpr const char* kIgnoreFileOfGit = ".gitignore";
 
 bool is_top_path(const std::string& folder) { return fs::split_volume(folder).below == "/"; }
 std::string plain_folder_path(const std::string& folder) {
@@ -97,8 +98,9 @@ std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const 
   }
   const auto add = [&](const fs::RuleChain::Cause& by, bool is_sweeping) {
     if (std::ranges::any_of(fs::kCacheMarks, [&](const char* mark) { return has_name(by.folder, mark); })) return;
-    out.emplace(is_sweeping || has_name(by.folder, kIgnoreFileOfDevice) ? Effect::kCoversByMistake : Effect::kCovers,
-                by);
+    const bool is_mistake = !by.rule.is_deliberate && (has_name(by.folder, kIgnoreFileOfDevice) ||
+                                                       (is_sweeping && has_name(by.folder, kIgnoreFileOfGit)));
+    out.emplace(is_mistake ? Effect::kCoversByMistake : Effect::kCovers, by);
   };
   if (cause && cause->rule.is_pattern) add(*cause, fs::is_catch_all(cause->rule.name));
   if (const auto inner = rules_in(folder).cause_of(folder.path + fs::kAnyFolderName, fs::kAllHosts))
@@ -109,15 +111,17 @@ std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const 
 void PatternAudit::changing(const RowKey& key, const Row& before, const Row& after) {
   const auto folder = fs::directory_of(key.partition_key);
   if (folder && key.sort_key.empty()) {
-    const auto rules = fs::merge_attributes(after).local_rules.all();
-    has_patterns_ |= std::ranges::any_of(rules, &fs::LocalRule::is_pattern);
-    if (has_patterns_ && rules != fs::merge_attributes(before).local_rules.all()) due_.insert(*folder);
+    const auto rules = fs::merge_attributes(after).local_rules;
+    has_patterns_ |= std::ranges::any_of(rules.all(), &fs::LocalRule::is_pattern);
+    if (has_patterns_ && rules != fs::merge_attributes(before).local_rules) due_.insert(*folder);
   }
   if (!has_patterns_ || key.sort_key.empty()) return;
   if (key.partition_key == fs::kTopsPartition) due_.insert(fs::top_of(key.sort_key));
   if (!folder) return;
   const auto name = fs::name_of(key.sort_key);
-  if (name == fs::kHoldersName || name == kIgnoreFileOfDevice) due_.insert(*folder);
+  const auto is_absent = [name](const Row& state) { return fs::view_of(state, name).names.empty(); };
+  const bool is_ignore_file = name == kIgnoreFileOfDevice || name == kIgnoreFileOfGit;
+  if (name == fs::kHoldersName || (is_ignore_file && is_absent(before) != is_absent(after))) due_.insert(*folder);
   if (name.empty() || fs::subdirectories_in(before) == fs::subdirectories_in(after)) return;
   for (const auto* state : {&before, &after}) {
     for (const auto& id : fs::subdirectories_in(*state)) due_.insert(id);
@@ -208,7 +212,8 @@ void PatternAudit::report(Status& status) const {
   if (has_mistake) {
     status.add_own(
         Problem::Kind::kLocalPattern, "has a pattern for local folders that covers shared ones",
-        "`kinfs status` names the pattern for root; withdraw it with `kinfs local --undo --name PATTERN FOLDER`");
+        "`kinfs status` names the pattern for root; withdraw it with `kinfs local --undo --name PATTERN FOLDER`. "
+        "If all hosts are to keep it, upgrade them, and run that command without --undo, as the folder's owner");
   }
 }
 

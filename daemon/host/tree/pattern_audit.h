@@ -1,7 +1,7 @@
 // Finds the patterns for local folders that may reach further than anybody meant, for the status:
 //
 //  - A pattern for all hosts covers a shared folder. Below FormatLevel::kCopies, the ignore file of one device sets
-//    such patterns, and nothing tells them from those that a person has chosen.
+//    such patterns. So one of that time needs attention if it lies beside such a file, until a person sets it again.
 //  - A folder takes no files of this host, because it is local only by a pattern of another host.
 //
 // After a start it goes through the folders below patterns for all hosts, by the RowIndex, and later through those that
