@@ -24,8 +24,8 @@ constexpr std::int64_t kLeastSeconds = 10;
 constexpr std::int64_t kMostSeconds = 30 * 86'400;
 
 const std::vector<std::string> kSections = {"node", "cluster", "quorum", "log", "metrics", "http"};
-const std::vector<std::string> kNodeKeys = {"name",     "listen",   "data_dir", "socket",
-                                            "key_file", "room_mib", "discovery"};
+const std::vector<std::string> kNodeKeys = {"name",     "listen",   "data_dir",  "socket",
+                                            "key_file", "room_mib", "discovery", "scratch_disk"};
 const std::vector<std::string> kClusterKeys = {"id",  "by_invitation",   "address", "seeds",
                                                "cut", "reclaim_after_s", "admins",  "member"};
 const std::vector<std::string> kMemberKeys = {"name", "address", "public_key"};
@@ -248,6 +248,7 @@ class Parser {
     address(t, "node", "listen", config_.listen);
     flag(t, "node", "discovery", config_.discovery);
     path(t, "node", "data_dir", config_.data_dir);
+    flag(t, "node", "scratch_disk", config_.scratch_disk);
     path(t, "node", "socket", config_.socket);
     if (config_.socket.size() > cluster::kMaxSocketPath) {
       error(t.get("socket")->source(), fmt::format("node.socket is longer than the {} bytes that a Unix socket's path "
@@ -631,7 +632,9 @@ Result<Config> load_config(const std::string& file) {
   if (in.bad() || (text.empty() && !in.eof())) {
     return fail(Errc::kIo, fmt::format("cannot read the configuration {}: is it a directory?", file));
   }
-  return parse_config(text, file, own_host_name());
+  auto config = parse_config(text, file, own_host_name());
+  if (config) config->file = file;
+  return config;
 }
 
 Config default_config() {

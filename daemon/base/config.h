@@ -11,6 +11,7 @@
 //                                                                       of a-z A-Z 0-9 . _ -
 //   node.listen                  string     tcp://0.0.0.0:7946          address at which this daemon listens
 //   node.data_dir                string     /var/lib/kinfs              rows and blocks; made if absent
+//   node.scratch_disk            boolean    false                       each boot may format the disk of data_dir
 //   node.socket                  string     /run/kinfs/kinfsd.sock      Unix socket (0660) for mounts and kinfs
 //   node.key_file                string     /etc/kinfs/node.key         key pair of this host; mode 0600
 //   node.room_mib                integer    what the disk can spare     for large files, while this host roams
@@ -63,6 +64,8 @@ namespace kinfs::daemon {
 
 inline constexpr const char* kDefaultConfigFile = "/etc/kinfs/kinfs.toml";
 inline constexpr const char* kDefaultSocket = "/run/kinfs/kinfsd.sock";
+/// After the path of the configuration, this names a file that exists while a command sets the host up.
+inline constexpr const char* kUnfinishedSuffix = ".unfinished";
 
 struct MemberConfig {
   std::string name;
@@ -88,6 +91,7 @@ struct Config {
   std::string key_file = "/etc/kinfs/node.key";
   std::optional<std::uint64_t> room_mib;
   bool discovery = true;
+  bool scratch_disk = false;
   std::string cluster_id = "kinfs";
   std::vector<std::string> seeds;
   std::vector<std::string> cut;
@@ -101,6 +105,7 @@ struct Config {
   std::string log_file;  // empty: standard error
   std::string metrics_listen;  // HOST:PORT; empty: off
   HttpConfig http;
+  std::string file;  // that load_config() has read
 };
 
 /// Parses `text`. `file` appears in error messages only; `host_name` is the default of node.name. Fails with

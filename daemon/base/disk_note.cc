@@ -7,11 +7,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <filesystem>
 
 #include "storage/base/whole_file.h"
+#include "storage/disk/data_directory.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -35,6 +37,7 @@ struct DataDisk {
   /// Most ids outlast a boot. One that does not can only cause a refusal too many, and only for an emptied directory.
   std::string id;
   std::string mount_point;  // with a slash at the end
+  bool is_tmpfs = false;
 };
 
 /// Goes by devices and not by the table of mounts, in which systemd makes the data directory a mount point of its own.
@@ -55,22 +58,44 @@ DataDisk data_disk_at(const std::filesystem::path& path) {
   std::error_code error;
   const auto top = top_of_device(std::filesystem::canonical(path, error), folder.st_dev);
   // Each boot makes a tmpfs anew, so only its place identifies it.
-  if (kind.f_type == TMPFS_MAGIC) return {"tmpfs " + to_hex(top), top};
+  if (kind.f_type == TMPFS_MAGIC) return {.id = "tmpfs " + to_hex(top), .mount_point = top, .is_tmpfs = true};
   return {fmt::format("{:x}", disk.f_fsid != 0 ? disk.f_fsid : folder.st_dev), top};
+}
+
+bool is_on_disk(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+
+std::string empty_disk_advice(const Config& config) {
+  return fmt::format(
+      "Mount the disk, and start kinfsd again. If the disk is new or gone for good, {}. If each boot formats it, set "
+      "node.scratch_disk = true",
+      config.by_invitation ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here; if there is no "
+                             "other host, run `kinfs reset`"
+                           : "remove " + disk_note_file(config) + " first; any other hosts then fill the directory");
+}
+
+/// Earlier releases wrote no note. But a host that has joined has had data, unless its setup is still going on.
+std::string refusal_without_note(const Config& config) {
+  const auto can_be_written = [](const std::string& file) {
+    return ::access(std::filesystem::path(file).parent_path().c_str(), W_OK) == 0;
+  };
+  const bool has_had_data = config.by_invitation && !config.members.empty() &&
+                            !is_on_disk(config.file + kUnfinishedSuffix) &&
+                            !is_on_disk(config.data_dir + "/" + kFoundingFile);
+  if (!has_had_data || is_on_disk(config.data_dir + "/FORMAT")) return "";
+  if (config.scratch_disk || data_disk_at(config.data_dir).is_tmpfs) return "";
+  // Such a host never gets a note, and could never have its directory filled again.
+  if (std::ranges::none_of(disk_note_files(config), can_be_written)) return "";
+  return fmt::format("the data disk is missing, or was emptied: {} has no data, although this host has run before. {}",
+                     config.data_dir, empty_disk_advice(config));
 }
 
 /// Returns why the daemon must not start; empty if it may.
 std::string disk_refusal(const Config& config, const DataDisk& noted) {
   const auto now = data_disk_at(config.data_dir);
-  if (now.id == noted.id) return "";
-  if (::access((config.data_dir + "/FORMAT").c_str(), F_OK) != 0) {
-    return fmt::format(
-        "the data disk is missing: {} has no data, and lies on another file system than before. Mount the disk, and "
-        "start kinfsd again. If the disk is new or gone for good, {}",
-        config.data_dir,
-        config.by_invitation ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here; if there is no "
-                               "other host, run `kinfs reset`"
-                             : "remove " + disk_note_file(config) + " first; any other hosts then fill the directory");
+  if (now.id == noted.id || (config.scratch_disk && now.mount_point == noted.mount_point)) return "";
+  if (!is_on_disk(config.data_dir + "/FORMAT")) {
+    return fmt::format("the data disk is missing: {} has no data, and lies on another file system than before. {}",
+                       config.data_dir, empty_disk_advice(config));
   }
   std::error_code error;
   const auto place = std::filesystem::canonical(config.data_dir, error) / "";
@@ -91,9 +116,11 @@ Result<void> check_data_disk(const Config& config, ByteView public_key) {
   ::unlink(refusal_file(config.socket).c_str());
   const auto head = disk_note_head(config, public_key);
   const auto note = read_whole_file(disk_note_file(config), kMostDiskNoteBytes).value_or("");
-  if (!note.starts_with(head)) return {};
-  const auto disk = note.substr(head.size());
-  const auto words = disk_refusal(config, {disk.substr(0, disk.find('\n')), disk.substr(disk.find('\n') + 1)});
+  auto words = note.empty() ? refusal_without_note(config) : "";
+  if (note.starts_with(head)) {
+    const auto disk = note.substr(head.size());
+    words = disk_refusal(config, {disk.substr(0, disk.find('\n')), disk.substr(disk.find('\n') + 1)});
+  }
   if (words.empty()) return {};
   // The log has these words too, so a failure here does no harm.
   ::mkdir(std::filesystem::path(config.socket).parent_path().c_str(), 0755);

@@ -14,11 +14,12 @@
 namespace kinfs::daemon {
 
 /// Fails with kRefused if the data directory lies on another file system than the note says, and either has no data or
-/// lies below the bare mount point. Call it before the directory is made.
+/// lies below the bare mount point. Without a note, it fails if a host that has joined has no data. Call it before
+/// the directory is made.
 Result<void> check_data_disk(const Config& config, ByteView public_key);
 /// Writes the note, unless it is right already. Fails with kIo.
 Result<void> note_data_disk(const Config& config, ByteView public_key);
-/// Removes the note, so that the next start takes any disk.
+/// Removes the note, so that the next start during a setup takes any disk.
 Result<void> forget_data_disk(const Config& config);
 /// Returns the words with which check_data_disk() has refused the last start of the daemon at `socket`; else nothing.
 std::string missing_disk_words(const std::string& socket);

@@ -80,6 +80,39 @@ class Booting(Joining):
         host.must("rm", re.search(r"remove (\S+) first", words)[1])
         self.start(host)
 
+    def join_on_a_disk(self):
+        self.init(self.one)
+        self.format_disk()
+        self.join(self.two, self.invite(self.one))
+        self.stop(self.two)
+        self.two.must("umount", DATA)
+
+    def format_disk(self):
+        self.two.must("sh", "-ec", "rm -f /srv/image; truncate -s 1G /srv/image; mkfs.ext4 -q /srv/image; "
+                      f"mount -o loop /srv/image {DATA}")
+
+    def test_a_missing_disk_is_noticed_at_the_first_start_after_an_upgrade(self):
+        host = self.two
+        self.join_on_a_disk()
+        host.must("rm", "/etc/kinfs/node.key.disk")
+        self.says(host.run("timeout", "5", "kinfsd"), REFUSED, "data disk is missing", "replace-disk CODE")
+        self.assertEqual(os.listdir(host.path(DATA)), [])
+        host.must("mount", "-t", "tmpfs", "none", DATA)
+        self.start(host)
+
+    def test_a_scratch_disk_may_be_new_but_not_missing(self):
+        host, config = self.two, self.two.path("/etc/kinfs/kinfs.toml")
+        self.join_on_a_disk()
+        self.format_disk()
+        self.says(host.run("timeout", "5", "kinfsd"), REFUSED, "node.scratch_disk = true")
+        write(config, read(config).replace(b"[node]\n", b"[node]\nscratch_disk = true\n"))
+        for _ in range(2):
+            self.start(host)
+            self.stop(host)
+            host.must("umount", DATA)
+            self.says(host.run("timeout", "5", "kinfsd"), REFUSED, "data disk is missing")
+            self.format_disk()
+
     def test_a_folder_that_was_set_up_is_missed_after_a_boot(self):
         host, command = self.one, f"kinfs mount home {SHARED} -o uidmap=7:8"
         self.init(host, "--mount", SHARED, "--uidmap", "7:8")

@@ -29,7 +29,7 @@ class Launcher {
 
   const std::string& file() const { return file_; }
   /// This file exists from before a command writes the configuration until its job is done.
-  std::string unfinished_mark() const { return file_ + ".unfinished"; }
+  std::string unfinished_mark() const { return file_ + kUnfinishedSuffix; }
   Kind kind() const { return kind_; }
   bool is_of_user() const;
   /// Whether the daemon has a unit.
