@@ -1,5 +1,6 @@
 #include "daemon/base/disk_note.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/magic.h>
 #include <sys/stat.h>
@@ -19,6 +20,7 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kMostDiskNoteBytes = 16 << 10;
+constexpr const char* kLocalFilesSuffix = ".local";
 
 /// The first one that exists counts. That of the service comes first: root may have left the other one, by a start
 /// without systemd, and the service cannot correct that.
@@ -138,7 +140,19 @@ Result<void> note_data_disk(const Config& config, ByteView public_key) {
   return written;
 }
 
+void note_local_files(const Config& config, bool has_some) {
+  if (has_some) {
+    const int fd = ::open((disk_note_file(config) + kLocalFilesSuffix).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    if (fd >= 0) ::close(fd);
+    return;
+  }
+  for (const auto& file : disk_note_files(config)) ::unlink((file + kLocalFilesSuffix).c_str());
+}
+
+bool has_noted_local_files(const Config& config) { return is_on_disk(disk_note_file(config) + kLocalFilesSuffix); }
+
 Result<void> forget_data_disk(const Config& config) {
+  note_local_files(config, false);
   ::unlink(refusal_file(config.socket).c_str());
   for (const auto& file : disk_note_files(config)) {
     if (::access(file.c_str(), F_OK) != 0) continue;

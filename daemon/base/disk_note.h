@@ -19,7 +19,12 @@ namespace kinfs::daemon {
 Result<void> check_data_disk(const Config& config, ByteView public_key);
 /// Writes the note, unless it is right already. Fails with kIo.
 Result<void> note_data_disk(const Config& config, ByteView public_key);
-/// Removes the note, so that the next start during a setup takes any disk.
+/// Notes beside that note whether this host has files in local folders. It does not sync, since a build may change that
+/// many times a second. A failure is that of note_data_disk(), and is not reported again.
+void note_local_files(const Config& config, bool has_some);
+/// Call it after note_data_disk().
+bool has_noted_local_files(const Config& config);
+/// Removes both notes, so that the next start during a setup takes any disk.
 Result<void> forget_data_disk(const Config& config);
 /// Returns the words with which check_data_disk() has refused the last start of the daemon at `socket`; else nothing.
 std::string missing_disk_words(const std::string& socket);

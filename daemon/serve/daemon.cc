@@ -402,8 +402,6 @@ void Daemon::Impl::start_local_holders() {
     const auto role = roles.find(member);
     return role != roles.end() && role->second.part != Role::Part::kMember;
   };
-  local_holders =
-      &host->add<LocalHolders>(host->client(), platform->env(), LocalHolders::Host{self, local_store, is_gone});
   host->copies().count_local_folders([this]() -> Result<CopyService*> {
     if (!local && local_failure) return tl::unexpected(local_failure->first);
     return local ? &local->copies() : nullptr;
@@ -412,6 +410,9 @@ void Daemon::Impl::start_local_holders() {
     if (!local && local_failure) return tl::unexpected(local_failure->first);
     return local.get();
   });
+  local_holders = &host->add<LocalHolders>(
+      host->client(), platform->env(),
+      LocalHolders::Host{self, local_store, is_gone, std::bind_front(&LocalHealth::holds, &health)});
   for (const auto& key : health.note_loss(*store, self)) local_holders->note(key);
   // A store that exists is opened before any request waits. If that fails, the shared files are still served.
   if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "daemon/base/disk_note.h"
 #include "daemon/base/status.h"
 #include "daemon/host/tree/local_holders.h"
 #include "storage/base/whole_file.h"
@@ -25,10 +26,15 @@ std::vector<RowKey> LocalHealth::note_loss(const Store& shared, NodeId self) {
     const auto row = shared.get(key).value_or(Row());
     return std::ranges::none_of(row.versions, [self](const Version& version) { return holder_in(version) == self; });
   });
-  if (held.empty()) return held;
+  if (held.empty() && !has_noted_local_files(config_)) return held;
   has_unnoted_loss_ = !write_whole_file(local_loss_note(config_), "The store of local folders was missing.\n", 0600);
   if (has_unnoted_loss_) held.clear();
+  holds(false);
   return held;
+}
+
+void LocalHealth::holds(bool has_files) {
+  if (!has_unnoted_loss_ && std::exchange(has_files_, has_files) != has_files) note_local_files(config_, has_files);
 }
 
 void LocalHealth::report(Status& status) const {

@@ -179,6 +179,32 @@ class Booting(Joining):
         host.must("rm", f"{DATA}/local.lost")
         self.is_well(host)
 
+    def test_an_emptied_directory_reports_its_local_folders_if_they_had_files(self):
+        host = self.two
+
+        def change(line, has_files):
+            wait_until(lambda: host.run("sh", "-ec", f"cd {SHARED}; {line}").returncode == DONE, 30, line)
+            wait_until(lambda: ("files on" in self.one.must("kinfs", "local", "--list")) == has_files, 30, "holders")
+
+        def lose_all():
+            self.stop(host)
+            host.must("sh", "-ec", f"rm -r {DATA}/*")
+            host.start()
+        self.init(self.one, "--mount", SHARED)
+        self.join(host, self.invite(self.one), "--mount", SHARED)
+        change("kinfs local d; touch d/f", True)
+        lose_all()
+        self.says(host.run("kinfs", "status"), ATTENTION, "lost the files of its local folders")
+        host.must("rm", f"{DATA}/local.lost")
+        change("ls d", False)  # a start reports the loss again while the host is listed as a holder
+        self.restart(host)
+        self.is_well(host)
+        change("touch d/f", True)
+        change("rm d/f", False)
+        wait_until(lambda: not os.path.exists(host.path("/etc/kinfs/node.key.disk.local")), 2, "the note follows")
+        lose_all()
+        self.is_well(host)
+
     def test_a_damaged_block_stops_no_journal_and_the_earlier_version_comes_back(self):
         server, laptop, sound = self.one, self.two, os.urandom(1 << 20)
         self.init(server, "--mount", SHARED)

@@ -99,6 +99,7 @@ Task<Unit> LocalHolders::report_due() {
   for (std::size_t i = 0; i < tops.size(); ++i) {
     if (!done[i]) due_ms_.try_emplace(tops[i], env_.mono_ms() + kReportAgainMs);
   }
+  if (known_tops_.empty() && next_partition_ == kPartitions && !has_missed_) host_.holds(false);
   co_return Unit{};
 }
 
@@ -124,6 +125,7 @@ Task<bool> LocalHolders::report(fs::DirectoryId top) {
   const auto known = co_await rows_.row(at, fs::Freshness::kNow);
   const auto holds = has_contents(top);
   if (holds && !*holds) known_tops_.erase(top);
+  if (holds && *holds) host_.holds(true);
   if (!known || !holds) co_return false;
   std::vector<Dot> wrong;
   bool is_listed = false;

@@ -31,6 +31,8 @@ class LocalHolders : public Service {
     std::function<Result<const Reader*>()> store;
     /// Whether a host is known to be no member any more. Its version is then dropped.
     std::function<bool(NodeId)> is_gone;
+    /// Hears whether this host has something in any local folder, soon after a start and after each change.
+    std::function<void(bool)> holds;
   };
   LocalHolders(Client& ring, fs::Env& env, Host host)
       : env_(env), host_(std::move(host)), rows_(ring, env, kVolumeHome) {}
