@@ -9,7 +9,7 @@ target_link_libraries(kinfs_client INTERFACE kinfs_storage)
 # The core: no I/O, no thread, no clock. It logs only a save that it refuses (core/save_checks.h).
 add_library(kinfs_core STATIC
             core/admission.cc core/core.cc core/deferred_messages.cc core/dot_reservation.cc core/dot_source.cc
-            core/node.cc core/request_client.cc core/routing.cc
+            core/node.cc core/request_client.cc core/routing.cc core/withholding.cc
             core/rows/blocks.cc core/leases/change_feed.cc core/rows/claims.cc
             core/rows/forward.cc core/rows/hints.cc core/rows/journal.cc core/rows/outbox.cc core/rows/put.cc
             core/rows/carrier.cc core/rows/journal_sender.cc

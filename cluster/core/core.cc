@@ -241,21 +241,6 @@ Result<Row> Core::row(const RowKey& key) const {
   return out;
 }
 
-bool Core::withholds(const RowKey& key) const {
-  const auto is_in = [&](NodeId list) { return store.hint_count(list) != 0 && store.has_hint(list, key); };
-  // No gate checks the entries that are left in the journal when roaming ends.
-  if (!is_in(kWithheld) && (roams() || !is_in(kJournal))) return false;
-  const auto here = row(key);
-  if (!here) return is_in(kWithheld);
-  return std::ranges::any_of(here->versions, [this](const Version& version) { return bans.has(version.dot.node); });
-}
-
-bool Core::withholds(const PutRequest& put) const {
-  return !bans.all().empty() && std::ranges::any_of(put.rows, [&](const RowPut& one) {
-    return withholds(RowKey{put.volume, put.partition_key, one.sort_key});
-  });
-}
-
 Result<Row> Core::row_for_round(const RowKey& key) {
   auto out = row(key);
   if (out) saved_now_.try_emplace(key, *out);

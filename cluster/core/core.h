@@ -28,6 +28,7 @@
 #include "cluster/core/only.h"
 #include "cluster/core/planted_bug.h"
 #include "cluster/core/rest.h"
+#include "cluster/core/withholding.h"
 
 namespace kinfs::cluster {
 
@@ -81,7 +82,7 @@ struct RowClocks {
 /// Whether this error of a read means that the block is lost here. Other errors may pass.
 inline bool is_lost(const Error& error) { return error.code == Errc::kNotFound || error.code == Errc::kCorrupt; }
 
-/// Hints for this target name the rows that came from a stolen host, and go nowhere (rows/carrier.h).
+/// Hints for this target name the rows that go nowhere because of a theft (withholding.h).
 inline constexpr NodeId kWithheld{~0ULL};
 
 inline constexpr std::int64_t kSaveAgainMs = 1000;    // pause after a save that the disk did not take
@@ -118,6 +119,7 @@ class Core {
   DotSource dots;
   Calls calls{*this};
   BlockSender block_sender{*this};
+  Withholding withholding{*this};
 
   Peers& own_peers(Only<Heartbeat, Membership>) { return peers_; }
   std::vector<Peers::Probe> due_probes(Only<Heartbeat>) { return peers_.tick(now, rest, random_); }
@@ -202,10 +204,6 @@ class Core {
   bool holds_back(const RowKey& key, NodeId node) const {
     return has_news() && (!placement.head().roams(node) || store.has_hint(kJournal, key));
   }
-  /// Whether that row is shown to no other host: it has a version of a stolen host that no gate has taken.
-  bool withholds(const RowKey& key) const;
-  /// Whether that holds for a row of `put`.
-  bool withholds(const PutRequest& put) const;
   /// Whether this node roams, and gives its journal to other roaming hosts, since it reaches no near one.
   bool needs_carriers() const {
     const auto is_gate = [this](NodeId node) { return !placement.head().roams(node) && peers.healthy(node); };

@@ -353,6 +353,9 @@ bool Node::has_first_copy() const { return parts_->core.placement.reading().roam
 double Node::given() const { return parts_->anti_entropy.given(); }
 const std::optional<Obstacle>& Node::obstacle() const { return parts_->anti_entropy.obstacle(); }
 std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWithheld); }
+bool Node::is_stolen(const RowKey& key) const { return parts_->core.withholding.is_stolen(key); }
+bool Node::carries_stolen_rows() const { return parts_->core.withholding.is_active(); }
+void Node::set_waiting_rule(WaitingRule rule) { parts_->core.withholding.set_rule(std::move(rule)); }
 void Node::scrub() { parts_->scrub.hurry(); }
 void Node::forget_lost() { parts_->blocks.forget_lost(); }
 double Node::scrubbed() const { return parts_->scrub.done(); }

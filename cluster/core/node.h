@@ -301,8 +301,15 @@ class Node {
   std::uint64_t only_here() const;
   /// Whether these have not moved for some time.
   bool journal_waits() const;
-  /// Rows that the near hosts have not taken, since they came from a stolen host.
+  /// Rows that stay here, since they came from a stolen host or wait for such a row (withholding.h).
   std::uint64_t withheld() const;
+  /// Whether the row has a version of a stolen host, and no gate has taken it yet.
+  bool is_stolen(const RowKey& key) const;
+  /// Whether any row is such a one, or is withheld. A service that rewrites versions would pass them on as its own.
+  bool carries_stolen_rows() const;
+  /// Tells whether a row must wait for a withheld one. It is asked only while carries_stolen_rows().
+  using WaitingRule = std::function<bool(const RowKey&, const Row&)>;
+  void set_waiting_rule(WaitingRule rule);
   /// Whether this host roams, and has been given all rows.
   bool has_first_copy() const;
   FormatLevel format_level() const;

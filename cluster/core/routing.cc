@@ -28,7 +28,7 @@ void take_forwarded(NodeParts& node, const Message& message, Request request) {
 /// The coordinator and one more are a majority of three owners. So an exclusive put that an owner coordinates is taken
 /// by none, or stands. A put that another host coordinates could lose after an owner has shown it to readers.
 bool coordinates(const Core& core, const PutRequest& put) {
-  if (core.withholds(put)) return true;
+  if (core.withholding.covers(put, /*is_own=*/true)) return true;
   const auto shard = shard_of(put.volume, put.partition_key);
   const bool needs_owner = put.options.exclusive && !core.roams() && !core.placement.history().changing() &&
                            !core.bug(PlantedBug::kContestWithoutVote);

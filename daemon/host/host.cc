@@ -19,6 +19,7 @@
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/pattern_audit.h"
 #include "daemon/host/tree/tree_care.h"
+#include "daemon/host/tree/waiting_rows.h"
 #include "daemon/host/tree/withheld.h"
 
 namespace kinfs::daemon {
@@ -70,8 +71,9 @@ Result<void> Host::start() {
 Checkpoint Host::checkpoint() {
   if (history_) pass_on_released(*history_, node_);
   if (menders_ == nullptr) return {node_.upkeep_state()};
-  return {
-      .upkeep = node_.upkeep_state(), .is_mended = menders_->idle() && !index_->has_gaps(), .copies = copies_->state()};
+  return {.upkeep = node_.upkeep_state(),
+          .is_mended = menders_->is_done() && !index_->has_gaps(),
+          .copies = copies_->state()};
 }
 
 Client& Host::client() { return *menders_; }
@@ -96,6 +98,7 @@ void Host::add_services(const Checkpoint& last) {
   add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
   add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
   add<SnapshotCare>(*history_, store_, client(), env);
+  add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env);
   add<Seeding>(*this, node_);

@@ -33,7 +33,6 @@
 #include "daemon/host/tree/local_holders.h"
 #include "daemon/host/tree/pin_keeper.h"
 #include "daemon/host/tree/pins.h"
-#include "daemon/host/tree/withheld.h"
 #include "daemon/join/key_file.h"
 #include "daemon/join/reception.h"
 #include "daemon/serve/admin.h"
@@ -472,9 +471,6 @@ void Daemon::Impl::on_request(Caller way, std::uint64_t connection, std::uint64_
     return reply(asker, Error{Errc::kRefused,
                               "this host has files in local folders, and no other host has a copy of them. Mount it, "
                               "and remove them or move them elsewhere first; `kinfs local --list` shows the folders"});
-  }
-  if (const auto* put = std::get_if<cluster::PutRequest>(&request); put != nullptr && caller != Caller::kGuest) {
-    if (const auto good = check_named_folders(*host, *put); !good) return reply(asker, good.error());
   }
   const auto begun = metrics ? Metrics::begin(request) : std::nullopt;
   host->serve(caller, std::move(request), ttl_ms, [this, asker, begun](cluster::Answer answer) {

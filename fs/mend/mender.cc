@@ -189,6 +189,7 @@ Task<bool> Mender::mend_file(RowId at) {
   std::vector<Dot> dots;
   auto clock = std::max(client_.next_hlc(), stored->latest());
   for (const auto* version : collisions_in(*stored)) {
+    if (!host_.may_renumber(*version)) co_return true;
     ++clock.value;
     dots.push_back(version->dot);
     put.add.push_back(

@@ -39,6 +39,8 @@ class MenderHost {
   virtual std::optional<std::size_t> turn(std::uint16_t partition) = 0;
   /// While this is on, rows are asked for at other hosts too, although this one owns them.
   virtual void ask_others(bool on) = 0;
+  /// Whether this host may put a version that collides (fs/merge/forks.h) anew, as a write of its own.
+  virtual bool may_renumber(const Version& /*version*/) { return true; }
 };
 
 /// A rule that a test leaves out, to see that it is missed.

@@ -31,6 +31,11 @@ class BanList {
     const auto sum = sums_.find(node);
     return sum != sums_.end() && !sum->second;
   }
+  /// Whether `received` may have left before its sender knew of all these bans.
+  bool is_news_to(const Message& received) const {
+    const auto is_missing = [&](const auto& entry) { return !received.bans.contains(entry.first); };
+    return received.ban_sum.value_or(sum_) != sum_ && std::ranges::any_of(bans_, is_missing);
+  }
   /// Adds what the receiver needs to a message that is about to leave.
   void stamp(Message& message) const {
     message.ban_sum = sum_;

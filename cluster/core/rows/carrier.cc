@@ -5,7 +5,8 @@
 
 namespace kinfs::cluster {
 
-std::vector<std::uint32_t> withhold_stolen(const Core& core, std::vector<RowsOfKey>& writes) {
+Result<std::vector<std::uint32_t>> withhold_stolen(const Core& core, const Message& message,
+                                                   std::vector<RowsOfKey>& writes) {
   std::vector<std::uint32_t> out;
   auto all = std::exchange(writes, {});
   for (std::uint32_t i = 0; i < all.size(); ++i) {
@@ -23,6 +24,8 @@ std::vector<std::uint32_t> withhold_stolen(const Core& core, std::vector<RowsOfK
       writes.push_back(std::move(write));
     }
   }
+  if (!out.empty() && core.bans.is_news_to(message))
+    return fail(Errc::kBusy, "some of these changes came from a stolen host; the others are taken at the next try");
   return out;
 }
 
@@ -37,7 +40,8 @@ void Carrier::take(const Message& message, HandOver part) {
   if (refuses(message)) return;
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
-  withhold_stolen(core_, part.writes);  // the sender keeps its entries in any case
+  const auto left_out = withhold_stolen(core_, message, part.writes);  // the sender keeps its entries in any case
+  if (!left_out) return replica_.refuse(origin, to, left_out.error());
   if (core_.bug(PlantedBug::kCarryInAnyOrder)) std::ranges::reverse(part.writes);
   Batch batch;
   for (const auto& write : part.writes) {

@@ -36,7 +36,9 @@ class Carrier {
 };
 
 /// Takes the writes out of a part of a journal that would bring a new version of a stolen host here, and returns their
-/// indexes. The sender may have met the thief before it heard of the theft.
-std::vector<std::uint32_t> withhold_stolen(const Core& core, std::vector<RowsOfKey>& writes);
+/// indexes. The sender may have met the thief before it heard of the theft. Fails with kBusy if there are such
+/// writes, and the sender had not heard of it even then: others of the part may have to wait for them (withholding.h).
+Result<std::vector<std::uint32_t>> withhold_stolen(const Core& core, const Message& message,
+                                                   std::vector<RowsOfKey>& writes);
 
 }  // namespace kinfs::cluster

@@ -94,7 +94,7 @@ bool HintReplay::take_rows(NodeId target, Queue& queue, UnderWay& op, Rows& rows
   if (!page || page->empty()) return false;
   std::size_t bytes = 0;
   for (const auto& hint : *page) {
-    if (core_.withholds(hint.key)) {
+    if (core_.withholding.covers(hint.key)) {
       if (!op.rows.empty()) break;
       queue.rows_after = hint.sequence;
       Batch moved;

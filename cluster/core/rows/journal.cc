@@ -8,14 +8,18 @@ namespace {
 constexpr std::int64_t kCarrierAwayMs = 10'000;
 }  // namespace
 
-/// Looks at some withheld rows. One that has no version of a stolen host any more is like all others again.
+/// Looks at some withheld rows. One that need not stay any more returns to the journal.
 void Journal::release_withheld() {
   constexpr std::size_t kAtOnce = 32;
   const auto page = core_.store.hints(kWithheld, withheld_after_, kAtOnce).value_or(std::vector<Hint>());
   withheld_after_ = page.size() < kAtOnce ? 0 : page.back().sequence;
   Batch batch;
   for (const auto& hint : page) {
-    if (!core_.withholds(hint.key)) batch.drop_hints.push_back(hint);
+    if (core_.withholding.covers(hint.key)) continue;
+    batch.drop_hints.push_back(hint);
+    if (core_.store.has_hint(kJournal, hint.key)) continue;
+    core_.begin_hints_of_put();
+    core_.keep_hint(batch, kJournal, hint.key);
   }
   core_.save(core_.new_id(), std::move(batch));
 }

@@ -154,6 +154,11 @@ void JournalSender::send_rows() {
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
   if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
     take_passing(held, limit, part);
+  if (!part.waiting.empty()) {
+    Batch moved{.drop_hints = part.waiting};
+    for (const auto& hint : part.waiting) core_.keep_hint(moved, kWithheld, hint.key);
+    core_.save(core_.new_id(), std::move(moved));
+  }
   if (part.hints.empty()) {
     next_rows_ms_ = core_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
     return;
@@ -174,6 +179,7 @@ bool JournalSender::is_full(const Part& part) const {
 }
 
 void JournalSender::Part::add(Put put) {
+  waiting.insert(waiting.end(), put.waiting.begin(), put.waiting.end());
   if (put.hints.empty()) return;
   for (const auto& [sort_key, row] : put.write.rows) bytes += scan_weight(sort_key, row);
   writes.push_back(std::move(put.write));
@@ -188,6 +194,10 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
     const auto& hint = page[at++];
     auto row = core_.store.get(hint.key);
     if (!row) continue;  // corrupt here: a read of it may yet repair it
+    if (core_.withholding.waits(hint.key, *row)) {
+      put.waiting.push_back(hint);
+      continue;
+    }
     put.has_blocks |= row->has_blocks();
     put.is_removal |= notes_.replaced_large.contains(hint.key);
     leaves_a_version |= row->is_live();

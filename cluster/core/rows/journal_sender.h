@@ -64,11 +64,12 @@ class JournalSender {
     std::vector<Hint> hints;
     bool has_blocks = false;
     bool is_removal = false;
+    std::vector<Hint> waiting = {};  // further entries, which are not sent (withholding.h)
   };
   /// The rows of one message.
   struct Part {
     std::vector<RowsOfKey> writes;
-    std::vector<Hint> hints;
+    std::vector<Hint> hints, waiting;
     std::size_t bytes = 0;
     void add(Put put);
   };

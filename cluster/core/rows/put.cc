@@ -99,7 +99,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   }
   const auto id = core_.new_id();
   const auto shard = shard_of(request.volume, request.partition_key);
-  const bool is_withheld = core_.withholds(request);
+  const bool is_withheld = core_.withholding.covers(request, asker.local);
   auto plan = is_withheld ? replication_.plan_alone(id, request.options.sync)
                           : replication_.plan(id, ItemKind::kRow, shard, request.options.sync);
   if (request.options.w != 0 && !core_.bug(PlantedBug::kUsualQuorums)) {

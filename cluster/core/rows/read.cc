@@ -333,7 +333,7 @@ void ReadCoordinator::repair(const UnderWay& op, std::optional<NodeId> only) {
       if (it == has.end() && core_.bug(PlantedBug::kSkipAbsentRepair)) continue;
       if (it != has.end() && *it->second == row) continue;
       const RowKey key{volume_of(op.request), partition_key_of(op.request), sort_key};
-      if (found.node == core_.config.self || !core_.withholds(key)) behind.emplace_back(sort_key, row);
+      if (found.node == core_.config.self || !core_.withholding.covers(key)) behind.emplace_back(sort_key, row);
     }
     if (behind.empty()) continue;
     const auto rows = behind.size();

@@ -18,7 +18,10 @@ void Relay::take(const Message& message, HandOver part) {
   const auto id = core_.new_id();
   Part taken;
   taken.to = {message.from, message.id};
-  taken.withheld = withhold_stolen(core_, part.writes);
+  auto withheld = withhold_stolen(core_, message, part.writes);
+  if (!withheld)
+    return core_.send(id, message.from, message.id, core_.patience_ms(message.from), Refusal{withheld.error()});
+  taken.withheld = std::move(*withheld);
   taken.writes = std::move(part.writes);
   taken.runs = runs_;
   parts_.emplace(id, std::move(taken));

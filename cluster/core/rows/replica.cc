@@ -167,7 +167,7 @@ void Replica::read_row(const Message& message, const ReadRow& read) {
   const auto partition = shard_of(read.key.volume, read.key.partition_key);
   if (!read.knows_lacks && core_.lacks(partition)) return refuse(origin, to, missing());
   if (core_.holds_back(read.key, message.from) && !read.to_restore) return refuse(origin, to, not_out_yet());
-  if (core_.withholds(read.key)) return reply(origin, to, ReadRowReply{.lacks = true});
+  if (core_.withholding.covers(read.key)) return reply(origin, to, ReadRowReply{.lacks = true});
   auto row = core_.row(read.key);
   if (!row) return refuse(origin, to, std::move(row).error());
   ReadRowReply out;
@@ -192,7 +192,7 @@ void Replica::read_page(const Message& message, const ReadPage& read) {
   auto page = core_.store.scan(read.volume, read.partition_key, read.from, read.limit);
   if (!page) return refuse(origin, to, std::move(page).error());
   const auto is_withheld = [&](const auto& row) {
-    return core_.withholds(RowKey{read.volume, read.partition_key, row.first});
+    return core_.withholding.covers(RowKey{read.volume, read.partition_key, row.first});
   };
   if (!core_.bans.all().empty() && std::ranges::any_of(page->rows, is_withheld))
     return refuse(origin, to, not_out_yet());

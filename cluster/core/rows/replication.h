@@ -36,7 +36,7 @@ class Replication {
     std::size_t keepers = 0;         // the number of those in `preference` who are to keep it
     OwnerQuorums quorums;            // one for each active layout
     bool self_keeps = false;         // this node is to keep it
-    bool is_withheld = false;        // not even the holders of leases get a copy (Core::withholds)
+    bool is_withheld = false;        // not even the holders of leases get a copy (withholding.h)
     bool sync = false;
     HeldBytes held;  // of `body`
     /// Builds the message for a target; `hint_for` is empty for keepers.

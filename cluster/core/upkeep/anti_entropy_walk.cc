@@ -151,7 +151,9 @@ void AntiEntropy::forget(const Reap& reap) {
   Batch batch;
   batch.erase_rows = rows_to_reap(core_, reap);
   // A put that only discards an old version leaves a row with an old clock.
-  std::erase_if(batch.erase_rows, [this](const RowKey& key) { return core_.store.has_hint(kJournal, key); });
+  std::erase_if(batch.erase_rows, [this](const RowKey& key) {
+    return core_.store.has_hint(kJournal, key) || core_.store.has_hint(kWithheld, key);
+  });
   core_.count(&Counters::rows_reaped, batch.erase_rows.size());
   core_.save(core_.new_id(), std::move(batch));
 }
@@ -267,7 +269,7 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
     }
     auto row = core_.row(*key);
     if (!row) cannot_give(node, walk.place, row.error());
-    if (!row || row->empty() || core_.withholds(*key)) continue;
+    if (!row || row->empty() || core_.withholding.covers(*key)) continue;
     bytes += scan_weight(key->sort_key, *row);
     write.volume = key->volume;
     write.partition_key = std::move(key->partition_key);
@@ -324,7 +326,7 @@ void AntiEntropy::row_fetched(const Exchange& exchange, const RowKey& key, const
     core_.on_save_failure(origin, [this, from](const Error&) { leave_over(from, false); });
     core_.save(origin, std::move(batch));
   }
-  if (merged == reply.row || core_.withholds(key)) return;
+  if (merged == reply.row || core_.withholding.covers(key)) return;
   if (core_.holds_back(key, from)) return leave_over(from, true, true);
   give(from, exchange.place, {key.volume, key.partition_key, {{key.sort_key, std::move(merged)}}}, 0);
 }

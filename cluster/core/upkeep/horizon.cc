@@ -76,7 +76,8 @@ void Horizon::tick() {
 
 /// A limit may be ahead of all others' clocks, where this one's is: then what others write would be forgotten.
 Hlc Horizon::to_reach() const {
-  return core_.store.hint_count(kJournal) == 0 ? std::min(durable_, candidate()) : Hlc{};
+  const bool has_unsent = core_.store.hint_count(kJournal) + core_.store.hint_count(kWithheld) != 0;
+  return has_unsent ? Hlc{} : std::min(durable_, candidate());
 }
 
 void Horizon::look_begins() { look_from_ = to_reach(); }

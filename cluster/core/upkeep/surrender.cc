@@ -39,7 +39,7 @@ void Surrender::erase(std::vector<Item> items) {
   Batch batch;
   for (const auto& item : items) {
     if (auto row = parse_row_key(item.key); row && queue_.front().kind == ItemKind::kRow) {
-      if (!core_.withholds(*row)) batch.erase_rows.push_back(std::move(*row));
+      if (!core_.withholding.covers(*row)) batch.erase_rows.push_back(std::move(*row));
     } else if (auto block = parse_block_key(item.key); block && queue_.front().kind == ItemKind::kBlock) {
       batch.erase_blocks.push_back(std::move(*block));
     }

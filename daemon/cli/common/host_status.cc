@@ -275,9 +275,8 @@ std::string withheld_words(const Status& status) {
   if (paths.size() > kMostNamed) names += " and more";
   return fmt::format(
       "changes that came from a stolen host stay on this host alone ({} in all){}. Other hosts do not show a folder "
-      "that it made, "
-      "nor your files in it. `kinfs accept -n --all` lists the paths; check each, then share it with `kinfs accept "
-      "PATH`",
+      "that it made. Your own changes in a closed folder that it has changed stay here too. `kinfs accept -n --all` "
+      "lists the paths; check each, then share it with `kinfs accept PATH`",
       count, names);
 }
 

@@ -99,7 +99,7 @@ void ConflictCare::merge() {
   seen_changes_ = index_.changes();
   if (!index_.may_have_merges()) return;
   again_ms_ = env_.mono_ms() + kMergeAgainMs;
-  if (!has_all_rows() || access_.node().withheld() != 0) return;  // a merge would pass a thief's text on
+  if (!has_all_rows() || access_.node().carries_stolen_rows()) return;  // a merge would pass a thief's text on
   const auto began_ms = env_.mono_ms();
   auto found = find_all();
   search_ms_ = env_.mono_ms() - began_ms;

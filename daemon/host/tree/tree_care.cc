@@ -37,8 +37,7 @@ void TreeCare::look_through() {
 void TreeCare::look_at_peers() {
   const auto& node = access_.node();
   silent_.clear();
-  // A mender would pass the files of a stolen host on under its own name.
-  bool is_on_trip = node.knows_members() && node.roams(node.self()) && node.has_first_copy() && node.withheld() == 0 &&
+  bool is_on_trip = node.knows_members() && node.roams(node.self()) && node.has_first_copy() &&
                     node.format_level() >= FormatLevel::kWriters;
   bool has_company = false;
   std::size_t turn = 0;
@@ -67,7 +66,13 @@ void TreeCare::tick() {
       if (const auto row = store().get(key)) mender_.found(key, *row);  // the repair of a damaged row is a save
     }
   }
-  mender_.tick();
+  if (!access_.node().carries_stolen_rows()) mender_.tick();
+}
+
+/// The writer may be stolen, and only a gate can tell. Near hosts renumber what it takes.
+bool TreeCare::may_renumber(const Version& version) {
+  const auto& node = access_.node();
+  return !node.roams(node.self()) || version.dot.node == node.self();
 }
 
 std::optional<std::size_t> TreeCare::turn(std::uint16_t partition) {

@@ -2,7 +2,7 @@
 // owns them, so that looking at what is right costs no messages.
 //
 // A roaming host owns nothing. It mends from the moment that it meets another one away from the near hosts, until a
-// near host answers again.
+// near host answers again. No host mends while it carries rows of a stolen one: it would pass them on as its own.
 //
 // Threading: the thread of the node.
 #pragma once
@@ -24,14 +24,15 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   /// `id`: see RequestClient. `bug` may break a rule of the mender.
   TreeCare(NodeAccess& access, RowIndex& index, fs::Env& env, ClientId id, std::string host, cluster::PlantedBug bug);
 
-  /// Looks at all rows that may need mending. Call it after a start, unless the last run ended idle().
+  /// Looks at all rows that may need mending. Call it after a start, unless the last run ended with is_done().
   void look_through();
   void changing(const RowKey& key, const Row& before, const Row& after) override {
     mender_.changing(key, before, after);
   }
   void saved(const Batch& batch) override { mender_.saved(batch); }
   void tick() override;
-  bool idle() const override { return mender_.idle() && contested_.is_done && to_mend_.is_done; }
+  bool idle() const override { return is_done() || access_.node().carries_stolen_rows(); }
+  bool is_done() const { return mender_.idle() && contested_.is_done && to_mend_.is_done; }
 
   FormatLevel format_level() const override { return access_.node().format_level(); }
   Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) override;
@@ -44,6 +45,7 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   std::vector<fs::RowId> names_of(const fs::DirectoryId& directory) override { return index_.names_of(directory); }
   std::optional<std::size_t> turn(std::uint16_t partition) override;
   void ask_others(bool on) override { asking_others_ += on ? 1 : -1; }
+  bool may_renumber(const Version& version) override;
   void look_at_peers();
   /// Whether this host has the rows of the partition.
   bool has(std::uint16_t partition);

@@ -13,7 +13,7 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kWithheldOfPage = 100;
+constexpr std::size_t kWithheldOfPage = 100, kLookedAtForPage = 5000;
 
 /// The copy keeps the identity and the content of the original, so it merges with edits that others have made of that.
 Version accepted_copy(Version version, const EventId& event, Hlc hlc) {
@@ -33,25 +33,6 @@ Version accepted_copy(Version version, const EventId& event, Hlc hlc) {
 }
 
 }  // namespace
-
-Result<void> check_named_folders(NodeAccess& access, const cluster::PutRequest& put) {
-  if (put.volume != kVolumeHome || access.node().withheld() == 0) return {};
-  const auto is_stolen = [&](const Version& version) { return access.node().is_banned(version.dot.node); };
-  for (const auto& row : put.rows) {
-    if (fs::name_of(row.sort_key).empty()) continue;
-    for (const auto& version : row.add) {
-      if (version.tombstone || !fs::may_be_directory(version.value)) continue;
-      const auto entry = fs::decode_entry(version.value);
-      if (!entry || entry->type != fs::FileType::kDirectory) continue;
-      const RowKey key{kVolumeHome, fs::partition_key(entry->directory_id), ""};
-      if (!access.store().has_hint(cluster::kWithheld, key)) continue;
-      if (const auto rights = access.store().get(key); !rights || std::ranges::any_of(rights->versions, is_stolen))
-        return fail(Errc::kRefused,
-                    "the rights of this folder came from a stolen host; run `kinfs accept` on it first");
-    }
-  }
-  return {};
-}
 
 std::vector<Command> Withheld::commands() {
   const auto listing = [this](const Arguments& arguments) {
@@ -80,12 +61,13 @@ void Withheld::report(Status& status) const {
 }
 
 Result<WithheldCall::Response> Withheld::list(std::uint64_t after) const {
-  auto hints = access_.store().hints(cluster::kWithheld, after, kWithheldOfPage);
+  auto hints = access_.store().hints(cluster::kWithheld, after, kLookedAtForPage);
   if (!hints) return pass(std::move(hints));
   WithheldCall::Response out;
   for (const auto& hint : *hints) {
-    for (auto& path : paths_of(hint.key)) out.changes.push_back({hint.key, std::move(path)});
     out.next = hint.sequence;
+    if (!access_.node().is_stolen(hint.key)) continue;
+    for (auto& path : paths_of(hint.key)) out.changes.push_back({hint.key, std::move(path)});
     if (out.changes.size() >= kWithheldOfPage) break;
   }
   return out;

@@ -17,10 +17,6 @@
 
 namespace kinfs::daemon {
 
-/// Fails with kRefused if `put` gives a name to a folder whose rights are withheld. The name would go to the other
-/// hosts alone, and they would show the files in that folder to all users.
-Result<void> check_named_folders(NodeAccess& access, const cluster::PutRequest& put);
-
 class Withheld : public Service {
  public:
   Withheld(NodeAccess& access, const RowIndex& index, Client& client, fs::Env& env)
@@ -29,6 +25,7 @@ class Withheld : public Service {
   void report(Status& status) const override;
 
  private:
+  /// Leaves out the rows that only wait (waiting_rows.h), so a page may be empty, and not be the last one.
   Result<WithheldCall::Response> list(std::uint64_t after) const;
   /// Returns at least one path, which may be empty.
   std::vector<std::string> paths_of(const RowKey& key) const;
