@@ -166,7 +166,10 @@ class OneServer(howto.Reader):
         self.server.must("kinfs", "umount", SHARED)
         self.says(self.server.run("kinfs", "leave"), REFUSED, *LETTERS, "--drop-history")
         self.assertNotIn("about to give up", self.laptop.run("kinfs", "copies").stdout.decode())
-        self.says(self.server.run("kinfs", "leave", "--drop-history"), DONE, *LETTERS, "except for what is named")
+        for options in (["--drop-history"], []):
+            self.says(self.server.run("kinfs", "leave", *options), DONE, *LETTERS, "except for what is named")
+        os.unlink(self.server.path("/var/lib/kinfs/left-behind"))
+        self.says(self.server.run("kinfs", "leave"), DONE, "history may stay behind", "except for what is named")
         self.assertEqual(self.unreadable(self.laptop), set())
 
     def test_the_server_roams_only_when_another_host_has_room(self):

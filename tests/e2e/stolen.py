@@ -129,7 +129,8 @@ class Theft(Joining):
         os.unlink(self.on(laptop, f"work/{sibling}"))
         wait_until(lambda: laptop.status()["withheld"] == 0, 30, laptop.log)
         laptop.must("kinfs", "umount", SHARED)
-        self.says(laptop.run("kinfs", "leave"), DONE, "the other hosts have all of its data")
+        for _ in range(2):
+            self.says(laptop.run("kinfs", "leave"), DONE, "the other hosts have all of its data.")
         self.assertEqual(read(self.on(server, "work/small")), b"mine")
 
     def test_changes_of_a_stolen_host_are_named_and_accepted(self):

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/stolen.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -77,6 +79,34 @@ Result<std::vector<std::string>> prepare_departure(const std::string& socket, co
   return out;
 }
 
+/// This file keeps the words for what stays behind, since a host that is leaving cannot find that out again.
+std::string exceptions_note(const Status& status) { return status.disk.path + "/left-behind"; }
+
+std::string noted_exceptions(const Status& status) {
+  constexpr std::size_t kMostBytes = 16 << 20;
+  return read_whole_file(exceptions_note(status), kMostBytes)
+      .value_or("this host's history may stay behind, and so does all that the first run of this command has named");
+}
+
+/// Asks for the change of members. Returns words for what stays behind.
+Result<std::string> begin_departure(const std::string& socket, Session& session, const Status& status,
+                                    bool drops_history) {
+  const GivingUp intent(socket);
+  auto exceptions = prepare_departure(socket, status, drops_history);
+  const auto words = exceptions ? fmt::format("{}", fmt::join(*exceptions, "\nkinfs: ")) : "";
+  const auto note = exceptions_note(status);
+  // A full disk must not keep a host from leaving. Without the note, a later run promises nothing.
+  if (exceptions && !write_whole_file(note, words, 0600)) ::unlink(note.c_str());
+  auto changed = exceptions.and_then([&](const std::vector<std::string>&) {
+    return session.change_member({status.node.id, cluster::ChangeMemberRequest::Change::kLeave, false, 1, ""});
+  });
+  if (changed) return words;
+  // The request of an interrupted command may have come first.
+  if (is_leaving(session.status().value_or(status).cluster)) return exceptions ? words : noted_exceptions(status);
+  ::unlink(note.c_str());
+  return pass(std::move(changed));
+}
+
 /// A near host may have refused some changes while this host was leaving.
 int tell_departure(const std::string& socket, bool has_exceptions) {
   auto session = Session::open(socket);
@@ -103,23 +133,12 @@ int leave_itself(const std::string& socket, Session& session, const Status& stat
                                 "files that no other host has, so do not delete {}; see leave --lost in kinfs(1)",
                                 status.node.name, status.disk.path)});
   }
-  std::vector<std::string> exceptions;
-  if (!is_leaving(status.cluster)) {
-    const GivingUp intent(socket);
-    const auto changed = prepare_departure(socket, status, drops_history).and_then([&](std::vector<std::string> words) {
-      exceptions = std::move(words);
-      return session.change_member({status.node.id, cluster::ChangeMemberRequest::Change::kLeave, false, 1, ""});
-    });
-    // The request of an interrupted command may have come first.
-    if (!changed && !is_leaving(session.status().value_or(status).cluster)) return give_up(changed.error());
-  } else if (!status.format || status.format->level < number_of(FormatLevel::kCopies)) {
-    exceptions.emplace_back("the history of this host was not handed over, because not all hosts are upgraded");
-  } else if (drops_history) {
-    exceptions.emplace_back("versions of the history that the first run of this command has named stay behind");
-  }
-  for (const auto& words : exceptions) complain(words);
+  const auto exceptions = is_leaving(status.cluster) ? Result<std::string>(noted_exceptions(status))
+                                                     : begin_departure(socket, session, status, drops_history);
+  if (!exceptions) return give_up(exceptions.error());
+  if (!exceptions->empty()) complain(*exceptions);
   if (auto followed = follow_change(socket, true); !followed) return give_up(followed.error());
-  return tell_departure(socket, !exceptions.empty());
+  return tell_departure(socket, !exceptions->empty());
 }
 
 int remove_lost(const std::string& socket, Session& session, const Status& status, const LeaveOptions& options) {
