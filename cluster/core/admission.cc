@@ -3,6 +3,11 @@
 #include <utility>
 
 namespace kinfs::cluster {
+namespace {
+
+Error sealed_disk() { return {Errc::kBusy, "this host is about to get a new disk; try again in a moment"}; }
+
+}  // namespace
 
 Membership::Serving Admission::serving(const Message& message) const {
   const auto& body = message.body;
@@ -22,6 +27,8 @@ std::optional<Error> Admission::refusal(const Request& request) {
     core_.count(&Counters::refused);
     return error;
   }
+  const bool writes = std::holds_alternative<PutRequest>(request) || std::holds_alternative<PutBlockRequest>(request);
+  if (is_sealed_ && writes) return sealed_disk();
   return refusal_when_full();
 }
 
@@ -30,7 +37,15 @@ std::optional<Error> Admission::refusal_of_forwarded() {
     core_.count(&Counters::refused);
     return Error{Errc::kBusy, std::move(error->text)};
   }
-  return refusal_when_full();
+  return is_sealed_ ? sealed_disk() : refusal_when_full();
+}
+
+/// A near host also gives its writes to the other owners, or keeps hints for them. A roaming one relies on its gate.
+std::optional<Error> Admission::refusal(const Message& message) const {
+  if (!is_sealed_ || !is_one_of<WriteRows, HandOver, WriteBlock, SyncBlocks>(message.body)) return std::nullopt;
+  const auto& layout = core_.placement.head();
+  const bool is_only_owner = layout.replicas() == 1 && !core_.roams();
+  return layout.roams(message.from) || is_only_owner ? std::optional(sealed_disk()) : std::nullopt;
 }
 
 std::optional<Error> Admission::refusal_when_full() {

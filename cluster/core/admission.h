@@ -30,6 +30,10 @@ class Admission {
   std::optional<Error> refusal(const Request& request);
   /// Does the same for a put that another node forwarded. The error is one after which that node tries another owner.
   std::optional<Error> refusal_of_forwarded();
+  /// Returns why a sealed node refuses this message (Node::set_sealed).
+  std::optional<Error> refusal(const Message& message) const;
+  void set_sealed(bool is_sealed) { is_sealed_ = is_sealed; }
+  bool is_sealed() const { return is_sealed_; }
 
   /// Requests under way, also those that are answered and still wait for a replica.
   std::size_t under_way() const;
@@ -45,6 +49,7 @@ class Admission {
   const ReadCoordinator& reads_;
   const BlockCoordinator& blocks_;
   const Forwarder& forwards_;
+  bool is_sealed_ = false;
 };
 
 }  // namespace kinfs::cluster

@@ -356,6 +356,8 @@ std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWit
 bool Node::is_stolen(const RowKey& key) const { return parts_->core.withholding.is_stolen(key); }
 bool Node::carries_stolen_rows() const { return parts_->core.withholding.is_active(); }
 void Node::set_waiting_rule(WaitingRule rule) { parts_->core.withholding.set_rule(std::move(rule)); }
+void Node::set_sealed(bool is_sealed) { parts_->admission.set_sealed(is_sealed); }
+bool Node::is_sealed() const { return parts_->admission.is_sealed(); }
 void Node::scrub() { parts_->scrub.hurry(); }
 void Node::forget_lost() { parts_->blocks.forget_lost(); }
 double Node::scrubbed() const { return parts_->scrub.done(); }

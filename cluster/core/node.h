@@ -318,6 +318,10 @@ class Node {
   SpaceView space() const;
   /// Lets a roaming host count as short of room for so long, so that it gets no blocks unasked. Has no effects.
   void defer_blocks(std::int64_t for_ms);
+  /// A sealed node becomes the only holder of nothing more, so that a count of its last copies stays true. It refuses
+  /// such writes with kBusy, and confirms no blocks to a host that would evict them. Has no effects.
+  void set_sealed(bool is_sealed);
+  bool is_sealed() const;
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
   void pin(std::optional<std::set<Bytes>> files);
   /// The history has marked references of these files as unused (kPastHolder). `is_urgent`: the disk needs their space

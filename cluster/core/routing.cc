@@ -68,6 +68,8 @@ void take(NodeParts& node, const Message& message, WriteBlock& block) {
 }  // namespace
 
 void route(NodeParts& node, Message& message) {
+  if (auto error = node.admission.refusal(message))
+    return node.replica.refuse(node.core.new_id(), {message.from, message.id}, std::move(*error));
   std::visit(Overloaded{
                  [&](Ping& b) { node.heartbeat.heard(message, b); },
                  [&](Pong& b) { node.heartbeat.heard(message, std::move(b)); },

@@ -12,7 +12,7 @@
 
 namespace kinfs::daemon {
 
-/// The first request sets only `moves_blocks`. Each later one is HandoverReport::rest.
+/// The first request sets only `moves_blocks` and `giver`. Each later one is HandoverReport::rest.
 struct HandoverRequest {
   struct Heir {
     NodeId node{};
@@ -22,7 +22,8 @@ struct HandoverRequest {
   bool moves_blocks = false;  // a change of members follows, which gives all blocks of this host to their owners
   std::uint64_t next = 0;     // a stamp; in a report, 0 means that all is done
   std::vector<Heir> heirs;
-  static auto fields(auto& v) { return std::tie(v.moves_blocks, v.next, v.heirs); }
+  NodeId giver{};  // if set, that host hands its history to this one instead, and keeps its disk
+  static auto fields(auto& v) { return std::tie(v.moves_blocks, v.next, v.heirs, v.giver); }
 };
 
 /// A version of a file that no heir has.
@@ -41,10 +42,14 @@ struct HandoverReport {
   static auto fields(auto& v) { return std::tie(v.rest, v.offered, v.total, v.heirs, v.left_behind); }
 };
 
-/// Only for admins. Also means CountRequest::Intent::kGiveUp. Fails with kUnsupported below FormatLevel::kCopies, and
-/// as the store does if the history cannot be read.
+/// Only for admins. Without a giver, it also means CountRequest::Intent::kGiveUp. Fails with kUnsupported below
+/// FormatLevel::kCopies, and as the store does if the history cannot be read.
 struct HandoverCall : PackedCall<HandoverRequest, HandoverReport> {
   static constexpr const char* kName = "hand-history-over";
 };
+
+/// Only for admins. Seals the node (Node::set_sealed) and the local folders until the caller's connection ends. The
+/// answer is {"was_sealed": BOOL}: whether this connection had sealed them already.
+inline constexpr const char* kSealCommand = "seal";
 
 }  // namespace kinfs::daemon

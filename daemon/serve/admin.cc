@@ -133,7 +133,8 @@ std::vector<Command> Admin::commands() {
       {"heal", kUsers, plain([this] { return set_cut({}); })},
       {"line", kUsers, by(&Admin::set_line)},
       {cluster::kIntroductionCommand, kUsers, plain([this] { return others(); }), Command::When::kAtOnce},
-      {cluster::kReadyCommand, kClients, plain([this] { return cluster::encode_ready(reach().reads); })},
+      {cluster::kReadyCommand, kClients,
+       plain([this] { return cluster::encode_ready(reach().reads && !node_.is_sealed()); })},
       {"invite", kAdmins, by(&Admin::invite)},
       {"dial-guest", kAdmins, by(&Admin::dial_guest)},
       {"invitations", kUsers, plain([this] { return invitations(); })},
@@ -347,7 +348,7 @@ std::string Admin::others() const {
   }
   std::sort(ranked.begin(), ranked.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   const auto [reads, settled] = reach();
-  out.ready = reads || settled;
+  out.ready = (reads || settled) && !node_.is_sealed();
   for (auto& [rank, host] : ranked) out.hosts.push_back(std::move(host));
   return cluster::encode_introduction(out);
 }

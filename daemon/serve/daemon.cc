@@ -25,6 +25,7 @@
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/disk_note.h"
+#include "daemon/base/history_handover.h"
 #include "daemon/find/peer_finder.h"
 #include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
@@ -128,6 +129,7 @@ struct Daemon::Impl {
   std::map<NodeId, bool> was_up;
   std::string said_of_level;  // in the log
   std::optional<std::int64_t> stopping_since;
+  std::optional<std::uint64_t> sealed_by;  // a connection; see kSealCommand
   std::optional<Error> fatal;
   Rebuilt rebuilt = Rebuilt::kNothing;  // at the start
   bool has_damaged_database = false;  // kept beside the one in use
@@ -152,6 +154,9 @@ struct Daemon::Impl {
   void on_request(Caller way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
                   std::uint32_t ttl_ms);
   void ask_local(const Asker& asker, cluster::Request request, std::uint32_t ttl_ms);
+  void seal(const Asker& asker);
+  void end_unused_seal();
+  bool has_stand_in() const;
   Caller caller_of(const Asker& asker, const cluster::Request& request) const;
   void reply(const Asker& to, cluster::Answer answer);
   void hang_up(const Asker& asker);
@@ -444,6 +449,27 @@ void Daemon::Impl::ask_local(const Asker& asker, cluster::Request request, std::
   local->request(std::move(request), ttl_ms, std::bind_front(&Impl::reply, this, asker));
 }
 
+void Daemon::Impl::seal(const Asker& asker) {
+  const bool was_sealed = std::exchange(sealed_by, asker.connection) == asker.connection;
+  if (!was_sealed) spdlog::info("taking no writes while `kinfs replace-disk` runs");
+  node->set_sealed(true);
+  reply(asker, cluster::AdminAnswer{fmt::format(R"({{"was_sealed": {}}})", was_sealed)});
+}
+
+void Daemon::Impl::end_unused_seal() {
+  if (!sealed_by || stopping_since || server->user_of(*sealed_by)) return;
+  spdlog::info("taking writes again");
+  sealed_by.reset();
+  node->set_sealed(false);
+}
+
+/// Whether the clients of this host can go on through another one.
+bool Daemon::Impl::has_stand_in() const {
+  return !node->roams(self) && !line->is_paused() && std::ranges::any_of(was_up, [this](const auto& peer) {
+    return peer.second && !node->roams(peer.first) && node->shows_to(peer.first);
+  });
+}
+
 /// Finding the user takes a system call, so it is left out for the requests of mounts.
 Caller Daemon::Impl::caller_of(const Asker& asker, const cluster::Request& request) const {
   if (asker.way != Caller::kUser || rule_of(request, nullptr).access == Access::kClients) return asker.way;
@@ -463,8 +489,18 @@ void Daemon::Impl::on_request(Caller way, std::uint64_t connection, std::uint64_
   }
   // The client then asks the next daemon, or another host's.
   if (stopping_since) return hang_up(asker);
+  end_unused_seal();
+  if (sealed_by && (std::holds_alternative<cluster::PutRequest>(request) ||
+                    std::holds_alternative<cluster::PutBlockRequest>(request))) {
+    if (is_for_local_volume(request))
+      return reply(asker, Error{Errc::kBusy, "local folders take no writes while `kinfs replace-disk` runs"});
+    if (has_stand_in()) return hang_up(asker);
+  }
   if (is_for_local_volume(request)) return ask_local(asker, std::move(request), ttl_ms);
   const auto caller = caller_of(asker, request);
+  // The table of commands knows no connections.
+  const auto* command = std::get_if<cluster::AdminRequest>(&request);
+  if (caller == Caller::kAdmin && command != nullptr && command->command == kSealCommand) return seal(asker);
   const auto* change = std::get_if<cluster::ChangeMemberRequest>(&request);
   if (caller == Caller::kAdmin && change != nullptr && change->change == cluster::ChangeMemberRequest::Change::kLeave &&
       local_holders->holds_any()) {
@@ -626,6 +662,7 @@ Result<void> Daemon::run() {
     d.stop_when_idle();
   });
   d.loop.every(kLookAtPeersMs, [&d] { d.look_at_peers(); });
+  d.loop.every(kLookAtPeersMs, [&d] { d.end_unused_seal(); });
   d.loop.every(kNoteRunMs, [&d] { d.run_file->note(d.store->written()); });
   d.loop.every(kLookForDamageMs, [&d] {
     d.look_for_damage();

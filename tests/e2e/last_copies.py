@@ -4,6 +4,7 @@ Afterwards each file is readable, or a command has named it. `self.desktop` play
 """
 import os
 import random
+from concurrent.futures import ThreadPoolExecutor
 
 import howto
 import lab as e2e
@@ -115,7 +116,31 @@ class OneServer(howto.Reader):
         self.says(self.refill(self.server, self.laptop), REFUSED, "local folders", "/cache/own")
         os.unlink(self.on(self.server, "cache/own"))
         self.follow("REPLACE A FAILED DISK")
+        self.laptop.must("kinfs", "history", "--days", "0")
+        self.stop(self.laptop)
         self.has_everything(self.server)
+
+    def refill_while_saving(self, by):
+        """Each save succeeds, and is there afterwards."""
+        with ThreadPoolExecutor() as pool:
+            done = pool.submit(self.refill, self.server, by)
+            while not done.done():
+                name = f"late{len(self.files)}"
+                self.files[name] = os.urandom(20_000)
+                write(self.on(self.server, name), self.files[name])
+        self.says(done.result(), DONE)
+        self.settle(self.server)
+        self.server.must("sh", "-ec", f"kinfs umount {SHARED}; kinfs mount home {SHARED}")
+        self.assertEqual([name for name, data in self.files.items() if read(self.on(self.server, name)) != data], [])
+
+    def test_saves_wait_while_the_only_server_gets_a_new_disk(self):
+        self.begin(room_mib=1000)
+        self.refill_while_saving(self.laptop)
+
+    def test_saves_go_through_another_host_while_a_disk_is_replaced(self):
+        self.begin()
+        self.add_desktop()
+        self.refill_while_saving(self.desktop)
 
     def test_a_dead_server_is_replaced(self):
         self.begin()

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cluster/net/zmq_transport.h"
 #include "daemon/base/history_handover.h"
 #include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/progress_line.h"
@@ -62,6 +63,19 @@ Result<std::string> hand_history_over(const std::string& socket, const HandoverO
                           : fmt::format("check the free space on {}, and the limits that `kinfs history` shows there",
                                         fmt::join(report->heirs, " or "));
   return fail(Errc::kRefused, fmt::format("{}\nkinfs: {}\nkinfs: {}", words, printable(remedy), options.way_out));
+}
+
+Result<void> take_history_of(const std::string& socket, const Status::Host& giver) {
+  FileList left;
+  const auto node = cluster::node_id_of(from_hex(giver.public_key).value_or(""));
+  // The blocks come as those of all files do.
+  auto report = run_handover(socket, {.moves_blocks = true, .giver = node}, &left);
+  if (!report && report.error().code != Errc::kUnsupported) return pass(std::move(report));
+  if (!left.empty()) {
+    complain(fmt::format("only {} keeps {} of its history, beyond the limits that `kinfs history` shows here:{}",
+                         printable(giver.name), amount_words(left.amount, "version"), left.text()));
+  }
+  return {};
 }
 
 }  // namespace kinfs::daemon

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "daemon/base/status.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -15,5 +16,8 @@ struct HandoverOptions {
 /// Returns words for what stays behind; none if nothing does. Without `may_drop`, it fails with kRefused instead,
 /// unless an older release is the cause.
 Result<std::string> hand_history_over(const std::string& socket, const HandoverOptions& options);
+/// Has the daemon adopt the history of `giver`, and names the versions that do not fit. Does nothing beside an older
+/// release.
+Result<void> take_history_of(const std::string& socket, const Status::Host& giver);
 
 }  // namespace kinfs::daemon

@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "daemon/base/history_handover.h"
 #include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/waiting.h"
 #include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
 
@@ -81,6 +83,29 @@ Result<bool> check_no_last_copy(const Config& config, bool force) {
 
 }  // namespace
 
+DiskSeal::DiskSeal(const Config& config)
+    : session_(Session::open(config.socket)),
+      sealed_(session_.and_then([](Session& open) { return open.admin(kSealCommand); })) {
+  constexpr std::int64_t kDrainMs = 5000;
+  if (!sealed_) return;
+  wait_until(kDrainMs, [&] {
+    const auto status = patient_status(config);
+    return !status || std::ranges::all_of(others_up(*status), [&](const Status::Host& host) {
+      return host.hints + status->only_here == 0;
+    });
+  });
+}
+
+Result<void> DiskSeal::check(bool force) {
+  const auto again = sealed_.and_then([this](const Json&) { return session_->admin(kSealCommand); });
+  if (again && again->value("was_sealed", false)) return {};
+  const std::string words = "kinfsd may have taken writes since the count, which only the old disk has; ";
+  const bool is_older = !again && again.error().code == Errc::kUnsupported;
+  if (!force && !is_older) return fail(Errc::kRefused, words + "run this again");
+  complain(words + "keep that disk");
+  return {};
+}
+
 Result<bool> release_old_disk(const Config& config, bool force) {
   auto is_counted = check_no_last_copy(config, force);
   if (!is_counted) return is_counted;
@@ -88,8 +113,7 @@ Result<bool> release_old_disk(const Config& config, bool force) {
   auto left = hand_history_over(config.socket, {.may_drop = force, .way_out = kToKeepAll});
   if (!left) return pass(std::move(left));
   if (!left->empty()) complain(*left);
-  // Programs may have written meanwhile.
-  return force ? is_counted : check_no_last_copy(config, force);
+  return is_counted;
 }
 
 void start_on_old_disk(const Launcher& launcher, const Config& config) {
@@ -118,6 +142,37 @@ void name_lost_with_disk(const Config& config) {
   if (last && !last->broken.empty()) complain("without the old disk, " + lost_words(last->broken, last->report));
   if (!is_filled || !last || !last->failures().empty() || last->has_older_host())
     complain("not all files can be counted yet; after `kinfs sync`, `kinfs copies` names any that are lost");
+}
+
+Result<void> take_history_back(const Config& config) {
+  constexpr std::int64_t kMeetMs = 3000;
+  const auto is_only_near = [](const Status& status) {
+    return status.hosts.size() > 1 &&
+           std::ranges::all_of(status.hosts, [](const Status::Host& host) { return host.is_self != host.roaming; });
+  };
+  Result<Status> status;
+  wait_until(kMeetMs, [&] {
+    status = patient_status(config);
+    return !status || !is_only_near(*status) || std::ranges::all_of(status->hosts, &Status::Host::is_up);
+  });
+  if (!status) return pass(std::move(status));
+  if (!is_only_near(*status)) return {};
+  const auto unfinished = [](const std::string& why) {
+    return fail(Errc::kUnavailable,
+                fmt::format("kinfsd runs on the new disk, but does not have the history back ({}). Run this command "
+                            "again when the roaming hosts are in reach",
+                            printable(why)));
+  };
+  if (others_up(*status).empty()) return unfinished("no other host answers");
+  for (const auto& host : status->hosts) {
+    if (host.is_self) continue;
+    if (!host.is_up()) {
+      complain(printable(host.name) + " does not answer, so old versions that only its history has stay there alone");
+    } else if (const auto taken = take_history_of(config.socket, host); !taken) {
+      return unfinished(fmt::format("from {}: {}", host.name, taken.error().text));
+    }
+  }
+  return {};
 }
 
 }  // namespace kinfs::daemon

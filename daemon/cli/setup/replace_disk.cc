@@ -142,13 +142,16 @@ Result<void> DiskChange::release(cluster::Invitation& invitation, const Member& 
                             old_.data_dir));
   }
   const GivingUp intent(old_.socket);
-  auto is_counted = daemon_listens(old_) ? release_old_disk(old_, force) : Result<bool>(false);
+  std::optional<DiskSeal> seal;
+  if (daemon_listens(old_)) seal.emplace(old_);
+  auto is_counted = seal ? release_old_disk(old_, force) : Result<bool>(false);
   if (!is_counted) return pass(std::move(is_counted));
   is_counted_ = *is_counted;
   auto others = ask_to_admit(invitation, {.member = self, .only_asks = true}, old_.listen);
   if (!others) return pass(std::move(others));
   text_ = with_members(text_, *others);
   if (auto config = parse_config(text_, launcher_.file(), old_.name); !config) return pass(std::move(config));
+  if (auto held = seal ? seal->check(force) : Result<void>(); !held) return held;
   return launcher_.stop(old_);
 }
 
@@ -235,6 +238,7 @@ Result<void> DiskChange::start() const {
   if (auto done = launcher_.start(old_, true); !done) return done;
   if (auto known = Launcher::wait_for_members(old_); !known) return pass(std::move(known));
   if (!is_copy) keep_limits(old_);
+  if (auto done = is_copy ? Result<void>() : take_history_back(old_); !done) return done;
   ::unlink(launcher_.unfinished_mark().c_str());
   if (!is_copy && !is_counted_) name_lost_with_disk(old_);
   fmt::print("{} runs again, with its data in {}; `kinfs sync` waits until it has everything\n", old_.name, to_);

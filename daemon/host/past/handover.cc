@@ -25,7 +25,13 @@ std::vector<Command> HistoryHandover::commands() {
     if (call.caller != Caller::kPeer) return respond(fail(Errc::kRefused, "only another host can hand a history over"));
     spawn(adopt(request), respond);
   };
-  return {handing, command_for<AdoptCall>(adopting)};
+  const auto handing_back = [this](const Call& call, HandoverRequest request, const Respond<HandBackCall>& respond) {
+    if (call.caller != Caller::kPeer) return respond(fail(Errc::kRefused, "only another host can take a history"));
+    request.heirs.resize(1);
+    request.heirs.front().node = call.peer;
+    spawn(offer_part(std::move(request)), respond);
+  };
+  return {handing, command_for<AdoptCall>(adopting), command_for<HandBackCall>(handing_back)};
 }
 
 void HistoryHandover::tick() {
@@ -135,8 +141,19 @@ Task<std::vector<bool>> HistoryHandover::count_blocks(const std::vector<Heir>* h
 
 Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request) {
   if (auto good = check_level(); !good) co_return pass(std::move(good));
+  if (request.giver != NodeId{}) {
+    auto asking = ask_peer<HandBackCall>(host_.peers(), host_.node(), request.giver, request, 2 * kAdoptTimeoutMs);
+    auto got = co_await asking;
+    if (got && got->heirs.empty()) co_return fail(Errc::kUnavailable, "it has stopped; its log says why");
+    co_return got;
+  }
   host_.copies().give_up();
   if (request.next == 0) request.heirs = find_heirs();
+  auto offering = offer_part(std::move(request));
+  co_return co_await offering;
+}
+
+Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request) {
   auto offers = host_.history().offer(host_.node().self(), &request.next, env_.wall_ns());
   if (!offers) co_return pass(std::move(offers));
   const auto is_kept = co_await offer_to_all(&request.heirs, &*offers, /*is_last=*/false);

@@ -1,6 +1,7 @@
 // Hands this host's history over before it gives up its disk, and adopts the histories of other hosts.
 //
 // The *heirs* are the near hosts that answer and stay; the roaming ones if no other member is near.
+// The only near host asks for it back when it runs on its new disk.
 //
 // Invariants:
 //  - A version counts as handed over only when an heir has its record on the disk.
@@ -31,6 +32,11 @@ struct AdoptCall : PackedCall<AdoptRequest, AdoptResponse> {
   static constexpr const char* kName = "adopt-history";
 };
 
+/// Passes a request on to its HandoverRequest::giver.
+struct HandBackCall : PackedCall<HandoverRequest, HandoverReport> {
+  static constexpr const char* kName = "hand-history-back";
+};
+
 class HistoryHandover : public Service {
  public:
   /// See PastService::path_of().
@@ -53,6 +59,7 @@ class HistoryHandover : public Service {
   /// Returns for each offer whether this host has a block of it that all heirs lack.
   Task<std::vector<bool>> count_blocks(const std::vector<Heir>* heirs, const Offers* offers);
   Task<Result<HandoverReport>> hand_over(HandoverRequest request);
+  Task<Result<HandoverReport>> offer_part(HandoverRequest request);
 
   Host& host_;
   fs::Env& env_;
