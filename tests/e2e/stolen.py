@@ -153,7 +153,6 @@ class Theft(Joining):
         self.says(laptop.run("kinfs", "accept"), USAGE, "--all")
         self.says(laptop.run("kinfs", "accept", f"{SHARED}/trip/mine"), ATTENTION, "no change")
         self.assertEqual(accept("-nr", f"{SHARED}/trip"), ["/trip", "/trip/large", "/trip/link", "/trip/plan"])
-        self.assertNotEqual(laptop.run("mv", f"{SHARED}/trip", f"{SHARED}/tour").returncode, 0)
         self.says(laptop.run("kinfs", "accept", f"{SHARED}/trip/large"), REFUSED, f"`kinfs accept {SHARED}/trip` first")
         self.assertEqual(accept(f"{SHARED}/trip"), ["/trip"])
         wait_until(lambda: os.listdir(self.on(server, "trip")) == ["mine"], 30, "only the own file arrives")
@@ -167,6 +166,24 @@ class Theft(Joining):
         self.settled(server, laptop)
         for host in (server, laptop):
             self.assertEqual(described(host.path(SHARED), False), files)
+
+    def test_own_changes_wait_for_withheld_rights(self):
+        server, laptop, stolen, _ = self.hosts.all
+        self.found(server, laptop, stolen, roaming=[laptop, stolen])
+        self.hosts.cut(server)
+        stolen.must("sh", "-ec", f"cd {SHARED}; chmod 700 work; mkdir -m 700 trip")
+        wait_until(lambda: os.path.isdir(self.on(laptop, "trip")), 30, laptop.log)
+        laptop.must("sh", "-ec", f"cd {SHARED}; seq 99999 | tee work/secret >trip/secret; mv trip tour; echo x >open")
+        stolen.kill("kinfsd", "mount.kinfs")
+        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        self.hosts.heal(server)
+        wait_until(lambda: read(self.on(server, "open")), 30, laptop.log)
+        self.assertEqual(server.must("find", SHARED, "-name", "secret", "-o", "-name", "tour"), "")
+        laptop.must("mv", f"{SHARED}/tour", f"{SHARED}/journey")
+        self.says(laptop.run("kinfs", "sync"), ATTENTION, ": /journey, /work.", "Your own changes")
+        laptop.must("kinfs", "accept", "--all")
+        laptop.must("kinfs", "sync")
+        self.assertEqual(described(server.path(SHARED), False), described(laptop.path(SHARED), False))
 
     def test_a_lost_host_is_reported_as_stolen_later(self):
         server, desktop, laptop, _ = self.hosts.all

@@ -46,9 +46,9 @@ class HandingOver : public testing::Test {
     return answer.and_then(E::decode_response).value();
   }
   /// Returns the paths that stay behind.
-  Names hand_over(std::size_t host = 0) {
+  Names hand_over(std::size_t host = 0, NodeId giver = {}) {
     Names out;
-    daemon::HandoverRequest request;
+    daemon::HandoverRequest request{.giver = giver};
     do {
       const auto report = ask<daemon::HandoverCall>(host, request);
       for (const auto& one : report.left_behind) out.insert(one.path);
@@ -100,6 +100,15 @@ TEST_F(HandingOver, VersionsAndTheirBlocksOutlastTheOldHistoryAndAPowerCut) {
   limit(0, {.days = 0});
   wait(30);
   EXPECT_EQ(found(), all);
+}
+
+TEST_F(HandingOver, AHostCanAskForTheHistoryOfAnother) {
+  save_and_remove("large", padded("large", 300'000));
+  limit(1, {.days = 30});
+  EXPECT_EQ(hand_over(1, world.id_of(0)), Names());
+  limit(0, {.days = 0});
+  wait(30);
+  EXPECT_EQ(found(), Names{"large"});
 }
 
 TEST_F(HandingOver, NoRecordIsKeptTwice) {
@@ -188,6 +197,25 @@ TEST_F(HandingOver, AClosedFolderKeepsItsSecretsThroughTwoHandovers) {
   limit(1, {.days = 0});
   EXPECT_EQ(found(kStranger), Names{"public"});
   EXPECT_EQ(found(), (Names{"public", "early", "late"}));
+}
+
+TEST(ASealedServer, TakesNoWritesOfItsClientsOrOfALaptop) {
+  World world({.hosts = 2, .rule = kLatestRule, .roaming = 1, .reads = kLatestLevel, .has_files = true});
+  const auto wait = [&] { world.run_until(world.now_us() + 5'000'000); };
+  const MountClient::Shows ignored = [](const RowKey&, const Row&) {};
+  SimMount server(world, 0, ignored), laptop(world, 1, ignored);
+  wait();
+  world.daemon_of(0).node().set_sealed(true);
+  EXPECT_FALSE(run_to_end(world, server.save(fs::kRootNode, "own", "own", {})));
+  EXPECT_TRUE(run_to_end(world, laptop.save(fs::kRootNode, "far", Bytes(300'000, 'x'), {})));
+  wait();
+  EXPECT_EQ(world.store(0).usage().block_bytes, 0U);
+  EXPECT_NE(world.node(1).only_here(), 0U);
+  world.daemon_of(0).node().set_sealed(false);
+  wait();
+  EXPECT_EQ(world.node(1).only_here(), 0U);
+  for (auto* one : {&server, &laptop}) one->unmount();
+  wait();
 }
 
 }  // namespace

@@ -1,0 +1,197 @@
+// Simulated hosts: a server, and two laptops on a trip. One of them is stolen before the other comes home.
+#include <gtest/gtest.h>
+
+#include "daemon/base/withheld_calls.h"
+#include "daemon/host/host.h"
+#include "fs/merge/forks.h"
+#include "sim/reach.h"
+#include "storage/model/record_codec.h"
+
+namespace kinfs::sim {
+namespace {
+
+class AfterATheft : public testing::Test {
+ protected:
+  using Words = std::set<std::string>;
+  static constexpr std::size_t kServer = 0, kLaptop = 1, kStolen = 2;
+  static constexpr fs::Caller kRoot{};
+  static constexpr std::uint32_t kStranger = 1001;
+  static constexpr std::uint64_t kTop = fs::kRootNode;
+
+  void SetUp() override {
+    wait(5);
+    work = make_folder(own, kTop, "work", 0755);
+    below = make_folder(own, work, "below", 0755);
+    make_folder(own, kTop, "closed", 0700);
+    did(own.save(kTop, "old", "old", kRoot));
+    world.isolate(kServer);
+    wait(8);
+  }
+  void TearDown() override {
+    EXPECT_EQ(world.complaints, Words());
+    for (auto* one : {&server, &own, &stolen}) one->unmount();
+    wait(2);
+  }
+  void wait(std::int64_t seconds) { world.run_until(world.now_us() + seconds * 1'000'000); }
+  template <class T>
+  T did(Task<Result<T>> call) {
+    auto out = run_to_end(world, std::move(call)).value();
+    wait(2);
+    return out;
+  }
+  std::uint64_t make_folder(SimMount& mount, std::uint64_t parent, const std::string& name, std::uint32_t mode) {
+    did(mount.files().mkdir(parent, name, mode, kRoot));
+    return did(mount.find(parent, name, kRoot));
+  }
+  void send(std::size_t host, cluster::Request request) {
+    world.request(host, std::move(request), 5000, [](const std::optional<cluster::Answer>& answer) {
+      EXPECT_TRUE(answer && !std::holds_alternative<Error>(*answer));
+    });
+    wait(6);
+  }
+  void report_theft() {
+    send(kServer, cluster::ChangeMemberRequest{"host3", cluster::ChangeMemberRequest::Change::kBan, false, 1, ""});
+  }
+  void come_home() {
+    report_theft();
+    world.heal();
+    world.isolate(kStolen);
+    wait(15);
+  }
+  /// Returns the paths.
+  Words accept_all() {
+    using daemon::WithheldCall;
+    const auto page = did(ask_daemon(world, kLaptop, WithheldCall::kName, WithheldCall::encode_request({})));
+    const auto changes = WithheldCall::decode_response(page).value().changes;
+    Words out;
+    for (const auto& [row, path] : changes) {
+      did(ask_daemon(world, kLaptop, daemon::kAcceptCommand, {to_hex(row_key_bytes(row))}));
+      out.insert(path);
+    }
+    wait(10);
+    EXPECT_EQ(world.node(kLaptop).withheld(), 0U);
+    EXPECT_EQ(read_files(world, server, 0).value(), read_files(world, own, 0).value());
+    return out;
+  }
+  /// Returns the contents that a user can read on the server, also in the history.
+  Words readable(std::uint32_t uid) {
+    Words out;
+    for (const auto& texts :
+         {read_files(world, server, uid), read_history(world, server, uid, {"versions", "removed"})}) {
+      for (const auto& [path, text] : texts.value()) out.insert(text);
+    }
+    out.erase("");
+    return out;
+  }
+
+  World world{{.seed = 4,
+               .compare_interval_ms = 2000,
+               .rule = kLatestRule,
+               .roaming = 2,
+               .reads = kLatestLevel,
+               .has_files = true,
+               .keeps_history = true,
+               .has_replays = true}};
+  const MountClient::Shows ignored = [](const RowKey&, const Row&) {};
+  SimMount server{world, kServer, ignored}, own{world, kLaptop, ignored}, stolen{world, kStolen, ignored};
+  std::uint64_t work = 0, below = 0;
+};
+
+TEST_F(AfterATheft, OwnFilesWaitForTheChmodThatClosedTheirFolder) {
+  did(stolen.chmod(kTop, "work", 0700, kRoot));
+  did(own.save(work, "early", "draft", kRoot));
+  did(own.save(work, "early", "early", kRoot));
+  did(own.save(kTop, "public", "public", kRoot));
+  come_home();
+  did(own.save(make_folder(own, below, "new", 0755), "late", "late", kRoot));
+  did(own.files().rename(kTop, "old", below, "old", {}, kRoot));
+  wait(5);
+  EXPECT_EQ(readable(kStranger), (Words{"old", "public"}));
+  EXPECT_EQ(did(server.read(kTop, "old", kRoot)), "old");
+  EXPECT_EQ(accept_all(), Words{"/work"});
+  EXPECT_EQ(readable(kStranger), Words{"public"});
+}
+
+TEST_F(AfterATheft, TheBodyOfALinkedFileWaitsToo) {
+  did(own.files().link(did(own.find(kTop, "old", kRoot)), below, "link", kRoot));
+  did(own.files().unlink(kTop, "old", kRoot));
+  world.heal();
+  wait(10);
+  world.isolate(kServer);
+  wait(8);
+  did(stolen.chmod(kTop, "work", 0700, kRoot));
+  did(own.save(below, "link", "secret", kRoot));
+  come_home();
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+  accept_all();
+}
+
+TEST_F(AfterATheft, AGateTakesNothingThatLeftBeforeTheNews) {
+  did(stolen.chmod(kTop, "work", 0700, kRoot));
+  did(own.save(work, "secret", "secret", kRoot));
+  report_theft();
+  world.crash(kLaptop, /*power_cut=*/false);
+  world.heal();
+  world.isolate(kStolen);
+  world.link(kServer, kLaptop).delay_us = 400'000;
+  world.restart(kLaptop);
+  wait(15);
+  EXPECT_EQ(world.node(kLaptop).only_here(), 0U);
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+}
+
+TEST_F(AfterATheft, OwnFilesWaitForAMoveIntoAClosedFolder) {
+  did(stolen.files().rename(kTop, "work", did(stolen.find(kTop, "closed", kRoot)), "work", {}, kRoot));
+  did(own.save(below, "secret", "secret", kRoot));
+  come_home();
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+  accept_all();
+}
+
+TEST_F(AfterATheft, OwnFilesInAnOpenFolderGetTheirCopies) {
+  did(stolen.chmod(kTop, "work", 0777, kRoot));
+  did(stolen.files().rename(kTop, "work", kTop, "job", {}, kRoot));
+  did(own.save(below, "notes", "notes", kRoot));
+  come_home();
+  EXPECT_EQ(readable(kStranger), (Words{"old", "notes"}));
+}
+
+TEST_F(AfterATheft, ARenamedFolderWaitsForItsRights) {
+  make_folder(stolen, kTop, "trip", 0700);
+  did(own.save(did(own.find(kTop, "trip", kRoot)), "secret", "secret", kRoot));
+  did(own.files().rename(kTop, "trip", kTop, "tour", {}, kRoot));
+  come_home();
+  EXPECT_EQ(did(server.find(kTop, "tour", kRoot)), 0U);
+  did(own.files().rename(kTop, "tour", work, "tour", {}, kRoot));
+  wait(5);
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+  EXPECT_EQ(accept_all(), Words{"/work/tour"});
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+}
+
+TEST_F(AfterATheft, NoLaptopRenumbersTheVersionsOfAnother) {
+  const RowKey key{kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("forged")};
+  world.back_up(kStolen);
+  for (const auto* text : {"one", "two"}) {
+    world.cut(kLaptop, kStolen);  // or it would mend them itself
+    world.replay_disk(kStolen);
+    world.restart(kStolen);
+    Version version{{}, {ClientId{77}, 1, 1}, Hlc::from_ms(world.wall_ms(kStolen)), 1, "host3"};
+    version.value =
+        fs::encode(fs::Entry{.mode = 0644, .size = 3, .file_id = fs::file_id(version.event), .content = text});
+    send(kStolen, cluster::PutRequest{key.volume, key.partition_key, {{key.sort_key, {}, {version}, {0}}}, {}});
+    const cluster::HandOver part{
+        .writes = {{key.volume, key.partition_key, {{key.sort_key, world.store(kStolen).get(key).value()}}}},
+        .carry = true};
+    const auto message = world.node(kStolen).message_to(world.id_of(kLaptop), 1, 1000, part);
+    world.input(kLaptop, [message](daemon::Host& host) { host.receive(message); });
+  }
+  wait(10);
+  come_home();
+  const auto kept = world.store(kLaptop).get(key).value();
+  EXPECT_EQ(fs::collisions_in(kept).size(), 2U);
+  EXPECT_EQ(readable(0), Words{"old"});
+}
+
+}  // namespace
+}  // namespace kinfs::sim
