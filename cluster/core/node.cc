@@ -355,6 +355,7 @@ const std::optional<Obstacle>& Node::obstacle() const { return parts_->anti_entr
 std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWithheld); }
 bool Node::is_stolen(const RowKey& key) const { return parts_->core.withholding.is_stolen(key); }
 bool Node::carries_stolen_rows() const { return parts_->core.withholding.is_active(); }
+bool Node::would_wait(const RowKey& key) const { return parts_->core.withholding.would_wait(key); }
 void Node::set_waiting_rule(WaitingRule rule) { parts_->core.withholding.set_rule(std::move(rule)); }
 void Node::set_sealed(bool is_sealed) { parts_->admission.set_sealed(is_sealed); }
 bool Node::is_sealed() const { return parts_->admission.is_sealed(); }

@@ -310,6 +310,8 @@ class Node {
   /// Tells whether a row must wait for a withheld one. It is asked only while carries_stolen_rows().
   using WaitingRule = std::function<bool(const RowKey&, const Row&)>;
   void set_waiting_rule(WaitingRule rule);
+  /// Whether a change of that row would wait.
+  bool would_wait(const RowKey& key) const;
   /// Whether this host roams, and has been given all rows.
   bool has_first_copy() const;
   FormatLevel format_level() const;

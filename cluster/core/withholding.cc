@@ -43,6 +43,10 @@ bool Withholding::waits(const RowKey& key, const Row& row) const {
   return rule_ && is_active() && std::ranges::any_of(row.versions, is_honest) && rule_(key, row);
 }
 
+bool Withholding::would_wait(const RowKey& key) const {
+  return rule_ && is_active() && rule_(key, core_.row(key).value_or(Row()));
+}
+
 bool Withholding::covers(const RowKey& key) const {
   // No gate checks the entries that are left in the journal when roaming ends.
   if (!is_in(kWithheld, key) && (core_.roams() || !is_in(kJournal, key))) return false;

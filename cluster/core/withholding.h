@@ -26,6 +26,8 @@ class Withholding {
   bool is_stolen(const RowKey& key) const;
   /// Whether that row, which is about to be sent, must wait.
   bool waits(const RowKey& key, const Row& row) const;
+  /// See Node::would_wait().
+  bool would_wait(const RowKey& key) const;
   /// Whether that row is shown to no other host.
   bool covers(const RowKey& key) const;
   /// Whether that holds for a row of `put`, now or afterwards. Only a client of this host (`is_own`) can have relied on

@@ -32,6 +32,9 @@ const WaitingRows::Folder& WaitingRows::folder(const fs::DirectoryId& id) {
     out.parents.emplace_back(at.directory,
                              node_.is_stolen({kVolumeHome, fs::partition_key(at.directory), fs::sort_key(at.name)}));
   }
+  if (!out.parents.empty()) return out;
+  const auto removed = fs::merge_places(store_.get({kVolumeHome, key.partition_key, fs::place_key()}).value_or(Row()));
+  if (const auto* last = removed.now()) out.parents.emplace_back(last->parent, false);
   return out;
 }
 
@@ -61,7 +64,9 @@ bool WaitingRows::waits_itself(const RowKey& key, const Row& row, std::vector<fs
     return folder(*directory).do_rights_stay;
   }
   for (const auto& version : row.versions) {
-    if (const auto facts = fs::facts_of(version); version.tombstone && facts.place) next->push_back(*facts.place);
+    const auto facts = fs::facts_of(version);
+    if (version.tombstone && facts.place) next->push_back(*facts.place);
+    if (facts.drops_link()) next->push_back(*facts.unlinked);
     if (!fs::is_pointer(version)) continue;
     if (const auto entry = fs::decode_entry(version.value); entry && entry->body)
       next->emplace_back(*entry->body, fs::kBodyName);
