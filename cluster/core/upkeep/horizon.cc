@@ -76,8 +76,7 @@ void Horizon::tick() {
 
 /// A limit may be ahead of all others' clocks, where this one's is: then what others write would be forgotten.
 Hlc Horizon::to_reach() const {
-  const bool has_unsent = core_.store.hint_count(kJournal) + core_.store.hint_count(kWithheld) != 0;
-  return has_unsent ? Hlc{} : std::min(durable_, candidate());
+  return core_.store.hint_count(kJournal) == 0 ? std::min(durable_, candidate()) : Hlc{};
 }
 
 void Horizon::look_begins() { look_from_ = to_reach(); }

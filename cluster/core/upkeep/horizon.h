@@ -6,8 +6,7 @@
 //      put with a clock up to the limit gets a new clock here, such as a put that was retried for long.
 //   2. The limit is on the disk, so that it holds for later starts. It covers the limits that other nodes have sent.
 //   3. A look at all partitions, which began after that, found no row so old that this node does not own (AntiEntropy,
-//      surrender). Where each host owns everything, there are no such rows. No row was in the journal or withheld
-//      when it began.
+//      surrender). Where each host owns everything, there are no such rows. The journal was empty when it began.
 // Gossip spreads the horizons. A version at or below the horizons of all members is at its owners, or nowhere. The
 // horizon of a host that is away stays as it is until the host is back or excused. The other horizons stay too, since
 // they go by that host's clock.
