@@ -47,6 +47,12 @@ Task<Result<Snapshot>> create_snapshot(PastTree& tree, const settle::HistoryCall
   co_return co_await tree.reader().snapshots().create(std::move(out), viewer);
 }
 
+Task<bool> do_all_hosts_answer(PastReader& reader) {
+  const auto mark = reader.mark();
+  const auto called = co_await reader.call_hosts();
+  co_return called.has_value() && reader.unheard(mark).empty();
+}
+
 Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer,
                                     settle::History* out) {
   auto& snapshots = tree.reader().snapshots();
@@ -71,6 +77,9 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
     if (call.checks_snapshots() && one.is_whole && *may) {
       const auto is_here = co_await snapshots.has_arrived(one, Snapshots::Parts::kRoots);
       if (!is_here.value_or(false)) out->add_partial_snapshots(one.name);
+      // A laptop that is away may still bring a block that its owners lack.
+      if (!is_here && is_here.error().code == Errc::kCorrupt)
+        one.is_damaged = co_await do_all_hosts_answer(tree.reader());
     }
     if (!*may) one.way.clear();
     if (!acts_as(viewer, one.uid)) one.files = one.bytes = one.local_count = kUntold;

@@ -255,8 +255,7 @@ Task<Result<bool>> Snapshots::has_arrived(Snapshot snapshot, Parts parts) {
   if (arrived_.contains({snapshot.key, parts})) co_return true;
   auto read = co_await read_through(snapshot, parts == Parts::kRoots && !client_.roams());
   if (read) arrived_.emplace(snapshot.key, parts);
-  if (read || read.error().code == Errc::kUnavailable || read.error().code == Errc::kCorrupt)
-    co_return read.has_value();
+  if (read || read.error().code == Errc::kUnavailable) co_return read.has_value();
   co_return pass(std::move(read));
 }
 

@@ -47,10 +47,11 @@ struct Snapshot {
   std::uint64_t local_count = 0;
   std::vector<std::string> local_folders;
   bool is_at_quorum = false;  // W owners had all of its rows before this one was put
+  bool is_damaged = false;    // only in a checked list: a part of it is on no host
   static constexpr int kFirstFields = 9;
   static auto fields(auto& v) {
     return std::tie(v.name, v.host, v.uid, v.time_ns, v.way, v.files, v.bytes, v.is_whole, v.key, v.local_count,
-                    v.local_folders, v.is_at_quorum);
+                    v.local_folders, v.is_at_quorum, v.is_damaged);
   }
 };
 
@@ -84,7 +85,7 @@ class Snapshots {
   /// kRoots: a near host must also reach the root of each tree of blocks, which is sent after its leaves.
   enum class Parts : std::uint8_t { kRows, kRoots };
   /// Whether this host can read all rows of a whole snapshot, whose head may have overtaken them. It may read all of
-  /// them, until it has found them once.
+  /// them, until it has found them once. Fails with kCorrupt for a part that all of its owners lack.
   Task<Result<bool>> has_arrived(Snapshot snapshot, Parts parts);
   /// Makes gaps of the records that `is_meant` chooses, in all directories or in one. Returns their number.
   using Choice = std::function<bool(const DirectoryId& directory, const PastVersion& record)>;

@@ -54,6 +54,7 @@ std::vector<std::string> local_paths_of(const fs::Snapshot& one, const std::file
 
 std::string state_words_of(const fs::Snapshot& one, bool is_partial) {
   if (!one.is_whole) return "unfinished";
+  if (one.is_damaged) return "damaged: a part is on no host; `kinfs copies` names the files";
   if (is_partial) return "incomplete: a part has not reached this host";
   if (one.local_count == 0 || one.local_count == fs::kUntold) return extent_of(one);
   return fmt::format("{}, without {} local folder{}", extent_of(one), one.local_count, one.local_count == 1 ? "" : "s");
@@ -100,6 +101,7 @@ int list_snapshots(const SnapshotOptions& options, const std::string& socket) {
                   {"files", if_told(one.files)},
                   {"bytes", if_told(one.bytes)},
                   {"complete", one.is_whole && !is_partial},
+                  {"damaged", one.is_damaged},
                   {"local_count", if_told(one.local_count)},
                   {"local_folders", local_paths_of(one, found->path.mount)}});
     } else {

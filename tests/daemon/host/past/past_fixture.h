@@ -95,6 +95,7 @@ class HostsWithHistory : public LateEdits {
 
   bool has_room = true;                                 // else the disks take rows, but no records of the history
   std::vector<std::string> in_reach{"host2", "host3"};  // the other hosts whose histories answer
+  std::set<std::string> away;                           // those of them that do not after all
   PastTree past{a.client, a.env, a.fs.shared().rows, std::bind_front(&HostsWithHistory::ask, this), 0, 0, 0};
 
  private:
@@ -111,6 +112,7 @@ class HostsWithHistory : public LateEdits {
   Task<Result<Bytes>> ask(Bytes question) { co_return answer(unpack<PastQuestion>(question).value()); }
   /// Stands in for PastService, which needs a node. A listing has one page, with whole values.
   Result<Bytes> answer(const PastQuestion& question) {
+    if (away.contains(question.host)) return fail(Errc::kUnavailable, "the host is away");
     const auto is_asked = [&](const Keeper& one) {
       return question.host.empty() || question.host == one.mount.client.host();
     };

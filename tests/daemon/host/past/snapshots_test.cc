@@ -210,6 +210,26 @@ TEST_F(KeptSnapshots, AreNotCheckedForAUserWhoMayNotReadThem) {
   EXPECT_EQ(partial_in(listing), Contents{"trip"});
 }
 
+TEST_F(KeptSnapshots, AreDamagedIfNoHostCanBringARootBlock) {
+  write_far("f", "end");
+  send_head_alone();
+  reunite();
+  const auto is_damaged = [this] {
+    settle::HistoryCall listing;
+    listing.set_lists_snapshots(true);
+    listing.set_checks_snapshots(true);
+    const auto told = cluster.wait(answer_history_call(past, kPastBit, listing, root_user())).value();
+    return unpack<Snapshot>(told.snapshots(0)).value().is_damaged;
+  };
+  const auto blocks = std::exchange(cluster.blocks, {});
+  away = {"host3"};
+  EXPECT_FALSE(is_damaged());
+  away.clear();
+  EXPECT_TRUE(is_damaged());
+  cluster.blocks = blocks;
+  EXPECT_FALSE(is_damaged());
+}
+
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
   constexpr std::size_t kLevels = 100'000;
   Wanted top;
