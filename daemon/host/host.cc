@@ -97,7 +97,7 @@ void Host::add_services(const Checkpoint& last) {
   const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
   add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
   add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
-  add<SnapshotCare>(*history_, store_, client(), env);
+  add<SnapshotCare>(*history_, store_, client(), env, [this] { return node_.keeps_all_files(); });
   add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env);

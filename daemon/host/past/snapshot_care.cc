@@ -1,6 +1,7 @@
 #include "daemon/host/past/snapshot_care.h"
 
 #include <algorithm>
+#include <array>
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
@@ -12,6 +13,7 @@ constexpr std::size_t kMostWaitingEnds = 100'000;
 constexpr std::size_t kEndLookupsAtOnce = 512;
 constexpr std::int64_t kOthersEndDelayMs = 2000;  // the host that has made the change goes first
 constexpr std::int64_t kEndsRetryMs = 10'000;
+constexpr int kMostTriesOfEnd = 4;
 
 fs::Entry entry_of_end(const fs::PastVersion& record) {
   return fs::decode_entry(record.is_gap() ? record.stub : record.version.value).value_or(fs::Entry{});
@@ -24,12 +26,42 @@ std::optional<fs::PastVersion> as_end(fs::PastVersion record) {
   return record;
 }
 
+bool has_come_by_move(const fs::PastVersion& record) {
+  return fs::facts_of(record.version).placed != Hlc{} || fs::is_pointer(record.version);
+}
+
+/// Whether `record` adds anything to the records and ends that a snapshot has of its row.
+bool is_news_to_snapshot(const fs::PastVersion& record, const std::vector<fs::PastVersion>& known) {
+  const auto facts = fs::facts_of(record.version);
+  const auto entry = entry_of_end(record);
+  const auto way_of = [](const fs::PastVersion& one) {
+    return std::tie(one.version.event, one.fate, one.has_unknown_end);
+  };
+  const fs::PastVersion* last = nullptr;  // of this file
+  std::size_t ends = 0;
+  for (const auto& one : known) {
+    if (way_of(one) == way_of(record)) return false;
+    ends += one.fate == fs::Fate::kLive ? 0 : 1;
+    const bool is_of_file = facts.is_same_file(fs::facts_of(one.version)) ||
+                            (entry.file_id != fs::FileId{} && entry.file_id == entry_of_end(one).file_id);
+    if (is_of_file && (last == nullptr || last->version.hlc <= one.version.hlc)) last = &one;
+  }
+  if (ends >= fs::kMostEndsOfName) return false;
+  if (entry.body) return true;  // any name of a linked file may become its last one
+  if (last == nullptr) return false;
+  // A save is news only if the file has got another identity, or goes on after an end.
+  if (record.fate != fs::Fate::kReplaced || !facts.is_same_file(fs::facts_of(last->version))) return true;
+  const bool had_ended = last->fate == fs::Fate::kRemoved || last->fate == fs::Fate::kDiscarded;
+  return had_ended && record.version.hlc > last->version.hlc;
+}
+
 bool is_removed_head(const Row& row) { return std::ranges::any_of(row.versions, &Version::tombstone); }
 
 }  // namespace
 
-SnapshotCare::SnapshotCare(History& history, const Reader& store, Client& client, fs::Env& env)
-    : history_(history), store_(store), client_(client), env_(env) {
+SnapshotCare::SnapshotCare(History& history, const Reader& store, Client& client, fs::Env& env,
+                           std::function<bool()> keeps_all_files)
+    : history_(history), store_(store), client_(client), env_(env), keeps_all_files_(std::move(keeps_all_files)) {
   for (Bytes from;;) {
     const auto page = store.scan(kVolumeHome, fs::kSnapshotsPartition, from, {}).value_or(RowPage{});
     for (const auto& [key, row] : page.rows) note_head(key, row);
@@ -42,6 +74,12 @@ SnapshotCare::SnapshotCare(History& history, const Reader& store, Client& client
 void SnapshotCare::note_head(const Bytes& key, const Row& row) {
   keys_.erase(key);
   if (row.is_live() && !is_removed_head(row)) keys_.insert(key);
+}
+
+/// Ends are due in batches if each turn of work() must ask other hosts for the list of snapshots.
+std::int64_t SnapshotCare::due_ms_of(bool is_own) const {
+  const auto due_ms = env_.mono_ms() + (is_own ? 0 : kOthersEndDelayMs);
+  return keeps_all_files_() ? due_ms : (due_ms / 1000 + 1) * 1000;
 }
 
 void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& after) {
@@ -58,7 +96,7 @@ void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& aft
       return !next.tombstone && fs::decode_entry(next.value).value_or(fs::Entry{}).file_id == id;
     };
     if (record->fate != fs::Fate::kReplaced || std::ranges::none_of(after.versions, goes_on))
-      unsaved_.push_back({*directory, *record, env_.mono_ms() + (is_own ? 0 : kOthersEndDelayMs)});
+      unsaved_.push_back({*directory, *record, due_ms_of(is_own)});
   }
 }
 
@@ -83,57 +121,78 @@ bool SnapshotCare::take_dropped(const fs::DirectoryId& directory, const fs::Past
   return true;
 }
 
-std::vector<fs::PastVersion> SnapshotCare::known_at(const Bytes& key, const fs::NamePlace& place,
-                                                    const fs::Snapshots::Ends& unput) const {
+Task<Result<std::set<Bytes>>> SnapshotCare::all_keys() {
+  if (keeps_all_files_()) co_return keys_;
+  auto listing = snapshots_.list(std::nullopt);
+  auto all = co_await listing;
+  if (!all) co_return pass(std::move(all));
+  std::set<Bytes> out;
+  for (const auto& one : *all) out.insert(one.key);
+  co_return out;
+}
+
+Task<Result<RowPage>> SnapshotCare::scan(const Bytes& partition, const Bytes& from, std::size_t rows) {
+  const ScanLimit limit{.rows = rows};
+  if (keeps_all_files_()) co_return store_.scan(kVolumeHome, partition, from, limit).value_or(RowPage{});
+  auto page = co_await client_.scan(kVolumeHome, partition, from, limit);
+  if (!page) co_return pass(std::move(page));
+  RowPage out;
+  out.rows = std::move(page->rows);
+  out.complete = page->complete;
+  co_return out;
+}
+
+Task<Result<std::vector<fs::PastVersion>>> SnapshotCare::known_at(const Bytes& key, const fs::NamePlace& place,
+                                                                  const fs::Snapshots::Ends& unput) {
   std::vector<fs::PastVersion> out;
   const auto prefix = fs::prefix_in_snapshot(place);
-  for (const auto& partition : {key, fs::ends_of(key)}) {
+  const std::array partitions{key, fs::ends_of(key)};
+  for (const auto& partition : partitions) {
     for (auto from = prefix; from.starts_with(prefix);) {
-      const auto page = store_.scan(kVolumeHome, partition, from, {.rows = out.size() + 1}).value_or(RowPage{});
-      for (const auto& [at, row] : page.rows) {
+      auto page = co_await scan(partition, from, out.size() + 1);
+      if (!page) co_return pass(std::move(page));
+      for (const auto& [at, row] : page->rows) {
         if (auto found = at.starts_with(prefix) ? fs::record_in_snapshot(at, row) : std::nullopt)
           out.push_back(std::move(found->second));
       }
-      from = page.complete ? Bytes() : page.rows.back().first + '\0';
+      from = page->complete || page->rows.empty() ? Bytes() : page->rows.back().first + '\0';
     }
   }
-  for (auto [it, end] = unput.equal_range(place); it != end; ++it) out.push_back(it->second);
-  return out;
+  for (auto it = unput.lower_bound(place); it != unput.end() && it->first == place; ++it) out.push_back(it->second);
+  co_return out;
 }
 
-void SnapshotCare::choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) const {
+Task<Result<Unit>> SnapshotCare::choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) {
   const auto& record = end.record;
   const fs::NamePlace place{end.directory, record.name};
-  const auto known = known_at(key, place, *unput);
-  const auto facts = fs::facts_of(record.version);
-  const auto entry = entry_of_end(record);
-  const auto way_of = [](const fs::PastVersion& one) {
-    return std::tie(one.version.event, one.fate, one.has_unknown_end);
-  };
-  const fs::PastVersion* last = nullptr;  // of this file
-  std::size_t ends = 0;
-  for (const auto& one : known) {
-    if (way_of(one) == way_of(record)) return;
-    ends += one.fate == fs::Fate::kLive ? 0 : 1;
-    const bool is_of_file = facts.is_same_file(fs::facts_of(one.version)) ||
-                            (entry.file_id != fs::FileId{} && entry.file_id == entry_of_end(one).file_id);
-    if (is_of_file && (last == nullptr || last->version.hlc <= one.version.hlc)) last = &one;
-  }
-  if (ends >= fs::kMostEndsOfName) return;
-  // Any name of a linked file may become its last one.
-  if (entry.body ? known_at(key, {*entry.body, fs::kBodyName}, *unput).empty() : last == nullptr) return;
-  // A save is news only if the file has got another identity, or goes on after an end.
-  if (!entry.body && record.fate == fs::Fate::kReplaced && facts.is_same_file(fs::facts_of(last->version))) {
-    const bool had_ended = last->fate == fs::Fate::kRemoved || last->fate == fs::Fate::kDiscarded;
-    if (!had_ended || record.version.hlc <= last->version.hlc) return;
+  auto known = co_await known_at(key, place, *unput);
+  if (!known) co_return pass(std::move(known));
+  if (!is_news_to_snapshot(record, *known)) co_return Unit{};
+  if (const auto id = entry_of_end(record).body) {
+    const fs::NamePlace body{*id, fs::kBodyName};
+    known = co_await known_at(key, body, *unput);
+    if (!known) co_return pass(std::move(known));
+    if (known->empty()) co_return Unit{};
   }
   unput->emplace(place, record);
-  if (record.fate != fs::Fate::kMoved || record.from.second.empty()) return;
+  if (record.fate != fs::Fate::kMoved || record.from.second.empty()) co_return Unit{};
   auto trace = record;
   trace.name = record.from.second;
   trace.fate = fs::Fate::kTrace;
   trace.from = place;
   unput->emplace(record.from, std::move(trace));
+  co_return Unit{};
+}
+
+void SnapshotCare::finish(std::size_t count, bool may_lack_traces) {
+  for (; count > 0; --count) {
+    auto end = std::move(ends_.front());
+    ends_.pop_front();
+    if (may_lack_traces && ++end.tries < kMostTriesOfEnd && has_come_by_move(end.record)) {
+      end.due_ms = due_ms_of(/*is_own=*/false);
+      ends_.push_back(std::move(end));
+    }
+  }
 }
 
 Task<Result<Unit>> SnapshotCare::work() {
@@ -143,17 +202,21 @@ Task<Result<Unit>> SnapshotCare::work() {
     if (!done) strayed_.insert(key);
     co_return done;
   }
-  const auto keys = keys_;
+  auto keys = co_await all_keys();
+  if (!keys) co_return pass(std::move(keys));
   std::size_t count = 0;
-  while (count < ends_.size() && count * keys.size() < kEndLookupsAtOnce && ends_[count].due_ms <= env_.mono_ms())
+  while (count < ends_.size() && count * keys->size() < kEndLookupsAtOnce && ends_[count].due_ms <= env_.mono_ms())
     ++count;
-  for (const auto& key : keys) {
+  for (const auto& key : *keys) {
     fs::Snapshots::Ends chosen;
-    for (std::size_t i = 0; i < count; ++i) choose(key, ends_[i], &chosen);
+    for (std::size_t i = 0; i < count; ++i) {
+      auto looked = co_await choose(key, ends_[i], &chosen);
+      if (!looked) co_return looked;
+    }
     auto done = co_await snapshots_.put_ends(key, chosen);
     if (!done) co_return done;
   }
-  ends_.erase(ends_.begin(), ends_.begin() + static_cast<std::ptrdiff_t>(count));
+  finish(count, !keys->empty() && !keeps_all_files_());
   co_return Unit{};
 }
 

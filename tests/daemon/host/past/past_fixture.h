@@ -23,7 +23,13 @@ class HostsWithHistory : public LateEdits {
   static constexpr std::uint32_t kOwnerUid = 1000, kStrangerUid = 1001;
   static constexpr std::int64_t kOneHourMs = 3'600'000;
 
+  HostsWithHistory() { restart_daemons(); }
   void SetUp() override { record(); }
+  /// They lose the ends that wait in memory.
+  void restart_daemons() {
+    for (auto& one : keepers_)
+      one.care.emplace(one.history, one.disk, one.mount.client, one.mount.env, [this] { return !keeps; });
+  }
 
   /// Gives each history the rows that its host has now, and then lets time pass.
   void record(std::int64_t ms = 1000) {
@@ -31,14 +37,14 @@ class HostsWithHistory : public LateEdits {
       auto& [mount, disk, history, care] = keepers_[host];
       Batch batch;
       for (const auto& [key, row] : cluster.rows(host)) {
-        if (disk.get(key) != row) batch.rows.emplace_back(key, row);
+        if (disk.get(key) != row && (!keeps || keeps(host, key))) batch.rows.emplace_back(key, row);
       }
-      for (const auto& [key, row] : batch.rows) care.changing(key, disk.get(key).value(), row);
+      for (const auto& [key, row] : batch.rows) care->changing(key, disk.get(key).value(), row);
       const auto now_ns = mount.env.wall_ns();
       MUST(has_room ? history.apply(batch, daemon::rows_before(disk, batch), now_ns) : disk.apply(batch));
-      care.saved(batch);
+      care->saved(batch);
       history.trim(now_ns);
-      care.tick();
+      care->tick();
     }
     later(ms);
   }
@@ -96,6 +102,8 @@ class HostsWithHistory : public LateEdits {
   bool has_room = true;                                 // else the disks take rows, but no records of the history
   std::vector<std::string> in_reach{"host2", "host3"};  // the other hosts whose histories answer
   std::set<std::string> away;                           // those of them that do not after all
+  /// If set, the disk of each daemon has only these rows.
+  std::function<bool(std::size_t host, const RowKey& key)> keeps;
   PastTree past{a.client, a.env, a.fs.shared().rows, std::bind_front(&HostsWithHistory::ask, this), 0, 0, 0};
 
  private:
@@ -106,7 +114,7 @@ class HostsWithHistory : public LateEdits {
     Mount& mount;
     LargeDisk disk{};
     daemon::History history{disk};
-    daemon::SnapshotCare care{history, disk, mount.client, mount.env};
+    std::optional<daemon::SnapshotCare> care{};
   };
 
   Task<Result<Bytes>> ask(Bytes question) { co_return answer(unpack<PastQuestion>(question).value()); }
