@@ -190,6 +190,7 @@ Result<void> Host::apply(Batch& batch) {
     if (key.volume != kVolumeHome) continue;
     for (const auto& one : services_) one.service->changing(key, before[i], row);
   }
+  for (const auto& one : services_) one.service->add_to(batch);
   if (index_ && (batch.meta || config_.node.bug != cluster::PlantedBug::kSkipRowIndex)) index_->add_to(batch, before);
   auto done = history_ ? history_->apply(batch, before, platform_.env().wall_ns()) : store_.apply(batch);
   if (!done) return done;

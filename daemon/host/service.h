@@ -22,11 +22,13 @@ class Service {
   /// node. Silence means that all is well, so a service that cannot tell adds a problem of the kind kCannotTell.
   virtual void report(Status& /*status*/) const {}
 
-  // The node is in the middle of its effects during these three, so they must make no request.
+  // The node is in the middle of its effects during these four, so they must make no request.
   /// The store is about to take `batch`, and may refuse it.
   virtual void saving(const Batch& /*batch*/) {}
   /// Comes next for each row of volume home that the batch puts.
   virtual void changing(const RowKey& /*key*/, const Row& /*before*/, const Row& /*after*/) {}
+  /// May add entries of the past, which the store then takes together with the rows, or not at all.
+  virtual void add_to(Batch& /*batch*/) {}
   /// The store has taken the batch.
   virtual void saved(const Batch& /*batch*/) {}
 

@@ -137,12 +137,14 @@ std::vector<const PastVersion*> PresentRights::later_versions(const FolderPtr& f
   for (const auto* record : out) {
     const auto& next = traits_of(*record);
     if (!file->matches(next.facts, next.entry)) continue;
+    if (search->life && record->version.event != search->life->event && !next.facts.has_seen(*search->life)) continue;
     file = &next;
     out[count++] = record;
     if (record->fate == Fate::kMoved) break;
   }
   out.resize(count);
   search->file = *file;
+  search->life.reset();
   return out;
 }
 
@@ -197,9 +199,17 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   const auto& file = search->file;
   const auto own = std::ranges::find(view.names, file.facts.self.event, [](const Shown& s) { return s.version.event; });
   const bool is_live = own != view.names.end();
-  if (!is_live) folder = co_await reader_.snapshots().with_ends(search->snapshot, search->row, *folder);
+  Snapshots::Returns returns;
+  if (!is_live) folder = co_await reader_.snapshots().with_ends(search->snapshot, search->row, *folder, &returns);
   if (!folder) co_return pass(std::move(folder));
+  const auto take_returns = [&] {
+    for (const auto& [key, one] : returns) {
+      if (file.matches(facts_of(one.version), decode_entry(one.stub).value_or(Entry{}))) search->returns[key] = one;
+    }
+  };
+  take_returns();
   const auto later = is_live ? std::vector<const PastVersion*>() : later_versions(*folder, search);
+  take_returns();  // the file may have other traits by now
   const bool is_moved = !later.empty() && later.back()->fate == Fate::kMoved;
   auto next = is_moved ? later.back()->from : NamePlace();
   for (const auto& trail : view.trails) {
@@ -219,7 +229,7 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
     for (const auto& [dot, link] : view.links) places.push_back(link.place.first);
   }
   const bool has_ended = places.empty() && !later.empty() && ends_file(*later.back()) && !later.back()->has_unknown_end;
-  // A restored file ends twice, and a snapshot may have only the first end.
+  // The marker of a second end may arrive before the note that the file had returned.
   if (has_ended && (search->snapshot.empty() || !has_missed_rights((*row)->row, file.facts, later))) {
     NamePlace last_name;
     for (const auto* record : later) {
@@ -232,15 +242,36 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   co_return co_await end_in(search, std::move(places));
 }
 
+void PresentRights::begin_life(const NamePlace& row, const PastVersion& returned, Search* search) {
+  auto facts = facts_of(returned.version);
+  if (returned.version.tombstone && !facts.recent.empty()) facts.self = facts.recent.front();
+  search->row = moved_to(returned.version).value_or(row);
+  search->life = facts.self;
+  search->file = {std::move(facts), decode_entry(returned.stub).value_or(Entry{})};
+  search->is_done = false;
+}
+
+Task<Result<Sight>> PresentRights::follow(Search* search, std::int64_t least_ns) {
+  std::set<Snapshots::Returns::key_type> begun;
+  const auto is_begun = [&](const auto& one) { return begun.contains(one.first); };
+  for (int rows = 0; rows < kMostRowsOfSearch && search->sight != Sight::kNothing; ++rows) {
+    auto done = co_await step(search, least_ns);
+    if (!done) co_return pass(std::move(done));
+    if (!search->is_done) continue;
+    const auto next = std::ranges::find_if_not(search->returns, is_begun);
+    if (next == search->returns.end()) co_return search->sight;
+    begun.insert(next->first);
+    begin_life(next->first.first, next->second, search);
+  }
+  co_return Sight::kNothing;
+}
+
 Task<Result<Sight>> PresentRights::of_file(NamePlace row, Version version, Bytes snapshot) {
   // The history in memory may lack the file's last steps.
   for (const bool is_fresh : {false, true}) {
     Search search{row, {facts_of(version), decode_entry(version.value).value_or(Entry{})}, snapshot};
-    for (int rows = 0; !search.is_done && rows < kMostRowsOfSearch; ++rows) {
-      auto done = co_await step(&search, is_fresh ? asked_ns_ : 0);
-      if (!done) co_return pass(std::move(done));
-    }
-    if (search.is_done && search.sight != Sight::kNothing) co_return search.sight;
+    auto sight = co_await follow(&search, is_fresh ? asked_ns_ : 0);
+    if (!sight || *sight != Sight::kNothing) co_return sight;
   }
   co_return Sight::kNothing;
 }

@@ -42,6 +42,8 @@ class PresentRights {
     Bytes snapshot;
     Sight sight = Sight::kContent;  // by the files that ended on the way
     bool is_done = false;
+    std::optional<Save> life;    // in this row, only this version and those made from it count
+    Snapshots::Returns returns;  // of the file, in the rows on the way
   };
 
   Task<Result<bool>> allows(DirectoryId id, unsigned wanted);
@@ -53,6 +55,10 @@ class PresentRights {
   std::vector<const PastVersion*> later_versions(const FolderPtr& folder, Search* search);
   /// Looks at one row. The search is then done, or goes on in another row.
   Task<Result<Unit>> step(Search* search, std::int64_t least_ns);
+  /// Sets `search` to the start of a further life of its file.
+  static void begin_life(const NamePlace& row, const PastVersion& returned, Search* search);
+  /// Follows each life of the file to its end.
+  Task<Result<Sight>> follow(Search* search, std::int64_t least_ns);
   Task<Result<Unit>> leave_body(Search* search, NamePlace last_name, std::int64_t least_ns);
   Task<Result<Unit>> end_in(Search* search, std::vector<DirectoryId> directories);
   void limit(Search* search, const Entry& entry) const;

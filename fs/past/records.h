@@ -37,6 +37,7 @@ enum class Fate : std::uint8_t {
   kOrphaned = 6,  // it was never in the row: a program wrote it after the file had lost this name
   kEarly = 7,     // no version: one with this event arrived before the time that its writer has given it
   kBound = 8,     // no version, and not stored: the host has a record of all that went after PastVersion::went_ns
+  kReturned = 9,  // only among the ends of a snapshot: this version or marker shows that a file went on after its end
 };
 
 /// A version may seem so much older than its parent although all clocks are right: it has the time of its last write.

@@ -5,6 +5,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -14,6 +15,7 @@ constexpr std::size_t kEndLookupsAtOnce = 512;
 constexpr std::int64_t kOthersEndDelayMs = 2000;  // the host that has made the change goes first
 constexpr std::int64_t kEndsRetryMs = 10'000;
 constexpr int kMostTriesOfEnd = 4;
+constexpr std::string_view kReturnsPrefix = "!return";
 
 fs::Entry entry_of_end(const fs::PastVersion& record) {
   return fs::decode_entry(record.is_gap() ? record.stub : record.version.value).value_or(fs::Entry{});
@@ -24,6 +26,41 @@ std::optional<fs::PastVersion> as_end(fs::PastVersion record) {
   if (record.name.empty() || !record.was_in_row()) return std::nullopt;
   if (!record.is_gap() && !record.drop_content() && !fs::is_pointer(record.version)) return std::nullopt;
   return record;
+}
+
+/// Whether `next` shows that a file has gone on in spite of its `removal`.
+bool outlives_removal(const Version& next, const fs::Facts& removal) {
+  const auto facts = fs::facts_of(next);
+  if (!removal.is_removal || !removal.is_same_file(facts)) return false;
+  if (next.tombstone) return facts.place || (!facts.recent.empty() && !removal.has_seen(facts.recent.front()));
+  if (removal.has_seen(facts.self)) return false;
+  // The removal wins over a late close or touch(1).
+  const auto is_seen = [&](const fs::Save& save) { return removal.has_seen(save); };
+  return std::ranges::none_of(facts.content, is_seen) || facts.placed != removal.placed || !facts.undone.empty() ||
+         !std::equal(facts.changed.begin(), &facts.changed[fs::kModified], removal.changed.begin());
+}
+
+/// Returns a note for each file that comes back to a row: by a restore, or by a change that knew of no removal.
+std::vector<fs::PastVersion> returns_to_row(const std::string& name, const Row& before, const Row& after) {
+  std::vector<fs::PastVersion> out;
+  for (const auto& next : after.versions) {
+    if (before.has_event(next.event)) continue;
+    const auto is_outlived = [&](const Version& old) {
+      return old.tombstone && outlives_removal(next, fs::facts_of(old));
+    };
+    const bool is_restored = !next.tombstone && fs::is_restored(next);
+    if (!is_restored && std::ranges::none_of(before.versions, is_outlived)) continue;
+    fs::PastVersion note{name, next};
+    if (next.tombstone) note.version.value.clear();
+    if (!next.tombstone && !note.drop_content()) continue;
+    note.fate = fs::Fate::kReturned;
+    // A file that is restored over another one takes that one's identity.
+    const auto was_there = [&](const fs::Shown& one) {
+      return is_restored ? one.entry.file_id == entry_of_end(note).file_id : one.facts.is_same_file(fs::facts_of(next));
+    };
+    if (std::ranges::none_of(fs::view_of(before, name).names, was_there)) out.push_back(std::move(note));
+  }
+  return out;
 }
 
 bool has_come_by_move(const fs::PastVersion& record) {
@@ -59,7 +96,11 @@ bool is_removed_head(const Row& row) { return std::ranges::any_of(row.versions, 
 
 }  // namespace
 
-SnapshotCare::SnapshotCare(History& history, const Reader& store, Client& client, fs::Env& env,
+Bytes SnapshotCare::End::key() const {
+  return Bytes(kReturnsPrefix).append(bytes_view(fs::file_id(record.version.event)));
+}
+
+SnapshotCare::SnapshotCare(History& history, Store& store, Client& client, fs::Env& env,
                            std::function<bool()> keeps_all_files)
     : history_(history), store_(store), client_(client), env_(env), keeps_all_files_(std::move(keeps_all_files)) {
   for (Bytes from;;) {
@@ -67,6 +108,14 @@ SnapshotCare::SnapshotCare(History& history, const Reader& store, Client& client
     for (const auto& [key, row] : page.rows) note_head(key, row);
     if (page.complete) break;
     from = page.rows.back().first + '\0';
+  }
+  for (Bytes from;;) {
+    const auto page = store.past(kReturnsPrefix, from, {}).value_or(PastEntries());
+    if (page.empty()) break;
+    for (const auto& [key, value] : page) {
+      if (auto end = fs::unpack<End>(value)) ends_.push_back(std::move(*end));
+    }
+    from = page.back().first + '\0';
   }
   history.before_drop(std::bind_front(&SnapshotCare::take_dropped, this));
 }
@@ -83,11 +132,14 @@ std::int64_t SnapshotCare::due_ms_of(bool is_own) const {
 }
 
 void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& after) {
-  if (!takes_ends() || !before.is_live() || ends_.size() >= kMostWaitingEnds) return;
+  if (!takes_ends()) return;
   const auto directory = fs::directory_of(key.partition_key);
   const std::string name(fs::name_of(key.sort_key));
   if (!directory || name.empty() || (name.front() == '/' && name != fs::kBodyName)) return;
   const bool is_own = std::ranges::count(after.versions, client_.host(), &Version::host) > 0;
+  for (auto& note : returns_to_row(name, before, after))
+    unsaved_.push_back({*directory, std::move(note), due_ms_of(is_own)});
+  if (!before.is_live() || ends_.size() >= kMostWaitingEnds) return;
   for (auto& one : departures({*directory, name}, before, after, env_.wall_ns())) {
     const auto record = as_end(std::move(one.record));
     if (!record) continue;
@@ -97,6 +149,12 @@ void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& aft
     };
     if (record->fate != fs::Fate::kReplaced || std::ranges::none_of(after.versions, goes_on))
       unsaved_.push_back({*directory, *record, due_ms_of(is_own)});
+  }
+}
+
+void SnapshotCare::add_to(Batch& batch) {
+  for (const auto& end : unsaved_) {
+    if (end.record.fate == fs::Fate::kReturned) batch.put_past.emplace_back(end.key(), fs::pack(end));
   }
 }
 
@@ -185,14 +243,18 @@ Task<Result<Unit>> SnapshotCare::choose(const Bytes& key, const End& end, fs::Sn
 }
 
 void SnapshotCare::finish(std::size_t count, bool may_lack_traces) {
+  Batch batch;
   for (; count > 0; --count) {
     auto end = std::move(ends_.front());
     ends_.pop_front();
     if (may_lack_traces && ++end.tries < kMostTriesOfEnd && has_come_by_move(end.record)) {
       end.due_ms = due_ms_of(/*is_own=*/false);
       ends_.push_back(std::move(end));
+    } else if (end.record.fate == fs::Fate::kReturned) {
+      batch.drop_past.push_back(end.key());
     }
   }
+  if (!batch.empty()) (void)store_.apply(batch);  // else the next start looks at them again
 }
 
 Task<Result<Unit>> SnapshotCare::work() {

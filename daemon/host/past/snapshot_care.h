@@ -3,7 +3,8 @@
 //
 // An end is taken from the change of its row, so it needs no history. It waits in memory, and the snapshot may arrive
 // later. So each host puts the ends that it finds missing, and looks once more when its history drops the record.
-// Without its end, a file is shown to its owner alone.
+// Without its end, a file is shown to its owner alone. But without the note of its return, an earlier end would count.
+// So such notes wait on the disk, and are stored in one batch with their rows.
 //
 // Where hosts keep only shares of the rows, the owners of a directory read the snapshots from other hosts.
 //
@@ -21,12 +22,12 @@ namespace kinfs::daemon {
 class SnapshotCare : public Service {
  public:
   /// All references must outlive it. For `keeps_all_files` see Node.
-  SnapshotCare(History& history, const Reader& store, Client& client, fs::Env& env,
-               std::function<bool()> keeps_all_files);
+  SnapshotCare(History& history, Store& store, Client& client, fs::Env& env, std::function<bool()> keeps_all_files);
   ~SnapshotCare() override { history_.before_drop(nullptr); }
 
   void saving(const Batch& /*batch*/) override { unsaved_.clear(); }
   void changing(const RowKey& key, const Row& before, const Row& after) override;
+  void add_to(Batch& batch) override;
   void saved(const Batch& batch) override;
   void tick() override;
   bool idle() const override { return !is_due(); }
@@ -37,6 +38,8 @@ class SnapshotCare : public Service {
     fs::PastVersion record;
     std::int64_t due_ms = 0;
     int tries = 0;
+    Bytes key() const;  // on the disk
+    static auto fields(auto& v) { return std::tie(v.directory, v.record); }
   };
   bool takes_ends() const {
     return (!keys_.empty() || !keeps_all_files_()) && client_.format_level() >= FormatLevel::kCopies;
@@ -57,7 +60,7 @@ class SnapshotCare : public Service {
   Task<Result<Unit>> work();
 
   History& history_;
-  const Reader& store_;
+  Store& store_;
   Client& client_;
   fs::Env& env_;
   const std::function<bool()> keeps_all_files_;

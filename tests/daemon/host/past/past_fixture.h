@@ -40,11 +40,12 @@ class HostsWithHistory : public LateEdits {
         if (disk.get(key) != row && (!keeps || keeps(host, key))) batch.rows.emplace_back(key, row);
       }
       for (const auto& [key, row] : batch.rows) care->changing(key, disk.get(key).value(), row);
+      care->add_to(batch);
       const auto now_ns = mount.env.wall_ns();
       MUST(has_room ? history.apply(batch, daemon::rows_before(disk, batch), now_ns) : disk.apply(batch));
       care->saved(batch);
       history.trim(now_ns);
-      care->tick();
+      if (are_ends_put) care->tick();
     }
     later(ms);
   }
@@ -99,6 +100,7 @@ class HostsWithHistory : public LateEdits {
     return out;
   }
 
+  bool are_ends_put = true;
   bool has_room = true;                                 // else the disks take rows, but no records of the history
   std::vector<std::string> in_reach{"host2", "host3"};  // the other hosts whose histories answer
   std::set<std::string> away;                           // those of them that do not after all

@@ -27,6 +27,12 @@ class KeptSnapshots : public HostsWithHistory {
   void let_daemons_work() {
     for (int second = 0; second < 5; ++second) record();
   }
+  /// Kills the daemons, which have put no ends for a while.
+  void lose_waiting_ends() {
+    restart_daemons();
+    are_ends_put = true;
+    let_daemons_work();
+  }
   std::ptrdiff_t live_rows_of(const Snapshot& snapshot) const {
     return std::ranges::count_if(cluster.rows(0), [&](const auto& one) {
       return one.first.partition_key.ends_with(snapshot.key) && one.second.is_live();
@@ -246,6 +252,64 @@ TEST_F(KeptSnapshots, GetTheirEndsFromHostsThatHaveNoneOfTheirRows) {
   let_daemons_work();
   for (const auto* name : {"removed", "moved", "d/f"}) EXPECT_TRUE(stranger_reads(name)) << name;
   EXPECT_FALSE(stranger_reads("closed"));
+}
+
+TEST_F(KeptSnapshots, HideARestoredFileWhoseSecondEndAndMarkerAreLost) {
+  turn_histories_off();
+  for (const auto* name : {"closed", "hidden", "linked", "open"}) did(a.write(name, name));
+  did(ln(a, "linked", "link"));
+  snapshot_on(a, "kept");
+  for (const auto* name : {"closed", "hidden", "link", "linked", "open"}) did(a.rm(name));
+  let_daemons_work();
+  are_ends_put = false;
+  ASSERT_EQ(missing_in_restore(), Contents{});
+  record();
+  did(a.mv("hidden", "elsewhere"));
+  for (const auto* name : {"closed", "elsewhere", "linked"}) did(chmod(a, name, 0600));
+  did(a.mv("elsewhere", "hidden"));
+  for (const auto* name : {"closed", "hidden", "link", "linked"}) {
+    did(a.rm(name));
+    did(a.write(name, "another file"));
+  }
+  lose_waiting_ends();
+  for (const auto* name : {"closed", "hidden", "linked"}) EXPECT_FALSE(stranger_reads(name)) << name;
+  EXPECT_TRUE(stranger_reads("open"));
+  did(a.rm("open"));
+  EXPECT_TRUE(stranger_reads("open"));
+}
+
+TEST_F(KeptSnapshots, HideAFileThatALateEditBroughtBackIfItsSecondEndIsLost) {
+  turn_histories_off();
+  for (const auto* name : {"f", "twice"}) did(a.write(name, name));
+  snapshot_on(a, "kept");
+  cut(c);
+  did(c.write("f", "late"));
+  did(c.rm("twice"));
+  for (const auto* name : {"f", "twice"}) did(a.rm(name));
+  are_ends_put = false;
+  reunite();
+  did(chmod(a, "f", 0600));
+  did(a.rm("f"));
+  did(a.write("f", "another file"));
+  lose_waiting_ends();
+  EXPECT_FALSE(stranger_reads("f"));
+  EXPECT_TRUE(stranger_reads("twice"));
+}
+
+TEST_F(KeptSnapshots, FollowAFileThatIsRestoredUnderAnEarlierName) {
+  did(a.write("f", "secret"));
+  snapshot_on(a, "kept");
+  did(a.mv("f", "g"));
+  did(a.rm("g"));
+  ASSERT_EQ(missing_in_restore(), Contents{});
+  record();
+  EXPECT_TRUE(stranger_reads("f"));
+  did(chmod(a, "f", 0600));
+  EXPECT_FALSE(stranger_reads("f"));
+  did(a.rm("f"));
+  turn_histories_off();
+  let_daemons_work();
+  EXPECT_FALSE(stranger_reads("f"));
 }
 
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
