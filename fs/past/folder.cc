@@ -202,6 +202,7 @@ void PastFolder::add_past(PastVersion version) {
   kept.stamps.merge(version.stamps);
   std::ranges::move(version.removed_on, std::back_inserter(kept.removed_on));
   if (kept.names.empty()) kept.names = std::move(version.names);
+  if (kept.removed_at == Hlc{}) kept.removed_at = version.removed_at;
   kept.has_unknown_end |= version.has_unknown_end;
   if (kept.fate == version.fate && kept.from.second.empty()) kept.from = std::move(version.from);
 }

@@ -12,6 +12,11 @@ constexpr int kMostRowsOfSearch = 256;
 
 bool ends_file(const PastVersion& record) { return record.fate == Fate::kRemoved || record.fate == Fate::kDiscarded; }
 
+Ending ending_by(const DirectoryId& folder, const PastVersion& record) {
+  if (record.removed_at != Hlc{}) return {folder, record.removed_at};
+  return {folder, Hlc::from_ms(record.went_ns / kMillisecondNs), /*may_be_later=*/true};
+}
+
 /// Whether both were read from the same state of a row.
 bool agree(const PastFolder::Versions& versions, const Row& row) {
   const auto is_live = [](const auto& one) { return one.second.fate == Fate::kLive; };
@@ -68,7 +73,10 @@ Task<Result<std::optional<DirectoryId>>> PresentRights::parent_of(DirectoryId id
   auto known = co_await rows_.place(id);
   if (!known) co_return pass(std::move(known));
   const auto* move = known->place.now();
-  if (move != nullptr && known->place.life.removed) co_return parents_[id] = move->parent;
+  if (move != nullptr && known->place.life.removed) {
+    endings_[id].assign(1, {move->parent, known->place.life.changed});
+    co_return parents_[id] = move->parent;
+  }
   // A directory that was never moved does not know its parent.
   std::vector<NamePlace> names;
   if (move != nullptr) names.emplace_back(move->parent, move->name);
@@ -236,7 +244,10 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
       if (ends_file(*record)) limit(search, traits_of(*record).entry);
       if (!record->from.second.empty()) last_name = record->from;
     }
-    if (at.name != kBodyName) places.push_back(at.directory);
+    if (at.name != kBodyName) {
+      places.push_back(at.directory);
+      search->endings.push_back(ending_by(at.directory, *later.back()));
+    }
     if (at.name == kBodyName && !last_name.second.empty()) co_return co_await leave_body(search, last_name, least_ns);
   }
   co_return co_await end_in(search, std::move(places));
@@ -266,11 +277,13 @@ Task<Result<Sight>> PresentRights::follow(Search* search, std::int64_t least_ns)
   co_return Sight::kNothing;
 }
 
-Task<Result<Sight>> PresentRights::of_file(NamePlace row, Version version, Bytes snapshot) {
+Task<Result<Sight>> PresentRights::of_file(NamePlace row, Version version, Bytes snapshot,
+                                           std::vector<Ending>* endings) {
   // The history in memory may lack the file's last steps.
   for (const bool is_fresh : {false, true}) {
     Search search{row, {facts_of(version), decode_entry(version.value).value_or(Entry{})}, snapshot};
     auto sight = co_await follow(&search, is_fresh ? asked_ns_ : 0);
+    *endings = std::move(search.endings);
     if (!sight || *sight != Sight::kNothing) co_return sight;
   }
   co_return Sight::kNothing;

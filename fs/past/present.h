@@ -14,6 +14,13 @@ namespace kinfs::fs {
 /// What a user gets of a file or folder.
 enum class Sight : std::uint8_t { kNothing, kName, kContent };
 
+/// Where and when a file or directory has lost its last name.
+struct Ending {
+  DirectoryId folder{};
+  Hlc clock;
+  bool may_be_later = false;
+};
+
 class PresentRights {
  public:
   /// `asked_ns` is the time of the request.
@@ -23,8 +30,11 @@ class PresentRights {
   /// Tells where directories were seen. Most are still there.
   void expect(const PastWay* way);
   Task<Result<Sight>> of_directory(DirectoryId id);
-  /// For the file that had `version` in `row`. `snapshot` is the partition key of one that has it, or empty.
-  Task<Result<Sight>> of_file(NamePlace row, Version version, Bytes snapshot);
+  /// For the file that had `version` in `row`. `snapshot` is the partition key of one that has it, or empty. Sets
+  /// `endings` to those of its lives, if the user gets anything.
+  Task<Result<Sight>> of_file(NamePlace row, Version version, Bytes snapshot, std::vector<Ending>* endings);
+  /// Returns that of a removed directory, after of_directory().
+  std::vector<Ending> endings_of(const DirectoryId& id) { return endings_[id]; }
   /// Returns nullopt for a top directory, and if the parent is not known.
   Task<Result<std::optional<DirectoryId>>> parent_of(DirectoryId id);
 
@@ -44,6 +54,7 @@ class PresentRights {
     bool is_done = false;
     std::optional<Save> life;    // in this row, only this version and those made from it count
     Snapshots::Returns returns;  // of the file, in the rows on the way
+    std::vector<Ending> endings;
   };
 
   Task<Result<bool>> allows(DirectoryId id, unsigned wanted);
@@ -69,6 +80,7 @@ class PresentRights {
   const std::int64_t asked_ns_;
   std::map<DirectoryId, NamePlace> seen_at_;
   std::map<DirectoryId, std::optional<DirectoryId>> parents_;
+  std::map<DirectoryId, std::vector<Ending>> endings_;
   std::map<DirectoryId, bool> reached_;
   std::set<FolderPtr> held_;  // keeps the keys of traits_
   std::map<const PastVersion*, Traits> traits_;

@@ -83,6 +83,7 @@ struct PastVersion {
   std::vector<FormerStamp> former_stamps;
   /// If the keeper has the record from another host: the keeper's last stamp at that moment.
   std::uint64_t adopted_at = 0;
+  Hlc removed_at;  // the clock of the version that has ended the file; 0: this host has not seen that one
   static constexpr int kFirstFields = 12;
 
   bool is_gap() const { return !stub.empty(); }
@@ -95,7 +96,7 @@ struct PastVersion {
   static auto fields(auto& v) {
     return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
                     v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end, v.received_ns, v.stub,
-                    v.is_text, v.names, v.former_stamps, v.adopted_at);
+                    v.is_text, v.names, v.former_stamps, v.adopted_at, v.removed_at.value);
   }
 };
 

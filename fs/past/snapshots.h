@@ -12,7 +12,8 @@
 // Other users need the last rights and place of a file (present.h), also when the history has let them go. So from
 // FormatLevel::kCopies on, a second partition key has the snapshot's *ends*: the records by which its files have left
 // their rows since, without contents, under sort keys of the second form. A kTrace says that a file has come to a row.
-// A kReturned says that it has a further life, whose end must be known too.
+// A kReturned says that it has a further life, whose end must be known too. The ends of a directory's own row are
+// the versions before and after each change of its rights.
 // Daemons put them (daemon/host/past/snapshot_care.h).
 //
 // Calls fail as those of Client do. Threading: inside the strand.

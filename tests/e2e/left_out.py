@@ -4,7 +4,7 @@ import json
 import os
 
 import lab as e2e
-from history import BERT, kinfs, moment
+from history import ANNA, BERT, kinfs, moment
 from lab import read, wait_until, write
 from restoring import Restoring
 from room import MIB
@@ -66,6 +66,16 @@ class LeftOut(Restoring):
             done = self.by(BERT, f"{self.program()} restore {name} --at team", host=2)
             self.assertEqual(done.returncode, code, done)
 
+    def test_a_snapshot_keeps_closed_what_comes_back(self):
+        os.chown(self.path(1), ANNA, ANNA)
+        self.anna("mkdir d e open; for f in d/f e/f open/f renamed; do echo $f > $f; done")
+        self.says(0, "snapshot", "create", "lives", ".")
+        self.anna("chmod 700 d e; rm -r d e/f open; mkdir -m 700 d; mkdir open; chmod 755 d e; mv renamed g; rm g")
+        self.says(0, "restore", "renamed", "--at", "lives")
+        self.anna("chmod 600 renamed; rm renamed; echo new > renamed")
+        wait_until(lambda: "open/f" in self.words_for(BERT, "at/lives"), 10, "the open file is readable")
+        self.assertEqual(self.words_for(BERT, "at/lives"), {"open/f"})
+
     def test_a_damaged_version_is_not_restored(self):
         old = os.urandom(MIB)
         write(self.path(1, "f"), old)
@@ -110,6 +120,11 @@ class LeftOut(Restoring):
         self.nest("n" * 255, 460)
         self.assertIn("too deep", self.says(1, "restore", ".", "--at", moment()))
         self.assertIn("too deep", self.says(4, "restore", ".", "--exact", "--at", before))
+
+
+class SharesOfRows(Restoring):
+    hosts = 6
+    test_a_snapshot_needs_no_history = LeftOut.test_a_snapshot_needs_no_history_for_the_files_of_a_colleague
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
@@ -18,12 +19,42 @@ constexpr int kMostTriesOfEnd = 4;
 constexpr std::string_view kReturnsPrefix = "!return";
 
 fs::Entry entry_of_end(const fs::PastVersion& record) {
+  if (record.name.empty()) return {};
   return fs::decode_entry(record.is_gap() ? record.stub : record.version.value).value_or(fs::Entry{});
 }
 
-/// Returns the record without its content; nullopt for a directory, whose own rows keep its last rights and place.
+/// Whether this version of a directory's own row has set a mode or an owner.
+bool sets_rights(const Version& version) {
+  const auto attributes = fs::decode_attributes(version.value);
+  return attributes && std::max(attributes->mode_set, attributes->owner_set) == version.hlc;
+}
+
+fs::PastVersion rights_as_end(Version version) {
+  if (auto attributes = fs::decode_attributes(version.value)) {
+    attributes->xattrs.clear();
+    attributes->earlier_modes.clear();
+    attributes->local_rules = {};
+    version.value = fs::encode(*attributes);
+  }
+  return {"", std::move(version), fs::Fate::kReplaced};
+}
+
+/// Returns the versions on both sides of a change of a directory's rights. They prove that none lay between them.
+std::vector<fs::PastVersion> ends_of_rights(const fs::DirectoryId& id, const Row& before, const Row& after) {
+  std::vector<fs::PastVersion> out;
+  if (!before.is_live() && !fs::is_top(id)) return out;
+  const auto old = fs::merge_attributes(before), now = fs::merge_attributes(after);
+  if (old.mode_set == now.mode_set && old.owner_set == now.owner_set && before.versions.size() < 2) return out;
+  for (const auto* row : {&before, &after})
+    std::ranges::transform(row->versions, std::back_inserter(out), rights_as_end);
+  return out;
+}
+
+/// Returns the record without its content; nullopt for the name of a directory, whose own rows keep its last place.
 std::optional<fs::PastVersion> as_end(fs::PastVersion record) {
-  if (record.name.empty() || !record.was_in_row()) return std::nullopt;
+  if (!record.was_in_row()) return std::nullopt;
+  if (record.name.empty())
+    return sets_rights(record.version) ? std::optional(rights_as_end(record.version)) : std::nullopt;
   if (!record.is_gap() && !record.drop_content() && !fs::is_pointer(record.version)) return std::nullopt;
   return record;
 }
@@ -68,7 +99,8 @@ bool has_come_by_move(const fs::PastVersion& record) {
 }
 
 /// Whether `record` adds anything to the records and ends that a snapshot has of its row.
-bool is_news_to_snapshot(const fs::PastVersion& record, const std::vector<fs::PastVersion>& known) {
+bool is_news_to_snapshot(const fs::DirectoryId& directory, const fs::PastVersion& record,
+                         const std::vector<fs::PastVersion>& known) {
   const auto facts = fs::facts_of(record.version);
   const auto entry = entry_of_end(record);
   const auto way_of = [](const fs::PastVersion& one) {
@@ -84,6 +116,10 @@ bool is_news_to_snapshot(const fs::PastVersion& record, const std::vector<fs::Pa
     if (is_of_file && (last == nullptr || last->version.hlc <= one.version.hlc)) last = &one;
   }
   if (ends >= fs::kMostEndsOfName) return false;
+  if (record.name.empty()) {
+    const auto is_no_later = [&](const fs::PastVersion& one) { return one.version.hlc <= record.version.hlc; };
+    return known.empty() ? fs::is_top(directory) : std::ranges::any_of(known, is_no_later);
+  }
   if (entry.body) return true;  // any name of a linked file may become its last one
   if (last == nullptr) return false;
   // A save is news only if the file has got another identity, or goes on after an end.
@@ -135,8 +171,13 @@ void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& aft
   if (!takes_ends()) return;
   const auto directory = fs::directory_of(key.partition_key);
   const std::string name(fs::name_of(key.sort_key));
-  if (!directory || name.empty() || (name.front() == '/' && name != fs::kBodyName)) return;
+  if (!directory) return;
   const bool is_own = std::ranges::count(after.versions, client_.host(), &Version::host) > 0;
+  if (key.sort_key.empty() && ends_.size() < kMostWaitingEnds) {
+    for (auto& end : ends_of_rights(*directory, before, after))
+      unsaved_.push_back({*directory, std::move(end), due_ms_of(is_own)});
+  }
+  if (name.empty() || (name.front() == '/' && name != fs::kBodyName)) return;
   for (auto& note : returns_to_row(name, before, after))
     unsaved_.push_back({*directory, std::move(note), due_ms_of(is_own)});
   if (!before.is_live() || ends_.size() >= kMostWaitingEnds) return;
@@ -225,7 +266,7 @@ Task<Result<Unit>> SnapshotCare::choose(const Bytes& key, const End& end, fs::Sn
   const fs::NamePlace place{end.directory, record.name};
   auto known = co_await known_at(key, place, *unput);
   if (!known) co_return pass(std::move(known));
-  if (!is_news_to_snapshot(record, *known)) co_return Unit{};
+  if (!is_news_to_snapshot(end.directory, record, *known)) co_return Unit{};
   if (const auto id = entry_of_end(record).body) {
     const fs::NamePlace body{*id, fs::kBodyName};
     known = co_await known_at(key, body, *unput);

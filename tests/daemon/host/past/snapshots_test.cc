@@ -51,6 +51,15 @@ class KeptSnapshots : public HostsWithHistory {
     }
     return cluster.wait(past.check_reading(node, user(kStrangerUid))).has_value();
   }
+  /// Checks that the stranger reads just the `open` files, with the history and after it.
+  void expect_for_good(const Contents& open, const Contents& closed) {
+    for (const auto* when : {" with the history", " without the history"}) {
+      for (const auto& file : open) EXPECT_TRUE(stranger_reads(file)) << file << when;
+      for (const auto& file : closed) EXPECT_FALSE(stranger_reads(file)) << file << when;
+      turn_histories_off();
+      let_daemons_work();
+    }
+  }
   /// Restores all of the snapshot "kept", and returns the paths that are missing.
   Contents missing_in_restore() {
     Restores restores(a.fs, &past);
@@ -310,6 +319,60 @@ TEST_F(KeptSnapshots, FollowAFileThatIsRestoredUnderAnEarlierName) {
   turn_histories_off();
   let_daemons_work();
   EXPECT_FALSE(stranger_reads("f"));
+}
+
+TEST_F(KeptSnapshots, KeepTheLastRightsOfAFolderThatIsMadeAgain) {
+  for (const auto* name : {"d", "d/sub", "open"}) did(a.mkdir(name));
+  for (const auto* name : {"d/early", "d/f", "d/sub/f", "open/f"}) did(a.write(name, name));
+  snapshot_on(a, "kept");
+  did(a.rm("d/early"));
+  did(chmod(a, "d", 0700));
+  for (const auto* name : {"d/f", "d/sub/f", "open/f"}) did(a.rm(name));
+  for (const auto* name : {"d/sub", "d", "open"}) did(a.rmdir(name));
+  did(cluster.wait(a.fs.mkdir(*a.parent_of("d"), "d", 0700, a.caller)));
+  did(chmod(a, "d", 0755));
+  did(a.mkdir("open"));
+  expect_for_good({"open/f"}, {"d/early", "d/f", "d/sub", "d/sub/f"});
+}
+
+TEST_F(KeptSnapshots, HideJustWhatWasRemovedWhileItsFolderWasClosed) {
+  for (const auto* name : {"d", "d/sub"}) did(a.mkdir(name));
+  for (const auto* name : {"d/before", "d/slow", "d/fast", "d/sub/f", "moved", "d/after", "d/live"})
+    did(a.write(name, name));
+  snapshot_on(a, "kept");
+  did(a.rm("d/before"));
+  did(chmod(a, "d", 0700));
+  did(a.mv("moved", "d/moved"));
+  for (const auto* name : {"d/moved", "d/sub/f"}) did(a.rm(name));
+  did(a.mv("d/sub", "sub"));
+  set_clock(b, -30'000);
+  did(b.rm("d/slow"));
+  set_clock(c, 30'000);
+  did(c.rm("d/fast"));
+  did(chmod(c, "d", 0755));
+  did(a.rm("d/after"));
+  did(chmod(a, "d", 0775));
+  did(cluster.wait(a.fs.setattr(*a.parent_of("d"), {.mode = 0775}, 0, a.caller)));
+  expect_for_good({"d/before", "d/after", "d/live"}, {"d/slow", "d/fast", "d/sub/f", "moved"});
+}
+
+TEST_F(KeptSnapshots, TakeAFolderForClosedWhileItsRightsAreUnknown) {
+  did(a.mkdir("d"));
+  did(a.write("d/f", "secret"));
+  snapshot_on(a, "kept");
+  MUST(chmod(a, "d", 0700));  // no daemon sees this mode
+  MUST(a.rm("d/f"));
+  did(chmod(a, "d", 0755));
+  expect_for_good({}, {"d/f"});
+}
+
+TEST_F(KeptSnapshots, ShowTheRemovedFilesOfAFolderFromTheFuture) {
+  set_clock(b, 1000 * kOneHourMs);
+  did(b.mkdir("d"));
+  did(a.write("d/f", "text"));
+  snapshot_on(a, "kept");
+  did(a.rm("d/f"));
+  expect_for_good({"d/f"}, {});
 }
 
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
