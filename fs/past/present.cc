@@ -156,6 +156,19 @@ std::vector<const PastVersion*> PresentRights::later_versions(const FolderPtr& f
   return out;
 }
 
+void PresentRights::note_return(const PastFolder& folder, Search* search) {
+  const auto moved = search->file.facts.self.hlc;
+  const PastVersion* last = nullptr;
+  for (const auto& [event, record] : folder.versions(search->row.second)) {
+    if (!record.was_in_row() || record.version.hlc <= (last != nullptr ? last->version.hlc : moved)) continue;
+    const auto& [facts, entry] = traits_of(record);
+    if (!entry.body && (facts.placed > moved || facts.is_restored) && search->file.matches(facts, entry))
+      last = &record;
+  }
+  if (last != nullptr)
+    search->returns.try_emplace({search->row, last->version.event}, *last).first->second.drop_content();
+}
+
 void PresentRights::limit(Search* search, const Entry& entry) const {
   if (!entry.body && !Permission(user_, entry).allows(R_OK)) search->sight = std::min(search->sight, Sight::kName);
 }
@@ -219,6 +232,7 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   const auto later = is_live ? std::vector<const PastVersion*>() : later_versions(*folder, search);
   take_returns();  // the file may have other traits by now
   const bool is_moved = !later.empty() && later.back()->fate == Fate::kMoved;
+  if (is_moved) note_return(**folder, search);
   auto next = is_moved ? later.back()->from : NamePlace();
   for (const auto& trail : view.trails) {
     if (!is_live && next.second.empty() && trail.facts.has_seen(file.facts.self) &&

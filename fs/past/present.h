@@ -64,6 +64,8 @@ class PresentRights {
   const Traits& traits_of(const PastVersion& record);
   /// Returns the versions of the file in its row, from the last one found on.
   std::vector<const PastVersion*> later_versions(const FolderPtr& folder, Search* search);
+  /// Notes the file's last version in the row as a further life, if it has come back after the move that was found.
+  void note_return(const PastFolder& folder, Search* search);
   /// Looks at one row. The search is then done, or goes on in another row.
   Task<Result<Unit>> step(Search* search, std::int64_t least_ns);
   /// Sets `search` to the start of a further life of its file.

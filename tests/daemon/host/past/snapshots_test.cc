@@ -42,10 +42,10 @@ class KeptSnapshots : public HostsWithHistory {
     const auto told = cluster.wait(answer_history_call(past, kPastBit, call, root_user())).value();
     return {told.partial_snapshots().begin(), told.partial_snapshots().end()};
   }
-  bool stranger_reads(const std::string& file) {
+  bool stranger_reads(const std::string& file, const std::string& view = "at/kept") {
     past.reader().refresh();
     auto node = kPastBit;
-    for (const auto& name : names_in_path("at/kept/" + file)) {
+    for (const auto& name : names_in_path(view + "/" += file)) {
       node = cluster.wait(past.lookup(node, name, user(kStrangerUid))).value().attr.node;
       if (node == 0) return false;
     }
@@ -308,12 +308,15 @@ TEST_F(KeptSnapshots, HideAFileThatALateEditBroughtBackIfItsSecondEndIsLost) {
 TEST_F(KeptSnapshots, FollowAFileThatIsRestoredUnderAnEarlierName) {
   did(a.write("f", "secret"));
   snapshot_on(a, "kept");
+  const auto then = moment();
   did(a.mv("f", "g"));
   did(a.rm("g"));
   ASSERT_EQ(missing_in_restore(), Contents{});
   record();
   EXPECT_TRUE(stranger_reads("f"));
+  EXPECT_TRUE(stranger_reads("f", then));
   did(chmod(a, "f", 0600));
+  EXPECT_FALSE(stranger_reads("f", then));
   EXPECT_FALSE(stranger_reads("f"));
   did(a.rm("f"));
   turn_histories_off();
