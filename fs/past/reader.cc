@@ -347,8 +347,20 @@ Task<Result<HistoryState>> PastReader::state(HistoryLimits limits, std::int64_t 
 Task<Result<std::vector<MassChange>>> PastReader::mass_changes() { return call<PastMassChangesCall>({}); }
 
 Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
-  const PastQuestion question{.place = {id, ""}};
-  const auto names = co_await call<PastNamesCall>(question);
+  PastQuestion question{.place = {id, ""}};
+  auto names = co_await call<PastNamesCall>(question);
+  if (names && names->empty()) {  // this host may keep only its share of the rows
+    const auto all = co_await hosts();
+    std::vector<Task<Result<PastNamesCall::Response>>> calls;
+    for (std::size_t i = 1; all && i < all->size(); ++i) {
+      question.host = (*all)[i];
+      calls.push_back(call<PastNamesCall>(question));
+    }
+    const auto answers = co_await when_all(std::move(calls));
+    for (const auto& answer : answers) {
+      if (answer) names->insert(names->end(), answer->begin(), answer->end());
+    }
+  }
   std::vector<NamePlace> out;
   if (names) std::ranges::transform(*names, std::back_inserter(out), &DirectoryName::place);
   co_return out;

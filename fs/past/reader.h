@@ -49,7 +49,7 @@ class PastReader {
   Task<Result<Entry>> whole(DirectoryId directory, PastVersion record);
   Task<Result<HistoryState>> state(HistoryLimits limits, std::int64_t since_ns);
   Task<Result<std::vector<MassChange>>> mass_changes();
-  /// Returns the names that may lead to a live directory; none if the own daemon cannot tell.
+  /// Returns the names that may lead to a live directory; none if no host in reach can tell.
   Task<std::vector<NamePlace>> names_of(DirectoryId id);
   /// Puts the orders on disk, for all hosts.
   Task<Result<Unit>> forget(std::vector<Forgetting> orders);

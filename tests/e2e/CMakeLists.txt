@@ -65,7 +65,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(restoring 55 QUICK Plans.test_a_dry_run_shows_the_plan Plans.test_a_database_comes_back_whole_or_not_at_all
             Plans.test_a_colleague_has_the_rights_of_the_same_change_by_hand
             Plans.test_a_mass_change_is_told_with_its_undo Short.test_snapshots_outlast_the_history_and_a_new_disk)
-  kinfs_e2e(left_out 40 QUICK LeftOut.test_a_damaged_sibling_is_not_kept LeftOut.test_a_damaged_version_is_not_restored
+  kinfs_e2e(left_out 80 QUICK LeftOut.test_a_damaged_sibling_is_not_kept LeftOut.test_a_damaged_version_is_not_restored
             LeftOut.test_a_snapshot_needs_no_history_for_the_files_of_a_colleague LeftOut.test_local_folders_are_named)
   kinfs_e2e(winners 45)
   kinfs_e2e(watchers 25 sanitize)

@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import shutil
 
 import lab as e2e
 from history import ANNA, BERT, kinfs, moment
@@ -124,7 +125,26 @@ class LeftOut(Restoring):
 
 class SharesOfRows(Restoring):
     hosts = 6
-    test_a_snapshot_needs_no_history = LeftOut.test_a_snapshot_needs_no_history_for_the_files_of_a_colleague
+
+    @classmethod
+    def setUpClass(cls):
+        """Starts the lab anew with a fixed list of hosts, which keep only the rows that they own."""
+        super().setUpClass()
+        for host in cls.lab.each():
+            cls.lab.lab("kill", host)
+            shutil.rmtree(cls.lab.state(f"host{host}", "data"))
+        record = cls.lab.state("lab.json")
+        write(record, json.dumps({**json.loads(read(record)), "lists_hosts": True}))
+        for host in cls.lab.each():
+            e2e.kinfs("lab", "start", cls.lab.root, str(host))  # a mount fails until the owners of the top folder run
+        for host in cls.lab.each():
+            cls.lab.lab("kill", host)
+            cls.lab.lab("start", host)
+        wait_until(lambda: all(cls.lab.status(host)["safe"] for host in cls.lab.each()), 30, "all hosts are in order")
+
+    def test_a_snapshot_needs_no_history(self):
+        self.assertFalse(self.lab.status(1)["cluster"]["has_all_names"])
+        LeftOut.test_a_snapshot_needs_no_history_for_the_files_of_a_colleague(self)
 
 
 if __name__ == "__main__":
