@@ -87,6 +87,8 @@ struct PutResult {
   std::vector<std::pair<Bytes, Row>> unseen = {};
   bool perhaps_put = false;  // it was refused, and some host may have its versions all the same
   bool wants_blocks_first = false;  // nothing was done (cluster/core/rows/commit.h); Client::put never returns this
+  /// An earlier attempt of this request may have been done. Hosts below FormatLevel::kCopies may not say so.
+  bool was_repeated = false;
 };
 
 inline constexpr std::size_t kMaxBlocksOfSet = 512;

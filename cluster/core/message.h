@@ -496,7 +496,10 @@ inline Error leave_open(Error error) {
 /// The same for any answer.
 inline Answer leave_open(Answer answer) {
   if (auto* error = std::get_if<Error>(&answer)) return leave_open(std::move(*error));
-  if (auto* put = std::get_if<PutResult>(&answer)) put->perhaps_put = !put->unseen.empty() || put->wants_blocks_first;
+  if (auto* put = std::get_if<PutResult>(&answer)) {
+    put->perhaps_put = !put->unseen.empty() || put->wants_blocks_first;
+    put->was_repeated = true;
+  }
   return answer;
 }
 

@@ -74,7 +74,8 @@ Task<Result<PutResult>> RequestClient::put(VolumeId volume, Bytes partition_key,
   for (const auto& [sort_key, row] : done->unseen) saw(volume, partition_key, sort_key, row);
   for (auto& row : done->rows) {
     if (std::ranges::count(row.added, Dot{}) == 0) continue;
-    if (is_first_try) row.reuse = PutRowResult::Reuse::kPossible;  // ask() may have sent it twice
+    const bool was_sent_once = !done->was_repeated && format_level() >= FormatLevel::kCopies;
+    if (is_first_try) row.reuse = was_sent_once ? PutRowResult::Reuse::kProved : PutRowResult::Reuse::kPossible;
     if (leave_used_boot(boot, {row.context})) row.reuse = PutRowResult::Reuse::kProved;
   }
   co_return done;

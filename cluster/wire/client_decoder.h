@@ -167,6 +167,7 @@ class ClientDecoder : public FieldDecoder {
     out.degraded = in.degraded();
     out.unseen = rows(*in.mutable_unseen(), false);
     out.perhaps_put = in.perhaps_put();
+    out.was_repeated = in.was_repeated();
     out.wants_blocks_first = in.wants_blocks_first();
     length(in.rows_size(), kMaxRows, "rows");
     for (const auto& r : in.rows()) {

@@ -273,6 +273,7 @@ struct BodyWriter {
     to->set_degraded(in.degraded);
     put_rows(to->mutable_unseen(), in.unseen);
     to->set_perhaps_put(in.perhaps_put);
+    to->set_was_repeated(in.was_repeated);
     to->set_wants_blocks_first(in.wants_blocks_first);
     for (const auto& row : in.rows) {
       auto* r = to->add_rows();

@@ -99,6 +99,7 @@ inline std::vector<Answer> sample_answers() {
                           false});  // a retry
   out.push_back(PutResult{{}, false, {{"a", sample_row()}}, true});
   out.push_back(PutResult{.wants_blocks_first = true});
+  out.emplace_back(PutResult{.was_repeated = true});
   out.push_back(BlockStored{true});
   out.push_back(BlockFound{share("block")});
   out.push_back(BlockFound{share("range"), true});
@@ -305,7 +306,7 @@ struct Dump {
   std::string operator()(const GetResult& v) const { return all(v.row, v.stat, v.degraded); }
   std::string operator()(const ScanResult& v) const { return all(v.rows, v.complete, v.stat, v.degraded); }
   std::string operator()(const PutResult& v) const {
-    return all(v.rows, v.degraded, v.unseen, v.perhaps_put, v.wants_blocks_first);
+    return all(v.rows, v.degraded, v.unseen, v.perhaps_put, v.wants_blocks_first, v.was_repeated);
   }
   std::string operator()(const BlockStored& v) const { return all(v.degraded); }
   std::string operator()(const BlockFound& v) const { return all(v.bytes, v.is_range); }

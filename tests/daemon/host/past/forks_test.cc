@@ -101,15 +101,16 @@ class ReplayedCluster {
     live({10, 10}, {"lost"});
     live(second, {"new"});
   }
-  /// A program has the file open. Its daemon already knows a save of the undone time, whose event is `ahead`.
-  void save_beside_undone(std::uint64_t ahead, bool is_continued) {
+  /// A program has the file open. Its daemon already knows a save of the undone time, whose event is `ahead`, and
+  /// `later_saves` of another mount.
+  void save_beside_undone(std::uint64_t ahead, std::uint64_t later_saves) {
     ASSERT_TRUE(run_to_end(world, own.save(fs::kRootNode, "f", "old", kUser)));
     const auto file = run_to_end(world, own.open(fs::kRootNode, "f", {.write = true}, kUser)).value();
     ASSERT_TRUE(run_to_end(world, own.files().write(file.handle, 0, "new", false)));
     auto event = own.client().next_event();
     event.sequence += 1 + ahead;
-    put(0, save_of(event, is_continued ? "step" : "lost"));
-    if (is_continued) put(0, save_of({kWriter, 1, 1}, "lost"));
+    put(0, save_of(event, later_saves != 0 ? "step" : "lost"));
+    for (std::uint64_t i = 1; i <= later_saves; ++i) put(0, save_of({kWriter, 1, i}, "lost"));
     ASSERT_TRUE(run_to_end(world, own.files().flush(file.handle)));
     own.files().release(file.handle);
     wait(5);
@@ -226,12 +227,13 @@ TEST(ReplayedMachine, TheHistoryListsEarlierSavesWithEqualEvents) {
 }
 
 TEST(ReplayedMachine, AReusedEventIsNoRetry) {
-  for (const auto& [ahead, is_continued] : {std::pair(0U, false), {5U, false}, {0U, true}, {5U, true}}) {
-    SCOPED_TRACE(fmt::format("{} ahead, continued: {}", ahead, is_continued));
+  // After twenty saves, no live version lists the undone one.
+  for (const auto& [ahead, later_saves] : {std::pair(0U, 0U), {5U, 0U}, {0U, 1U}, {5U, 1U}, {0U, 20U}}) {
+    SCOPED_TRACE(fmt::format("{} ahead, {} later saves", ahead, later_saves));
     ReplayedCluster hosts;
-    hosts.save_beside_undone(ahead, is_continued);
+    hosts.save_beside_undone(ahead, later_saves);
     EXPECT_EQ(hosts.files(), (Contents{"lost", "new"}));
-    EXPECT_EQ(hosts.forks().empty(), ahead == 0 && is_continued);  // another clock alone proves nothing
+    EXPECT_FALSE(hosts.forks().empty());
   }
 }
 
@@ -290,7 +292,7 @@ TEST(ReplayedMachine, AnAncestorWithoutAClockHasNoOtherOne) {
 
 TEST(ReplayedMachine, ThePlantedBugReuseIsRetryLosesASave) {
   ReplayedCluster hosts(PlantedBug::kReuseIsRetry);
-  hosts.save_beside_undone(0, false);
+  hosts.save_beside_undone(0, 0);
   EXPECT_EQ(hosts.history(), (Contents{"old", "lost"}));
 }
 
