@@ -24,7 +24,7 @@ void Census::add(const RowKey& row, const Version& version, Rows rows) {
   auto& subject = subjects_.emplace_back(Subject{row, version.hlc, version.dot.node});
   subject.copies.shares.resize(witnesses_.size());
   if (rows != Rows::kIgnored) {
-    left_.push_back({index, shard_of(row.volume, row.partition_key), {row_key_bytes(row), version.dot}});
+    left_.push_back({index, shard_of(row.volume, row.partition_key), Wanted::of(row, version)});
     if (rows == Rows::kHere) left_.back().extents = {Extent::kWhole};
   }
   if (!version.tree || version.tree->root == cluster::kHole) return;

@@ -69,7 +69,7 @@ Holding Holdings::of(const Wanted& wanted) const {
   using enum Holding::Extent;
   if (!wanted.row.empty()) {
     const auto row = parse_row_key(wanted.row).and_then([this](const RowKey& key) { return store_.get(key); });
-    return {row && row->context.covers(wanted.dot) ? kWhole : kNothing};
+    return {row && row->context.has_seen({wanted.dot, wanted.event}) ? kWhole : kNothing};
   }
   const auto& part = wanted.part;
   const auto key = part.key();

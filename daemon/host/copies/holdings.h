@@ -26,10 +26,17 @@ struct FilePart {
 /// A version of a row or, without `row`, a part of a file.
 struct Wanted {
   Bytes row;  // row_key_bytes()
-  Dot dot;
+  Dot dot;    // none if it proves nothing: see CausalContext::has_seen()
+  EventId event;
   FilePart part;
   bool wants_node = false;  // the asker cannot read the part's own block
-  static auto fields(auto& v) { return std::tie(v.row, v.dot.node, v.dot.counter, v.part, v.wants_node); }
+  static Wanted of(const RowKey& row, const Version& version) {
+    return {row_key_bytes(row), version.facts.empty() ? version.dot : Dot{}, version.event};
+  }
+  static auto fields(auto& v) {
+    return std::tie(v.row, v.dot.node, v.dot.counter, v.part, v.wants_node, v.event.client, v.event.boot,
+                    v.event.sequence);
+  }
 };
 
 struct Holding {

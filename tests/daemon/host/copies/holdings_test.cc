@@ -31,6 +31,19 @@ TEST_F(HeldBlocksTest, ARootMayBeALeaf) {
   EXPECT_TRUE(has({"file", 0, 0, sha256("leaf")}));
 }
 
+TEST_F(HeldBlocksTest, ADotThatWasUsedTwiceIsNoCopyOfAFile) {
+  const RowKey key{kVolumeHome, "folder", "name"};
+  Version version{.dot = {NodeId{7}, 10}, .event = {ClientId{1}, 1, 10}, .facts = "facts"};
+  Batch batch;
+  add_version(batch.rows.emplace_back(key, Row{}).second, version, version.dot);
+  ASSERT_TRUE(disk.apply(batch));
+  const DamageLog log(disk);
+  const Holdings holdings(node.value(), log, {});
+  EXPECT_EQ(holdings.of(Wanted::of(key, version)).extent, Holding::Extent::kWhole);
+  version.event.sequence = 12;
+  EXPECT_EQ(holdings.of(Wanted::of(key, version)).extent, Holding::Extent::kNothing);
+}
+
 TEST_F(HeldBlocksTest, EachBlockOfASparseFileCounts) {
   const Bytes hole(bytes_view(cluster::kHole));
   const auto first = add(0, hole + add(0, "second leaf"));
