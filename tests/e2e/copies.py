@@ -146,7 +146,7 @@ class Losses(Counting):
         self.names_as_lost(1)
 
     def test_no_command_waits_for_a_count_that_fails(self):
-        lab = self.start(1)
+        lab = self.start(2)
         self.save(1, "film")
         lab.lab("kill", 1)
         lab.lab("start", 1)  # the references are in a table now
@@ -156,11 +156,14 @@ class Losses(Counting):
         self.assertTrue(tables)
         for table in tables:
             write(table, b"damaged", "r+")
+        # Without its note of the damage, as on a full disk, the daemon does not rebuild the database.
+        os.symlink("nowhere/note", lab.state("host1", "data", "DAMAGED"))
         e2e.kinfs("lab", "start", lab.root, "1")
         if lab.status(1)["safe"]:  # a slow machine has written a checkpoint before the kill
             self.save(1, "film")
         for command in ("scrub", "sync"):
-            self.says(1, 1, [command], "cannot count its copies")
+            for host in (1, 2):
+                self.says(host, 1, [command], "host1 cannot count its copies")
 
 
 if __name__ == "__main__":

@@ -50,9 +50,9 @@ bool may_have_lost_files(const Status& status) {
 }
 
 std::string uncounted_words(const Status& status) {
-  const bool cannot_tell = std::ranges::count(status.problems, Problem::Kind::kCannotTell, &Problem::kind) != 0;
-  if (!cannot_tell || !status.copies || status.copies->counting) return {};
-  return status.node.name + " cannot count its copies; see `kinfs status`";
+  const auto problem = std::ranges::find(status.problems, Problem::Kind::kCannotTell, &Problem::kind);
+  if (problem == status.problems.end() || !status.copies || status.copies->counting) return {};
+  return printable(problem->words) + "; see `kinfs status`";
 }
 
 void print_lost_files(const Status& status, std::FILE* out) {

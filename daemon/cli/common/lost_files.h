@@ -12,7 +12,7 @@ namespace kinfs::daemon {
 Result<Status> counted_status(Session& session, std::int64_t patience_ms);
 /// Whether a part of a file is on no host in reach. An older daemon only suspects that.
 bool may_have_lost_files(const Status& status);
-/// Says that the daemon has failed to count its copies; empty if it has counted them, or is doing so.
+/// Says which host has failed to count its copies; empty if all have counted them, or one is doing so.
 std::string uncounted_words(const Status& status);
 /// Prints a line for each of the first such files, and the number of the others.
 void print_lost_files(const Status& status, std::FILE* out = stdout);

@@ -11,7 +11,11 @@ constexpr const char* kFetchCopies = "run `kinfs sync` and `kinfs scrub` on that
 
 std::string number_of_files(std::uint64_t count) { return fmt::format("{} file{}", count, count == 1 ? "" : "s"); }
 
-Problem still_counting(const std::string& host) {
+Problem not_counted_on(const std::string& host, bool has_failed) {
+  if (has_failed) {
+    return {Problem::Kind::kCannotTell, host, host + " cannot count its copies",
+            "its database cannot be read; see the log of kinfsd on that host, and kinfs-howto(7)"};
+  }
   return {Problem::Kind::kCannotTell, host, host + " has not counted its copies yet",
           "wait; if this stays, run `kinfs scrub` on that host"};
 }
@@ -32,10 +36,9 @@ void add_missing_files(const CopyWatch& watch, FilePaths& paths, Status& status)
   }
 }
 
-void add_copy_problems(bool has_counted, Status& status) {
+void add_copy_problems(Status& status) {
   using enum Problem::Kind;
   const auto& copies = *status.copies;
-  if (!has_counted) status.problems.push_back(still_counting(status.node.name));
   if (copies.lacked_here != 0)
     status.add_own(kLacksCopies, "lacks its copy of " + number_of_files(copies.lacked_here), kFetchCopies);
   if (copies.lost != 0) {
@@ -60,8 +63,8 @@ void CopyService::report_others(Status& status) const {
     if (other.host.state == CountedHost::State::kOlder) copies.not_counted.push_back(name);
     if (!other.answers()) continue;
     if (word.is_counting && !other.host.roams) {
-      copies.counting = true;
-      status.problems.push_back(still_counting(name));
+      copies.counting |= !word.has_failed;
+      status.problems.push_back(not_counted_on(name, word.has_failed));
     }
     copies.at_least |= missing != 0 && word.missing_files > missing;
     // A host with all rows counts the missing files itself.
@@ -77,24 +80,25 @@ void CopyService::report(Status& status) const {
   status.lost_files.emplace();
   auto& copies = *status.copies;
   FilePaths paths(parts_.store, parts_.index);
-  bool has_counted = true;
+  const CopyWatch* unfinished = nullptr;
   if (is_member()) {
     copies.counting = words_.is_asking();
     copies.lacked_here = lacked_files();
-    has_counted = watch_.has_counted();
+    if (!watch_.has_counted()) unfinished = &watch_;
     add_missing_files(watch_, paths, status);
     report_others(status);
   }
   if (const auto* other = local()) {
     FilePaths local_paths(other->parts_.store, other->parts_.index, &paths);
     copies.counting |= other->is_scrubbing();
-    has_counted &= other->watch_.has_counted();
+    if (!other->watch_.has_counted()) unfinished = &other->watch_;
     add_missing_files(other->watch_, local_paths, status);
     copies.local = {local_size_.amount().files, local_size_.amount().bytes, !local_size_.idle()};
   }
   std::ranges::sort(*status.lost_files);
   std::ranges::sort(copies.unreachable_files);
-  add_copy_problems(has_counted, status);
+  if (unfinished != nullptr) status.problems.push_back(not_counted_on(status.node.name, unfinished->has_failed()));
+  add_copy_problems(status);
   // The history may keep the damaged block of a removed file for weeks. That needs no attention.
   const auto is_damaged = [this](const auto& entry) {
     return parts_.damage.has_damage_of(entry.second.file.version.tree->file_id);

@@ -124,6 +124,7 @@ CopyWord CopyService::word() const {
     if (is_lost) out.lost.push_back(root);
   }
   out.is_counting = !watch_.has_counted();
+  out.has_failed = watch_.has_failed();
   out.has_rows = node.incomplete() == 0 && !node.layouts().changing();
   out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !node.room().is_short &&
                    out.lacked_files == 0 && missing.size() < CopyWord::kMostNamed &&

@@ -42,8 +42,7 @@ void CopyWatch::add_findings_to(cluster::ChangedFiles& files) const {
 }
 
 bool CopyWatch::is_in_doubt() const {
-  // A pass that has failed is due again, but nobody must wait for it: it may fail for ever.
-  if (is_urgent_ || (due_.is_all() && !has_more_ && has_counted_)) return true;
+  if (is_urgent_ || (due_.is_all() && !has_more_ && !has_failed_)) return true;
   return pass_ && (pass_->is_urgent || pass_->circle != Circle::kSelf || (pass_->files.is_all() && !has_more_));
 }
 
@@ -233,8 +232,9 @@ void CopyWatch::keep(const Bytes& key, Finding found) {
 void CopyWatch::end_pass() {
   const auto pass = std::move(pass_);
   rests_until_ms_ = env_.mono_ms() + (pass->is_urgent ? 0 : std::min(kRestPerStepMs * pass->steps, kLongestRestMs));
-  has_counted_ = !pass->has_failed && pass->duty == duty_;
-  if (pass->has_failed) {
+  has_failed_ = pass->has_failed;
+  has_counted_ = !has_failed_ && pass->duty == duty_;
+  if (has_failed_) {
     due_.add(pass->files);
     rests_until_ms_ += kFirstRecountMs;
     return;

@@ -57,6 +57,8 @@ class CopyWatch {
   bool is_current() const { return !pass_ && due_.empty(); }
   /// Whether a pass has ended since the start, and since the last change of owners.
   bool has_counted() const { return has_counted_; }
+  /// Whether the last pass could not read the references. It is tried again, but may fail for ever.
+  bool has_failed() const { return has_failed_; }
   /// Whether it looks into a suspicion or at all files, so that the findings may change in a moment.
   bool is_in_doubt() const;
   /// Has at most kMostFindings of lacked files, and as many of others.
@@ -100,7 +102,7 @@ class CopyWatch {
   std::unique_ptr<Pass> pass_;
   std::uint64_t passes_ = 0;
   std::int64_t due_ms_ = 0, rests_until_ms_ = 0, retry_ms_ = 0, backoff_ms_ = 0;
-  bool is_urgent_ = true, is_stepping_ = false, has_counted_ = false, has_more_ = false;
+  bool is_urgent_ = true, is_stepping_ = false, has_counted_ = false, has_failed_ = false, has_more_ = false;
 
   std::optional<std::pair<LayoutId, bool>> layout_;  // the head, and whether it is changing
   std::uint64_t duty_;                               // see WatchState

@@ -23,10 +23,11 @@ struct CopyWord {
   std::vector<Bytes> damaged;                         // ids of some files with damaged or late blocks, ascending
   std::vector<FilePart> lost;                         // those of `missing` for which all hosts have answered
   bool is_counting = false;  // it has not looked at all files yet, so its earlier lists still count
+  bool has_failed = false;   // to count, so nobody waits for it
   bool operator==(const CopyWord&) const = default;
   static auto fields(auto& v) {
     return std::tie(v.run, v.has_rows, v.has_blocks, v.lacked_files, v.missing_files, v.missing, v.damaged, v.lost,
-                    v.is_counting);
+                    v.is_counting, v.has_failed);
   }
 };
 
