@@ -123,6 +123,18 @@ class Losses(Counting):
         for host in (1, 2):
             self.names_as_lost(host)
 
+    def test_an_absent_host_excuses_no_loss(self):
+        lab = self.start(3)
+        film = self.save(1, "film")
+        self.says(1, 0, ["sync"])
+        for host in lab.each():
+            self.rot(host, film)
+        for host in lab.each():
+            self.says(host, 1, ["scrub"])
+        self.names_as_lost(1, "/film")
+        lab.lab("kill", 3)
+        self.says(1, 1, ["copies", "--without", "host2"], "film: no whole copy", "No host in reach has all of 1 file")
+
     def test_snapshots_and_local_folders_are_watched_and_names_stay_private(self):
         lab = self.start(1)
         os.mkdir(lab.at(1, "private"), 0o700)

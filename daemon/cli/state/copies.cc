@@ -116,12 +116,15 @@ bool is_partial_count(const CountReport& report) {
   return std::ranges::any_of(report.uncounted, matters) || std::ranges::any_of(report.hosts, has_more);
 }
 
-std::string verdict_of_count(const CountReport& report, const CopiesOptions& options) {
+/// `unfound`: the files that are lost, unless a host that is away has them.
+std::string verdict_of_count(const CountReport& report, const CopyAmount& unfound, const CopiesOptions& options) {
   const auto gone = fmt::format("{}", fmt::join(options.without, " and "));
   if (const auto amount = report.sum(&CopyTally::at_stake); amount.files != 0)
     return fmt::format("Without {}, {} would be on no host in reach.", gone, amount_words(amount));
   if (const auto amount = report.sum(&CopyTally::none); amount.files != 0)
     return fmt::format("No host has all of {}. Restore or remove each lost file.", amount_words(amount));
+  if (unfound.files != 0)
+    return fmt::format("No host in reach has all of {}. Start the hosts that are away.", amount_words(unfound));
   if (const auto amount = report.sum(&CopyTally::at_risk); amount.files != 0 && gone.empty())
     return fmt::format("There are too few copies of {}. `kinfs status` says which host needs attention.",
                        amount_words(amount));
@@ -148,8 +151,10 @@ int copies(const WalkOptions& walk, const CopiesOptions& options) {
   }
   // The names may be millions, so each is printed as it comes.
   bool has_names = false, is_one_file = false;
+  CopyAmount unfound;
   auto report = count_copies(start->socket, request, [&](CountedFile file) {
     is_one_file = file.path == request.path;
+    if (file.copies == 0 && file.is_at_risk) unfound = unfound + CopyAmount{1, file.size};
     if (!options.without.empty() && !options.all && !is_one_file && !file.is_at_stake && file.copies != 0) return;
     file.path = path_in_mount(file.path, mounted);
     const bool is_first = !std::exchange(has_names, true);
@@ -160,7 +165,7 @@ int copies(const WalkOptions& walk, const CopiesOptions& options) {
   if (!report) return give_up(report.error());
   for (auto& place : report->uncounted) place.path = path_in_mount(place.path, mounted);
   const auto wanting = report->sum(options.without.empty() ? &CopyTally::at_risk : &CopyTally::at_stake);
-  const bool is_in_order = (wanting + report->sum(&CopyTally::none)).files == 0 && !is_partial_count(*report);
+  const bool is_in_order = (wanting + unfound + report->sum(&CopyTally::none)).files == 0 && !is_partial_count(*report);
   if (walk.json) {
     const auto rest = counted_json(*report, is_in_order).dump(-1, ' ', false, Json::error_handler_t::replace);
     fmt::print("{}],{}\n", has_names ? "" : "{\"files\":[", rest.substr(1));
@@ -168,7 +173,7 @@ int copies(const WalkOptions& walk, const CopiesOptions& options) {
     if (has_names && !is_one_file) fmt::print("\n");
     if (!is_one_file) print_tallies(*report);
     print_uncounted(*report);
-    if (!is_one_file || !is_in_order) fmt::print("{}\n", printable(verdict_of_count(*report, options)));
+    if (!is_one_file || !is_in_order) fmt::print("{}\n", printable(verdict_of_count(*report, unfound, options)));
   }
   return is_in_order ? kExitDone : kExitAttention;
 }
