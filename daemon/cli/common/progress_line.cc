@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <cstdio>
 #include <utility>
 
@@ -17,7 +18,7 @@ constexpr std::int64_t kRedrawMs = 150;
 constexpr std::int64_t kFirstFiguresMs = 2000;
 constexpr std::int64_t kPlainEveryMs = 5000;
 
-bool g_is_line_drawn = false;
+std::atomic<bool> g_is_line_drawn = false;  // the threads of the page have lines too, which never draw
 
 /// A line that wraps cannot be redrawn, so the words give way to the figures. The last column stays free.
 void draw_progress(const std::string& words, const std::string& figures, std::size_t columns) {
@@ -31,7 +32,7 @@ void draw_progress(const std::string& words, const std::string& figures, std::si
 ProgressLine::ProgressLine(std::int64_t quiet_ms) : quiet_until_ms_(detail::mono_now_ms() + quiet_ms) {}
 
 void ProgressLine::erase() {
-  if (std::exchange(g_is_line_drawn, false)) print_raw(stderr, "\r\033[K");
+  if (g_is_line_drawn.exchange(false)) print_raw(stderr, "\r\033[K");
 }
 
 void ProgressLine::show(const Stage& stage) {
