@@ -11,6 +11,16 @@ from lab import Lab, must, read, wait_until, write
 MIB = 1 << 20
 
 
+def rot(lab, host, data):
+    """Changes one byte of `data` on the disk of a host."""
+    for segment in glob.glob(lab.state(f"host{host}", "data", "**", "*.blocks"), recursive=True):
+        if (at := read(segment).find(data[:64])) >= 0:
+            with open(segment, "r+b") as file:
+                file.seek(at)
+                return file.write(bytes([data[0] ^ 1]))
+    raise AssertionError(f"host {host} lacks these bytes")
+
+
 class Counting(unittest.TestCase):
     def start(self, hosts, *options):
         self.lab = Lab(hosts, options)
@@ -33,15 +43,6 @@ class Counting(unittest.TestCase):
         write(self.lab.at(host, name), data)
         must("sync", self.lab.at(host, name))
         return data
-
-    def rot(self, host, data):
-        """Changes one byte of `data` on the disk of a host."""
-        for segment in glob.glob(self.lab.state(f"host{host}", "data", "**", "*.blocks"), recursive=True):
-            if (at := read(segment).find(data[:64])) >= 0:
-                with open(segment, "r+b") as file:
-                    file.seek(at)
-                    return file.write(bytes([data[0] ^ 1]))
-        self.fail(f"host {host} lacks these bytes")
 
     def names_as_lost(self, host, *paths):
         def is_so():
@@ -108,7 +109,7 @@ class Losses(Counting):
         photo = self.save(1, "photos/lost")
         self.save(1, "photos/sound")
         self.says(2, 0, ["sync"])
-        self.rot(2, photo)
+        rot(lab, 2, photo)
         lab.lab("kill", 1)
         shutil.rmtree(lab.state("host1", "data"))
         lab.lab("start", 1)
@@ -128,7 +129,7 @@ class Losses(Counting):
         film = self.save(1, "film")
         self.says(1, 0, ["sync"])
         for host in lab.each():
-            self.rot(host, film)
+            rot(lab, host, film)
         for host in lab.each():
             self.says(host, 1, ["scrub"])
         self.names_as_lost(1, "/film")
@@ -143,8 +144,8 @@ class Losses(Counting):
         self.says(1, 0, ["snapshot", "create", "done", lab.at(1)])
         self.save(1, "private/thesis")
         self.says(1, 0, ["copies"], "A file is safe only with two")
-        self.rot(1, thesis)
-        self.rot(1, cached)
+        rot(lab, 1, thesis)
+        rot(lab, 1, cached)
         self.says(1, 1, ["scrub"], "/.kinfs/at/done/private/thesis: a part", "/cache/object: a part")
         self.says(1, 1, ["sync"], "thesis")
         os.chmod(lab.directory, 0o755)

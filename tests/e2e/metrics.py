@@ -10,6 +10,7 @@ import socket
 import subprocess
 
 import lab as e2e
+from copies import rot
 from lab import must, read, wait_until, write
 
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
@@ -93,6 +94,20 @@ class Metrics(e2e.LabTest):
         self.assertEqual(after["safe"], 0)
         self.lab.heal()
         wait_until(lambda: (scrape(1)["conflicts"], scrape(1)["hints"]) == (20, 0), 20, lambda: scrape(1))
+
+    def test_the_values_follow_the_count_of_copies(self):
+        def shows(**wanted):
+            wait_until(lambda: wanted.items() <= scrape(1).items(), 20, lambda: scrape(1))
+
+        self.assertEqual(self.lab.kinfs(1, "local", self.path(1, "cache")).returncode, 0)
+        write(self.path(1, "cache", "object"), data := os.urandom(100_000))
+        must("sync", self.path(1, "cache", "object"))
+        shows(local_files=1, local_bytes=len(data), lost_files=0)
+        rot(self.lab, 1, data)
+        self.lab.kinfs(1, "scrub")
+        shows(lost_files=1, safe=0)
+        os.unlink(self.path(1, "cache", "object"))
+        shows(local_files=0, lost_files=0)
 
     def test_an_alert_fires_when_a_host_is_killed(self):
         def api(path):
