@@ -38,7 +38,7 @@ endforeach()
 
 # ctest finds the cases of a GoogleTest program only when ctest starts, so a script that it reads then sets their
 # labels. Under a sanitizer a test without threads keeps a core busy for long. The thread sanitizer and --short leave
-# out tests of damaged databases: they have no threads but those of RocksDB, and take minutes.
+# out tests of damaged databases and of random layouts: they have no threads of their own, and take minutes.
 function(label_unit_tests folder target)
   set(labels unit)
   add_dependencies(kinfs-sanitized ${target})
@@ -63,7 +63,7 @@ function(label_unit_tests folder target)
   set(script ${CMAKE_CURRENT_BINARY_DIR}/${target}-labels.cmake)
   file(WRITE ${script} "foreach(name IN LISTS ${target}_TESTS)\n"
        "  set(labels \"${labels}\")\n"
-       "  if(name MATCHES \"^(DamagedDatabase|RocksStore.DamagedFiles)\")\n"
+       "  if(name MATCHES \"^(DamagedDatabase|RocksStore.DamagedFiles|LayoutHistory.AllCome)\")\n"
        "    set(labels unit)\n"
        "  endif()\n"
        "  set_tests_properties(\"\${name}\" PROPERTIES LABELS \"\${labels}\"${more})\n"
