@@ -82,8 +82,9 @@ Task<Unit> Census::ask(std::size_t witness) {
 bool Census::has_by_word(const Witness& witness, const Question& question) const {
   const auto& subject = subjects_[question.subject];
   const auto& word = witness.word;
-  // A roaming host may hand a version over long after its time, through a third host that then has the hint.
   const auto& node = own_.node;
+  if (!shares_news_with(node, witness.node)) return false;
+  // A roaming host may hand a version over long after its time, through a third host that then has the hint.
   const auto is_near = [](const Witness& one) { return !one.host.roams; };
   const bool has_one_gate =
       std::ranges::count_if(witnesses_, is_near) == 1 && (is_near(witness) || is_near(witnesses_.front()));

@@ -24,7 +24,7 @@ void CopyWords::say(CopyWord word) {
   if (word == own_) return;
   own_ = std::move(word);
   for (auto& [node, state] : exchanges_) {
-    if (node_.roams(node) && node_.roams(node_.self())) continue;
+    if (!shares_news_with(node_, node)) continue;
     state.has_news = state.is_due = true;
     exchange(node);
   }

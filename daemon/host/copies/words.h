@@ -1,8 +1,8 @@
 // Keeps the last *word* of each member: what that host has found when it looked at its own copies (watch.h).
 //
 // A host whose word has changed tells the members in reach that it has news, and these ask for the word. So a late
-// message never replaces a newer word. Hosts also ask each other when they meet; at rest nothing is sent. Two roaming
-// hosts tell each other no news. The words lie in the table of the past, under 'c' 'w'.
+// message never replaces a newer word. Hosts also ask each other when they meet; at rest nothing is sent.
+// The words lie in the table of the past, under 'c' 'w'.
 //
 // Threading: the thread of the host.
 #pragma once
@@ -47,6 +47,11 @@ struct WordResponse {
 struct WordCall : PackedCall<WordRequest, WordResponse> {
   static constexpr const char* kName = "copy-word";
 };
+
+/// Two roaming hosts tell each other no news, since their lines may be metered. So their words may be outdated.
+inline bool shares_news_with(const cluster::Node& node, NodeId other) {
+  return !node.roams(other) || !node.roams(node.self());
+}
 
 /// A host as a count sees it.
 struct Witness {
