@@ -114,7 +114,7 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   folder.mutable_holders()->Add(about->holders.begin(), about->holders.end());
   folder.set_own_host(static_cast<std::uint64_t>(about->own_host));
   for (const auto& rule : about->rules) tell_rule(rule, folder);
-  if (about->closed_by) tell_host_pattern(*about->closed_by, *folder.mutable_closed_by());
+  if (about->foreign_pattern) tell_host_pattern(*about->foreign_pattern, *folder.mutable_foreign_pattern());
   co_return out;
 }
 

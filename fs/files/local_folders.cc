@@ -76,20 +76,6 @@ Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at) {
   co_return out;
 }
 
-Task<Result<std::optional<LocalRule>>> closing_pattern(Shared& shared, DirectoryId top) {
-  while (shared.rows.known(top) == nullptr) {
-    auto state = co_await shared.rows.directory(top, Freshness::kRecent);
-    if (!state) co_return pass(std::move(state));
-  }
-  auto out = shared.rows.known(top)->attributes.local_rules.foreign_origin(shared.client.host_id());
-  const auto* inode = shared.inodes.find(shared.inodes.node_of(top));
-  if (!out || inode == nullptr) co_return out;
-  const RowId at = inode->at;
-  const auto own = co_await local_rule_for(shared, at);
-  if (own) out.reset();
-  co_return out;
-}
-
 Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth) {
   constexpr int kDeepestReturn = 256;  // moves on two hosts may have made a loop
   if (inside.only_directories.empty() || depth == kDeepestReturn) co_return false;
@@ -122,9 +108,14 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
     std::set<std::string> hosts;
     for (const auto& version : got->row.versions) hosts.insert(version.host);
     out.holders.assign(hosts.begin(), hosts.end());
-    auto closing = co_await closing_pattern(shared_, *id);
-    if (!closing) co_return pass(std::move(closing));
-    out.closed_by = std::move(*closing);
+    auto state = co_await shared_.rows.directory(*id, Freshness::kRecent);
+    if (!state) co_return pass(std::move(state));
+    out.foreign_pattern = state->attributes.local_rules.foreign_origin(shared_.client.host_id());
+    if (const auto* inode = shared_.inodes.find(node); inode != nullptr && out.foreign_pattern) {
+      const RowId at = inode->at;
+      const auto own = co_await local_rule_for(shared_, at);
+      if (own) out.foreign_pattern.reset();
+    }
   } else if (is_local(*id)) {
     out.kind = Kind::kInside;
   } else {

@@ -15,9 +15,6 @@ namespace kinfs::fs {
 /// Returns the rule that makes a new directory at `at` the top of a local folder; one for all hosts if there is one. If
 /// the hosts of a directory above do not answer, its last known rules count.
 Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at);
-/// Returns the pattern of another host that has made the local folder `top`, unless a rule makes that folder local for
-/// this host too. This host must then make nothing in it: the file would get no copy, and nobody has chosen that.
-Task<Result<std::optional<LocalRule>>> closing_pattern(Shared& shared, DirectoryId top);
 /// Whether the directory has only names that were removed, and have come back for the local files of other hosts. No
 /// program here could empty it for good. False after an error.
 Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth = 0);
@@ -31,7 +28,8 @@ class LocalFolders {
     std::vector<std::string> holders;  // of a top: the hosts that have something in it
     bool hides_owners = false;         // the mount shows all files as one user's or one group's
     NodeId own_host = kAllHosts;       // this host, if patterns can hold for it alone
-    std::optional<LocalRule> closed_by;  // see closing_pattern()
+    /// Of a top: the pattern of another host that has made it, unless a rule makes it local for this host too.
+    std::optional<LocalRule> foreign_pattern;
   };
   /// Whether the caller may act as the owner with this stored number.
   using ActsFor = std::function<bool(std::uint32_t uid)>;

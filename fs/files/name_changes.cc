@@ -19,11 +19,6 @@ constexpr std::uint32_t kSetGroup = 02000;
 }  // namespace
 
 Task<Result<Unit>> NameChanges::give_rights(DirectoryId directory, Caller caller, Entry* entry) {
-  if (is_local_top(directory)) {
-    auto closing = co_await closing_pattern(shared_, directory);
-    if (!closing) co_return pass(std::move(closing));
-    if (*closing) co_return fail(Errc::kRefused, "another host keeps this folder local; see `kinfs status`");
-  }
   // The known state is fresh enough: the kernel has just checked permissions with it.
   while (shared_.rows.known(directory) == nullptr) {
     auto state = co_await shared_.rows.directory(directory, Freshness::kRecent);

@@ -45,7 +45,6 @@ class NameChanges {
   /// that was removed, too: then `to` is where it was.
   bool has_gone_to(const Located& what, const RowId& to) const;
   /// Gives a new entry of `directory` its owner, group, mode and ACLs. Its type and the wanted mode must be set.
-  /// Fails with kRefused if the directory has a closing_pattern().
   Task<Result<Unit>> give_rights(DirectoryId directory, Caller caller, Entry* entry);
 
  private:

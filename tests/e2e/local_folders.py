@@ -144,16 +144,20 @@ class Near(LabTest):
             1, "cd keep; echo out/ >.stignore; kinfs local --name out/ .; kinfs local --from .stignore;"
                "kinfs local --undo --from .stignore; kinfs local --list ."))
 
-    def follow_status(self, host, count):
+    def follow_status(self, host, count, needs_attention=False):
         """Runs the commands that the status gives for this test's folder, once there are so many."""
         def commands():
             notices = "".join(one for one in self.lab.status(host)["notices"] if self.path(host) in one)
             return re.findall("`(kinfs local --undo .*?)`", notices)
+
+        def has_problem():
+            return any(one["kind"] == "local_pattern" for one in self.lab.status(host)["problems"])
         wait_until(lambda: len(commands()) == count, 10, commands)
-        self.assertNotIn("local_pattern", [one["kind"] for one in self.lab.status(host)["problems"]])
-        self.assertNotIn(self.folder, self.sh(host, "kinfs status || :", user=BERT))
+        self.assertEqual(has_problem(), needs_attention)
+        line, code = ("kinfs status", ATTENTION) if needs_attention else ("kinfs status || :", DONE)
+        self.assertNotIn(self.folder, self.sh(host, line, code, user=BERT))
         self.sh(host, "; ".join(commands()))
-        wait_until(lambda: not commands(), 10, commands)
+        wait_until(lambda: not commands() and not has_problem(), 10, commands)
 
     def test_status_leads_back_from_a_pattern_over_shared_folders(self):
         self.sh(1, "mkdir -p p/photos; kinfs local --name '*' p; mkdir -p p/photos/new/in; touch p/photos/new/in/f;"
@@ -163,15 +167,15 @@ class Near(LabTest):
         self.sh(1, "kinfs local --name '[pP]hoto*[sS]' .; touch .stignore")
         self.follow_status(2, 1)
 
-    def test_a_folder_that_another_host_ignores_takes_no_file_until_it_is_shared(self):
-        self.sh(1, "echo /d >.stignore; kinfs local --from .stignore; mkdir d; touch d/secret")
+    def test_status_names_files_in_a_folder_that_another_host_ignores(self):
+        self.sh(1, "echo '/[dem]' >.stignore; kinfs local --from .stignore; mkdir d e m; touch d/secret; mv m moved")
         self.is_held_by("d", "host1")
-        self.sh(2, "mkdir album; touch photo")
-        for line in ("touch d/f", "mkdir d/f", "ln -s x d/f", "mkfifo d/f", "mv photo d", "mv album d"):
-            self.assertIn("Read-only file system", self.sh(2, f"! LC_ALL=C {line}"))
-        self.assertIn("read-only here, by the pattern /d of host1", self.sh(2, "kinfs local --list ."))
-        self.follow_status(2, 1)
-        self.sh(2, "mv photo d")
+        self.lists(2, "", ".stignore", "d", "e", "moved")
+        self.sh(2, "touch d/photo moved/photo")
+        self.follow_status(2, 2, needs_attention=True)
+        self.sh(1, "kinfs local --undo --from .stignore")
+        self.sh(2, "touch e/photo")
+        self.follow_status(2, 1, needs_attention=True)
         self.lists(1, "d", "photo")
         self.lists(1, "d.kinfs-local", "secret")
 

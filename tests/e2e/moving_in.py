@@ -201,8 +201,7 @@ class Importing(Moving):
         self.assertEqual(self.shared_of(server, laptop, *folders), folders)
         self.assertEqual(names_in(laptop.path(SHARED)) - names_in(server.path(SHARED)),
                          {"photos.kinfs-local/in/secret", "own/secret", "films/own/f", "later/f"})
-        self.assertEqual([{one.get("host") for one in host.status()["patterns"]} for host in (server, laptop)],
-                         [{"laptop"}, set()])
+        self.assertEqual([host.status()["patterns"] for host in (server, laptop)], [[], []])
         laptop.must("sh", "-ec", f"kinfs local --undo {SHARED}/photos; kinfs sync")
         wait_until(lambda: os.path.exists(self.on(server, "photos/in/secret")), 10, "the files that were set apart")
 

@@ -50,6 +50,11 @@ class Local : public Hosts {
     return kind_of(host, path);
   }
   static LocalRule pattern(const std::string& text) { return {.name = text, .is_pattern = true}; }
+  bool is_foreign(Mount& host, const std::string& path) {
+    return cluster.wait(host.fs.local_folders().describe(host.node_of(path).value()))
+        .value()
+        .foreign_pattern.has_value();
+  }
   Kind kind_of(Mount& host, const std::string& path) {
     return cluster.wait(host.fs.local_folders().describe(host.node_of(path).value())).value().kind;
   }
@@ -105,32 +110,30 @@ TEST_F(Local, APatternOfOneHostLeavesTheFoldersOfOthersAlone) {
   REFUSED(set(a, "", own), Errc::kRefused);
 }
 
-TEST_F(Local, AFolderOfOneHostTakesNoFilesOfOthers) {
+TEST_F(Local, AFolderOfOneHostIsForeignToOthersUntilTheyHaveARule) {
   const LocalRule own{.name = "d*", .is_pattern = true, .host = a.client.host_id()};
   MUST(set(a, "", own));
   MUST(a.mkdir("d"));
-  REFUSED(b.write("d/photo", "x"), Errc::kRefused);
-  REFUSED(b.create("d/lock", /*exclusive=*/true), Errc::kRefused);
-  REFUSED(b.mkdir("d/album"), Errc::kRefused);
+  EXPECT_TRUE(is_foreign(b, "d"));
   MUST(a.mv("d", "moved"));
   MUST(set(a, "", own, false));
   later();
-  MUST(a.write("moved/a", "x"));
-  REFUSED(b.write("moved/b", "x"), Errc::kRefused);
+  EXPECT_FALSE(is_foreign(a, "moved"));
+  EXPECT_TRUE(is_foreign(b, "moved"));
   MUST(set(b, "", {.name = "mo*", .is_pattern = true, .host = b.client.host_id()}));
-  MUST(b.write("moved/b", "x"));
-  REFUSED(c.write("moved/c", "x"), Errc::kRefused);
+  EXPECT_FALSE(is_foreign(b, "moved"));
+  EXPECT_TRUE(is_foreign(c, "moved"));
   MUST(set(c, "", {"moved"}));
-  MUST(c.write("moved/c", "x"));
+  EXPECT_FALSE(is_foreign(c, "moved"));
 }
 
-TEST_F(Local, AFolderOfAllHostsStaysOpenBelowThePatternOfOne) {
+TEST_F(Local, AFolderOfAllHostsIsNotForeignBelowThePatternOfOne) {
   MUST(a.mkdir("p"));
   MUST(set(a, "", {"build", true}));
   MUST(set(a, "p", {.name = "*", .is_pattern = true, .host = a.client.host_id()}));
   EXPECT_EQ(made(a, "p/build"), Kind::kTop);
   MUST(a.mv("p/build", "p/old"));
-  MUST(b.write("p/old/b", "x"));
+  EXPECT_FALSE(is_foreign(b, "p/old"));
 }
 
 TEST_F(Local, AnOlderPatternBecomesDeliberateWhenItIsSetAgain) {

@@ -188,8 +188,8 @@ Result<void> ImportPlanner::set_apart(const OpenPath& from, const OpenPath& pare
 Result<void> ImportPlanner::check_gets_copies(const OpenPath& to, const std::string& below) const {
   auto about = description_of(to);
   if (!about) return pass(std::move(about));
-  if (!about->has_closed_by() || std::ranges::binary_search(out_.local.folders, below)) return {};
-  const auto& cause = about->closed_by();
+  if (!about->has_foreign_pattern() || std::ranges::binary_search(out_.local.folders, below)) return {};
+  const auto& cause = about->foreign_pattern();
   return fail(Errc::kRefused,
               fmt::format("{0} is local by the pattern {1} of {2}, so your files in it would get no copies. To share "
                           "them, run `kinfs local --undo {0}`; to keep them on this host, run `kinfs local {0}`",

@@ -38,11 +38,8 @@ void print_description(const OpenPath& folder, const settle::Folder& about, bool
     const bool is_top = about.is_top();
     if (json)
       return print_json({{"path", folder.path()}, {"kind", is_top ? "folder" : "inside"}, {"hosts", about.holders()}});
-    auto contents = about.holders().empty() ? "empty" : fmt::format("files on {}", fmt::join(about.holders(), ", "));
-    if (about.has_closed_by()) {
-      contents += fmt::format("; read-only here, by the pattern {} of {}", about.closed_by().pattern(),
-                              about.closed_by().host_name());
-    }
+    const auto contents =
+        about.holders().empty() ? "empty" : fmt::format("files on {}", fmt::join(about.holders(), ", "));
     return fmt::print("{} ({})\n", printable(folder.path()), is_top ? printable(contents) : "inside a local folder");
   }
   for (const auto& pattern : about.patterns()) {

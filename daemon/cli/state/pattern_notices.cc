@@ -29,18 +29,12 @@ void add_pattern_notices(Status& status, const std::string& socket) {
           pasteable(one.pattern), in_mount(one.folder), in_mount(*one.covers),
           is_upgraded ? "" : "upgrade all hosts, and "));
     }
-    if (one.host) {
-      notices.push_back(fmt::format(
-          "folders that {2} keeps local by its pattern {1}, such as {0}, are read-only here, because files in them "
-          "would get no copy. To share that one, also with the files that {2} makes in it later, run `kinfs local "
-          "--undo {0}`; to give each host its own files in it, run `kinfs local {0}`",
-          in_mount(one.folder), pasteable(one.pattern), printable(*one.host)));
-    }
     for (const auto& path : one.local) {
-      notices.push_back(fmt::format(
-          "{0} is local by the pattern {1} of all hosts, so this host's files in it have no copy; to share them, run "
-          "`kinfs local --undo {0}`",
-          in_mount(path), pasteable(one.pattern)));
+      auto& words = notices.emplace_back(fmt::format(
+          "{0} is local by the pattern {1} of {2}, so this host's files in it have no copy; to share them, run `kinfs "
+          "local --undo {0}`",
+          in_mount(path), pasteable(one.pattern), printable(one.host.value_or("all hosts"))));
+      if (one.host) words += fmt::format("; to leave them so, run `kinfs local {}`", in_mount(path));
     }
   }
 }

@@ -90,10 +90,11 @@ std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const 
   const auto cause = folder.above.cause_of(path, fs::kAllHosts);
   if (fs::is_local(folder.id)) {
     const auto is_own = [this](const Version& version) { return holder_in(version) == self_; };
-    if (cause && std::ranges::any_of(row(folder.id, fs::kHoldersName).versions, is_own))
-      out.emplace(Effect::kKeeps, *cause);
+    if (std::ranges::none_of(row(folder.id, fs::kHoldersName).versions, is_own)) return out;
+    if (cause) out.emplace(Effect::kKeeps, *cause);
     const auto other = fs::merge_attributes(row(folder.id, "")).local_rules.foreign_origin(self_);
-    if (other && !folder.above.cause_of(path, self_)) out.emplace(Effect::kCloses, fs::RuleChain::Cause{"", *other});
+    if (other && !folder.above.cause_of(path, self_))
+      out.emplace(Effect::kKeepsForAnotherHost, fs::RuleChain::Cause{"", *other});
     return out;
   }
   const auto add = [&](const fs::RuleChain::Cause& by, bool is_sweeping) {
@@ -174,7 +175,7 @@ std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size
   const auto known = found_.find(finding);
   if (known == found_.end()) return out;
   auto& folders = known->second;
-  if (finding.first != Effect::kCloses) {
+  if (finding.first != Effect::kKeepsForAnotherHost) {
     // A pattern that was withdrawn may have covered all folders there are.
     const auto ruled = folder_at_path(store_, finding.second.folder);
     if (!ruled || !fs::merge_attributes(row(*ruled, "")).local_rules.has(finding.second.rule)) folders.clear();
@@ -192,24 +193,26 @@ std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size
 void PatternAudit::report(Status& status) const {
   auto& patterns = status.patterns.emplace();
   std::set<fs::RuleChain::Cause> named;
-  bool has_mistake = false;
+  std::set<Effect> effects;
   for (const auto& [finding, folders] : found_) {
     const auto& [effect, cause] = finding;
     if (effect == Effect::kKeeps || patterns.size() == kMostPatternsNamed) break;
-    const auto paths = confirm(finding, 1);
+    const bool is_foreign = effect == Effect::kKeepsForAnotherHost;
+    const auto paths = confirm(finding, is_foreign ? kMostKeptFoldersNamed : 1);
     if (paths.empty() || !named.insert(cause).second) continue;
-    has_mistake |= effect == Effect::kCoversByMistake;
-    if (effect == Effect::kCloses) {
-      patterns.push_back({.folder = paths.front(), .pattern = cause.rule.name, .host = cause.rule.host_name});
-    } else {
-      patterns.push_back({.folder = plain_folder_path(cause.folder),
-                          .pattern = cause.rule.name,
-                          .covers = paths.front(),
-                          .local = confirm({Effect::kKeeps, cause}, kMostKeptFoldersNamed)});
-    }
+    effects.insert(effect);
+    auto& one = patterns.emplace_back(
+        Status::Pattern{is_foreign ? paths.front() : plain_folder_path(cause.folder), cause.rule.name});
+    if (is_foreign) one.host = cause.rule.host_name;
+    if (!is_foreign) one.covers = paths.front();
+    one.local = is_foreign ? paths : confirm({Effect::kKeeps, cause}, kMostKeptFoldersNamed);
   }
   std::erase_if(found_, [](const auto& one) { return one.second.empty(); });
-  if (has_mistake) {
+  if (effects.contains(Effect::kKeepsForAnotherHost)) {
+    status.add_own(Problem::Kind::kLocalPattern, "has files without copies in a folder that another host keeps local",
+                   "`kinfs status` names the folder for root; share it with `kinfs local --undo FOLDER`");
+  }
+  if (effects.contains(Effect::kCoversByMistake)) {
     status.add_own(
         Problem::Kind::kLocalPattern, "has a pattern for local folders that covers shared ones",
         "`kinfs status` names the pattern for root; withdraw it with `kinfs local --undo --name PATTERN FOLDER`. "
