@@ -140,19 +140,22 @@ Result<void> note_data_disk(const Config& config, ByteView public_key) {
   return written;
 }
 
-void note_local_files(const Config& config, bool has_some) {
+bool note_local_files(const Config& config, bool has_some) {
   if (has_some) {
     const int fd = ::open((disk_note_file(config) + kLocalFilesSuffix).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     if (fd >= 0) ::close(fd);
-    return;
+  } else {
+    for (const auto& file : disk_note_files(config)) ::unlink((file + kLocalFilesSuffix).c_str());
   }
-  for (const auto& file : disk_note_files(config)) ::unlink((file + kLocalFilesSuffix).c_str());
+  return has_noted_local_files(config) == has_some;
 }
 
-bool has_noted_local_files(const Config& config) { return is_on_disk(disk_note_file(config) + kLocalFilesSuffix); }
+bool has_noted_local_files(const Config& config) {
+  return std::ranges::any_of(disk_note_files(config),
+                             [](const auto& file) { return is_on_disk(file + kLocalFilesSuffix); });
+}
 
 Result<void> forget_data_disk(const Config& config) {
-  note_local_files(config, false);
   ::unlink(refusal_file(config.socket).c_str());
   for (const auto& file : disk_note_files(config)) {
     if (::access(file.c_str(), F_OK) != 0) continue;

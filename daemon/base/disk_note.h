@@ -20,11 +20,10 @@ Result<void> check_data_disk(const Config& config, ByteView public_key);
 /// Writes the note, unless it is right already. Fails with kIo.
 Result<void> note_data_disk(const Config& config, ByteView public_key);
 /// Notes beside that note whether this host has files in local folders. It does not sync, since a build may change that
-/// many times a second. A failure is that of note_data_disk(), and is not reported again.
-void note_local_files(const Config& config, bool has_some);
-/// Call it after note_data_disk().
+/// many times a second. Returns false if it has failed.
+bool note_local_files(const Config& config, bool has_some);
 bool has_noted_local_files(const Config& config);
-/// Removes both notes, so that the next start during a setup takes any disk.
+/// Removes the note of the disk, so that the next start during a setup takes any disk.
 Result<void> forget_data_disk(const Config& config);
 /// Returns the words with which check_data_disk() has refused the last start of the daemon at `socket`; else nothing.
 std::string missing_disk_words(const std::string& socket);

@@ -34,7 +34,7 @@ std::vector<RowKey> LocalHealth::note_loss(const Store& shared, NodeId self) {
 }
 
 void LocalHealth::holds(bool has_files) {
-  if (!has_unnoted_loss_ && std::exchange(has_files_, has_files) != has_files) note_local_files(config_, has_files);
+  if (!has_unnoted_loss_ && has_files_ != has_files && note_local_files(config_, has_files)) has_files_ = has_files;
 }
 
 void LocalHealth::report(Status& status) const {

@@ -204,6 +204,11 @@ class Booting(Joining):
         wait_until(lambda: not os.path.exists(host.path("/etc/kinfs/node.key.disk.local")), 2, "the note follows")
         lose_all()
         self.is_well(host)
+        change("touch d/f", True)
+        self.stop(host)
+        self.format_disk()
+        host.must("kinfs", "replace-disk", self.invite(self.one))
+        self.says(host.run("kinfs", "status"), ATTENTION, "lost the files of its local folders")
 
     def test_a_damaged_block_stops_no_journal_and_the_earlier_version_comes_back(self):
         server, laptop, sound = self.one, self.two, os.urandom(1 << 20)

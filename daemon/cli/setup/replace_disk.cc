@@ -232,6 +232,7 @@ Result<void> DiskChange::move() {
 }
 
 Result<void> DiskChange::start() const {
+  if (is_counted_) note_local_files(old_, false);  // the count has named them
   if (auto done = forget_data_disk(old_); !done) return done;
   const bool is_copy = ::unlink(copy_mark().c_str()) == 0;
   if (auto done = launcher_.use_data_dir(to_); !done) return done;

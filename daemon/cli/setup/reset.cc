@@ -131,6 +131,7 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   auto kept = set_data_aside(launcher, data, suffix);
   if (!kept) return pass(std::move(kept));
   if (!kept->empty()) fmt::print("kept {}\n", printable(*kept));
+  note_local_files(config, false);
   if (auto done = forget_data_disk(config); !done) return done;
   ::unlink(launcher.unfinished_mark().c_str());
   for (const auto& file : {config.key_file, launcher.file()}) {
