@@ -94,7 +94,8 @@ std::vector<fs::PastVersion> returns_to_row(const std::string& name, const Row& 
   return out;
 }
 
-bool has_come_by_move(const fs::PastVersion& record) {
+bool may_need_trace(const fs::PastVersion& record) {
+  if (record.fate == fs::Fate::kReplaced) return false;  // saves are many, and hardly ever news
   return fs::facts_of(record.version).placed != Hlc{} || fs::is_pointer(record.version);
 }
 
@@ -145,15 +146,16 @@ SnapshotCare::SnapshotCare(History& history, Store& store, Client& client, fs::E
     if (page.complete) break;
     from = page.rows.back().first + '\0';
   }
-  for (Bytes from;;) {
-    const auto page = store.past(kReturnsPrefix, from, {}).value_or(PastEntries());
-    if (page.empty()) break;
-    for (const auto& [key, value] : page) {
-      if (auto end = fs::unpack<End>(value)) ends_.push_back(std::move(*end));
-    }
-    from = page.back().first + '\0';
-  }
   history.before_drop(std::bind_front(&SnapshotCare::take_dropped, this));
+}
+
+void SnapshotCare::read_notes() {
+  const auto page = store_.past(kReturnsPrefix, *unread_notes_, {});
+  if (!page) return;  // the next tick tries again
+  for (const auto& [key, value] : *page) {
+    if (auto end = fs::unpack<End>(value)) ends_.push_back(std::move(*end));
+  }
+  unread_notes_ = page->empty() ? std::nullopt : std::optional(page->back().first + '\0');
 }
 
 void SnapshotCare::note_head(const Bytes& key, const Row& row) {
@@ -200,7 +202,13 @@ void SnapshotCare::add_to(Batch& batch) {
 }
 
 void SnapshotCare::saved(const Batch& batch) {
-  for (auto& end : std::exchange(unsaved_, {})) ends_.push_back(std::move(end));
+  for (auto& end : std::exchange(unsaved_, {})) {
+    if (end.record.fate == fs::Fate::kReturned && ends_.size() >= kMostWaitingEnds / 4) {
+      unread_notes_.emplace();
+    } else {
+      ends_.push_back(std::move(end));
+    }
+  }
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != kVolumeHome) continue;
     if (key.partition_key == fs::kSnapshotsPartition) note_head(key.sort_key, row);
@@ -216,25 +224,32 @@ void SnapshotCare::saved(const Batch& batch) {
 bool SnapshotCare::take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record) {
   if (!takes_ends()) return true;
   if (ends_.size() >= kMostWaitingEnds / 2) return retry_ms_ != 0;  // a full disk may need the history's room first
-  if (auto end = as_end(record)) ends_.push_back({directory, std::move(*end)});
+  if (auto end = as_end(record)) ends_.push_back({directory, std::move(*end), due_ms_of(/*is_own=*/true)});
   return true;
 }
 
 Task<Result<std::set<Bytes>>> SnapshotCare::all_keys() {
   if (keeps_all_files_()) co_return keys_;
-  auto listing = snapshots_.list(std::nullopt);
-  auto all = co_await listing;
-  if (!all) co_return pass(std::move(all));
+  const Bytes heads = fs::kSnapshotsPartition;
+  const ScanLimit usual;
   std::set<Bytes> out;
-  for (const auto& one : *all) out.insert(one.key);
-  co_return out;
+  for (Bytes from;;) {
+    auto page = co_await scan(heads, from, usual.rows);
+    if (!page) co_return pass(std::move(page));
+    for (const auto& [key, row] : page->rows) {
+      if (row.is_live() && !is_removed_head(row)) out.insert(key);
+    }
+    if (page->complete || page->rows.empty()) co_return out;
+    from = page->rows.back().first + '\0';
+  }
 }
 
 Task<Result<RowPage>> SnapshotCare::scan(const Bytes& partition, const Bytes& from, std::size_t rows) {
   const ScanLimit limit{.rows = rows};
-  if (keeps_all_files_()) co_return store_.scan(kVolumeHome, partition, from, limit).value_or(RowPage{});
+  if (keeps_all_files_()) co_return store_.scan(kVolumeHome, partition, from, limit);
   auto page = co_await client_.scan(kVolumeHome, partition, from, limit);
   if (!page) co_return pass(std::move(page));
+  if (page->degraded) co_return fail(Errc::kUnavailable, "too few owners of a snapshot answer");
   RowPage out;
   out.rows = std::move(page->rows);
   out.complete = page->complete;
@@ -288,7 +303,7 @@ void SnapshotCare::finish(std::size_t count, bool may_lack_traces) {
   for (; count > 0; --count) {
     auto end = std::move(ends_.front());
     ends_.pop_front();
-    if (may_lack_traces && ++end.tries < kMostTriesOfEnd && has_come_by_move(end.record)) {
+    if (may_lack_traces && ++end.tries < kMostTriesOfEnd && may_need_trace(end.record)) {
       end.due_ms = due_ms_of(/*is_own=*/false);
       ends_.push_back(std::move(end));
     } else if (end.record.fate == fs::Fate::kReturned) {
@@ -329,6 +344,7 @@ bool SnapshotCare::is_due() const {
 }
 
 void SnapshotCare::tick() {
+  if (unread_notes_ && ends_.size() < kEndLookupsAtOnce) read_notes();
   if (!is_due()) return;
   is_working_ = true;
   spawn(work(), [this](const Result<Unit>& done) {

@@ -45,6 +45,7 @@ class SnapshotCare : public Service {
     return (!keys_.empty() || !keeps_all_files_()) && client_.format_level() >= FormatLevel::kCopies;
   }
   bool is_due() const;
+  void read_notes();
   void note_head(const Bytes& key, const Row& row);
   bool take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record);
   std::int64_t due_ms_of(bool is_own) const;
@@ -69,6 +70,7 @@ class SnapshotCare : public Service {
   std::set<Bytes> strayed_;  // of removed ones that have got rows
   std::vector<End> unsaved_;
   std::deque<End> ends_;
+  std::optional<Bytes> unread_notes_ = Bytes();  // from this key on, the disk may have notes that ends_ lacks
   std::int64_t retry_ms_ = 0;  // 0 unless the last work has failed
   bool is_working_ = false;
 };
