@@ -8,14 +8,21 @@ namespace {
 constexpr std::int64_t kCarrierAwayMs = 10'000;
 }  // namespace
 
-/// Looks at some withheld rows. One that need not stay any more returns to the journal.
+/// Looks at some withheld rows. Those that need not stay any more return to the journal, in their order.
 void Journal::release_withheld() {
   constexpr std::size_t kAtOnce = 32;
-  const auto page = core_.store.hints(kWithheld, withheld_after_, kAtOnce).value_or(std::vector<Hint>());
+  auto page = core_.store.hints(kWithheld, withheld_after_, kAtOnce).value_or(std::vector<Hint>());
   withheld_after_ = page.size() < kAtOnce ? 0 : page.back().sequence;
+  std::erase_if(page, [this](const Hint& hint) { return core_.withholding.covers(hint.key); });
+  if (releases_ || !page.empty()) core_.tick_soon();
+  if (!page.empty() && !std::exchange(releases_, true)) {
+    withheld_after_ = 0;  // earlier ones may have become free too
+    return;
+  }
+  if (withheld_after_ == 0) releases_ = false;
   Batch batch;
   for (const auto& hint : page) {
-    if (core_.withholding.covers(hint.key)) continue;
+    if (hint.key.sort_key.empty()) withheld_after_ = 0;  // the rights of a folder free others
     batch.drop_hints.push_back(hint);
     if (core_.store.has_hint(kJournal, hint.key)) continue;
     core_.begin_hints_of_put();

@@ -154,6 +154,10 @@ Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request)
 }
 
 Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request) {
+  if (host_.node().carries_stolen_rows()) {  // an heir would show versions by the wider rights that it knows
+    co_return fail(Errc::kRefused, host_.node().name_of(host_.node().self()) +
+                                       " keeps changes of a stolen host; see `kinfs status` there");
+  }
   auto offers = host_.history().offer(host_.node().self(), &request.next, env_.wall_ns());
   if (!offers) co_return pass(std::move(offers));
   const auto is_kept = co_await offer_to_all(&request.heirs, &*offers, /*is_last=*/false);

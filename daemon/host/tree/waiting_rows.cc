@@ -29,12 +29,13 @@ const WaitingRows::Folder& WaitingRows::folder(const fs::DirectoryId& id) {
   out.is_closed = !rights || (rights->mode & kOpenToAll) != kOpenToAll || !rights->acl.empty();
   out.do_rights_stay = store_.has_hint(cluster::kWithheld, key) || node_.is_stolen(key);
   for (const auto& at : index_.names_of(id)) {
-    out.parents.emplace_back(at.directory,
-                             node_.is_stolen({kVolumeHome, fs::partition_key(at.directory), fs::sort_key(at.name)}));
+    const RowKey name{kVolumeHome, fs::partition_key(at.directory), fs::sort_key(at.name)};
+    const bool is_unsent = store_.has_hint(cluster::kWithheld, name) || store_.has_hint(kJournal, name);
+    out.names.push_back({at.directory, node_.is_stolen(name), is_unsent});
   }
-  if (!out.parents.empty()) return out;
+  if (!out.names.empty()) return out;
   const auto removed = fs::merge_places(store_.get({kVolumeHome, key.partition_key, fs::place_key()}).value_or(Row()));
-  if (const auto* last = removed.now()) out.parents.emplace_back(last->parent, false);
+  if (const auto* last = removed.now()) out.names.push_back({last->parent});
   return out;
 }
 
@@ -42,12 +43,14 @@ bool WaitingRows::is_exposed(const fs::DirectoryId& id, bool is_inside) {
   // Moves on two hosts may have given a folder two names, or made a loop.
   std::set<std::pair<fs::DirectoryId, bool>> seen;
   for (std::vector next{std::pair(id, false)}; !next.empty();) {
-    const auto [at, is_way_stolen] = next.back();
+    const auto [at, does_way_stay] = next.back();
     next.pop_back();
-    if (!seen.emplace(at, is_way_stolen).second) continue;
+    if (!seen.emplace(at, does_way_stay).second) continue;
     const auto& one = folder(at);
-    if ((is_inside || at != id) && one.is_closed && (one.do_rights_stay || is_way_stolen)) return true;
-    for (const auto& [parent, is_stolen] : one.parents) next.emplace_back(parent, is_way_stolen || is_stolen);
+    const bool do_rights_stay = one.do_rights_stay && (is_inside || at != id);  // they do not wait for themselves
+    if (one.is_closed && (do_rights_stay || does_way_stay)) return true;
+    for (const auto& name : one.names)
+      next.emplace_back(name.parent, does_way_stay || name.is_stolen || (do_rights_stay && name.is_unsent));
   }
   return false;
 }

@@ -1,7 +1,7 @@
 // Finds the rows that must wait for withheld ones (cluster/core/withholding.h), because other hosts would show them
 // with more rights than this one does. These are:
 //  - all rows below a closed folder whose rights stay here;
-//  - all rows below a folder whose name came from a stolen host, if that name lies below a closed folder;
+//  - all rows below a folder whose name is stolen or waits for its rights, if that name lies below a closed folder;
 //  - the names and the place of a folder whose rights stay here: without them it would be open, and belong to root;
 //  - rows that lead to a waiting one, such as the old name of a moved file, so that the file stays where it was.
 // All other rows travel, and so get their copies. Rights leave the list first, so they are sent first.
@@ -24,10 +24,14 @@ class WaitingRows : public Service {
   void saved(const Batch& /*batch*/) override { folders_.clear(); }
 
  private:
+  struct Name {
+    fs::DirectoryId parent{};
+    bool is_stolen = false, is_unsent = false;
+  };
   struct Folder {
     bool is_closed = false;  // to some user
     bool do_rights_stay = false;
-    std::vector<std::pair<fs::DirectoryId, bool>> parents;  // each with whether the name there is a stolen one
+    std::vector<Name> names;
   };
   const Folder& folder(const fs::DirectoryId& id);
   /// Whether other hosts lack something that closes the way into the folder; without `is_inside`, the way up to it.

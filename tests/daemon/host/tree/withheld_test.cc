@@ -1,6 +1,7 @@
 // Simulated hosts: a server, and two laptops on a trip. One of them is stolen before the other comes home.
 #include <gtest/gtest.h>
 
+#include "daemon/base/history_handover.h"
 #include "daemon/base/withheld_calls.h"
 #include "daemon/host/host.h"
 #include "fs/merge/forks.h"
@@ -146,6 +147,26 @@ TEST_F(AfterATheft, OwnFilesWaitForAMoveIntoAClosedFolder) {
   come_home();
   EXPECT_EQ(readable(kStranger), Words{"old"});
   accept_all();
+}
+
+TEST_F(AfterATheft, OwnFilesWaitForAnOwnMoveThatWaits) {
+  did(stolen.chmod(kTop, "work", 0775, kRoot));
+  come_home();
+  did(own.files().rename(kTop, "work", did(own.find(kTop, "closed", kRoot)), "work", {}, kRoot));
+  for (int i = 0; i < 40; ++i) did(own.save(below, std::to_string(i), "secret", kRoot));  // more than one look takes
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+  EXPECT_EQ(accept_all(), Words{"/closed/work"});
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+}
+
+TEST_F(AfterATheft, TheHistoryStaysBackUntilAllIsAccepted) {
+  using daemon::HandoverCall;
+  did(stolen.chmod(kTop, "work", 0700, kRoot));
+  come_home();
+  const auto request = HandoverCall::encode_request({.giver = world.id_of(kLaptop)});
+  EXPECT_FALSE(run_to_end(world, ask_daemon(world, kServer, HandoverCall::kName, request)));
+  accept_all();
+  EXPECT_TRUE(run_to_end(world, ask_daemon(world, kServer, HandoverCall::kName, request)));
 }
 
 TEST_F(AfterATheft, OwnFilesInAnOpenFolderGetTheirCopies) {
