@@ -160,19 +160,20 @@ Result<void> take_history_back(const Config& config) {
   const auto unfinished = [](const std::string& why) {
     return fail(Errc::kUnavailable,
                 fmt::format("kinfsd runs on the new disk, but does not have the history back ({}). Run this command "
-                            "again when the roaming hosts are in reach",
+                            "again when that is corrected",
                             printable(why)));
   };
   if (others_up(*status).empty()) return unfinished("no other host answers");
+  Result<void> out;
   for (const auto& host : status->hosts) {
     if (host.is_self) continue;
     if (!host.is_up()) {
       complain(printable(host.name) + " does not answer, so old versions that only its history has stay there alone");
     } else if (const auto taken = take_history_of(config.socket, host); !taken) {
-      return unfinished(fmt::format("from {}: {}", host.name, taken.error().text));
+      out = unfinished(fmt::format("from {}: {}", host.name, taken.error().text));
     }
   }
-  return {};
+  return out;
 }
 
 }  // namespace kinfs::daemon

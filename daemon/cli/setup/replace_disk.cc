@@ -69,7 +69,7 @@ class DiskChange {
 
  private:
   bool moves() const { return to_ != absolute_path(old_.data_dir); }
-  /// Lies in a copy until the configuration names the copy, and holds the path of the original.
+  /// Lies in a copy until the daemon runs on it. Holds the path of the original until the configuration names the copy.
   std::string copy_mark() const { return to_ + "/COPYING"; }
   bool has_unfinished_copy() const { return moves() && read_small(copy_mark()) == old_.data_dir; }
   bool has_old_data() const { return path_exists(old_.data_dir + "/FORMAT") && !is_unused_store(old_.data_dir); }
@@ -78,6 +78,7 @@ class DiskChange {
   Result<void> clear() const;
   Result<void> copy() const;
   Result<void> commit() const;
+  Result<void> mount_again() const;
 
   const Launcher& launcher_;
   const Config& old_;
@@ -191,6 +192,7 @@ Result<void> DiskChange::copy() const {
   if (auto marked = write_whole_file(copy_mark(), old_.data_dir, 0600); !marked) return marked;
   complain(fmt::format("copying {} to {}; kinfsd is stopped meanwhile", old_.data_dir, to_));
   std::vector<std::string> cp{"/bin/cp", "-aH", "-t", to_};
+  std::erase(*names, "COPYING");  // of an earlier move whose start has failed
   for (const auto& name : *names) cp.push_back(old_.data_dir + "/" + name);
   const std::vector<std::vector<std::string>> steps{
       cp, {"/bin/sync", "-f", to_}, {"/usr/bin/diff", "-rq", "-x", "lost+found", "-x", "COPYING", old_.data_dir, to_}};
@@ -234,13 +236,16 @@ Result<void> DiskChange::move() {
 Result<void> DiskChange::start() const {
   if (is_counted_) note_local_files(old_, false);  // the count has named them
   if (auto done = forget_data_disk(old_); !done) return done;
-  const bool is_copy = ::unlink(copy_mark().c_str()) == 0;
+  // A daemon may write to the copy now, so no later run may clear it. The empty mark still tells that it is a copy.
+  const bool is_copy = path_exists(copy_mark());
+  if (is_copy && !write_whole_file(copy_mark(), "", 0600)) ::unlink(copy_mark().c_str());
   if (auto done = launcher_.use_data_dir(to_); !done) return done;
   if (auto done = launcher_.start(old_, true); !done) return done;
   if (auto known = Launcher::wait_for_members(old_); !known) return pass(std::move(known));
   if (!is_copy) keep_limits(old_);
-  if (auto done = is_copy ? Result<void>() : take_history_back(old_); !done) return done;
-  ::unlink(launcher_.unfinished_mark().c_str());
+  auto has_history = is_copy ? Result<void>() : take_history_back(old_);
+  if (has_history) ::unlink(launcher_.unfinished_mark().c_str());
+  ::unlink(copy_mark().c_str());
   if (!is_copy && !is_counted_) name_lost_with_disk(old_);
   fmt::print("{} runs again, with its data in {}; `kinfs sync` waits until it has everything\n", old_.name, to_);
   if (moves() && path_exists(old_.data_dir + "/FORMAT")) {
@@ -252,6 +257,11 @@ Result<void> DiskChange::start() const {
       moves() && !data_entries(kept).value_or(std::vector<std::string>()).empty()) {
     fmt::print("{} was not copied, and may hold what `kinfs reset` has set aside; look at it first\n", kept);
   }
+  auto mounted = mount_again();
+  return has_history ? mounted : has_history;
+}
+
+Result<void> DiskChange::mount_again() const {
   if (mounted_volumes(old_.socket).contains(kinfs::fs::kHomeName)) return {};
   if (launcher_.kind() == Launcher::Kind::kUser) return launcher_.start_mount(kinfs::fs::kHomeName);
   fmt::print("to mount the directory: `mount DIR` if it is in /etc/fstab, else `kinfs mount home DIR`\n");

@@ -48,6 +48,7 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
   if (s.withheld != 0)
     s.add_own(kWithheldChanges, "keeps changes of a stolen host",
               "check them, then `kinfs accept` or undo them; see `Laptops that meet` in kinfs(7)");
+  if (node.is_sealed()) s.add_own(kFailedWrites, "takes no writes", "let `kinfs replace-disk` finish, or end it");
   if (s.disk.full) s.add_own(kDiskFull, "has a full disk", kFreeItsDisk);
   if (saves_fail) s.add_own(kFailedWrites, "has failed writes", "read the daemon's log, and check the disk");
   if (s.scrub.beyond_repair != 0) s.add_own(kDamagedData, "has damaged data", "start all hosts, and run `kinfs scrub`");
