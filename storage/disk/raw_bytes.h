@@ -1,4 +1,4 @@
-// What RocksDB's tables, logs and manifests have in common: numbers, checksums and entries. See raw_files.h.
+// Reads the numbers, checksums and entries that RocksDB's tables, logs and manifests have in common. See raw_files.h.
 //
 // Threading: any.
 #pragma once
