@@ -104,6 +104,7 @@ Result<void> RocksPurge::wipe_segments(BlockFiles::Position end) const {
 Result<void> RocksPurge::compact() const {
   // RocksDB would take no more writes once it has met the damage.
   if (!noted_damage(parts_.path).empty()) return corrupt(parts_.path + " has a damaged database");
+  if (auto synced = parts_.sync(); !synced) return synced;  // a flush must not touch a log that has failed
   auto& db = parts_.db;
   auto status = db.Flush(rocksdb::FlushOptions(), parts_.families);  // a log goes only when all families are flushed
   rocksdb::CompactRangeOptions options;

@@ -115,6 +115,7 @@ class Rocks : public Store {
   Result<void> resume();
   Result<void> mark_all_blocks();
   Result<void> check_log();
+  Result<void> sync_files();
   bool has_room_to_go_on() const;
   Result<void> write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums = {}, bool drops_checkpoint = true);
 
@@ -149,6 +150,8 @@ class Rocks : public Store {
   bool must_resume_ = false;  // after a failed write, RocksDB refuses writes until Resume()
   bool log_failed_ = false;   // a write to the log has failed: a sync of that log would end the process
   std::atomic<bool> must_be_reopened_ = false;  // Resume() cannot help
+  std::mutex sync_mutex_;                       // held during a sync; taken before the others
+  Result<void> last_sync_;
 
   DiskRoom room_;
   std::optional<RocksPurge> purge_;
@@ -265,11 +268,7 @@ Store::Purge Rocks::purge(PurgeOf what) {
   parts.families.push_back(past_);
   parts.move = std::bind_front(&Rocks::move_block, this);
   parts.write = [this](rocksdb::WriteBatch& out) { return write(out, /*frees=*/true, {}, /*drops_checkpoint=*/false); };
-  parts.sync = [this] {
-    auto done = sync();
-    if (!done && done.error().code != Errc::kBusy) must_be_reopened_ = true;  // the next sync might report success
-    return done;
-  };
+  parts.sync = [this] { return sync(); };
   purge_.emplace(std::move(parts), what);
   return [this] { return purge_->go_on(); };
 }
@@ -695,7 +694,15 @@ Result<void> Rocks::append_block(const BlockKey& key, ByteView bytes, const std:
   return {};
 }
 
+/// The kernel reports a failure only once, perhaps to a purge. So the node's sync waits for that outcome.
 Result<void> Rocks::sync() {
+  const std::lock_guard one_at_a_time(sync_mutex_);
+  if (last_sync_ || last_sync_.error().code == Errc::kBusy) last_sync_ = sync_files();
+  if (!last_sync_ && last_sync_.error().code != Errc::kBusy) must_be_reopened_ = true;
+  return last_sync_;
+}
+
+Result<void> Rocks::sync_files() {
   if (auto ok = check_log(); !ok) return ok;
   std::vector<BlockLocation> freed;
   {

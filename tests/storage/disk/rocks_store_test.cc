@@ -285,6 +285,19 @@ TEST(RocksStore, ADiskThatTakesNothingHasDamagedNothing) {
   EXPECT_EQ(noted_damage(path), "");
 }
 
+TEST(RocksStore, ASyncThatFailsInAPurgeFailsTheNextOneToo) {
+  const TempDirectory tmp;
+  const auto store = open_rocks(tmp / "data");
+  ASSERT_TRUE(store->apply(one_row(1, "only the log has this")));
+  syncs_fail = true;
+  EXPECT_FALSE(purge_and_wait(*store, Store::PurgeOf::kBlocks));
+  syncs_fail = false;
+  const auto synced = store->sync();
+  ASSERT_FALSE(synced);
+  EXPECT_EQ(synced.error().code, Errc::kIo);
+  EXPECT_TRUE(store->must_be_reopened());
+}
+
 TEST(RocksStore, AnInterruptedCreationIsFinished) {
   const TempDirectory tmp;
   const std::string path = tmp / "data";
