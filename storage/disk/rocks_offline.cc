@@ -9,6 +9,7 @@
 
 #include "storage/base/descriptor.h"
 #include "storage/base/whole_file.h"
+#include "storage/disk/rocks_index.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_patches.h"
 #include "storage/disk/rocks_store.h"
@@ -52,6 +53,7 @@ class RocksOffline : public OfflineStore {
     return !value && value.error().code == Errc::kNotFound ? PartitionStat{} : value.and_then(decode_stat);
   }
   Result<Bytes> get_block(const BlockKey& key) const override;
+  Result<Bytes> block_at(const BlockLocation& at, const Digest256& hash) const override;
   bool each_row(ByteView prefix, const Visit& visit) const override;
   bool each_stored_row(ByteView prefix, const RawFiles::Visit& visit) const override;
 
@@ -86,18 +88,28 @@ std::pair<Row, Trust> RocksOffline::get(const RowKey& key) const {
 
 /// The hash checks all, so even damaged entries are worth a try.
 Result<Bytes> RocksOffline::get_block(const BlockKey& key) const {
-  auto at = read(RawFamily::kBlocks, block_key_bytes(key), Trust::kDamaged).and_then(decode_location);
-  if (!at) return pass(std::move(at));
+  const auto by_entry = [&](RawFamily family, ByteView name) {
+    const auto at = read(family, name, Trust::kDamaged).and_then(decode_location);
+    return at ? block_at(*at, key.hash) : tl::unexpected(at.error());
+  };
+  const auto name = block_key_bytes(key);
+  auto bytes = by_entry(RawFamily::kBlocks, name);
+  if (bytes) return bytes;
+  auto spare = by_entry(RawFamily::kPast, RocksIndex::spare_key(name));
+  return std::move(spare ? spare : bytes);
+}
+
+Result<Bytes> RocksOffline::block_at(const BlockLocation& at, const Digest256& hash) const {
   // BlockFiles opens segments for writing, and repairs the newest one.
-  const auto segment = fmt::format("{}/blocks/{:010}.blocks", path_, at->segment);
-  auto bytes = read_what_is_left(segment, at->offset, std::min<std::size_t>(at->length, kMaxBlockBytes));
-  if (bytes && at->patch != 0) {
+  const auto segment = fmt::format("{}/blocks/{:010}.blocks", path_, at.segment);
+  auto bytes = read_what_is_left(segment, at.offset, std::min<std::size_t>(at.length, kMaxBlockBytes));
+  if (bytes && at.patch != 0) {
     std::vector<Bytes> records;
-    files_.scan(RawFamily::kPast, RocksPatches::prefix_of(*at),
+    files_.scan(RawFamily::kPast, RocksPatches::prefix_of(at),
                 [&](ByteView, ByteView value, Trust) { records.emplace_back(value); });
-    RocksPatches::apply(records, key.hash, {}, *bytes);
+    RocksPatches::apply(records, hash, {}, *bytes);
   }
-  if (bytes && sha256(*bytes) != key.hash) return corrupt(segment + " is damaged");
+  if (bytes && sha256(*bytes) != hash) return corrupt(segment + " is damaged");
   return bytes;
 }
 

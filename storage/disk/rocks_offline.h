@@ -15,6 +15,7 @@
 namespace kinfs {
 
 class RawFiles;
+struct BlockLocation;
 
 /// The state of an entry of the database after damage.
 enum class Trust : std::uint8_t {
@@ -41,6 +42,8 @@ class OfflineStore {
   /// These two answer as those of Reader (store.h).
   virtual Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const = 0;
   virtual Result<Bytes> get_block(const BlockKey& key) const = 0;
+  /// Fails with kCorrupt unless that entry of the index leads to bytes with this hash.
+  virtual Result<Bytes> block_at(const BlockLocation& at, const Digest256& hash) const = 0;
   using Visit = std::function<void(const RowKey&, const Row&, Trust)>;
   /// Visits the rows whose stored keys (record_codec.h) begin with `prefix`, which names at least the partition. A
   /// damaged row is empty. Returns false if rows are damaged or may be missing.

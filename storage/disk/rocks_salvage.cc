@@ -5,11 +5,13 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "storage/disk/disk_room.h"
 #include "storage/disk/raw_files.h"
+#include "storage/disk/rocks_index.h"
 #include "storage/disk/rocks_marks.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_patches.h"
@@ -48,12 +50,12 @@ class Salvage {
     if (!meta_ && options_.needs_record)
       return corrupt("the host's own record is damaged too; kinfs export can still write the files");
     const bool has_lost_writes = old_.files().has_lost_writes();
-    const bool has_past = copy(RawFamily::kPast, families_.back()) && !has_lost_writes;
+    const bool has_past = copy_past() && !has_lost_writes;
     const bool has_refs = copy(RawFamily::kRefs, families_[kRefs]);
     copy(RawFamily::kStats, families_[kStats]);
     const bool has_hints = old_.files().scan(RawFamily::kHints, {}, std::bind_front(&Salvage::add_hint, this));
     write();
-    old_.files().scan(RawFamily::kBlocks, {}, std::bind_front(&Salvage::add_block, this, has_past));
+    add_blocks(has_past);
     // Rows come after stats and references, which they correct.
     for (std::uint16_t p = 0; p < kPartitions; ++p) {
       if (!old_.each_stored_row(partition_prefix(p), std::bind_front(&Salvage::add_row, this)) || has_lost_writes)
@@ -71,9 +73,13 @@ class Salvage {
 
  private:
   void put(rocksdb::ColumnFamilyHandle* family, ByteView key, ByteView value) {
+    batch_.Put(family, key, value);
+    count_entry();
+  }
+
+  void count_entry() {
     constexpr std::size_t kBatchBytes = 1 << 20;
     ++out_.entries;
-    batch_.Put(family, key, value);
     if (batch_.GetDataSize() >= kBatchBytes) write();
   }
 
@@ -85,11 +91,22 @@ class Salvage {
     goes_on_();
   }
 
-  /// Returns false if entries may be missing. Marks are made anew from the index of blocks.
-  bool copy(RawFamily from, rocksdb::ColumnFamilyHandle* to) {
-    return old_.files().scan(from, {}, [&](ByteView key, ByteView value, Trust trust) {
-      if (trust != Trust::kDamaged && (from != RawFamily::kPast || !RocksMarks::is_mark(key))) put(to, key, value);
+  /// Returns false if entries may be missing.
+  bool copy(RawFamily from, rocksdb::ColumnFamilyHandle* to, ByteView prefix = {}) {
+    return old_.files().scan(from, prefix, [&](ByteView key, ByteView value, Trust trust) {
+      if (trust != Trust::kDamaged) put(to, key, value);
     });
+  }
+
+  /// Marks and spares are made anew from the index of blocks, so damage to them is no loss to the history.
+  bool copy_past() {
+    bool is_whole = true;
+    for (int first = 0; first <= UINT8_MAX; ++first) {
+      const Bytes prefix(1, static_cast<char>(first));
+      if (!RocksMarks::is_mark(prefix) && prefix != RocksIndex::kSparePrefix)
+        is_whole &= copy(RawFamily::kPast, families_.back(), prefix);
+    }
+    return is_whole;
   }
 
   /// A hint that a later one has replaced could never be dropped, so it must not come back beside that one.
@@ -104,6 +121,27 @@ class Salvage {
     put(families_[kHints], key, value);
   }
 
+  /// A damaged entry counts only if no spare has its hash. Its key may be wrong, and the block would then be freed with
+  /// that key.
+  void add_blocks(bool has_all_patches) {
+    const auto hash_of = [](ByteView key) { return parse_block_key(key).value_or(BlockKey{}).hash; };
+    std::multimap<Digest256, std::pair<Bytes, Bytes>> damaged;
+    old_.files().scan(RawFamily::kBlocks, {}, [&](ByteView key, ByteView value, Trust trust) {
+      if (trust != Trust::kDamaged) return add_block(has_all_patches, key, value, trust);
+      lost_.emplace(key);
+      damaged.emplace(hash_of(key), std::pair(key, value));
+    });
+    write();
+    old_.files().scan(RawFamily::kPast, RocksIndex::kSparePrefix, [&](ByteView key, ByteView value, Trust trust) {
+      if (trust == Trust::kDamaged) return;
+      key.remove_prefix(RocksIndex::kSparePrefix.size());
+      damaged.erase(hash_of(key));
+      if (Bytes known; db_.Get({}, families_[kBlocks], key, &known).IsNotFound())
+        add_block(has_all_patches, key, value, Trust::kDoubtful);  // an earlier release may have erased the block
+    });
+    for (const auto& [hash, entry] : damaged) add_block(has_all_patches, entry.first, entry.second, Trust::kDamaged);
+  }
+
   void add_block(bool has_all_patches, ByteView key, ByteView value, Trust trust) {
     const auto block = parse_block_key(key);
     const auto at = decode_location(value);
@@ -116,7 +154,7 @@ class Salvage {
       if (trust == Trust::kDamaged && (at->patch != 0 || RocksPatches(db_, families_.back(), {}, {}).stem_of(*at)))
         return true;
       goes_on_();
-      const auto bytes = old_.get_block(*block);
+      const auto bytes = old_.block_at(*at, block->hash);
       return !bytes && (trust == Trust::kDamaged || bytes.error().code == Errc::kCorrupt);
     };
     if (!block || !at || is_broken()) {
@@ -124,7 +162,9 @@ class Salvage {
       return;
     }
     RocksMarks::add(batch_, families_.back(), *block, *at);
-    put(families_[kBlocks], key, value);
+    index_.put(batch_, *block, *at);
+    lost_.erase(Bytes(key));
+    count_entry();
   }
 
   void add_row(ByteView key, ByteView value, Trust trust) {
@@ -177,6 +217,7 @@ class Salvage {
   const std::vector<rocksdb::ColumnFamilyHandle*> families_;
   const std::function<void()>& goes_on_;
   const SalvageOptions& options_;
+  const RocksIndex index_{db_, families_, 0};
   Result<NodeMeta> meta_ = old_.meta();
   rocksdb::WriteBatch batch_;
   rocksdb::Status failed_;

@@ -1,7 +1,7 @@
 // Copies the readable part of a damaged database (rocks_offline.h) to a new one. See damage.h, and
 // RocksStore::salvage().
 //
-// Rows, hints and references are stored in several forms. An entry that one form lacks is made from the other. The
+// Hints, references and the index of blocks are stored in two forms. An entry that one lacks comes from the other. The
 // caller decides about rows that may be outdated. Other such entries are kept, since they can do no harm: a block is
 // checked by its hash, a hint or reference too many costs only work or room, and the history obeys its orders anew.
 //

@@ -25,6 +25,7 @@
 #include "storage/disk/rocks_errors.h"
 #include "storage/disk/rocks_hints.h"
 #include "storage/disk/rocks_hooks.h"
+#include "storage/disk/rocks_index.h"
 #include "storage/disk/rocks_items.h"
 #include "storage/disk/rocks_marks.h"
 #include "storage/disk/rocks_options.h"
@@ -113,7 +114,6 @@ class Rocks : public Store {
   Result<SharedBytes> read_checked(const BlockLocation& at, const Digest256& hash) const;
   void write_failed(const rocksdb::Status& status);
   Result<void> resume();
-  Result<void> mark_all_blocks();
   Result<void> check_log();
   Result<void> sync_files();
   bool has_room_to_go_on() const;
@@ -140,6 +140,7 @@ class Rocks : public Store {
   std::unique_ptr<LogUpToLostBlock> log_filter_;
   std::unique_ptr<RocksItems> items_;
   std::unique_ptr<RocksHints> hints_;
+  std::unique_ptr<RocksIndex> index_;
   std::unique_ptr<RocksPatches> patches_;
   std::unique_ptr<RocksMarks> marks_;
   std::unique_ptr<RocksPast> past_table_;
@@ -216,7 +217,9 @@ Result<void> Rocks::start() {
   patches_ = std::make_unique<RocksPatches>(*db_, past_, path(), index);
   marks_ = std::make_unique<RocksMarks>(*db_, past_, index);
   past_table_ = std::make_unique<RocksPast>(*db_, past_, *blocks_, path());
-  keeps_marks_ = meta().value_or(std::nullopt).value_or(NodeMeta{}).level >= FormatLevel::kWriters;
+  const auto record = meta().value_or(std::nullopt).value_or(NodeMeta{});
+  index_ = std::make_unique<RocksIndex>(*db_, opened.families, record.boot);
+  keeps_marks_ = record.level >= FormatLevel::kWriters;
   mark->renew();
   if (auto ok = mark_what_was_cut(); !ok) return ok;
   return directory_.commit();
@@ -227,7 +230,8 @@ Result<void> Rocks::mark_what_was_cut() {
   if (!has_cut_log(path()) && !log_filter_->has_cut()) return {};
   auto known = meta();
   if (!known) return pass(std::move(known));
-  if (auto ok = has_cut_log(path()) ? mark_all_blocks() : Result<void>(); !ok) return ok;
+  const auto write_marks = [this](rocksdb::WriteBatch& out) { return write(out, /*frees=*/true); };
+  if (auto ok = has_cut_log(path()) ? index_->after_cut_log(write_marks) : Result<void>(); !ok) return ok;
   if (*known) {
     std::set<std::uint16_t> all;
     for (std::uint16_t p = 0; p < kPartitions; ++p) all.insert(p);
@@ -239,20 +243,6 @@ Result<void> Rocks::mark_what_was_cut() {
     if (auto ok = sync(); !ok) return ok;
   }
   forget_cut_log(path());
-  return {};
-}
-
-/// The index may have reached a table while the marks of its blocks were only in the log. Parts of the index that
-/// cannot be read are left to the salvage.
-Result<void> Rocks::mark_all_blocks() {
-  constexpr std::size_t kBytesAtOnce = 1 << 20;
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(iteration(), families_[kBlocks]));
-  for (it->SeekToFirst(); it->Valid();) {
-    rocksdb::WriteBatch out;
-    for (; it->Valid() && out.GetDataSize() < kBytesAtOnce; it->Next())
-      RocksMarks::add(out, past_, view(it->key()), view(it->value()));
-    if (auto ok = write(out, /*frees=*/true); !ok) return ok;
-  }
   return {};
 }
 
@@ -289,7 +279,7 @@ Result<void> Rocks::move_block(const BlockKey& key, const std::optional<BlockKey
   auto at = patched ? Result<BlockLocation>(*patched) : blocks_->append(**bytes);
   if (!at) return pass(std::move(at));
   std::tie(at->put_at, at->first_put_at, at->anchors) = std::tie(old->put_at, old->first_put_at, old->anchors);
-  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(*at));
+  index_->put(out, key, *at);
   RocksMarks::add(out, past_, key, *at);
   return write(out, /*frees=*/false, {}, /*drops_checkpoint=*/false).map([&] { to_free(freed); });
 }
@@ -549,6 +539,10 @@ Result<void> Rocks::apply(const Batch& batch) {
   write_refs(batch, {families_[kRefs], families_[kMeta]}, out);
   past_table_->add(out, batch);
   if (batch.meta) {
+    const auto write_spares = [this](auto& some) {
+      return write(some, /*frees=*/false, {}, /*drops_checkpoint=*/false);
+    };
+    index_->seal(out, batch.meta->boot, write_spares);
     out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
     out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
     out.Put(families_[kMeta], slice(kLevelWordsKey), encode_level_words(batch.meta->level_words));
@@ -573,7 +567,7 @@ Result<void> Rocks::erase_blocks(rocksdb::WriteBatch& out, const std::vector<Blo
     auto at = location_of(key);
     if (!at) return pass(std::move(at));
     if (!*at) continue;
-    out.Delete(families_[kBlocks], block_key_bytes(key));
+    index_->erase(out, key);
     RocksItems::note_block(sums, block_key_bytes(key), true, false);
     gone.emplace(key, **at);
   }
@@ -600,7 +594,7 @@ Result<void> Rocks::renew_block(const BlockKey& key, BlockLocation at, std::uint
   if (at.put_at == 0 || at.put_at >= put_at) return {};
   at.put_at = put_at;
   rocksdb::WriteBatch out;
-  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(at));
+  index_->put(out, key, at);
   return write(out, false);
 }
 
@@ -662,7 +656,7 @@ Result<void> Rocks::enter_block(rocksdb::WriteBatch& out, const BlockKey& key, B
     if (auto ok = directory_.raise_format(RocksStore::kMarkFormat); !ok) return ok;
     at.anchors = outer_anchors(bytes);
   }
-  out.Put(families_[kBlocks], block_key_bytes(key), encode_location(at));
+  index_->put(out, key, at);
   RocksMarks::add(out, past_, key, at);
   return {};
 }
@@ -749,7 +743,7 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
       there.emplace_back(*at);
       continue;
     }
-    lost.Delete(families_[kBlocks], it->key());
+    index_->erase(lost, *key);
     RocksItems::note_block(sums, Bytes(view(it->key())), true, false);
     gone.emplace(*key, *at);
   }

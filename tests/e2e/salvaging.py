@@ -88,6 +88,18 @@ class Salvaging(ExportTest):
         self.assertIn(b"complete only since", done.stdout + done.stderr)
         self.assertNotEqual(done.returncode, DONE)
 
+    def test_a_lost_index_of_blocks_costs_no_file(self):
+        self.put("film", "log", size=700_000)
+        write(self.lab.at(1, "log"), "a patch", mode="a")
+        self.files["log"] += b"a patch"
+        self.into_tables()
+        self.lab.lab("kill", 1)
+        os.unlink(self.table_with(b"blocks", b""))
+        self.has_the_files(self.export(self.data, DONE))
+        self.salvage()
+        self.lab.lab("start", 1)
+        self.has_the_files(self.lab.at(1))
+
     def test_a_folder_whose_name_is_hit_keeps_its_place(self):
         self.put("above/Qz7Xw9Kj/below/a", "other")
         self.into_tables()

@@ -8,6 +8,7 @@
 #include "../samples.h"
 #include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_store.h"
+#include "storage/model/block_patch.h"
 #include "storage/model/record_codec.h"
 #include "store_fixture.h"
 
@@ -141,6 +142,78 @@ TEST_F(LostFiles, ALostTableBringsNoOlderRowBackAndSparesTheOthers) {
   ASSERT_TRUE(std::filesystem::remove(path + "/db/CURRENT"));  // now only the sums tell of that table
   EXPECT_GE(read_rows()[Trust::kSound], rows.size() - 12);
   EXPECT_GE(salvaged_rows(), rows.size() - 12);
+}
+
+/// Whole blocks, patches of them, and copies that borrow their places. The first block is erased.
+class LostIndex : public testing::Test {
+ protected:
+  void SetUp() override {
+    const auto store = open_rocks(tmp.path());
+    ASSERT_TRUE(store->apply({.meta = record}));
+    std::mt19937_64 random{1};
+    for (int i = 0; i < 40; ++i) {
+      const auto stem = random_bytes(random, 9000), longer = stem + "more";
+      for (const auto* file : {"file", "copy"}) {
+        ASSERT_TRUE(store->put_block(block_key(stem, file), share(stem), 1));
+        blocks[block_key(stem, file)] = stem;
+      }
+      ASSERT_TRUE(store->put_patch(block_key(longer), make_patch(sha256(stem), stem, longer), 1, {}));
+      blocks[block_key(longer)] = longer;
+    }
+    erased = blocks.extract(blocks.begin()).key();
+    ASSERT_TRUE(store->apply({.erase_blocks = {erased}}) && store->sync());
+  }
+  /// An open makes tables of the log.
+  std::string table_of_index() const {
+    open_rocks(tmp.path());
+    for (const auto& file : std::filesystem::directory_iterator(tmp / "db")) {
+      if (file.path().extension() == ".sst" && RawTable::open(file.path(), {})->scope().family == RawFamily::kBlocks)
+        return file.path();
+    }
+    return {};
+  }
+  void expect_exactly_the_blocks() const {
+    for (const auto old = OfflineStore::open(tmp.path()).value(); const auto& [key, bytes] : blocks)
+      ASSERT_TRUE(old->get_block(key) == bytes);
+    ASSERT_TRUE(RocksStore::salvage(tmp.path(), [] {}));
+    drop_damaged_database(tmp.path());
+    const auto store = open_rocks(tmp.path());
+    ASSERT_TRUE(purge_and_wait(*store, Store::PurgeOf::kBlocks));
+    for (const auto& [key, bytes] : blocks) ASSERT_TRUE(store->get_block(key));
+    std::uint64_t count = 0;
+    for (std::uint16_t p = 0; p < kPartitions; ++p) count += store->sum(ItemKind::kBlock, p).items;
+    EXPECT_EQ(count, blocks.size());
+  }
+
+  const TempDirectory tmp;
+  const NodeMeta record{.node = NodeId{1}, .cluster_id = Bytes(16, 'c'), .boot = 1, .level = FormatLevel::kWriters};
+  std::map<BlockKey, Bytes> blocks;
+  BlockKey erased;
+};
+
+TEST_F(LostIndex, ALostTableCostsNoBlockAlsoAfterASalvage) {
+  for (int turn = 0; turn < 2; ++turn) {
+    ASSERT_TRUE(std::filesystem::remove(table_of_index()));
+    expect_exactly_the_blocks();
+  }
+}
+
+TEST_F(LostIndex, ADamagedKeyCostsNoBlockAndAddsNone) {
+  const auto table = table_of_index();
+  auto bytes = read_file(table);
+  write_file(table, bytes.replace(bytes.find("copy"), 4, "cozy").replace(bytes.size() / 2, 512, 512, '\0'));
+  expect_exactly_the_blocks();
+}
+
+TEST_F(LostIndex, AStartCorrectsSparesThatAreOutOfStep) {
+  auto store = open_rocks(tmp.path());
+  const auto spares = store->past("x", {}, {}).value();
+  ASSERT_EQ(spares.size(), blocks.size());
+  ASSERT_TRUE(store->apply({.put_past = {{"x" + block_key_bytes(erased), "stale"}, {spares[5].first, "wrong"}},
+                            .drop_past = {spares.front().first, spares[9].first, spares.back().first}}));
+  store.reset();
+  ASSERT_TRUE(keep_damaged_log(tmp.path()));
+  EXPECT_TRUE(open_rocks(tmp.path())->past("x", {}, {}).value() == spares);
 }
 
 }  // namespace

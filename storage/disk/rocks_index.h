@@ -1,0 +1,51 @@
+// Writes the index of blocks twice. A segment does not show where its blocks begin, so a lost entry would cost a block
+// whose bytes are sound.
+//
+// The *spare* of an entry has the same value, and "x" before its key. It lies in the family of the past, and so in
+// other tables. Only salvage and export read spares, and they check each one by the hash of its block.
+//
+// Earlier releases keep no spares, but they count their starts, and so does the repair of a database. So a seal beside
+// the node's record names the last start that kept the spares in step.
+//
+// Threading: the thread that writes.
+#pragma once
+
+#include <rocksdb/db.h>
+#include <rocksdb/write_batch.h>
+
+#include <functional>
+#include <optional>
+
+#include "storage/model/record_codec.h"
+
+namespace kinfs {
+
+class RocksIndex {
+ public:
+  static constexpr ByteView kSparePrefix = "x";
+  static Bytes spare_key(ByteView key) { return Bytes(kSparePrefix).append(key); }
+
+  /// `families` are as in OpenedDatabase. `last_boot` is that of the stored record of the node.
+  RocksIndex(rocksdb::DB& db, const std::vector<rocksdb::ColumnFamilyHandle*>& families, std::uint64_t last_boot);
+
+  /// These two change an entry and its spare.
+  void put(rocksdb::WriteBatch& out, const BlockKey& key, const BlockLocation& at) const;
+  void erase(rocksdb::WriteBatch& out, const BlockKey& key) const;
+
+  using Write = std::function<Result<void>(rocksdb::WriteBatch&)>;
+  /// Call it for each batch with the node's record. Unless the seal was valid, the first call corrects all spares by
+  /// `write`, which takes some seconds for each million. If that fails, as on a full disk, the next start tries again.
+  void seal(rocksdb::WriteBatch& out, std::uint64_t boot, const Write& write);
+  /// Call it after a log was cut: an entry may have reached a table while its marks (rocks_marks.h) and its spare were
+  /// only in the log. Writes all marks, and leaves the spares to seal(). Unreadable entries are left to the salvage.
+  Result<void> after_cut_log(const Write& write);
+
+ private:
+  bool correct_spares(const Write& write) const;
+
+  rocksdb::DB& db_;
+  rocksdb::ColumnFamilyHandle *const blocks_, *const meta_, *const past_;
+  std::optional<bool> has_all_spares_;  // nullopt: seal() has yet to look
+};
+
+}  // namespace kinfs
