@@ -33,16 +33,12 @@ struct PastCall : AnyPastCall {
   static Result<Response> decode_response(ByteView bytes) { return unpack<Response>(bytes); }
 };
 
-struct OrdersHold {
-  static auto fields(auto& /*v*/) { return std::tie(); }
-};
-
 using PastHostsCall = PastCall<PastQuestion::Verb::kHosts, std::vector<std::string>>;
 using PastListCall = PastCall<PastQuestion::Verb::kList, std::vector<PastVersion>>;
 using PastReadCall = PastCall<PastQuestion::Verb::kRead, PastVersion>;
 using PastStateCall = PastCall<PastQuestion::Verb::kState, HistoryState>;
 using PastRoomCall = PastCall<PastQuestion::Verb::kRoom, PastQuestion>;
-using PastForgetCall = PastCall<PastQuestion::Verb::kForget, OrdersHold>;
+using PastForgetCall = PastCall<PastQuestion::Verb::kForget, std::vector<std::string>>;
 using PastNamesCall = PastCall<PastQuestion::Verb::kNames, std::vector<DirectoryName>>;
 using PastMassChangesCall = PastCall<PastQuestion::Verb::kMassChanges, std::vector<MassChange>>;
 

@@ -64,8 +64,10 @@ class Forgetter {
     }
     for (const auto& [layer, runs] : runs_) order_runs(layer.first, runs);
     for (auto& order : orders_) order.snapshots = tags;
-    done = co_await reader_.forget(std::move(orders_));
-    if (done) done = co_await forget_in_snapshots(*snapshots, std::move(path));
+    auto obstacles = co_await reader_.forget(std::move(orders_));
+    if (!obstacles) co_return pass(std::move(obstacles));
+    for (const auto& one : *obstacles) answer_->add_purge_obstacles(one);
+    done = co_await forget_in_snapshots(*snapshots, std::move(path));
     answer_->set_forgotten(forgotten_.size());
     for (const auto& name : partial_) answer_->add_partial_snapshots(name);
     co_return done;

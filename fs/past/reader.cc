@@ -366,12 +366,13 @@ Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
   co_return out;
 }
 
-Task<Result<Unit>> PastReader::forget(std::vector<Forgetting> orders) {
+Task<Result<std::set<std::string>>> PastReader::forget(std::vector<Forgetting> orders) {
   auto all = co_await hosts();
   if (!all) co_return pass(std::move(all));
   std::map<Bytes, Forgetting> left;
   for (const auto& order : orders) left.emplace(pack(order), order);
-  while (!left.empty()) {
+  std::set<std::string> obstacles;
+  do {
     std::vector<RowChange> rows;
     PastQuestion question;
     for (std::size_t bytes = 0; !left.empty() && rows.size() < kOrdersPerPut && bytes < kOrderBytesPerPut;
@@ -381,19 +382,22 @@ Task<Result<Unit>> PastReader::forget(std::vector<Forgetting> orders) {
       rows.emplace_back().put.sort_key = left.begin()->first;
       rows.back().put.add.push_back({{}, client_.next_event(), client_.next_hlc(), env_.wall_ns(), client_.host()});
     }
-    auto putting = put_checked(client_, env_, kVolumeHome, kForgottenPartition, rows, {.sync = true});
-    auto done = co_await putting;
-    if (!done) co_return pass(std::move(done));
+    if (!rows.empty()) {
+      auto putting = put_checked(client_, env_, kVolumeHome, kForgottenPartition, rows, {.sync = true});
+      auto done = co_await putting;
+      if (!done) co_return pass(std::move(done));
+    }
     // The rows may take a while, and in a large cluster they go to their owners alone.
     for (const auto& host : *all) {
       question.host = host;
-      auto told = co_await call<PastForgetCall>(question);
+      auto told = co_await ask_host<PastForgetCall>(question);
+      if (told) obstacles.insert(told->begin(), told->end());
       if (!told && told.error().code != Errc::kUnavailable && told.error().code != Errc::kTimeout)
         co_return pass(std::move(told));
     }
-  }
+  } while (!left.empty());
   refresh();
-  co_return Unit{};
+  co_return obstacles;
 }
 
 }  // namespace kinfs::fs

@@ -9,6 +9,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "client/client.h"
@@ -51,8 +52,8 @@ class PastReader {
   Task<Result<std::vector<MassChange>>> mass_changes();
   /// Returns the names that may lead to a live directory; none if no host in reach can tell.
   Task<std::vector<NamePlace>> names_of(DirectoryId id);
-  /// Puts the orders on disk, for all hosts.
-  Task<Result<Unit>> forget(std::vector<Forgetting> orders);
+  /// Puts the orders on disk, for all hosts. Returns the obstacles that the hosts in reach name, also without orders.
+  Task<Result<std::set<std::string>>> forget(std::vector<Forgetting> orders);
   /// Asks each host for a sign of life.
   Task<Result<Unit>> call_hosts();
   /// Returns the other hosts that have not answered a question since mark() returned `mark`.

@@ -164,7 +164,7 @@ struct PastQuestion {
     kRead = 3,         // with the whole PastVersion at (name, stamp)
     kState = 4,        // with the HistoryState, after `limits` are set
     kRoom = 5,         // between daemons: tells both rooms, and is answered with the same of the receiver
-    kForget = 6,       // with nothing, once `orders` hold
+    kForget = 6,       // once `orders` hold, with the obstacles to a purge, each as "HOST: WORDS"
     kNames = 7,        // with the live names of the directory, each a DirectoryName, if the host knows them
     kMassChanges = 8,  // with the recent ones, each a MassChange
   };

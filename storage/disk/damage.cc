@@ -133,8 +133,15 @@ std::vector<std::string> kept_databases(const std::string& path) {
   return out;
 }
 
-bool may_have_unlisted_blocks(const std::string& path) {
-  return !noted_damage(path).empty() || has_damaged_database(path) || !kept_databases(path).empty();
+std::vector<std::string> damage_left(const std::string& path) {
+  std::vector<std::string> out;
+  if (!noted_damage(path).empty() || has_damaged_database(path))
+    out.emplace_back("its damaged database is not repaired yet; see `kinfs status` there");
+  for (const auto& kept : kept_databases(path)) {
+    out.push_back(fmt::format("its data directory has the damaged database {}; delete that once no file is missing",
+                              stdfs::path(kept).filename().native()));
+  }
+  return out;
 }
 
 bool keep_damaged_log(const std::string& path) {

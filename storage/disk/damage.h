@@ -61,8 +61,9 @@ Result<std::string> keep_damaged_database(const std::string& path);
 /// Returns the databases that keep_damaged_database() has kept, in the order of their numbers.
 std::vector<std::string> kept_databases(const std::string& path);
 
-/// Whether a damaged index, in use or kept, may point to blocks that the readable one lacks. These must not be freed.
-bool may_have_unlisted_blocks(const std::string& path);
+/// Returns a clause with the way out for each damaged database, in use or kept. Such a database cannot be rewritten,
+/// and may point to blocks that the readable index lacks, so unlisted bytes of the segments must stay.
+std::vector<std::string> damage_left(const std::string& path);
 
 /// Copies all logs of the database into db.damaged/logs, and notes that in LOG.cut. Call it before opening the
 /// database without the rest of a damaged log. Returns false on failure.

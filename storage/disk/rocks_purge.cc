@@ -2,10 +2,17 @@
 
 #include <chrono>
 
+#include "storage/disk/disk_room.h"
 #include "storage/disk/rocks_errors.h"
 #include "storage/disk/rocks_options.h"
 
 namespace kinfs {
+
+bool RocksPurge::has_room(rocksdb::DB& db, const StoreUsage& disk) {
+  std::uint64_t table_bytes = 0;
+  db.GetAggregatedIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &table_bytes);
+  return !disk.full && disk.free_bytes >= table_bytes + reserve_of(disk.total_bytes);
+}
 
 RocksPurge::RocksPurge(Parts parts, Store::PurgeOf what) : parts_(std::move(parts)), what_(what) {
   begin([this] { return find_groups(); });
@@ -96,7 +103,8 @@ Result<void> RocksPurge::wipe_segments(BlockFiles::Position end) const {
   // The sync comes second: no power cut may bring back an entry that the scan has missed.
   auto done =
       each_block([&](const BlockKey&, const BlockLocation& at) { used.emplace_back(at); }).and_then(parts_.sync);
-  if (!done || may_have_unlisted_blocks(parts_.path)) return done;
+  if (!done) return done;
+  if (const auto left = damage_left(parts_.path); !left.empty()) return fail(Errc::kRefused, left.front());
   if (!parts_.blocks.sync_mark()) return fail(Errc::kIo, "cannot write " + parts_.path + "/blocks/SYNCED");
   return parts_.blocks.wipe_all_but(std::move(used), end, stops_);
 }

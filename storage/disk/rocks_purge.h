@@ -33,6 +33,8 @@ class RocksPurge {
     std::function<Result<void>(rocksdb::WriteBatch&)> write;
     std::function<Result<void>()> sync;  // is called in the background
   };
+  /// Whether the disk would take a copy of all tables.
+  static bool has_room(rocksdb::DB& db, const StoreUsage& disk);
   RocksPurge(Parts parts, Store::PurgeOf what);
   /// Interrupts the work in the background, and waits for it.
   ~RocksPurge();

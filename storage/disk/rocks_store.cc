@@ -99,6 +99,7 @@ class Rocks : public Store {
   Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) override;
   Result<void> sync() override;
   Purge purge(PurgeOf what) override;
+  std::vector<std::string> purge_obstacles() const override;
   void release_memory() override;
   std::uint64_t written() const override { return db_->GetLatestSequenceNumber(); }
   bool must_be_reopened() const override { return must_be_reopened_ && has_room_to_go_on(); }
@@ -246,13 +247,16 @@ Result<void> Rocks::mark_what_was_cut() {
   return {};
 }
 
+std::vector<std::string> Rocks::purge_obstacles() const {
+  auto out = damage_left(path());
+  if (!RocksPurge::has_room(*db_, usage())) out.emplace_back("its disk is too full; free some space there");
+  return out;
+}
+
 Store::Purge Rocks::purge(PurgeOf what) {
   purge_.reset();
-  std::uint64_t table_bytes = 0;
-  db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &table_bytes);
-  const auto disk = usage();
   const std::lock_guard lock(log_mutex_);
-  if (must_resume_ || log_failed_ || disk.full || disk.free_bytes < table_bytes + reserve_of(disk.total_bytes))
+  if (must_resume_ || log_failed_ || !RocksPurge::has_room(*db_, usage()))
     return [] { return std::optional<Result<void>>(fail(Errc::kNoSpace, "the disk is too full")); };
   RocksPurge::Parts parts{*db_, {families_.begin(), families_.end()}, *blocks_, *patches_, path()};
   parts.families.push_back(past_);
@@ -750,7 +754,7 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
   if (!it->status().ok()) return rocks_fail(it->status(), path());
   (void)release(lost, gone);  // the places are freed below
   if (auto ok = gone.empty() ? Result<void>() : write(lost, true, sums); !ok) return pass(std::move(ok));
-  if (!may_have_unlisted_blocks(path()) && sync() && blocks_->sync_mark()) blocks_->free_all_but(std::move(there));
+  if (damage_left(path()).empty() && sync() && blocks_->sync_mark()) blocks_->free_all_but(std::move(there));
   return gone.size();
 }
 

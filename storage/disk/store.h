@@ -118,6 +118,8 @@ class Store : public Reader {
   virtual Purge purge(PurgeOf /*what*/) {
     return [] { return std::optional(Result<void>()); };
   }
+  /// Returns the reasons why a purge would fail now, each as a clause about this host with its way out.
+  virtual std::vector<std::string> purge_obstacles() const { return {}; }
   /// Gives up the memory of caches and buffers, within some seconds.
   virtual void release_memory() {}
   /// Returns a number that grows with each write; 0: not counted. If it is lower than before, the store is an older

@@ -126,6 +126,26 @@ class Forgetting(unittest.TestCase):
         socket = lab.state(f"host{host}", "kinfsd.sock")
         wait_until(lambda: e2e.kinfs("--socket", socket, "status").returncode == DONE, 60, "the daemon is back")
 
+    def test_a_kept_database_is_named_and_only_delays_the_wipe(self):
+        lab = self.enterContext(Lab(2))
+        write(lab.at(1, "key"), b"large" * 9000)
+        os.unlink(lab.at(1, "key"))
+        segment, kept = (lab.state("host2", "data", name) for name in ("blocks/0000000001.blocks", "db.damaged.1"))
+        wait_until(lambda: os.path.exists(segment), 30, "host 2 has the file")
+        lab.lab("kill", 2)
+        write(segment, "SECRET", mode="a")  # as a block whose entry only the kept database has
+        os.mkdir(kept)
+        lab.lab("start", 2)
+        wait_until(lambda: b"is away" not in e2e.kinfs("forget", lab.at(1)).stdout, 30, "host 2 answers")
+        done = e2e.kinfs("forget", lab.at(1))
+        self.assertEqual(done.returncode, ATTENTION, done)
+        self.assertRegex(done.stderr, b"may stay on host2: .*db.damaged.1")
+        wait_until(lambda: b"db.damaged.1" in read(lab.state("host2", "kinfsd.log")), 30, "the purge has failed")
+        self.assertIn(b"SECRET", read(segment))
+        os.rmdir(kept)
+        wait_until(lambda: b"SECRET" not in read(segment), 90, "the wipe")
+        must(e2e.program("kinfs"), "forget", lab.at(1))
+
     def test_no_host_keeps_the_bytes_of_large_files(self):
         def secrets():
             return e2e.run("grep", "-rlas", "SECRET", *(lab.state(f"host{host}", "data") for host in lab.each())).stdout

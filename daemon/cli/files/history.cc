@@ -150,7 +150,7 @@ int forget(const HistoryOptions& options) {
   if (!path) return give_up(path.error());
   std::uint64_t forgotten = 0;
   bool is_known = false, has_others = false, has_later_names = false;
-  std::set<std::string> away, partial;
+  std::set<std::string> away, partial, obstacles;
   // `kinfs local` has given a folder the second name before it removed the shared files.
   for (const auto& one : {*path, PastPath{path->mount, path->below.string() + ".kinfs-shared"}}) {
     settle::HistoryCall call;
@@ -171,7 +171,10 @@ int forget(const HistoryOptions& options) {
     has_later_names |= answer->told.has_later_names();
     away.insert(answer->told.unheard().begin(), answer->told.unheard().end());
     partial.insert(answer->told.partial_snapshots().begin(), answer->told.partial_snapshots().end());
+    obstacles.insert(answer->told.purge_obstacles().begin(), answer->told.purge_obstacles().end());
   }
+  for (const auto& one : obstacles)
+    complain(fmt::format("forgotten bytes may stay on {}. The host then wipes them by itself", printable(one)));
   for (const auto& name : partial) {
     complain(
         fmt::format("the snapshot {} is not complete on this host, and may still have versions of {}; run this again "
@@ -189,7 +192,7 @@ int forget(const HistoryOptions& options) {
   for (const auto& host : away)
     fmt::print("{} is away. If it has edited these files meanwhile, run this again after its return.\n",
                printable(host));
-  if (!has_others) return partial.empty() ? kExitDone : kExitAttention;
+  if (!has_others) return partial.empty() && obstacles.empty() ? kExitDone : kExitAttention;
   return give_up({Errc::kAccess, "versions that belong to other users stay; their owners or root can forget them"});
 }
 

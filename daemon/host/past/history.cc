@@ -280,10 +280,13 @@ void History::purge() {
     if (*outcome) (void)table_.save(block_purges_);  // else the next start repeats it
     purge_ = nullptr;
     purged_ns_ = trimmed_ns_;
-    purge_rest_ns_ = *outcome ? std::clamp(9 * since_ns, kLeastRestNs, fs::kDayNs) : kRetryNs;
+    if (*outcome) obstacles_.clear();
+    purge_rest_ns_ = *outcome || !obstacles_.empty() ? std::clamp(9 * since_ns, kLeastRestNs, fs::kDayNs) : kRetryNs;
   } else if ((owes || follows_up) && !purge_ && to_obey_.empty() && to_sweep_.empty() && since_ns >= purge_rest_ns_) {
-    has_forgotten_ = has_erased_blocks_ = false;
     purged_ns_ = trimmed_ns_;
+    const auto before = std::exchange(obstacles_, store_.purge_obstacles());
+    if (!has_forgotten_ && !before.empty() && before == obstacles_) return;  // it would clear no more than the last one
+    has_forgotten_ = has_erased_blocks_ = false;
     block_purges_ = {trimmed_ns_, owes ? kLeastRestNs : 2 * block_purges_.pause_ns};
     if (block_purges_.pause_ns > kLongestPauseNs) block_purges_.pause_ns = 0;
     purge_ = store_.purge(owes ? Store::PurgeOf::kAll : Store::PurgeOf::kBlocks);

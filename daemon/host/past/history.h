@@ -199,6 +199,7 @@ class History {
   std::int64_t purged_ns_ = 0, purge_rest_ns_ = 0;  // when the last one began or ended, and the pause after it
   bool has_forgotten_ = false;                      // since the last one began
   bool has_erased_blocks_ = true;                   // the same
+  std::vector<std::string> obstacles_;              // at the beginning of the last purge, unless it has succeeded
   BlockPurges block_purges_ = table_.block_purges();
   std::uint64_t full_room_ = 0, room_ = 0;
   PastRoom others_room_;

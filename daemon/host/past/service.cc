@@ -64,8 +64,11 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       return read(question).map(fs::PastReadCall::encode_response);
     case fs::PastStateCall::kVerb:
       return state(question).map(fs::PastStateCall::encode_response);
-    case fs::PastForgetCall::kVerb:
-      return history_.obey_orders().map([] { return fs::PastForgetCall::encode_response({}); });
+    case fs::PastForgetCall::kVerb: {
+      auto obstacles = store_.purge_obstacles();
+      for (auto& one : obstacles) one.insert(0, node_.name_of(node_.self()) + ": ");
+      return history_.obey_orders().map([&] { return fs::PastForgetCall::encode_response(obstacles); });
+    }
     case fs::PastNamesCall::kVerb: {
       std::vector<fs::DirectoryName> names;
       for (const auto& at : index_.names_of(question.place.first)) names.push_back({{at.directory, at.name}});

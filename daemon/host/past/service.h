@@ -20,7 +20,7 @@ void pass_on_released(History& history, cluster::Node& node);
 class PastService : public Service {
  public:
   PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
-              const RowIndex& index, const Reader& store)
+              const RowIndex& index, const Store& store)
       : history_(history), node_(node), client_(client), env_(env), index_(index), store_(store), peers_(calls) {}
 
   /// The calls of fs/past/calls.h; see PastPeers::ask for a question to another host.
@@ -51,7 +51,7 @@ class PastService : public Service {
   Client& client_;
   fs::Env& env_;
   const RowIndex& index_;
-  const Reader& store_;
+  const Store& store_;
   PastPeers peers_;
   std::int64_t next_ms_ = 0, next_sweep_ms_ = 0;
   bool is_trimming_ = false;

@@ -73,6 +73,7 @@ TEST_F(LostFiles, ASoundDatabaseIsReadAsRocksDBReadsIt) {
   EXPECT_TRUE(OfflineStore::open(path).value()->files().is_sound());
   EXPECT_EQ(salvaged_rows(), rows.size());
   EXPECT_FALSE(tells_the_history());
+  drop_damaged_database(path);
   auto store = open_rocks(path);
   ASSERT_TRUE(store->apply({.erase_rows = {key(3)}}));
   rows.erase(key(3));

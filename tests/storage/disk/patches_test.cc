@@ -134,6 +134,22 @@ TEST_F(Patches, APurgeTakesErasedStemsAndPatchesFromLivingGroups) {
   EXPECT_TRUE(has(stem) && has(clean) && has(later));
 }
 
+TEST_F(Patches, APurgeFailsForAsLongAsADamagedDatabaseIsLeft) {
+  ASSERT_TRUE(store->sync());
+  erase(stem);
+  reopen();  // before the sync that would wipe the block
+  for (const auto* name : {"db.damaged", "db.damaged.1"}) {
+    std::filesystem::create_directory(tmp / name);
+    EXPECT_EQ(store->purge_obstacles().size(), 1U);
+    EXPECT_FALSE(purge_and_wait(*store, Store::PurgeOf::kAll));
+    EXPECT_TRUE(is_on_disk(stem));
+    std::filesystem::remove(tmp / name);
+  }
+  EXPECT_TRUE(store->purge_obstacles().empty());
+  EXPECT_TRUE(purge_and_wait(*store, Store::PurgeOf::kAll));
+  EXPECT_FALSE(is_on_disk(stem));
+}
+
 TEST_F(Patches, ASalvageKeepsWholeChainsAndForgetsBrokenOnes) {
   Batch record;
   record.meta = NodeMeta{NodeId{1}, Bytes(16, 'c'), 1, {1}, 1};

@@ -129,6 +129,7 @@ class HostsWithHistory : public LateEdits {
     auto& history = std::ranges::find_if(keepers_, is_asked)->history;
     if (question.verb == PastQuestion::Verb::kHosts) return pack(in_reach);
     if (question.verb == PastQuestion::Verb::kState) return pack(history.state());
+    if (question.verb == PastQuestion::Verb::kForget && question.orders.empty()) return Bytes();
     if (question.verb != PastQuestion::Verb::kList) return fail(Errc::kUnsupported, "the test has no answer");
     auto page = history.versions(question.place, 0, 1000, /*with_gaps=*/true).value();
     page.push_back({.fate = Fate::kBound, .went_ns = history.table().sums().known_since_ns});
