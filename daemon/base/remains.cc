@@ -4,6 +4,7 @@
 
 #include "fs/format/tops.h"
 #include "fs/past/records.h"
+#include "fs/settle/finder.h"
 #include "storage/disk/raw_files.h"
 #include "storage/model/record_codec.h"
 
@@ -52,6 +53,12 @@ Trust Remains::trust_of(const RowKey& key, const Row& row, Trust said) {
   return std::ranges::all_of(row.versions, has_left) ? Trust::kOutdated : said;
 }
 
+bool Remains::keeps(const RowKey& key, const Row& row, Trust said) {
+  if (const auto trust = trust_of(key, row, said); trust != Trust::kOutdated) return trust != Trust::kDamaged;
+  const auto place = place_of_row(key);
+  return place && (place->second.empty() || !fs::subdirectories_in(row).empty());
+}
+
 void Remains::read_names() {
   constexpr ByteView kNamesOfFolders = "id";
   if (std::exchange(has_read_names_, true)) return;
@@ -75,14 +82,19 @@ const Remains::Names& Remains::names_in(const fs::DirectoryId& directory) {
   return names_[directory];
 }
 
-void Remains::each_lost_name(const std::function<void(const fs::NamePlace&, bool is_folder)>& visit) {
+void Remains::each_lost_name(const std::function<void(const fs::NamePlace&)>& visit) {
   read_names();
   for (const auto& [directory, names] : names_) {
     for (const auto& [name, id] : names) {
       if (store_.get({kVolumeHome, fs::partition_key(directory), fs::sort_key(name)}).second == Trust::kDamaged)
-        visit({directory, name}, id.has_value());
+        visit({directory, name});
     }
   }
+}
+
+const std::map<fs::DirectoryId, fs::NamePlace>& Remains::folders() {
+  read_names();
+  return places_;
 }
 
 std::string Remains::path_of(const fs::NamePlace& place) {

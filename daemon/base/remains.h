@@ -22,11 +22,16 @@ class Remains {
 
   /// Turns kDoubtful into kOutdated if the history has seen each version of the row leave it.
   Trust trust_of(const RowKey& key, const Row& row, Trust said);
+  /// Whether `kinfsd --salvage` keeps the row. A file that was removed or replaced does not come back. A folder does,
+  /// since all that is in it would go with it.
+  bool keeps(const RowKey& key, const Row& row, Trust said);
   /// Returns the names that a directory had for folders, with their ids, and for large files, without.
   using Names = std::map<std::string, std::optional<fs::DirectoryId>>;
   const Names& names_in(const fs::DirectoryId& directory);
   /// Visits those of all directories whose rows are damaged or lost.
-  void each_lost_name(const std::function<void(const fs::NamePlace&, bool is_folder)>& visit);
+  void each_lost_name(const std::function<void(const fs::NamePlace&)>& visit);
+  /// Returns the last known name of each folder.
+  const std::map<fs::DirectoryId, fs::NamePlace>& folders();
   /// Returns the path of a name below its volume. It begins with "..." if the names above are unknown.
   std::string path_of(const fs::NamePlace& place);
 

@@ -5,7 +5,8 @@
 
 #include "daemon/base/remains.h"
 #include "daemon/serve/local_node.h"
-#include "fs/settle/finder.h"
+#include "daemon/serve/lost_folders.h"
+#include "daemon/serve/rebuild.h"
 #include "storage/base/printable.h"
 #include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_store.h"
@@ -26,12 +27,9 @@ Result<bool> needs_salvage(const std::string& path) {
   return !opened && opened.error().code == Errc::kCorrupt && ::access((path + "/blocks").c_str(), F_OK) == 0;
 }
 
-/// A file that was removed or replaced does not come back. A folder does, since all that is in it would go with it.
-bool keeps_and_names(Remains& remains, const RowKey& key, const Row& row, Trust said) {
-  const auto trust = remains.trust_of(key, row, said);
+bool keeps_and_names(Remains& remains, const RowKey& key, const Row& row, Trust trust) {
   const auto place = place_of_row(key);
-  const bool is_folder = place && (place->second.empty() || !fs::subdirectories_in(row).empty());
-  const bool keeps = trust == Trust::kDoubtful || (trust == Trust::kOutdated && is_folder);
+  const bool keeps = remains.keeps(key, row, trust);
   if (place && (row.is_live() || trust == Trust::kDamaged)) {
     fmt::print("{} {}\n", printable(remains.path_of(*place)),
                keeps                      ? "is kept, but a later change or its removal may be lost"
@@ -41,28 +39,35 @@ bool keeps_and_names(Remains& remains, const RowKey& key, const Row& row, Trust 
   return keeps;
 }
 
-/// Names the folders and large files whose rows are gone. The salvage itself reports a store that cannot be opened.
-std::set<fs::NamePlace> name_lost_rows(const std::string& path) {
-  std::set<fs::NamePlace> out;
-  const auto store = OfflineStore::open(path);
-  if (!store) return out;
-  Remains remains(**store);
-  remains.each_lost_name([&](const fs::NamePlace& place, bool is_folder) {
-    out.insert(place);
-    fmt::print("{} is left out: its record is damaged or lost{}\n", printable(remains.path_of(place)),
-               is_folder ? "; kinfs export still writes the files that are left in this folder" : "");
-  });
-  return out;
+SalvagedStore kind_of_shared(const OfflineStore& store, const Config& config) {
+  const auto base = store.meta().value_or(NodeMeta{}).layouts.base;
+  if (copies_of(base, config) > 1) return SalvagedStore::kWithCopies;
+  const auto is_member = [](const auto& role) { return role.second.part == Role::Part::kMember; };
+  const auto hosts = base.id.number == 0 ? std::ssize(config.members) : std::ranges::count_if(base.roles, is_member);
+  return hosts > 1 ? SalvagedStore::kOnlyCopyOfShare : SalvagedStore::kOfLoneHost;
 }
 
-Result<void> salvage_store(const std::string& path, bool is_local) {
-  const auto named = name_lost_rows(path);
+Result<void> salvage_store(const Config& config, const std::string& path, bool is_local) {
+  SalvageOptions options{.needs_record = !is_local};
+  std::set<fs::NamePlace> named;
+  if (const auto store = OfflineStore::open(path)) {  // else the salvage itself reports the reason
+    Remains remains(**store);
+    const auto kind = is_local ? SalvagedStore::kOfLocalFolders : kind_of_shared(**store, config);
+    options.new_rows = renew_lost_folders(**store, remains, kind, config.name);
+    if (const auto& read = (*store)->files().failure(); !read) return read;
+    for (const auto& [key, row] : options.new_rows) named.insert(*place_of_row(key));
+    remains.each_lost_name([&](const fs::NamePlace& place) {
+      if (named.insert(place).second)
+        fmt::print("{} is left out: its record is damaged or lost\n", printable(remains.path_of(place)));
+    });
+  }
   std::optional<Remains> remains;
-  const auto keeps = [&](const OfflineStore& old, const RowKey& key, const Row& row, Trust trust) {
+  options.keeps = [&](const OfflineStore& old, const RowKey& key, const Row& row, Trust trust) {
     if (const auto place = place_of_row(key); place && named.contains(*place)) return false;
     return keeps_and_names(remains ? *remains : remains.emplace(old), key, row, trust);
   };
-  auto done = RocksStore::salvage(path, [] {}, {.keeps = keeps, .needs_record = !is_local});
+  auto done = RocksStore::salvage(
+      path, [] {}, options);
   if (!done) return pass(std::move(done));
   // Keep the damaged database for good if it may have data that no other host has. Otherwise the daemon deletes it
   // when the other hosts have sent the missing part.
@@ -90,7 +95,7 @@ Result<void> salvage(const Config& config) {
     const auto path = is_local ? LocalNode::path_of(config) : config.data_dir;
     auto is_needed = needs_salvage(path);
     if (!is_needed) return pass(std::move(is_needed));
-    if (auto done = *is_needed ? salvage_store(path, is_local) : Result<void>(); !done) return done;
+    if (auto done = *is_needed ? salvage_store(config, path, is_local) : Result<void>(); !done) return done;
     has_salvaged |= *is_needed;
   }
   if (has_salvaged) return {};

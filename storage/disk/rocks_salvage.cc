@@ -61,6 +61,10 @@ class Salvage {
       if (!old_.each_stored_row(partition_prefix(p), std::bind_front(&Salvage::add_row, this)) || has_lost_writes)
         out_.partitions.insert(p);
     }
+    for (const auto& [key, row] : options_.new_rows) {
+      const auto at = row_key_bytes(key);
+      add_row(at, encode_stored_row(row, item_digest(at, row)), Trust::kSound);
+    }
     if (!has_past || !has_refs || !out_.partitions.empty()) batch_.Put(families_.back(), kLossKey, "");
     if (meta_) add_record();
     write();

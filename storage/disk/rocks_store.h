@@ -20,6 +20,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -34,6 +35,7 @@ struct SalvageOptions {
   /// are left out, which is right if other hosts have copies.
   std::function<bool(const OfflineStore& old, const RowKey& key, const Row& row, Trust trust)> keeps;
   bool needs_record = true;  // fail with kCorrupt if the node's own record is lost
+  std::map<RowKey, Row> new_rows = {};  // are added, and replace those with the same keys
 };
 
 class RocksStore {

@@ -111,7 +111,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(last_copies 200 QUICK OneServer.test_a_new_server_takes_over)
   kinfs_e2e(moving_in 120 PROCESSORS 2 QUICK Importing -k every_version -k stops -k one_host -k consent)
   kinfs_e2e(exporting 18 sanitize)
-  kinfs_e2e(salvaging 70 QUICK Salvaging)
+  kinfs_e2e(salvaging 140 QUICK Salvaging)
   kinfs_e2e(signals 10)
   kinfs_e2e(progress 60 QUICK Progress.test_first_copy_and_sync Progress.test_a_paused_host_names_the_way_out
             CleanRestart)

@@ -13,9 +13,11 @@ from joining import ATTENTION, DONE, INTERNAL, REFUSED
 from lab import Lab, must, read, wait_until, write
 
 
-class Salvaging(ExportTest):
+class SalvageTest(ExportTest):
+    hosts = 1
+
     def setUp(self):
-        self.lab = self.enterContext(Lab(1))
+        self.lab = self.enterContext(Lab(self.hosts))
         self.data = self.lab.state("host1", "data")
         self.random = random.Random(1)
         self.files = {}
@@ -45,6 +47,8 @@ class Salvaging(ExportTest):
         self.assertEqual(sorted(paths), sorted(self.files))
         self.assertEqual([path for path in paths if read(f"{top}/{path}") != self.files[path]], [])
 
+
+class Salvaging(SalvageTest):
     def test_both_databases_lose_their_manifests(self):
         must(e2e.program("kinfs"), "local", self.lab.at(1, "own"))
         self.put("a", "removed", "own/a", "own/removed")
@@ -88,6 +92,25 @@ class Salvaging(ExportTest):
         self.assertIn(b"complete only since", done.stdout + done.stderr)
         self.assertNotEqual(done.returncode, DONE)
 
+    def test_a_folder_whose_name_is_hit_keeps_its_place(self):
+        self.put("above/Qz7Xw9Kj/below/a", "other")
+        self.into_tables()
+        self.lab.lab("kill", 1)
+        table = self.table_with(b"rows", b"Qz7Xw9Kj")
+        damage(table, read(table).index(b"Qz7Xw9Kj"))
+        self.has_the_files(self.export(self.data, ATTENTION, "above may lack files"))
+        self.assertIn("/above/Qz7Xw9Kj is kept", self.salvage())
+        self.lab.lab("start", 1)
+        self.has_the_files(self.lab.at(1))
+        os.rename(self.lab.at(1, "above/Qz7Xw9Kj"), self.lab.at(1, "moved"))
+        os.mkdir(self.lab.at(1, "above/Qz7Xw9Kj"))
+        self.assertEqual(os.listdir(self.lab.at(1, "above/Qz7Xw9Kj")), [])
+        self.lab.lab("kill", 1)
+        shutil.rmtree(self.data + "/db")
+        self.export(self.data, INTERNAL, "cannot open the database")
+
+
+class LostTables(SalvageTest):
     def test_a_lost_index_of_blocks_costs_no_file(self):
         self.put("film", "log", size=700_000)
         write(self.lab.at(1, "log"), "a patch", mode="a")
@@ -100,18 +123,52 @@ class Salvaging(ExportTest):
         self.lab.lab("start", 1)
         self.has_the_files(self.lab.at(1))
 
-    def test_a_folder_whose_name_is_hit_keeps_its_place(self):
-        self.put("above/Qz7Xw9Kj/below/a", "other")
+    def lose_folders(self, top, *families):
+        """Takes the tables with two folders away, and leaves the one with their file."""
+        os.makedirs(self.lab.at(1, top + "Qz7Xw9Kj/below"), 0o700)
+        self.into_tables()
+        tables = [self.table_with(family, b"Qz7Xw9Kj") for family in families]
+        self.put(top + "Qz7Xw9Kj/below/a", size=100_000)
+        self.lab.lab("kill", 1)
+        for table in tables:
+            os.unlink(table)
+        said = self.salvage()
+        self.lab.lab("start", 1)
+        return said
+
+    def test_folders_without_their_modes_come_back_closed(self):
+        self.assertIn("/Qz7Xw9Kj/below/ is closed", self.lose_folders("", b"rows"))
+        self.has_the_files(self.lab.at(1))
+        self.assertEqual(os.stat(self.lab.at(1, "Qz7Xw9Kj/below")).st_mode & 0o777, 0o700)
+
+    def test_folders_in_a_local_one_come_back(self):
+        must(e2e.program("kinfs"), "local", self.lab.at(1, "own"))
+        self.data += "/local"
+        self.lose_folders("own/", b"rows")
+        self.has_the_files(self.lab.at(1))
+
+    def test_a_folder_without_a_known_name_is_found(self):
+        self.assertIn("/kinfs-found holds", self.lose_folders("", b"rows", b"default"))
+        self.assertEqual(os.stat(self.lab.at(1, "kinfs-found")).st_mode & 0o777, 0o700)
+        os.mkdir(self.lab.at(1, "Qz7Xw9Kj"))
+        os.rename(*glob.glob(self.lab.at(1, "kinfs-found/*")), self.lab.at(1, "Qz7Xw9Kj/below"))
+        self.has_the_files(self.lab.at(1))
+
+
+class BesideAnotherHost(SalvageTest):
+    hosts = 2
+
+    def test_a_renewed_name_merges_with_the_true_one(self):
+        self.put("above/Qz7Xw9Kj/a")
         self.into_tables()
         self.lab.lab("kill", 1)
         table = self.table_with(b"rows", b"Qz7Xw9Kj")
         damage(table, read(table).index(b"Qz7Xw9Kj"))
-        self.has_the_files(self.export(self.data, ATTENTION, "above may lack files"))
-        self.assertIn("/above/Qz7Xw9Kj is left out", self.salvage())
-        found = glob.glob(self.export(self.data, ATTENTION) + "/kinfs-found/*/below/a")
-        self.assertEqual([read(path) for path in found], [self.files["above/Qz7Xw9Kj/below/a"]])
-        shutil.rmtree(self.data + "/db")
-        self.export(self.data, INTERNAL, "cannot open the database")
+        self.assertIn("/above/Qz7Xw9Kj is kept", self.salvage())
+        self.lab.lab("start", 1)
+        wait_until(lambda: self.lab.status(1)["safe"], 60, lambda: str(self.lab.status(1)))
+        for host in self.lab.each():
+            self.has_the_files(self.lab.at(host))
 
 
 class Forgetting(unittest.TestCase):
