@@ -20,7 +20,7 @@ SECONDS = e2e.number_of("--seconds", 20)
 HOSTS = e2e.number_of("--hosts", 3)
 SETTLE_SECONDS = max(40, SECONDS)  # a host rests within 15 s, and has returned its memory 20 s later
 MOST_WAKE_UPS, MOST_BYTES = 5, 200  # a second
-MOST_RESTING_MIB = 90
+MOST_RESTING_MIB = 51  # without the pages of programs and libraries, which depend on the page cache
 
 
 def processes(lab: Lab, host: int) -> list[int]:
@@ -70,7 +70,7 @@ class Rest(LabTest):
 class MemoryComesBack(LabTest):
     def test_after_work(self) -> None:
         def resident_mib(host: list[int]) -> int:
-            return sum(int(re.search(rb"VmRSS:\s+(\d+)", read(f"/proc/{pid}/status"))[1]) for pid in host) >> 10
+            return sum(int(re.search(rb"RssAnon:\s+(\d+)", read(f"/proc/{pid}/status"))[1]) for pid in host) >> 10
 
         hosts = [processes(self.lab, host) for host in self.lab.each()]
         for number in range(4000):
