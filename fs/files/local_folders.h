@@ -28,7 +28,7 @@ class LocalFolders {
     std::vector<std::string> holders;  // of a top: the hosts that have something in it
     bool hides_owners = false;         // the mount shows all files as one user's or one group's
     NodeId own_host = kAllHosts;       // this host, if patterns can hold for it alone
-    /// Of a top: the pattern of another host that has made it, unless a rule makes it local for this host too.
+    /// The pattern by which another host has made this top, unless a rule makes it local for this host too.
     std::optional<LocalRule> foreign_pattern;
   };
   /// Whether the caller may act as the owner with this stored number.
