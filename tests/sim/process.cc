@@ -7,6 +7,7 @@
 
 #include "daemon/host/past/fork_log.h"
 #include "sim/start_checker.h"
+#include "storage/disk/disk_room.h"
 
 namespace kinfs::sim {
 namespace {
@@ -71,14 +72,20 @@ void World::Process::compute(Work work, std::function<void(Result<Bytes>)> done)
   later(world_.between(100, 200'000), [work = std::move(work), done = std::move(done)] { done(work()); });
 }
 
-Result<void> World::Process::may_write() {
+Result<void> World::Process::may_write(std::uint64_t bytes, std::uint64_t reserves) {
   if (!survives()) return kinfs::fail(Errc::kIo, "simulated: the process has died");
-  if (world_.hosts_[index_].full) return kinfs::fail(Errc::kNoSpace, "simulated: no space left");
+  const auto& host = world_.hosts_[index_];
+  if (host.full || (host.disk_bytes != 0 && usage().free_bytes < bytes + reserves * reserve_of(host.disk_bytes)))
+    return kinfs::fail(Errc::kNoSpace, "simulated: no space left");
   return {};
 }
 
+Result<void> World::Process::may_put(const BlockKey& key, std::uint64_t bytes) {
+  return *disk_.has_block(key) ? may_write(0, 1) : may_write(bytes, kBlockReserves);
+}
+
 Result<void> World::Process::apply(const Batch& batch) {
-  auto done = may_write().and_then([&] { return disk_.apply(batch); });
+  auto done = may_write(0, batch.rows.empty() ? 0 : 1).and_then([&] { return disk_.apply(batch); });
   if (const auto what = world_.tracing() && !is_dead_ ? describe(batch) : ""; !what.empty())
     world_.trace(fmt::format("host{} {}{}", index_ + 1, done ? "saves" : "has no room for", what));
   if (done && world_.observer_ != nullptr) world_.observer_->saved(index_, batch);
@@ -91,22 +98,16 @@ Result<void> World::Process::apply(const Batch& batch) {
 
 Result<void> World::Process::put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at,
                                        Checksum sum) {
-  return may_write().and_then([&] { return disk_.put_block(key, bytes, put_at, sum); });
+  return may_put(key, bytes->size()).and_then([&] { return disk_.put_block(key, bytes, put_at, sum); });
 }
 
 Result<void> World::Process::put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at,
                                        Checksum sum) {
-  return may_write().and_then([&] { return disk_.put_patch(key, patch, put_at, sum); });
+  return may_put(key, patch->size()).and_then([&] { return disk_.put_patch(key, patch, put_at, sum); });
 }
 
 Result<void> World::Process::sync() {
   return survives() ? disk_.sync() : kinfs::fail(Errc::kIo, "simulated: the process has died");
-}
-
-StoreUsage World::Process::usage() const {
-  auto out = disk_.usage();
-  if (world_.options_.keeps_history) out.total_bytes = out.free_bytes = std::uint64_t{1} << 40;
-  return out;
 }
 
 }  // namespace kinfs::sim

@@ -27,7 +27,8 @@ class World::Process : private daemon::Platform, private Store {
  private:
   /// Gives the host an input after some time, unless this life has ended by then.
   void later(std::int64_t delay_us, std::function<void()> what);
-  Result<void> may_write();
+  Result<void> may_write(std::uint64_t bytes, std::uint64_t reserves);
+  Result<void> may_put(const BlockKey& key, std::uint64_t bytes);
 
   cluster::Time now() override { return world_.time_of(world_.hosts_[index_]); }
   fs::Env& env() override { return env_; }
@@ -42,7 +43,7 @@ class World::Process : private daemon::Platform, private Store {
   Result<void> put_block(const BlockKey& key, const SharedBytes& bytes, std::uint64_t put_at, Checksum sum) override;
   Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) override;
   Result<void> sync() override;
-  StoreUsage usage() const override;
+  StoreUsage usage() const override { return world_.usage(index_); }
 
   Result<Row> get(const RowKey& key) const override { return disk_.get(key); }
   Result<RowPage> scan(VolumeId volume, ByteView key, ByteView from, ScanLimit limit) const override {

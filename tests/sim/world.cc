@@ -333,6 +333,7 @@ void World::send(const cluster::Message& message) {
   const auto from = host_of(message.from);
   const auto to = host_of(message.to);
   if (tracing()) trace(describe(message) + (is_cut(from, to) ? "  (cut)" : ""));
+  if (on_send) on_send(message);
   const auto* forward = std::get_if<cluster::Forward>(&message.body);
   calls += forward != nullptr && std::holds_alternative<cluster::AdminRequest>(forward->request) ? 1 : 0;
   if (is_cut(from, to)) return;

@@ -225,7 +225,15 @@ class World {
   /// As Node::catch_up, for the time `since_us`. Returns whether no host is left.
   bool catch_up(std::size_t host, std::int64_t since_us);
   void pause(std::size_t host, bool paused);
+  /// Such a disk refuses all writes, rows too.
   void fill_disk(std::size_t host, bool full);
+  /// Gives the disk a size, of which other programs take `other_bytes`. Blocks take the rest, and rows take no space.
+  /// Both are refused at the reserves of a real store (storage/disk/disk_room.h). It outlasts calm() and a new disk.
+  void set_disk(std::size_t host, std::uint64_t total_bytes, std::uint64_t other_bytes = 0);
+  /// Other programs take or free space, until so much is free. A disk without a size gets 4 GiB.
+  void leave_free(std::size_t host, std::uint64_t free_bytes);
+  /// As the host's daemon sees it.
+  StoreUsage usage(std::size_t host) const;
   /// Whether the host could not write all the time since then.
   bool was_full_since(std::size_t host, std::int64_t time_us) const {
     return hosts_[host].full || hosts_[host].full_until_us >= time_us;
@@ -275,6 +283,8 @@ class World {
   /// These are told of each batch that a host saves, and of each host that has started; they may be empty.
   std::function<void(std::size_t host, const Batch& batch)> on_save;
   std::function<void(daemon::Host& host)> on_start;
+  /// Likewise of each message that a host sends.
+  std::function<void(const cluster::Message& message)> on_send;
 
   Faults faults;
   std::set<Case> reached;
@@ -310,6 +320,7 @@ class World {
     std::int64_t slept_ms = 0;   // in all pauses
     bool full = false;
     std::int64_t full_until_us = -1;
+    std::uint64_t disk_bytes = 0, other_bytes = 0;  // see set_disk()
     std::int64_t wall_offset_ms = 0;
     std::int64_t backed_up_us = 0;
     std::int64_t drift_percent = 0;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "sim/world.h"
+#include "storage/disk/disk_room.h"
 
 namespace kinfs::sim {
 
@@ -12,6 +13,31 @@ void World::fill_disk(std::size_t host, bool full) {
   if (tracing()) trace(fmt::format("host{}: the disk is {}", host + 1, full ? "full" : "no longer full"));
   if (hosts_[host].full) hosts_[host].full_until_us = now_us_;
   hosts_[host].full = full;
+}
+
+void World::set_disk(std::size_t host, std::uint64_t total_bytes, std::uint64_t other_bytes) {
+  hosts_[host].disk_bytes = total_bytes;
+  hosts_[host].other_bytes = other_bytes;
+  if (tracing())
+    trace(fmt::format("host{}: {} of {} KiB are free", host + 1, usage(host).free_bytes >> 10, total_bytes >> 10));
+}
+
+void World::leave_free(std::size_t host, std::uint64_t free_bytes) {
+  const auto total = hosts_[host].disk_bytes != 0 ? hosts_[host].disk_bytes : std::uint64_t{4} << 30;
+  set_disk(host, total, total - std::min(total, free_bytes + store(host).usage().block_bytes));
+}
+
+StoreUsage World::usage(std::size_t host) const {
+  const auto& h = hosts_[host];
+  auto out = h.store->usage();
+  if (h.disk_bytes != 0) {
+    out.total_bytes = h.disk_bytes;
+    out.free_bytes = h.disk_bytes - std::min(h.disk_bytes, h.other_bytes + out.block_bytes);
+    out.full = out.free_bytes < kBlockReserves * reserve_of(h.disk_bytes) + kMaxBlockBytes;
+  } else if (options_.keeps_history) {
+    out.total_bytes = out.free_bytes = std::uint64_t{1} << 40;
+  }
+  return out;
 }
 
 std::optional<RowKey> World::some_row_of(std::size_t host) {
