@@ -64,7 +64,10 @@ class HostJudge {
       if (!place.reason.empty()) find("leaves out " + place.path + ": " + place.reason);
     }
     auto left = report->named;
-    for (const auto& file : files_) {
+    // A file may have the name of a linked file's sibling. The count may name that sibling by another of its paths.
+    auto files = files_;
+    std::ranges::stable_sort(files, {}, [](const TrueFile& file) { return file.paths.size(); });
+    for (const auto& file : files) {
       // The versions of a conflict have one path in a snapshot.
       const auto is_it = [&](const auto& one) { return file.paths.contains(one.path); };
       auto told = std::ranges::find_if(
