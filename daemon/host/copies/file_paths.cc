@@ -21,12 +21,11 @@ std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row) {
   } else if (const auto directory = fs::directory_of(key.partition_key)) {
     const auto view = fs::view_of(row, fs::name_of(key.sort_key));
     for (const auto& shown : view.names) {
-      fs::NamePlace place{*directory, shown.name};
-      if (!view.links.empty()) {
-        place = view.links.front().second.place;
-        place.second = fs::linked_name(shown, place.second);
-      }
-      if (shown.version.tree) out.push_back({std::move(place), shown.version, shown.entry.size});
+      if (!shown.version.tree) continue;
+      auto& file = out.emplace_back(RowFile{{*directory, shown.name}, shown.version, shown.entry.size});
+      if (view.links.empty()) continue;
+      file.body = std::exchange(file.place, view.links.front().second.place);
+      file.place.second = fs::linked_name(shown, file.place.second);
     }
   }
   return out;
@@ -99,8 +98,28 @@ std::optional<std::string> FilePaths::in_snapshot(const RowFile& file) const {
   return snapshot_path(*top, snapshot->name) + below;
 }
 
+fs::View FilePaths::view_at(const fs::NamePlace& place) const {
+  const auto row = store_.get({kVolumeHome, fs::partition_key(place.first), fs::sort_key(place.second)});
+  return fs::view_of(row.value_or(Row{}), place.second);
+}
+
+/// A link names only the row of its pointer. The pointer may be a sibling there, or be gone already.
+std::optional<std::string> FilePaths::of_linked(const fs::NamePlace& body) {
+  const auto view = view_at({body.first, fs::kBodyName});
+  const auto* shown = view.find(body.second);
+  if (shown == nullptr) return std::nullopt;
+  for (const auto& [dot, link] : view.links) {
+    const auto folder = of_folder(link.place.first);
+    for (const auto& pointer : view_at(link.place).names) {
+      if (folder && pointer.entry.body == body.first) return *folder + "/" + fs::linked_name(*shown, pointer.name);
+    }
+  }
+  return std::nullopt;
+}
+
 std::optional<std::string> FilePaths::of(const RowFile& file) {
   if (!file.snapshot.empty()) return in_snapshot(file);
+  if (auto path = file.body ? of_linked(*file.body) : std::nullopt) return path;
   const auto folder = of_folder(file.place.first);
   return folder ? std::optional(*folder + "/" + file.place.second) : std::nullopt;
 }

@@ -11,10 +11,11 @@ namespace kinfs::daemon {
 
 /// A file of a directory or of a snapshot.
 struct RowFile {
-  fs::NamePlace place;  // with the name that a mount shows; of a linked file, one of its names
+  fs::NamePlace place;  // with the name that a mount shows; of a linked file, the row of one of its names
   Version version;
   std::uint64_t size = 0;
   Bytes snapshot = {};  // its partition key
+  std::optional<fs::NamePlace> body = {};  // of a linked file: its name in its own row (fs/format/links.h)
 };
 /// Returns the files with blocks that a row shows.
 std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row);
@@ -35,6 +36,8 @@ class FilePaths {
   std::optional<fs::NamePlace> name_of(const fs::DirectoryId& folder) const;
   std::optional<std::string> of_folder(const fs::DirectoryId& folder);
   std::optional<std::string> of_top(const fs::DirectoryId& top) const;
+  fs::View view_at(const fs::NamePlace& place) const;
+  std::optional<std::string> of_linked(const fs::NamePlace& body);
   std::optional<std::string> in_snapshot(const RowFile& file) const;
 
   const Reader& store_;
