@@ -25,11 +25,11 @@ class ReplayedCluster {
   static constexpr fs::Caller kUser{};
   static constexpr ClientId kWriter{77};
 
-  explicit ReplayedCluster(PlantedBug bug = PlantedBug::kNone)
+  explicit ReplayedCluster(PlantedBug bug = PlantedBug::kNone, FormatLevel level = kLatestLevel)
       : world({.bug = bug,
                .compare_interval_ms = 2000,
                .rule = kLatestRule,
-               .reads = kLatestLevel,
+               .reads = level,
                .has_files = true,
                .keeps_history = true,
                .has_replays = true}) {
@@ -234,6 +234,15 @@ TEST(ReplayedMachine, AReusedEventIsNoRetry) {
     hosts.save_beside_undone(ahead, later_saves);
     EXPECT_EQ(hosts.files(), (Contents{"lost", "new"}));
     EXPECT_FALSE(hosts.forks().empty());
+  }
+}
+
+TEST(ReplayedMachine, AReusedEventIsNoRetryIfHostsCannotTellWhetherItWasSentTwice) {
+  for (const auto& [ahead, later_saves] : {std::pair(5U, 0U), {0U, 1U}, {5U, 1U}}) {
+    SCOPED_TRACE(fmt::format("{} ahead, {} later saves", ahead, later_saves));
+    ReplayedCluster hosts(PlantedBug::kNone, FormatLevel::kWriters);
+    hosts.save_beside_undone(ahead, later_saves);
+    EXPECT_EQ(hosts.files(), (Contents{"lost", "new"}));
   }
 }
 
