@@ -311,6 +311,7 @@ Message Node::message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body
 CatchUp Node::catch_up(std::int64_t since_ms) {
   auto out = parts_->anti_entropy.catch_up(since_ms);
   parts_->journal.add_to(out);
+  parts_->carrier.add_to(out, since_ms);
   return out;
 }
 

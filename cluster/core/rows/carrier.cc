@@ -4,6 +4,12 @@
 #include <utility>
 
 namespace kinfs::cluster {
+namespace {
+Error no_room_to_carry() {
+  return {Errc::kNoSpace,
+          "this host has no room for the large files of others; they and the changes after them wait for a near host"};
+}
+}  // namespace
 
 Result<std::vector<std::uint32_t>> withhold_stolen(const Core& core, const Message& message,
                                                    std::vector<RowsOfKey>& writes) {
@@ -27,6 +33,11 @@ Result<std::vector<std::uint32_t>> withhold_stolen(const Core& core, const Messa
   if (!out.empty() && core.bans.is_news_to(message))
     return fail(Errc::kBusy, "some of these changes came from a stolen host; the others are taken at the next try");
   return out;
+}
+
+void Carrier::add_to(CatchUp& state, std::int64_t since_ms) const {
+  if (refused_ms_ >= since_ms && core_.needs_carriers() && core_.is_short_of_room())
+    state.obstacle = Obstacle{core_.config.self, no_room_to_carry()};
 }
 
 bool Carrier::refuses(const Message& message) {
@@ -71,8 +82,10 @@ void Carrier::take(const Message& message, const SyncBlocks& offer) {
   const ReturnTo to{message.from, message.id};
   const bool is_here = has_all(core_, offer.blocks).value_or(false);
   // A block of the journal cannot be evicted.
-  if (!is_here && core_.is_short_of_room())
-    return replica_.refuse(origin, to, {Errc::kNoSpace, "this host has no room for the large files of others"});
+  if (!is_here && core_.is_short_of_room()) {
+    refused_ms_ = core_.now.mono_ms;
+    return replica_.refuse(origin, to, no_room_to_carry());
+  }
   Batch batch;
   for (const auto& hash : offer.blocks.hashes) {
     const auto key = offer.blocks.key(hash);

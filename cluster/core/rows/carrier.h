@@ -26,6 +26,8 @@ class Carrier {
   void take(const Message& message, WriteBlock write);
   /// Also refuses if the blocks are not here, and there is no room for them.
   void take(const Message& message, const SyncBlocks& offer);
+  /// Tells of such a refusal since `since_ms`. The later changes of that journal cannot come either.
+  void add_to(CatchUp& state, std::int64_t since_ms) const;
 
  private:
   bool refuses(const Message& message);
@@ -33,6 +35,7 @@ class Carrier {
   Core& core_;
   Replica& replica_;
   Journal& journal_;
+  std::optional<std::int64_t> refused_ms_;  // the last offer that found no room
 };
 
 /// Takes the writes out of a part of a journal that would bring a new version of a stolen host here, and returns their
