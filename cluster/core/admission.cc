@@ -40,9 +40,11 @@ std::optional<Error> Admission::refusal_of_forwarded() {
   return is_sealed_ ? sealed_disk() : refusal_when_full();
 }
 
-/// A near host also gives its writes to the other owners, or keeps hints for them. A roaming one relies on its gate.
+/// A near host also gives its rows to the other owners, or keeps hints for them. A roaming one relies on its gate. A
+/// block may find no room on any other host.
 std::optional<Error> Admission::refusal(const Message& message) const {
-  if (!is_sealed_ || !is_one_of<WriteRows, HandOver, WriteBlock, SyncBlocks>(message.body)) return std::nullopt;
+  if (is_sealed_ && is_one_of<WriteBlock, SyncBlocks>(message.body)) return sealed_disk();
+  if (!is_sealed_ || !is_one_of<WriteRows, HandOver>(message.body)) return std::nullopt;
   const auto& layout = core_.placement.head();
   const bool is_only_owner = layout.replicas() == 1 && !core_.roams();
   return layout.roams(message.from) || is_only_owner ? std::optional(sealed_disk()) : std::nullopt;

@@ -57,6 +57,8 @@ void Core::note_traffic(NodeId peer, const Body& body) {
   const auto* batch = std::get_if<HandOver>(&body);
   if (loads_line(body) || is_one_of<WriteBlock, CompareItems, Refusal>(body) || (batch != nullptr && batch->sync))
     peers_.probe_soon(peer);
+  // A host compares as soon as it has room again.
+  if (is_one_of<ComparePartitions>(body) && peers.is_full(peer)) peers_.probe_soon(peer);
   if (is_one_of<ReadRow, ReadPage, WriteRows, HandOver, WriteBlock, ReadBlock, SyncBlocks, Forward, CompareItems>(
           body)) {
     rest.work(now.mono_ms);
@@ -107,6 +109,22 @@ void Core::has_their_blocks(const std::set<NodeId>& nodes) {
   });
   if (!all || dots.lacks_any()) return;
   save(new_id(), {.meta = dots.with_all_blocks(this)});
+}
+
+bool Core::is_full(NodeId node) const {
+  if (config.compare_interval_ms == 0) return false;
+  if (node == config.self) return is_full_;
+  return peers.is_full(node) && (!bug(PlantedBug::kSendToFullHost) || placement.history().changing());
+}
+
+bool Core::is_held(std::uint16_t partition, const std::vector<NodeId>& holders) const {
+  const auto holds = [&](NodeId owner) { return contains(holders, owner); };
+  const auto is_met = [&](const OwnerQuorum& one) {
+    return one.met_by(holders) ||
+           std::ranges::all_of(one.owners, [&](NodeId owner) { return holds(owner) || is_full(owner); });
+  };
+  return std::ranges::any_of(placement.head().owners(partition), holds) &&
+         std::ranges::all_of(placement.write_quorums(partition), is_met);
 }
 
 std::optional<NodeId> Core::way_to(NodeId target) const {

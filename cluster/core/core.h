@@ -131,6 +131,15 @@ class Core {
   /// See upkeep/room.h.
   bool is_short_of_room() const { return is_short_of_room_; }
   void set_short_of_room(Only<Room>, bool is_short) { is_short_of_room_ = is_short; }
+  bool is_short_of_room(NodeId node) const {
+    return node == config.self ? is_short_of_room_ : peers.is_short_of_room(node);
+  }
+  /// Whether `node` goes without blocks, since its disk takes none by its last word. Only anti-entropy brings them
+  /// later, so a cluster without it keeps hints instead.
+  bool is_full(NodeId node) const;
+  void set_full(Only<Room>, bool is_full) { is_full_ = is_full; }
+  /// Whether enough owners of a block are among its `holders`: W, or at least one if all the others are full.
+  bool is_held(std::uint16_t partition, const std::vector<NodeId>& holders) const;
   /// The format levels that this host reads, which each message tells.
   HostLevels reads() const { return reads_; }
   void set_reads(Only<LevelKeeper>, HostLevels levels) { reads_ = levels; }
@@ -165,9 +174,9 @@ class Core {
   bool awaits_copy() const { return roams() && (!placement.reading().roams(config.self) || dots.lacks_any()); }
   /// Whether `node`, a keeper, is to get all rows or blocks of a partition without asking for them (upkeep/room.h).
   bool wants_all(NodeId node, ItemKind kind, std::uint16_t partition) const {
-    const bool is_short = node == config.self ? is_short_of_room_ : peers.is_short_of_room(node);
+    if (kind == ItemKind::kBlock && is_full(node)) return false;
     const bool goes_without =
-        kind == ItemKind::kBlock ? is_short : is_file_shard(partition) && is_left_to_compare(node);
+        kind == ItemKind::kBlock ? is_short_of_room(node) : is_file_shard(partition) && is_left_to_compare(node);
     return !goes_without || placement.owns(node, partition);
   }
   /// Whether `node` gets no hints for rows of files. Most laptops of a large team are away at any time, and each write
@@ -372,7 +381,7 @@ class Core {
   HostLevels reads_;
   std::mt19937_64 random_;
   std::size_t bytes_held_ = 0;
-  bool is_short_of_room_ = false;
+  bool is_short_of_room_ = false, is_full_ = false;
   bool has_followers_ = false;
   std::vector<Effect> effects_;
   std::map<std::uint64_t, Error> refused_;  // by origin, until take_refusal()

@@ -44,6 +44,12 @@ void Heartbeat::note_sender(const Message& message) {
   core_.note_traffic(message.from, message.body);
 }
 
+void Heartbeat::heard(const Message& message, Pong pong) {
+  // That host may have compared already, and has missed the blocks that were put until this pong.
+  if (peers_.is_full(message.from) && !pong.full) anti_entropy_.came_back(message.from);
+  peers_.ponged(message.from, message.id, std::move(pong), core_.now);
+}
+
 void Heartbeat::heard(const Message& message, const Ping& ping) {
   if (!ping.rests) core_.rest.help(core_.now.mono_ms);
   if (ping.from && ping.from->node == message.from) {

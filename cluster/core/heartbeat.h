@@ -35,7 +35,7 @@ class Heartbeat {
   void tick();
   /// Notes what a message tells of its sender, whatever it is about.
   void note_sender(const Message& message);
-  void heard(const Message& message, Pong pong) { peers_.ponged(message.from, message.id, std::move(pong), core_.now); }
+  void heard(const Message& message, Pong pong);
   /// Answers with how this node is, and takes over what the sender says of itself.
   void heard(const Message& message, const Ping& ping);
   /// Takes over what the sender knows, and answers with what this node knows unless the gossip is an answer itself.

@@ -170,7 +170,7 @@ struct LevelView {
   std::map<NodeId, std::optional<HostLevels>> behind;
 };
 
-/// The room for blocks on a roaming host (upkeep/room.h).
+/// The room for blocks (upkeep/room.h).
 struct RoomView {
   std::uint64_t bytes = 0;
   bool is_short = false;

@@ -136,6 +136,9 @@ enum class PlantedBug : std::uint32_t {
   kCountRootsAlone,       // a host with the root of a file counts as having the file
   kCountOnAbsent,         // the last word of an absent host justifies giving up a copy
   kKeepLossQuiet,         // a host tells no other one of the lost files that it has found
+  kAwaitFullHost,         // a change of members waits until a full host has all blocks
+  kSendToFullHost,        // blocks are sent to a full host again and again
+  kLeaveLastCopies,       // a host leaves although no owner has had room for its blocks
   kCountByClock,          // the counters of an old disk go by the clock, and do not leap
   kDateByClock,           // a host makes no undated dots after its start
   kGiveNoDates,           // undated dots never get a date

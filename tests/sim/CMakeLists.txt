@@ -13,7 +13,7 @@ add_library(kinfs_simulation STATIC
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
             mixed_rivals.cc local_host.cc album.cc costs.cc year.cc start_checker.cc)
 target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc disk_truth.cc copy_checker.cc scenario_copies.cc
-                                        decay.cc cases.cc)
+                                        decay.cc cases.cc scenario_room.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -117,6 +117,9 @@ scenario_finds(98_checkpoints checkpoint-no-work)
 scenario_finds(120_a_name_that_was_shown_stands contest-without-vote)
 scenario_finds(138_a_file_in_halves count-damaged count-roots-alone)
 scenario_finds(131_giving_up_a_disk count-on-absent)
+scenario_finds(150_a_full_host_gets_no_blocks send-to-full-host)
+scenario_finds(152_members_change_beside_a_full_host await-full-host)
+scenario_finds(153_last_copies_wait_for_room leave-last-copies)
 scenario_finds(132_a_loss_outlasts_restarts keep-loss-quiet)
 
 # Random runs of one kind, and the planted bugs that they must find.

@@ -21,6 +21,7 @@
 #include "sim/recovery.h"
 #include "sim/scenario_copies.h"
 #include "sim/scenario_files.h"
+#include "sim/scenario_room.h"
 #include "sim/verdict.h"
 #include "sim/world.h"
 #include "sim/year.h"
@@ -139,6 +140,7 @@ Result<void> Scenario::line(const Words& w) {
   if (w[0] == "hosts") return hosts(w);
   if (world_ == nullptr) return bad("the first command is `hosts N`");
   if (auto done = files_ ? step_of_copies(*world_, w) : std::nullopt) return *done;
+  if (auto done = step_of_room(*world_, w)) return *done;
   if (w.size() == 1) return step_of_one_word(w[0]);
   if (w[0] == "put" || w[0] == "remove") return put(w);
   if (w[0] == "status") return with_host(w[1], [&](std::size_t host) { return check_verdict(*world_, host, w); });
@@ -708,7 +710,8 @@ Result<void> Scenario::store(const Words& w) {
     return expect(host, cluster::PutBlockRequest{key, bytes, {sync}, patch}, says_outcome ? w.back() : "ok",
                   [this, key, sync](const std::optional<cluster::Answer>& answer) {
                     const auto* stored = answer ? std::get_if<cluster::BlockStored>(&*answer) : nullptr;
-                    if (stored == nullptr) return "unknown";
+                    const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
+                    if (stored == nullptr) return error && error->code == Errc::kNoSpace ? "refused" : "unknown";
                     history_->acknowledged_block(key, sync, stored->degraded);
                     return stored->degraded ? "degraded" : "ok";
                   });

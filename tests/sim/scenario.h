@@ -43,7 +43,7 @@
 //   thin HOST to HOST KBIT              messages queue for a line of KBIT kbit/s
 //   heal                                ends these five
 //   kill HOST ... | lose-power HOST ... | start HOST ...    lose-power: with all that was not synced
-//   fill HOST ... | free HOST ...       its disk is full, or has room again
+//   fill HOST ... | free HOST ...       its disk refuses all writes, or has room again; see also scenario_room.h
 //   damage KEY on HOST                  its copy of the row cannot be read any more
 //   back-up HOST | restore HOST | empty HOST   its disk; the process is to be started anew on it
 //   clock HOST MINUTES                  ahead of what time it is

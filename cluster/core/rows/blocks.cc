@@ -26,29 +26,65 @@ std::vector<NodeId> take_out_roaming(const Core& core, std::uint16_t partition, 
   return out;
 }
 
+/// Returns the owners in reach that can take a block for which this node has no room.
+std::vector<NodeId> others_with_room(const Core& core, std::uint16_t partition) {
+  std::vector<NodeId> out;
+  if (core.works_alone(partition)) return out;
+  for (const auto owner : core.placement.head().owners(partition)) {
+    if (owner != core.config.self && core.peers.healthy(owner) && !core.is_full(owner)) out.push_back(owner);
+  }
+  return out;
+}
+
 }  // namespace
 
 void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
   core_.count(&Counters::blocks_put);
   lost_.erase(request.key);
   if (!core_.block_sender.uses_patches()) request.patch = nullptr;
+  replicate(asker, request, !core_.is_full(core_.config.self));
+}
+
+/// A copy is kept here by an owner, or by who must keep a hint: for the keepers `here`, or for later ones.
+void BlockCoordinator::save_here(const PutBlockRequest& request, std::vector<NodeId> here, Replication::Plan& plan) {
+  const auto all = core_.placement.head().owners(partition_of(request.key.volume, block_partition_key(request.key)));
+  if (!plan.self_keeps && std::ranges::all_of(all, std::bind_front(&Core::is_full, &core_)))
+    here.insert(here.end(), all.begin(), all.end());
+  const auto hint_all = [key = request.key, this](Batch& batch, const std::vector<NodeId>& owners) {
+    for (const auto owner : owners) core_.keep_hint(batch, owner, key);
+  };
+  if (plan.self_keeps || !here.empty())
+    core_.save_block(plan.id, request.key, request.bytes, 0, request.patch, request.checksum);
+  Batch batch;
+  hint_all(batch, here);
+  core_.save(plan.id, std::move(batch));
+  plan.keep_hints = [this, hint_all, key = request.key, bytes = request.bytes](std::uint64_t origin,
+                                                                               const std::vector<NodeId>& owners) {
+    core_.save_block(origin, key, bytes);  // does nothing where it is stored already
+    Batch hints;
+    hint_all(hints, owners);
+    core_.save(origin, std::move(hints));
+  };
+}
+
+void BlockCoordinator::replicate(const Asker& asker, const PutBlockRequest& request, bool has_room) {
+  const auto self = core_.config.self;
   const auto id = core_.new_id();
   const auto partition = partition_of(request.key.volume, block_partition_key(request.key));
   auto plan = replication_.plan(id, ItemKind::kBlock, partition, request.options.sync);
   plan.held = core_.hold(kOperationBytes + request.bytes->size());
+  if (!has_room) plan.needs_one_of = others_with_room(core_, partition);
+  const bool saves = plan.needs_one_of.empty();  // without another host, this disk has the last word
 
-  // A copy is kept here by an owner, or by who must keep the hint.
-  const auto hint_all = [key = request.key, this](Batch& batch, const std::vector<NodeId>& owners) {
-    for (const auto owner : owners) core_.keep_hint(batch, owner, key);
-  };
   const auto roaming = take_out_roaming(core_, partition, plan);
   auto here = replication_.hinted_here(plan.preference, plan.keepers);
   here.insert(here.end(), roaming.begin(), roaming.end());
-  if (plan.self_keeps || !here.empty())
-    core_.save_block(id, request.key, request.bytes, 0, request.patch, request.checksum);
-  Batch batch;
-  hint_all(batch, here);
-  core_.save(id, std::move(batch));
+  if (saves) {
+    save_here(request, std::move(here), plan);
+  } else {
+    if (std::exchange(plan.self_keeps, false) && !core_.is_full(self)) here.push_back(self);
+    plan.hints = std::move(here);
+  }
 
   WriteBlock write{request.key, request.bytes, request.options.sync, {}, 0, request.patch};
   write.checksum = request.checksum;
@@ -61,19 +97,16 @@ void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
     out.hint_for = std::move(hint_for);
     return out;
   };
-  plan.keep_hints = [this, hint_all, key = request.key, bytes = request.bytes](std::uint64_t origin,
-                                                                               const std::vector<NodeId>& owners) {
-    core_.save_block(origin, key, bytes);  // does nothing where it is stored already
-    Batch hints;
-    hint_all(hints, owners);
-    core_.save(origin, std::move(hints));
-  };
   plan.answer = [this, asker](std::uint64_t origin, bool degraded) {
     core_.answer(origin, asker, BlockStored{degraded});
   };
-  plan.fail = [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); };
+  plan.fail = [this, asker, request, partition, saves](const Error& error) {
+    if (saves && error.code == Errc::kNoSpace && !others_with_room(core_, partition).empty())
+      return replicate(asker, request, /*has_room=*/false);  // the disk has filled since it was measured
+    core_.answer(core_.new_id(), asker, error);
+  };
   replication_.begin(std::move(plan));
-  if (request.options.sync) {
+  if (request.options.sync && saves) {
     core_.after_sync(id, [this, id] { replication_.confirmed_here(id); });
   } else {
     replication_.confirmed_here(id);
@@ -156,7 +189,8 @@ void BlockCoordinator::fetched(std::uint64_t id, const BlockSender::Fetched& got
   const auto partition = partition_of(op.key.volume, block_partition_key(op.key));
   lost_.erase(op.key);
   core_.answer(id, op.asker, BlockFound{reply.bytes});
-  if (core_.keeps(ItemKind::kBlock, partition) && room_.may_keep(op.key)) {  // read repair
+  if (core_.keeps(ItemKind::kBlock, partition) && !core_.is_full(core_.config.self) &&
+      room_.may_keep(op.key)) {  // read repair
     const auto repair = core_.new_id();
     core_.count(&Counters::repairs);
     core_.save_block(repair, op.key, reply.bytes);
@@ -176,7 +210,7 @@ void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
   const std::int64_t timeout_ms = core_.config.request_timeout_ms;
   const auto patience_ms = std::max(asker.deadline_ms - core_.now.mono_ms - timeout_ms, timeout_ms);
   auto owners = core_.placement.owners(partition);
-  Syncing op{asker, {}, {}, core_.placement.write_quorums(partition)};
+  Syncing op{asker, {}, {}, core_.placement.write_quorums(partition), partition};
   auto own = blocks;
   auto theirs = blocks;
   if (core_.works_alone(partition)) {  // the owners answer only for the blocks that are not here
@@ -209,10 +243,15 @@ void BlockCoordinator::sync(const Asker& asker, const BlockSet& blocks) {
 
 void BlockCoordinator::settle_sync(std::uint64_t id) {
   const auto& op = syncing_.at(id);
-  const bool enough = met_by(op.quorums, op.confirmed);
+  // Putting the blocks again would bring none to a full owner.
+  const auto suffice = [&](const std::vector<NodeId>& hosts) {
+    return met_by(op.quorums, hosts) ||
+           (!core_.placement.reading().roams(core_.config.self) && core_.is_held(op.partition, hosts));
+  };
+  const bool enough = suffice(op.confirmed);
   auto at_most = op.asked.peers();
   at_most.insert(at_most.end(), op.confirmed.begin(), op.confirmed.end());
-  if (!enough && met_by(op.quorums, at_most)) return;
+  if (!enough && suffice(at_most)) return;
   core_.answer(id, op.asker, BlocksSynced{enough});
   syncing_.erase(id);
 }

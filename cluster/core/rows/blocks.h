@@ -24,10 +24,11 @@ class BlockCoordinator {
   };
   BlockCoordinator(Core& core, Replication& replication, RoomCalls room)
       : core_(core), replication_(replication), room_(std::move(room)) {}
+  /// If this disk is full, the block goes to the other owners alone. Fails with kNoSpace if none in reach has room.
   void put(const Asker& asker, PutBlockRequest request);
   void get(const Asker& asker, const GetBlockRequest& request);
-  /// Answers whether W owners have all of these blocks on disk. Asks only healthy owners, and sends no blocks: when the
-  /// answer is no, the client puts them again.
+  /// Answers whether enough owners (Core::is_held) have all of these blocks on disk. Asks only healthy owners, and
+  /// sends no blocks: when the answer is no, the client puts them again.
   void sync(const Asker& asker, const BlockSet& blocks);
   void tick();
   std::size_t size() const { return queued_.size() + under_way_.size() + syncing_.size(); }
@@ -56,7 +57,10 @@ class BlockCoordinator {
     OpenCalls asked;  // may include this node
     std::vector<NodeId> confirmed;
     OwnerQuorums quorums;
+    std::uint16_t partition = 0;
   };
+  void save_here(const PutBlockRequest& request, std::vector<NodeId> here, Replication::Plan& plan);
+  void replicate(const Asker& asker, const PutBlockRequest& request, bool has_room);
   void begin_queued();
   void begin(const Asker& asker, const BlockKey& key, bool is_lacked_here);
   void ask_next(std::uint64_t id);

@@ -148,7 +148,7 @@ void HintReplay::ask_owners(UnderWay& op, std::uint16_t partition) {
   // Nobody here knows who else has it: all owners are told, so that W of them do.
   for (const auto owner : core_.placement.owners(partition)) {
     if (owner == core_.config.self || contains(op.to, owner) || !core_.peers.healthy(owner)) continue;
-    op.to.push_back(owner);
+    if (!op.block || !core_.is_full(owner)) op.to.push_back(owner);
   }
 }
 
@@ -179,7 +179,25 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
 
 void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) {
   const auto id = core_.new_id();
-  const auto block = core_.block_sender.stored(hint.key, core_.way_to(target).value_or(target));
+  const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
+  UnderWay op;
+  op.target = target;
+  op.gone = is_gone(target) || !core_.wants_all(target, ItemKind::kBlock, partition);
+  op.block.emplace(partition, hint);
+  op.way = core_.way_to(target).value_or(target);
+  if (!op.gone && !core_.is_full(op.way)) op.to.push_back(op.way);
+  // As for rows: another owner that confirmed it may have lost it since, with what it had not synced.
+  ask_owners(op, partition);
+  if (core_.is_full(op.way) && !is_gone(target) && core_.has_block(hint.key)) {
+    auto at_best = op.to;
+    at_best.push_back(core_.config.self);
+    if (!op.gone || !are_enough(op, partition, at_best)) {  // the hint would stay, and the block go again and again
+      queue.left_over = true;
+      return;
+    }
+    if (op.to.empty()) return core_.save(id, {.drop_block_hints = {hint}});
+  }
+  const auto block = core_.block_sender.stored(hint.key, op.way);
   if (!block) {
     if (!is_lost(block.error())) {
       queue.left_over = true;
@@ -189,16 +207,7 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
     drop.drop_block_hints.push_back(hint);
     return core_.save(id, std::move(drop));
   }
-  const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
-  UnderWay op;
-  op.target = target;
-  op.gone = is_gone(target) || !core_.wants_all(target, ItemKind::kBlock, partition);
-  op.block.emplace(partition, hint);
   op.bytes = block->payload()->size();
-  op.way = core_.way_to(target).value_or(target);
-  if (!op.gone) op.to.push_back(op.way);
-  // As for rows: another owner that confirmed it may have lost it since, with what it had not synced.
-  ask_owners(op, partition);
   const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
   for (const auto node : op.to) {
     auto write = *block;
@@ -222,7 +231,12 @@ void HintReplay::begin(std::uint64_t id, UnderWay op) {
 
 bool HintReplay::held(const UnderWay& op, std::uint16_t partition) const {
   if (!op.gone && !contains(op.holders, op.target)) return false;
-  return is_for_keeper(op, partition) || met_by(core_.placement.write_quorums(partition), op.holders);
+  return are_enough(op, partition, op.holders);
+}
+
+bool HintReplay::are_enough(const UnderWay& op, std::uint16_t partition, const std::vector<NodeId>& holders) const {
+  if (is_for_keeper(op, partition)) return true;
+  return op.block ? core_.is_held(partition, holders) : met_by(core_.placement.write_quorums(partition), holders);
 }
 
 bool HintReplay::all_held(const UnderWay& op) const {

@@ -8,7 +8,8 @@
 // been confirmed as synced. A newer hint for the same row stays. For a keeper without a vote (layout.h) its own word is
 // enough: each owner that was away has a hint too.
 //
-// When the owner is in no layout any more, its rows and blocks go to the present owners.
+// When the owner is in no layout any more, its rows and blocks go to the present owners. So do the blocks for an
+// owner whose disk is full, and which compares when it has room again.
 //
 // A roaming host may reach only some near hosts. The others hand their hints for it to one of these.
 //
@@ -97,6 +98,7 @@ class HintReplay {
   }
   /// Whether the target and W owners of `partition` have confirmed the rows or the block of `op` in it.
   bool held(const UnderWay& op, std::uint16_t partition) const;
+  bool are_enough(const UnderWay& op, std::uint16_t partition, const std::vector<NodeId>& holders) const;
   bool all_held(const UnderWay& op) const;
   void answered(std::uint64_t id, const Outcome& got);
   void finish(std::uint64_t id);

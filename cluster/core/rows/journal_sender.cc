@@ -14,6 +14,7 @@ constexpr std::size_t kMostRowBytes = 1 << 20;
 constexpr std::int64_t kGatherMs = 300;
 constexpr std::size_t kMostBlocks = 64;  // under way, if they are small
 constexpr std::int64_t kPauseMs = 500;   // after a refusal
+constexpr std::int64_t kOfferAgainMs = 10'000;
 constexpr std::int64_t kMostHoldMs = 10'000;
 constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
 constexpr std::size_t kManyBlocks = 32;         // that wait
@@ -22,7 +23,15 @@ constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
 
 bool JournalSender::idle() const {
   if (!rows_.empty() || !blocks_.empty()) return false;
-  return !core_.roams() || core_.store.hint_count(kJournal) == 0 || !choose_gate() || (carrier_ && has_sent_all());
+  if (!core_.roams() || core_.store.hint_count(kJournal) == 0) return true;
+  const auto gate = choose_gate();
+  if (!gate || (carrier_ && has_sent_all())) return true;
+  return lacks_room(*gate) && !unsent_blocks(0, 1).value_or(std::vector<BlockHint>()).empty();
+}
+
+/// A carrier may have the blocks already, so it is asked now and then.
+bool JournalSender::lacks_room(NodeId gate) const {
+  return carrier_ ? core_.is_short_of_room(gate) && core_.now.mono_ms < next_offer_ms_ : core_.is_full(gate);
 }
 
 bool JournalSender::has_sent_all() const {
@@ -47,6 +56,8 @@ std::vector<NodeId> JournalSender::receivers() const {
     const bool is_meant = carrier_ ? node == *carrier_ : !layout.roams(node);
     if (node != core_.config.self && is_meant && core_.peers.healthy(node)) out.push_back(node);
   }
+  const auto is_full = std::bind_front(&Core::is_full, &core_);
+  if (!std::ranges::all_of(out, is_full)) std::erase_if(out, is_full);
   return out;
 }
 
@@ -83,7 +94,7 @@ void JournalSender::tick() {
   if (rows_.empty() && blocks_.empty()) gate_ = choose_gate();
   // The next gate gets its turn only when nothing is under way.
   if (!gate_ || (refused_by_.contains(*gate_) && choose_gate() != gate_)) return;
-  send_blocks();
+  if (!lacks_room(*gate_)) send_blocks();
   if (!rows_.empty() || core_.now.mono_ms < next_rows_ms_) return;
   if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
 }
@@ -261,6 +272,7 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
     keeps_entries() ? block_cursor_.done(hint.sequence) : batch.drop_block_hints.push_back(hint);
     delivered(std::move(batch));
   } else {
+    if (got.error->code == Errc::kNoSpace) next_offer_ms_ = core_.now.mono_ms + kOfferAgainMs;
     not_delivered(got);
   }
   window_.ended(bytes);

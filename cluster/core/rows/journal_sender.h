@@ -9,6 +9,8 @@
 // If a gate refuses something, the next near host becomes the gate. If all refuse, it is tried again, and keeps its
 // place. Only what can never be taken, such as a row whose copies are damaged, lets others pass.
 //
+// A full host (upkeep/room.h) is the gate only if all near hosts in reach are full. The blocks then wait here.
+//
 // A batch waits for the end of a save (save_watch.h). While more rows are written, they gather for kGatherMs: many
 // files are written several times in a row, and go once. After a full batch, the next one waits for neither.
 //
@@ -78,6 +80,7 @@ class JournalSender {
   Result<std::vector<BlockHint>> unsent_blocks(std::uint64_t after, std::size_t limit) const;
   std::vector<NodeId> receivers() const;
   std::optional<NodeId> choose_gate() const;
+  bool lacks_room(NodeId gate) const;
   void send_blocks();
   void offer_block(const BlockHint& hint);
   void send_block(const BlockHint& hint);
@@ -120,6 +123,7 @@ class JournalSender {
   std::int64_t held_since_ms_ = 0;   // since when rows wait for blocks; 0: none do
   std::int64_t next_ms_ = 0;
   std::int64_t next_rows_ms_ = 0;
+  std::int64_t next_offer_ms_ = 0;              // to a carrier that has refused a block, and is still short of room
   std::optional<std::int64_t> waits_since_ms_;  // for SaveWatch
   std::uint64_t doubled_in_ = 0;                // the round in which patience_ms_ was last doubled
   std::int64_t patience_ms_;  // with a message; doubled each time one is late, since it may be lost, or take long

@@ -30,7 +30,10 @@ Replication::Plan Replication::plan(std::uint64_t id, ItemKind kind, std::uint16
     plan.preference.erase(plan.preference.begin() + static_cast<std::ptrdiff_t>(i));
     --plan.keepers;
   }
-  if (core_.bug(PlantedBug::kTellOwnersAlone)) plan.keepers = core_.placement.owners(partition).size();
+  if (kind == ItemKind::kBlock)  // nor can a full host stand in
+    std::erase_if(plan.preference, [this](NodeId node) { return node != core_.config.self && core_.is_full(node); });
+  if (core_.bug(PlantedBug::kTellOwnersAlone))
+    plan.keepers = std::min(plan.keepers, core_.placement.owners(partition).size());
   plan.quorums = core_.placement.write_quorums(partition);
   plan.self_keeps = core_.keeps(kind, partition);
   return plan;
@@ -169,6 +172,7 @@ void Replication::not_here(std::uint64_t id, const Error& error) {
 }
 
 void Replication::ask_keeper(UnderWay& op, NodeId keeper) {
+  if (contains(op.plan.needs_one_of, keeper)) return ask(op, keeper, std::exchange(op.plan.hints, {}));
   if (!op.plan.told || votes(op.plan.quorums, keeper) || gate_.has_lease(keeper) || keeper == op.plan.forwarded_by)
     return ask(op, keeper, {});
   outbox_.add(op.plan.id, keeper, *op.plan.told);
@@ -203,6 +207,10 @@ void Replication::stand_in(UnderWay& op, std::vector<NodeId> keepers) {
 }
 
 void Replication::keep_hints(UnderWay& op, const std::vector<NodeId>& keepers) {
+  if (!op.plan.keep_hints) {
+    op.plan.hints.insert(op.plan.hints.end(), keepers.begin(), keepers.end());  // see settle()
+    return;
+  }
   const auto id = op.plan.id;
   // An origin of its own: should this fail, what else is under way for this write goes on.
   if (op.hint_round != core_.round()) {
@@ -242,13 +250,18 @@ void Replication::confirmed_here(std::uint64_t id) {
 
 void Replication::answered(std::uint64_t id, const std::vector<NodeId>& hint_for, const Outcome& got) {
   auto& op = under_way_.at(id);
+  const bool is_needed = contains(op.plan.needs_one_of, got.from) && !contains(op.confirmed, got.from);
+  const bool is_for_itself = hint_for.empty() || is_needed;
   if (!got) {
     op.perhaps_taken |= got.is_silent;
-    if (!op.against) stand_in(op, hint_for.empty() ? std::vector{got.from} : hint_for);
+    if (is_needed) op.failure = got.error;
+    auto keepers = hint_for;
+    if (is_for_itself) keepers.push_back(got.from);
+    if (!op.against) stand_in(op, std::move(keepers));
   } else if (auto* why = std::get_if<WriteRowsReply>(&got.message->body); why != nullptr && !why->is_taken()) {
     if (!op.against) return ask(op, got.from, hint_for);  // the write stands already
     op.against->push_back(std::move(*why));
-  } else if (hint_for.empty()) {
+  } else if (is_for_itself) {
     op.confirmed.push_back(got.from);
   }
   settle(id);
@@ -273,6 +286,8 @@ void Replication::settle(std::uint64_t id) {
   if (it == under_way_.end()) return;
   auto& op = it->second;
   if (op.against) return decide(id);
+  if (!op.plan.hints.empty() && op.next_hinter < op.confirmed.size())
+    ask(op, op.confirmed[op.next_hinter++], std::exchange(op.plan.hints, {}));
   const bool enough = met_by(op.plan.quorums, op.confirmed) ||
                       (core_.bug(PlantedBug::kCountKeepers) && op.confirmed.size() >= op.plan.quorums.front().quorum);
   const bool hints_kept = op.hints_syncing == 0 || core_.bug(PlantedBug::kAnswerBeforeHint);
@@ -288,7 +303,9 @@ void Replication::settle(std::uint64_t id) {
     };
     if (enough) {
       answer(op, op.origin, op.decided_alone);
-    } else if (op.hint_lost) {
+    } else if (op.failure && !OwnerQuorum{op.plan.needs_one_of, 1}.met_by(op.confirmed)) {
+      op.plan.fail(*op.failure);
+    } else if (op.hint_lost || !op.plan.hints.empty()) {
       open();
     } else if (op.hint_round == core_.round()) {
       // The answer stands or falls with the hint.

@@ -9,6 +9,9 @@
 // durability and availability, never visibility: only owners count toward W. A write that too few owners confirmed is
 // *degraded*.
 //
+// A full host (upkeep/room.h) is left out of the writes of blocks, and gets no hints. If the coordinator is full, an
+// owner that has the block keeps the hints in its place.
+//
 // A roaming host (layout.h) is all the owners that a write of its own clients has. The others get it by the journal.
 //
 // An *exclusive* write goes to the other owners first, and each takes it only if it has nothing that the writer has not
@@ -47,8 +50,10 @@ class Replication {
     std::optional<Outbox::Entry> told;
     std::optional<ClientId> writer;      // of the rows
     std::optional<NodeId> forwarded_by;  // is sent the rows before the answer: it may be cut off right after that
-    /// Saves hints for these keepers here, as `origin`.
+    /// Saves hints for these keepers here, as `origin`. Null: this node has no room, and saves nothing. Then the write
+    /// fails unless one of `needs_one_of` takes it, and the first of these is asked to keep `hints`.
     std::function<void(std::uint64_t origin, const std::vector<NodeId>&)> keep_hints;
+    std::vector<NodeId> needs_one_of, hints;
     /// Called once, when W owners of each active layout have confirmed, or when no answer is awaited any more.
     std::function<void(std::uint64_t origin, bool degraded)> answer;
     /// Called instead of `answer` when the write failed.
@@ -103,9 +108,11 @@ class Replication {
     std::uint32_t hint_syncs = 0;     // syncs of that origin
     std::uint32_t hints_syncing = 0;  // syncs of hints, of all rounds, that are not done
     bool hint_lost = false;           // a hint could not be saved: a keeper may never get the state
+    std::size_t next_hinter = 0;      // index into `confirmed`, of the next one that is asked to keep Plan::hints
+    std::optional<Error> failure;     // the last one of a host in Plan::needs_one_of
   };
   void ask_keeper(UnderWay& op, NodeId keeper);
-  /// `hint_for` is empty for a keeper.
+  /// `hint_for` is empty for a keeper, unless it is to keep Plan::hints.
   void ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for);
   void answered(std::uint64_t id, const std::vector<NodeId>& hint_for, const Outcome& got);
   void stand_in(UnderWay& op, std::vector<NodeId> keepers);

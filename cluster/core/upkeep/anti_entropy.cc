@@ -13,6 +13,7 @@ constexpr std::int64_t kAfterReturnMs = 3000;     // hints go first, and may be 
 constexpr std::int64_t kAgainMs = 5000;           // after a pass that left something over
 constexpr std::int64_t kSoonMs = 1000;            // the same, where something may be missing
 constexpr std::int64_t kCatchUpRestMs = 200;      // the same, while somebody waits
+constexpr std::int64_t kAwaitRoomMs = 60'000;     // the same, while last copies find no room
 constexpr std::int64_t kSyncMs = 5000;            // a disk that has much to write; asked again after that
 constexpr std::int64_t kSyncPatienceMs = 60'000;  // of a pass for which nobody waits
 constexpr std::int64_t kLongRestMs = 600'000;     // nothing has changed for so long: passes come more seldom,
@@ -31,6 +32,8 @@ void AntiEntropy::came_back(NodeId node) {
   if (core_.config.compare_interval_ms == 0) return;
   if (wanted_.empty()) next_pass_ms_ = core_.now.mono_ms + kAfterReturnMs;
   wanted_.insert(node);
+  if (!core_.placement.head().roams(node)) missed_ms_[node] = core_.now.mono_ms;
+  give_from_ms_ = std::min(give_from_ms_, core_.now.mono_ms + kAgainMs);
   started_ |= core_.placement.head().splits_rows();  // this node may have got no hints, and that one may not compare
 }
 
@@ -45,6 +48,7 @@ void AntiEntropy::members_changed() {
 }
 
 void AntiEntropy::compare_all() {
+  for (const auto node : core_.peers.ids()) missed_ms_[node] = core_.now.mono_ms;
   started_ = true;
   next_periodic_ms_ = core_.now.mono_ms;
 }
@@ -60,6 +64,8 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
     has_some |= is_taken;
     if (!is_taken) (core_.peers.healthy(node) ? out.left : away).push_back(node);
   }
+  // A host that is away may keep the hints for blocks that a full one has.
+  for (const auto node : away.empty() ? away : out.left) missed_ms_[node] = std::max(missed_ms_[node], since_ms);
   if (out.left.empty() && !has_some && core_.roams()) out.left = std::move(away);
   if (unlisted_ && unlisted_ms_ >= since_ms) out.obstacle = unlisted_;
   auto wanted = out.left;
@@ -144,9 +150,11 @@ bool AntiEntropy::joins() const {
   return !base.contains(core_.config.self);
 }
 
-/// This disk may have lost blocks while that host was away, and one that is short of room offers none by itself.
+/// This disk may have lost or missed blocks, and a host that goes without blocks offers none by itself.
 bool AntiEntropy::may_have_last_copies(NodeId peer) const {
-  return !core_.roams() && core_.peers.is_short_of_room(peer) && !taken_since_ms_.contains(peer);
+  const bool offers_none =
+      core_.placement.head().roams(peer) ? !core_.roams() && core_.is_short_of_room(peer) : core_.is_full(peer);
+  return offers_none && !has_taken(peer, missed_ms_.contains(peer) ? missed_ms_.at(peer) : INT64_MIN);
 }
 
 void AntiEntropy::abandon_pass() {
@@ -257,25 +265,48 @@ void AntiEntropy::surrender_what_others_have() {
   std::erase_if(all, [&](const Surrender::Confirmed& of) {
     const auto keepers = core_.placement.head().keepers(of.kind, of.partition);
     if (core_.bug(PlantedBug::kSurrenderUnconfirmed)) return false;
-    return keepers.empty() || pass_->unreadable.contains({of.kind, of.partition}) ||
-           !std::all_of(keepers.begin(), keepers.end(), [&](NodeId keeper) {
-             if (!core_.wants_all(keeper, of.kind, of.partition)) return true;
-             // Among many laptops one is always away, and their gate would keep all that they write.
-             if (core_.is_left_to_compare(keeper) && core_.placement.head().roams(keeper)) return true;
-             return is_sure_of(keeper) && !pass_->not_had_by.contains({keeper, {of.kind, of.partition}});
-           });
+    std::vector<NodeId> holders;
+    for (const auto keeper : keepers) {
+      const bool is_spared = of.kind == ItemKind::kBlock && pass_->spared[keeper].contains(of.partition);
+      // Among many laptops one is always away, and their gate would keep all that they write.
+      const bool is_away = core_.is_left_to_compare(keeper) && core_.placement.head().roams(keeper);
+      if (is_sure_of(keeper) && !is_spared && !pass_->not_had_by.contains({keeper, {of.kind, of.partition}})) {
+        holders.push_back(keeper);
+      } else if (core_.wants_all(keeper, of.kind, of.partition) && !is_away) {
+        return true;
+      }
+    }
+    return holders.empty() || pass_->unreadable.contains({of.kind, of.partition}) ||
+           !met_by(core_.placement.write_quorums(of.partition), holders);
   });
   if (core_.placement.head().id() == pass_->head) surrender_.begin(pass_->head, all);
+}
+
+/// Begins again with the owners of a partition, if none of them had room for its blocks.
+void AntiEntropy::await_room_for_last_copies() {
+  for (Shard partition = 0; partition < kPartitions; ++partition) {
+    const auto owners = core_.placement.head().owners(partition);
+    const auto is_spared = [&](NodeId node) { return given_to_.contains(node) && given_to_[node].contains(partition); };
+    if (owners.empty() || !std::ranges::all_of(owners, is_spared)) continue;
+    for (const auto owner : owners) given_to_.erase(owner);
+    if (!std::ranges::all_of(owners, std::bind_front(&Core::is_full, &core_))) continue;
+    obstacle_ = Obstacle{owners.front(),
+                         {Errc::kNoSpace,
+                          "the disk is too full for the last copies of the host that leaves; free some space there, "
+                          "or let another host join"}};
+    give_from_ms_ = core_.now.mono_ms + kAwaitRoomMs;
+  }
 }
 
 void AntiEntropy::end_giving() {
   if (pass_->head != to_give_) return;
   for (const auto& [node, peer] : peers_) {
     if (pass_->not_given.contains(node) || !is_sure_of(node)) continue;
-    given_to_.insert(node);
+    given_to_[node] = std::move(pass_->spared[node]);
     if (obstacle_ && obstacle_->node == node) obstacle_.reset();
   }
   give_from_ms_ = core_.now.mono_ms + kAgainMs;
+  if (leaves() && to_be_given().empty() && !core_.bug(PlantedBug::kLeaveLastCopies)) await_room_for_last_copies();
   if (!to_be_given().empty()) return;
   given_ = std::exchange(to_give_, std::nullopt);
   obstacle_.reset();
@@ -418,13 +449,16 @@ bool AntiEntropy::is_left_to_owners(Shard shard, NodeId peer) const {
 }
 
 /// The blocks of a host that is short of room always differ from the others'. They are compared only where they may be
-/// the last copies: when that host gives all, and when another one may have lost blocks.
+/// the last copies: when that host gives all, and when another one may have lost blocks, or is about to give them up.
 bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
   const auto [kind, partition] = place;
   if (!pass_->only_gives() && is_left_to_owners(partition, peer)) return false;
   if (kind == ItemKind::kRow) return true;
   const bool peer_wants = core_.wants_all(peer, kind, partition);
-  if (pass_->only_gives()) return peer_wants;
+  if (pass_->only_gives()) {
+    const bool gives_up = pass_->aim == Aim::kSurrender || leaves() || core_.bug(PlantedBug::kAwaitFullHost);
+    return peer_wants || (gives_up && core_.placement.owns(peer, partition));
+  }
   return core_.wants_all(core_.config.self, kind, partition) &&
          (peer_wants || core_.lacks_blocks() || may_have_last_copies(peer));
 }

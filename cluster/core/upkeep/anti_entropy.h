@@ -18,6 +18,9 @@
 // A pass that surrenders (Aim::kSurrender) covers the data that this node does not own. It runs from time to time, and
 // after a change of members. This node gives up the data that all owners have on their disks (surrender.h).
 //
+// A full owner (room.h) is given no blocks, and no pass waits for it. But a host that leaves needs one owner with all
+// of its live blocks in each partition, and one that surrenders needs W.
+//
 // Pace: for each peer, a tick looks at one page of items at most, one question is under way, and only as many gifts as
 // do not delay the peer (pacer.h, window.h). The next pass repeats what was lost on the way or refused.
 #pragma once
@@ -45,11 +48,11 @@ class AntiEntropy {
   void start();
   /// Call it before anything has saved in this tick.
   void tick();
-  /// `node` answers again after it was suspected.
+  /// `node` answers again after it was suspected, or has room again.
   void came_back(NodeId node);
   /// The owners have changed: a pass begins soon.
   void members_changed();
-  /// A pass begins soon that asks about empty partitions too.
+  /// This node has gone without blocks. A pass begins soon that asks all peers, about empty partitions too.
   void compare_all();
   /// See Node::catch_up.
   CatchUp catch_up(std::int64_t since_ms);
@@ -120,6 +123,7 @@ class AntiEntropy {
     std::vector<Hlc> floors;                        // kGiveAll: of each shard, when the pass began
     std::set<Place> unreadable;                     // places with a damaged item here
     std::set<std::pair<NodeId, Place>> not_had_by;  // places in which that node may lack something
+    std::map<NodeId, std::set<Shard>> spared;       // partitions with blocks that a node lacks, and has no room for
     bool only_gives() const { return aim != Aim::kEqual; }
   };
   /// One fetch or gift.
@@ -143,6 +147,9 @@ class AntiEntropy {
   }
   bool may_give() const;
   void end_giving();
+  bool leaves() const { return !core_.placement.history().is_member(core_.config.self); }
+  void await_room_for_last_copies();
+  void spare(NodeId node, Walk& walk);
   bool may_surrender() const;
   bool hints_go_out() const;
   std::optional<Aim> next_aim();
@@ -198,6 +205,7 @@ class AntiEntropy {
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;                        // peers for the next pass
   std::map<NodeId, std::int64_t> taken_since_ms_;  // all rows and blocks that the peer had at that time are here
+  std::map<NodeId, std::int64_t> missed_ms_;       // until then the peer may have got blocks that this node did not
   std::optional<Obstacle> unlisted_;               // the last disk that could not list its items
   std::int64_t unlisted_ms_ = 0;
   std::int64_t ended_ms_ = 0;  // of the last pass
@@ -208,7 +216,7 @@ class AntiEntropy {
   bool surrender_is_next_ = false;  // so that a host which always has something to compare surrenders too
   bool started_ = true;             // no pass has begun yet
   std::optional<LayoutId> to_give_, given_;
-  std::set<NodeId> given_to_;  // owners in to_give_ that have everything
+  std::map<NodeId, std::set<Shard>> given_to_;  // owners in to_give_ that have everything but Pass::spared
   std::optional<Obstacle> obstacle_;
   std::int64_t give_from_ms_ = 0;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts

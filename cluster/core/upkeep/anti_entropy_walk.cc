@@ -25,6 +25,30 @@ LeafSet set_of(const std::vector<std::uint32_t>& leaves) {
   return out;
 }
 
+/// Whether a present version of a file may need one of these blocks, or a version that is still to come.
+bool may_be_live(const Core& core, const std::deque<Bytes>& blocks) {
+  const auto young_ms = core.config.reclaim_after_ms;
+  if (young_ms == 0 || core.dots.lacks_any() || !core.placement.reading().has_files_everywhere()) return true;
+  std::optional<BlockKey> span;
+  std::optional<std::set<Digest256>> live;
+  for (const auto& name : blocks) {
+    auto key = parse_block_key(name);
+    if (!key || key->volume != kVolumeHome || core.age_of(*key) < young_ms) return true;
+    const auto hash = std::exchange(key->hash, {});
+    if (std::exchange(span, *key) != *key) {
+      const auto page = core.store.tree_refs(tree_ref_prefix(key->volume, key->file_id), {}, SIZE_MAX);
+      if (!page) return true;
+      std::set<BlockTree> trees;
+      for (const auto& ref : page->refs) {
+        if (!is_of_past(ref)) trees.insert(ref.tree);
+      }
+      live = blocks_of_trees(core.store, trees, *key);
+    }
+    if (!live || live->contains(hash)) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 /// Whether this node roams, its line lags, and blocks are being sent already. Comparing would send them once more for
@@ -185,10 +209,21 @@ void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
   started_ = true;
 }
 
+/// Gives nothing to a node without room, and notes if it lacks a block that must not go with this disk.
+void AntiEntropy::spare(NodeId node, Walk& walk) {
+  const auto lacked = std::exchange(walk.give, {});
+  if (lacked.empty() || walk.place.first == ItemKind::kRow || !pass_->only_gives()) return;
+  if (core_.bug(PlantedBug::kAwaitFullHost)) return leave_over(node);
+  // A host that leaves reclaims nothing any more, so it would wait for ever with the blocks of removed files.
+  if (leaves() && !may_be_live(core_, lacked)) return;
+  pass_->spared[node].insert(walk.place.second);
+  walk.to_end = true;
+}
+
 void AntiEntropy::exchange(NodeId node, Walk& walk) {
   const bool rows = walk.place.first == ItemKind::kRow;
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
-  if (!core_.wants_all(node, walk.place.first, walk.place.second)) walk.give.clear();
+  if (!core_.wants_all(node, walk.place.first, walk.place.second)) spare(node, walk);
   const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
   const auto& peer = peers_.at(node);
   const auto may_send = [&](std::size_t most) { return peer.exchanges.size() < most && peer.row_window.is_open(); };

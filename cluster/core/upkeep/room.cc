@@ -6,6 +6,7 @@
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/tree_refs.h"
 #include "cluster/core/upkeep/tree_shape.h"
+#include "storage/disk/disk_room.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -46,7 +47,7 @@ void Room::tick() {
   if (core_.now.mono_ms >= measure_ms_) {
     measure_ms_ = core_.now.mono_ms + kMeasureMs;
     measure();
-    if (core_.is_short_of_room()) count_missing();
+    if (core_.is_short_of_room() && core_.roams()) count_missing();
   }
   if (!may_evict()) {
     survey_.reset();
@@ -72,24 +73,22 @@ void Room::seed(const Asker& asker, const PutBlockRequest& request) {
 }
 
 void Room::measure() {
-  if (!core_.roams()) {
-    core_.set_short_of_room(this, is_deferred());  // a new host may not know yet that it roams
-    room_bytes_ = to_evict_bytes_ = 0;
-    return;
-  }
+  const bool roams = core_.roams();
   const auto usage = core_.store.usage();
   const auto used = usage.block_bytes;
-  room_bytes_ = core_.config.room_bytes;
+  room_bytes_ = roams ? core_.config.room_bytes : UINT64_MAX;
   if (usage.total_bytes != 0) {
     const auto all = used + usage.free_bytes;
-    room_bytes_ = std::min(room_bytes_, all - std::min(all, left_free(usage)));
+    const auto stays_free = roams ? left_free(usage) : kBlockReserves * reserve_of(usage.total_bytes);
+    room_bytes_ = std::min(room_bytes_, all - std::min(all, stays_free));
   }
   const auto margin = std::min(room_bytes_ / 10, kMostMargin);
   const auto goal = room_bytes_ - margin / 2;
-  to_evict_bytes_ = used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
-  const bool was_short = core_.is_short_of_room();
-  core_.set_short_of_room(this, is_deferred() || used >= room_bytes_ - (was_short ? 3 : 1) * margin);
-  if (was_short && !core_.is_short_of_room()) anti_entropy_.compare_all();
+  to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
+  const bool was_short = core_.is_short_of_room(), was_full = core_.is_full(core_.config.self);
+  core_.set_full(this, usage.full);
+  core_.set_short_of_room(this, is_deferred() || usage.full || used >= room_bytes_ - (was_short ? 3 : 1) * margin);
+  if (roams ? was_short && !core_.is_short_of_room() : was_full && !usage.full) anti_entropy_.compare_all();
 }
 
 bool Room::may_keep(const BlockKey& key) const {

@@ -8,6 +8,10 @@
 // that they lack goes into the journal once more. No file that was used later goes in place of such a block, unless the
 // disk is nearly full. Blocks that only the history needs go before all others, also those of pinned files.
 //
+// The room of a near host is all that its store takes. Such a host evicts no file, and gets the blocks that it owns
+// until its disk is *full* (Core::is_full). Then it gets none, but keeps its vote on rows. It compares when it has
+// room.
+//
 // Threading: none.
 #pragma once
 

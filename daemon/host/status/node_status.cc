@@ -70,7 +70,9 @@ Status::OwnCopy own_copy_of(const cluster::Node& node) {
   for (const auto& peer : node.peers()) {
     if (node.roams(node.self()) && !node.has_first_copy()) percent = std::min({percent, 99u, peer.given_percent});
   }
-  const auto room = node.room();
+  auto room = node.room();
+  // Status::Disk tells of the room of a near host. A new host may not know yet that it roams.
+  if (!node.roams(node.self())) room = {.is_short = room.is_deferred, .is_deferred = room.is_deferred};
   return {.first_copy_percent = percent,
           .room = room.bytes,
           .files_not_here = room.files_not_here,
