@@ -22,6 +22,15 @@ const char* doubt_about(const Status::Host& host) {
   return host.hints != 0 ? "lacks changes that wait here" : nullptr;
 }
 
+/// Returns the bytes for which at least one owner has room, on hosts with these `rooms`.
+std::uint64_t room_for_one_copy(std::vector<std::uint64_t> rooms, std::uint32_t copies) {
+  const auto owners = std::min<std::size_t>(rooms.size(), copies);
+  if (owners == 0) return 0;
+  // At worst, the fullest hosts own a file together. Each host is given its share of all files.
+  std::ranges::sort(rooms);
+  return rooms[owners - 1] * rooms.size() / owners;
+}
+
 }  // namespace
 
 GivingUp::~GivingUp() {
@@ -76,19 +85,17 @@ Result<void> check_room_for(const LastCopies& last, const std::string& host, std
   // Without a near host, all hosts count as near.
   const bool has_near =
       std::ranges::any_of(last.report.hosts, [&](const auto& one) { return stays(one) && !one.roams; });
-  std::uint64_t room = 0, takers = 0;
+  std::vector<std::uint64_t> rooms;
   std::vector<std::string> reasons;
   for (const auto& one : last.report.hosts) {
     if (!stays(one) || (has_near && one.roams)) continue;
     const bool answers = one.state == CountedHost::State::kCounted;
-    takers += answers ? 1 : 0;
-    room += answers ? one.free_bytes : 0;
+    if (answers) rooms.push_back(one.free_bytes);
     reasons.push_back(one.name + (!answers              ? " does not answer"
                                   : one.free_bytes == 0 ? " has a full disk"
                                                         : " has room for " + bytes_words(one.free_bytes)));
   }
-  room /= std::max<std::uint64_t>(1, std::min<std::uint64_t>(takers, copies));
-  if (room > std::min(last.shared.amount.bytes, stored_bytes)) return {};
+  if (room_for_one_copy(std::move(rooms), copies) > std::min(last.shared.amount.bytes, stored_bytes)) return {};
   return fail(Errc::kRefused, fmt::format("{} has the only copy in reach of {}:{}\nkinfs: no other host can take them: "
                                           "{}. Correct that, or let another host join first",
                                           printable(host), amount_words(last.shared.amount), last.shared.text(),

@@ -44,7 +44,8 @@ struct LastCopies {
 /// Fails as count_copies() does.
 Result<LastCopies> count_last_copies(const std::string& socket, const CountRequest& request, std::uint64_t most);
 /// Fails with kRefused unless the hosts that are to get the files at stake answer and have room. These files take at
-/// most `stored_bytes`, although holes and snapshots make them look larger. Up to `copies` hosts get each.
+/// most `stored_bytes`, although holes and snapshots make them look larger. Each has up to `copies` owners, of which
+/// one with room is enough.
 Result<void> check_room_for(const LastCopies& last, const std::string& host, std::uint64_t stored_bytes,
                             std::uint32_t copies);
 /// Counts, and says what goes with `host`; nothing if no loss is known. `is_gone`: it is known to be no member any

@@ -79,6 +79,10 @@ TEST(LastCopies, TheyNeedRoomOnTheHostsThatWillOwnThem) {
   EXPECT_FALSE(is_refused("")) << "the laptop becomes a near host";
   last.report.hosts = {{.name = "one", .free_bytes = 600}, {.name = "two", .free_bytes = 600}};
   EXPECT_TRUE(is_refused("/film")) << "each of them gets all";
+  last.report.hosts = {{.name = "full"}, {.name = "fuller"}, {.name = "new", .free_bytes = 1100}};
+  EXPECT_FALSE(is_refused("")) << "one copy is enough";
+  last.report.hosts.push_back({.name = "fullest"});
+  EXPECT_TRUE(is_refused("/film")) << "the three full hosts may be its owners";
 }
 
 }  // namespace
