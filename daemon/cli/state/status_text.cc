@@ -39,6 +39,13 @@ void print_refusals(std::FILE* out, const Status& s, const std::string& self) {
   }
 }
 
+void print_full_disks(std::FILE* out, const Status& s) {
+  for (const auto& problem : s.problems) {
+    if (problem.kind == Problem::Kind::kDiskFull || problem.kind == Problem::Kind::kHostFull)
+      fmt::print(out, "full disk         {}: {}\n", printable(problem.subject), problem.way_out);
+  }
+}
+
 void print_forks(std::FILE* out, const Status& s) {
   for (const auto& fork : items_of(s.forks))
     fmt::print(out, "forked file       {}, by {}\n", printable(fork.path), printable(fork.host));
@@ -331,6 +338,7 @@ void print_status(std::FILE* out, const Status& s) {
                "after {} or more\n",
                seconds_words(after_s));
   }
+  print_full_disks(out, s);
   if (s.alone_since) fmt::print(out, "alone             {} has reached no other host since {}\n", self, *s.alone_since);
   print_line(out, s);
   print_format(out, s);

@@ -32,6 +32,12 @@ std::string full_among(const Status& status, const std::vector<std::string>& nam
   return {};
 }
 
+/// Returns the name of this host if its full disk refuses even rows; else nothing. No exchange waits for its blocks.
+std::string refusing_self(const Status& status) {
+  const bool refuses = std::ranges::count(status.problems, Problem::Kind::kFailedWrites, &Problem::kind) != 0;
+  return refuses ? full_among(status, {status.node.name}) : "";
+}
+
 /// `count`: of the rows and blocks that are left. `full`: a host whose full disk may keep the wait from its end, or
 /// empty. `bytes`: see line_bytes().
 Left waiting_for(const std::string& words, std::uint64_t count, const std::string& full, std::optional<double> bytes) {
@@ -77,6 +83,10 @@ Left print_limits(const Status& status, Session& /*session*/) {
   if (status.disk.full) {
     complain(status.node.name + " has a full disk; files that programs could not save are not included");
   }
+  for (const auto& h : status.hosts) {
+    if (h.full && !h.roaming)
+      complain(h.name + " gets no large files until its disk has room; `kinfs copies` shows which have fewer copies");
+  }
   if (status.own_copy.files_not_here != 0) {
     complain("some large files are not here for lack of room; `kinfs not-here` lists them");
   }
@@ -99,7 +109,7 @@ class AmongLaptops {
       return {"the exchange of changes has failed: " + obstacle_of(*answer), true, true};
     const auto done = answer->value("carriers", std::vector<std::string>());
     if (done.size() < up.size())
-      return waiting_for("exchanging changes with other roaming hosts", 0, full_among(status, {status.node.name}),
+      return waiting_for("exchanging changes with other roaming hosts", 0, refusing_self(status),
                          line_bytes(status, &Status::Line::bytes_sent));
     return {fmt::format("{} is in sync with {}, but reaches no near host; whichever of them reaches one first hands "
                         "the changes over",
@@ -143,7 +153,7 @@ Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& ans
   const auto received = line_bytes(status, &Status::Line::bytes_received);
   const auto& database = status.database;
   if (const auto partitions = database.incomplete; partitions != 0) {
-    return under_way({"fetching missing small files", {.left = partitions, .moved = received}});
+    return waiting_for("fetching missing small files", partitions, refusing_self(status), received);
   }
   if (database.lacks_blocks) return under_way({"fetching missing large files", {.moved = received}});
   const auto up = others_up(status);
@@ -178,8 +188,7 @@ class CatchingUp {
     if (is_done_) return {words};
     if (answer->contains("obstacle"))
       return {fmt::format("{} has failed: {}", words, obstacle_of(*answer)), true, true};
-    return waiting_for(words, 0, full_among(status, {status.node.name}),
-                       line_bytes(status, &Status::Line::bytes_received));
+    return waiting_for(words, 0, refusing_self(status), line_bytes(status, &Status::Line::bytes_received));
   }
 
  private:

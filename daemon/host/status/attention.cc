@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "cluster/core/members/layout.h"
 
 namespace kinfs::daemon {
@@ -11,6 +13,17 @@ constexpr const char* kBringItBack = "start its kinfsd, or check the network";
 constexpr const char* kAwaitCopying = "keep all hosts up until the data is copied";
 constexpr const char* kUpgradeIt = "upgrade kinfs on that host";
 constexpr const char* kFreeItsDisk = "free some space on its disk";
+constexpr const char* kRelieveIt =
+    "free some space on its disk, give it a larger one with `kinfs replace-disk`, or let it roam with `kinfs nodes "
+    "HOST --roaming yes`; `kinfs copies` shows which files have fewer copies";
+constexpr const char* kRelieveOnlyOne =
+    "free some space on its disk, give it a larger one, or let a host with room join with `kinfs invite`";
+
+const char* way_out_of_full_disk(const cluster::Node& node, NodeId host) {
+  if (node.roams(host)) return kFreeItsDisk;
+  const auto is_near = [&](const Member& member) { return !node.roams(member.node); };
+  return std::ranges::count_if(node.members(), is_near) > 1 ? kRelieveIt : kRelieveOnlyOne;
+}
 
 Problem problem_of(Problem::Kind kind, const std::string& host, std::string_view predicate, const char* way_out) {
   return {kind, host, fmt::format("{} {}", host, predicate), way_out};
@@ -29,7 +42,7 @@ void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vec
     if (is_needed && was_heard && peer.suspected) add(kHostDown, "is down", kBringItBack);
     if (peer.hints != 0) add(kHostLacksChanges, "lacks changes that wait here", kAwaitCopying);
   }
-  if (peer.full) add(kHostFull, "has a full disk", kFreeItsDisk);
+  if (peer.full) add(kHostFull, "has a full disk", way_out_of_full_disk(node, peer.member.node));
   // Data that only one host has does not show in the counters of the others.
   if (peer.owes != 0) add(kHostKeepsChanges, "keeps changes that others lack", kAwaitCopying);
   if (peer.lacks) add(kHostIncomplete, "is incomplete", kAwaitCopying);
@@ -49,7 +62,7 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
     s.add_own(kWithheldChanges, "keeps changes of a stolen host",
               "check them, then `kinfs accept` or undo them; see `Laptops that meet` in kinfs(7)");
   if (node.is_sealed()) s.add_own(kFailedWrites, "takes no writes", "let `kinfs replace-disk` finish, or end it");
-  if (s.disk.full) s.add_own(kDiskFull, "has a full disk", kFreeItsDisk);
+  if (s.disk.full) s.add_own(kDiskFull, "has a full disk", way_out_of_full_disk(node, node.self()));
   if (saves_fail) s.add_own(kFailedWrites, "has failed writes", "read the daemon's log, and check the disk");
   if (s.scrub.beyond_repair != 0) s.add_own(kDamagedData, "has damaged data", "start all hosts, and run `kinfs scrub`");
   if (s.scrub.lost != 0)
