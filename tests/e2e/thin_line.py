@@ -109,6 +109,12 @@ class ThinLine(WithLaptop):
 
 
 class FullDisks(WithLaptop):
+    def says(self, done, code: int, *phrases: str) -> None:
+        said = (done.stdout + done.stderr).decode()
+        self.assertEqual(done.returncode, code, said)
+        for phrase in phrases:
+            self.assertIn(phrase, said)
+
     def test_sync_names_the_full_disk_of_a_laptop(self) -> None:
         self.begin(1)
         server, laptop = self.near[0], self.add_laptop(disk_mib=320)
@@ -127,6 +133,32 @@ class FullDisks(WithLaptop):
         self.hosts.cut(laptop)
         self.assertTrue(read(on(server, "film")) == film)
         self.assertEqual(read(on(laptop, "note")), b"from the server")
+
+    def test_a_full_desktop_goes_on_saving(self) -> None:
+        self.begin(2, disk_mib=300)
+        server, desktop = self.near
+        desktop.must("fallocate", "-l", str(desktop.status()["disk"]["free"] - 120 * MIB), FILLER)
+        film = os.urandom(8 * MIB)
+        write(on(desktop, "film"), film)
+        self.assertTrue(read(on(server, "film")) == film)
+        for host in self.near:
+            self.says(host.run("kinfs", "sync", timeout=30), DONE, f"{desktop.name} gets no large files")
+            self.says(host.run("kinfs", "status"), ATTENTION, "replace-disk", "--roaming yes")
+        self.says(server.run("kinfs", "copies", SHARED), ATTENTION, "film")
+        os.unlink(desktop.path(FILLER))
+        wait_until(lambda: all(host.status()["safe"] for host in self.near), 30, desktop.status)
+        self.assertGreaterEqual(desktop.status()["disk"]["block_bytes"], len(film))
+
+    def test_sync_ends_on_a_laptop_that_cannot_carry_a_file(self) -> None:
+        self.begin(1)
+        server, roomy, small = self.near[0], self.add_laptop(), self.add_laptop(room_mib=1)
+        write(on(small, "film"), os.urandom(2 * MIB))
+        wait_until(lambda: small.status()["own_copy"]["short_of_room"], 10, "the room is used up")
+        small.must("kinfs", "pin", f"{SHARED}/film")
+        switch_off(server)
+        write(on(roomy, "slides"), os.urandom(MIB))
+        for host in (small, roomy):
+            self.says(host.run("kinfs", "sync", timeout=40), ATTENTION, f"{small.name} says: this host has no room")
 
     def test_removals_wait_for_large_files(self) -> None:
         self.begin(1, disk_mib=300)
