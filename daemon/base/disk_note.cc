@@ -30,7 +30,7 @@ std::array<std::string, 2> disk_note_files(const Config& config) {
 
 std::string disk_note_file(const Config& config) {
   const auto [of_service, beside_key] = disk_note_files(config);
-  return ::access(of_service.c_str(), F_OK) == 0 ? of_service : beside_key;
+  return path_exists(of_service) ? of_service : beside_key;
 }
 
 std::string refusal_file(const std::string& socket) { return socket + ".no-disk"; }
@@ -64,38 +64,45 @@ DataDisk data_disk_at(const std::filesystem::path& path) {
   return {fmt::format("{:x}", disk.f_fsid != 0 ? disk.f_fsid : folder.st_dev), top};
 }
 
-bool is_on_disk(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
-
 std::string empty_disk_advice(const Config& config) {
   return fmt::format(
       "Mount the disk, and start kinfsd again. If the disk is new or gone for good, {}. If each boot formats it, set "
       "node.scratch_disk = true",
-      config.by_invitation ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here; if there is no "
-                             "other host, run `kinfs reset`"
-                           : "remove " + disk_note_file(config) + " first; any other hosts then fill the directory");
+      config.by_invitation
+          ? "run `kinfs invite` on another host, and `kinfs replace-disk CODE` here; if there is no "
+            "other host, run `kinfs reset`"
+          : "run `truncate -s 0 " + disk_note_file(config) + "` first; any other hosts then fill the directory");
 }
 
-/// Earlier releases wrote no note. But a host that has joined has had data, unless its setup is still going on.
+/// Earlier releases wrote no note. But a host that has joined has had data, unless its setup is still going on. A host
+/// of a fixed list may have, if such a release has made its key; an empty note says that its disk is new.
+bool may_have_had_data(const Config& config) {
+  if (config.by_invitation) {
+    return !config.members.empty() && !path_exists(config.file + kUnfinishedSuffix) &&
+           !path_exists(config.data_dir + "/" + kFoundingFile);
+  }
+  const auto key = read_whole_file(config.key_file, kMostDiskNoteBytes).value_or("");
+  return key.find(kKeyWithDiskNote) == std::string::npos && !path_exists(disk_note_file(config));
+}
+
 std::string refusal_without_note(const Config& config) {
   const auto can_be_written = [](const std::string& file) {
     return ::access(std::filesystem::path(file).parent_path().c_str(), W_OK) == 0;
   };
-  const bool has_had_data = config.by_invitation && !config.members.empty() &&
-                            !is_on_disk(config.file + kUnfinishedSuffix) &&
-                            !is_on_disk(config.data_dir + "/" + kFoundingFile);
-  if (!has_had_data || is_on_disk(config.data_dir + "/FORMAT")) return "";
+  if (!may_have_had_data(config) || path_exists(config.data_dir + "/FORMAT")) return "";
   if (config.scratch_disk || data_disk_at(config.data_dir).is_tmpfs) return "";
   // Such a host never gets a note, and could never have its directory filled again.
   if (std::ranges::none_of(disk_note_files(config), can_be_written)) return "";
-  return fmt::format("the data disk is missing, or was emptied: {} has no data, although this host has run before. {}",
-                     config.data_dir, empty_disk_advice(config));
+  return fmt::format("the data disk is missing, or was emptied: {} has no data, although {}. {}", config.data_dir,
+                     config.by_invitation ? "this host has run before" : "the key is of an earlier release",
+                     empty_disk_advice(config));
 }
 
 /// Returns why the daemon must not start; empty if it may.
 std::string disk_refusal(const Config& config, const DataDisk& noted) {
   const auto now = data_disk_at(config.data_dir);
   if (now.id == noted.id || (config.scratch_disk && now.mount_point == noted.mount_point)) return "";
-  if (!is_on_disk(config.data_dir + "/FORMAT")) {
+  if (!path_exists(config.data_dir + "/FORMAT")) {
     return fmt::format("the data disk is missing: {} has no data, and lies on another file system than before. {}",
                        config.data_dir, empty_disk_advice(config));
   }
@@ -152,13 +159,13 @@ bool note_local_files(const Config& config, bool has_some) {
 
 bool has_noted_local_files(const Config& config) {
   return std::ranges::any_of(disk_note_files(config),
-                             [](const auto& file) { return is_on_disk(file + kLocalFilesSuffix); });
+                             [](const auto& file) { return path_exists(file + kLocalFilesSuffix); });
 }
 
 Result<void> forget_data_disk(const Config& config) {
   ::unlink(refusal_file(config.socket).c_str());
   for (const auto& file : disk_note_files(config)) {
-    if (::access(file.c_str(), F_OK) != 0) continue;
+    if (!path_exists(file)) continue;
     if (::unlink(file.c_str()) != 0) return file_error("cannot remove", file, errno);
     if (auto synced = sync_folder_of(file); !synced) return synced;
   }

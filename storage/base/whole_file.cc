@@ -84,4 +84,6 @@ Result<std::string> read_whole_file(const std::string& path, std::size_t limit) 
   return text;
 }
 
+bool path_exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
+
 }  // namespace kinfs

@@ -20,5 +20,7 @@ Result<void> sync_folder_of(const std::string& path);
 /// Returns the content of a file. Fails with kNotFound if the file does not exist, with kIo if it cannot be read,
 /// and with kTooLarge if it has more than `limit` bytes.
 Result<std::string> read_whole_file(const std::string& path, std::size_t limit);
+/// Follows symbolic links. False too if a folder above is closed to this user.
+bool path_exists(const std::string& path);
 
 }  // namespace kinfs

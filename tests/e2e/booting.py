@@ -100,6 +100,19 @@ class Booting(Joining):
         host.must("mount", "-t", "tmpfs", "none", DATA)
         self.start(host)
 
+    def test_a_fixed_list_misses_its_disk_at_the_first_start_after_an_upgrade(self):
+        host, key = self.two, "/etc/kinfs/node.key"
+        host.must("kinfsd", "--make-key", key)
+        write(host.path("/etc/kinfs/kinfs.toml"), '[node]\nname = "two"\n[cluster]\nid = "fixed"\n')
+        self.format_disk()
+        self.start(host)
+        self.stop(host)
+        host.must("sh", "-ec", f"umount {DATA}; rm {key}.disk; sed -i 3d {key}")  # as an earlier release leaves it
+        words = self.says(host.run("timeout", "5", "kinfsd"), REFUSED, "data disk is missing")
+        self.assertEqual(os.listdir(host.path(DATA)), [])
+        host.must("sh", "-c", re.search("`(truncate .*?)`", words)[1])
+        self.start(host)
+
     def test_a_scratch_disk_may_be_new_but_not_missing(self):
         host, config = self.two, self.two.path("/etc/kinfs/kinfs.toml")
         self.join_on_a_disk()

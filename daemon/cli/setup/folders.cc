@@ -18,8 +18,6 @@ namespace kinfs::daemon {
 
 std::string folder_above(const std::string& path) { return std::filesystem::path(path).parent_path().string(); }
 
-bool path_exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
-
 bool lies_in(const std::string& path, const std::string& folder) {
   const auto whole = absolute_path(path), above = absolute_path(folder);
   return above == "/" || whole == above || whole.starts_with(above + "/");

@@ -11,7 +11,6 @@
 namespace kinfs::daemon {
 
 std::string folder_above(const std::string& path);
-bool path_exists(const std::string& path);
 /// Whether `path` is `folder` or lies below it, once links are followed.
 bool lies_in(const std::string& path, const std::string& folder);
 /// Whether ProtectHome= of systemd hides the path.

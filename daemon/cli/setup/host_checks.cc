@@ -24,6 +24,7 @@
 #include "daemon/cli/common/session.h"
 #include "fs/mount/mount_table.h"
 #include "storage/base/descriptor.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {

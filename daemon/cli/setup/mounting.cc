@@ -17,6 +17,7 @@
 #include "daemon/cli/setup/launcher.h"
 #include "storage/base/bytes.h"
 #include "storage/base/user_paths.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {

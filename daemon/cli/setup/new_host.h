@@ -14,6 +14,7 @@
 #include "daemon/cli/setup/host_checks.h"
 #include "daemon/cli/setup/host_config.h"
 #include "daemon/cli/setup/launcher.h"
+#include "storage/base/whole_file.h"
 #include "storage/disk/store.h"
 
 namespace kinfs::daemon {

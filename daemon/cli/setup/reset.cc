@@ -14,6 +14,7 @@
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/launcher.h"
 #include "fs/mount/mount_note.h"
+#include "storage/base/whole_file.h"
 #include "storage/disk/data_directory.h"
 
 namespace kinfs::daemon {
