@@ -182,7 +182,6 @@ struct Status {
   /// A pattern for local folders that reaches too far. Paths are as fs::split_volume() takes them.
   struct Pattern {
     std::string folder, pattern;
-    std::optional<std::string> host;    // for which it holds, and has made `folder`; nullopt: all
     std::optional<std::string> covers;  // a shared folder
     std::vector<std::string> local;     // some of its folders in which this host has files
   };

@@ -192,7 +192,6 @@ void list_fields(JsonFields& f, Status::Format& v) {
 void list_fields(JsonFields& f, Status::Pattern& v) {
   f("folder", v.folder);
   f("pattern", v.pattern);
-  f("host", v.host);
   f("covers", v.covers);
   f("local", v.local);
 }

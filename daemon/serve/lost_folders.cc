@@ -124,7 +124,8 @@ class LostFolders {
   void put_name(const fs::NamePlace& at, const fs::DirectoryId& id, Hlc moved = {}) {
     const fs::Entry entry{.type = fs::FileType::kDirectory,
                           .directory_id = id,
-                          .generation = static_cast<std::uint64_t>(clock_.physical_ms())};
+                          .generation = static_cast<std::uint64_t>(clock_.physical_ms()),
+                          .own_host = fs::merge_attributes(kept_row(key_of({id, ""}))).own_host};
     add(row_at(at), fs::encode(entry), {.kind = fs::Step::Kind::kRenewal, .after = &entry, .placed = moved});
   }
 

@@ -16,15 +16,12 @@ namespace {
 /// The channel's other failures have their meaning only for conflicts.
 auto as_refusal(const Error& error) { return fail(may_pass(error) ? Errc::kUnavailable : Errc::kRefused, error.text); }
 
-void tell_host_pattern(const LocalRule& rule, settle::HostPattern& told) {
-  told.set_pattern(rule.name);
-  told.set_host(static_cast<std::uint64_t>(rule.host));
-  told.set_host_name(rule.host_name);
-}
-
 void tell_rule(const LocalRule& rule, settle::Folder& folder) {
   if (rule.host != kAllHosts) {
-    tell_host_pattern(rule, *folder.add_host_patterns());
+    auto& told = *folder.add_host_patterns();
+    told.set_pattern(rule.name);
+    told.set_host(static_cast<std::uint64_t>(rule.host));
+    told.set_host_name(rule.host_name);
   } else if (rule.is_pattern) {
     folder.add_patterns(rule.name);
   } else {
@@ -114,7 +111,10 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   folder.mutable_holders()->Add(about->holders.begin(), about->holders.end());
   folder.set_own_host(static_cast<std::uint64_t>(about->own_host));
   for (const auto& rule : about->rules) tell_rule(rule, folder);
-  if (about->foreign_pattern) tell_host_pattern(*about->foreign_pattern, *folder.mutable_foreign_pattern());
+  if (!request.wants_covered()) co_return out;
+  const auto covered = co_await files_.local_folders().covered_names(node);
+  if (!covered) co_return as_refusal(covered.error());
+  folder.mutable_covered()->Add(covered->begin(), covered->end());
   co_return out;
 }
 

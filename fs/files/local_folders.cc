@@ -83,11 +83,25 @@ Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, 
     if (is_local(id) && !is_local_top(id)) co_return false;
     auto below = co_await rows.look_inside(id);
     if (!below || below->place.place.life.mended == 0) co_return false;
-    if (is_local_top(id) && !below->has_names) continue;
+    if ((is_local_top(id) || !below->unseen.empty()) && !below->has_names) continue;
     const bool has_returned = co_await has_only_returned_folders(rows, std::move(*below), depth + 1);
     if (!has_returned) co_return false;
   }
   co_return true;
+}
+
+Task<Unit> release_own_folders(RowClient& rows, DirectoryId parent, RowClient::Inside inside) {
+  for (const auto& one : inside.unseen) {
+    if (one.second.own_host == kAllHosts) continue;
+    // After a failure `parent` comes back, and its next removal tries again.
+    auto known = co_await rows.place(one.second.directory_id);
+    if (!known) continue;
+    auto place = known->place;
+    if (place.moves.empty()) place.add({Hlc{}, parent, one.first});
+    place.life.mended += 2;  // as if it had gone, and come back
+    (void)co_await rows.put_place(one.second.directory_id, std::move(*known), std::move(place));
+  }
+  co_return Unit{};
 }
 
 bool LocalFolders::has_border_between(std::uint64_t a, std::uint64_t b) const {
@@ -108,14 +122,6 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
     std::set<std::string> hosts;
     for (const auto& version : got->row.versions) hosts.insert(version.host);
     out.holders.assign(hosts.begin(), hosts.end());
-    auto state = co_await shared_.rows.directory(*id, Freshness::kRecent);
-    if (!state) co_return pass(std::move(state));
-    out.foreign_pattern = state->attributes.local_rules.foreign_origin(shared_.client.host_id());
-    if (const auto* inode = shared_.inodes.find(node); inode != nullptr && out.foreign_pattern) {
-      const RowId at = inode->at;
-      const auto own = co_await local_rule_for(shared_, at);
-      if (own) out.foreign_pattern.reset();
-    }
   } else if (is_local(*id)) {
     out.kind = Kind::kInside;
   } else {
@@ -127,10 +133,41 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
   co_return out;
 }
 
+Task<Result<std::vector<std::string>>> LocalFolders::covered_names(std::uint64_t node) {
+  auto id = shared_.directory_of(node);
+  if (!id) co_return pass(std::move(id));
+  std::vector<std::string> out;
+  Bytes from;
+  for (bool more = !is_local(*id); more;) {
+    auto page = co_await shared_.rows.list(*id, from, Moment{});
+    if (!page) co_return pass(std::move(page));
+    for (const auto& [name, row] : page->rows) {
+      if (row->view.covered() != nullptr) out.push_back(name);
+    }
+    more = !page->complete;
+    from = std::move(page->next);
+  }
+  co_return out;
+}
+
+Task<Result<Unit>> LocalFolders::uncover(RowId at) {
+  const auto lock = co_await shared_.rows.lock(at);
+  auto row = co_await shared_.rows.row(at, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  const auto& view = (*row)->view;
+  if (view.covered() == nullptr || !view.names.empty()) co_return Unit{};
+  // The new marker says nothing, but tells listings that the directory has changed.
+  auto marker = shared_.rows.version(*row, view.hidden, nullptr, Bytes(), true);
+  auto change = shared_.rows.row_put(*row, at.name, view.hidden, std::move(marker));
+  co_return co_await shared_.rows.put_row(at.directory, std::move(change));
+}
+
 Task<bool> LocalFolders::owns_folder(RowId at, ActsFor acts_for) {
   const auto found = co_await lookup_.locate(at.directory, at.name, Freshness::kRecent);
-  if (!found || found->shown == nullptr || found->type() != FileType::kDirectory) co_return false;
-  const auto state = co_await shared_.rows.directory(found->shown->entry.directory_id, Freshness::kRecent);
+  if (!found || !found->row) co_return false;
+  const auto* shown = found->exists() ? found->shown : found->row->view.covered();
+  if (shown == nullptr || shown->entry.type != FileType::kDirectory) co_return false;
+  const auto state = co_await shared_.rows.directory(shown->entry.directory_id, Freshness::kRecent);
   co_return state.has_value() && acts_for(state->attributes.uid);
 }
 
@@ -153,8 +190,13 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
     }
     bool is_allowed = acts_for(attributes_.of(node, *state).uid);
     const RowId at{*id, rule.name};
-    if (!is_allowed && !rule.at_any_depth && !rule.is_pattern) is_allowed = co_await owns_folder(at, acts_for);
+    const bool is_of_one_folder = !rule.at_any_depth && !rule.is_pattern;
+    if (!is_allowed && is_of_one_folder) is_allowed = co_await owns_folder(at, acts_for);
     if (!is_allowed) co_return fail(Errc::kAccess, "only the owner of the folder, or root, may change what is local");
+    if (is_of_one_folder && !holds) {
+      auto lifted = co_await uncover(at);
+      if (!lifted) co_return lifted;
+    }
     rule.is_deliberate =
         rule.is_pattern && rule.host == kAllHosts && shared_.client.format_level() >= FormatLevel::kCopies;
     const auto known = std::ranges::find(held, rule);

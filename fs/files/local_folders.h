@@ -18,6 +18,10 @@ Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at);
 /// Whether the directory has only names that were removed, and have come back for the local files of other hosts. No
 /// program here could empty it for good. False after an error.
 Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth = 0);
+/// Call it before `parent` is removed. From now on, the own folders of other hosts in it last only while they have
+/// files, like folders that have come back. Else an empty one, or that of a lost host, would bring `parent` back for
+/// ever.
+Task<Unit> release_own_folders(RowClient& rows, DirectoryId parent, RowClient::Inside inside);
 
 class LocalFolders {
  public:
@@ -28,8 +32,6 @@ class LocalFolders {
     std::vector<std::string> holders;  // of a top: the hosts that have something in it
     bool hides_owners = false;         // the mount shows all files as one user's or one group's
     NodeId own_host = kAllHosts;       // this host, if patterns can hold for it alone
-    /// The pattern by which another host has made this top, unless a rule makes it local for this host too.
-    std::optional<LocalRule> foreign_pattern;
   };
   /// Whether the caller may act as the owner with this stored number.
   using ActsFor = std::function<bool(std::uint32_t uid)>;
@@ -43,13 +45,17 @@ class LocalFolders {
   void hide_owners() { hides_owners_ = true; }
   /// Fails with kNotDirectory for a file.
   Task<Result<Description>> describe(std::uint64_t node);
+  /// Lists a directory, and returns the shared names that this host does not show (View::covered()).
+  Task<Result<std::vector<std::string>>> covered_names(std::uint64_t node);
   /// Sets or withdraws rules of a shared directory: all or none. Fails with kAccess unless the caller owns the
   /// directory, or the one folder that a rule is about; with kRefused below a rule's level; with kInvalid or kTooLarge.
-  /// A pattern of another host can only be withdrawn.
+  /// A pattern of another host can only be withdrawn. Withdrawing the rule for one folder also lifts this host's
+  /// cover from its name, whether the rule was set or not.
   Task<Result<Unit>> set_rules(std::uint64_t node, std::vector<LocalRule> rules, bool holds, ActsFor acts_for);
 
  private:
   Task<bool> owns_folder(RowId at, ActsFor acts_for);
+  Task<Result<Unit>> uncover(RowId at);
 
   Shared& shared_;
   Lookup& lookup_;

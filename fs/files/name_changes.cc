@@ -80,6 +80,7 @@ Task<Result<std::optional<Found>>> NameChanges::make_directory(Located located, 
   auto made = co_await put_own_rows(located, attributes, &entry.generation, caller.thread);
   if (!made) co_return pass(std::move(made));
   entry.directory_id = made->id;
+  entry.own_host = made->own_host;
   auto found = co_await put_new(std::move(located), std::move(entry));
   if (found && !*found) co_await leave_to_menders(*made, at);
   if (!found || !*found || made->has_attributes) co_return found;
@@ -148,16 +149,24 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
   }
   const auto rule = co_await local_rule_for(shared_, at);
   directory.is_local_top = rule.has_value();
-  auto again = co_await find_removed(directory, *generation);
   Made made;
-  made.id = again ? again->id : id_of_new(directory, ++*generation);
+  if (rule) made.own_host = rule->host;
+  if (located.row->view.covered() != nullptr) made.own_host = shared_.client.host_id();
+  attributes.own_host = made.own_host;
+  std::optional<Removed> again;
+  if (made.own_host == kAllHosts) {
+    again = co_await find_removed(directory, *generation);
+    made.id = again ? again->id : id_of_new(directory, ++*generation);
+  } else {
+    // It takes no generation, so that other hosts still agree on the id of their folder.
+    made.id = as_local_top(file_id(shared_.client.next_event()));
+  }
   auto shown = std::make_shared<RowState>();
   if (again) shown->row = std::move(again->own);
   std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
   auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false);
   attributes.mode_set = attributes.owner_set = attributes.mtime_set = version.hlc;
-  if (rule && rule->host != kAllHosts) attributes.local_rules.set(*rule, true, version.hlc);
   version.value = encode(attributes);
   note_replaced(shown->row, &version);
   const auto made_by = !again || again->is_empty ? std::optional(thread) : std::nullopt;
@@ -207,6 +216,7 @@ Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string na
   if (inside->place.place.of_later_release) {
     co_return fail(Errc::kFormat, name + " was moved or removed by a later version of kinfs: upgrade this host");
   }
+  if (!inside->unseen.empty()) co_await release_own_folders(shared_.rows, id, *inside);
   co_return std::move(inside->place);
 }
 

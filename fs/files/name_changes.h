@@ -35,7 +35,8 @@ class NameChanges {
   Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory);
 
   /// Returns what is known of the place of a directory that is to be removed. Fails with kNotEmpty, and calls it
-  /// `name`, if there are names in it. `may_return`: has_only_returned_folders() is as good as empty.
+  /// `name`, if there are names in it. `may_return`: has_only_returned_folders() is as good as empty. Names that this
+  /// host does not show are no obstacle: they stay, and a mender brings the directory back for them.
   Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name, bool may_return = false);
   /// Notes that the directory at row `at` is gone. Returns false if others have removed, made or moved it since.
   Task<Result<bool>> bury(DirectoryId id, RowId at, PlaceState before);
@@ -59,6 +60,7 @@ class NameChanges {
     DirectoryId id{};
     bool has_attributes = false;  // of this call; else another host makes the directory too
     std::optional<Hlc> back;      // when this call brought it back from its removal
+    NodeId own_host = kAllHosts;
   };
   Task<Unit> leave_to_menders(Made made, RowId at);
   /// A directory that was removed.

@@ -98,10 +98,13 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
   out.earlier_modes.insert(in.earlier_modes().begin(), in.earlier_modes().end());
   if (in.has_uid_set()) out.uid_set = Hlc{in.uid_set()};
   if (in.has_gid_set()) out.gid_set = Hlc{in.gid_set()};
+  out.own_host = NodeId{in.own_host()};
   return out;
 }
 
 Result<void> check_shape(const Entry& e) {
+  if (e.own_host != kAllHosts && !is_local_top(e.directory_id))
+    return corrupt("an entry of one host is no local folder");
   if (e.blocks_synced && !e.root) return corrupt("an entry without blocks says that they are synced");
   const bool has_content = e.root.has_value() || !e.content.empty() || e.size != 0;
   if (e.body) {
@@ -173,13 +176,14 @@ Bytes encode(const Entry& entry) {
   write_xattrs(entry.xattrs, out.mutable_xattrs());
   if (entry.body) write_digest(*entry.body, out.mutable_body());
   write_digest(entry.directory_id, out.mutable_directory_id());
+  out.set_own_host(static_cast<std::uint64_t>(entry.own_host));
   out.set_generation(entry.generation);
   if (entry.branch) write_branch(*entry.branch, *out.mutable_branch());
   return serialize(out);
 }
 
 bool may_be_directory(ByteView value) {
-  constexpr std::size_t kMostBytes = 128;            // of a directory's entry; its branch may come on top
+  constexpr std::size_t kMostBytes = 138;            // of a directory's entry; its branch may come on top
   constexpr std::string_view kBegin("\x08\x02", 2);  // field 1, the type: DIRECTORY
   return value.size() <= kMostBytes + kMaxHostBytes && value.substr(0, kBegin.size()) == kBegin;
 }
@@ -221,6 +225,7 @@ Result<Entry> decode_entry(ByteView bytes) {
   e.xattrs = read_xattrs(in.xattrs());
   if (!in.body().empty() && !read_digest(in.body(), e.body.emplace())) return corrupt("a hard link leads nowhere");
   e.blocks_synced = in.blocks_synced();
+  e.own_host = NodeId{in.own_host()};
   e.generation = in.generation();
   if (in.has_branch()) {
     if (in.branch().host().size() > kMaxHostBytes) return corrupt("a branch's host name is over 255 bytes");
@@ -271,6 +276,7 @@ Bytes encode(const DirectoryAttributes& attributes) {
   write_xattrs(attributes.xattrs, out.mutable_xattrs());
   out.set_atime_ns(attributes.atime_ns);
   attributes.local_rules.write(out);
+  out.set_own_host(static_cast<std::uint64_t>(attributes.own_host));
   for (const auto& mode : attributes.earlier_modes) out.add_earlier_modes(mode);
   if (attributes.uid_set) out.set_uid_set(attributes.uid_set->value);
   if (attributes.gid_set) out.set_gid_set(attributes.gid_set->value);
@@ -303,6 +309,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
     merge_xattrs(a->xattrs, &out.xattrs);
     if (take(atime, v.hlc, v)) out.atime_ns = a->atime_ns;
     out.local_rules.merge(a->local_rules);
+    out.own_host = std::max(out.own_host, a->own_host);
     if (take(mode, a->mode_set, v)) {
       out.acl = a->acl;
       out.mode = a->mode;
@@ -335,6 +342,7 @@ Bytes encode(const Marker& marker) {
     to.set_counter(dot.counter);
   }
   out.set_generation(marker.generation);
+  out.set_own_host(static_cast<std::uint64_t>(marker.own_host));
   if (marker.link) {
     write_digest(marker.link->id, out.mutable_link_id());
     write_place(marker.link->place, *out.mutable_link_place());
@@ -362,6 +370,7 @@ Result<Marker> decode_marker(ByteView bytes) {
     m.left_dots.push_back({NodeId{dot.node()}, dot.counter()});
   }
   m.generation = in.generation();
+  m.own_host = NodeId{in.own_host()};
   if (in.has_link_place()) {
     auto place = read_place(in.link_place());
     if (!place || !read_digest(in.link_id(), m.link.emplace().id)) return corrupt("a hard link has no name, or no id");
@@ -372,6 +381,11 @@ Result<Marker> decode_marker(ByteView bytes) {
     m.kept.emplace(read_event(kept.version()), read_branch(kept.branch()));
   }
   return m;
+}
+
+NodeId own_host_of(const Version& version) {
+  if (version.tombstone) return decode_marker(version.value).value_or(Marker{}).own_host;
+  return may_be_directory(version.value) ? decode_entry(version.value).value_or(Entry{}).own_host : kAllHosts;
 }
 
 // --- digests ---

@@ -88,7 +88,7 @@ struct Entry {
   FileId file_id{};
   Bytes content;                 // inline, size bytes; or the target of a symlink
   std::optional<TreeRoot> root;  // set if `content` does not hold the bytes
-  DirectoryId directory_id{};    // type kDirectory: only this field and the generation count
+  DirectoryId directory_id{};    // type kDirectory: only this field, the generation and `own_host` count
   std::uint64_t generation = 0;
   std::optional<Branch> branch;
   bool blocks_synced = false;  // every block below the root was fsynced at W before this entry was put
@@ -101,6 +101,8 @@ struct Entry {
   Xattrs xattrs;
   /// Set in a pointer (links.h). It has only a type besides, and `file_id` is the id of its link.
   std::optional<DirectoryId> body;
+  /// From level 4 on, the top of a local folder may be one host's own folder, which no other host shows.
+  NodeId own_host = kAllHosts;
   bool operator==(const Entry&) const = default;
 };
 
@@ -124,6 +126,7 @@ struct DirectoryAttributes {
   LocalRules local_rules = {};
   std::set<Bytes> earlier_modes = {};             // see note_earlier_mode(); empty below level 3
   std::optional<Hlc> uid_set = {}, gid_set = {};  // if that was before `owner_set`; none below level 3
+  NodeId own_host = kAllHosts;                    // that of its entry, for those who put the entry anew
   bool operator==(const DirectoryAttributes&) const = default;
 };
 
@@ -144,6 +147,8 @@ struct Marker {
   /// The branches of versions, by their events, as if these versions carried them. A marker with these removes nothing.
   std::map<EventId, Branch> kept;
   std::optional<Link> link;  // a marker with this says nothing else
+  /// Set in a cover: this host has removed its own folder, and still does not show the shared names of the row.
+  NodeId own_host = kAllHosts;
   bool operator==(const Marker&) const = default;
 };
 
@@ -158,6 +163,8 @@ bool may_be_directory(ByteView value);
 Result<Entry> decode_entry(ByteView bytes);
 Result<DirectoryAttributes> decode_attributes(ByteView bytes);
 Result<Marker> decode_marker(ByteView bytes);
+/// Returns the `own_host` of an entry or a marker, without decoding files.
+NodeId own_host_of(const Version& version);
 
 /// Whether a reader gets the same from both.
 bool has_same_content(const Entry& a, const Entry& b);

@@ -23,12 +23,6 @@ const LocalRule* LocalRules::deciding(std::string_view path, NodeId host) const 
   return out;
 }
 
-std::optional<LocalRule> LocalRules::foreign_origin(NodeId host) const {
-  const auto origins = all();
-  if (origins.empty() || std::ranges::count(origins, host, &LocalRule::host) != 0) return std::nullopt;
-  return origins.front();
-}
-
 bool LocalRules::has(const LocalRule& rule) const {
   const auto it = states_.find(rule);
   return it != states_.end() && it->second.holds;

@@ -1,12 +1,10 @@
 // The rules by which new folders become local ones. They are attributes of a shared directory, from
-// FormatLevel::kComplete on. The top of a local folder has a rule only if the pattern of a single host has made it: a
-// copy of that pattern, which outlasts a move of the folder and the withdrawal of the original. Pure functions.
+// FormatLevel::kComplete on. Pure functions.
 #pragma once
 
 #include <compare>
 #include <cstddef>
 #include <map>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -59,8 +57,6 @@ class LocalRules {
   /// name wins over all patterns, and an exception over the others. Patterns leave .git alone, unless they are just
   /// that name.
   const LocalRule* deciding(std::string_view path, NodeId host) const;
-  /// For the top of a local folder: returns the pattern by which another host has made it, unless `host` has too.
-  std::optional<LocalRule> foreign_origin(NodeId host) const;
   bool has(const LocalRule& rule) const;
   /// Returns the rules that hold, ascending.
   std::vector<LocalRule> all() const;

@@ -1,6 +1,7 @@
 #include "fs/mend/mender.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "fs/format/facts.h"
@@ -288,14 +289,28 @@ bool Mender::is_being_made(const Directory& directory, const DirectoryId& id) {
   return env_.mono_ms() - it->second.second < kMostMakingMs;
 }
 
-/// Reads the names of `place` that are not in `names`.
-Task<Result<Unit>> Mender::read_names(const DirectoryPlace& place, Names* names) {
-  for (const auto& move : place.moves) {
+/// Reads the names of the directory's place that it lacks, and turns to the layer in which its entries lie.
+Task<Result<Unit>> Mender::read_names(const DirectoryId& id, Directory* directory) {
+  for (const auto& move : directory->place.moves) {
     const RowId at{move.parent, move.name};
-    if (names->contains(at)) continue;
+    if (directory->names.contains(at)) continue;
     auto row = co_await rows_.row(at, Freshness::kNow);
     if (!row) co_return pass(std::move(row));
-    names->emplace(at, std::move(*row));
+    directory->names.emplace(at, std::move(*row));
+  }
+  if (!is_local_top(id)) co_return Unit{};
+  auto own = co_await rows_.directory(id, Freshness::kNow);
+  if (!own) co_return pass(std::move(own));
+  directory->own_host = std::max(directory->own_host, own->attributes.own_host);
+  for (const auto& [at, row] : directory->names) {  // an entry may arrive before the attributes
+    for (const auto& one : row->view.unseen) {
+      if (one.entry.directory_id == id) directory->own_host = one.entry.own_host;
+    }
+  }
+  for (auto& [at, row] : directory->names) {
+    auto state = std::make_shared<RowState>(*row);
+    state->view = view_of(state->row, at.name, {}, directory->own_host);
+    row = std::move(state);
   }
   co_return Unit{};
 }
@@ -314,7 +329,7 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
   out.known = std::move(*known);
   out.place = out.known.place;
   if (out.place.of_later_release) co_return Directory{};
-  auto read = co_await read_names(out.place, &out.names);
+  auto read = co_await read_names(id, &out);
   if (!read) co_return pass(std::move(read));
   learn(id, out.names, out.place);
   give_a_place(&out.place);
@@ -331,9 +346,10 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
   if ((life.removed || life.mended != 0) && left_out_ != LeftOut::kBringBack) {
     auto inside = co_await rows_.look_inside(id);
     if (!inside) co_return pass(std::move(inside));
-    if (inside->has_names == life.removed) life = {life.changed, life.mended + 1, !life.removed};
+    const bool is_needed = inside->has_names || !inside->unseen.empty();
+    if (is_needed == life.removed) life = {life.changed, life.mended + 1, !life.removed};
   }
-  read = co_await read_names(out.place, &out.names);
+  read = co_await read_names(id, &out);
   if (!read) co_return pass(std::move(read));
   if (left_out_ == LeftOut::kNames) out.names.clear();
   co_return out;
@@ -346,7 +362,7 @@ Task<bool> Mender::renew_name(DirectoryId id, const Directory* directory) {
   const auto name = directory->names.find({now->parent, now->name});
   if (name == directory->names.end() || name_of(*name->second, id) == nullptr) co_return true;
   std::vector<RowChange> rows;
-  rows.push_back(new_name(id, name->first, name->second, now->clock));
+  rows.push_back(new_name(id, directory->own_host, name->first, name->second, now->clock));
   const auto done = co_await rows_.put_over_known(now->parent, std::move(rows));
   co_return done && !done->empty();
 }
@@ -374,7 +390,7 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
     const bool is_right = directory.is_right(at);
     if (is_right == (shown != nullptr)) continue;
     std::vector<RowChange> rows;
-    rows.push_back(is_right ? new_name(id, at, row, now->clock)
+    rows.push_back(is_right ? new_name(id, directory.own_host, at, row, now->clock)
                             : rows_.removal(row, at.name, *shown, RowId{now->parent, now->name}));
     auto done = co_await rows_.put_over_known(at.directory, std::move(rows));
     if (!done || done->empty()) co_return false;  // a program has just changed it
@@ -400,10 +416,11 @@ Task<Result<std::optional<Mender::Loop>>> Mender::find_loop(DirectoryId id, Move
   co_return loop;
 }
 
-RowChange Mender::new_name(const DirectoryId& id, const RowId& at, const RowPtr& row, Hlc moved) {
+RowChange Mender::new_name(const DirectoryId& id, NodeId own_host, const RowId& at, const RowPtr& row, Hlc moved) {
   Entry entry;
   entry.type = FileType::kDirectory;
   entry.directory_id = id;
+  entry.own_host = own_host;
   const auto* earlier = name_of(*row, id);
   entry = entry_on_top(std::move(entry), &row->view, earlier);
   const auto dots = superseded_by_write(row->view, earlier);

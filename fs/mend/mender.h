@@ -95,6 +95,7 @@ class Mender {
     DirectoryPlace place;      // what is to be said of it
     Names names;               // that lead or led to it
     std::optional<Loop> loop;  // that ends if another directory goes back
+    NodeId own_host = kAllHosts;  // `names` are as this host shows them
 
     bool is_right(const RowId& at) const;
     bool is_wrong(const DirectoryId& id) const;
@@ -104,12 +105,12 @@ class Mender {
   /// `names` led to the directory when they were saved. Returns false if it is to be looked at again.
   Task<bool> mend(DirectoryId id, std::set<RowId> names);
   Task<Result<Directory>> look(DirectoryId id, std::set<RowId> names);
-  Task<Result<Unit>> read_names(const DirectoryPlace& place, Names* names);
+  Task<Result<Unit>> read_names(const DirectoryId& id, Directory* directory);
   Task<bool> renew_name(DirectoryId id, const Directory* directory);
   Task<bool> correct(DirectoryId id, Directory directory);
   Task<Result<std::optional<Loop>>> find_loop(DirectoryId id, Move now);
   bool is_being_made(const Directory& directory, const DirectoryId& id);
-  RowChange new_name(const DirectoryId& id, const RowId& at, const RowPtr& row, Hlc moved);
+  RowChange new_name(const DirectoryId& id, NodeId own_host, const RowId& at, const RowPtr& row, Hlc moved);
 
   MenderHost& host_;
   Env& env_;

@@ -66,6 +66,8 @@ Entry entry_on_top(Entry entry, const View* view, const Shown* shown) {
 Marker marker_for(const View& view, const Shown* removed) {
   Marker marker;
   marker.generation = view.generation;
+  // Without a cover, `rm -r d; mkdir -p d` would lead into the shared folder, and a second `rm -r d` would empty that.
+  if (removed != nullptr && view.covered() != nullptr) marker.own_host = removed->entry.own_host;
   for (const auto& s : view.names) {
     if (removed != nullptr && s.name == removed->name) continue;
     // Another program will remove its lock file by the plain name.

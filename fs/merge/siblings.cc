@@ -1,7 +1,8 @@
 // See siblings.h.
 //
 // Invariants:
-//  - every dot is in exactly one of the names, in `links` or in `hidden`, but for markers that cannot be decoded;
+//  - every dot is in exactly one of the names, in `unseen`, in `links` or in `hidden`, but for markers that cannot be
+//    decoded, and for what other layers hide;
 //  - no two names are equal;
 //  - the order of a row's versions does not matter.
 #include "fs/merge/siblings.h"
@@ -9,8 +10,10 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <numeric>
+#include <set>
 #include <tuple>
 
 #include <utility>
@@ -511,7 +514,25 @@ std::vector<Dot> View::all_dots() const {
   return out;
 }
 
-View view_of(const Row& row, std::string_view plain_name, std::string_view host) {
+const Shown* View::covered() const {
+  const auto it = std::ranges::find(unseen, kAllHosts, [](const Shown& one) { return one.entry.own_host; });
+  return it == unseen.end() ? nullptr : &*it;
+}
+
+std::vector<Shown> View::names_of_all_hosts() && {
+  std::ranges::move(unseen, std::back_inserter(names));
+  return std::move(names);
+}
+
+namespace {
+
+/// Adds the row's other layers to `others`.
+View view_of_layer(const Row& row, std::string_view plain_name, std::string_view host, NodeId layer,
+                   std::set<NodeId>& others) {
+  const auto is_other = [&](NodeId own_host) {
+    if (own_host != layer) others.insert(own_host);
+    return own_host != layer;
+  };
   View view;
   std::vector<Part> live;
   std::vector<Removal> removals;
@@ -522,13 +543,14 @@ View view_of(const Row& row, std::string_view plain_name, std::string_view host)
     if (v.tombstone) {
       auto marker = decode_marker(v.value);
       if (!marker) continue;
+      view.generation = std::max(view.generation, marker->generation);
+      if (is_other(marker->own_host)) continue;
       if (is_linked) view.linked_ns = std::max(view.linked_ns, v.time_ns);
       if (marker->link) {
         view.links.emplace_back(v.dot, std::move(*marker->link));
         continue;
       }
       view.hidden.push_back(v.dot);
-      view.generation = std::max(view.generation, marker->generation);
       marks.add(*marker);
       auto facts = facts_of(v);
       if (facts.drops_link()) view.unlinks.push_back(v.dot);
@@ -539,6 +561,7 @@ View view_of(const Row& row, std::string_view plain_name, std::string_view host)
     auto entry = decode_entry(v.value);
     if (!entry) entry = unreadable_entry(v);
     view.generation = std::max(view.generation, entry->generation);
+    if (is_other(entry->own_host)) continue;
     const auto digest = content_digest(*entry);
     live.push_back({&v, std::move(*entry), digest, facts_of(v)});
   }
@@ -556,6 +579,21 @@ View view_of(const Row& row, std::string_view plain_name, std::string_view host)
   name_siblings(view.names, plain_name);
   std::sort(view.names.begin(), view.names.end(),
             [](const Shown& a, const Shown& b) { return a.plain != b.plain ? a.plain : a.name < b.name; });
+  return view;
+}
+
+}  // namespace
+
+View view_of(const Row& row, std::string_view plain_name, std::string_view host, NodeId reader) {
+  std::set<NodeId> layers, known;
+  auto view = view_of_layer(row, plain_name, host, kAllHosts, layers);
+  std::vector<Shown> unseen;
+  for (const auto layer : layers) {
+    auto other = view_of_layer(row, plain_name, host, layer, known);
+    if (layer == reader) std::swap(view, other);
+    std::ranges::move(other.names, std::back_inserter(unseen));
+  }
+  view.unseen = std::move(unseen);
   return view;
 }
 

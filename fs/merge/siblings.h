@@ -1,7 +1,10 @@
-// Siblings: decides which names one row shows. The names depend on the row alone, so every host shows the same.
+// Siblings: decides which names one row shows. Shared names depend on the row alone, so all hosts agree on them.
 //
 // `report.txt` shows the winning version; each other version is `report.+HOST-TAG.txt`. A name depends neither on
-// the time nor on the host that reads it, except for the lock files of office programs. Pure functions.
+// the time nor on the host that reads it, except for the lock files of office programs.
+//
+// A host's own folders and covers (Entry::own_host) are no siblings of the other versions. They are a layer of the row
+// that only this host shows, in place of the shared one. Pure functions.
 #pragma once
 
 #include <optional>
@@ -50,18 +53,24 @@ struct View {
   std::uint32_t link_count = 0;             // their places: two hosts may have made one name
   std::vector<Dot> unlinks;                 // among `hidden`: the markers of its names that were removed last
   std::int64_t linked_ns = 0;               // when a linked file last got or lost a name
+  std::vector<Shown> unseen;                // the names of the other layers, which no write on this view supersedes
+  /// Returns the first shared name that the reader's own layer hides; null if there is none.
+  const Shown* covered() const;
+  /// Returns `names`, and then `unseen`.
+  std::vector<Shown> names_of_all_hosts() &&;
   bool has_siblings() const { return names.size() > 1 || (names.size() == 1 && !names[0].plain); }
   const Shown* plain() const { return !names.empty() && names[0].plain ? &names[0] : nullptr; }
   const Shown* find(std::string_view name) const;
   bool has_link(const FileId& id) const;
-  /// Returns the dots of all versions and markers: what a put supersedes when it replaces the whole row.
+  /// Returns the dots of all versions and markers of this layer: what a put supersedes when it replaces them all.
   std::vector<Dot> all_dots() const;
 };
 
 /// Returns the names that `row` shows. `plain_name` is the name in the row's key. A version whose value cannot be
 /// decoded has a name too (Entry::unreadable). A marker that cannot be decoded stays, whatever is written.
 /// `host` reads the row; it counts only for is_owner_note() in lock_files.h.
-View view_of(const Row& row, std::string_view plain_name, std::string_view host = {});
+/// The view is that of the layer of `reader`, if the row has one; else that of the shared layer.
+View view_of(const Row& row, std::string_view plain_name, std::string_view host = {}, NodeId reader = kAllHosts);
 
 /// Returns the name of a sibling: `report.txt`, `host1`, `ab3d` -> `report.+host1-ab3d.txt`. The last extension is
 /// kept (`.tar.*` as one; a leading dot begins no extension). The stem is cut so that the name fits kMaxNameBytes.

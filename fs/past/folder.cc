@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/format/keys.h"
 #include "fs/format/links.h"
 
 namespace kinfs::fs {
@@ -236,6 +237,7 @@ std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t
   std::vector<Version> there;
   bool is_as_now = true;
   for (const auto& [event, record] : versions(name)) {
+    if (own_host_of(record.version) != kAllHosts) continue;
     if (was_there(record, time_ns) && (with_gaps || !record.is_gap())) there.push_back(record.version);
     is_as_now &= was_there(record, time_ns) == (record.fate == Fate::kLive);
   }
@@ -265,9 +267,27 @@ std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t
   return names_of(name, row_of_versions(std::move(there)));
 }
 
+std::optional<PastName> PastFolder::own_folder(const std::string& name, NodeId host,
+                                               std::optional<std::int64_t> time_ns) const {
+  if (host == kAllHosts) return std::nullopt;
+  const bool is_covered =
+      time_ns == kNeverNs && markers_.contains(name) && std::ranges::count(markers_.at(name), host, own_host_of) != 0;
+  const PastVersion* last = nullptr;
+  for (const auto& [event, record] : versions(name)) {
+    const auto layer = own_host_of(record.version);
+    if (layer != host && (layer != kAllHosts || !is_covered)) continue;
+    const bool counts = time_ns ? was_there(record, *time_ns) : record.fate == Fate::kRemoved;
+    if (counts && (last == nullptr || last->went_ns < record.went_ns)) last = &record;
+  }
+  if (last == nullptr) return std::nullopt;
+  const auto id = as_local_top(decode_entry(last->version.value).value_or(Entry{}).directory_id);
+  return PastName{{name, true, {.type = FileType::kDirectory, .directory_id = id}, last->version}, last};
+}
+
 bool PastFolder::lacks_version(const std::string& name, std::int64_t time_ns) const {
   const PastVersion* next = nullptr;
   for (const auto& [event, record] : versions(name)) {
+    if (own_host_of(record.version) != kAllHosts) continue;
     if (record.was_in_row() && record.from_ns > time_ns && (next == nullptr || record.from_ns < next->from_ns))
       next = &record;
   }
@@ -287,6 +307,7 @@ bool PastFolder::lacks_version(const std::string& name, std::int64_t time_ns) co
 std::vector<PastName> PastFolder::removed(const std::string& name) const {
   const PastVersion* last = nullptr;
   for (const auto& [event, record] : versions(name)) {
+    if (own_host_of(record.version) != kAllHosts) continue;
     if (record.fate == Fate::kRemoved && (last == nullptr || last->went_ns < record.went_ns)) last = &record;
   }
   if (last == nullptr) return {};

@@ -65,6 +65,9 @@ class PastFolder {
   std::vector<PastName> names_at(const std::string& name, std::int64_t time_ns, bool with_gaps = false) const;
   /// Returns the names that the last removal took from a row, also those of gaps.
   std::vector<PastName> removed(const std::string& name) const;
+  /// The calls above leave out the own folders of hosts. This one returns that of `host` at a time, or without a time
+  /// the one that it has removed last. At present, a shared name below a cover counts as such a folder.
+  std::optional<PastName> own_folder(const std::string& name, NodeId host, std::optional<std::int64_t> time_ns) const;
   /// Whether a row that shows no name at that time has a later version whose file may have been there then.
   bool lacks_version(const std::string& name, std::int64_t time_ns) const;
   /// Some host has a record of each version that went after this time.

@@ -141,13 +141,15 @@ void Snapshots::take_row(Walk& walk, const NamePlace& place, const Row& row, con
   }
   const auto next = walk.above.find(place.first);
   const auto view = view_of(row, place.second);
-  for (auto shown : view.names) {
+  bool is_noted = false;  // several hosts may have an own folder of this name
+  for (auto& shown : View(view).names_of_all_hosts()) {
     auto& entry = shown.entry;
     const auto below = directory_below(entry);
     if (next != walk.above.end() && below != next->second) continue;
     const NamePlace name{place.first, shown.name};
     if (below && is_local(*below)) {
-      note_local(walk, name);
+      if (!shown.plain || !std::exchange(is_noted, true)) note_local(walk, name);
+      if (entry.own_host != kAllHosts && !view.names.empty()) continue;
       if (client_.format_level() < FormatLevel::kCopies) continue;
     }
     if (below && walk.seen.emplace(*below, name).second) walk.left.push_back(*below);

@@ -100,6 +100,7 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
   }
   std::vector<const PastVersion*> earlier;
   for (const auto& [event, record] : folder.versions(row)) {
+    if (own_host_of(record.version) != kAllHosts) continue;
     if (record.fate != Fate::kLive && record.fate != Fate::kTrace && !record.is_gap()) earlier.push_back(&record);
   }
   std::ranges::sort(earlier, std::greater(),

@@ -53,6 +53,13 @@ Task<Result<Things>> Archive::row(const NamePlace& place, const State& state) {
   if (!read) co_return pass(std::move(read));
   auto names = state.is_removed ? (*read)->removed(place.second)
                                 : (*read)->names_at(place.second, state.time_ns, /*with_gaps=*/true);
+  // A restore must not change shared files that this host does not show.
+  if (auto own =
+          (*read)->own_folder(place.second, host_, state.is_removed ? std::nullopt : std::optional(state.time_ns))) {
+    const bool is_present = !state.is_removed && state.snapshot.empty() && state.time_ns == kNeverNs;
+    const bool is_shared_now = state.is_removed && !(*read)->names_at(place.second, kNeverNs).empty();
+    if (is_present || (names.empty() && !is_shared_now)) names.assign(1, *own);
+  }
   for (auto& name : names) {
     const auto id = name.shown.entry.body;
     Thing thing{{place.first, name.shown.name},

@@ -33,7 +33,8 @@ class Archive {
     Bytes snapshot;           // its partition key
     bool is_removed = false;  // each row as it was before its last removal
   };
-  explicit Archive(PastReader& reader) : reader_(reader) {}
+  /// It has the own folders of `host` alone.
+  Archive(PastReader& reader, NodeId host) : reader_(reader), host_(host) {}
 
   // The caller keeps all arguments until a call ends.
   Task<Result<FolderPtr>> folder(const DirectoryId& id, const State& state);
@@ -55,6 +56,7 @@ class Archive {
   bool has_live(const DirectoryId& id, const PastFolder& folder, const FileId& file);
 
   PastReader& reader_;
+  const NodeId host_;
   std::map<std::pair<DirectoryId, Bytes>, FolderPtr> folders_;
   std::map<DirectoryId, std::set<FileId>> live_files_;
 };

@@ -30,7 +30,7 @@ class Restores::Run {
         reviver_(files.reviver()),
         past_(past),
         user_(std::move(user)),
-        archive_(past.reader()) {}
+        archive_(past.reader(), shared_.client.host_id()) {}
   Task<Result<settle::Restoring>> plan(settle::RestoreCall call);
   Task<Result<settle::Restoring>> go_on();
   bool is_of(const Viewer& user) const { return user.uid() == user_.uid() && user.is_root() == user_.is_root(); }

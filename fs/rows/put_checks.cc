@@ -19,8 +19,12 @@ Result<void> check_view(const RowState& state) {
     if (!names.insert(shown.name).second) return fail(Errc::kInternal, "two siblings have one name");
     dots.insert(shown.dots.begin(), shown.dots.end());
   }
+  const auto* first = dots.empty() ? nullptr : state.row.find(*dots.begin());
+  const auto is_in_layer = [first](const Version& one) {
+    return own_host_of(one) == (first != nullptr ? own_host_of(*first) : kAllHosts);
+  };
   for (const auto& version : state.row.versions) {
-    if (!version.tombstone && dots.count(version.dot) != 1)
+    if (!version.tombstone && dots.count(version.dot) != 1 && is_in_layer(version))
       return fail(Errc::kInternal, "a version has no name, or two");
   }
   return {};

@@ -86,7 +86,7 @@ RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   state->by_quorum = source.by_quorum;
   state->own_put = source.own_put;
   state->asked_us = source.asked_us;
-  state->view = view_of(state->row, id.name, client_.host());
+  state->view = view_of(state->row, id.name, client_.host(), client_.host_id());
   slot = state;
   rows_.put(id, std::move(kept), bytes_of(*state));
   return state;

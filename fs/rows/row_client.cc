@@ -160,6 +160,7 @@ Task<Result<RowClient::Inside>> RowClient::look_inside(DirectoryId id) {
     if (!page) co_return pass(std::move(page));
     if (is_first) inside.place = std::move(page->place);
     for (const auto& [name, row] : page->rows) {
+      for (const auto& shown : row->view.unseen) inside.unseen.emplace_back(name, shown.entry);
       for (const auto& shown : row->view.names) {
         inside.has_names = true;
         inside.only_directories.push_back(shown.entry.directory_id);

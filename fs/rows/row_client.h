@@ -55,6 +55,7 @@ class RowClient {
   struct Inside {
     bool has_names = false;
     std::vector<DirectoryId> only_directories;  // empty unless all names are directories
+    std::vector<std::pair<std::string, Entry>> unseen;  // see View::unseen, with their rows; whole only without files
     PlaceState place;
   };
   Task<Result<Inside>> look_inside(DirectoryId id);

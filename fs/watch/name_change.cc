@@ -16,7 +16,7 @@ std::vector<Shown> names_in(const Row& row, const std::string& name) {
   if (!row.is_live()) return {};
   if (row.versions.size() > 1) return view_of(row, name).names;
   auto entry = decode_entry(row.versions.front().value);
-  if (!entry || entry->branch) return view_of(row, name).names;
+  if (!entry || entry->branch || entry->own_host != kAllHosts) return view_of(row, name).names;
   std::vector<Shown> out(1);
   out.front().name = name;
   out.front().plain = true;

@@ -88,7 +88,8 @@ Task<Stage::Rows> Stage::fetch(Filesystem* filesystem, NameChange change) {
   }
   if (change.leads_to && change.kind == NameChange::Kind::kRemoved) {
     const auto inside = co_await shared.rows.look_inside(*change.leads_to);
-    out.is_empty = inside && !inside->has_names && filesystem->files_.created_in(*change.leads_to).empty();
+    out.is_empty = inside && !inside->has_names && inside->unseen.empty() &&
+                   filesystem->files_.created_in(*change.leads_to).empty();
   }
   if (change.to) {
     const auto target = co_await shared.rows.row(*change.to, Freshness::kNow);

@@ -43,8 +43,8 @@ class Near(LabTest):
         wait_until(lambda: sorted(os.listdir(self.path(host, folder))) == list(names), 15,
                    lambda: f"{names} in {folder!r} on host {host}: {self.sh(host, 'find .')}")
 
-    def is_held_by(self, folder, *hosts):
-        for host in self.lab.each():
+    def is_held_by(self, folder, *hosts, seen_on=None):
+        for host in seen_on or self.lab.each():
             def holders():
                 return json.loads(e2e.kinfs("local", "--list", "--json", self.path(host, folder)).stdout or "{}")
             wait_until(lambda: holders().get("hosts") == list(hosts), 10, lambda: f"{hosts}: {holders()}")
@@ -111,14 +111,14 @@ class Near(LabTest):
             self.assertIn(words, said)
         self.sh(1, "kinfs local --name '*.tmp' .; for d in CaChE p/b/out p/old x.tmp; do mkdir -p $d; touch $d/f; done")
         for folder in ("CaChE", "p/b/out", "p/old", "x.tmp"):
-            self.is_held_by(folder, "host1")
+            self.is_held_by(folder, "host1", seen_on=[1, 2] if folder == "x.tmp" else [1])
 
     def test_an_exception_of_syncthing_holds_below_its_folder(self):
         write(self.path(1, "token"), "secret")
         self.sh(1, "printf '!/photos\\n#include token\\n*\\n' >.stignore")
         self.assertIn("another user", self.sh(1, "kinfs local --from .stignore", ATTENTION, user=0))
         self.sh(1, "mkdir -p photos/2026 other; touch photos/2026/lake other/f")
-        self.is_held_by("other", "host1")
+        self.is_held_by("other", "host1", seen_on=[1])
         self.lists(2, "photos/2026", "lake")
 
     def test_an_ignore_file_spares_the_folders_of_other_hosts(self):
@@ -129,7 +129,7 @@ class Near(LabTest):
             self.sh(2, f"mkdir {top}/old/new; touch {top}/old/new/f")
             self.lists(1, f"{top}/old/new", "f")
             self.sh(1, f"mkdir {top}/old/y/new; touch {top}/old/y/new/f")
-            self.is_held_by(f"{top}/old/y/new", "host1")
+            self.is_held_by(f"{top}/old/y/new", "host1", seen_on=[1])
         self.assertIn("--host", self.sh(2, "! kinfs local --undo --name new a"))
         self.sh(1, "kinfs local --undo --name '*' b; kinfs local --undo --from c/.gitignore")
         self.sh(2, "kinfs local --undo --host host1 --name new a")
@@ -138,26 +138,22 @@ class Near(LabTest):
     def test_the_patterns_of_one_host_and_of_all_do_not_lift_each_other(self):
         self.sh(1, "printf '*\\n!keep/\\n' >.gitignore; kinfs local --from .gitignore || :;"
                    "kinfs local --name '!own/' .; mkdir own keep; touch own/f keep/f")
-        self.is_held_by("own", "host1")
+        self.is_held_by("own", "host1", seen_on=[1])
         self.lists(2, "keep", "f")
         self.assertIn("new folders: out/", self.sh(
             1, "cd keep; echo out/ >.stignore; kinfs local --name out/ .; kinfs local --from .stignore;"
                "kinfs local --undo --from .stignore; kinfs local --list ."))
 
-    def follow_status(self, host, count, needs_attention=False):
+    def follow_status(self, host, count):
         """Runs the commands that the status gives for this test's folder, once there are so many."""
         def commands():
             notices = "".join(one for one in self.lab.status(host)["notices"] if self.path(host) in one)
             return re.findall("`(kinfs local --undo .*?)`", notices)
-
-        def has_problem():
-            return any(one["kind"] == "local_pattern" for one in self.lab.status(host)["problems"])
         wait_until(lambda: len(commands()) == count, 10, commands)
-        self.assertEqual(has_problem(), needs_attention)
-        line, code = ("kinfs status", ATTENTION) if needs_attention else ("kinfs status || :", DONE)
-        self.assertNotIn(self.folder, self.sh(host, line, code, user=BERT))
+        self.assertNotIn("local_pattern", [one["kind"] for one in self.lab.status(host)["problems"]])
+        self.assertNotIn(self.folder, self.sh(host, "kinfs status || :", user=BERT))
         self.sh(host, "; ".join(commands()))
-        wait_until(lambda: not commands() and not has_problem(), 10, commands)
+        wait_until(lambda: not commands(), 10, commands)
 
     def test_status_leads_back_from_a_pattern_over_shared_folders(self):
         self.sh(1, "mkdir -p p/photos; kinfs local --name '*' p; mkdir -p p/photos/new/in; touch p/photos/new/in/f;"
@@ -167,17 +163,55 @@ class Near(LabTest):
         self.sh(1, "kinfs local --name '[pP]hoto*[sS]' .; touch .stignore")
         self.follow_status(2, 1)
 
-    def test_status_names_files_in_a_folder_that_another_host_ignores(self):
-        self.sh(1, "echo '/[dem]' >.stignore; kinfs local --from .stignore; mkdir d e m; touch d/secret; mv m moved")
-        self.is_held_by("d", "host1")
-        self.lists(2, "", ".stignore", "d", "e", "moved")
-        self.sh(2, "touch d/photo moved/photo")
-        self.follow_status(2, 2, needs_attention=True)
-        self.sh(1, "kinfs local --undo --from .stignore")
-        self.sh(2, "touch e/photo")
-        self.follow_status(2, 1, needs_attention=True)
-        self.lists(1, "d", "photo")
-        self.lists(1, "d.kinfs-local", "secret")
+    def fill_apart(self):
+        """Host 1 ignores p/d, and both hosts have a file there."""
+        self.sh(1, "echo d >.stignore; kinfs local --from .stignore; mkdir -p p/d; echo 1 >p/d/secret")
+        self.lists(2, "", ".stignore", "p")
+        self.sh(2, "mkdir -p p/d; echo 2 >p/d/photo")
+        self.assertNotIn("p/d", self.sh(2, "kinfs local --list ."))
+        wait_until(lambda: "p/d (other hosts share" in self.sh(1, "kinfs local --list ."), 10, "the covered name")
+        self.lists(1, "p/d", "secret")
+
+    def test_what_other_hosts_write_into_an_ignored_folder_is_shared(self):
+        self.fill_apart()
+        self.sh(1, "rm -r p/d; rm -rf p/d; mkdir p/d; touch p/d/later")
+        self.sh(2, "rm p/d/photo")
+        self.assertIn("is local on this host", self.sh(1, "kinfs forget p/d", REFUSED))
+        wait_until(lambda: self.sh(2, "kinfs restore p/d/photo || :") and os.listdir(self.path(2, "p/d")), 10, "photo")
+        self.lists(2, "p/d", "photo")
+        self.sh(1, "kinfs local --undo p/d")
+        for host in self.lab.each():
+            self.lists(host, "p/d", "later", "photo")
+            self.lists(host, "p", "d")
+
+    def test_removals_above_an_ignored_folder_spare_unseen_files(self):
+        self.fill_apart()
+        self.sh(2, "rm -r p")
+        self.lists(2, "", ".stignore", "p")
+        self.sh(2, "mkdir p/d; touch p/d/photo")
+        wait_until(lambda: "p/d (other hosts share" in self.sh(1, "kinfs local --list ."), 10, "the covered name")
+        self.sh(1, "cat p/d/secret; rm -r p")
+        self.lists(1, "", ".stignore", "p")
+        self.lists(1, "p")
+        self.sh(1, "kinfs local --undo p/d")
+        self.lists(1, "p", "d")
+        self.lists(1, "p/d", "photo")
+
+    def test_snapshot_count_and_export_know_both_sides_of_an_ignored_folder(self):
+        self.fill_apart()
+        self.assertIn("p/d", self.sh(1, "kinfs snapshot create apart ."))
+        self.sh(2, "echo 3 >p/d/photo")
+        for host in (2, 1):
+            self.lab.kinfs(host, "sync").check_returncode()
+        self.assertIn("local folder", self.sh(1, "kinfs restore --at apart p", REFUSED))
+        for host, name in ((1, "secret"), (2, "photo")):
+            self.assertIn(f"host{host}".encode(), self.lab.kinfs(host, "copies", self.path(host, "p/d/" + name)).stdout)
+        self.lab.lab("kill", 1)
+        self.addCleanup(self.lab.lab, "start", 1)
+        out = os.path.join(self.lab.directory, "exported")
+        e2e.kinfs("export", self.lab.state("host1", "data"), out).check_returncode()
+        self.assertEqual([read(f"{out}/{self.folder}/p/{name}") for name in ("d.+this-host/secret", "d/photo")],
+                         [b"1\n", b"3\n"])
 
     def test_a_cache_that_is_renamed_into_place_is_local(self):
         self.sh(1, "kinfs local target")

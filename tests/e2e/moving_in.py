@@ -165,10 +165,11 @@ class Importing(Moving):
     def shared_of(self, host, other, *folders):
         """Makes a file in each of these new folders. Returns the folders whose file reaches the other host."""
         fill(host.path(SHARED), {f"{folder}/f": "" for folder in folders})
+        write(self.on(host, "last"), str(folders))
         for one in (host, other):
             one.must("kinfs", "sync")
-        wait_until(lambda: all(os.path.isdir(self.on(other, folder)) for folder in folders), 10, "the folders")
-        return [folder for folder in folders if os.listdir(self.on(other, folder))]
+        wait_until(lambda: read(self.on(other, "last")) == str(folders).encode(), 10, "the last file")
+        return [folder for folder in folders if os.path.exists(self.on(other, folder + "/f"))]
 
     def test_the_patterns_of_init_hold_for_one_host(self):
         server, laptop = self.server, self.laptop
@@ -177,12 +178,11 @@ class Importing(Moving):
         self.says(server.run("kinfs", "init", "--mount", SHARED, "--import", "--yes"), DONE,
                   "  in ./: /films /music\n  in ./home/: '*'\nNew folders are local if any host", "  in ./app/: out/\n")
         fill(laptop.path(SHARED), {"films/a": ""})
-        command = self.joining("--roaming")
-        said = self.says(laptop.run(*command), ATTENTION, "films is local by the pattern /films of server")
-        laptop.must("sh", "-c", re.search("`(kinfs local --undo .*?)`", said)[1])
-        self.says(laptop.run(*command), DONE)
+        self.says(laptop.run(*self.joining("--roaming")), DONE)
         self.assertEqual(self.shared_of(laptop, server, "music", "home/new", "app/out"), ["music", "home/new"])
-        wait_until(lambda: {"films/a", "films.kinfs-local/own"} <= names_in(server.path(SHARED)), 10, "both films")
+        self.assertEqual([os.listdir(self.on(host, "films")) for host in (server, laptop)], [["own"], ["a"]])
+        server.must("kinfs", "local", "--undo", f"{SHARED}/films")
+        self.assertEqual(names_in(self.on(server, "films")), {"a", "own"})
 
         server.must("kinfs", "umount", SHARED)
         server.must("mount.kinfs", "home", SHARED, "-o", "host=renamed")

@@ -1,6 +1,7 @@
 // The ids and the rules of local folders, and the volume to which each request goes.
 #include "fs/control/older_calls.h"
 #include "fs/local/routing_client.h"
+#include "mender_host.h"
 #include "mount_fixture.h"
 #include "storage/model/local_volume.h"
 
@@ -50,11 +51,6 @@ class Local : public Hosts {
     return kind_of(host, path);
   }
   static LocalRule pattern(const std::string& text) { return {.name = text, .is_pattern = true}; }
-  bool is_foreign(Mount& host, const std::string& path) {
-    return cluster.wait(host.fs.local_folders().describe(host.node_of(path).value()))
-        .value()
-        .foreign_pattern.has_value();
-  }
   Kind kind_of(Mount& host, const std::string& path) {
     return cluster.wait(host.fs.local_folders().describe(host.node_of(path).value())).value().kind;
   }
@@ -110,30 +106,145 @@ TEST_F(Local, APatternOfOneHostLeavesTheFoldersOfOthersAlone) {
   REFUSED(set(a, "", own), Errc::kRefused);
 }
 
-TEST_F(Local, AFolderOfOneHostIsForeignToOthersUntilTheyHaveARule) {
-  const LocalRule own{.name = "d*", .is_pattern = true, .host = a.client.host_id()};
-  MUST(set(a, "", own));
-  MUST(a.mkdir("d"));
-  EXPECT_TRUE(is_foreign(b, "d"));
-  MUST(a.mv("d", "moved"));
-  MUST(set(a, "", own, false));
-  later();
-  EXPECT_FALSE(is_foreign(a, "moved"));
-  EXPECT_TRUE(is_foreign(b, "moved"));
-  MUST(set(b, "", {.name = "mo*", .is_pattern = true, .host = b.client.host_id()}));
-  EXPECT_FALSE(is_foreign(b, "moved"));
-  EXPECT_TRUE(is_foreign(c, "moved"));
-  MUST(set(c, "", {"moved"}));
-  EXPECT_FALSE(is_foreign(c, "moved"));
+/// Host a ignores d, and has a file in p/d. Without a RoutingClient, that file stands in for the row of the holders.
+class OwnFolder : public Local {
+ protected:
+  using Names = std::vector<std::string>;
+  void SetUp() override {
+    ignore(a);
+    MUST(a.mkdir("p"));
+    fill(a, "p/d", "secret");
+  }
+  void ignore(Mount& host, bool holds = true) {
+    MUST(set(host, "", {.name = "d", .is_pattern = true, .host = host.client.host_id()}, holds));
+  }
+  void fill(Mount& host, const std::string& folder, const std::string& file) {
+    MUST(host.mkdir(folder));
+    MUST(host.write(folder + "/" + file, "text"));
+    later();
+  }
+  void mend() {
+    for (int second = 0; second < 30; ++second) {
+      Batch batch;
+      for (const auto& [key, row] : cluster.rows(2)) {
+        if (daemon.rows.get(key) != row) batch.rows.emplace_back(key, row);
+      }
+      MUST(daemon.save(batch, mender));
+      later();
+      if (mender.idle()) return;
+      mender.tick();
+      cluster.run();
+    }
+    FAIL() << "mending has no end";
+  }
+  void expect_apart(const std::string& own, const std::string& shared) {
+    mend();
+    EXPECT_EQ(a.ls(own), Names{"secret"});
+    EXPECT_EQ(kind_of(a, own), Kind::kTop);
+    EXPECT_EQ(c.ls(shared), Names{"photo"});
+    EXPECT_EQ(kind_of(c, shared), Kind::kShared);
+  }
+
+  MenderDaemon daemon;
+  Mender mender{c.client, c.env, kVolumeHome, daemon};
+};
+
+TEST_F(OwnFolder, LeavesItsNameToOtherHostsAndMovesAlone) {
+  EXPECT_EQ(b.ls("p"), Names());
+  fill(b, "p/d", "photo");
+  expect_apart("p/d", "p/d");
+  agree({"d"}, "p");
+  MUST(a.mkdir("other"));
+  REFUSED(a.mv("p/d", "other", {.exchange = true}), Errc::kInvalid);
+  MUST(b.mv("p/d", "album"));
+  expect_apart("p/d", "album");
+  MUST(b.mv("album", "p/d"));
+  expect_apart("p/d", "p/d");
+  MUST(a.mv("p/d", "moved"));
+  expect_apart("moved", "p/d");
+  EXPECT_FALSE(a.exists("p/d") || b.exists("moved"));
 }
 
-TEST_F(Local, AFolderOfAllHostsIsNotForeignBelowThePatternOfOne) {
+TEST_F(OwnFolder, IsNoSiblingOfWhatHostsMakeApart) {
+  cut(c);
+  fill(a, "d", "secret");
+  MUST(b.mkdir("d"));
+  fill(c, "d", "photo");
+  heal();
+  expect_apart("d", "d");
+  agree({"d", "p"});
+  EXPECT_EQ(b.ls("d"), Names{"photo"});
+}
+
+TEST_F(OwnFolder, IsOneForEachHostThatIgnoresIt) {
+  ignore(b);
+  fill(b, "p/d", "other");
+  fill(c, "p/d", "photo");
+  EXPECT_EQ(b.ls("p/d"), Names{"other"});
+  MUST(b.remove_all("p/d"));
+  expect_apart("p/d", "p/d");
+}
+
+TEST_F(OwnFolder, StandsBesideAFileThatOthersSave) {
+  for (const auto* text : {"one", "two"}) MUST(b.write("p/d", text));
+  EXPECT_EQ(c.read("p/d"), "two");
+  MUST(c.rm("p/d"));
+  mend();
+  EXPECT_EQ(a.ls("p/d"), Names{"secret"});
+}
+
+TEST_F(OwnFolder, LeavesACoverUntilThatIsLifted) {
+  fill(b, "p/d", "photo");
+  ignore(a, false);
+  MUST(a.remove_all("p/d"));
+  mend();
+  MUST(b.remove_all("p/d"));
+  fill(b, "p/d", "photo");
+  fill(a, "p/d", "secret");
+  MUST(set(a, "p", {"d"}, false));
+  expect_apart("p/d", "p/d");
+  MUST(a.remove_all("p/d"));
+  REFUSED(set(a, "p", {"d"}, false, 77), Errc::kAccess);
+  EXPECT_EQ(cluster.wait(a.fs.local_folders().covered_names(a.node_of("p").value())).value(), Names{"d"});
+  MUST(set(a, "p", {"d"}, false));
+  mend();
+  agree({"photo"}, "p/d");
+}
+
+TEST_F(OwnFolder, AndTheSharedOneOutlastTheRemovalOfTheirParentOnTheOtherSide) {
+  fill(b, "p/d", "photo");
+  MUST(a.remove_all("p"));
+  mend();
+  fill(a, "p/d", "secret");
+  expect_apart("p/d", "p/d");
+  MUST(b.remove_all("p"));
+  mend();
+  EXPECT_EQ(a.ls("p/d"), Names{"secret"});
+  MUST(a.rm("p/d/secret"));
+  mend();
+  agree({});
+}
+
+TEST_F(OwnFolder, ComesBackForItsHostAlone) {
+  MUST(a.rm("p/d/secret"));
+  cut(a);
+  MUST(a.write("p/d/secret", "late"));
+  MUST(b.rmdir("p"));
+  mend();
+  EXPECT_EQ(b.ls(), Names());
+  heal();
+  mend();
+  fill(b, "p/d", "photo");
+  expect_apart("p/d", "p/d");
+}
+
+TEST_F(Local, AFolderOfAllHostsIsShownToAllBelowThePatternOfOne) {
   MUST(a.mkdir("p"));
   MUST(set(a, "", {"build", true}));
   MUST(set(a, "p", {.name = "*", .is_pattern = true, .host = a.client.host_id()}));
   EXPECT_EQ(made(a, "p/build"), Kind::kTop);
   MUST(a.mv("p/build", "p/old"));
-  EXPECT_FALSE(is_foreign(b, "p/old"));
+  EXPECT_EQ(kind_of(b, "p/old"), Kind::kTop);
 }
 
 TEST_F(Local, AnOlderPatternBecomesDeliberateWhenItIsSetAgain) {

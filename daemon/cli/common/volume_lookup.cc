@@ -47,7 +47,7 @@ Result<bool> has_files(Session& session, const std::string& volume) {
     if (!page) return pass(std::move(page));
     for (const auto& [key, row] : page->rows) {
       const auto name = kinfs::fs::name_of(key);
-      if (!name.empty() && !kinfs::fs::view_of(row, name).names.empty()) return true;
+      if (!name.empty() && !kinfs::fs::view_of(row, name).names_of_all_hosts().empty()) return true;
     }
     if (page->complete || page->rows.empty()) return false;
     from = page->rows.back().first + '\0';

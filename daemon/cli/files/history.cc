@@ -9,6 +9,7 @@
 #include "daemon/cli/common/past_path.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/open_path.h"
 #include "fs/format/links.h"
 #include "fs/merge/siblings.h"
@@ -148,6 +149,7 @@ int log_versions(const HistoryOptions& options) {
 int forget(const HistoryOptions& options) {
   const auto path = past_path(options.path);
   if (!path) return give_up(path.error());
+  if (const auto is_shown = check_not_covered(path->mount, path->below); !is_shown) return give_up(is_shown.error());
   std::uint64_t forgotten = 0;
   bool is_known = false, has_others = false, has_later_names = false;
   std::set<std::string> away, partial, obstacles;

@@ -87,7 +87,6 @@ class ImportPlanner {
   bool has_only_equal_files(const OpenPath& from, const OpenPath& to, const std::string& below);
   Result<void> set_apart(const OpenPath& from, const OpenPath& parent, const std::string& name,
                          const std::string& path);
-  Result<void> check_gets_copies(const OpenPath& to, const std::string& below) const;
   void compare_rights(const OpenPath& original, const OpenPath& present, const std::string& path);
 
   ImportPlan& out_;
@@ -184,18 +183,6 @@ Result<void> ImportPlanner::set_apart(const OpenPath& from, const OpenPath& pare
   return compare_folder(from, there ? &*there : nullptr, below);
 }
 
-/// Fails if only the ignore file of another host would keep new files in `to` from being copied.
-Result<void> ImportPlanner::check_gets_copies(const OpenPath& to, const std::string& below) const {
-  auto about = description_of(to);
-  if (!about) return pass(std::move(about));
-  if (!about->has_foreign_pattern() || std::ranges::binary_search(out_.local.folders, below)) return {};
-  const auto& cause = about->foreign_pattern();
-  return fail(Errc::kRefused,
-              fmt::format("{0} is local by the pattern {1} of {2}, so your files in it would get no copies. To share "
-                          "them, run `kinfs local --undo {0}`; to keep them on this host, run `kinfs local {0}`",
-                          pasteable(to.path()), pasteable(cause.pattern()), printable(cause.host_name())));
-}
-
 Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath* to, const std::string& below) {
   if (to != nullptr && std::ranges::binary_search(out_.local.folders, below)) {
     if (auto is_local = check_is_local(*to); !is_local) return is_local;
@@ -214,7 +201,7 @@ Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath*
                  "has a branch that would hide the cluster's, or be hidden by it; run `git pack-refs --all` "
                  "in both copies of the repository");
   if (arrivals_ == before) return {};
-  return check_gets_copies(*to, below).and_then([&] { return check_keeps_private(from, *to); });
+  return check_keeps_private(from, *to);
 }
 
 }  // namespace

@@ -59,6 +59,11 @@ void print_description(const OpenPath& folder, const settle::Folder& about, bool
                  is_own ? "this host" : printable(one.host_name()), printable(one.pattern()));
     }
   }
+  for (const auto& name : about.covered()) {
+    if (json) print_json({{"path", folder.path_of(name)}, {"kind", "covered"}});
+    if (!json)
+      fmt::print("{} (other hosts share this name; --undo shows their files)\n", printable(folder.path_of(name)));
+  }
   for (const auto& rule : about.rules()) {
     if (rule.at_any_depth()) {
       if (json) print_json({{"path", folder.path()}, {"kind", "rule"}, {"name", rule.name()}});
@@ -73,7 +78,7 @@ void print_description(const OpenPath& folder, const settle::Folder& about, bool
 
 /// Passes over folders that the user may not read, and goes on after errors. Returns the exit code.
 int list_below(const Result<OpenPath>& folder, bool json) {
-  const auto about = folder.and_then(description_of);
+  const auto about = folder.and_then(full_description_of);
   if (!about) return give_up(about.error());
   print_description(*folder, *about, json);
   if (about->is_local()) return kExitDone;
@@ -298,7 +303,7 @@ Result<int> SideChange::move_over(const OpenPath& old) const {
 }
 
 Result<int> SideChange::run() const {
-  auto above = description_of(parent_);
+  auto above = full_description_of(parent_);
   if (!above) return pass(std::move(above));
   if (above->is_local()) {
     return fail(Errc::kRefused,
@@ -306,6 +311,7 @@ Result<int> SideChange::run() const {
                             printable(path_)));
   }
   const bool had_rule = rules_of(*above).has({name_, false});
+  const bool uncovers = !to_local_ && std::ranges::count(above->covered(), name_) != 0;
   auto now = state_of(name_);
   auto old = state_of(old_name_);
   if (!now || !old) return pass(std::move(now ? old : now));
@@ -319,9 +325,13 @@ Result<int> SideChange::run() const {
   }
   if (*now == State::kOldSide) {
     if (auto done = set_aside(had_rule); !done) return pass(std::move(done));
+    if (auto shown = uncovers ? set_rule(false) : Result<void>(); !shown) {
+      complain(fmt::format("this host's files are in {}", printable(parent_.path_of(old_name_))));
+      return pass(std::move(shown));
+    }
   } else if (*now == State::kAbsent && *old == State::kAbsent && to_local_) {
     return make_anew();
-  } else if (had_rule != to_local_) {
+  } else if (had_rule != to_local_ || uncovers) {
     if (auto set = set_rule(to_local_); !set) return pass(std::move(set));
   } else if (*old == State::kAbsent && !to_local_) {
     return fail(Errc::kNotFound,
@@ -352,8 +362,9 @@ int change_side(const std::filesystem::path& path, bool to_local) {
     fmt::print("{} is local: each host has its own files in it, and no other host has a copy of them.\n", shown);
   if (!to_local)
     fmt::print(
-        "{0} is shared. If other hosts have files in it, these stay in {0}.kinfs-local until you run this command "
-        "there.\n",
+        "{0} is shared. If other hosts have local files in it, these stay there or in {0}.kinfs-local until you run "
+        "this "
+        "command on those hosts.\n",
         shown);
   if (std::error_code error; std::filesystem::current_path(error).empty())
     fmt::print("The working directory was replaced. To enter the new one, run: cd \"$PWD\"\n");

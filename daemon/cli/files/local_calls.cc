@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "fs/control/channel.h"
 #include "storage/base/printable.h"
 
@@ -22,6 +24,13 @@ Result<settle::Folder> description_of(const OpenPath& folder) {
   return ask_about(folder, folder.path(), request);
 }
 
+Result<settle::Folder> full_description_of(const OpenPath& folder) {
+  settle::Request request;
+  request.set_describe(true);
+  request.set_wants_covered(true);
+  return ask_about(folder, folder.path(), request);
+}
+
 Result<void> check_is_local(const OpenPath& folder) {
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));
@@ -29,6 +38,18 @@ Result<void> check_is_local(const OpenPath& folder) {
   return fail(Errc::kRefused, printable(folder.path()) +
                                   " is ignored here, but the cluster shares it; make it local "
                                   "with `kinfs local`, or import with --share-ignored");
+}
+
+Result<void> check_not_covered(std::filesystem::path top, const std::filesystem::path& below) {
+  for (const auto& name : below.relative_path()) {
+    const auto about = OpenPath::folder(top).and_then(full_description_of);
+    top /= name;
+    if (!about || std::ranges::count(about->covered(), name.native()) == 0) continue;
+    return fail(Errc::kRefused, printable(top.native()) +
+                                    " is local on this host, and its history is that of other hosts' files; if you "
+                                    "mean those, run the command on one of these hosts");
+  }
+  return {};
 }
 
 Result<void> set_local_rule(const OpenPath& folder, const std::string& path, const fs::LocalRule& rule, bool holds) {

@@ -103,7 +103,19 @@ TreeExport::Folders TreeExport::files(const fs::DirectoryId& directory, const Op
   const bool is_whole = tree_->each_row(directory, [&](const std::string& name, const Row& row, Trust trust) {
     if (trust == Trust::kDamaged) damaged.try_emplace(name);
     if (!is_exported_name(name)) return;
-    for (auto view = fs::view_of(row, name); auto& shown : view.names) {
+    auto view = fs::view_of(row, name);
+    for (const bool is_taken = !view.names.empty(); auto& own : view.unseen) {
+      if (tree_->has_local_folders() && own.entry.own_host != sources_.shared->meta().value_or(NodeMeta{}).node) {
+        name_other_holders(own.entry.directory_id, to.path_of(own.name));
+        continue;
+      }
+      if (is_taken && own.plain && trust != Trust::kOutdated) {
+        own.name = fs::sibling_name(name, "this", "host");
+        fmt::print("this host's own {} is in {}\n", printable(name), printable(to.path_of(own.name)));
+      }
+      view.names.push_back(std::move(own));
+    }
+    for (auto& shown : view.names) {
       const auto& entry = shown.entry;
       const bool is_folder = entry.type == fs::FileType::kDirectory && !entry.unreadable;
       if (is_folder && trust == Trust::kOutdated) continue;  // its files come under its later name, or as strays
@@ -118,7 +130,7 @@ TreeExport::Folders TreeExport::files(const fs::DirectoryId& directory, const Op
       }
     }
   });
-  if (fs::is_local_top(directory)) name_other_holders(directory, to);
+  if (fs::is_local_top(directory)) name_other_holders(directory, to.path());
   if (is_whole) return below;
   note(stays(to.path(), "may lack files, because the database is damaged or incomplete"));
   auto lost = tree_->lost_names(directory);
@@ -131,15 +143,15 @@ TreeExport::Folders TreeExport::files(const fs::DirectoryId& directory, const Op
   return below;
 }
 
-void TreeExport::name_other_holders(const fs::DirectoryId& top, const OpenPath& to) {
+void TreeExport::name_other_holders(const fs::DirectoryId& top, const std::string& path) {
   const auto self = sources_.shared->meta().value_or(NodeMeta{}).node;
   const auto own = CanonicalWriter().u64(static_cast<std::uint64_t>(self)).out();
   for (const auto row = tree_->get(top, fs::kHoldersName).first; const auto& holder : row.versions) {
     if (holder.tombstone) continue;
     if (fs::decode_entry(holder.value).value_or(fs::Entry{}).content != own) {
-      fmt::print("left out: what {} has in the local folder {}\n", printable(holder.host), printable(to.path()));
+      fmt::print("left out: what {} has in the local folder {}\n", printable(holder.host), printable(path));
     } else if (!sources_.local) {
-      note(stays(to.path(), "is left empty: the data directory lacks the store of local folders"));
+      note(stays(path, "is left empty: the data directory lacks the store of local folders"));
     }
   }
 }

@@ -54,7 +54,7 @@ class TreeExport {
   Result<void> folders(Folders all, const OpenPath& to);
   Rest survey();
   void snapshots(std::set<Bytes> unlisted, const OpenPath& to, bool writes);
-  void name_other_holders(const fs::DirectoryId& top, const OpenPath& to);
+  void name_other_holders(const fs::DirectoryId& top, const std::string& path);
   /// Returns the name under which a file is written, and says so if it is not sound.
   std::string name_by_trust(Trust trust, const OpenPath& to, const std::string& name);
   /// Writes each volume but home into a new folder in `to`, and prints where.

@@ -30,11 +30,10 @@ void add_pattern_notices(Status& status, const std::string& socket) {
           is_upgraded ? "" : "upgrade all hosts, and "));
     }
     for (const auto& path : one.local) {
-      auto& words = notices.emplace_back(fmt::format(
-          "{0} is local by the pattern {1} of {2}, so this host's files in it have no copy; to share them, run `kinfs "
-          "local --undo {0}`",
-          in_mount(path), pasteable(one.pattern), printable(one.host.value_or("all hosts"))));
-      if (one.host) words += fmt::format("; to leave them so, run `kinfs local {}`", in_mount(path));
+      notices.push_back(fmt::format(
+          "{0} is local by the pattern {1} of all hosts, so this host's files in it have no copy; to share them, run "
+          "`kinfs local --undo {0}`",
+          in_mount(path), pasteable(one.pattern)));
     }
   }
 }

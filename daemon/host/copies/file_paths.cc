@@ -40,7 +40,7 @@ std::optional<fs::NamePlace> FilePaths::name_of(const fs::DirectoryId& folder) c
   for (const auto& at : index_.names_of(folder)) {
     const auto row = store_.get({kVolumeHome, fs::partition_key(at.directory), fs::sort_key(at.name)});
     if (!row) latest = {at.directory, at.name};
-    for (const auto& shown : fs::view_of(row.value_or(Row{}), at.name).names) {
+    for (const auto& shown : fs::view_of(row.value_or(Row{}), at.name).names_of_all_hosts()) {
       if (shown.entry.directory_id == folder) latest = {at.directory, shown.name};
     }
   }

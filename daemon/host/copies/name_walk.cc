@@ -96,7 +96,7 @@ void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row,
   }
   const auto name = fs::name_of(key.sort_key);
   if (name.empty() || !row.is_live()) return;
-  for (const auto& shown : fs::view_of(row, name).names)
+  for (const auto& shown : fs::view_of(row, name).names_of_all_hosts())
     take(folder.link.empty() ? shown.name : fs::linked_name(shown, folder.link), shown.entry, shown.version);
 }
 

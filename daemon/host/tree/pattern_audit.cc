@@ -92,9 +92,6 @@ std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const 
     const auto is_own = [this](const Version& version) { return holder_in(version) == self_; };
     if (std::ranges::none_of(row(folder.id, fs::kHoldersName).versions, is_own)) return out;
     if (cause) out.emplace(Effect::kKeeps, *cause);
-    const auto other = fs::merge_attributes(row(folder.id, "")).local_rules.foreign_origin(self_);
-    if (other && !folder.above.cause_of(path, self_))
-      out.emplace(Effect::kKeepsForAnotherHost, fs::RuleChain::Cause{"", *other});
     return out;
   }
   const auto add = [&](const fs::RuleChain::Cause& by, bool is_sweeping) {
@@ -131,14 +128,12 @@ void PatternAudit::changing(const RowKey& key, const Row& before, const Row& aft
 
 void PatternAudit::read_lists() {
   const auto is_for_all = [](const fs::LocalRule& rule) { return rule.is_pattern && rule.host == fs::kAllHosts; };
-  for (const auto& key : index_.next(ruled_.is_done ? holders_ : ruled_).value_or(std::vector<RowKey>())) {
+  for (const auto& key : index_.next(ruled_).value_or(std::vector<RowKey>())) {
     has_patterns_ = true;
     const auto id = fs::directory_of(key.partition_key);
     if (!id) continue;
-    if (fs::is_local(*id) || std::ranges::any_of(fs::merge_attributes(row(*id, "")).local_rules.all(), is_for_all))
-      due_.insert(*id);
+    if (std::ranges::any_of(fs::merge_attributes(row(*id, "")).local_rules.all(), is_for_all)) due_.insert(*id);
   }
-  holders_.is_done |= !has_patterns_;
 }
 
 void PatternAudit::visit_next() {
@@ -163,11 +158,11 @@ void PatternAudit::visit_next() {
   if (walk_.empty()) seen_.clear();
 }
 
-bool PatternAudit::idle() const { return !index_.is_built() || (holders_.is_done && due_.empty() && walk_.empty()); }
+bool PatternAudit::idle() const { return !index_.is_built() || (ruled_.is_done && due_.empty() && walk_.empty()); }
 
 void PatternAudit::tick() {
   for (const auto end_ms = env_.mono_ms() + kAuditInTickMs; !idle() && env_.mono_ms() < end_ms;)
-    holders_.is_done ? visit_next() : read_lists();
+    ruled_.is_done ? visit_next() : read_lists();
 }
 
 std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size_t most) const {
@@ -175,11 +170,9 @@ std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size
   const auto known = found_.find(finding);
   if (known == found_.end()) return out;
   auto& folders = known->second;
-  if (finding.first != Effect::kKeepsForAnotherHost) {
-    // A pattern that was withdrawn may have covered all folders there are.
-    const auto ruled = folder_at_path(store_, finding.second.folder);
-    if (!ruled || !fs::merge_attributes(row(*ruled, "")).local_rules.has(finding.second.rule)) folders.clear();
-  }
+  // A pattern that was withdrawn may have covered all folders there are.
+  const auto ruled = folder_at_path(store_, finding.second.folder);
+  if (!ruled || !fs::merge_attributes(row(*ruled, "")).local_rules.has(finding.second.rule)) folders.clear();
   for (auto at = folders.begin(); at != folders.end() && out.size() < most;) {
     const auto folder = locate(*at);
     const bool holds = folder && judge(*folder).contains(finding);
@@ -193,26 +186,18 @@ std::vector<std::string> PatternAudit::confirm(const Finding& finding, std::size
 void PatternAudit::report(Status& status) const {
   auto& patterns = status.patterns.emplace();
   std::set<fs::RuleChain::Cause> named;
-  std::set<Effect> effects;
+  bool has_mistake = false;
   for (const auto& [finding, folders] : found_) {
     const auto& [effect, cause] = finding;
     if (effect == Effect::kKeeps || patterns.size() == kMostPatternsNamed) break;
-    const bool is_foreign = effect == Effect::kKeepsForAnotherHost;
-    const auto paths = confirm(finding, is_foreign ? kMostKeptFoldersNamed : 1);
+    const auto paths = confirm(finding, 1);
     if (paths.empty() || !named.insert(cause).second) continue;
-    effects.insert(effect);
-    auto& one = patterns.emplace_back(
-        Status::Pattern{is_foreign ? paths.front() : plain_folder_path(cause.folder), cause.rule.name});
-    if (is_foreign) one.host = cause.rule.host_name;
-    if (!is_foreign) one.covers = paths.front();
-    one.local = is_foreign ? paths : confirm({Effect::kKeeps, cause}, kMostKeptFoldersNamed);
+    has_mistake |= effect == Effect::kCoversByMistake;
+    patterns.push_back({plain_folder_path(cause.folder), cause.rule.name, paths.front(),
+                        confirm({Effect::kKeeps, cause}, kMostKeptFoldersNamed)});
   }
   std::erase_if(found_, [](const auto& one) { return one.second.empty(); });
-  if (effects.contains(Effect::kKeepsForAnotherHost)) {
-    status.add_own(Problem::Kind::kLocalPattern, "has files without copies in a folder that another host keeps local",
-                   "`kinfs status` names the folder for root; share it with `kinfs local --undo FOLDER`");
-  }
-  if (effects.contains(Effect::kCoversByMistake)) {
+  if (has_mistake) {
     status.add_own(
         Problem::Kind::kLocalPattern, "has a pattern for local folders that covers shared ones",
         "`kinfs status` names the pattern for root; withdraw it with `kinfs local --undo --name PATTERN FOLDER`. "

@@ -1,8 +1,6 @@
-// Finds the patterns for local folders that may cost copies which nobody meant to give up, for the status:
-//
-//  - A pattern for all hosts covers a shared folder. Below FormatLevel::kCopies, the ignore file of one device sets
-//    such patterns. So one of that time needs attention if it lies beside such a file, until a person sets it again.
-//  - This host has files in a folder that is local only by a pattern of another host.
+// Finds the patterns for local folders that may cost copies which nobody meant to give up, for the status: those for
+// all hosts that cover a shared folder. Below FormatLevel::kCopies, the ignore file of one device sets such patterns.
+// So one of that time needs attention if it lies beside such a file, until a person sets it again.
 //
 // After a start it goes through the folders below patterns for all hosts, by the RowIndex, and later through those that
 // have changed. It lists no files, and reads nothing in a cluster without patterns. It may remember too many folders:
@@ -37,8 +35,8 @@ class PatternAudit : public Service {
     std::string path;     // as fs::split_volume() takes it, with a slash at its end
     fs::RuleChain above;  // without the folder's own rules
   };
-  /// The effect of a pattern on a folder. The first two need attention. The cause of the first one has no folder.
-  enum class Effect : std::uint8_t { kKeepsForAnotherHost, kCoversByMistake, kCovers, kKeeps };
+  /// The effect of a pattern on a folder. The first one needs attention.
+  enum class Effect : std::uint8_t { kCoversByMistake, kCovers, kKeeps };
   using Finding = std::pair<Effect, fs::RuleChain::Cause>;
 
   Row row(const fs::DirectoryId& folder, std::string_view name) const;
@@ -58,7 +56,7 @@ class PatternAudit : public Service {
   RowIndex& index_;
   fs::Env& env_;
   const NodeId self_;
-  RowIndex::Cursor ruled_{RowIndex::List::kRuled}, holders_{RowIndex::List::kHolders};
+  RowIndex::Cursor ruled_{RowIndex::List::kRuled};
   bool has_patterns_ = false;
   std::set<fs::DirectoryId> due_;   // each with all folders below it
   std::vector<Folder> walk_;        // the rest of one of these trees
