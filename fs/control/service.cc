@@ -24,6 +24,7 @@ void tell_rule(const LocalRule& rule, settle::Folder& folder) {
     told.set_host_name(rule.host_name);
   } else if (rule.is_pattern) {
     folder.add_patterns(rule.name);
+    if (!rule.is_deliberate && folder.own_host() != 0) folder.add_older_patterns(rule.name);
   } else {
     auto& told = *folder.add_rules();
     told.set_name(rule.name);

@@ -493,8 +493,12 @@ class DeliberatePatterns(LabTest):
         write(self.path(1, ".stignore"), "*")
         wait_until(lambda: has_latest_level(lab), 90, "the format level has risen again")
         is_named("local_pattern")
+        os.chmod(lab.directory, 0o755)
+        stranger = ("setpriv", "--reuid=5001", shutil.copy(shutil.which(e2e.program("kinfs")), lab.directory), *command)
+        wait_until(lambda: b"only the owner" in e2e.run(*stranger).stderr, 10, "a stranger is refused")
         wait_until(lambda: lab.kinfs(1, *command).returncode == 0 and lab.status(1)["safe"], 30, "all is well")
         is_named()
+        e2e.run(*stranger).check_returncode()
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")

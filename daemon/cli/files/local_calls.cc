@@ -55,10 +55,13 @@ Result<void> check_not_covered(std::filesystem::path top, const std::filesystem:
 Result<void> set_local_rule(const OpenPath& folder, const std::string& path, const fs::LocalRule& rule, bool holds) {
   settle::Request request;
   if (rule.is_pattern) {
-    // Setting an older pattern again makes it deliberate. That needs rights, but a mere repetition must not fail.
+    auto about = description_of(folder);
+    if (!about) return pass(std::move(about));
+    // Setting an older pattern again makes it deliberate, and so is no mere repetition.
+    if (!holds || rule.host != fs::kAllHosts || std::ranges::count(about->older_patterns(), rule.name) == 0)
+      return change_patterns(folder, {rule.name}, rule.host, holds);
     request.mutable_patterns()->add_patterns(rule.name);
-    if (holds && rule.host == fs::kAllHosts && ask_about(folder, path, request)) return {};
-    return change_patterns(folder, {rule.name}, rule.host, holds);
+    return ask_about(folder, path, request).map([](const auto&) {});
   }
   request.mutable_rule()->set_name(rule.name);
   request.mutable_rule()->set_at_any_depth(rule.at_any_depth);
