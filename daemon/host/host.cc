@@ -10,6 +10,7 @@
 #include "daemon/host/name_feed.h"
 #include "daemon/host/past/fork_log.h"
 #include "daemon/host/past/handover.h"
+#include "daemon/host/past/return_log.h"
 #include "daemon/host/past/service.h"
 #include "daemon/host/past/snapshot_care.h"
 #include "daemon/host/rows_before.h"
@@ -97,6 +98,7 @@ void Host::add_services(const Checkpoint& last) {
   const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
   add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
   add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
+  add<ReturnLog>(store_, client(), env, [this] { return node_.keeps_all_files(); });
   add<SnapshotCare>(*history_, store_, client(), env, [this] { return node_.keeps_all_files(); });
   add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);

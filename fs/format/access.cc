@@ -136,6 +136,21 @@ void note_earlier_mode(const DirectoryAttributes& earlier, DirectoryAttributes* 
   while (modes.size() > kMostEarlierModes) modes.erase(modes.begin());
 }
 
+std::optional<std::vector<DirectoryAttributes>> rights_between(const DirectoryAttributes& earlier,
+                                                               const DirectoryAttributes& later) {
+  constexpr std::size_t kPlainStampBytes = 12;  // a longer stamp has only the digest of its ACL
+  const auto first = mode_stamp(earlier);
+  if (earlier.owner_set != later.owner_set || !later.earlier_modes.contains(first)) return std::nullopt;
+  std::vector<DirectoryAttributes> out;
+  for (const auto& stamp : later.earlier_modes) {
+    if (stamp == first || earlier.earlier_modes.contains(stamp)) continue;
+    if (stamp.size() != kPlainStampBytes) return std::nullopt;
+    const auto mode = static_cast<std::uint32_t>(read_be64(ByteView(stamp).substr(4)));  // its last four bytes
+    out.push_back({.mode = mode, .uid = later.uid, .gid = later.gid, .owner_set = later.owner_set});
+  }
+  return out;
+}
+
 void honour_closings(const Row& row, DirectoryAttributes* merged) {
   if (row.versions.size() < 2 || merged->earlier_modes.empty()) return;
   const auto seen = merged->earlier_modes;

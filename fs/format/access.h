@@ -43,6 +43,9 @@ std::vector<EventId> makings_of(const Row& row);
 void note_replaced(const Row& row, Version* version);
 /// Notes in `attributes` that their mode has seen the mode and ACL of `earlier`, and forgets the oldest such notes.
 void note_earlier_mode(const DirectoryAttributes& earlier, DirectoryAttributes* attributes);
+/// Returns the rights that a directory had between these two; nullopt if `later` does not tell all of them.
+std::optional<std::vector<DirectoryAttributes>> rights_between(const DirectoryAttributes& earlier,
+                                                               const DirectoryAttributes& later);
 /// Applies keep_closed() to `merged`, which has the latest mode of `row`, for each mode that this one had not seen. A
 /// mode that it has forgotten counts as unseen.
 void honour_closings(const Row& row, DirectoryAttributes* merged);

@@ -5,15 +5,17 @@
 // set to their last version, or to a version that names them as replaced. In the gaps a folder counts as closed.
 //
 // Times come from the clocks of the writers, which may be wrong. So a folder must also have been open by the order in
-// which each host took the versions into its history. No clock changes that order.
+// which each host took the versions into its history. No clock changes that order. If a folder may have been closed at
+// a point that has no place in that order, it counts as closed.
 //
-// No version goes from a snapshot. There, the folders must have been open when the file was removed. A snapshot has no
-// stamps, so this goes by hybrid clocks, which keep the order while the hosts' clocks differ by under a minute.
+// A snapshot has no such order, and nothing else tells whether a removal came before the chmod(2) of a folder. So it
+// shows a removed name only if the folders above have been open ever since the snapshot.
 //
 // Calls fail as those of PastReader do. An object serves one request. Threading: inside the strand.
 #pragma once
 
 #include "fs/past/present.h"
+#include "fs/past/rights_chain.h"
 
 namespace kinfs::fs {
 
@@ -21,7 +23,7 @@ class PastAccessCheck {
  public:
   /// `asked_ns` is the time of the request.
   PastAccessCheck(PastReader& reader, RowClient& rows, const settle::User& user, std::int64_t asked_ns)
-      : reader_(reader), user_(user), asked_ns_(asked_ns), present_(reader, rows, user, asked_ns) {}
+      : reader_(reader), rows_(rows), user_(user), asked_ns_(asked_ns), present_(reader, rows, user, asked_ns) {}
 
   /// Whether the user may find the node, by its name or else in a listing. The caller keeps `node` until these end.
   Task<Result<bool>> may_find(const PastNode& node, bool is_listed);
@@ -33,27 +35,28 @@ class PastAccessCheck {
   struct Span {
     std::int64_t from_ns = kNeverNs, until_ns = 0;
     bool is_open = false;
-    bool is_made = false;  // mkdir(2) has set these rights
   };
   bool is_open(const DirectoryId& id, const PastVersion& own_row) const;
-  std::vector<Span> spans_of(const DirectoryId& id, const PastFolder& folder, bool by_clocks) const;
+  RightsChain chain_of(const DirectoryId& id, const PastFolder::Versions& versions) const;
+  std::vector<Span> spans_of(const DirectoryId& id, const PastFolder& folder) const;
   bool was_open(const DirectoryId& id, const FolderPtr& folder, const PastMoment& moment);
   /// Returns the parents that the directory had by the time and by each order; none if they are not known.
-  Task<Result<std::vector<DirectoryId>>> parents_at(DirectoryId id, FolderPtr folder, const PastMoment& moment,
-                                                    bool by_clocks);
-  /// With an `ending`, `moment` is its clock, and `snapshot` has the file.
-  Task<Result<bool>> was_reached(DirectoryId id, const PastMoment& moment, const Ending* ending = nullptr,
-                                 ByteView snapshot = {});
-  bool allow(const std::vector<Span>& spans, const Ending& ending, Hlc owner_set) const;
-  Task<Result<bool>> was_open_at(const Ending& ending, ByteView snapshot, DirectoryId id, FolderPtr folder);
+  Task<Result<std::vector<DirectoryId>>> parents_at(DirectoryId id, FolderPtr folder, const PastMoment& moment);
+  Task<Result<bool>> was_reached(DirectoryId id, const PastMoment& moment);
+  // These three do the same for all moments since a snapshot.
+  Task<Result<bool>> is_open_since(const Bytes& snapshot, DirectoryId id);
+  Task<Result<std::vector<DirectoryId>>> parents_since(const Bytes& snapshot, DirectoryId id);
+  Task<Result<bool>> is_reached_since(const Bytes& snapshot, DirectoryId id);
   Task<Result<FolderPtr>> folder_after(const DirectoryId& id, const PastMoment& moment);
 
   PastReader& reader_;
+  RowClient& rows_;
   const settle::User& user_;
   const std::int64_t asked_ns_;
   PresentRights present_;
   std::map<FolderPtr, std::vector<Span>> spans_;
-  std::map<std::pair<Bytes, FolderPtr>, std::vector<Span>> spans_in_snapshots_;
+  std::set<FolderPtr> with_gaps_;  // among those of spans_
+  std::set<std::pair<Bytes, DirectoryId>> reached_since_;
 };
 
 }  // namespace kinfs::fs

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "fs/past/records.h"
+#include "fs/past/returns.h"
 
 namespace kinfs::fs {
 
@@ -40,6 +41,7 @@ using PastStateCall = PastCall<PastQuestion::Verb::kState, HistoryState>;
 using PastRoomCall = PastCall<PastQuestion::Verb::kRoom, PastQuestion>;
 using PastForgetCall = PastCall<PastQuestion::Verb::kForget, std::vector<std::string>>;
 using PastNamesCall = PastCall<PastQuestion::Verb::kNames, std::vector<DirectoryName>>;
+using PastReturnsCall = PastCall<PastQuestion::Verb::kReturns, Returns>;
 using PastMassChangesCall = PastCall<PastQuestion::Verb::kMassChanges, std::vector<MassChange>>;
 
 }  // namespace kinfs::fs

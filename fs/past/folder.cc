@@ -181,6 +181,7 @@ void PastFolder::label(std::int64_t now_ns) {
 
 void PastFolder::add_past(PastVersion version) {
   if (version.fate == Fate::kBound) known_since_ns_ = std::min(known_since_ns_, version.went_ns);
+  if (version.fate == Fate::kBound) keepers_.insert(version.keeper);
   if (version.fate == Fate::kEarly) arrivals_[{version.name, version.version.event}].add(version);
   if (version.fate > Fate::kOrphaned) return;
   if (version.fate != Fate::kLive) departures_[{version.version.event, version.version.time_ns}].add(version);
@@ -203,7 +204,6 @@ void PastFolder::add_past(PastVersion version) {
   kept.stamps.merge(version.stamps);
   std::ranges::move(version.removed_on, std::back_inserter(kept.removed_on));
   if (kept.names.empty()) kept.names = std::move(version.names);
-  if (kept.removed_at == Hlc{}) kept.removed_at = version.removed_at;
   kept.has_unknown_end |= version.has_unknown_end;
   if (kept.fate == version.fate && kept.from.second.empty()) kept.from = std::move(version.from);
 }

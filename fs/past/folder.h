@@ -72,6 +72,8 @@ class PastFolder {
   bool lacks_version(const std::string& name, std::int64_t time_ns) const;
   /// Some host has a record of each version that went after this time.
   std::int64_t known_since_ns() const { return known_since_ns_; }
+  /// Whether this host has answered, and has the rows of the directory.
+  bool is_kept_by(const std::string& host) const { return keepers_.contains(host); }
   /// By name: the markers that the rows have now.
   const std::map<std::string, std::vector<Version>>& markers() const { return markers_; }
   /// If the rights of that time are unknown, only the owner has any. For kNeverNs, returns the last ones.
@@ -94,6 +96,7 @@ class PastFolder {
 
   std::map<std::string, Versions> rows_;
   std::map<std::string, std::vector<Version>> markers_;
+  std::set<std::string> keepers_;
   // These two are empty after label().
   std::map<std::pair<std::string, EventId>, Receipts> arrivals_;
   std::map<std::pair<EventId, std::int64_t>, Receipts> departures_;  // by event and Version::time_ns

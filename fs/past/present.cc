@@ -12,11 +12,6 @@ constexpr int kMostRowsOfSearch = 256;
 
 bool ends_file(const PastVersion& record) { return record.fate == Fate::kRemoved || record.fate == Fate::kDiscarded; }
 
-Ending ending_by(const DirectoryId& folder, const PastVersion& record) {
-  if (record.removed_at != Hlc{}) return {folder, record.removed_at};
-  return {folder, Hlc::from_ms(record.went_ns / kMillisecondNs), /*may_be_later=*/true};
-}
-
 /// Whether both were read from the same state of a row.
 bool agree(const PastFolder::Versions& versions, const Row& row) {
   const auto is_live = [](const auto& one) { return one.second.fate == Fate::kLive; };
@@ -27,21 +22,25 @@ bool agree(const PastFolder::Versions& versions, const Row& row) {
          std::ranges::all_of(row.versions, [&](const Version& v) { return v.tombstone || versions.contains(v.event); });
 }
 
-/// Whether the marker of a file's removal tells of a mode, owner or group that none of its `known` versions has.
-bool has_missed_rights(const Row& row, const Facts& file, const std::vector<const PastVersion*>& known) {
-  for (const auto& version : row.versions) {
-    const auto marker = facts_of(version);
-    if (!marker.is_removal || !marker.is_same_file(file)) continue;
-    if (!marker.has_seen(file.self) && version.hlc < file.self.hlc) continue;  // of an earlier removal
-    for (const auto attribute : {kMode, kOwner, kGroup}) {
-      const auto& change = marker.changed.at(attribute);
-      const auto has_it = [&](const PastVersion* one) {
-        return facts_of(one->version).changed.at(attribute) == change;
-      };
-      if (change && std::ranges::none_of(known, has_it)) return true;
-    }
-  }
-  return false;
+/// Whether the return lies before `version` of `row`, and so before each end of that version.
+bool precedes(const Return& returned, const NamePlace& row, const Facts& version) {
+  const auto facts = facts_of(returned.version);
+  if (returned.version.tombstone && !facts.recent.empty() && version.has_seen(facts.recent.front())) return true;
+  return returned.place == row && returned.row_clock < version.self.hlc;
+}
+
+/// Whether a life that has ended with `last` in `row` tells all about the return.
+bool accounts_for(const NamePlace& row, const Facts& last, const Return& returned) {
+  const auto facts = facts_of(returned.version);
+  if (last.self.event == facts.self.event || last.has_seen(facts.self)) return true;
+  if (!facts.is_removal) return false;
+  return (returned.place == row && has_same_rights(last, facts)) ||
+         (!facts.recent.empty() && last.has_seen(facts.recent.front()));
+}
+
+void add_ids(const Facts& facts, const Entry& entry, std::set<FileId>* ids) {
+  for (const auto& event : facts.identity) ids->insert(file_id(event));
+  if (entry.file_id != FileId{}) ids->insert(entry.file_id);
 }
 
 }  // namespace
@@ -74,7 +73,7 @@ Task<Result<std::optional<DirectoryId>>> PresentRights::parent_of(DirectoryId id
   if (!known) co_return pass(std::move(known));
   const auto* move = known->place.now();
   if (move != nullptr && known->place.life.removed) {
-    endings_[id].assign(1, {move->parent, known->place.life.changed});
+    endings_[id].assign(1, move->parent);
     co_return parents_[id] = move->parent;
   }
   // A directory that was never moved does not know its parent.
@@ -156,7 +155,15 @@ std::vector<const PastVersion*> PresentRights::later_versions(const FolderPtr& f
   return out;
 }
 
-void PresentRights::note_return(const PastFolder& folder, Search* search) {
+void PresentRights::note_returns(const Row& row, const PastFolder& folder, bool is_moved, Search* search) {
+  const auto note = [&](const Version& version, const FileId& id) {
+    search->returns.try_emplace(version.event, Return{{}, search->row, version, id, version.hlc});
+  };
+  for (const auto& version : row.versions) {
+    const auto facts = facts_of(version);
+    if (facts.is_removal && facts.is_same_file(search->file.facts)) note(version, {});
+  }
+  if (!is_moved) return;
   const auto moved = search->file.facts.self.hlc;
   const PastVersion* last = nullptr;
   for (const auto& [event, record] : folder.versions(search->row.second)) {
@@ -165,8 +172,24 @@ void PresentRights::note_return(const PastFolder& folder, Search* search) {
     if (!entry.body && (facts.placed > moved || facts.is_restored) && search->file.matches(facts, entry))
       last = &record;
   }
-  if (last != nullptr)
-    search->returns.try_emplace({search->row, last->version.event}, *last).first->second.drop_content();
+  if (last != nullptr) note(last->version, traits_of(*last).entry.file_id);
+}
+
+Task<Result<Unit>> PresentRights::read_returns(Search* search, std::set<FileId>* read) {
+  for (const auto& id : search->ids) {
+    if (!read->insert(id).second) continue;
+    if (!returns_.contains(id)) {
+      auto noted = co_await reader_.returns_of(id);
+      if (!noted && noted.error().code != Errc::kUnavailable) co_return pass(std::move(noted));
+      returns_[id] = noted.value_or(Returns(1, Return{.is_untraceable = true}));
+    }
+    for (const auto& one : returns_[id]) {
+      if (one.is_untraceable) search->sight = Sight::kNothing;
+      auto& known = search->returns[one.version.event];
+      if (known.row_clock <= one.row_clock) known = one;
+    }
+  }
+  co_return Unit{};
 }
 
 void PresentRights::limit(Search* search, const Entry& entry) const {
@@ -220,19 +243,13 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   const auto& file = search->file;
   const auto own = std::ranges::find(view.names, file.facts.self.event, [](const Shown& s) { return s.version.event; });
   const bool is_live = own != view.names.end();
-  Snapshots::Returns returns;
-  if (!is_live) folder = co_await reader_.snapshots().with_ends(search->snapshot, search->row, *folder, &returns);
+  if (!is_live) folder = co_await reader_.snapshots().with_ends(search->snapshot, search->row, *folder);
   if (!folder) co_return pass(std::move(folder));
-  const auto take_returns = [&] {
-    for (const auto& [key, one] : returns) {
-      if (file.matches(facts_of(one.version), decode_entry(one.stub).value_or(Entry{}))) search->returns[key] = one;
-    }
-  };
-  take_returns();
+  add_ids(file.facts, file.entry, &search->ids);
   const auto later = is_live ? std::vector<const PastVersion*>() : later_versions(*folder, search);
-  take_returns();  // the file may have other traits by now
+  add_ids(file.facts, file.entry, &search->ids);  // the file may have other traits by now
   const bool is_moved = !later.empty() && later.back()->fate == Fate::kMoved;
-  if (is_moved) note_return(**folder, search);
+  note_returns((*row)->row, **folder, is_moved, search);
   auto next = is_moved ? later.back()->from : NamePlace();
   for (const auto& trail : view.trails) {
     if (!is_live && next.second.empty() && trail.facts.has_seen(file.facts.self) &&
@@ -247,52 +264,64 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   for (const auto& shown : view.names) {
     if (is_moved || shown.entry.body || !(is_live ? &shown == &*own : file.matches(shown.facts, shown.entry))) continue;
     limit(search, shown.entry);
+    search->ends.emplace_back(search->row, shown.facts);
     if (at.name != kBodyName) places.push_back(at.directory);
     for (const auto& [dot, link] : view.links) places.push_back(link.place.first);
   }
   const bool has_ended = places.empty() && !later.empty() && ends_file(*later.back()) && !later.back()->has_unknown_end;
-  // The marker of a second end may arrive before the note that the file had returned.
-  if (has_ended && (search->snapshot.empty() || !has_missed_rights((*row)->row, file.facts, later))) {
+  if (has_ended) {
     NamePlace last_name;
     for (const auto* record : later) {
       if (ends_file(*record)) limit(search, traits_of(*record).entry);
+      if (ends_file(*record) && !record->has_unknown_end)
+        search->ends.emplace_back(search->row, traits_of(*record).facts);
       if (!record->from.second.empty()) last_name = record->from;
     }
     if (at.name != kBodyName) {
       places.push_back(at.directory);
-      search->endings.push_back(ending_by(at.directory, *later.back()));
+      search->endings.push_back(at.directory);
     }
     if (at.name == kBodyName && !last_name.second.empty()) co_return co_await leave_body(search, last_name, least_ns);
   }
   co_return co_await end_in(search, std::move(places));
 }
 
-void PresentRights::begin_life(const NamePlace& row, const PastVersion& returned, Search* search) {
+void PresentRights::begin_life(const Return& returned, Search* search) {
   auto facts = facts_of(returned.version);
   if (returned.version.tombstone && !facts.recent.empty()) facts.self = facts.recent.front();
-  search->row = moved_to(returned.version).value_or(row);
+  search->row = moved_to(returned.version).value_or(returned.place);
   search->life = facts.self;
-  search->file = {std::move(facts), decode_entry(returned.stub).value_or(Entry{})};
+  search->file = {std::move(facts), {.file_id = returned.entry_id}};
   search->is_done = false;
 }
 
 Task<Result<Sight>> PresentRights::follow(Search* search, std::int64_t least_ns) {
-  std::set<Snapshots::Returns::key_type> begun;
-  const auto is_begun = [&](const auto& one) { return begun.contains(one.first); };
+  const auto first_row = search->row;
+  const auto first = search->file.facts;
+  std::set<FileId> read;
+  std::set<EventId> begun;
+  const auto is_settled = [&](const auto& one) {
+    const auto tells_all = [&](const auto& end) { return accounts_for(end.first, end.second, one.second); };
+    return begun.contains(one.first) || precedes(one.second, first_row, first) ||
+           std::ranges::any_of(search->ends, tells_all);
+  };
   for (int rows = 0; rows < kMostRowsOfSearch && search->sight != Sight::kNothing; ++rows) {
     auto done = co_await step(search, least_ns);
     if (!done) co_return pass(std::move(done));
     if (!search->is_done) continue;
-    const auto next = std::ranges::find_if_not(search->returns, is_begun);
+    if (search->endings.empty()) co_return search->sight;  // the answer rests on no end
+    done = co_await read_returns(search, &read);
+    if (!done) co_return pass(std::move(done));
+    const auto next = std::ranges::find_if_not(search->returns, is_settled);
     if (next == search->returns.end()) co_return search->sight;
     begun.insert(next->first);
-    begin_life(next->first.first, next->second, search);
+    begin_life(next->second, search);
   }
   co_return Sight::kNothing;
 }
 
 Task<Result<Sight>> PresentRights::of_file(NamePlace row, Version version, Bytes snapshot,
-                                           std::vector<Ending>* endings) {
+                                           std::vector<DirectoryId>* endings) {
   // The history in memory may lack the file's last steps.
   for (const bool is_fresh : {false, true}) {
     Search search{row, {facts_of(version), decode_entry(version.value).value_or(Entry{})}, snapshot};

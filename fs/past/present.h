@@ -1,5 +1,6 @@
 // Finds where a past file or directory is now, and what a user may do with it there. A removed one has its last place
-// and its last rights. If either is not known, the user has no rights.
+// and its last rights. If either is not known, the user has no rights. A file that has outlived an end
+// (returns.h) gives the least rights of all its lives, so each of them must be known.
 //
 // Live rows come from the mount's cache, so a chmod(2) holds here as soon as it does for open(2). Calls fail as those
 // of PastReader do. An object serves one request. Threading: inside the strand.
@@ -14,13 +15,6 @@ namespace kinfs::fs {
 /// What a user gets of a file or folder.
 enum class Sight : std::uint8_t { kNothing, kName, kContent };
 
-/// Where and when a file or directory has lost its last name.
-struct Ending {
-  DirectoryId folder{};
-  Hlc clock;
-  bool may_be_later = false;
-};
-
 class PresentRights {
  public:
   /// `asked_ns` is the time of the request.
@@ -31,10 +25,10 @@ class PresentRights {
   void expect(const PastWay* way);
   Task<Result<Sight>> of_directory(DirectoryId id);
   /// For the file that had `version` in `row`. `snapshot` is the partition key of one that has it, or empty. Sets
-  /// `endings` to those of its lives, if the user gets anything.
-  Task<Result<Sight>> of_file(NamePlace row, Version version, Bytes snapshot, std::vector<Ending>* endings);
-  /// Returns that of a removed directory, after of_directory().
-  std::vector<Ending> endings_of(const DirectoryId& id) { return endings_[id]; }
+  /// `endings` to the folders in which its lives have ended, if the user gets anything.
+  Task<Result<Sight>> of_file(NamePlace row, Version version, Bytes snapshot, std::vector<DirectoryId>* endings);
+  /// Returns the last parent of a removed directory, after of_directory().
+  std::vector<DirectoryId> endings_of(const DirectoryId& id) { return endings_[id]; }
   /// Returns nullopt for a top directory, and if the parent is not known.
   Task<Result<std::optional<DirectoryId>>> parent_of(DirectoryId id);
 
@@ -53,8 +47,10 @@ class PresentRights {
     Sight sight = Sight::kContent;  // by the files that ended on the way
     bool is_done = false;
     std::optional<Save> life;    // in this row, only this version and those made from it count
-    Snapshots::Returns returns;  // of the file, in the rows on the way
-    std::vector<Ending> endings;
+    std::set<FileId> ids;        // under which its returns may be noted
+    std::map<EventId, Return> returns;
+    std::vector<std::pair<NamePlace, Facts>> ends;  // the last versions of the lives that were followed
+    std::vector<DirectoryId> endings;
   };
 
   Task<Result<bool>> allows(DirectoryId id, unsigned wanted);
@@ -64,12 +60,14 @@ class PresentRights {
   const Traits& traits_of(const PastVersion& record);
   /// Returns the versions of the file in its row, from the last one found on.
   std::vector<const PastVersion*> later_versions(const FolderPtr& folder, Search* search);
-  /// Notes the file's last version in the row as a further life, if it has come back after the move that was found.
-  void note_return(const PastFolder& folder, Search* search);
+  /// Notes the returns that a row and its history show themselves. No daemon has noted those of older releases.
+  void note_returns(const Row& row, const PastFolder& folder, bool is_moved, Search* search);
+  /// Adds the noted returns for all ids of the search that `read` lacks.
+  Task<Result<Unit>> read_returns(Search* search, std::set<FileId>* read);
   /// Looks at one row. The search is then done, or goes on in another row.
   Task<Result<Unit>> step(Search* search, std::int64_t least_ns);
   /// Sets `search` to the start of a further life of its file.
-  static void begin_life(const NamePlace& row, const PastVersion& returned, Search* search);
+  static void begin_life(const Return& returned, Search* search);
   /// Follows each life of the file to its end.
   Task<Result<Sight>> follow(Search* search, std::int64_t least_ns);
   Task<Result<Unit>> leave_body(Search* search, NamePlace last_name, std::int64_t least_ns);
@@ -82,8 +80,9 @@ class PresentRights {
   const std::int64_t asked_ns_;
   std::map<DirectoryId, NamePlace> seen_at_;
   std::map<DirectoryId, std::optional<DirectoryId>> parents_;
-  std::map<DirectoryId, std::vector<Ending>> endings_;
+  std::map<DirectoryId, std::vector<DirectoryId>> endings_;
   std::map<DirectoryId, bool> reached_;
+  std::map<FileId, Returns> returns_;
   std::set<FolderPtr> held_;  // keeps the keys of traits_
   std::map<const PastVersion*, Traits> traits_;
 };

@@ -140,8 +140,8 @@ Task<Result<typename Call::Response>> PastReader::call(PastQuestion question) {
   co_return answer.and_then(Call::decode_response);
 }
 
-Task<Result<std::vector<std::string>>> PastReader::hosts() {
-  auto asking = call<PastHostsCall>({});
+Task<Result<std::vector<std::string>>> PastReader::hosts(bool is_for_rows) {
+  auto asking = call<PastHostsCall>({.is_for_rows = is_for_rows});
   auto out = co_await asking;
   if (out) out->insert(out->begin(), "");
   co_return out;
@@ -350,7 +350,7 @@ Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
   PastQuestion question{.place = {id, ""}};
   auto names = co_await call<PastNamesCall>(question);
   if (names && names->empty()) {  // this host may keep only its share of the rows
-    const auto all = co_await hosts();
+    const auto all = co_await hosts(/*is_for_rows=*/true);
     std::vector<Task<Result<PastNamesCall::Response>>> calls;
     for (std::size_t i = 1; all && i < all->size(); ++i) {
       question.host = (*all)[i];
@@ -363,6 +363,27 @@ Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
   }
   std::vector<NamePlace> out;
   if (names) std::ranges::transform(*names, std::back_inserter(out), &DirectoryName::place);
+  co_return out;
+}
+
+Task<Result<Returns>> PastReader::returns_of(FileId file) {
+  if (client_.format_level() < FormatLevel::kCopies) co_return Returns();
+  auto all = co_await hosts(/*is_for_rows=*/true);
+  if (!all) co_return pass(std::move(all));
+  // The waiting notes come first: one that is put meanwhile is then seen twice, and not missed.
+  std::vector<Task<Result<Returns>>> calls;
+  for (const auto& host : *all) calls.push_back(ask_host<PastReturnsCall>({.host = host, .file = file}));
+  auto answers = co_await when_all(std::move(calls));
+  if (!answers.front()) co_return answers.front();
+  auto getting = client_.get(kVolumeHome, kReturnsPartition, Bytes(bytes_view(file)));
+  auto got = co_await getting;
+  if (!got) co_return pass(std::move(got));
+  if (got->degraded && all->size() > 1) co_return fail(Errc::kUnavailable, "too few owners of the returns answer");
+  auto out = returns_in(got->row);
+  for (const auto& waiting : answers) {
+    if (!waiting && waiting.error().code != Errc::kUnavailable) co_return waiting;
+    for (const auto& one : waiting.value_or(Returns())) add_return(one, &out);
+  }
   co_return out;
 }
 

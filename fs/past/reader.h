@@ -14,6 +14,7 @@
 
 #include "client/client.h"
 #include "fs/past/folder.h"
+#include "fs/past/returns.h"
 #include "fs/past/snapshots.h"
 #include "fs/rows/env.h"
 
@@ -52,6 +53,8 @@ class PastReader {
   Task<Result<std::vector<MassChange>>> mass_changes();
   /// Returns the names that may lead to a live directory; none if no host in reach can tell.
   Task<std::vector<NamePlace>> names_of(DirectoryId id);
+  /// Returns those of one Return::file. Fails with kUnavailable if too few hosts answer to know all of them.
+  Task<Result<Returns>> returns_of(FileId file);
   /// Puts the orders on disk, for all hosts. Returns the obstacles that the hosts in reach name, also without orders.
   Task<Result<std::set<std::string>>> forget(std::vector<Forgetting> orders);
   /// Asks each host for a sign of life.
@@ -69,7 +72,8 @@ class PastReader {
     FolderPtr folder;
     std::int64_t read_ns = 0, until_ms = 0;
   };
-  Task<Result<std::vector<std::string>>> hosts();
+  /// The first one is this host, with an empty name. For `is_for_rows` see PastQuestion.
+  Task<Result<std::vector<std::string>>> hosts(bool is_for_rows = false);
   /// Makes one of the calls of calls.h. ask_host() also notes a host that fails, for unheard().
   template <class Call>
   Task<Result<typename Call::Response>> call(PastQuestion question);

@@ -37,7 +37,6 @@ enum class Fate : std::uint8_t {
   kOrphaned = 6,  // it was never in the row: a program wrote it after the file had lost this name
   kEarly = 7,     // no version: one with this event arrived before the time that its writer has given it
   kBound = 8,     // no version, and not stored: the host has a record of all that went after PastVersion::went_ns
-  kReturned = 9,  // only among the ends of a snapshot: this version or marker shows that a file went on after its end
 };
 
 /// A version may seem so much older than its parent although all clocks are right: it has the time of its last write.
@@ -83,7 +82,6 @@ struct PastVersion {
   std::vector<FormerStamp> former_stamps;
   /// If the keeper has the record from another host: the keeper's last stamp at that moment.
   std::uint64_t adopted_at = 0;
-  Hlc removed_at;  // the clock of the version that has ended the file; 0: this host has not seen that one
   static constexpr int kFirstFields = 12;
 
   bool is_gap() const { return !stub.empty(); }
@@ -96,7 +94,7 @@ struct PastVersion {
   static auto fields(auto& v) {
     return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
                     v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end, v.received_ns, v.stub,
-                    v.is_text, v.names, v.former_stamps, v.adopted_at, v.removed_at.value);
+                    v.is_text, v.names, v.former_stamps, v.adopted_at);
   }
 };
 
@@ -167,6 +165,7 @@ struct PastQuestion {
     kForget = 6,       // once `orders` hold, with the obstacles to a purge, each as "HOST: WORDS"
     kNames = 7,        // with the live names of the directory, each a DirectoryName, if the host knows them
     kMassChanges = 8,  // with the recent ones, each a MassChange
+    kReturns = 9,      // with the Returns of `file` that the host has not put yet
   };
   Verb verb = Verb::kHosts;
   std::string host;  // that is to answer; empty: the receiver
@@ -177,10 +176,12 @@ struct PastQuestion {
   std::vector<Forgetting> orders;
   std::uint64_t full_room_bytes = 0;  // if the disk were not nearly full; 0: the same
   bool knows_gaps = false;            // kList is to have gaps, and the fates kEarly and kBound
+  bool is_for_rows = false;           // kHosts is to name none if the receiver keeps all rows
+  FileId file{};
   static constexpr int kFirstFields = 8;
   static auto fields(auto& v) {
     return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room_bytes, v.orders,
-                    v.full_room_bytes, v.knows_gaps);
+                    v.full_room_bytes, v.knows_gaps, v.is_for_rows, v.file);
   }
 };
 

@@ -309,7 +309,7 @@ Task<Result<Unit>> Snapshots::put_ends(const Bytes& key, const Ends& ends) {
   return put(ends_of(key), std::move(changes));
 }
 
-Task<Result<FolderPtr>> Snapshots::with_ends(Bytes key, NamePlace place, FolderPtr history, Returns* returns) {
+Task<Result<FolderPtr>> Snapshots::with_ends(Bytes key, NamePlace place, FolderPtr history) {
   if (key.empty() || client_.format_level() < FormatLevel::kCopies) co_return history;
   const auto partition = ends_of(key), prefix = prefix_in_snapshot(place);
   auto out = std::make_shared<PastFolder>();
@@ -323,7 +323,6 @@ Task<Result<FolderPtr>> Snapshots::with_ends(Bytes key, NamePlace place, FolderP
       if (!record || !at.starts_with(prefix)) continue;
       ++count;
       record->snapshot = key;
-      if (record->fate == Fate::kReturned && returns != nullptr) (*returns)[{place, record->version.event}] = *record;
       if (record->was_in_row()) out->add_past(std::move(*record));
     }
     from = page->complete || page->rows.empty() ? Bytes() : page->rows.back().first + '\0';

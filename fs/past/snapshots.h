@@ -12,8 +12,7 @@
 // Other users need the last rights and place of a file (present.h), also when the history has let them go. So from
 // FormatLevel::kCopies on, a second partition key has the snapshot's *ends*: the records by which its files have left
 // their rows since, without contents, under sort keys of the second form. A kTrace says that a file has come to a row.
-// A kReturned says that it has a further life, whose end must be known too. The ends of a directory's own row are
-// the versions before and after each change of its rights.
+// The ends of a directory's own row are the versions before and after each change of its rights.
 // Daemons put them (daemon/host/past/snapshot_care.h).
 //
 // Calls fail as those of Client do. Threading: inside the strand.
@@ -81,10 +80,9 @@ class Snapshots {
   Task<Result<Unit>> remove_rows(Bytes key);
   using Ends = std::multimap<NamePlace, PastVersion>;
   Task<Result<Unit>> put_ends(const Bytes& key, const Ends& ends);
-  using Returns = std::map<std::pair<NamePlace, EventId>, PastVersion>;
   /// Returns a folder with the versions that `history` has in one row, and with the snapshot's ends there. It may lack
-  /// the other rows. For an empty key it is `history`. The row's records of Fate::kReturned are added to `returns`.
-  Task<Result<FolderPtr>> with_ends(Bytes key, NamePlace place, FolderPtr history, Returns* returns = nullptr);
+  /// the other rows. For an empty key it is `history`.
+  Task<Result<FolderPtr>> with_ends(Bytes key, NamePlace place, FolderPtr history);
   /// kRoots: a near host must also reach the root of each tree of blocks, which is sent after its leaves.
   enum class Parts : std::uint8_t { kRows, kRoots };
   /// Whether this host can read all rows of a whole snapshot, whose head may have overtaken them. It may read all of

@@ -375,11 +375,18 @@ class Roaming(Past):
                 FAKETIME_DONT_FAKE_MONOTONIC="1", FAKETIME_FORCE_MONOTONIC_FIX="0")
         self.sync()
         self.anna("echo secret | tee d/f safe/in/f safe/f; ln safe/f safe/g", host=2)
-        self.anna("rm d/f safe/in/f open; echo public > safe/f", host=2)
+        self.anna("mkdir -p shut/in; echo secret > shut/in/f")
         self.sync()
-        self.anna("chmod 755 d; mv safe/in .; ln safe/f .")
+        kinfs("snapshot", "create", "clocks", self.path(1, "shut"))
+        self.anna("chmod 700 shut")
+        self.sync()
+        self.anna("rm d/f shut/in/f safe/in/f open; echo public > safe/f", host=2)
+        self.sync()
+        self.anna("chmod 755 d shut; mv safe/in .; ln safe/f .")
         self.sync()
         self.assertEqual(self.words_for(BERT, "versions", "removed"), {"public"})
+        kept = self.past(2, "at/clocks", "shut/in/f")  # on this host, the removal does not lie in the future
+        self.assertEqual([self.by(user, f"cat {kept}", host=2).stdout for user in (ANNA, BERT)], [b"secret\n", b""])
 
     def test_a_laptop_restores_offline(self):
         self.lab.cut(2)

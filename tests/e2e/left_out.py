@@ -77,6 +77,31 @@ class LeftOut(Restoring):
         wait_until(lambda: "open/f" in self.words_for(BERT, "at/lives"), 10, "the open file is readable")
         self.assertEqual(self.words_for(BERT, "at/lives"), {"open/f"})
 
+    def test_an_end_does_not_count_after_a_restore_under_an_earlier_name(self):
+        os.chown(self.path(1), ANNA, ANNA)
+        then = self.anna("echo secret > f; echo public > open")
+        self.anna("mv f g; mv open h", host=2)
+        renamed = moment()
+        self.anna("rm g h")
+        self.assertEqual(self.words_for(BERT, f"at/{renamed}"), {"secret", "public"})
+        self.says(0, "restore", ".", "--at", then)
+        self.anna("chmod 600 f; rm f open")
+        self.assertEqual(self.words_for(BERT, f"at/{renamed}"), {"public"})
+
+    def test_a_damaged_snapshot_is_listed_as_such(self):
+        content = os.urandom(100_000)  # one block, which is the root of its tree
+        write(self.path(1, "f"), content)
+        self.sync()
+        self.lab.cut(2)  # the list does not read a snapshot that was made with a quorum
+        self.says(0, "snapshot", "create", "hit", ".")
+        self.addCleanup(self.says, 0, "snapshot", "remove", "hit")
+        self.lab.heal()
+        self.sync()
+        self.rot(content[:32])
+        self.assertRegex(self.says(0, "snapshot", "list"), "hit .*damaged: a part is on no host")
+        listed = [json.loads(line) for line in self.says(0, "snapshot", "list", "--json").splitlines()]
+        self.assertEqual([(one["name"], one["complete"]) for one in listed if one["damaged"]], [("hit", False)])
+
     def test_a_damaged_version_is_not_restored(self):
         old = os.urandom(MIB)
         write(self.path(1, "f"), old)

@@ -7,6 +7,7 @@
 #include "fs/format/facts.h"
 #include "fs/merge/on_top.h"
 #include "fs/merge/units.h"
+#include "fs/past/returns.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -178,10 +179,9 @@ void note_end(const Row& after, fs::PastVersion* record) {
   if (heir.fate != fs::Fate::kRemoved) return;
   // A file that takes the name brings its own rights.
   const bool is_put_over = !heir.version->tombstone && !next.recent.empty() && next.recent[0].event == old.self.event;
-  if (is_put_over || (next.is_removal && next.is_same_file(old))) record->removed_at = heir.version->hlc;
-  const bool has_same_rights = std::equal(old.changed.begin(), &old.changed[fs::kModified], next.changed.begin());
   // The marker of a sibling that was moved does not say where to.
-  record->has_unknown_end = (heir.version->tombstone && !next.is_removal) || !(is_put_over || has_same_rights);
+  record->has_unknown_end =
+      (heir.version->tombstone && !next.is_removal) || !(is_put_over || fs::has_same_rights(old, next));
 }
 
 bool is_plain_removal(const std::string& name, const Row& before, const Row& after) {

@@ -23,7 +23,7 @@ struct Departure {
 /// Leaves out temporary files, and the steps by which programs make one file. `now_ns` counts if the row has no time.
 std::vector<Departure> departures(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t now_ns);
 
-/// Sets PastVersion::from, has_unknown_end and removed_at of a file's record, by the row that its version has left.
+/// Sets PastVersion::from and has_unknown_end of a file's record, by the row that its version has left.
 void note_end(const Row& after, fs::PastVersion* record);
 
 /// Whether the only version of `before` has no blocks, has left only markers, and is most likely one of departures().

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/base/status.h"
+#include "daemon/host/past/return_log.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
 #include "fs/past/fields.h"
@@ -52,6 +53,7 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
   for (const auto& order : question.orders) history_.learn_order(fs::pack(order));
   switch (question.verb) {
     case fs::PastHostsCall::kVerb:
+      if (question.is_for_rows && node_.keeps_all_files()) return fs::PastHostsCall::encode_response({});
       look_at_others();
       return fs::PastHostsCall::encode_response(may_send() ? peers_.names() : std::vector<std::string>());
     case fs::PastListCall::kVerb:
@@ -69,6 +71,8 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       for (auto& one : obstacles) one.insert(0, node_.name_of(node_.self()) + ": ");
       return history_.obey_orders().map([&] { return fs::PastForgetCall::encode_response(obstacles); });
     }
+    case fs::PastReturnsCall::kVerb:
+      return waiting_returns(store_, question.file).map(fs::PastReturnsCall::encode_response);
     case fs::PastNamesCall::kVerb: {
       std::vector<fs::DirectoryName> names;
       for (const auto& at : index_.names_of(question.place.first)) names.push_back({{at.directory, at.name}});

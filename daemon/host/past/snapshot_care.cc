@@ -6,7 +6,6 @@
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
-#include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -16,7 +15,6 @@ constexpr std::size_t kEndLookupsAtOnce = 512;
 constexpr std::int64_t kOthersEndDelayMs = 2000;  // the host that has made the change goes first
 constexpr std::int64_t kEndsRetryMs = 10'000;
 constexpr int kMostTriesOfEnd = 4;
-constexpr std::string_view kReturnsPrefix = "!return";
 
 fs::Entry entry_of_end(const fs::PastVersion& record) {
   if (record.name.empty()) return {};
@@ -32,7 +30,6 @@ bool sets_rights(const Version& version) {
 fs::PastVersion rights_as_end(Version version) {
   if (auto attributes = fs::decode_attributes(version.value)) {
     attributes->xattrs.clear();
-    attributes->earlier_modes.clear();
     attributes->local_rules = {};
     version.value = fs::encode(*attributes);
   }
@@ -57,41 +54,6 @@ std::optional<fs::PastVersion> as_end(fs::PastVersion record) {
     return sets_rights(record.version) ? std::optional(rights_as_end(record.version)) : std::nullopt;
   if (!record.is_gap() && !record.drop_content() && !fs::is_pointer(record.version)) return std::nullopt;
   return record;
-}
-
-/// Whether `next` shows that a file has gone on in spite of its `removal`.
-bool outlives_removal(const Version& next, const fs::Facts& removal) {
-  const auto facts = fs::facts_of(next);
-  if (!removal.is_removal || !removal.is_same_file(facts)) return false;
-  if (next.tombstone) return facts.place || (!facts.recent.empty() && !removal.has_seen(facts.recent.front()));
-  if (removal.has_seen(facts.self)) return false;
-  // The removal wins over a late close or touch(1).
-  const auto is_seen = [&](const fs::Save& save) { return removal.has_seen(save); };
-  return std::ranges::none_of(facts.content, is_seen) || facts.placed != removal.placed || !facts.undone.empty() ||
-         !std::equal(facts.changed.begin(), &facts.changed[fs::kModified], removal.changed.begin());
-}
-
-/// Returns a note for each file that comes back to a row: by a restore, or by a change that knew of no removal.
-std::vector<fs::PastVersion> returns_to_row(const std::string& name, const Row& before, const Row& after) {
-  std::vector<fs::PastVersion> out;
-  for (const auto& next : after.versions) {
-    if (before.has_event(next.event)) continue;
-    const auto is_outlived = [&](const Version& old) {
-      return old.tombstone && outlives_removal(next, fs::facts_of(old));
-    };
-    const bool is_restored = !next.tombstone && fs::is_restored(next);
-    if (!is_restored && std::ranges::none_of(before.versions, is_outlived)) continue;
-    fs::PastVersion note{name, next};
-    if (next.tombstone) note.version.value.clear();
-    if (!next.tombstone && !note.drop_content()) continue;
-    note.fate = fs::Fate::kReturned;
-    // A file that is restored over another one takes that one's identity.
-    const auto was_there = [&](const fs::Shown& one) {
-      return is_restored ? one.entry.file_id == entry_of_end(note).file_id : one.facts.is_same_file(fs::facts_of(next));
-    };
-    if (std::ranges::none_of(fs::view_of(before, name).names, was_there)) out.push_back(std::move(note));
-  }
-  return out;
 }
 
 bool may_need_trace(const fs::PastVersion& record) {
@@ -133,10 +95,6 @@ bool is_removed_head(const Row& row) { return std::ranges::any_of(row.versions, 
 
 }  // namespace
 
-Bytes SnapshotCare::End::key() const {
-  return Bytes(kReturnsPrefix).append(bytes_view(fs::file_id(record.version.event)));
-}
-
 SnapshotCare::SnapshotCare(History& history, Store& store, Client& client, fs::Env& env,
                            std::function<bool()> keeps_all_files)
     : history_(history), store_(store), client_(client), env_(env), keeps_all_files_(std::move(keeps_all_files)) {
@@ -147,15 +105,6 @@ SnapshotCare::SnapshotCare(History& history, Store& store, Client& client, fs::E
     from = page.rows.back().first + '\0';
   }
   history.before_drop(std::bind_front(&SnapshotCare::take_dropped, this));
-}
-
-void SnapshotCare::read_notes() {
-  const auto page = store_.past(kReturnsPrefix, *unread_notes_, {});
-  if (!page) return;  // the next tick tries again
-  for (const auto& [key, value] : *page) {
-    if (auto end = fs::unpack<End>(value)) ends_.push_back(std::move(*end));
-  }
-  unread_notes_ = page->empty() ? std::nullopt : std::optional(page->back().first + '\0');
 }
 
 void SnapshotCare::note_head(const Bytes& key, const Row& row) {
@@ -180,8 +129,6 @@ void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& aft
       unsaved_.push_back({*directory, std::move(end), due_ms_of(is_own)});
   }
   if (name.empty() || (name.front() == '/' && name != fs::kBodyName)) return;
-  for (auto& note : returns_to_row(name, before, after))
-    unsaved_.push_back({*directory, std::move(note), due_ms_of(is_own)});
   if (!before.is_live() || ends_.size() >= kMostWaitingEnds) return;
   for (auto& one : departures({*directory, name}, before, after, env_.wall_ns())) {
     const auto record = as_end(std::move(one.record));
@@ -195,20 +142,8 @@ void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& aft
   }
 }
 
-void SnapshotCare::add_to(Batch& batch) {
-  for (const auto& end : unsaved_) {
-    if (end.record.fate == fs::Fate::kReturned) batch.put_past.emplace_back(end.key(), fs::pack(end));
-  }
-}
-
 void SnapshotCare::saved(const Batch& batch) {
-  for (auto& end : std::exchange(unsaved_, {})) {
-    if (end.record.fate == fs::Fate::kReturned && ends_.size() >= kMostWaitingEnds / 4) {
-      unread_notes_.emplace();
-    } else {
-      ends_.push_back(std::move(end));
-    }
-  }
+  for (auto& end : std::exchange(unsaved_, {})) ends_.push_back(std::move(end));
   for (const auto& [key, row] : batch.rows) {
     if (key.volume != kVolumeHome) continue;
     if (key.partition_key == fs::kSnapshotsPartition) note_head(key.sort_key, row);
@@ -299,18 +234,14 @@ Task<Result<Unit>> SnapshotCare::choose(const Bytes& key, const End& end, fs::Sn
 }
 
 void SnapshotCare::finish(std::size_t count, bool may_lack_traces) {
-  Batch batch;
   for (; count > 0; --count) {
     auto end = std::move(ends_.front());
     ends_.pop_front();
     if (may_lack_traces && ++end.tries < kMostTriesOfEnd && may_need_trace(end.record)) {
       end.due_ms = due_ms_of(/*is_own=*/false);
       ends_.push_back(std::move(end));
-    } else if (end.record.fate == fs::Fate::kReturned) {
-      batch.drop_past.push_back(end.key());
     }
   }
-  if (!batch.empty()) (void)store_.apply(batch);  // else the next start looks at them again
 }
 
 Task<Result<Unit>> SnapshotCare::work() {
@@ -344,7 +275,6 @@ bool SnapshotCare::is_due() const {
 }
 
 void SnapshotCare::tick() {
-  if (unread_notes_ && ends_.size() < kEndLookupsAtOnce) read_notes();
   if (!is_due()) return;
   is_working_ = true;
   spawn(work(), [this](const Result<Unit>& done) {

@@ -3,8 +3,7 @@
 //
 // An end is taken from the change of its row, so it needs no history. It waits in memory, and the snapshot may arrive
 // later. So each host puts the ends that it finds missing, and looks once more when its history drops the record.
-// Without its end, a file is shown to its owner alone. But without the note of its return, an earlier end would count.
-// So such notes wait on the disk, and are stored in one batch with their rows.
+// Without its end, a file is shown to its owner alone.
 //
 // Where hosts keep only shares of the rows, the owners of a directory read the snapshots from other hosts.
 //
@@ -27,7 +26,6 @@ class SnapshotCare : public Service {
 
   void saving(const Batch& /*batch*/) override { unsaved_.clear(); }
   void changing(const RowKey& key, const Row& before, const Row& after) override;
-  void add_to(Batch& batch) override;
   void saved(const Batch& batch) override;
   void tick() override;
   bool idle() const override { return !is_due(); }
@@ -38,14 +36,11 @@ class SnapshotCare : public Service {
     fs::PastVersion record;
     std::int64_t due_ms = 0;
     int tries = 0;
-    Bytes key() const;  // on the disk
-    static auto fields(auto& v) { return std::tie(v.directory, v.record); }
   };
   bool takes_ends() const {
     return (!keys_.empty() || !keeps_all_files_()) && client_.format_level() >= FormatLevel::kCopies;
   }
   bool is_due() const;
-  void read_notes();
   void note_head(const Bytes& key, const Row& row);
   bool take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record);
   std::int64_t due_ms_of(bool is_own) const;
@@ -70,7 +65,6 @@ class SnapshotCare : public Service {
   std::set<Bytes> strayed_;  // of removed ones that have got rows
   std::vector<End> unsaved_;
   std::deque<End> ends_;
-  std::optional<Bytes> unread_notes_ = Bytes();  // from this key on, the disk may have notes that ends_ lacks
   std::int64_t retry_ms_ = 0;  // 0 unless the last work has failed
   bool is_working_ = false;
 };

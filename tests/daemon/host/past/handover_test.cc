@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "daemon/base/copy_count.h"
+#include "fs/past/calls.h"
 #include "sim/reach.h"
 
 namespace kinfs::sim {
@@ -100,6 +101,11 @@ TEST_F(HandingOver, VersionsAndTheirBlocksOutlastTheOldHistoryAndAPowerCut) {
   limit(0, {.days = 0});
   wait(30);
   EXPECT_EQ(found(), all);
+}
+
+TEST_F(HandingOver, AHostWithAllRowsNamesNoOthersToAskForRows) {
+  EXPECT_EQ(ask<fs::PastHostsCall>(0, {}).size(), 2U);
+  EXPECT_TRUE(ask<fs::PastHostsCall>(0, {.is_for_rows = true}).empty());
 }
 
 TEST_F(HandingOver, AHostCanAskForTheHistoryOfAnother) {

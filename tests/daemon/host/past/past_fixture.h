@@ -8,6 +8,7 @@
 
 #include "../../../fs/late_fixture.h"
 #include "daemon/host/past/history.h"
+#include "daemon/host/past/return_log.h"
 #include "daemon/host/past/snapshot_care.h"
 #include "daemon/host/rows_before.h"
 #include "fs/past/control.h"
@@ -27,25 +28,31 @@ class HostsWithHistory : public LateEdits {
   void SetUp() override { record(); }
   /// They lose the ends that wait in memory.
   void restart_daemons() {
-    for (auto& one : keepers_)
+    for (auto& one : keepers_) {
+      one.returns.emplace(one.disk, one.mount.client, one.mount.env, [this] { return !keeps; });
       one.care.emplace(one.history, one.disk, one.mount.client, one.mount.env, [this] { return !keeps; });
+    }
   }
 
   /// Gives each history the rows that its host has now, and then lets time pass.
   void record(std::int64_t ms = 1000) {
     for (std::size_t host = 0; host < keepers_.size(); ++host) {
-      auto& [mount, disk, history, care] = keepers_[host];
+      auto& [mount, disk, history, care, returns] = keepers_[host];
       Batch batch;
       for (const auto& [key, row] : cluster.rows(host)) {
         if (disk.get(key) != row && (!keeps || keeps(host, key))) batch.rows.emplace_back(key, row);
       }
-      for (const auto& [key, row] : batch.rows) care->changing(key, disk.get(key).value(), row);
-      care->add_to(batch);
+      for (const auto& [key, row] : batch.rows) {
+        care->changing(key, disk.get(key).value(), row);
+        returns->changing(key, disk.get(key).value(), row);
+      }
+      returns->add_to(batch);
       const auto now_ns = mount.env.wall_ns();
       MUST(has_room ? history.apply(batch, daemon::rows_before(disk, batch), now_ns) : disk.apply(batch));
       care->saved(batch);
       history.trim(now_ns);
       if (are_ends_put) care->tick();
+      if (are_ends_put) returns->tick();
     }
     later(ms);
   }
@@ -62,6 +69,9 @@ class HostsWithHistory : public LateEdits {
   void turn_histories_off() {
     for (auto& one : keepers_) MUST(one.history.set_limits({.days = 0}));
     record();
+  }
+  bool has_waiting_returns() const {
+    return std::ranges::any_of(keepers_, [](const Keeper& one) { return !one.disk.past("!return", "", {})->empty(); });
   }
   static void set_clock(Mount& host, std::int64_t skew_ms) { host.client.skew_ms = host.env.skew_ms = skew_ms; }
   Result<Found> ln(Mount& host, const std::string& from, const std::string& to) {
@@ -117,6 +127,7 @@ class HostsWithHistory : public LateEdits {
     LargeDisk disk{};
     daemon::History history{disk};
     std::optional<daemon::SnapshotCare> care{};
+    std::optional<daemon::ReturnLog> returns{};
   };
 
   Task<Result<Bytes>> ask(Bytes question) { co_return answer(unpack<PastQuestion>(question).value()); }
@@ -127,7 +138,9 @@ class HostsWithHistory : public LateEdits {
       return question.host.empty() || question.host == one.mount.client.host();
     };
     auto& history = std::ranges::find_if(keepers_, is_asked)->history;
-    if (question.verb == PastQuestion::Verb::kHosts) return pack(in_reach);
+    if (question.verb == PastQuestion::Verb::kHosts) return question.is_for_rows && !keeps ? Bytes() : pack(in_reach);
+    if (question.verb == PastQuestion::Verb::kReturns)
+      return pack(daemon::waiting_returns(std::ranges::find_if(keepers_, is_asked)->disk, question.file).value());
     if (question.verb == PastQuestion::Verb::kState) return pack(history.state());
     if (question.verb == PastQuestion::Verb::kForget && question.orders.empty()) return Bytes();
     if (question.verb != PastQuestion::Verb::kList) return fail(Errc::kUnsupported, "the test has no answer");

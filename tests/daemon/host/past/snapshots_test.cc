@@ -1,4 +1,6 @@
 // Snapshots that outlast the history, arrive in parts, or are damaged.
+#include <ranges>
+
 #include "fs/past/requests.h"
 #include "fs/restore/restore.h"
 #include "fs/restore/wanted.h"
@@ -60,11 +62,11 @@ class KeptSnapshots : public HostsWithHistory {
       let_daemons_work();
     }
   }
-  /// Restores all of the snapshot "kept", and returns the paths that are missing.
-  Contents missing_in_restore() {
+  /// Restores all of a snapshot, and returns the paths that are missing.
+  Contents missing_in_restore(const std::string& snapshot = "kept") {
     Restores restores(a.fs, &past);
     settle::RestoreCall call;
-    call.set_snapshot("kept");
+    call.set_snapshot(snapshot);
     Contents out;
     do {
       const auto told = cluster.wait(restores.answer(call, root_user())).value();
@@ -338,7 +340,7 @@ TEST_F(KeptSnapshots, KeepTheLastRightsOfAFolderThatIsMadeAgain) {
   expect_for_good({"open/f"}, {"d/early", "d/f", "d/sub", "d/sub/f"});
 }
 
-TEST_F(KeptSnapshots, HideJustWhatWasRemovedWhileItsFolderWasClosed) {
+TEST_F(KeptSnapshots, HideTheRemovedFilesOfAFolderThatWasClosedWhateverTheClocksSay) {
   for (const auto* name : {"d", "d/sub"}) did(a.mkdir(name));
   for (const auto* name : {"d/before", "d/slow", "d/fast", "d/sub/f", "moved", "d/after", "d/live"})
     did(a.write(name, name));
@@ -348,15 +350,15 @@ TEST_F(KeptSnapshots, HideJustWhatWasRemovedWhileItsFolderWasClosed) {
   did(a.mv("moved", "d/moved"));
   for (const auto* name : {"d/moved", "d/sub/f"}) did(a.rm(name));
   did(a.mv("d/sub", "sub"));
-  set_clock(b, -30'000);
+  set_clock(b, -kOneHourMs);
   did(b.rm("d/slow"));
-  set_clock(c, 30'000);
+  set_clock(c, kOneHourMs);
   did(c.rm("d/fast"));
-  did(chmod(c, "d", 0755));
+  did(chmod(a, "d", 0755));
   did(a.rm("d/after"));
   did(chmod(a, "d", 0775));
   did(cluster.wait(a.fs.setattr(*a.parent_of("d"), {.mode = 0775}, 0, a.caller)));
-  expect_for_good({"d/before", "d/after", "d/live"}, {"d/slow", "d/fast", "d/sub/f", "moved"});
+  expect_for_good({"d/live"}, {"d/before", "d/after", "d/slow", "d/fast", "d/sub/f", "moved"});
 }
 
 TEST_F(KeptSnapshots, TakeAFolderForClosedWhileItsRightsAreUnknown) {
@@ -376,6 +378,209 @@ TEST_F(KeptSnapshots, ShowTheRemovedFilesOfAFolderFromTheFuture) {
   snapshot_on(a, "kept");
   did(a.rm("d/f"));
   expect_for_good({"d/f"}, {});
+}
+
+TEST_F(KeptSnapshots, ShowTheRemovedFilesOfAFolderThatHasStayedOpen) {
+  for (const auto* name : {"safe", "safe/d", "open", "visitor"}) did(a.mkdir(name));
+  for (const auto* name : {"safe/d/f", "visitor/f"}) did(a.write(name, name));
+  for (const auto* name : {"safe", "safe/d"}) did(chmod(a, name, 0700));
+  did(a.mv("safe/d", "d"));
+  did(chmod(a, "d", 0755));
+  snapshot_on(a, "kept");
+  MUST(chmod(a, "d", 0777));  // no daemon sees this mode
+  did(chmod(a, "d", 0775));
+  did(a.mv("d", "open/d"));
+  did(a.mv("visitor", "safe/visitor"));
+  set_clock(b, kOneHourMs);
+  for (const auto* name : {"open/d/f", "safe/visitor/f"}) did(b.rm(name));
+  did(a.mv("safe/visitor", "visitor"));
+  expect_for_good({"d/f"}, {"visitor/f"});
+}
+
+/// The file f is open, and is in the snapshot "kept" and in the history.
+class SecondLives : public KeptSnapshots {
+ protected:
+  void SetUp() override {
+    record();
+    did(a.write("f", "secret"));
+    snapshot_on(a, "kept");
+    then = moment();
+  }
+  void lose_records() {
+    let_daemons_work();
+    has_room = are_ends_put = false;
+  }
+  void close_and_replace(Mount& host, const std::string& name) {
+    did(chmod(host, name, 0600));
+    did(host.rm(name));
+    did(host.write(name, "another file"));
+  }
+  /// Checks while the notes wait on the disks, and when only the rows have them.
+  void expect_reading(bool may, const std::string& name = "f", const std::string& snapshot = "kept") {
+    for (const auto* when : {"at once", "later"}) {
+      EXPECT_EQ(stranger_reads(name, "at/" + snapshot), may) << when;
+      EXPECT_EQ(stranger_reads(name, then), may) << when;
+      lose_waiting_ends();
+      for (int turn = 0; turn < 3; ++turn) let_daemons_work();
+      EXPECT_FALSE(has_waiting_returns());
+    }
+    EXPECT_EQ(found_in(then + "/" += name), Contents{"secret"});
+  }
+  void restore() {
+    ASSERT_EQ(missing_in_restore(), Contents{});
+    record();
+  }
+  std::string then;
+};
+
+TEST_F(SecondLives, ThatEndOpenCloseNothing) {
+  for (int life = 0; life < 3; ++life) {
+    did(a.rm("f"));
+    restore();
+    did(a.write("f", "edited"));
+  }
+  did(a.rm("f"));
+  expect_reading(true);
+  expect_for_good({"f"}, {});
+}
+
+TEST_F(SecondLives, VoidTheFirstEndAlsoInALateSnapshot) {
+  cut(c);
+  snapshot_on(c, "late");
+  did(a.rm("f"));
+  lose_records();
+  restore();
+  close_and_replace(a, "f");
+  reunite();
+  expect_reading(false, "f", "late");
+  turn_histories_off();
+  let_daemons_work();
+  EXPECT_FALSE(stranger_reads("f", "at/late"));
+}
+
+TEST_F(SecondLives, CountUnderAnEarlierNameAndWithASlowClock) {
+  did(b.mv("f", "g"));
+  snapshot_on(a, "renamed");
+  then = moment();
+  did(b.rm("g"));
+  ASSERT_TRUE(stranger_reads("g", then));
+  lose_records();
+  set_clock(a, -kOneHourMs);
+  restore();
+  close_and_replace(a, "f");
+  set_clock(a, 0);
+  expect_reading(false, "g", "renamed");
+}
+
+TEST_F(SecondLives, CountIfOnlyOtherHostsHaveTheirRows) {
+  keeps = [](std::size_t host, const RowKey&) { return host == 1; };
+  did(a.rm("f"));
+  ASSERT_TRUE(stranger_reads("f", then));
+  lose_records();
+  restore();
+  close_and_replace(a, "f");
+  expect_reading(false);
+}
+
+TEST_F(SecondLives, CountIfBothRemovalsWereMadeApart) {
+  cut(c);
+  did(a.rm("f"));
+  lose_records();
+  close_and_replace(c, "f");
+  reunite();
+  did(a.rm("f"));
+  lose_waiting_ends();
+  expect_reading(false);
+}
+
+TEST_F(SecondLives, CountIfALateEditMeetsAnotherFile) {
+  did(a.write("other", "another file"));
+  cut(c);
+  did(a.rm("f"));
+  did(a.mv("other", "f"));
+  lose_records();
+  did(c.write("f", "late"));
+  did(chmod(c, "f", 0600));
+  reunite();
+  const auto names = a.ls();
+  ASSERT_EQ(names.size(), 2U);
+  for (const auto& name : names | std::views::reverse) did(a.rm(name));
+  did(a.write("f", "a third file"));
+  expect_reading(false);
+}
+
+TEST_F(SecondLives, CountForASiblingThatStays) {
+  cut(c);
+  did(a.write("f", "one"));
+  did(c.write("f", "two"));
+  reunite();
+  const auto names = a.ls();
+  ASSERT_EQ(names.size(), 2U);
+  did(a.rm(*std::ranges::max_element(names)));
+  ASSERT_TRUE(stranger_reads("f"));
+  lose_records();
+  close_and_replace(a, "f");
+  expect_reading(false);
+}
+
+TEST_F(SecondLives, AreNotNotedForEverydayWork) {
+  for (auto* host : {&a, &a, &b}) {
+    did(host->write("new", "by rename"));
+    did(host->mv("new", "f"));
+    did(host->mv("f", "f~"));
+    did(host->write("f", "beside a backup"));
+    did(host->rm("f~"));
+    did(host->mv("f", "g"));
+    did(host->mv("g", "f"));
+    did(ln(*host, "f", "link"));
+    did(host->write("link", "linked"));
+    did(host->rm("link"));
+    did(host->write("f", "in place"));
+    did(host->rm("f"));
+    did(host->write("f", "anew"));
+  }
+  let_daemons_work();
+  for (const auto& [key, row] : cluster.rows(0)) EXPECT_NE(key.partition_key, kReturnsPartition);
+}
+
+TEST(NotedReturns, OfOneFileAreBoundedAndFailClosed) {
+  Returns all;
+  Return one;
+  for (; add_return(one, &all); ++one.version.event.sequence) ASSERT_LT(all.size(), 1000U);
+  ASSERT_EQ(all.size(), 1U);
+  EXPECT_TRUE(all.front().is_untraceable);
+  Row damaged;
+  damaged.versions.push_back({.value = "bad"});
+  EXPECT_TRUE(returns_in(damaged).at(0).is_untraceable);
+}
+
+using WrongClocks = KeptSnapshots;
+
+TEST_F(WrongClocks, OpenNoHistoryIfNoHostHasSeenAFolderClosed) {
+  did(a.mkdir("d"));
+  did(a.write("d/f", "secret"));
+  const auto then = moment();
+  ASSERT_TRUE(stranger_reads("d/f", then));
+  MUST(chmod(a, "d", 0700));
+  set_clock(b, 500);
+  MUST(b.rm("d/f"));
+  MUST(chmod(a, "d", 0755));
+  later(2000);
+  record();
+  EXPECT_FALSE(stranger_reads("d/f", then));
+}
+
+TEST_F(WrongClocks, OpenNoHistoryIfNoHostHasBothRows) {
+  for (const auto* name : {"d", "d/sub"}) did(a.mkdir(name));
+  did(a.write("d/sub/f", "secret"));
+  const auto then = moment();
+  ASSERT_TRUE(stranger_reads("d/sub/f", then));
+  keeps = [](std::size_t host, const RowKey& key) { return host == (key.sort_key.empty() ? 1U : 2U); };
+  did(chmod(a, "d", 0700));
+  set_clock(b, kOneHourMs);
+  did(b.rm("d/sub/f"));
+  did(chmod(a, "d", 0755), 2 * kOneHourMs);
+  EXPECT_FALSE(stranger_reads("d/sub/f", then));
 }
 
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
