@@ -20,7 +20,7 @@ add_library(kinfs_core STATIC
             core/upkeep/anti_entropy.cc core/upkeep/anti_entropy_walk.cc core/upkeep/horizon.cc
             core/upkeep/partition_sums.cc core/upkeep/reaper.cc core/upkeep/reclaimer.cc core/upkeep/row_restorer.cc
             core/upkeep/room.cc core/upkeep/scrub.cc core/upkeep/surrender.cc core/upkeep/tree_refs.cc
-            core/upkeep/contacts.cc core/upkeep/inventory.cc
+            core/upkeep/contacts.cc core/upkeep/inventory.cc core/upkeep/shedding.cc
             core/leases/lease_holder.cc core/leases/write_gate.cc
             core/members/bans.cc core/members/level_keeper.cc core/block_sender.cc
             core/locks/lease_table.cc core/locks/lock_coordinator.cc core/locks/lock_voter.cc core/locks/tally.cc

@@ -342,6 +342,7 @@ struct CompareItemsReply {
   bool all = true;                       // false: `items` end at the key `last`
   Bytes last = {};
   Hlc reaped = {};  // the owners have forgotten the rows that were removed up to this clock (reaper.h)
+  bool is_lean = false;  // the sender takes no blocks that only histories need (upkeep/shedding.h)
 };
 
 /// Asks the receiver to sync its store. The answer names the receiver's present start (NodeConfig::run): two answers
@@ -378,6 +379,7 @@ struct ListTreesReply {
   std::vector<BlockTree> trees;  // without the file's id; one may come twice
   Bytes after;                   // for the next question; empty: there are no more
   std::vector<Digest256> kept = {};  // those of ListTrees::blocks whose version may be still to come (contacts.h)
+  std::uint32_t past_trees = 0;      // so many of the first trees are those of the history (upkeep/shedding.h)
 };
 /// Asks for a page of the receiver's references to trees of blocks, of all files (upkeep/inventory.h).
 struct ListNeeds {

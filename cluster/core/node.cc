@@ -304,6 +304,18 @@ void Node::past_released(const std::set<Bytes>& file_ids, bool is_urgent) {
   if (is_urgent) parts_->reclaimer.hurry();
 }
 
+void Node::set_past_duty(PastDuty duty, const std::set<Bytes>& lent_files) {
+  for (const auto& file_id : lent_files) parts_->core.note_changed_file(file_id);
+  const bool has_news = !lent_files.empty() || (duty.kept_from && !parts_->shedding.duty().kept_from);
+  if (has_news && duty.is_tight) parts_->reclaimer.hurry();
+  if (parts_->shedding.set_duty(std::move(duty))) parts_->anti_entropy.fetch_left_out();
+}
+
+void Node::miss_blocks(const Bytes& file_id, std::uint64_t size) {
+  parts_->shedding.misses(file_id);
+  parts_->anti_entropy.fetch_left_out(file_id, size);
+}
+
 Message Node::message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) const {
   return parts_->core.stamped({self(), to, id, layout(), ttl_ms, hlc(), std::move(body)});
 }

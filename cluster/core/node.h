@@ -229,6 +229,7 @@ struct CatchUp {
 };
 
 struct NodeParts;
+struct PastDuty;
 
 class Node {
  public:
@@ -329,6 +330,10 @@ class Node {
   /// The history has marked references of these files as unused (kPastHolder). `is_urgent`: the disk needs their space
   /// now.
   void past_released(const std::set<Bytes>& file_ids, bool is_urgent);
+  /// `lent_files` are the ids of the files with versions that the last duty has kept, and this one does not.
+  void set_past_duty(PastDuty duty, const std::set<Bytes>& lent_files);
+  /// A live file lacks blocks here. It may have come back from the history after they were shed. Has no effects.
+  void miss_blocks(const Bytes& file_id, std::uint64_t size);
   /// Returns a message of this node, for a question or an answer that the daemon sends itself.
   Message message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) const;
   /// Whether the block is here, without reading it.

@@ -52,7 +52,8 @@ struct NodeParts {
   LevelKeeper levels{core};
   Horizon horizon{core};
   PartitionSums sums{core};
-  AntiEntropy anti_entropy{core, sums, horizon};
+  Shedding shedding{core};
+  AntiEntropy anti_entropy{core, sums, horizon, shedding};
   LeaseHolder leases{core, anti_entropy};
   ChangeFeed feed{core, leases};
   WriteGate gate{core, feed};
@@ -78,7 +79,7 @@ struct NodeParts {
   Contacts contacts{core};
   TreeRefs tree_refs{core, contacts};
   Inventory inventory{core, contacts, tree_refs};
-  Reclaimer reclaimer{core, contacts, tree_refs};
+  Reclaimer reclaimer{core, contacts, tree_refs, shedding};
   Room room{core, anti_entropy, tree_refs};
   Membership membership{core,
                         {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};

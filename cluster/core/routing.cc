@@ -84,7 +84,10 @@ void route(NodeParts& node, Message& message) {
                  [&](HandOver& b) { take(node, message, b); },
                  [&](WriteBlock& b) { take(node, message, b); },
                  [&](ReadBlock& b) { node.replica.read_block(message, b); },
-                 [&](SyncBlocks& b) { b.carry ? node.carrier.take(message, b) : node.replica.sync_blocks(message, b); },
+                 [&](SyncBlocks& b) {
+                   node.shedding.vouch_for(b.blocks);
+                   b.carry ? node.carrier.take(message, b) : node.replica.sync_blocks(message, b);
+                 },
                  [&](SyncStore& b) {
                    node.reaper.given(message, b);
                    node.replica.sync_store(message);

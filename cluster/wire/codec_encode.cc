@@ -481,6 +481,7 @@ struct BodyWriter {
     reply->set_all(in.all);
     reply->set_last(in.last);
     reply->set_reaped(in.reaped.value);
+    reply->set_is_lean(in.is_lean);
   }
   void operator()(wire::NodeHeader* out, const Reap& in) {
     auto* reap = out->mutable_reap();
@@ -505,6 +506,7 @@ struct BodyWriter {
     }
     reply->set_after(in.after);
     for (const auto& hash : in.kept) reply->add_kept(Bytes(bytes_view(hash)));
+    reply->set_past_trees(in.past_trees);
   }
   void operator()(wire::NodeHeader* out, const ListNeeds& in) {
     auto* list = out->mutable_list_needs();

@@ -292,6 +292,7 @@ class NodeDecoder : public ClientDecoder {
     out.after = bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list");
     length(in.kept_size(), static_cast<int>(kMaxBlocksOfSet), "blocks");
     for (int i = 0; i < in.kept_size() && !error(); ++i) out.kept.push_back(block_hash(in.kept(i)));
+    out.past_trees = in.past_trees();
     return out;
   }
 
@@ -347,7 +348,7 @@ class NodeDecoder : public ClientDecoder {
 
   CompareItemsReply compare_items_reply(wire::CompareItemsReply& in) {
     CompareItemsReply out{indexes(in.differing(), kLeaves), items(*in.mutable_items()), in.all(),
-                          item_key(in.mutable_last()), Hlc{in.reaped()}};
+                          item_key(in.mutable_last()),      Hlc{in.reaped()},           in.is_lean()};
     require(out.differing.empty() || out.differing.back() < kLeaves, "a leaf that there is not");
     require(out.all == out.last.empty(), "an answer that does not say how far it goes");
     return out;

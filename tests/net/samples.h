@@ -143,7 +143,7 @@ inline std::vector<Body> sample_reclaiming() {
           ListTreesReply{{{{}, 2, sha256("root")}, {{}, 0, Digest256{}}}, "after"},
           ListTreesReply{},
           ListTrees{VolumeId{1}, "file-id-16-bytes", {}, 300'000, sample_block_set()},
-          ListTreesReply{{}, {}, {sha256("kept")}},
+          ListTreesReply{{}, {}, {sha256("kept")}, 2},
           ListNeeds{"after", 300'000, true, md5("rows")},
           ListNeedsReply{.is_short = true},
           ListNeedsReply{
@@ -165,7 +165,7 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.emplace_back(ReadBlock{.key = sample_block_key(), .takes_delta = true});
   bodies.emplace_back(ReadBlockReply{.bytes = share("delta"), .delta_of = sample_block_key()});
   bodies.emplace_back(SyncBlocks{sample_block_set(), true});
-  bodies.emplace_back(CompareItemsReply{.reaped = Hlc{9}});
+  bodies.emplace_back(CompareItemsReply{.reaped = Hlc{9}, .is_lean = true});
 }
 
 inline std::vector<Message> sample_messages() {
@@ -385,7 +385,7 @@ struct Dump {
   std::string operator()(const Reap& v) const { return all(std::uint32_t{v.partition}, v.run, v.floor, v.items); }
   std::string operator()(const ListTrees& v) const { return all(v.volume, v.file_id, v.after, v.for_ms, v.blocks); }
   std::string operator()(const BlockTree& v) const { return all(v.file_id, std::uint32_t{v.level}, v.root); }
-  std::string operator()(const ListTreesReply& v) const { return all(v.trees, v.after, v.kept); }
+  std::string operator()(const ListTreesReply& v) const { return all(v.trees, v.after, v.kept, v.past_trees); }
   std::string operator()(const ListNeeds& v) const {
     return all(v.after, v.for_ms, v.with_live, v.rows ? Bytes(bytes_view(*v.rows)) : Bytes());
   }
@@ -422,7 +422,7 @@ struct Dump {
     return fmt::format("{}/{} ", static_cast<int>(v.kind), v.partition) + all(v.after, v.leaves);
   }
   std::string operator()(const CompareItemsReply& v) const {
-    return all(v.differing, v.items, v.all, v.last, v.reaped);
+    return all(v.differing, v.items, v.all, v.last, v.reaped, v.is_lean);
   }
 
   std::string operator()(const Message& v) const {

@@ -489,7 +489,7 @@ void AntiEntropy::advance_pass() {
       auto* peer = peer_of(keeper);
       if (peer == nullptr || !concerns({kind, partition}, keeper)) continue;
       ++peer->places;
-      peer->sums.push_back(sum);
+      peer->sums.push_back(expected_of(keeper, sum));
     }
   }
 }

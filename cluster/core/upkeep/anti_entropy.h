@@ -36,6 +36,7 @@
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/pacer.h"
 #include "cluster/core/upkeep/partition_sums.h"
+#include "cluster/core/upkeep/shedding.h"
 #include "cluster/core/upkeep/surrender.h"
 #include "cluster/core/window.h"
 
@@ -43,8 +44,8 @@ namespace kinfs::cluster {
 
 class AntiEntropy {
  public:
-  AntiEntropy(Core& core, PartitionSums& sums, Horizon& horizon)
-      : core_(core), sums_(sums), horizon_(horizon), surrender_(core) {}
+  AntiEntropy(Core& core, PartitionSums& sums, Horizon& horizon, Shedding& shedding)
+      : core_(core), sums_(sums), horizon_(horizon), shedding_(shedding), surrender_(core) {}
   void start();
   /// Call it before anything has saved in this tick.
   void tick();
@@ -54,6 +55,9 @@ class AntiEntropy {
   void members_changed();
   /// This node has gone without blocks. A pass begins soon that asks all peers, about empty partitions too.
   void compare_all();
+  /// Such a pass looks again at the blocks that this host went without (shedding.h): all, or those of one file.
+  void fetch_left_out();
+  void fetch_left_out(const Bytes& file_id, std::uint64_t size);
   /// See Node::catch_up.
   CatchUp catch_up(std::int64_t since_ms);
   /// Whether a pass that began at `since_ms` or later has taken all that `node` had.
@@ -84,6 +88,7 @@ class AntiEntropy {
     bool found = false;                       // some items differ
     OpenCalls asked;
     std::deque<Bytes> fetch, give;  // keys of items
+    ItemSum left_out;               // see `left_out_`
   };
   struct Peer {
     std::size_t places = 0;              // to compare with this peer
@@ -180,6 +185,8 @@ class AntiEntropy {
   void listed(const Response<CompareItemsReply>& got);
   Result<void> compare_page(Walk& walk);
   void sort_out(Walk& walk, const std::vector<Item>& here, const std::optional<Bytes>& last);
+  bool leave_shed(Walk& walk, const Item& item, bool is_here);
+  PartitionSum expected_of(NodeId node, PartitionSum own) const;
   Hlc reaped(const Place& place) const;
   void forget(const Reap& reap);
   void leave_reclaimed(NodeId node, Walk& walk);
@@ -200,6 +207,7 @@ class AntiEntropy {
   Core& core_;
   PartitionSums& sums_;
   Horizon& horizon_;
+  Shedding& shedding_;
   Surrender surrender_;
   std::map<NodeId, Peer> peers_;  // of the pass
   std::optional<Pass> pass_;
@@ -220,6 +228,9 @@ class AntiEntropy {
   std::optional<Obstacle> obstacle_;
   std::int64_t give_from_ms_ = 0;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts
+  /// By partition and peer: how the sum of the blocks here exceeds the peer's, since one of the two is lean. Without
+  /// it, each pass would list all of their blocks again.
+  std::map<std::uint16_t, std::map<NodeId, ItemSum>> left_out_;
   std::map<Shard, Hlc> reaped_;                          // see CompareItemsReply
 };
 

@@ -4,6 +4,7 @@
 #include "cluster/core/upkeep/anti_entropy.h"
 #include "cluster/core/upkeep/reaper.h"
 #include "cluster/core/upkeep/tree_refs.h"
+#include "cluster/core/upkeep/tree_shape.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -35,15 +36,7 @@ bool may_be_live(const Core& core, const std::deque<Bytes>& blocks) {
     auto key = parse_block_key(name);
     if (!key || key->volume != kVolumeHome || core.age_of(*key) < young_ms) return true;
     const auto hash = std::exchange(key->hash, {});
-    if (std::exchange(span, *key) != *key) {
-      const auto page = core.store.tree_refs(tree_ref_prefix(key->volume, key->file_id), {}, SIZE_MAX);
-      if (!page) return true;
-      std::set<BlockTree> trees;
-      for (const auto& ref : page->refs) {
-        if (!is_of_past(ref)) trees.insert(ref.tree);
-      }
-      live = blocks_of_trees(core.store, trees, *key);
-    }
+    if (std::exchange(span, *key) != *key) live = blocks_in_use(core.store, *key);
     if (!live || live->contains(hash)) return true;
   }
   return false;
@@ -75,6 +68,7 @@ void AntiEntropy::go_on(NodeId node, Peer& peer) {
   if (walk.to_end) {
     // The sums said that something differs, here or there. Or it was changing just then.
     if (!walk.found) sums_.doubt(walk.place.first, walk.place.second);
+    if (is_equal_pass && walk.place.first == ItemKind::kBlock) left_out_[walk.place.second][node] = walk.left_out;
     return peer.walk.reset();
   }
   if (!walk.theirs) return ask_for_items(node, walk);
@@ -141,7 +135,7 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
   // One that is not here.
   const auto pass_by = [&] {
     walk.found = true;
-    if (!only_gives && !skips_absent) walk.fetch.push_back(there->key);
+    if (!only_gives && !skips_absent && !leave_shed(walk, *there, /*is_here=*/false)) walk.fetch.push_back(there->key);
     ++there;
   };
   for (const auto& item : here) {
@@ -152,7 +146,7 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
     if (!absent) ++there;
     if (!differs) continue;
     walk.found = true;
-    if (absent && skips_absent) continue;
+    if (absent && (skips_absent || leave_shed(walk, item, /*is_here=*/true))) continue;
     if (absent && item.grave != Hlc{} && item.grave <= missed.floor && may_reap(core_, item, missed.floor)) {
       missed.items.push_back(item);
       continue;
@@ -161,6 +155,45 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
   }
   while (there != items.end() && (!last || there->key <= *last)) pass_by();
   if (!missed.items.empty()) forget(missed);
+}
+
+/// Takes an item that only one side has. Returns whether the other one goes without it. A host that is about to give
+/// up its copies gives all of them.
+bool AntiEntropy::leave_shed(Walk& walk, const Item& item, bool is_here) {
+  if (walk.place.first == ItemKind::kRow) return false;
+  const bool gives_up = pass_->aim == Aim::kSurrender || leaves();
+  const bool is_lean = is_here ? walk.theirs->is_lean && !gives_up : shedding_.is_lean(walk.place.second);
+  if (!is_lean) return false;
+  const auto key = parse_block_key(item.key);
+  if (!key || (is_here ? shedding_.gives(*key) : shedding_.takes(*key))) return false;
+  walk.left_out.add(item.digest);
+  is_here ? ++walk.left_out.items : --walk.left_out.items;
+  return true;
+}
+
+/// Returns the sum that `node` has if nothing is to be exchanged.
+PartitionSum AntiEntropy::expected_of(NodeId node, PartitionSum own) const {
+  const auto known = left_out_.find(own.partition);
+  if (own.kind == ItemKind::kRow || pass_->only_gives() || known == left_out_.end() || !known->second.contains(node))
+    return own;
+  const auto sum = ItemSum{own.items, own.digest} - known->second.at(node);
+  return {own.kind, own.partition, sum.items, sum.digest};
+}
+
+void AntiEntropy::fetch_left_out() {
+  left_out_.clear();
+  for (auto& [node, peer] : peers_) {
+    if (peer.walk) peer.walk->left_out = {};
+  }
+  compare_all();
+}
+
+void AntiEntropy::fetch_left_out(const Bytes& file_id, std::uint64_t size) {
+  for (const auto partition : partitions_of_file(file_id, size)) {
+    if (!shedding_.is_lean(partition)) continue;
+    left_out_.erase(partition);
+    if (!core_.store.usage().full) compare_all();
+  }
 }
 
 Hlc AntiEntropy::reaped(const Place& place) const {
@@ -406,6 +439,7 @@ void AntiEntropy::compare_items(const Message& message, const CompareItems& thei
   }
   CompareItemsReply reply;
   reply.reaped = reaped({theirs.kind, theirs.partition});
+  reply.is_lean = theirs.kind == ItemKind::kBlock && shedding_.is_lean(theirs.partition);
   const auto here = core_.store.leaf_sums(theirs.kind, theirs.partition);
   for (std::uint32_t i = 0; i < std::min(kLeaves, theirs.leaves.size()); ++i) {
     if (short_of(here[i]) != theirs.leaves[i]) reply.differing.push_back(i);

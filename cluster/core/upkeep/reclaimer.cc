@@ -50,7 +50,8 @@ bool Reclaimer::is_first_owner(std::uint16_t partition) const {
 
 bool Reclaimer::looks_at(std::uint16_t partition) const {
   if (core_.store.sum(ItemKind::kBlock, partition).items == 0) return false;
-  if (is_first_owner(partition)) return true;
+  if (is_first_owner(partition) || shedding_.sheds(partition)) return true;
+  if (core_.is_full(core_.placement.reading().owners(partition).front())) return true;  // it may lack these blocks
   if (core_.is_short_of_room()) return !core_.bug(PlantedBug::kKeepWhenShort);
   return contacts_.are_kept();  // also a stand-in, which keeps blocks for as long as their owner is away
 }
@@ -113,12 +114,13 @@ void Reclaimer::hurry() {
 }
 
 void Reclaimer::go_on() {
-  for (steps_ = kStepsPerRound; steps_ > 0 && !syncs_;) {
+  for (steps_ = kStepsPerRound; steps_ > 0 && !syncs_ && shedding_.idle();) {
     if (!work_ && (!may_go_on() || !next_work())) return;
     if (!work_) continue;
     if (work_->unmet.empty()) {
       // All of them are needed. A reference here says when that ends, and one on another host does not.
       if (work_->asked) unsettled_.insert(work_->of.file_id);
+      shed();
       work_.reset();
     } else if (!work_->fetch.empty() || (work_->paths.empty() && !work_->lists.empty())) {
       return;
@@ -126,7 +128,11 @@ void Reclaimer::go_on() {
       follow_path();
     } else if (!work_->asked) {
       ask_all();
+    } else if (!work_->beyond_room.empty()) {
+      work_->to_shed = unmet_blocks();
+      for (const auto& tree : std::exchange(work_->beyond_room, {})) add(tree);
     } else {
+      shed();
       finish();
     }
   }
@@ -220,6 +226,7 @@ void Reclaimer::take(const std::vector<Item>& items) {
 
 void Reclaimer::begin(Work work) {
   work_ = std::move(work);
+  work_->sheds = shedding_.sheds(partition_of(work_->of.volume, block_partition_key(work_->of.key({}))));
   // This host's own references are enough for most files that exist. Those for members that are away come last: only
   // the blocks that nothing else needs count as kept for them.
   std::map<BlockTree, std::set<NodeId>> kept;
@@ -229,7 +236,9 @@ void Reclaimer::begin(Work work) {
     if (!page) return give_up();
     for (const auto& ref : page->refs) {
       if (ref.unused_since == 0) {
-        add(ref.tree);
+        const bool may_go = shedding_.is_beyond_room(ref);
+        if (may_go && !work_->sheds) unsettled_.insert(work_->of.file_id);  // another owner may get more room
+        may_go && work_->sheds ? work_->beyond_room.push_back(ref.tree) : add(ref.tree);
         continue;
       }
       auto& members = kept[ref.tree];
@@ -292,7 +301,10 @@ void Reclaimer::ask_for_trees(NodeId node, Bytes after) {
 
 void Reclaimer::listed(const Response<ListTreesReply>& got) {
   if (!got) return give_up();
-  for (const auto& tree : got->trees) add({work_->of.file_id, tree.level, tree.root});
+  for (std::size_t i = 0; i < got->trees.size(); ++i) {
+    const BlockTree tree{work_->of.file_id, got->trees[i].level, got->trees[i].root};
+    work_->sheds&& i < got->past_trees ? work_->beyond_room.push_back(tree) : add(tree);
+  }
   for (const auto& hash : got->kept) meet(hash, {});
   if (!got->after.empty()) ask_for_trees(got.from, got->after);
   go_on();
@@ -343,6 +355,11 @@ void Reclaimer::fetch_next() {
   });
 }
 
+void Reclaimer::shed() {
+  std::erase_if(work_->to_shed.hashes, [this](const Digest256& hash) { return work_->unmet.contains(hash); });
+  shedding_.shed(std::move(work_->to_shed));
+}
+
 // --- Nobody ---
 
 void Reclaimer::finish() {
@@ -388,11 +405,13 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   if (of.for_ms != core_.config.reclaim_after_ms) {
     return answer(Refusal{Error{Errc::kRefused, "references are kept for another time here"}});
   }
-  const auto page = core_.store.tree_refs(tree_ref_prefix(of.volume, of.file_id), of.after, kRefsPerAnswer);
+  auto page = core_.store.tree_refs(tree_ref_prefix(of.volume, of.file_id), of.after, kRefsPerAnswer);
   if (!page) return answer(Refusal{page.error()});
   ListTreesReply reply;
-  for (const auto& ref : page->refs) reply.trees.push_back({{}, ref.tree.level, ref.tree.root});
   if (!page->complete) reply.after = tree_ref_key(page->refs.back());
+  if (core_.dots.level() >= FormatLevel::kCopies)
+    reply.past_trees = page->refs.size() - std::ranges::stable_partition(page->refs, is_of_past).size();
+  for (const auto& ref : page->refs) reply.trees.push_back({{}, ref.tree.level, ref.tree.root});
   // Else the asker would erase these, and anti-entropy would give them back, again and again.
   for (const auto& hash : of.blocks.hashes) {
     if (!contacts_.senders_of(core_.put_at(of.blocks.key(hash))).empty()) reply.kept.push_back(hash);

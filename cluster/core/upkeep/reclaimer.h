@@ -15,6 +15,8 @@
 //     does not answer, or a node of a tree cannot be read, all blocks stay until a later pass.
 //  3. It erases the blocks that are still left. If it is their first owner in reach, it also orders the keepers that it
 //     has asked to erase them. Each keeper spares the blocks that are young there.
+// A host without room for all of the history follows the trees beyond its room last, and sheds the blocks that only
+// these lead to (shedding.h).
 //
 // A cluster that keeps no record of contacts cannot tell what an absent member needs. There, passes run only while all
 // members are in reach, and only on the first owner and on hosts that are short of room. Such a host compares no blocks
@@ -47,14 +49,15 @@
 
 #include "cluster/core/core.h"
 #include "cluster/core/upkeep/contacts.h"
+#include "cluster/core/upkeep/shedding.h"
 #include "cluster/core/upkeep/tree_refs.h"
 
 namespace kinfs::cluster {
 
 class Reclaimer {
  public:
-  Reclaimer(Core& core, const Contacts& contacts, const TreeRefs& refs)
-      : core_(core), contacts_(contacts), refs_(refs) {}
+  Reclaimer(Core& core, const Contacts& contacts, const TreeRefs& refs, Shedding& shedding)
+      : core_(core), contacts_(contacts), refs_(refs), shedding_(shedding) {}
   /// See Node::resume() and Node::upkeep_state().
   void resume(const UpkeepState& state);
   void add_to(UpkeepState& state) const;
@@ -86,6 +89,9 @@ class Reclaimer {
     std::optional<std::vector<NodeId>> asked;  // the members in reach, once they are asked
     OpenCalls fetch;                           // the question for the node of the first path
     std::vector<NodeId> left;                  // owners to ask for that node next
+    bool sheds = false;
+    std::vector<BlockTree> beyond_room;  // trees of histories that are still to be followed
+    BlockSet to_shed;                    // the blocks that were unmet before those
   };
 
   using KeptBytes = std::map<Bytes, std::map<NodeId, std::uint64_t>>;  // by file id and member
@@ -114,11 +120,13 @@ class Reclaimer {
   void fetch_next();
   void give_up();
   void finish();
+  void shed();
   void erase(const BlockSet& set);
 
   Core& core_;
   const Contacts& contacts_;
   const TreeRefs& refs_;
+  Shedding& shedding_;
   ChangedFiles& changed_files_ = core_.changed_files(this);
   std::optional<ChangedFiles> files_;  // of the present pass
   // Files with blocks whose use may end without any change here. They are looked at less and less often.

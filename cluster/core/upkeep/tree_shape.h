@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <set>
 #include <vector>
 
 #include "storage/model/key.h"
@@ -24,6 +25,14 @@ inline std::uint64_t spans_below(std::uint8_t level) {
 /// Where node `index` of a level lies, which is where the content below it begins.
 inline std::uint64_t span_of(std::uint8_t level, std::uint64_t index) {
   return level == 0 ? index / BlockTree::kFanOut : index * spans_below(level);
+}
+
+/// Returns the partitions in which a file of `size` bytes may have blocks.
+inline std::set<std::uint16_t> partitions_of_file(const Bytes& file_id, std::uint64_t size) {
+  std::set<std::uint16_t> out;
+  for (std::uint64_t span = 0; span <= size / kSpanBytes && out.size() < kPartitions; ++span)
+    out.insert(partition_of(kVolumeHome, block_partition_key({kVolumeHome, file_id, span, {}})));
+  return out;
 }
 
 /// Returns kHole beyond the last child.

@@ -188,7 +188,9 @@ void CopyWatch::end_census() {
     one.span = copies.missing_span;
     one.is_told = !copies.is_lacked_here && !asks_always_ && !has_seen_trouble(tree.file_id);
     if (copies.found != 0) {
-      if (copies.is_lacked_here) keep(key, std::move(one));
+      if (!copies.is_lacked_here) continue;
+      own_.node.miss_blocks(tree.file_id, one.file.size);
+      keep(key, std::move(one));
     } else if (pass.circle == Circle::kAll) {
       one.verdict = verdict_on_missing(key, one, paths);
       keep(key, std::move(one));

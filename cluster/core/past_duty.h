@@ -1,0 +1,22 @@
+// What a near host does for the blocks that only histories need. Its history decides it; see upkeep/shedding.h.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "storage/model/version.h"
+
+namespace kinfs::cluster {
+
+/// The default is to keep and fetch all of them.
+struct PastDuty {
+  std::vector<NodeId> roomier;  // the near hosts that have more room for the history, in reach or not
+  bool is_tight = false;        // the disk should fetch none of these blocks
+  /// If set, the host has room only for the versions of its own history from this stamp on, and for those in `kept`.
+  std::optional<std::uint64_t> kept_from;
+  std::set<std::uint64_t> kept;
+};
+
+}  // namespace kinfs::cluster
