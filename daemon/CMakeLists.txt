@@ -22,7 +22,7 @@ target_sources(kinfs_host PRIVATE host/copies/census.cc host/copies/count.cc hos
                host/copies/service.cc host/copies/store_size.cc host/copies/watch.cc host/copies/words.cc)
 target_sources(kinfs_host PRIVATE host/tree/withheld.cc host/tree/waiting_rows.cc)
 target_sources(kinfs_host PRIVATE host/past/adoption.cc host/past/handover.cc)
-target_sources(kinfs_host PRIVATE host/past/return_log.cc)
+target_sources(kinfs_host PRIVATE host/past/return_log.cc host/past/lending.cc host/past/owners.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog)

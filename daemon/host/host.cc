@@ -95,7 +95,7 @@ void Host::add_services(const Checkpoint& last) {
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
-  const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_);
+  const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_, config_.node.bug);
   add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
   add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
   add<ReturnLog>(store_, client(), env, [this] { return node_.keeps_all_files(); });

@@ -178,10 +178,11 @@ struct PastQuestion {
   bool knows_gaps = false;            // kList is to have gaps, and the fates kEarly and kBound
   bool is_for_rows = false;           // kHosts is to name none if the receiver keeps all rows
   FileId file{};
+  std::uint64_t block_bytes = 0;  // kRoom: the size of the large versions in the history
   static constexpr int kFirstFields = 8;
   static auto fields(auto& v) {
     return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room_bytes, v.orders,
-                    v.full_room_bytes, v.knows_gaps, v.is_for_rows, v.file);
+                    v.full_room_bytes, v.knows_gaps, v.is_for_rows, v.file, v.block_bytes);
   }
 };
 
@@ -207,7 +208,7 @@ struct HistoryState {
   HistoryLimits limits;
   std::uint64_t room_bytes = 0;         // by the limits
   std::uint64_t limit_bytes = 0;        // now: less if the disk is nearly full
-  std::uint64_t block_limit_bytes = 0;  // for large files: less if another host has less
+  std::uint64_t block_limit_bytes = 0;  // for large files: by the room of their owners
   std::uint64_t bytes = 0, versions = 0;
   std::int64_t oldest_ns = 0;      // when the oldest version went; 0: there is none
   /// If PastQuestion::stamp is set: the size of the versions that restores and decisions have replaced in the last day.

@@ -476,10 +476,10 @@ class Limits(Shortly):
         self.hosts = Hosts(2, disk_mib=800)
         self.addCleanup(self.hosts.end)
 
-    def comes_to(self, least, most):
+    def comes_to(self, host, least, most):
         def used():
-            return [host.status()["disk"]["block_bytes"] / MIB for host in self.hosts.all]
-        wait_until(lambda: all(least <= mib <= most for mib in used()), 90, lambda: f"{least} to {most}: {used()}")
+            return host.status()["disk"]["block_bytes"] / MIB
+        wait_until(lambda: least <= used() <= most, 90, lambda: f"{least} to {most}: {used()}")
 
     def test_blocks_stay_within_the_room_of_each_host(self):
         one, two = self.hosts.all
@@ -491,14 +491,17 @@ class Limits(Shortly):
             last = os.urandom(MIB)
             write(self.on(one, "built"), last)
         os.unlink(self.on(one, "built"))
-        self.comes_to(6, 8.1)
+        self.comes_to(two, 6, 8.1)
+        self.comes_to(one, 20, 20.1)
         self.assertEqual(read(self.on(two, ".kinfs/removed/built")), last)
         free_mib = shutil.disk_usage(two.path("/var/lib/kinfs")).free // MIB
         two.must("fallocate", "-l", f"{free_mib - 180}M", "/var/lib/kinfs/full")
         wait_until(lambda: two.status()["history"]["disk_short"], 20, "the shortage is known")
+        self.comes_to(two, 0, 0.1)
         self.assertEqual(read(self.on(two, ".kinfs/removed/built")), last)
-        two.must("kinfs", "history", "--room-mib", "0")
-        self.comes_to(0, 0.1)
+        for host in (one, two):
+            host.must("kinfs", "history", "--room-mib", "0")
+        self.comes_to(one, 0, 0.1)
 
 
 class OneShortDisk(Shortly):
@@ -516,9 +519,10 @@ class OneShortDisk(Shortly):
         os.unlink(self.on(one, "large"))
         free_mib = shutil.disk_usage(three.path("/var/lib/kinfs")).free // MIB
         three.must("fallocate", "-l", f"{free_mib - 250}M", "/var/lib/kinfs/full")
-        three.must("kinfs", "history")
+        wait_until(lambda: "more room" in str(three.must("kinfs", "history")), 20, "it relies on the others")
         for host in (one, two):
-            wait_until(lambda: "less room" in str(host.must("kinfs", "history")), 20, "the shortage is known")
+            wait_until(lambda: host.status()["history"]["disk_short"], 20, "the shortage is known")
+            self.assertNotIn("less room", str(host.must("kinfs", "history")))
         self.assertEqual(read(self.on(two, ".kinfs/removed/large")), content)
 
 

@@ -87,6 +87,8 @@ void print_history(const fs::HistoryState& state) {
   if (state.is_shortened) fmt::print("Earlier versions have gone for want of room; --room-mib gives it more.\n");
   if (state.limit_bytes < state.room_bytes)
     fmt::print("The disk is nearly full, so new files may shrink the history to {}.\n", bytes_words(state.limit_bytes));
+  if (state.limit_bytes < state.block_limit_bytes / 10 * 9)
+    fmt::print("Other hosts have more room, and keep up to {} of large files.\n", bytes_words(state.block_limit_bytes));
   if (state.block_limit_bytes < state.limit_bytes / 10 * 9) {
     fmt::print("Another host has less room, so large files may be left with {}.\n",
                bytes_words(state.block_limit_bytes));

@@ -76,6 +76,9 @@ Result<Adoption> History::adopt_one(OfferedRecord offered, std::int64_t now_ns, 
   }
   auto twin = twin_of(age.place, record);
   if (!twin) return pass(std::move(twin));
+  // The giver may be the host on which this one relies for the blocks.
+  if (*twin != 0 && age.block_bytes != 0 && (*twin < table_.lent().until || (is_full && lacks_root(age.place, *twin))))
+    return Adoption::kBeyondLimits;
   if (*twin != 0 && is_full) return Adoption::kKept;
   if (*twin != 0)
     return table_.add_former_stamps(age.place, *twin, record.former_stamps).map([] { return Adoption::kKept; });
@@ -91,6 +94,7 @@ Result<Adoption> History::adopt_one(OfferedRecord offered, std::int64_t now_ns, 
   const auto stamp = table_.insert(age, record, &batch);
   if (auto done = table_.commit(batch); !done) return pass(std::move(done));
   if (auto& twins = twins_[age.place]; stamp < twins.next) twins.stamps.emplace(record.version.event, stamp);
+  if (record.version.tree && stamp < lending_.offered.next) lending_.refused.insert(stamp);  // no heir has heard of it
   oldest_ = std::min(oldest_, stamp);
   if (const auto added = table_.age_of(stamp)) by_size_.changed(*added), by_blocks_.changed(*added);
   return Adoption::kKept;

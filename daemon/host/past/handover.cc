@@ -11,6 +11,7 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::uint32_t kAdoptTimeoutMs = 30'000;
+constexpr std::int64_t kLendAgainMs = 3000;
 
 /// Whether a user may miss the record itself. The others only lead to such ones.
 bool has_file_content(fs::PastVersion record) { return record.fate == fs::Fate::kOrphaned || record.drop_content(); }
@@ -36,6 +37,27 @@ std::vector<Command> HistoryHandover::commands() {
 
 void HistoryHandover::tick() {
   if (env_.mono_ms() > adopts_until_ms_) host_.history().end_adoption();
+  if (env_.mono_ms() < lends_from_ms_) return;
+  const auto loan = host_.history().next_loan();
+  if (!loan) return;
+  lends_from_ms_ = INT64_MAX;
+  spawn(lend(*loan), [this](bool has_more) { lends_from_ms_ = has_more ? 0 : env_.mono_ms() + kLendAgainMs; });
+}
+
+/// Offers one page. Returns whether the next one can follow at once.
+Task<bool> HistoryHandover::lend(History::Loan loan) {
+  if (host_.node().carries_stolen_rows()) co_return false;  // see offer_part()
+  auto& history = host_.history();
+  auto next = loan.next;
+  const auto offers = history.offer(host_.node().self(), &next, env_.wall_ns());
+  if (!offers) co_return false;
+  const bool is_last = next == 0;
+  if (is_last) next = history.table().sums().last_stamp + 1;
+  Heir heir{loan.heir};
+  auto offering = offer_to(&heir, &*offers, /*is_last=*/false);
+  const auto answers = co_await offering;
+  if (answers) history.offered(loan, *offers, *answers, next, is_last);
+  co_return answers.has_value() && !is_last;
 }
 
 Result<void> HistoryHandover::check_level() const {

@@ -2,6 +2,7 @@
 //
 // The *heirs* are the near hosts that answer and stay; the roaming ones if no other member is near.
 // The only near host asks for it back when it runs on its new disk.
+// A host without room for its history offers it to the roomiest one, and keeps the records (lending.cc).
 //
 // Invariants:
 //  - A version counts as handed over only when an heir has its record on the disk.
@@ -45,10 +46,12 @@ class HistoryHandover : public Service {
 
   std::vector<Command> commands() override;
   void tick() override;
+  bool idle() const override { return lends_from_ms_ != 0 || !host_.history().next_loan(); }
 
  private:
   using Heir = HandoverRequest::Heir;
   using Offers = std::vector<OfferedRecord>;
+  Task<bool> lend(History::Loan loan);
   Result<void> check_level() const;
   Task<Result<AdoptResponse>> adopt(AdoptRequest request);
   Task<Result<std::vector<Adoption>>> ask(Heir* heir, AdoptRequest request);
@@ -64,7 +67,7 @@ class HistoryHandover : public Service {
   Host& host_;
   fs::Env& env_;
   const PathOf path_of_;
-  std::int64_t adopts_until_ms_ = 0;
+  std::int64_t adopts_until_ms_ = 0, lends_from_ms_ = 0;
 };
 
 }  // namespace kinfs::daemon

@@ -367,23 +367,24 @@ Result<void> History::set_limits(fs::HistoryLimits limits) {
 
 fs::HistoryState History::state() const {
   const auto& sums = table_.sums();
+  const auto sure = sure_room();
   return {.limits = sums.limits,
           .room_bytes = full_room_,
           .limit_bytes = room_,
-          .block_limit_bytes = std::min(room_, others_room_.bytes),
+          .block_limit_bytes = sure.bytes,
           .bytes = sums.bytes(),
           .versions = sums.versions,
           .oldest_ns = table_.age_from(oldest_).value_or(PastAge{}).went_ns,
           .complete_ns = is_off() ? 0 : std::max(sums.known_since_ns, sums.lost_until_ns),
           .is_shortened = !is_off() && sums.lost_until_ns != 0 &&
                           sums.lost_until_ns > trimmed_ns_ + calendar_.lag_ns() - sums.limits.days * fs::kDayNs,
-          .undoable_bytes = full_room_ / 8 * 7,
-          .undoable_block_bytes = block_room() / 8 * 7};
+          .undoable_bytes = std::max(full_room_, sure.full_bytes) / 8 * 7,
+          .undoable_block_bytes = sure.full_bytes / 8 * 7};
 }
 
 /// A history that is nearly empty has room for all in the eighth that state() leaves over, so it is not read.
 std::uint64_t History::recent_bytes() const {
-  if (table_.sums().bytes() < block_room() / 8) return 0;
+  if (table_.sums().bytes() < sure_room().full_bytes / 8) return 0;
   std::uint64_t out = 0;
   for (auto from = static_cast<std::uint64_t>(std::max<std::int64_t>(trimmed_ns_ - fs::kDayNs, 0));;) {
     const auto page = table_.ages_from(from);

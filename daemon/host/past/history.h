@@ -9,9 +9,10 @@
 #include <set>
 #include <unordered_map>
 
+#include "cluster/core/past_duty.h"
 #include "daemon/host/past/departures.h"
 #include "daemon/host/past/mass_changes.h"
-#include "daemon/host/past/pressure.h"
+#include "daemon/host/past/owners.h"
 #include "fs/format/orphans.h"
 
 namespace kinfs::daemon {
@@ -70,7 +71,9 @@ class History {
   }
   /// Fails with kInvalid for limits that are out of range.
   Result<void> set_limits(fs::HistoryLimits limits);
-  /// Other hosts have the blocks of this history too, and give them only so much room.
+  /// Other hosts have the blocks of this history too. Each block stays while one of its owners has room.
+  PastOwners& owners() { return owners_; }
+  /// Sets the least room of the others. It limits all blocks until owners() has a layout: older releases shed none.
   void set_others_room(const PastRoom& room, bool is_full) { others_room_ = room, is_other_full_ = is_full; }
   /// The versions that these members saw last do not expire: each may become the ancestor of a conflict.
   void set_absent(std::set<NodeId> members, std::int64_t wall_ns) { calendar_.set_absent(std::move(members), wall_ns); }
@@ -78,7 +81,9 @@ class History {
   std::uint64_t room() const { return room_; }
   std::uint64_t full_room() const { return full_room_; }
   /// Whether the disk of this host, or of another one that has its blocks, is nearly full.
-  bool is_disk_short() const { return room_ < full_room_ || others_room_.bytes < block_room(); }
+  bool is_disk_short() const {
+    return room_ < full_room_ || others_room_.bytes < std::min(full_room_, others_room_.full_bytes);
+  }
   /// Leaves HistoryState::recent_bytes out.
   fs::HistoryState state() const;
   std::uint64_t recent_bytes() const;
@@ -98,6 +103,20 @@ class History {
   Result<void> adopt_bound(std::int64_t since_ns);
   /// Frees the memory that speeds up the next adopt().
   void end_adoption() { twins_.clear(); }
+
+  // lending.cc
+  struct Loan {
+    NodeId heir{};
+    std::uint64_t next = 0;  // see offer()
+  };
+  /// Returns the records that are to be offered now, so that their blocks can leave this disk.
+  std::optional<Loan> next_loan() const;
+  /// The heir has answered for the records before the stamp `next`. `is_last`: there were no later ones.
+  void offered(const Loan& loan, const std::vector<OfferedRecord>& offers, const std::vector<Adoption>& answers,
+               std::uint64_t next, bool is_last);
+  /// These two are for Node::set_past_duty().
+  cluster::PastDuty duty() const;
+  std::set<Bytes> take_lent_files() { return std::exchange(lending_.files, {}); }
 
  private:
   /// The recent versions of a row, or the recent removals in a directory.
@@ -127,7 +146,22 @@ class History {
   void take_in(const fs::DirectoryId& directory, Departure one, std::int64_t now_ns, Batch* batch);
   Pace& pace_of(const fs::NamePlace& place);
   void note_snapshot_row(const RowKey& key, const Row& row);
-  std::uint64_t block_room() const { return std::min(full_room_, others_room_.full_bytes); }
+
+  // lending.cc
+  struct Lending {
+    bool is_over_budget = false;  // the greatest history of a near host exceeds the room here
+    bool is_short = false, is_tight = false;
+    Loan offered;
+    std::uint64_t adopted_until = 0;  // the end of the last whole round of offers
+    std::set<std::uint64_t> refused;  // the stamps of the large versions that the heir does not keep
+    std::set<Bytes> files;
+  };
+  void measure_lending(std::uint64_t free_bytes, std::uint64_t margin);
+  bool lacks_room() const;
+  bool keeps_too_much() const;
+  bool lend_oldest();
+  /// Whether the version has blocks, and their root is not on this disk.
+  bool lacks_root(const fs::NamePlace& place, std::uint64_t stamp) const;
 
   // adoption.cc
   /// The stamps of a name's records. Some may have gone.
@@ -153,6 +187,16 @@ class History {
 
   // thinning.cc. Each step returns false if there is nothing to do, or it cannot be done now.
   void measure_room(std::int64_t now_ns);
+  /// These return the limits of the whole history and of its blocks, wherever these lie.
+  std::uint64_t total_room() const;
+  std::uint64_t block_room() const;
+  /// Returns the room that the hosts in reach are known to give to the blocks of any file.
+  PastRoom sure_room() const;
+  /// Whether no other host can keep blocks in the place of this one.
+  bool bears_all() const;
+  PastOwner weakest_bearer() const;
+  bool is_borne(const PastAge& age) const;
+  bool drop_for_room(std::int64_t now_ns);
   bool is_index_due(std::int64_t now_ns) const;
   bool is_ancestor(const PastAge& age, const fs::PastVersion& record) const;
   bool is_still_needed(const PastAge& age, const fs::PastVersion& record) const;
@@ -205,7 +249,13 @@ class History {
   PastRoom others_room_;
   bool is_other_full_ = false;
   Shortage own_shortage_, others_shortage_;
-  Ranking by_size_{false}, by_blocks_{true};
+  PastOwners owners_;
+  Lending lending_;
+  Ranking by_size_{Ranking::Of::kAll}, by_blocks_{Ranking::Of::kBlocks}, by_records_{Ranking::Of::kRecords};
+  struct {
+    std::uint64_t bytes = 0;
+    std::int64_t versions = 0, since_ns = 0;
+  } borne_;                          // have had their turn in `by_blocks_`, and stay since their owners have room
   std::vector<BlockTree> revived_;   // that the history may still count as its own
   std::deque<std::pair<std::uint64_t, BlockTree>> succeeded_;  // Pace::unshared, and the next tree of that name
   std::uint64_t indexed_bytes_ = 0;  // of all records since the start

@@ -5,7 +5,7 @@
 #include <functional>
 #include <map>
 
-#include "daemon/host/past/pressure.h"
+#include "daemon/host/past/owners.h"
 #include "daemon/host/peer_calls.h"
 #include "fs/past/calls.h"
 
@@ -41,6 +41,8 @@ class PastPeers {
   PastRoom block_room() const;
   /// Whether one of them takes no more blocks.
   bool is_one_full() const;
+  /// Returns the near hosts, in reach or not.
+  std::vector<PastOwner> near_hosts() const;
 
  private:
   struct Other {

@@ -26,19 +26,21 @@ void Shortage::measure(const PastRoom& room, std::uint64_t past_bytes, std::uint
 double Ranking::cost_of(const PastAge& age) const {
   const auto days = static_cast<double>(began_ns_ - static_cast<std::int64_t>(age.stamp)) / fs::kDayNs;
   // Blocks stay until all hosts have dropped their version, so both rankings must order such versions alike.
-  const auto size = only_blocks_ || age.block_bytes > 0 ? age.block_bytes : age.record_bytes;
+  const auto size = of_ == Of::kBlocks || (of_ == Of::kAll && age.block_bytes > 0) ? age.block_bytes : age.record_bytes;
   const auto bytes = static_cast<double>(ignores_sizes_ ? 1 : size);
   const double weight = age.is_protected_at(began_ns_) ? 1e-15 : age.is_gap ? 0.25 : age.may_be_thinned ? 16 : 1;
   return bytes * weight * std::max(days + 1, 0.5);
 }
 
+void Ranking::restart(std::int64_t now_ns) {
+  first_.clear();
+  left_out_ = 0;
+  next_stamp_ = 0;
+  began_ns_ = now_ns;
+}
+
 std::uint64_t Ranking::wanted_from(std::int64_t now_ns) {
-  if (std::abs(now_ns - began_ns_) > 6 * fs::kHourNs || (first_.empty() && left_out_ > 0)) {
-    first_.clear();
-    left_out_ = 0;
-    next_stamp_ = 0;
-    began_ns_ = now_ns;
-  }
+  if (std::abs(now_ns - began_ns_) > 6 * fs::kHourNs || (first_.empty() && left_out_ > 0)) restart(now_ns);
   return next_stamp_;
 }
 

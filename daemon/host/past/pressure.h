@@ -10,8 +10,12 @@ namespace kinfs::daemon {
 struct PastRoom {
   std::uint64_t bytes = UINT64_MAX;
   std::uint64_t full_bytes = UINT64_MAX;  // if the disk were not nearly full
+  std::uint64_t block_bytes = 0;          // that the large versions of this history have, wherever they lie
   fs::PastQuestion as_question() const {
-    return {.verb = fs::PastQuestion::Verb::kRoom, .room_bytes = bytes, .full_room_bytes = full_bytes};
+    return {.verb = fs::PastQuestion::Verb::kRoom,
+            .room_bytes = bytes,
+            .full_room_bytes = full_bytes,
+            .block_bytes = block_bytes};
   }
 };
 
@@ -23,8 +27,9 @@ class Shortage {
   void measure(const PastRoom& room, std::uint64_t past_bytes, std::uint64_t stored_bytes, bool is_full,
                std::int64_t now_ns);
   bool must_shrink(std::uint64_t past_bytes) const {
-    return past_bytes > room_.full_bytes || (past_bytes > room_.bytes && owed_bytes_ > 0);
+    return past_bytes > room_.full_bytes || must_give_way(past_bytes);
   }
+  bool must_give_way(std::uint64_t past_bytes) const { return past_bytes > room_.bytes && owed_bytes_ > 0; }
   void freed(std::uint64_t bytes) { owed_bytes_ -= std::min(owed_bytes_, bytes); }
 
  private:
@@ -38,9 +43,12 @@ class Shortage {
 /// It has only the first ones in memory, and is filled only while the history is under pressure.
 class Ranking {
  public:
-  /// With `only_blocks`, the records themselves cost nothing.
-  explicit Ranking(bool only_blocks) : only_blocks_(only_blocks) {}
+  /// The bytes that have a cost.
+  enum class Of : std::uint8_t { kAll, kBlocks, kRecords };
+  explicit Ranking(Of of) : of_(of) {}
 
+  /// Has all entries added again, also those that were taken and have stayed.
+  void restart(std::int64_t now_ns);
   /// Returns the stamp from which on add() must get the entries before take() is called.
   std::uint64_t wanted_from(std::int64_t now_ns);
   void add(const PastAge& age);
@@ -57,7 +65,7 @@ class Ranking {
  private:
   double cost_of(const PastAge& age) const;
 
-  const bool only_blocks_;
+  const Of of_;
   bool ignores_sizes_ = false;
   std::set<std::pair<double, std::uint64_t>> first_;  // cost and stamp
   double left_out_ = 0;                               // the highest cost that is not in `first_`

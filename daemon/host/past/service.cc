@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/core/planted_bug.h"
 #include "daemon/base/status.h"
 #include "daemon/host/past/return_log.h"
 #include "fs/format/links.h"
@@ -18,6 +19,19 @@ constexpr std::int64_t kSweepRetryMs = 10'000;
 constexpr std::size_t kPastPage = 256;
 
 }  // namespace
+
+PastService::PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
+                         const RowIndex& index, const Store& store, cluster::PlantedBug bug)
+    : history_(history),
+      node_(node),
+      client_(client),
+      env_(env),
+      index_(index),
+      store_(store),
+      peers_(calls),
+      bug_(bug) {
+  look_at_members();  // the first trim must not go by the room of this host alone
+}
 
 std::vector<Command> PastService::commands() {
   return {command_for<fs::AnyPastCall>(std::bind_front(&PastService::serve, this), Command::When::kAtOnce)};
@@ -189,10 +203,22 @@ Task<Result<Unit>> PastService::sweep_snapshots() {
 
 /// A roaming host makes room by evicting blocks.
 PastRoom PastService::room_for_others() const {
-  return node_.roams(node_.self()) ? PastRoom{} : PastRoom{history_.room(), history_.full_room()};
+  if (node_.roams(node_.self())) return {};
+  const auto block_mib = all_shed() ? history_.table().sums().block_bytes >> 20 : 0;  // less is not worth a message
+  return {history_.room(), history_.full_room(), block_mib << 20};
+}
+
+bool PastService::all_shed() const {
+  return node_.format_level() >= FormatLevel::kCopies && bug_ != cluster::PlantedBug::kLeastRoom;
 }
 
 void PastService::look_at_others() {
+  history_.set_absent(look_at_members(), env_.wall_ns());
+  if (may_send()) peers_.tell_room(room_for_others(), env_.mono_ms());
+}
+
+/// Returns those that are away.
+std::set<NodeId> PastService::look_at_members() {
   const auto all = node_.peers();
   std::vector<PastPeer> members;
   std::set<NodeId> absent;
@@ -203,11 +229,15 @@ void PastService::look_at_others() {
     members.push_back({id, peer.member.name, is_up, !node_.roams(id), peer.full, peer.last_heard_ms});
     if (!is_up) absent.insert(id);
   }
-  history_.set_absent(std::move(absent), env_.wall_ns());
   may_lack_orders_ |= peers_.set(members, !node_.roams(node_.self())) && !node_.keeps_all_files();
-  const auto now_ms = env_.mono_ms();
-  if (may_send()) peers_.tell_room(room_for_others(), now_ms);
   history_.set_others_room(peers_.block_room(), peers_.is_one_full());
+  history_.owners().set_others(peers_.near_hosts());
+  if (all_shed() && node_.knows_members() && std::exchange(layout_, node_.layout()) != node_.layout()) {
+    std::vector<std::vector<NodeId>> owners(kPartitions);
+    for (std::size_t partition = 0; partition < owners.size(); ++partition) owners[partition] = node_.owners(partition);
+    history_.owners().set_layout(node_.self(), node_.roams(node_.self()), std::move(owners));
+  }
+  return absent;
 }
 
 void pass_on_released(History& history, cluster::Node& node) {
@@ -221,6 +251,7 @@ void PastService::tick() {
   is_trimming_ = history_.trim(env_.wall_ns());
   look_at_others();
   pass_on_released(history_, node_);
+  node_.set_past_duty(history_.duty(), history_.take_lent_files());
   history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
   if (std::exchange(may_lack_orders_, false))
     spawn(fetch_orders(), [this](const Result<Bytes>& done) { may_lack_orders_ |= !done; });

@@ -20,8 +20,7 @@ void pass_on_released(History& history, cluster::Node& node);
 class PastService : public Service {
  public:
   PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
-              const RowIndex& index, const Store& store)
-      : history_(history), node_(node), client_(client), env_(env), index_(index), store_(store), peers_(calls) {}
+              const RowIndex& index, const Store& store, cluster::PlantedBug bug);
 
   /// The calls of fs/past/calls.h; see PastPeers::ask for a question to another host.
   std::vector<Command> commands() override;
@@ -43,6 +42,8 @@ class PastService : public Service {
   Result<fs::PastVersion> read(const fs::PastQuestion& question);
   Result<fs::HistoryState> state(const fs::PastQuestion& question);
   void look_at_others();
+  std::set<NodeId> look_at_members();
+  bool all_shed() const;
   bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }
   PastRoom room_for_others() const;
 
@@ -53,6 +54,8 @@ class PastService : public Service {
   const RowIndex& index_;
   const Store& store_;
   PastPeers peers_;
+  const cluster::PlantedBug bug_;
+  std::optional<LayoutId> layout_;  // that the history knows
   std::int64_t next_ms_ = 0, next_sweep_ms_ = 0;
   bool is_trimming_ = false;
   bool may_lack_orders_ = false;

@@ -302,7 +302,12 @@ void PastTable::add(PastAge age, const fs::PastVersion& record, Batch* batch) {
   batch->put_past.emplace_back(with_stamp("a", age.stamp), fs::pack(age));
   sums_.versions += age.is_gap ? 0 : 1;
   sums_.record_bytes += age.record_bytes;
-  sums_.block_bytes += age.block_bytes;
+  count_blocks(age.stamp, 0, age.block_bytes);
+}
+
+void PastTable::count_blocks(std::uint64_t stamp, std::uint64_t before, std::uint64_t after) {
+  sums_.block_bytes += after - std::min(sums_.block_bytes, before);
+  if (stamp < lent_.until) lent_.block_bytes += after - std::min(lent_.block_bytes, before);
 }
 
 /// The sums may be too low after a damaged database was rebuilt.
@@ -314,7 +319,7 @@ void PastTable::drop(const PastAge& age, const std::optional<BlockTree>& tree, B
   dropped_until_ns_ = std::max(dropped_until_ns_, age.went_ns);
   sums_.versions -= std::min<std::uint64_t>(sums_.versions, age.is_gap ? 0 : 1);
   sums_.record_bytes -= std::min(sums_.record_bytes, age.record_bytes);
-  sums_.block_bytes -= std::min(sums_.block_bytes, age.block_bytes);
+  count_blocks(age.stamp, age.block_bytes, 0);
 }
 
 void PastTable::leave_gap(const PastAge& age, const std::optional<BlockTree>& tree, const fs::PastVersion& gap,
@@ -358,7 +363,7 @@ Result<void> PastTable::add_former_stamps(const fs::NamePlace& place, std::uint6
 }
 
 void PastTable::set_block_bytes(PastAge age, std::uint64_t bytes, Batch* batch) {
-  sums_.block_bytes += bytes - std::exchange(age.block_bytes, bytes);
+  count_blocks(age.stamp, std::exchange(age.block_bytes, bytes), bytes);
   batch->put_past.emplace_back(with_stamp("a", age.stamp), fs::pack(age));
 }
 

@@ -123,6 +123,12 @@ class PastTable {
   /// Returns the latest end of the records that were dropped, or made gaps, since the start.
   std::int64_t dropped_until_ns() const { return dropped_until_ns_; }
   const PastBacklog& backlog() const { return backlog_; }
+  /// The entries before a stamp, and the sum of their blocks, which follows their changes. It is not stored.
+  struct Lent {
+    std::uint64_t until = 0, block_bytes = 0;
+  };
+  const Lent& lent() const { return lent_; }
+  void set_lent(Lent lent) { lent_ = lent; }
   /// Makes the next part of the backlog known to the other calls. `keeps` completes an entry, or has it dropped.
   Result<void> index_some(const std::function<bool(PastArrival&)>& keeps);
   /// Does nothing unless the store has lost entries (kLossKey). Then it withdraws PastSums::known_since_ns, makes lost
@@ -145,6 +151,7 @@ class PastTable {
  private:
   /// Takes the place, the blocks, the flag and the bytes in the journal from `age`, and fills in the rest.
   void add(PastAge age, const fs::PastVersion& record, Batch* batch);
+  void count_blocks(std::uint64_t stamp, std::uint64_t before, std::uint64_t after);
   void index_one(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch);
   void mend_arrival(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch);
   void mend_version(ByteView key, ByteView value, Batch* batch);
@@ -154,6 +161,7 @@ class PastTable {
   Store& store_;
   PastSums sums_, stored_;
   PastBacklog backlog_;
+  Lent lent_;
   std::uint64_t last_appended_ = 0;
   std::int64_t dropped_until_ns_ = 0;
 };

@@ -30,14 +30,80 @@ bool is_older(const PastAge& age, std::int64_t time_ns) { return static_cast<std
 void History::measure_room(std::int64_t now_ns) {
   const auto disk = store_.usage();
   const auto mib = table_.sums().limits.room_mib;
-  room_ = full_room_ =
-      mib == fs::HistoryLimits::kTenthOfDisk ? disk.total_bytes / 10 : static_cast<std::uint64_t>(mib) << 20;
+  full_room_ = mib == fs::HistoryLimits::kTenthOfDisk ? disk.total_bytes / 10 : static_cast<std::uint64_t>(mib) << 20;
   if (std::abs(now_ns - freed_ns_) > kFreedAfterNs) freed_ns_ = now_ns, freed_bytes_ = 0;
-  const auto without_history = disk.free_bytes + table_.sums().bytes() + table_.backlog().bytes + freed_bytes_;
-  room_ = std::min(room_, without_history - std::min(without_history, free_margin(disk.total_bytes)));
-  own_shortage_.measure({room_, full_room_}, table_.sums().bytes(), disk.block_bytes + indexed_bytes_, disk.full,
+  const auto& sums = table_.sums();
+  const auto margin = free_margin(disk.total_bytes);
+  const auto room_for = [&](std::uint64_t bytes) {
+    const auto without_them = disk.free_bytes + bytes + table_.backlog().bytes + freed_bytes_;
+    return std::min(full_room_, without_them - std::min(without_them, margin));
+  };
+  room_ = room_for(sums.bytes());
+  owners_.set_own({room_, full_room_, sums.block_bytes}, disk.full);
+  measure_lending(disk.free_bytes, margin);
+  const auto own_bytes = bears_all() ? sums.bytes() : sums.record_bytes;
+  own_shortage_.measure({room_for(own_bytes), full_room_}, own_bytes, disk.block_bytes + indexed_bytes_, disk.full,
                         now_ns);
-  others_shortage_.measure(others_room_, table_.sums().block_bytes, disk.block_bytes, is_other_full_, now_ns);
+  const auto bearer = weakest_bearer();
+  others_shortage_.measure(bearer.room, sums.block_bytes, disk.block_bytes, bearer.is_full, now_ns);
+}
+
+/// A limit that a person has set holds for the history, and the tenth only for the disk.
+std::uint64_t History::total_room() const {
+  const bool is_own = !owners_.has_layout() || table_.sums().limits.room_mib != fs::HistoryLimits::kTenthOfDisk;
+  return is_own ? full_room_ : std::max(full_room_, owners_.greatest().full_bytes);
+}
+
+std::uint64_t History::block_room() const {
+  return std::min(total_room(), (owners_.has_layout() ? owners_.greatest() : others_room_).full_bytes);
+}
+
+PastRoom History::sure_room() const {
+  const auto room = weakest_bearer().room;
+  if (bears_all() || room.full_bytes == UINT64_MAX)
+    return {std::min(room_, room.bytes), std::min(full_room_, room.full_bytes)};
+  return {std::min(block_room(), room.bytes), std::min(block_room(), room.full_bytes)};
+}
+
+bool History::bears_all() const {
+  return !owners_.has_layout() || (owners_.roomier().empty() && total_room() == full_room_);
+}
+
+PastOwner History::weakest_bearer() const {
+  if (!owners_.has_layout()) return {.room = others_room_, .is_full = is_other_full_};
+  const auto out = owners_.weakest_bearer();
+  return !lending_.refused.empty() && room_ < out.room.bytes ? owners_.own() : out;
+}
+
+/// Whether the owners of a version have room for it, and for all that cost less.
+bool History::is_borne(const PastAge& age) const {
+  const auto all_bytes = table_.sums().block_bytes;
+  if (!owners_.has_layout() || all_bytes > block_room()) return false;
+  const auto record = table_.version(age.place, age.stamp);
+  if (!record || !record->version.tree) return false;
+  const auto& tree = *record->version.tree;
+  const auto& own = owners_.own();
+  const auto bearer = lending_.refused.contains(age.stamp) ? own : owners_.weakest_bearer(tree.file_id, record->size);
+  if (bearer.room.bytes >= all_bytes - std::min(all_bytes, borne_.bytes)) return true;
+  // The end of a version that lies on an absent host would free nothing here.
+  return bearer.id == own.id && !std::ranges::all_of(owners_.roomier(), &PastOwner::is_up) &&
+         lacks_root(age.place, age.stamp);
+}
+
+bool History::drop_for_room(std::int64_t now_ns) {
+  constexpr std::int64_t kLeastRestNs = 5 * fs::kSecondNs, kRestPerVersionNs = 10 * fs::kMillisecondNs;
+  const auto& sums = table_.sums();
+  if (sums.bytes() > total_room() || (own_shortage_.must_shrink(sums.bytes()) && bears_all()))
+    return drop_costliest(by_size_, now_ns);
+  const bool exceeds = sums.block_bytes > block_room();
+  const bool has_rested = std::abs(now_ns - borne_.since_ns) > kLeastRestNs + kRestPerVersionNs * borne_.versions;
+  if (borne_.versions != 0 && (exceeds || has_rested)) {
+    borne_ = {};
+    by_blocks_.restart(now_ns);
+  }
+  const bool is_short = others_shortage_.must_give_way(sums.block_bytes - std::min(sums.block_bytes, borne_.bytes));
+  if ((exceeds || is_short) && drop_costliest(by_blocks_, now_ns)) return true;
+  return own_shortage_.must_shrink(sums.record_bytes) && drop_costliest(by_records_, now_ns);
 }
 
 /// Waits for a pause in the writes, unless the backlog is long or may not fit.
@@ -46,7 +112,8 @@ bool History::is_index_due(std::int64_t now_ns) const {
   const auto& sums = table_.sums();
   return entries != 0 &&
          (std::abs(now_ns - appended_ns_) > fs::kSecondNs || entries >= kMostBacklog || sums.limits.days == 0 ||
-          sums.bytes() + bytes > room_ || sums.block_bytes + block_bytes > block_room());
+          (bears_all() ? sums.bytes() + bytes : sums.record_bytes + bytes - block_bytes) > room_ ||
+          sums.block_bytes + block_bytes > block_room());
 }
 
 bool History::trim(std::int64_t wall_ns) {
@@ -67,9 +134,7 @@ bool History::trim(std::int64_t wall_ns) {
   }
   purge();
   const auto step = [&] {
-    if (discount_revived() || discount_succeeded() || drop_oldest(now_ns)) return true;
-    if (own_shortage_.must_shrink(sums.bytes())) return drop_costliest(by_size_, now_ns);
-    return others_shortage_.must_shrink(sums.block_bytes) && drop_costliest(by_blocks_, now_ns);
+    return discount_revived() || discount_succeeded() || drop_oldest(now_ns) || drop_for_room(now_ns) || lend_oldest();
   };
   for (work_ = 0; work_ < kTrimSteps && step();) ++work_;
   return work_ >= kTrimSteps || pages == kIndexSteps || has_orders_left;
@@ -78,6 +143,7 @@ bool History::trim(std::int64_t wall_ns) {
 Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch) {
   table_.drop(age, tree, &batch);
   if (tree) released_.insert(tree->file_id);
+  lending_.refused.erase(age.stamp);
   return table_.commit(batch);
 }
 
@@ -143,8 +209,15 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
   work_ += unranked->size() / kReadsPerStep;
   auto age = unranked->empty() ? ranking.take(table_) : std::nullopt;
   if (!age) return true;
+  const auto stays = [&](const PastAge& one) { return &ranking == &by_blocks_ && is_borne(one); };
+  if (stays(*age)) {
+    if (borne_.versions++ == 0) borne_.since_ns = now_ns;
+    borne_.bytes += age->block_bytes;
+    return true;
+  }
   // The last version of a removed file counts all blocks that it shares, but would free few of them.
-  if (auto earlier = sharer_of(*age, now_ns)) ranking.add(std::exchange(*age, std::move(*earlier)));
+  if (auto earlier = sharer_of(*age, now_ns); earlier && !stays(*earlier))
+    ranking.add(std::exchange(*age, std::move(*earlier)));
   const auto record = table_.version(age->place, age->stamp).value_or(fs::PastVersion{.went_ns = age->went_ns});
   if (!age->is_protected_at(now_ns) && !age->is_gap && is_ancestor(*age, record))
     return renew(*age, record, now_ns).has_value();
@@ -179,9 +252,10 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
       known_ns = std::max(known_ns, end_of(record));
   }
   if (tree) released_.insert(tree->file_id);
+  lending_.refused.erase(age.stamp);
   return table_.commit(batch).map([&] {
     if (const auto gap = table_.age_of(age.stamp)) changed.push_back(*gap);
-    for (const auto& one : changed) by_size_.changed(one), by_blocks_.changed(one);
+    for (const auto& one : changed) by_size_.changed(one), by_blocks_.changed(one), by_records_.changed(one);
   });
 }
 
