@@ -13,7 +13,7 @@ add_library(kinfs_simulation STATIC
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
             mixed_rivals.cc local_host.cc album.cc costs.cc year.cc start_checker.cc)
 target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc disk_truth.cc copy_checker.cc scenario_copies.cc
-                                        decay.cc cases.cc scenario_room.cc)
+                                        decay.cc cases.cc crowding.cc scenario_room.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -173,6 +173,8 @@ random_runs(all --all SEEDS 1001..1050 MORE_SEEDS 1051..1100 SEARCH 1001..2000
             MORE_BUGS forget-closings)
 random_runs(restores --all SEEDS 20001..20030 MORE_SEEDS 20031..20060 SEARCH 20001..21000
             BUGS revive-as-copy hide-gaps drop-oldest trust-writers MORE_BUGS hide-moves)
+random_runs(disks --all --disks SEEDS 470001..470010 MORE_SEEDS 470011..470040 SEARCH 470001..470200
+            BUGS await-full-host send-to-full-host least-room)
 random_runs(imports --imports SEEDS 1..30 MORE_SEEDS 31..60 SEARCH 1..100 BUGS import-over empty-local-copies)
 random_runs(links --links SEEDS 1..100 MORE_SEEDS 101..200 SEARCH 1..2000
             BUGS drop-other-links forget-xattrs MORE_BUGS leave-late-edits)

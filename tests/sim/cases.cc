@@ -6,13 +6,13 @@
 
 namespace kinfs::sim {
 
-bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs) {
+bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs, bool draws_disks) {
   struct Floor {
     Case of;
     const char* words;
     std::uint64_t once_in;  // so many runs; about a tenth of the usual rate
   };
-  constexpr std::array<Floor, 9> kFloors{{
+  constexpr std::array<Floor, 11> kFloors{{
       {Case::kRotAtWork, "rotten blocks while programs work", 40},
       {Case::kNewDiskAtWork, "a new disk while programs work", 140},
       {Case::kNewDisk, "a new disk in the last phase", 30},
@@ -22,9 +22,12 @@ bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs) {
       {Case::kLostFile, "a lost file", 30},
       {Case::kSplitFile, "a file that only several hosts have together", 40},
       {Case::kAbsentHost, "a count without a host", 30},
+      {Case::kFullToTheEnd, "a disk that stays full", 40},
+      {Case::kChangeOfFullHost, "a change of a full member", 100},
   }};
   bool is_enough = true;
   for (const auto& [of, words, once_in] : kFloors) {
+    if (of >= Case::kFullToTheEnd && !draws_disks) break;
     fmt::print("{} runs had {}; {} are the least\n", reached.count(of), words, runs / once_in);
     is_enough &= reached.count(of) >= runs / once_in;
   }

@@ -16,9 +16,11 @@ enum class Case : std::uint8_t {
   kLostFile,
   kSplitFile,
   kAbsentHost,
+  kFullToTheEnd,
+  kChangeOfFullHost,
 };
 
 /// Prints how many of the `runs` have reached each case. Returns false if a case was too rare.
-bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs);
+bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs, bool draws_disks);
 
 }  // namespace kinfs::sim

@@ -136,6 +136,18 @@ void Decay::rot_files() {
   }
 }
 
+/// A host must not take last copies away. It says that the others are full, and a person frees their disks.
+void Decay::make_room_for(std::size_t leaver) {
+  const auto is_decided = [&] {
+    if (world_.gone(leaver)) return true;
+    const auto& obstacle = world_.node(leaver).obstacle();
+    return obstacle && obstacle->error.code == Errc::kNoSpace;
+  };
+  if (!world_.run_until(is_decided, 120'000'000)) world_.complaints.insert("a leave has no end, and names no reason");
+  if (world_.gone(leaver)) return;
+  for (const auto host : near_hosts_but(leaver)) world_.set_disk(host, world_.usage(host).total_bytes);
+}
+
 void Decay::remove_host() {
   const auto host = any_of(members_of(world_));
   const auto others = near_hosts_but(host);
@@ -143,6 +155,8 @@ void Decay::remove_host() {
   if (world_.chance() < 0.5) {
     leaver_ = host;
     dismiss(host);
+    const auto is_crowded = [this](std::size_t other) { return world_.usage(other).free_bytes < (256 << 20); };
+    if (std::ranges::all_of(others, is_crowded)) make_room_for(host);
   } else {
     world_.lose_for_good(host);
     const auto& name = world_.member(host).name;

@@ -50,6 +50,7 @@ class Decay {
   void write_photos(SimMount& mount);
   void rot_but_on(const TrueFile::Block& block, const HostSet& spared);
   void rot_files();
+  void make_room_for(std::size_t leaver);
   void remove_host();
   void replace_any_disk();
   void await_copying();

@@ -171,6 +171,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"reap-without-absent", PlantedBug::kReapWithoutAbsent},
     {"give-graves-back", PlantedBug::kGiveGravesBack},
     {"usual-quorums", PlantedBug::kUsualQuorums},
+    {"least-room", PlantedBug::kLeastRoom},
     {"skip-renewals", PlantedBug::kSkipRenewals},
     {"drop-siblings", PlantedBug::kDropSiblings},
     {"lose-moved", PlantedBug::kLoseMoved},
@@ -250,7 +251,9 @@ struct Totals {
 
 /// Returns the exit code: 1 if too little has happened in the runs from seed `first` on.
 int check_floors(std::uint64_t first, const RunOptions& options, const Totals& totals) {
-  if (options.all && first >= kFirstSeedOfAll && !check_cases(totals.reached, totals.seeds)) return 1;
+  if (options.all && first >= kFirstSeedOfAll &&
+      !check_cases(totals.reached, totals.seeds, options.disks || first >= kFirstSeedWithDisks))
+    return 1;
   if (options.all || options.imports) {
     fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
     return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
@@ -393,6 +396,8 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
   app.add_flag("--commits", options.commits, "with --power: cuts in the middle of fsyncs")->needs("--power");
   app.add_flag("--all", options.all, "each seed draws a mix of features and faults")->excludes(files);
+  app.add_flag("--disks", options.disks, "with --all: each run has unequal disks, of which some stay full")
+      ->needs("--all");
   app.add_flag("--imports", options.imports, "hosts import files, and rename caches to local names")->excludes(files);
   app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);

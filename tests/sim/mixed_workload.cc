@@ -9,6 +9,7 @@
 #include "daemon/host/host.h"
 #include "daemon/host/name_feed.h"
 #include "fs/format/keys.h"
+#include "sim/crowding.h"
 #include "sim/decay.h"
 #include "sim/enemy.h"
 #include "sim/local_host.h"
@@ -86,9 +87,10 @@ bool is_in(const Texts& texts, const Bytes& line) {
 
 class MixedRun {
  public:
-  MixedRun(World& world, Mix mix)
+  MixedRun(World& world, Mix mix, const RunOptions& options)
       : world_(world), mix_(mix), programs_(world, {mix[Mix::kLinks], mix[Mix::kLargeFiles], mix[Mix::kPowerCuts]}) {
     for (std::size_t host = 0; host < world.hosts(); ++host) locals_.emplace_back(world, host);
+    if (options.disks) crowding_.emplace(world, options.seed);
   }
   void run(RunResult* result);
 
@@ -119,6 +121,7 @@ class MixedRun {
   // The judge of the album sets clocks further ahead than the enemy does.
   Decay decay_{world_, {mix_[Mix::kRot], mix_[Mix::kNewDisks], mix_[Mix::kLeaves], 3 * clock_error_ms_}, keeper_ + 1};
   Programs programs_;
+  std::optional<Crowding> crowding_;
   std::deque<LocalHost> locals_;
   std::vector<std::unique_ptr<SimMount>> mounts_;  // the dead ones too
   std::vector<SimMount*> current_ = std::vector<SimMount*>(world_.hosts());
@@ -249,6 +252,7 @@ void MixedRun::work() {
     reboot(host, /*loses_power=*/true);
   };
   decay_.begin(end_us_, [this](std::size_t host) { reboot(host, /*loses_power=*/false); });
+  if (crowding_) crowding_->begin(kWorkUs);
   enemy.run_until(end_us_);
   world_.run_until(end_us_);
   world_.calm();
@@ -333,7 +337,9 @@ void MixedRun::judge_privacy(const std::vector<Bytes>& lines, const char* when) 
 
 void MixedRun::judge_copies() {
   world_.heal();
+  if (crowding_) crowding_->judge_change();
   auto* last = current_[world_.between(0, static_cast<std::int64_t>(keeper_))];
+  if (crowding_) last = current_.front();  // a full laptop cannot save photos
   for (auto& mount : mounts_) {
     if (mount.get() != last) mount->die();
   }
@@ -349,9 +355,10 @@ void MixedRun::run(RunResult* result) {
     auto hidden = promised.secrets;
     hidden.insert(hidden.end(), promised.locked_away.begin(), promised.locked_away.end());
     judge_privacy(hidden, "with all hosts in reach");
+    const std::vector mounts(current_.begin(), std::ranges::find(current_, nullptr));
+    if (crowding_ && world_.complaints.empty()) crowding_->judge_history(mounts);
     if (mix_[Mix::kRestores] && world_.complaints.empty()) {
-      programs_.album().judge(
-          {{current_.begin(), std::ranges::find(current_, nullptr)}, clock_error_ms_, mix_[Mix::kShortHistory]});
+      programs_.album().judge({mounts, clock_error_ms_, mix_[Mix::kShortHistory]});
     }
     if (!promised.notes.empty() && world_.chance() < 0.5) {
       if (!programs_.close_diary(*current_[keeper_])) world_.complaints.insert("the diary cannot be closed");
@@ -385,6 +392,7 @@ std::size_t draw_hosts(std::uint64_t seed) {
 
 RunResult run_mixed(RunOptions options) {
   if (options.hosts == 0) options.hosts = draw_hosts(options.seed);
+  options.disks |= options.seed >= kFirstSeedWithDisks && std::mt19937_64(options.seed << 16)() % 3 == 0;
   const Mix mix(options.seed);
   auto w = world_with_mounts(options, mix[Mix::kJoins] ? 4 : 3);
   w.keeps_history = true;
@@ -397,7 +405,7 @@ RunResult run_mixed(RunOptions options) {
   w.reclaim_after_ms = mix[Mix::kUpkeep] ? 12'000 : 0;
   w = with_hosts(w, options);
   w.near_after = w.hosts - Programs::keeper_among(w.hosts) - 1;
-  return run_in_world(w, [mix](World& world, RunResult* result) { MixedRun(world, mix).run(result); });
+  return run_in_world(w, [&](World& world, RunResult* result) { MixedRun(world, mix, options).run(result); });
 }
 
 }  // namespace kinfs::sim

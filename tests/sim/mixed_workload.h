@@ -20,6 +20,8 @@ namespace kinfs::sim {
 /// Seeds from this one on also have restores (album.h), `kinfs forget`, the faults of decay.h, and clocks that are
 /// wrong by up to 400 days.
 inline constexpr std::uint64_t kFirstSeedOfAll = 20'000;
+/// A third of the seeds from this one on have unequal disks (crowding.h).
+inline constexpr std::uint64_t kFirstSeedWithDisks = 453'500;
 
 /// The same options give the same run.
 RunResult run_mixed(RunOptions options);

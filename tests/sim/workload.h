@@ -25,6 +25,7 @@ struct RunOptions {
   bool days = false;     // with files: only day_workload.h
   bool imports = false;  // only writer_workload.h, with imports and caches
   bool all = false;      // see mixed_workload.h
+  bool disks = false;    // with all: see crowding.h
   bool links = false;    // see link_workload.h
   bool locks = false;    // see lock_workload.h
   bool leases = false;   // see lease_workload.h

@@ -1,0 +1,218 @@
+// The history on simulated hosts with unequal disks. Unless a test changes them, the disks have 1 TiB.
+#include <gtest/gtest.h>
+
+#include "cluster/core/upkeep/tree_shape.h"
+#include "daemon/base/history_handover.h"
+#include "daemon/host/host.h"
+#include "daemon/host/past/history.h"
+#include "fs/restore/restore.h"
+#include "sim/crowding.h"
+#include "sim/reach.h"
+
+namespace kinfs::sim {
+namespace {
+
+constexpr std::uint64_t kSmallDisk = 32 << 20;  // its history has 3.2 MiB, and always keeps 100 KiB
+constexpr std::uint64_t kFilmBytes = 500'000;
+
+struct Household {
+  explicit Household(std::size_t hosts = 3, PlantedBug bug = PlantedBug::kNone)
+      : world({.seed = 4,
+               .hosts = hosts,
+               .bug = bug,
+               .compare_interval_ms = 2000,
+               .reclaim_after_ms = 5000,
+               .rule = kLatestRule,
+               .reads = kLatestLevel,
+               .has_files = true,
+               .keeps_history = true}) {
+    wait(5);
+  }
+  ~Household() {
+    EXPECT_EQ(world.complaints, std::set<std::string>());
+    mount.unmount();
+    wait(2);
+  }
+  Household(const Household&) = delete;
+  Household& operator=(const Household&) = delete;
+
+  void wait(std::int64_t seconds) { world.run_until(world.now_us() + seconds * 1'000'000); }
+  daemon::History& history(std::size_t host) { return world.daemon_of(host).history(); }
+  void set_days(std::size_t host, int days) {
+    EXPECT_TRUE(history(host).set_limits({.days = days}));
+    wait(2);
+  }
+  void save(const std::string& name) {
+    EXPECT_TRUE(run_to_end(world, mount.save(fs::kRootNode, name, Bytes(kFilmBytes, '.'), {})));
+    wait(1);
+  }
+  void remove_films(int count) {
+    for (int i = 0; i < count; ++i) {
+      const auto name = "film" + std::to_string(i);
+      save(name);
+      EXPECT_TRUE(run_to_end(world, mount.files().unlink(fs::kRootNode, name, {})));
+    }
+    wait(2);
+  }
+  /// The disk takes rows, and no blocks even after the films have gone.
+  void fill(std::size_t host) {
+    world.set_disk(host, kSmallDisk);
+    world.leave_free(host, 9 << 20);
+  }
+  std::uint64_t films_on(std::size_t host) const { return world.usage(host).block_bytes / kFilmBytes; }
+  std::size_t readable_films() {
+    const auto texts = read_history(world, mount, 0, {"removed"});
+    EXPECT_TRUE(texts) << texts.error().text;
+    return texts.value_or(Texts()).size();
+  }
+  fs::PastVersion record_of(std::size_t host, const std::string& name) {
+    auto all = history(host).versions({fs::root_directory(), name}, 0, 8, /*with_gaps=*/true).value();
+    std::erase_if(all, [&](const fs::PastVersion& one) { return one.name != name || one.size != kFilmBytes; });
+    return all.at(0);
+  }
+
+  World world;
+  SimMount mount{world, 0, [](const RowKey&, const Row&) {}};
+};
+
+TEST(UnequalDisks, AFullHostShedsOnlyItsOwnCopiesOfTheHistory) {
+  Household home;
+  home.save("live");
+  home.remove_films(3);
+  home.fill(2);
+  home.wait(70);
+  EXPECT_EQ(home.films_on(2), 1U);
+  EXPECT_EQ(home.readable_films(), 3U);
+  for (const std::size_t host : {0, 1, 2}) EXPECT_FALSE(home.history(host).state().is_shortened);
+  home.world.set_disk(2, 1 << 30);
+  home.wait(15);
+  EXPECT_EQ(home.films_on(2), 4U);
+}
+
+TEST(UnequalDisks, ASmallDiskKeepsItsTenthAlsoAfterARestart) {
+  Household home;
+  home.world.set_disk(2, kSmallDisk);
+  home.remove_films(10);
+  home.wait(40);
+  EXPECT_EQ(home.films_on(2), 6U);
+  EXPECT_TRUE(do_lines_rest(home.world));
+  const auto before = home.world.counters().blocks_exchanged;
+  home.world.crash(2, /*power_cut=*/false);
+  home.world.restart(2);
+  home.wait(20);
+  EXPECT_EQ(home.world.counters().blocks_exchanged, before);
+  EXPECT_EQ(home.readable_films(), 10U);
+  EXPECT_FALSE(home.history(2).state().is_shortened);
+  EXPECT_TRUE(home.history(2).state().take_room(kSmallDisk));
+}
+
+TEST(UnequalDisks, ARestoredFileGetsItsCopyBack) {
+  Household home;
+  home.world.set_disk(2, kSmallDisk);
+  home.world.leave_free(2, 22 << 20);
+  home.remove_films(2);
+  home.wait(40);
+  ASSERT_EQ(home.films_on(2), 0U);
+  const auto ask = [&](Bytes question) { return ask_daemon(home.world, 0, fs::kPastCommand, {std::move(question)}); };
+  auto& files = home.mount.files();
+  fs::PastTree past(home.mount.client(), files.shared().env, files.shared().rows, ask, 0, 0, 0);
+  fs::Restores restores(files, &past);
+  settle::RestoreCall call;
+  call.set_path("film0");
+  do {
+    call.set_plan(run_to_end(home.world, restores.answer(call, user_with(0))).value().plan());
+  } while (call.plan() != 0);
+  home.wait(30);
+  EXPECT_EQ(home.films_on(2), 1U);
+}
+
+TEST(UnequalDisks, ANewerServerKeepsTheVersionsWhileTheirHostIsAway) {
+  Household home(2);
+  home.set_days(0, 0);
+  home.remove_films(2);
+  home.set_days(0, 30);
+  home.fill(1);
+  home.wait(40);
+  EXPECT_EQ(home.films_on(1), 0U);
+  home.world.crash(1, /*power_cut=*/false);
+  home.wait(60);
+  EXPECT_EQ(home.readable_films(), 2U);
+}
+
+TEST(UnequalDisks, AVersionThatNoHostAdoptsIsALastCopy) {
+  Household home(2);
+  home.set_days(0, 0);
+  home.remove_films(2);
+  home.fill(1);
+  home.wait(25);
+  EXPECT_EQ(home.films_on(1), 2U);
+  home.wait(45);
+  EXPECT_EQ(home.films_on(1), 0U);
+  EXPECT_TRUE(home.record_of(1, "film0").is_gap());
+}
+
+TEST(UnequalDisks, AFullHostKeepsTheRecordsOfShedVersionsWhileTheServerIsAway) {
+  Household home(2);
+  home.remove_films(2);
+  home.fill(0);
+  home.wait(40);
+  home.world.crash(1, /*power_cut=*/false);
+  home.wait(70);
+  EXPECT_FALSE(home.history(0).state().is_shortened);
+}
+
+TEST(UnequalDisks, AServerThatLeavesNamesTheVersionsThatOnlyItHasRoomFor) {
+  using daemon::HandoverCall;
+  Household home(2);
+  home.world.set_disk(1, kSmallDisk);
+  home.remove_films(8);
+  home.wait(10);
+  auto asking = ask_daemon(home.world, 0, HandoverCall::kName, HandoverCall::encode_request({.moves_blocks = true}));
+  const auto report = run_to_end(home.world, std::move(asking)).and_then(HandoverCall::decode_response);
+  EXPECT_EQ(report.value().left_behind.size(), 2U);
+}
+
+TEST(UnequalDisks, AVersionGoesOnlyIfAllOfItsOwnersAreFull) {
+  constexpr int kFilms = 12;
+  Household home(4);
+  home.remove_films(kFilms);
+  std::size_t on_server = 0;
+  for (int i = 0; i < kFilms; ++i) {
+    const auto tree = home.record_of(0, "film" + std::to_string(i)).version.tree;
+    const auto owners = home.world.node(0).owners(*cluster::partitions_of_file(tree->file_id, 0).begin());
+    on_server += std::ranges::count(owners, home.world.id_of(0));
+  }
+  ASSERT_LT(on_server, kFilms);
+  for (const std::size_t host : {1, 2, 3}) home.fill(host);
+  home.wait(90);
+  EXPECT_EQ(home.readable_films(), on_server);
+  for (const std::size_t host : {1, 2, 3}) EXPECT_EQ(home.films_on(host), 0U);
+}
+
+/// Each of two hosts takes the other for the roomier one, and their questions cross.
+std::uint64_t copies_after_crossing(PlantedBug bug) {
+  Household home(2, bug);
+  auto& world = home.world;
+  home.remove_films(1);
+  home.wait(30);
+  std::set<Bytes> files{home.record_of(0, "film0").version.tree->file_id};
+  world.link(0, 1).delay_us = world.link(1, 0).delay_us = 100'000;
+  const auto mislead = [&] {
+    for (const std::size_t host : {0, 1}) {
+      world.daemon_of(host).node().set_past_duty({{world.id_of(1 - host)}, true, UINT64_MAX}, files);
+      if (!files.empty()) world.wake(host);
+    }
+    files.clear();
+    return false;
+  };
+  world.run_until(mislead, 10'000'000);
+  return home.films_on(0) + home.films_on(1);
+}
+
+TEST(UnequalDisks, TwoShortHostsDoNotRelyOnEachOther) {
+  EXPECT_NE(copies_after_crossing(PlantedBug::kNone), 0U);
+  EXPECT_EQ(copies_after_crossing(PlantedBug::kShedTogether), 0U);
+}
+
+}  // namespace
+}  // namespace kinfs::sim
