@@ -97,14 +97,14 @@ class Howto(Reader):
         self.files = described(self.server.path(SHARED), False)
         self.follow("SHARE A FOLDER THAT HAS FILES")
         self.assertEqual(os.listdir(self.server.path("/srv")), ["shared"])
-        for step in (self.the_first_disk_fails, self.a_disk_is_too_small, self.a_host_dies, self.a_laptop_is_stolen,
+        for step in (self.the_first_disk_fails, self.the_data_moves, self.a_host_dies, self.a_laptop_is_stolen,
                      lambda: self.follow("UPGRADE"), self.files_are_removed, self.night_falls, self.a_host_starts_over):
             self.all_is_well()
             step()
-        # finding.py, instances.py and moving_in.py type the last three.
+        # finding.py, instances.py, moving_in.py and last_copies.py type the last four.
         self.assertEqual(set(SECTIONS) - self.followed,
                          {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE",
-                          "MOVE FROM SYNCTHING"})
+                          "MOVE FROM SYNCTHING", "A DISK THAT IS TOO SMALL"})
 
     def the_first_disk_fails(self):
         server = self.server
@@ -120,7 +120,7 @@ class Howto(Reader):
         self.follow("REPLACE A FAILED DISK")
         self.assertEqual(server.status()["disk"]["path"], "/mnt/new/kinfs")
 
-    def a_disk_is_too_small(self):
+    def the_data_moves(self):
         for place, words in (("/mnt", "not empty"), ("/var/lib/kinfs/new", "overlaps"), (SHARED + "/new", "mount of")):
             self.says(self.desktop.run("kinfs", "replace-disk", "--data-dir", place), REFUSED, words)
         self.follow("MOVE TO ANOTHER DISK")

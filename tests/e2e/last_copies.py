@@ -84,6 +84,20 @@ class OneServer(howto.Reader):
         self.follow("MOVE TO ANOTHER DISK")
         self.has_everything(self.server)
 
+    def test_a_desktop_with_a_small_disk_chooses_its_folders(self):
+        self.begin()
+        for name in ("thesis/text", "photos/large"):
+            self.files[name] = os.urandom(3 << 20)
+            os.mkdir(self.on(self.server, os.path.dirname(name)))
+            write(self.on(self.server, name), self.files[name])
+        self.add_desktop()
+        self.assertIn("one copy", self.follow("A DISK THAT IS TOO SMALL"))
+        self.hosts.cut(self.desktop)
+        self.assertEqual(self.unreadable(self.desktop), {"photos/large"})
+        self.hosts.heal(self.desktop)
+        self.settle(self.desktop)
+        self.has_everything(self.desktop)
+
     def test_a_failing_disk_is_replaced_by_force(self):
         self.begin()
         self.desktop = self.laptop
