@@ -7,7 +7,10 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr const char* kFetchCopies = "run `kinfs sync` and `kinfs scrub` on that host; `kinfs copies` names the files";
+const char* way_to_copies(bool is_full) {
+  return is_full ? "make room on that host, and the copies come by themselves; `kinfs copies` names the files"
+                 : "run `kinfs sync` and `kinfs scrub` on that host; `kinfs copies` names the files";
+}
 
 std::string number_of_files(std::uint64_t count) { return fmt::format("{} file{}", count, count == 1 ? "" : "s"); }
 
@@ -39,8 +42,10 @@ void add_missing_files(const CopyWatch& watch, FilePaths& paths, Status& status)
 void add_copy_problems(Status& status) {
   using enum Problem::Kind;
   const auto& copies = *status.copies;
-  if (copies.lacked_here != 0)
-    status.add_own(kLacksCopies, "lacks its copy of " + number_of_files(copies.lacked_here), kFetchCopies);
+  if (copies.lacked_here != 0) {
+    status.add_own(kLacksCopies, "lacks its copy of " + number_of_files(copies.lacked_here),
+                   way_to_copies(status.disk.full));
+  }
   if (copies.lost != 0) {
     status.problems.push_back({kLostFiles, status.node.name, "files have lost parts",
                                "restore or remove each file; `kinfs copies` names them"});
@@ -70,8 +75,11 @@ void CopyService::report_others(Status& status) const {
     // A host with all rows counts the missing files itself.
     const auto lacked = word.lacked_files + (missing == 0 && !parts_.node.keeps_all_files() ? word.missing_files : 0);
     if (lacked == 0) continue;
+    const bool is_full =
+        std::ranges::any_of(status.hosts, [&](const auto& one) { return one.name == name && one.full; });
     status.problems.push_back({Problem::Kind::kHostLacksCopies, name,
-                               fmt::format("{} lacks its copy of {}", name, number_of_files(lacked)), kFetchCopies});
+                               fmt::format("{} lacks its copy of {}", name, number_of_files(lacked)),
+                               way_to_copies(is_full)});
   }
 }
 

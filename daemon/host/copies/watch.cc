@@ -124,7 +124,10 @@ void CopyWatch::look() {
   // A host may get a block, or miss a call, without any news here.
   if (findings_.empty() && !has_more_) backoff_ms_ = 0;
   if (backoff_ms_ != 0 && env_.mono_ms() < retry_ms_) return;
-  if (backoff_ms_ != 0) add_findings_to(due_);
+  for (const auto& [key, found] : findings_) {
+    // A full host may lack a million files for years, and notices by itself when their blocks arrive.
+    if (backoff_ms_ != 0 && found.verdict != Verdict::kLacked) due_.add(prefix_of_ref(key));
+  }
   backoff_ms_ = std::clamp(2 * backoff_ms_, kFirstRecountMs, kLastRecountMs);
   retry_ms_ = env_.mono_ms() + backoff_ms_;
 }

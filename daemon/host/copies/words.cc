@@ -87,6 +87,7 @@ void CopyWords::answered(NodeId node, std::optional<Result<WordResponse>> got) {
   if (state.is_up) other.host.state = *got ? CountedHost::State::kCounted : CountedHost::State::kOlder;
   auto word = std::move(*got).value_or(WordResponse()).word;
   if (word.is_counting) std::tie(word.missing, word.lost) = std::tie(other.word.missing, other.word.lost);
+  other.word.lacked_files = word.lacked_files;  // grows with each new file while that host is full
   if (word != other.word) ++changes_;
   other.word = std::move(word);
   exchange(node);

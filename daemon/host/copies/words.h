@@ -83,7 +83,7 @@ class CopyWords {
   void look(const std::vector<cluster::PeerView>& peers);
   /// The other members.
   const std::map<NodeId, Witness>& others() const { return others_; }
-  /// Counts the changes of others(), but for those of Witness::heard.
+  /// Counts the changes of others(), but for those of Witness::heard and CopyWord::lacked_files.
   std::uint64_t changes() const { return changes_; }
   /// Whether a word is on its way here.
   bool is_asking() const;
