@@ -353,7 +353,9 @@ std::vector<BanView> Node::bans() const { return parts_->bans.view(); }
 bool Node::is_banned(NodeId host) const { return parts_->core.bans.has(host); }
 bool Node::needs_force(NodeId host) const { return parts_->membership.objection_to_excuse(host, false).has_value(); }
 bool Node::roams(NodeId host) const { return parts_->core.placement.head().roams(host); }
-std::uint64_t Node::only_here() const { return parts_->core.store.hint_count(kJournal); }
+std::uint64_t Node::only_here() const {
+  return parts_->core.store.hint_count(kJournal) + (parts_->core.withholding.is_returning() ? withheld() : 0);
+}
 bool Node::journal_waits() const { return parts_->core.journal_waits(); }
 FormatLevel Node::format_level() const { return parts_->core.dots.level(); }
 LevelView Node::levels() const { return parts_->levels.view(); }
@@ -369,7 +371,7 @@ std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWit
 bool Node::is_stolen(const RowKey& key) const { return parts_->core.withholding.is_stolen(key); }
 bool Node::carries_stolen_rows() const { return parts_->core.withholding.is_active(); }
 bool Node::would_wait(const RowKey& key) const { return parts_->core.withholding.would_wait(key); }
-void Node::set_waiting_rule(WaitingRule rule) { parts_->core.withholding.set_rule(std::move(rule)); }
+void Node::set_waiting_rule(WaitingRule& rule) { parts_->core.withholding.set_rule(rule); }
 void Node::set_sealed(bool is_sealed) { parts_->admission.set_sealed(is_sealed); }
 bool Node::is_sealed() const { return parts_->admission.is_sealed(); }
 void Node::scrub() { parts_->scrub.hurry(); }

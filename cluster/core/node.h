@@ -25,6 +25,8 @@
 
 namespace kinfs::cluster {
 
+class WaitingRule;
+
 /// The runner's clocks. Deadlines and suspicion use mono_ms; only the hybrid clock uses wall_ms.
 struct Time {
   std::int64_t mono_ms = 0;  // stands still while the process does, as in a suspend
@@ -308,9 +310,8 @@ class Node {
   bool is_stolen(const RowKey& key) const;
   /// Whether any row is such a one, or is withheld. A service that rewrites versions would pass them on as its own.
   bool carries_stolen_rows() const;
-  /// Tells whether a row must wait for a withheld one. It is asked only while carries_stolen_rows().
-  using WaitingRule = std::function<bool(const RowKey&, const Row&)>;
-  void set_waiting_rule(WaitingRule rule);
+  /// `rule` must live for as long as the node gets inputs.
+  void set_waiting_rule(WaitingRule& rule);
   /// Whether a change of that row would wait.
   bool would_wait(const RowKey& key) const;
   /// Whether this host roams, and has been given all rows.

@@ -1,14 +1,18 @@
 // Decides which rows this host shows to no other one after a theft. Their hints have the target kWithheld.
 //
-// A row is withheld if it has a version of a stolen host that no gate has taken (rows/carrier.h), or if it *waits* for
-// such a row, as a file does for the rights of its folder. The core knows no files, so its host gives the rule for
-// that.
+// A row is *stolen* if it has a version of a stolen host, and no gate has taken it (rows/carrier.h). It is a *guard* if
+// it keeps users from other rows, as the rights of a closed folder do. Any other write may rely on a guard, so:
+//  - While a guard is stolen, the other rows *wait*. Nobody works out which of them rely on it.
+//  - A withheld entry keeps its number, and so returns to its place in the journal.
+//  - When the last such guard is replaced, the journal stands still until all entries have returned.
+// So the other hosts get the rows in the order that they would have had without the theft.
 //
 // Threading: none.
 #pragma once
 
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "cluster/core/node.h"
 
@@ -16,31 +20,63 @@ namespace kinfs::cluster {
 
 class Core;
 
+/// The core knows no files, so its host answers these questions.
+class WaitingRule {
+ public:
+  virtual ~WaitingRule() = default;
+  /// Whether the row is a guard in that state. True in doubt.
+  virtual bool guards(const RowKey& key, const Row& row) = 0;
+  /// Returns a number that changes when an earlier answer of guards() may no longer hold.
+  virtual std::uint64_t stamp() const = 0;
+  /// Whether the row waits while some row is stolen.
+  virtual bool waits(const RowKey& key, bool is_guard_stolen) const = 0;
+};
+
 class Withholding {
  public:
   explicit Withholding(const Core& core) : core_(core) {}
-  void set_rule(Node::WaitingRule rule) { rule_ = std::move(rule); }
-  /// See Node::carries_stolen_rows(). Reads the journal once after a start with bans, and after each new ban.
+  void set_rule(WaitingRule& rule) { rule_ = &rule; }
+  /// See Node::carries_stolen_rows().
   bool is_active() const;
   /// See Node::is_stolen().
   bool is_stolen(const RowKey& key) const;
+  bool guards(const RowKey& key, const Row& row) const { return rule_ != nullptr && rule_->guards(key, row); }
   /// Whether that row, which is about to be sent, must wait.
   bool waits(const RowKey& key, const Row& row) const;
+  /// Whether an entry for that row belongs in the list of withheld ones.
+  bool stays(const RowKey& key) const;
   /// See Node::would_wait().
   bool would_wait(const RowKey& key) const;
-  /// Whether that row is shown to no other host.
+  /// Whether that row may leave this host by the journal at most.
   bool covers(const RowKey& key) const;
   /// Whether that holds for a row of `put`, now or afterwards. Only a client of this host (`is_own`) can have relied on
   /// a withheld row.
   bool covers(const PutRequest& put, bool is_own) const;
+  /// Whether a put that leaves this state needs no new entry. A withheld guard stays ahead of the rows that it guards.
+  bool keeps_place(const RowKey& key, const Row& row) const;
+
+  /// Whether the journal must stand still, since entries have yet to return to it.
+  bool is_returning() const;
+  /// Call it when no entry is left to return.
+  void end_return();
+  /// Whether this host no longer roams, and has yet to send returned entries. No write may pass them.
+  bool is_draining() const;
 
  private:
+  enum class Phase : std::uint8_t { kStopped, kDraining, kOpen };
   bool is_in(NodeId list, const RowKey& key) const;
+  bool survey() const;
+  bool has_stolen_guard() const;
+  bool must_wait(const RowKey& key) const;
 
   const Core& core_;
-  Node::WaitingRule rule_;
-  mutable std::optional<RowKey> witness_;   // the stolen row that was last found in the journal
-  mutable std::size_t clean_for_bans_ = 0;  // with so many bans it had none, and a carrier takes no new ones
+  WaitingRule* rule_ = nullptr;
+  mutable Phase phase_ = Phase::kStopped;        // the last run may have ended in any phase
+  mutable std::vector<RowKey> stolen_, guards_;  // of the last survey; a carrier takes no new ones
+  mutable std::optional<std::pair<std::size_t, std::uint64_t>> surveyed_;  // with so many bans, and that stamp
 };
+
+/// Moves an entry from the journal to the list of withheld ones.
+void withhold(Batch& batch, const Hint& entry);
 
 }  // namespace kinfs::cluster

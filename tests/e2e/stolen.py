@@ -140,7 +140,7 @@ class Theft(Joining):
             return sorted(laptop.must("kinfs", "accept", *words).replace(SHARED, "").splitlines())
         self.found(server, laptop, stolen, roaming=[laptop, stolen])
         self.hosts.cut(server)
-        stolen.must("sh", "-ec", f"cd {SHARED}; mkdir -m 750 trip junk; mv work/large trip; rm work/small; "
+        stolen.must("sh", "-ec", f"cd {SHARED}; mkdir -m 775 trip junk; mv work/large trip; rm work/small; "
                     "mv work job; seq 99999 >trip/plan; ln trip/plan trip/link; echo x >junk/x; echo x >tripwire")
         wait_until(lambda: read(self.on(laptop, "tripwire")), 30, laptop.log)
         write(self.on(laptop, "trip/mine"), "notes")
@@ -156,7 +156,7 @@ class Theft(Joining):
         self.says(laptop.run("kinfs", "accept", f"{SHARED}/trip/large"), REFUSED, f"`kinfs accept {SHARED}/trip` first")
         self.assertEqual(accept(f"{SHARED}/trip"), ["/trip"])
         wait_until(lambda: os.listdir(self.on(server, "trip")) == ["mine"], 30, "only the own file arrives")
-        self.assertEqual(os.stat(self.on(server, "trip")).st_mode & 0o777, 0o750)
+        self.assertEqual(os.stat(self.on(server, "trip")).st_mode & 0o777, 0o775)
         self.has_files(server)
         laptop.must("mv", f"{SHARED}/trip", f"{SHARED}/tour")
         laptop.must("rm", "-r", f"{SHARED}/junk", f"{SHARED}/tripwire")
@@ -167,22 +167,40 @@ class Theft(Joining):
         for host in (server, laptop):
             self.assertEqual(described(host.path(SHARED), False), files)
 
-    def test_own_changes_wait_for_withheld_rights(self):
+    def withhold_rights(self):
         server, laptop, stolen, _ = self.hosts.all
         self.found(server, laptop, stolen, roaming=[laptop, stolen])
         self.hosts.cut(server)
         stolen.must("sh", "-ec", f"cd {SHARED}; chmod 700 work; mkdir -m 700 trip")
         wait_until(lambda: os.path.isdir(self.on(laptop, "trip")), 30, laptop.log)
-        laptop.must("sh", "-ec", f"cd {SHARED}; seq 99999 | tee work/secret >trip/secret; mv trip tour; echo x >open")
+        laptop.must("sh", "-ec", f"cd {SHARED}; seq 99999 | tee work/secret >trip/secret; mv trip tour")
         stolen.kill("kinfsd", "mount.kinfs")
         self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
         self.hosts.heal(server)
-        wait_until(lambda: read(self.on(server, "open")), 30, laptop.log)
+        wait_until(lambda: (status := laptop.status())["withheld"] and not status["only_here"], 30, laptop.log)
         self.assertEqual(server.must("find", SHARED, "-name", "secret", "-o", "-name", "tour"), "")
+        return server, laptop
+
+    def test_own_changes_wait_on_a_host_that_no_longer_roams(self):
+        server, laptop = self.withhold_rights()
+        server.must("kinfs", "nodes", "host2", "--roaming", "no")
+        wait_until(lambda: not (status := laptop.status())["node"]["roaming"] and not status["tasks"], 30, laptop.log)
+        write(self.on(laptop, "work/late"), "secret")
+        self.assertEqual(server.must("find", SHARED, "-name", "secret", "-o", "-name", "late"), "")
+        laptop.must("kinfs", "accept", "--all")
+        write(self.on(laptop, "work/last"), "secret")
+        laptop.must("kinfs", "sync")
+        wait_until(lambda: described(server.path(SHARED), False) == described(laptop.path(SHARED), False), 30, laptop.log)
+
+    def test_own_changes_wait_for_withheld_rights(self):
+        server, laptop = self.withhold_rights()
+        laptop.must("kinfs", "snapshot", "create", "trip", SHARED)
         laptop.must("mv", f"{SHARED}/tour", f"{SHARED}/journey")
         self.says(laptop.run("kinfs", "sync"), ATTENTION, ": /journey, /work.", "Your own changes")
+        self.assertNotIn("trip", server.must("kinfs", "snapshot", "list", SHARED))
         laptop.must("kinfs", "accept", "--all")
         laptop.must("kinfs", "sync")
+        self.assertIn("trip", server.must("kinfs", "snapshot", "list", SHARED))
         self.assertEqual(described(server.path(SHARED), False), described(laptop.path(SHARED), False))
 
     def test_a_lost_host_is_reported_as_stolen_later(self):

@@ -66,6 +66,7 @@ std::vector<NodeId> HintReplay::targets() const {
 }
 
 void HintReplay::tick() {
+  if (core_.withholding.is_returning()) queues_[kJournal].rows_after = 0;
   for (const auto node : core_.store.hint_targets()) {
     if (!is_journal(node)) go_on(node, queues_[node]);
   }
@@ -90,16 +91,19 @@ void HintReplay::go_on(NodeId target, Queue& queue) {
 }
 
 bool HintReplay::take_rows(NodeId target, Queue& queue, UnderWay& op, Rows& rows) {
+  const auto& withholding = core_.withholding;
+  const bool keeps_order = target == kJournal && withholding.is_draining();
+  if (keeps_order && (withholding.is_returning() || queue.left_over)) return false;
   const auto page = core_.store.hints(target, queue.rows_after, kRowsPerBatch);
   if (!page || page->empty()) return false;
   std::size_t bytes = 0;
   for (const auto& hint : *page) {
-    if (core_.withholding.covers(hint.key)) {
+    if (target == kJournal ? withholding.stays(hint.key) : withholding.covers(hint.key)) {
       if (!op.rows.empty()) break;
       queue.rows_after = hint.sequence;
       Batch moved;
-      moved.drop_hints.push_back(hint);
-      core_.keep_hint(moved, kWithheld, hint.key);
+      // A covered row has an entry, which brings it to all owners in the end.
+      target == kJournal ? withhold(moved, hint) : moved.drop_hints.push_back(hint);
       core_.save(core_.new_id(), std::move(moved));
       continue;
     }
@@ -112,8 +116,9 @@ bool HintReplay::take_rows(NodeId target, Queue& queue, UnderWay& op, Rows& rows
     }
     bytes += size_of(*row);
     if (!op.rows.empty() && bytes > kRowBytesPerBatch) break;
+    const bool is_last = keeps_order && withholding.guards(hint.key, *row);  // the next rows may have other owners
     op.rows.emplace_back(rows.add(hint.key, std::move(*row)), hint);
-    if (hint.sequence <= queue.alone_until) break;
+    if (is_last || hint.sequence <= queue.alone_until) break;
   }
   return true;
 }

@@ -8,32 +8,38 @@ namespace {
 constexpr std::int64_t kCarrierAwayMs = 10'000;
 }  // namespace
 
-/// Looks at some withheld rows. Those that need not stay any more return to the journal, in their order.
+/// Looks at some withheld rows. Those that need not stay any more return to their places in the journal.
 void Journal::release_withheld() {
-  constexpr std::size_t kAtOnce = 32;
-  auto page = core_.store.hints(kWithheld, withheld_after_, kAtOnce).value_or(std::vector<Hint>());
-  withheld_after_ = page.size() < kAtOnce ? 0 : page.back().sequence;
-  std::erase_if(page, [this](const Hint& hint) { return core_.withholding.covers(hint.key); });
-  if (releases_ || !page.empty()) core_.tick_soon();
-  if (!page.empty() && !std::exchange(releases_, true)) {
-    withheld_after_ = 0;  // earlier ones may have become free too
-    return;
-  }
-  if (withheld_after_ == 0) releases_ = false;
+  constexpr std::size_t kAtOnce = 32, kReturningAtOnce = 1024;
+  auto& withholding = core_.withholding;
+  const bool is_returning = withholding.is_returning();
+  if (!std::exchange(is_whole_pass_, is_returning) && is_returning) withheld_after_ = 0;
+  if (!is_returning) withholding.end_return();
+  if (core_.store.hint_count(kWithheld) == 0) return;
+  const auto limit = is_returning ? kReturningAtOnce : kAtOnce;
+  const auto page = core_.store.hints(kWithheld, withheld_after_, limit);
+  if (!page) return;
+  // A return ends with an empty page, since the saves of all others are done by then.
+  if (is_returning) page->empty() ? withholding.end_return() : core_.tick_soon();
+  withheld_after_ = page->size() < (is_returning ? 1 : limit) ? 0 : page->back().sequence;
   Batch batch;
-  for (const auto& hint : page) {
-    if (hint.key.sort_key.empty()) withheld_after_ = 0;  // the rights of a folder free others
+  for (const auto& hint : *page) {
+    if (withholding.stays(hint.key)) continue;
     batch.drop_hints.push_back(hint);
-    if (core_.store.has_hint(kJournal, hint.key)) continue;
-    core_.begin_hints_of_put();
-    core_.keep_hint(batch, kJournal, hint.key);
+    if (!core_.store.has_hint(kJournal, hint.key)) batch.add_hints.push_back({kJournal, hint.sequence, hint.key});
   }
-  core_.save(core_.new_id(), std::move(batch));
+  if (batch.empty()) return;
+  home_.rewind();
+  for (auto& [node, sender] : carriers_) sender.rewind();
+  const auto origin = core_.new_id();
+  core_.on_save_failure(origin, [this](const Error&) { is_whole_pass_ = false; });
+  core_.save(origin, std::move(batch));
 }
 
 void Journal::tick() {
-  if (core_.store.hint_count(kJournal) == 0 && core_.is_carried_out()) notes_.replaced_large.clear();
-  if (core_.store.hint_count(kWithheld) != 0) release_withheld();
+  if (core_.store.hint_count(kJournal) + core_.store.hint_count(kWithheld) == 0 && core_.is_carried_out())
+    notes_.replaced_large.clear();
+  release_withheld();
   home_.tick();
   if (!core_.needs_carriers()) return carriers_.clear();
   const auto& layout = core_.placement.head();

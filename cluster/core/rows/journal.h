@@ -38,7 +38,7 @@ class Journal {
   JournalSender home_{core_, saves_, notes_, std::nullopt};
   std::map<NodeId, JournalSender> carriers_;
   std::uint64_t withheld_after_ = 0;  // the next look begins after this hint
-  bool releases_ = false;             // this pass over the withheld rows
+  bool is_whole_pass_ = false;        // no entry up to that one is left to return
 };
 
 }  // namespace kinfs::cluster

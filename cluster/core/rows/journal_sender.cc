@@ -34,6 +34,11 @@ bool JournalSender::lacks_room(NodeId gate) const {
   return carrier_ ? core_.is_short_of_room(gate) && core_.now.mono_ms < next_offer_ms_ : core_.is_full(gate);
 }
 
+void JournalSender::rewind() {
+  row_cursor_ = {};
+  rows_after_ = passing_after_ = 0;
+}
+
 bool JournalSender::has_sent_all() const {
   const auto rows = unsent_rows(0, 1);
   const auto blocks = unsent_blocks(0, 1);
@@ -95,7 +100,7 @@ void JournalSender::tick() {
   // The next gate gets its turn only when nothing is under way.
   if (!gate_ || (refused_by_.contains(*gate_) && choose_gate() != gate_)) return;
   if (!lacks_room(*gate_)) send_blocks();
-  if (!rows_.empty() || core_.now.mono_ms < next_rows_ms_) return;
+  if (!rows_.empty() || core_.now.mono_ms < next_rows_ms_ || core_.withholding.is_returning()) return;
   if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
 }
 
@@ -166,8 +171,8 @@ void JournalSender::send_rows() {
   if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
     take_passing(held, limit, part);
   if (!part.waiting.empty()) {
-    Batch moved{.drop_hints = part.waiting};
-    for (const auto& hint : part.waiting) core_.keep_hint(moved, kWithheld, hint.key);
+    Batch moved;
+    for (const auto& hint : part.waiting) withhold(moved, hint);
     core_.save(core_.new_id(), std::move(moved));
   }
   if (part.hints.empty()) {
@@ -186,18 +191,32 @@ void JournalSender::send_rows() {
 
 bool JournalSender::is_full(const Part& part) const {
   const auto most_bytes = core_.lags(gate_.value()) ? 0 : std::min(2 * last_row_bytes_, kMostRowBytes);
-  return part.bytes > std::max(most_bytes, kLeastRowBytes) || part.hints.size() >= kMostRows;
+  return part.is_cut || part.bytes > std::max(most_bytes, kLeastRowBytes) || part.hints.size() >= kMostRows;
 }
 
+/// A gate below FormatLevel::kCopies may know of a theft before this host does, and take all of a part but the stolen
+/// rows. So other hosts' writes follow a carried guard only in the next part: the gate's answer brings its bans.
 void JournalSender::Part::add(Put put) {
   waiting.insert(waiting.end(), put.waiting.begin(), put.waiting.end());
   if (put.hints.empty()) return;
+  is_cut = !std::ranges::includes(put.writers, guarded_by);
+  if (is_cut) return;
+  guarded_by.merge(put.guarded_by);
   for (const auto& [sort_key, row] : put.write.rows) bytes += scan_weight(sort_key, row);
   writes.push_back(std::move(put.write));
   hints.insert(hints.end(), put.hints.begin(), put.hints.end());
 }
 
-/// Rows of one put have numbers without a gap (PutCoordinator::hint).
+void JournalSender::note_writers(const RowKey& key, const Row& row, Put& put) const {
+  for (const auto& version : row.versions) {
+    const auto writer = version.dot.node;
+    put.writers.insert(writer);
+    if (writer != core_.config.self && core_.placement.head().roams(writer) && core_.withholding.guards(key, row))
+      put.guarded_by.insert(writer);
+  }
+}
+
+/// Rows of one put have numbers without a gap (PutCoordinator::hint). So have all that an older release has withheld.
 JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::size_t& at) const {
   Put put{{page[at].key.volume, page[at].key.partition_key, {}}};
   bool leaves_a_version = false;
@@ -209,12 +228,14 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
       put.waiting.push_back(hint);
       continue;
     }
+    if (core_.dots.level() < FormatLevel::kCopies) note_writers(hint.key, *row, put);
     put.has_blocks |= row->has_blocks();
     put.is_removal |= notes_.replaced_large.contains(hint.key);
     leaves_a_version |= row->is_live();
     put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
     put.hints.push_back(hint);
-  } while (at < page.size() && page[at].sequence == page[at - 1].sequence + 1);
+  } while (at < page.size() && page[at].sequence == page[at - 1].sequence + 1 &&
+           page[at].key.volume == put.write.volume && page[at].key.partition_key == put.write.partition_key);
   put.is_removal = (put.is_removal || !leaves_a_version) && !put.hints.empty() && !core_.bug(PlantedBug::kRemoveFirst);
   return put;
 }
@@ -257,7 +278,10 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
   }
   Batch batch;
   for (std::size_t i = 0; i < hints.size(); ++i) {
-    if (std::ranges::binary_search(got->withheld, writes[i])) core_.keep_hint(batch, kWithheld, hints[i].key);
+    if (std::ranges::binary_search(got->withheld, writes[i])) {
+      withhold(batch, hints[i]);
+      continue;
+    }
     keeps_entries() ? row_cursor_.done(hints[i].sequence) : batch.drop_hints.push_back(hints[i]);
   }
   most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;

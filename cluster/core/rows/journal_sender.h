@@ -52,6 +52,8 @@ class JournalSender {
   bool idle() const;
   /// Whether the receiver has answered for all entries.
   bool has_sent_all() const;
+  /// Entries have returned to places that this sender may have passed (withholding.h).
+  void rewind();
   /// The last refusal, unless something was taken since.
   const std::optional<Obstacle>& obstacle() const { return obstacle_; }
 
@@ -67,12 +69,16 @@ class JournalSender {
     bool has_blocks = false;
     bool is_removal = false;
     std::vector<Hint> waiting = {};  // further entries, which are not sent (withholding.h)
+    std::set<NodeId> writers = {};
+    std::set<NodeId> guarded_by = {};  // the other roaming hosts among these, if it has a guard; see Part::add
   };
   /// The rows of one message.
   struct Part {
     std::vector<RowsOfKey> writes;
     std::vector<Hint> hints, waiting;
     std::size_t bytes = 0;
+    std::set<NodeId> guarded_by;
+    bool is_cut = false;  // it takes no more
     void add(Put put);
   };
   /// These return the entries that are still to be sent, as Reader::hints does.
@@ -85,6 +91,7 @@ class JournalSender {
   void offer_block(const BlockHint& hint);
   void send_block(const BlockHint& hint);
   void send_rows();
+  void note_writers(const RowKey& key, const Row& row, Put& put) const;
   /// Reads the put that begins at `page[at]`, and moves `at` past it.
   Put read_put(const std::vector<Hint>& page, std::size_t& at) const;
   /// Adds the puts of `page` to `part`, up to the first one that waits for `blocks`, the first blocks of the journal.

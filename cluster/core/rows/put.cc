@@ -174,8 +174,12 @@ void PutCoordinator::save(const Target& target, const Replication::Plan& plan, B
 }
 
 void PutCoordinator::hint(const Target& target, Batch& batch, const std::vector<NodeId>& keepers) {
+  const auto keeps_place = [&](const auto& row) {
+    return core_.withholding.keeps_place(target.key(row.first), row.second);
+  };
   for (const auto keeper : keepers) {
     target.commit.hint_owner(core_, keeper, batch);
+    if (keeper == kJournal && std::ranges::all_of(*target.rows, keeps_place)) continue;
     core_.begin_hints_of_put();
     core_.keep_hints(batch, keeper, target.volume, target.partition_key, *target.rows);
   }

@@ -275,7 +275,8 @@ std::string withheld_words(const Status& status) {
   if (paths.size() > kMostNamed) names += " and more";
   return fmt::format(
       "changes that came from a stolen host stay on this host alone ({} in all){}. Other hosts do not show a folder "
-      "that it made. Your own changes in a closed folder that it has changed stay here too. `kinfs accept -n --all` "
+      "that it made. Your own changes all stay here too if it has changed a folder that some user cannot read. `kinfs "
+      "accept -n --all` "
       "lists the paths; check each, then share it with `kinfs accept PATH`",
       count, names);
 }

@@ -55,8 +55,8 @@ void PastService::serve(const Call& call, const fs::PastQuestion& question, cons
 
 Result<Bytes> PastService::answer_peer(const Call& call, const fs::PastQuestion& question) {
   if (question.limits.changes()) return fail(Errc::kRefused, "each host sets the limits of its own history");
-  // The asker would judge by rights that are wider than those here. This name serves for folders and for linked files.
-  const RowKey inside{kVolumeHome, fs::partition_key(question.place.first), fs::sort_key(fs::kBodyName)};
+  // The asker would judge by rights that are wider than those here.
+  const RowKey inside{kVolumeHome, fs::partition_key(question.place.first), {}};
   if (question.verb == fs::PastListCall::kVerb && node_.would_wait(inside))
     return fail(Errc::kUnavailable, "it keeps this folder back after a theft; see `kinfs status` there");
   if (question.verb != fs::PastRoomCall::kVerb) return answer(question);

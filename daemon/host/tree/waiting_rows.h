@@ -1,10 +1,7 @@
-// Finds the rows that must wait for withheld ones (cluster/core/withholding.h), because other hosts would show them
-// with more rights than this one does. These are:
-//  - all rows below a closed folder whose rights stay here;
-//  - all rows below a folder whose name is stolen or waits for its rights, if that name lies below a closed folder;
-//  - the names and the place of a folder whose rights stay here: without them it would be open, and belong to root;
-//  - rows that lead to a waiting one, such as the old name of a moved file, so that the file stays where it was.
-// All other rows travel, and so get their copies. Rights leave the list first, so they are sent first.
+// Tells the node which rows are guards, and which ones wait after a theft (cluster/core/withholding.h).
+//
+// A folder is *public* if this host knows that each user can read it and all folders above. The rights, the place and
+// the names of any other folder are guards.
 //
 // Threading: the thread of the host.
 #pragma once
@@ -12,38 +9,37 @@
 #include <map>
 #include <vector>
 
+#include "cluster/core/withholding.h"
 #include "daemon/host/service.h"
 #include "daemon/host/tree/row_index.h"
 
 namespace kinfs::daemon {
 
-class WaitingRows : public Service {
+class WaitingRows : public Service, public cluster::WaitingRule {
  public:
   /// Gives `node` its rule.
   WaitingRows(cluster::Node& node, const Reader& store, const RowIndex& index);
-  void saved(const Batch& /*batch*/) override { folders_.clear(); }
+  void changing(const RowKey& key, const Row& before, const Row& after) override;
+  bool guards(const RowKey& key, const Row& row) override;
+  std::uint64_t stamp() const override { return knows_all_folders() ? changes_ + 1 : 0; }
+  bool waits(const RowKey& key, bool is_guard_stolen) const override;
 
  private:
-  struct Name {
-    fs::DirectoryId parent{};
-    bool is_stolen = false, is_unsent = false;
-  };
   struct Folder {
     bool is_closed = false;  // to some user
-    bool do_rights_stay = false;
-    std::vector<Name> names;
+    std::vector<fs::DirectoryId> parents;
   };
+  bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps() && node_.keeps_all_files(); }
   const Folder& folder(const fs::DirectoryId& id);
-  /// Whether other hosts lack something that closes the way into the folder; without `is_inside`, the way up to it.
-  bool is_exposed(const fs::DirectoryId& id, bool is_inside);
-  /// Adds the rows that `row` leads to to `next`.
-  bool waits_itself(const RowKey& key, const Row& row, std::vector<fs::NamePlace>* next);
-  bool waits(const RowKey& key, const Row& row);
+  /// Leaves the rights of the folder itself out.
+  bool lies_in_public(const fs::DirectoryId& id);
+  bool is_public(const fs::DirectoryId& id) { return !folder(id).is_closed && lies_in_public(id); }
 
   const cluster::Node& node_;
   const Reader& store_;
   const RowIndex& index_;
-  std::map<fs::DirectoryId, Folder> folders_;  // since the last save; a new ban is one too
+  std::map<fs::DirectoryId, Folder> folders_;  // on which the answers since the last change of stamp() depend
+  std::uint64_t changes_ = 0;
 };
 
 }  // namespace kinfs::daemon

@@ -5,6 +5,8 @@
 #include "daemon/base/withheld_calls.h"
 #include "daemon/host/host.h"
 #include "fs/merge/forks.h"
+#include "fs/past/snapshots.h"
+#include "fs/settle/finder.h"
 #include "sim/reach.h"
 #include "storage/model/record_codec.h"
 
@@ -19,6 +21,17 @@ class AfterATheft : public testing::Test {
   static constexpr std::uint32_t kStranger = 1001;
   static constexpr std::uint64_t kTop = fs::kRootNode;
 
+  explicit AfterATheft(const WorldOptions& options = usual()) : world(options) {}
+  static WorldOptions usual(FormatLevel level = kLatestLevel) {
+    return {.seed = 4,
+            .compare_interval_ms = 2000,
+            .rule = kLatestRule,
+            .roaming = 2,
+            .reads = level,
+            .has_files = true,
+            .keeps_history = true,
+            .has_replays = true};
+  }
   void SetUp() override {
     wait(5);
     work = make_folder(own, kTop, "work", 0755);
@@ -84,15 +97,17 @@ class AfterATheft : public testing::Test {
     out.erase("");
     return out;
   }
+  static RowKey name_in(const fs::DirectoryId& folder, const std::string& name) {
+    return {kVolumeHome, fs::partition_key(folder), fs::sort_key(name)};
+  }
+  fs::DirectoryId folder_in_top(const std::string& name) {
+    return fs::subdirectories_in(world.store(kLaptop).get(name_in(fs::root_directory(), name)).value()).at(0);
+  }
+  bool has_arrived(const RowKey& key) {
+    return world.store(kServer).get(key).value().versions == world.store(kLaptop).get(key).value().versions;
+  }
 
-  World world{{.seed = 4,
-               .compare_interval_ms = 2000,
-               .rule = kLatestRule,
-               .roaming = 2,
-               .reads = kLatestLevel,
-               .has_files = true,
-               .keeps_history = true,
-               .has_replays = true}};
+  World world;
   const MountClient::Shows ignored = [](const RowKey&, const Row&) {};
   SimMount server{world, kServer, ignored}, own{world, kLaptop, ignored}, stolen{world, kStolen, ignored};
   std::uint64_t work = 0, below = 0;
@@ -107,7 +122,7 @@ TEST_F(AfterATheft, OwnFilesWaitForTheChmodThatClosedTheirFolder) {
   did(own.save(make_folder(own, below, "new", 0755), "late", "late", kRoot));
   did(own.files().rename(kTop, "old", below, "old", {}, kRoot));
   wait(5);
-  EXPECT_EQ(readable(kStranger), (Words{"old", "public"}));
+  EXPECT_EQ(readable(kStranger), Words{"old"});
   EXPECT_EQ(did(server.read(kTop, "old", kRoot)), "old");
   EXPECT_EQ(accept_all(), Words{"/work"});
   EXPECT_EQ(readable(kStranger), Words{"public"});
@@ -157,6 +172,96 @@ TEST_F(AfterATheft, OwnFilesWaitForAnOwnMoveThatWaits) {
   EXPECT_EQ(readable(kStranger), Words{"old"});
   EXPECT_EQ(accept_all(), Words{"/closed/work"});
   EXPECT_EQ(readable(kStranger), Words{"old"});
+}
+
+/// Notes the order in which rows reach a host.
+struct RowArrivals : daemon::Service {
+  void changing(const RowKey& key, const Row& /*before*/, const Row& /*after*/) override { keys.push_back(key); }
+  std::vector<RowKey> keys;
+};
+
+TEST_F(AfterATheft, RowsLeaveInTheirOrderAndNoNewWritePassesThem) {
+  const auto top = fs::root_directory(), moved = folder_in_top("work");
+  make_folder(stolen, kTop, "trip", 0700);
+  const auto trip = folder_in_top("trip");
+  const auto trip_node = did(own.find(kTop, "trip", kRoot));
+  come_home();
+  std::vector written{name_in(trip, ""), name_in(top, "trip")};
+  for (int i = 0; i < 1100; ++i) {  // more than return at once
+    ASSERT_TRUE(run_to_end(world, own.save(trip_node, std::to_string(i), "secret", kRoot)));
+    written.push_back(name_in(trip, std::to_string(i)));
+  }
+  did(own.files().rename(kTop, "work", trip_node, "work", {}, kRoot));
+  wait(5);
+  auto& arrived = world.daemon_of(kServer).add<RowArrivals>().keys;
+  for (const auto& row : {written[1], written[0]})
+    ASSERT_TRUE(run_to_end(world, ask_daemon(world, kLaptop, daemon::kAcceptCommand, {to_hex(row_key_bytes(row))})));
+  did(own.save(work, "late", "secret", kRoot));
+  wait(10);
+  written.insert(written.end(), {name_in(trip, "work"), name_in(top, "work"), name_in(moved, "late")});
+  std::set<RowKey> awaited(written.begin(), written.end());
+  std::erase_if(arrived, [&](const RowKey& key) { return awaited.erase(key) == 0; });
+  EXPECT_TRUE(arrived == written);
+  EXPECT_EQ(world.node(kLaptop).withheld(), 0U);
+}
+
+TEST_F(AfterATheft, OwnFilesWaitForTheOldNameOfAMovedFolder) {
+  const auto moved = folder_in_top("work");
+  did(stolen.files().rename(kTop, "work", did(stolen.find(kTop, "closed", kRoot)), "work", {}, kRoot));
+  did(own.save(work, "secret", "secret", kRoot));
+  come_home();
+  const auto page =
+      did(ask_daemon(world, kLaptop, daemon::WithheldCall::kName, daemon::WithheldCall::encode_request({})));
+  const auto changes = daemon::WithheldCall::decode_response(page).value().changes;
+  for (const auto& [row, path] : changes) {
+    if (path != "/work") did(ask_daemon(world, kLaptop, daemon::kAcceptCommand, {to_hex(row_key_bytes(row))}));
+  }
+  EXPECT_FALSE(has_arrived(name_in(moved, "secret")));
+  EXPECT_EQ(accept_all(), Words{"/work"});
+}
+
+TEST_F(AfterATheft, ASnapshotWaitsForAnyStolenRow) {
+  did(stolen.save(kTop, "old", "forged", kRoot));
+  come_home();
+  const Bytes snapshot = Bytes(fs::kSnapshotPrefix) + "one";
+  const std::vector<RowKey> rows{{kVolumeHome, snapshot, "record"}, {kVolumeHome, fs::ends_of(snapshot), "record"}};
+  for (const auto& key : rows) {
+    Version version{{}, {ClientId{77}, 1, 1}, Hlc::from_ms(world.wall_ms(kLaptop)), 1, "host2"};
+    version.value = "forged";
+    send(kLaptop, cluster::PutRequest{key.volume, key.partition_key, {{key.sort_key, {}, {version}, {0}}}, {}});
+    EXPECT_FALSE(has_arrived(key));
+  }
+  accept_all();
+  for (const auto& key : rows) EXPECT_TRUE(has_arrived(key));
+}
+
+TEST_F(AfterATheft, OwnFilesWaitForAFolderWhosePlaceIsUnknown) {
+  did(stolen.chmod(kTop, "work", 0775, kRoot));
+  auto version = world.store(kStolen).get(name_in(folder_in_top("work"), "")).value().versions.front();
+  version.dot = {};
+  const auto key = name_in(fs::directory_id(fs::root_directory(), "unnamed", 0), "");
+  send(kStolen, cluster::PutRequest{key.volume, key.partition_key, {{key.sort_key, {}, {version}, {0}}}, {}});
+  did(own.save(kTop, "secret", "secret", kRoot));
+  come_home();
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+  accept_all();
+}
+
+class BesideAnOlderGate : public AfterATheft {
+ protected:
+  BesideAnOlderGate() : AfterATheft(usual(FormatLevel::kWriters)) {}
+};
+
+TEST_F(BesideAnOlderGate, OwnFilesLeaveOnlyAfterTheAnswerForACarriedGuard) {
+  const auto rights = name_in(folder_in_top("work"), ""), secret = name_in(folder_in_top("work"), "secret");
+  did(stolen.chmod(kTop, "work", 0700, kRoot));
+  did(own.save(work, "secret", "secret", kRoot));
+  world.heal();
+  world.isolate(kStolen);
+  ASSERT_TRUE(world.run_until([&] { return !world.store(kLaptop).has_hint(kJournal, rights); }, 15'000'000));
+  EXPECT_TRUE(world.store(kLaptop).has_hint(kJournal, secret));
+  wait(5);
+  EXPECT_TRUE(has_arrived(secret));
 }
 
 TEST_F(AfterATheft, TheHistoryStaysBackUntilAllIsAccepted) {
