@@ -69,6 +69,7 @@ class SocketClient : public RequestClient {
   bool roams() const override;
   NodeId host_id() const override;
   std::uint64_t detours() const override;
+  std::uint64_t connections() const override;
   FormatLevel format_level() const override;
 
   /// Requests sent to a daemon since start, by kind.

@@ -190,6 +190,7 @@ void SocketClient::Impl::connect_home() {
 }
 
 void SocketClient::Impl::attach(int fd) {
+  ++connections_;
   io_.fd = fd;
   io_.doubted_ms = 0;
   io_.reader.emplace(fd);
@@ -409,6 +410,7 @@ void SocketClient::Impl::look_elsewhere() {
 }
 
 void SocketClient::Impl::go_elsewhere() {
+  ++connections_;
   if (!elsewhere_->dial_next()) {
     std::lock_guard lock(strand_);
     away_ = io_.away = false;

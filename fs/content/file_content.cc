@@ -398,6 +398,11 @@ Task<Result<Unit>> FileContent::truncate(std::uint64_t size) { return Impl::trun
 Task<Result<Unit>> FileContent::seal(Entry& entry, SyncedBlocks synced) { return Impl::seal(impl_, &entry, synced); }
 
 Task<Result<Unit>> FileContent::put_again(const Entry* live) {
+  impl_->puts_again = true;
+  return put_missing(live);
+}
+
+Task<Result<Unit>> FileContent::put_missing(const Entry* live) {
   if (live != nullptr) impl_->live = FileContent(impl_->client, impl_->cache, impl_->volume, *live).impl_;
   return Impl::put_again(impl_);
 }

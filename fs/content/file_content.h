@@ -72,6 +72,8 @@ class FileContent {
   /// Puts all blocks once more, fsynced at W, as they were sealed last. Needed when no row has named them for long.
   /// Skips those that `live` has at the same place: a version of this file whose blocks are kept, or null.
   Task<Result<Unit>> put_again(const Entry* live = nullptr);
+  /// The same, but sends only the blocks that W owners do not confirm. Fails if one can be read nowhere.
+  Task<Result<Unit>> put_missing(const Entry* live);
   /// Sends the data written to blocks that are not full yet. A later write reads such a block again. Content that
   /// fits into the row stays here. Errors as for write().
   Task<Result<Unit>> send_written();

@@ -231,7 +231,13 @@ Task<Result<Unit>> FileContent::Impl::sync_tree(Self self, NodeName at, Digest25
     if (!node) co_return pass(std::move(node));
     children = std::move(node->children);
   }
-  if (at.first == 1 && !self->live) {  // leaves have the span of their node
+  if (at.first == 1) {  // leaves have the span of their node
+    for (std::size_t i = 0; self->live && i < children.size(); ++i) {
+      const NodeName leaf{0, at.second * kFanOut + i};
+      const auto theirs = co_await hash_of(self->live, leaf);
+      if (!theirs) break;
+      if (*theirs == children[i]) children[i] = kHole;
+    }
     std::copy_if(children.begin(), children.end(), std::back_inserter(set.hashes),
                  [](const Digest256& h) { return h != kHole; });
     children.clear();
@@ -295,7 +301,7 @@ Task<Result<Unit>> FileContent::Impl::seal_inline(Self self, Entry* entry) {
 }
 
 Task<Result<Unit>> FileContent::Impl::put_again(Self self) {
-  self->puts_again = self->send_synced = true;
+  self->send_synced = true;
   auto put = co_await sync_tree(self, NodeName{self->height, 0}, self->root);
   co_await self->slots.drained();
   self->puts_again = self->send_synced = false;

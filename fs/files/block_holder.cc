@@ -66,7 +66,28 @@ Task<Result<Unit>> BlockHolder::hold_open() {
   co_return Unit{};
 }
 
+Task<Result<Unit>> BlockHolder::confirm_anew(FilePtr file, Entry entry, std::vector<NewBlock> unsent) {
+  const auto before = file->connections();
+  const bool is_last_seal = entry.root == file->entry().root;
+  for (auto confirmed = before.confirmed; entry.root && confirmed != shared_.client.connections();) {
+    confirmed = shared_.client.connections();
+    auto done = co_await shared_.client.put_synced(unsent);
+    if (!done) co_return done;
+    const bool has_base = file->shown() && file->shown()->entry.file_id == entry.file_id;
+    FileContent content(shared_.client, shared_.blocks, shared_.volume, entry);
+    auto putting = content.put_missing(has_base ? &file->shown()->entry : nullptr);
+    done = co_await putting;
+    if (!done) co_return done;
+  }
+  if (is_last_seal) file->connections().confirmed = before.sealed;
+  co_return Unit{};
+}
+
 Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry, std::vector<NewBlock> unsent) {
+  if (is_in_doubt(*file)) {
+    auto confirmed = co_await confirm_anew(file, entry, unsent);
+    if (!confirmed) co_return confirmed;
+  }
   const auto now_ms = shared_.env.real_ms();
   const std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);
   if (!entry.root || for_ms == 0 || now_ms - file->blocks_ms() <= for_ms / 2) co_return Unit{};

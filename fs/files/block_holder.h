@@ -9,6 +9,9 @@
 // these may keep a row while a power cut takes the blocks. So such a put waits until its blocks are synced. A roaming
 // host needs no wait: its disk loses no block before a later row, and its journal sends blocks first, with sync.
 //
+// A disk may be replaced while it has the only copy of unpublished blocks, which no count of copies sees. That ends
+// the connection to its daemon. So such blocks are confirmed anew unless one connection took both them and their row.
+//
 // Threading: inside the strand.
 #pragma once
 
@@ -31,6 +34,11 @@ class BlockHolder {
   /// Puts the blocks of `entry` again if some may be gone. Call it before a put of `entry`, which brings
   /// `unsent` along.
   Task<Result<Unit>> keep(FilePtr file, Entry entry, std::vector<NewBlock> unsent = std::vector<NewBlock>());
+  /// Whether an earlier connection may have confirmed unpublished blocks of the file.
+  bool is_in_doubt(OpenFile& file) const { return file.connections().confirmed != shared_.client.connections(); }
+  /// In that case, has the owners confirm the new blocks of `entry`, and puts those that they lack. keep()
+  /// includes this. Call it after the put too, which the next daemon may have answered.
+  Task<Result<Unit>> confirm_anew(FilePtr file, Entry entry, std::vector<NewBlock> unsent = std::vector<NewBlock>());
   /// Which blocks to sync before a put without fsync. `has_had_file`: the name has a file, or had one of late.
   SyncedBlocks synced_before_put(bool has_had_file) const {
     return has_had_file && !shared_.rows.follows() ? SyncedBlocks::kWritten : SyncedBlocks::kNone;

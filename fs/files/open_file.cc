@@ -347,6 +347,7 @@ Task<Result<Unit>> OpenFile::seal(SyncedBlocks synced) {
   count_written();
   if (!done || content_ != before) co_return done;  // a clean file may have gone to another version meanwhile
   blocks_ms_ = since_ms;
+  connections_.sealed = shared_.client.connections();
   copy_sealed_content(sealed, &entry_);
   check();
   co_return done;

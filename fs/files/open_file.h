@@ -69,6 +69,12 @@ class OpenFile {
   /// All blocks of entry() and of the offer were named by the row, held (Client::hold_trees) or put at this time or
   /// later, by Env::real_ms().
   std::int64_t blocks_ms() const { return blocks_ms_; }
+  /// Values of Client::connections(). No unpublished block was last confirmed before `confirmed`, and none that entry()
+  /// lacks before `sealed`.
+  struct Connections {
+    std::uint64_t confirmed = 0, sealed = confirmed;
+  };
+  Connections& connections() { return connections_; }
 
   bool unpublished() const { return draft_.is_unpublished(); }
   bool is_being_written() const { return writes_ > 0; }
@@ -216,6 +222,7 @@ class OpenFile {
   std::vector<Dot> dots_;
   Draft draft_;
   Writers writers_;
+  Connections connections_{shared_.client.connections()};
   std::vector<LockRange> locked_;
   std::optional<Error> deferred_;
   std::size_t handles_ = 0, writes_ = 0, written_bytes_ = 0;

@@ -174,6 +174,7 @@ Task<Result<Unit>> Publisher::publish_orphan(FilePtr file, bool sync) {
   if (done) done = co_await holder_.keep(file, entry);
   const auto key = orphan_row(shared_.volume, file->draft().orphaned()->name);
   if (done) done = co_await put_orphan(shared_.rows, key, file->draft().orphaned()->id, entry, sync);
+  if (done) done = co_await holder_.confirm_anew(file, entry);
   if (!done && refused_for_good(done.error().code)) {
     file->give_up_orphan(done.error());
     note_given_up(*file, done.error());
@@ -281,6 +282,13 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusiv
     if (refused_for_good(done.error().code) && file->give_up(done.error())) note_given_up(*file, done.error());
     if (done.error().code == Errc::kNoSpace) file->withdraw_commit();
     co_return pass(std::move(done));
+  }
+  if (holder_.is_in_doubt(*file)) {
+    auto confirmed = co_await holder_.confirm_anew(file, file->draft().offered()->entry);
+    if (!confirmed) {
+      file->fail_put(/*is_in_doubt=*/true);
+      co_return pass(std::move(confirmed));
+    }
   }
   file->confirm_put(done->front(), sync);
   closer_.look_at(*file);

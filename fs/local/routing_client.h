@@ -40,6 +40,7 @@ class RoutingClient final : public Client {
   bool roams() const override { return inner_.roams(); }
   NodeId host_id() const override { return inner_.host_id(); }
   std::uint64_t detours() const override { return inner_.detours(); }
+  std::uint64_t connections() const override { return inner_.connections(); }
   EventId next_event() override { return inner_.next_event(); }
   Hlc next_hlc() override { return inner_.next_hlc(); }
   FormatLevel format_level() const override { return inner_.format_level(); }

@@ -156,6 +156,23 @@ class OneServer(howto.Reader):
         self.add_desktop()
         self.refill_while_saving(self.desktop)
 
+    def test_a_file_that_is_open_across_a_new_disk_is_whole(self):
+        self.init(self.server, "--mount", SHARED)
+        write(self.laptop.path("/etc/kinfs/kinfs.toml"), "[node]\nroom_mib = 0\n")
+        self.join(self.laptop, self.invite(self.server), "--mount", SHARED, "--roaming")
+        self.settle(self.laptop)
+        code, self.files = self.invite(self.laptop), {"film": os.urandom(1 << 20)}
+        # A child of this process would close its copy of the descriptor, and so publish the file.
+        with ThreadPoolExecutor() as pool:
+            done = pool.submit(self.server.run, "sh", "-c", "touch /mnt/new/ready; while [ -e /mnt/new/ready ]; do "
+                               f"sleep 0.05; done; kinfs replace-disk {code} --data-dir /mnt/new/kinfs")
+            wait_until(lambda: os.path.exists(self.server.path("/mnt/new/ready")), 10, "the shell runs")
+            with open(self.on(self.server, "film"), "wb", buffering=0) as film:
+                film.write(self.files["film"])
+                os.unlink(self.server.path("/mnt/new/ready"))
+                self.says(done.result(), DONE)
+        self.assertEqual(self.unreadable(self.server), set())
+
     def test_a_dead_server_is_replaced(self):
         self.begin()
         self.save_local(self.server)

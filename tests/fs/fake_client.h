@@ -162,6 +162,8 @@ class FakeClient : public Client {
   /// With this, changes() waits for tell(); else the client cannot follow.
   bool is_roaming = false;
   bool roams() const override { return is_roaming; }
+  std::uint64_t connection = 0;
+  std::uint64_t connections() const override { return connection; }
   NodeId host_id() const override { return NodeId{host_index_ + 1}; }
   /// Answers the call of changes() that waits.
   void tell(Result<Changes> changes) { std::exchange(told_, {}).set(std::move(changes)); }

@@ -1,4 +1,4 @@
-// A version that replaces another one is put only after its blocks are synced.
+// A version that replaces another one is put only after its blocks are synced. After a new connection, any is.
 #include <gtest/gtest.h>
 
 #include "mount_fixture.h"
@@ -38,6 +38,50 @@ TEST_F(Replacing, AMoveOverAFileSyncsTheBlocksThatMove) {
   MUST(a.mv("aside", "f"));
   EXPECT_TRUE(has_synced());
   everywhere("f", other);
+}
+
+class OnANewDisk : public Replacing {
+ protected:
+  void replace_disk() {
+    cluster.blocks.clear();
+    ++a.client.connection;
+  }
+  Mount::Open written(const std::string& data) {
+    const auto file = a.create("f").value();
+    EXPECT_TRUE(a.write_at(file, 0, data));
+    cluster.run();
+    return file;
+  }
+};
+
+TEST_F(OnANewDisk, ACloseSendsTheLostBlocksAgainAndOnlyOnce) {
+  const auto file = written(large);
+  replace_disk();
+  MUST(a.flush(file));
+  everywhere("f", large);
+  MUST(cluster.wait(a.fs.fsync(file.handle)));
+  cluster.calls = {};
+  MUST(a.write_at(file, 0, "y"));
+  MUST(a.close(file));
+  EXPECT_EQ(cluster.calls.blocks_synced, 2U);  // a leaf and the root
+}
+
+TEST_F(OnANewDisk, APutThatWasUnderWayGetsItsBlocks) {
+  const auto file = written(large);
+  cluster.before_any_put = [this] { replace_disk(); };
+  MUST(cluster.wait(a.fs.fsync(file.handle)));
+  everywhere("f", large);
+  MUST(a.close(file));
+}
+
+TEST_F(OnANewDisk, CloseAndFsyncFailIfABlockIsNowhere) {
+  const auto file = written(large);
+  cluster.before_any_put = [this] {
+    replace_disk();
+    a.fs.shrink_caches();
+  };
+  REFUSED(cluster.wait(a.fs.fsync(file.handle)), Errc::kCorrupt);
+  REFUSED(a.close(file), Errc::kCorrupt);
 }
 
 }  // namespace

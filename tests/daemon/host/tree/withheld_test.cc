@@ -21,8 +21,8 @@ class AfterATheft : public testing::Test {
   static constexpr std::uint32_t kStranger = 1001;
   static constexpr std::uint64_t kTop = fs::kRootNode;
 
-  explicit AfterATheft(const WorldOptions& options = usual()) : world(options) {}
-  static WorldOptions usual(FormatLevel level = kLatestLevel) {
+  explicit AfterATheft(const WorldOptions& options = usual(kLatestLevel)) : world(options) {}
+  static WorldOptions usual(FormatLevel level) {
     return {.seed = 4,
             .compare_interval_ms = 2000,
             .rule = kLatestRule,
@@ -245,6 +245,38 @@ TEST_F(AfterATheft, OwnFilesWaitForAFolderWhosePlaceIsUnknown) {
   come_home();
   EXPECT_EQ(readable(kStranger), Words{"old"});
   accept_all();
+}
+
+class ALaptopWithLittleRoom : public AfterATheft {
+ protected:
+  ALaptopWithLittleRoom() : AfterATheft(cramped()) {}
+  static WorldOptions cramped() {
+    auto options = usual(kLatestLevel);
+    options.room_bytes = 1000;
+    options.reclaim_after_ms = 3'600'000;
+    return options;
+  }
+  bool has_blocks(std::size_t host) { return world.store(host).usage().block_bytes >= large.size(); }
+  const Bytes large = Bytes(BlockTree::kLeafBytes, 'x');
+};
+
+// The server's count of last copies sees neither of these two files.
+TEST_F(ALaptopWithLittleRoom, KeepsTheBlocksOfAWaitingFile) {
+  did(stolen.chmod(kTop, "work", 0700, kRoot));
+  come_home();
+  did(own.save(work, "film", large, kRoot));
+  wait(10);
+  EXPECT_TRUE(has_blocks(kLaptop));
+  accept_all();
+  wait(10);
+  EXPECT_FALSE(has_blocks(kLaptop));
+}
+
+TEST_F(ALaptopWithLittleRoom, KeepsTheBlocksOfAnOpenFile) {
+  come_home();
+  send(kLaptop, cluster::PutBlockRequest{{kVolumeHome, Bytes(16, 'f'), 0, sha256(large)}, share(Bytes(large)), {}});
+  EXPECT_TRUE(has_blocks(kServer));
+  EXPECT_TRUE(has_blocks(kLaptop));
 }
 
 class BesideAnOlderGate : public AfterATheft {
