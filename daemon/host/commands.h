@@ -34,6 +34,7 @@ struct Call {
   Caller caller = Caller::kAdmin;
   NodeId peer{};         // of a call by Caller::kPeer
   std::uint64_t id = 0;  // likewise; the ids of one peer grow
+  std::uint64_t connection = 0;  // of any other call, if it came by one
 };
 
 struct Command {

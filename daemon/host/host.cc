@@ -119,24 +119,28 @@ const Command* Host::command_of(const cluster::Request& request) const {
   return row != commands_.end() ? &row->second : nullptr;
 }
 
-void Host::serve(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
+void Host::serve(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply, std::uint64_t connection) {
   const auto rule = rule_of(request, command_of(request));
   if (!may_call(rule.access, caller)) return reply(refusal_of(rule, caller, config_.name, config_.socket));
   if (caller == Caller::kRemoteClient) drop_checksums(request);
   if (rule.when == Command::When::kAtOnce || caller == Caller::kRemoteClient)
-    return dispatch(caller, std::move(request), ttl_ms, std::move(reply));
-  fresh_answers_.ask(node_, platform_.now(), ttl_ms,
-                     std::bind_front(&Host::dispatch, this, caller, std::move(request), ttl_ms, std::move(reply)));
+    return dispatch(caller, std::move(request), ttl_ms, std::move(reply), connection);
+  fresh_answers_.ask(
+      node_, platform_.now(), ttl_ms,
+      std::bind_front(&Host::dispatch, this, caller, std::move(request), ttl_ms, std::move(reply), connection));
 }
 
-void Host::dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply) {
+void Host::dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply,
+                    std::uint64_t connection) {
   auto* asked = std::get_if<cluster::AdminRequest>(&request);
   if (asked == nullptr) {
     const auto number = ++last_number_;
     waiting_[number] = {std::move(reply), platform_.now().mono_ms + ttl_ms};
     return runner_.request(number, std::move(request), ttl_ms);
   }
-  if (const auto* command = command_of(request)) return command->handler({std::move(asked->arguments), caller}, reply);
+  if (const auto* command = command_of(request))
+    return command->handler({.arguments = std::move(asked->arguments), .caller = caller, .connection = connection},
+                            reply);
   reply(Error{Errc::kUnsupported,
               fmt::format("this kinfsd knows no command {:?}; is it older than kinfs?", asked->command)});
 }

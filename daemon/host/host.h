@@ -64,7 +64,7 @@ class Host final : public NodeAccess {
   // --- inputs ---
   /// Calls `reply` once, perhaps before it returns; with kTimeout if the node gives no answer within about `ttl_ms`.
   /// `reply` must not call the host.
-  void serve(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply);
+  void serve(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply, std::uint64_t connection = 0);
   void receive(cluster::Message message);
   /// Ends Platform::sync() for these tokens.
   void synced(std::vector<std::uint64_t> tokens, Result<void> outcome);
@@ -120,7 +120,7 @@ class Host final : public NodeAccess {
   Service& adopt(std::unique_ptr<Service> service);
   /// Returns the row of an AdminRequest; null if there is none.
   const Command* command_of(const cluster::Request& request) const;
-  void dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply);
+  void dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply, std::uint64_t connection);
   bool serve_peer(const cluster::Message& message);
   Result<void> apply(Batch& batch);
   void answer(std::uint64_t number, cluster::Answer answer);

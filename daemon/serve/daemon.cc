@@ -49,6 +49,7 @@
 #include "daemon/serve/rebuild.h"
 #include "daemon/serve/run_file.h"
 #include "daemon/serve/scrub_place.h"
+#include "daemon/serve/seal.h"
 #include "storage/base/heap.h"
 #include "storage/base/printable_log.h"
 #include "storage/base/whole_file.h"
@@ -129,7 +130,6 @@ struct Daemon::Impl {
   std::map<NodeId, bool> was_up;
   std::string said_of_level;  // in the log
   std::optional<std::int64_t> stopping_since;
-  std::optional<std::uint64_t> sealed_by;  // a connection; see kSealCommand
   std::optional<Error> fatal;
   Rebuilt rebuilt = Rebuilt::kNothing;  // at the start
   bool has_damaged_database = false;  // kept beside the one in use
@@ -154,8 +154,7 @@ struct Daemon::Impl {
   void on_request(Caller way, std::uint64_t connection, std::uint64_t id, cluster::Request request,
                   std::uint32_t ttl_ms);
   void ask_local(const Asker& asker, cluster::Request request, std::uint32_t ttl_ms);
-  void seal(const Asker& asker);
-  void end_unused_seal();
+  void set_sealed(bool is_sealed);
   bool has_stand_in() const;
   Caller caller_of(const Asker& asker, const cluster::Request& request) const;
   void reply(const Asker& to, cluster::Answer answer);
@@ -307,6 +306,8 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
   host->add<FeedServer>(loop, host->feed(), config.socket);
+  host->add<SealKeeper>(std::bind_front(&Impl::set_sealed, this),
+                        [this](std::uint64_t connection) { return stopping_since || server->user_of(connection); });
   transport->serve(cluster::Visitor::kClient, by(Caller::kRemoteClient), hlc, limits);
   transport->when_lines_change([this] { node->wake(machine_time()); });
   const auto crowded = [this] { return node->crowded(); };
@@ -439,6 +440,7 @@ Result<void> Daemon::Impl::open_local() {
     return pass(std::move(opened));
   }
   local = std::move(*opened);
+  local->set_sealed(node->is_sealed());
   return {};
 }
 
@@ -449,18 +451,10 @@ void Daemon::Impl::ask_local(const Asker& asker, cluster::Request request, std::
   local->request(std::move(request), ttl_ms, std::bind_front(&Impl::reply, this, asker));
 }
 
-void Daemon::Impl::seal(const Asker& asker) {
-  const bool was_sealed = std::exchange(sealed_by, asker.connection) == asker.connection;
-  if (!was_sealed) spdlog::info("taking no writes while `kinfs replace-disk` runs");
-  node->set_sealed(true);
-  reply(asker, cluster::AdminAnswer{fmt::format(R"({{"was_sealed": {}}})", was_sealed)});
-}
-
-void Daemon::Impl::end_unused_seal() {
-  if (!sealed_by || stopping_since || server->user_of(*sealed_by)) return;
-  spdlog::info("taking writes again");
-  sealed_by.reset();
-  node->set_sealed(false);
+void Daemon::Impl::set_sealed(bool is_sealed) {
+  spdlog::info("{}", is_sealed ? "taking no writes while `kinfs replace-disk` runs" : "taking writes again");
+  node->set_sealed(is_sealed);
+  if (local) local->set_sealed(is_sealed);
 }
 
 /// Whether the clients of this host can go on through another one.
@@ -489,18 +483,8 @@ void Daemon::Impl::on_request(Caller way, std::uint64_t connection, std::uint64_
   }
   // The client then asks the next daemon, or another host's.
   if (stopping_since) return hang_up(asker);
-  end_unused_seal();
-  if (sealed_by && (std::holds_alternative<cluster::PutRequest>(request) ||
-                    std::holds_alternative<cluster::PutBlockRequest>(request))) {
-    if (is_for_local_volume(request))
-      return reply(asker, Error{Errc::kBusy, "local folders take no writes while `kinfs replace-disk` runs"});
-    if (has_stand_in()) return hang_up(asker);
-  }
   if (is_for_local_volume(request)) return ask_local(asker, std::move(request), ttl_ms);
   const auto caller = caller_of(asker, request);
-  // The table of commands knows no connections.
-  const auto* command = std::get_if<cluster::AdminRequest>(&request);
-  if (caller == Caller::kAdmin && command != nullptr && command->command == kSealCommand) return seal(asker);
   const auto* change = std::get_if<cluster::ChangeMemberRequest>(&request);
   if (caller == Caller::kAdmin && change != nullptr && change->change == cluster::ChangeMemberRequest::Change::kLeave &&
       local_holders->holds_any()) {
@@ -509,10 +493,15 @@ void Daemon::Impl::on_request(Caller way, std::uint64_t connection, std::uint64_
                               "and remove them or move them elsewhere first; `kinfs local --list` shows the folders"});
   }
   const auto begun = metrics ? Metrics::begin(request) : std::nullopt;
-  host->serve(caller, std::move(request), ttl_ms, [this, asker, begun](cluster::Answer answer) {
+  const bool is_for_node = !std::holds_alternative<cluster::AdminRequest>(request);
+  const auto answered = [this, asker, begun, is_for_node](cluster::Answer answer) {
     if (begun) metrics->end(*begun, answer);
+    const auto* error = std::get_if<Error>(&answer);
+    if (is_for_node && error != nullptr && error->code == Errc::kBusy && node->is_sealed() && has_stand_in())
+      return hang_up(asker);
     reply(asker, std::move(answer));
-  });
+  };
+  host->serve(caller, std::move(request), ttl_ms, answered, connection);
 }
 
 /// Returns for how long the loop needs no timer.
@@ -662,7 +651,6 @@ Result<void> Daemon::run() {
     d.stop_when_idle();
   });
   d.loop.every(kLookAtPeersMs, [&d] { d.look_at_peers(); });
-  d.loop.every(kLookAtPeersMs, [&d] { d.end_unused_seal(); });
   d.loop.every(kNoteRunMs, [&d] { d.run_file->note(d.store->written()); });
   d.loop.every(kLookForDamageMs, [&d] {
     d.look_for_damage();

@@ -39,6 +39,7 @@ class LocalNode {
   /// own: it shares those of the daemon's main node.
   void tick();
   bool is_busy() const;
+  void set_sealed(bool is_sealed) { host_->node().set_sealed(is_sealed); }
   Status status() const { return host_->status(); }
   /// See Node::rested_ms and Store::release_memory.
   std::int64_t rested_ms() const { return host_ ? host_->node().rested_ms() : 0; }

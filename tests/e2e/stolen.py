@@ -192,6 +192,19 @@ class Theft(Joining):
         laptop.must("kinfs", "sync")
         wait_until(lambda: described(server.path(SHARED), False) == described(laptop.path(SHARED), False), 30, laptop.log)
 
+    def test_a_new_disk_gets_the_history_of_such_a_laptop_at_a_second_run(self):
+        server, laptop = self.withhold_rights()
+        server.kill("kinfsd")
+        server.must("sh", "-c", "rm -r /var/lib/kinfs/*")
+        command = ("kinfs", "replace-disk", self.invite(laptop))
+        done = server.run(*command)
+        self.says(done, None, "does not have the history back", "the old disk was not counted", "runs again")
+        self.assertNotEqual(done.returncode, DONE)
+        laptop.must("kinfs", "accept", "--all")
+        laptop.must("kinfs", "sync")
+        self.says(server.run(*command), DONE, "continuing where the last run stopped")
+        self.assertEqual(described(server.path(SHARED), False), described(laptop.path(SHARED), False))
+
     def test_own_changes_wait_for_withheld_rights(self):
         server, laptop = self.withhold_rights()
         laptop.must("kinfs", "snapshot", "create", "trip", SHARED)

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "daemon/base/copy_count.h"
+#include "daemon/base/status.h"
+#include "daemon/serve/seal.h"
 #include "fs/past/calls.h"
 #include "sim/reach.h"
 
@@ -211,14 +213,25 @@ TEST(ASealedServer, TakesNoWritesOfItsClientsOrOfALaptop) {
   const MountClient::Shows ignored = [](const RowKey&, const Row&) {};
   SimMount server(world, 0, ignored), laptop(world, 1, ignored);
   wait();
-  world.daemon_of(0).node().set_sealed(true);
+  auto& host = world.daemon_of(0);
+  bool is_connected = true;
+  host.add<daemon::SealKeeper>(std::bind_front(&cluster::Node::set_sealed, &host.node()),
+                               [&](std::uint64_t) { return is_connected; });
+  const auto says_so = [&] {
+    return std::ranges::any_of(host.status().problems,
+                               [](const auto& one) { return one.words.ends_with("takes no writes"); });
+  };
+  for (const auto* answer : {R"({"was_sealed": false})", R"({"was_sealed": true})"})
+    EXPECT_EQ(run_to_end(world, ask_daemon(world, 0, daemon::kSealCommand, {})).value(), answer);
+  EXPECT_TRUE(says_so());
   EXPECT_FALSE(run_to_end(world, server.save(fs::kRootNode, "own", "own", {})));
   EXPECT_TRUE(run_to_end(world, laptop.save(fs::kRootNode, "far", Bytes(300'000, 'x'), {})));
   wait();
   EXPECT_EQ(world.store(0).usage().block_bytes, 0U);
   EXPECT_NE(world.node(1).only_here(), 0U);
-  world.daemon_of(0).node().set_sealed(false);
+  is_connected = false;
   wait();
+  EXPECT_FALSE(says_so());
   EXPECT_EQ(world.node(1).only_here(), 0U);
   for (auto* one : {&server, &laptop}) one->unmount();
   wait();
