@@ -26,7 +26,7 @@ bool Withholding::is_stolen(const RowKey& key) const {
 bool Withholding::survey() const {
   constexpr std::size_t kPage = 256;
   const std::pair now(core_.bans.all().size(), rule_ != nullptr ? rule_->stamp() : 0);
-  if (surveyed_ == now) return true;
+  if (surveyed_ == now || (stolen_.empty() && surveyed_ && surveyed_->first == now.first)) return true;
   surveyed_.reset();
   stolen_.clear();
   for (const auto list : {kWithheld, kJournal}) {

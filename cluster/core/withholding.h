@@ -26,6 +26,8 @@ class WaitingRule {
   virtual ~WaitingRule() = default;
   /// Whether the row is a guard in that state. True in doubt.
   virtual bool guards(const RowKey& key, const Row& row) = 0;
+  /// Returns the guards whose rights keep users from that row, or from the rows that it leads to.
+  virtual std::vector<RowKey> guards_of(const RowKey& key, const Row& row) = 0;
   /// Returns a number that changes when an earlier answer of guards() may no longer hold.
   virtual std::uint64_t stamp() const = 0;
   /// Whether the row waits while some row is stolen.
@@ -41,6 +43,9 @@ class Withholding {
   /// See Node::is_stolen().
   bool is_stolen(const RowKey& key) const;
   bool guards(const RowKey& key, const Row& row) const { return rule_ != nullptr && rule_->guards(key, row); }
+  std::vector<RowKey> guards_of(const RowKey& key, const Row& row) const {
+    return rule_ != nullptr ? rule_->guards_of(key, row) : std::vector<RowKey>();
+  }
   /// Whether that row, which is about to be sent, must wait.
   bool waits(const RowKey& key, const Row& row) const;
   /// Whether an entry for that row belongs in the list of withheld ones.

@@ -190,7 +190,8 @@ class Theft(Joining):
         laptop.must("kinfs", "accept", "--all")
         write(self.on(laptop, "work/last"), "secret")
         laptop.must("kinfs", "sync")
-        wait_until(lambda: described(server.path(SHARED), False) == described(laptop.path(SHARED), False), 30, laptop.log)
+        files = described(laptop.path(SHARED), False)
+        wait_until(lambda: described(server.path(SHARED), False) == files, 30, laptop.log)
 
     def test_a_new_disk_gets_the_history_of_such_a_laptop_at_a_second_run(self):
         server, laptop = self.withhold_rights()

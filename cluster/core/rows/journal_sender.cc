@@ -19,6 +19,7 @@ constexpr std::int64_t kMostHoldMs = 10'000;
 constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
 constexpr std::size_t kManyBlocks = 32;         // that wait
 constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
+constexpr std::uint64_t kAhead = 0;             // the number of a row that goes without its entry
 }  // namespace
 
 bool JournalSender::idle() const {
@@ -88,6 +89,7 @@ CallTerms JournalSender::terms() const { return {.least_wait_ms = patience_ms_};
 void JournalSender::tick() {
   if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
     rows_.cancel();
+    sent_guards_.clear();
     blocks_.clear();
     window_ = Window(Window::kForBlocks);
     last_row_bytes_ = 0;
@@ -198,13 +200,38 @@ bool JournalSender::is_full(const Part& part) const {
 /// rows. So other hosts' writes follow a carried guard only in the next part: the gate's answer brings its bans.
 void JournalSender::Part::add(Put put) {
   waiting.insert(waiting.end(), put.waiting.begin(), put.waiting.end());
-  if (put.hints.empty()) return;
-  is_cut = !std::ranges::includes(put.writers, guarded_by);
+  if (put.hints.empty() || is_cut) return;
+  // A message has each row once.
+  const bool went_ahead = std::ranges::any_of(put.hints, [this](const Hint& hint) { return ahead.contains(hint.key); });
+  const auto& first = put.hints.front();
+  if (went_ahead && put.hints.size() == 1) {
+    hints[ahead.at(first.key)] = first;
+    return;
+  }
+  is_cut = went_ahead || !std::ranges::includes(put.writers, guarded_by);
   if (is_cut) return;
+  if (first.sequence == kAhead) ahead.emplace(first.key, hints.size());
   guarded_by.merge(put.guarded_by);
   for (const auto& [sort_key, row] : put.write.rows) bytes += scan_weight(sort_key, row);
   writes.push_back(std::move(put.write));
   hints.insert(hints.end(), put.hints.begin(), put.hints.end());
+}
+
+void JournalSender::take(Put put, Part& part) {
+  for (std::size_t i = 0; i < put.hints.size(); ++i) {
+    for (const auto& key : core_.withholding.guards_of(put.hints[i].key, put.write.rows[i].second)) {
+      const auto is_among = [&](const auto& hints) { return std::ranges::count(hints, key, &Hint::key) != 0; };
+      if (is_among(put.hints) || !core_.store.has_hint(kJournal, key)) continue;
+      std::size_t at = 0;
+      auto guard = read_put({Hint{kJournal, kAhead, key}}, at);
+      if (guard.hints.empty()) continue;
+      auto state = guard.write.rows.front().second;
+      if (sent_guards_[key] == state) continue;
+      if (!is_among(part.hints)) part.add(std::move(guard));
+      if (!part.is_cut) sent_guards_[key] = std::move(state);
+    }
+  }
+  part.add(std::move(put));
 }
 
 void JournalSender::note_writers(const RowKey& key, const Row& row, Put& put) const {
@@ -241,7 +268,7 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
 }
 
 std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks,
-                                           Part& part) const {
+                                           Part& part) {
   const bool blocks_are_slow =
       !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || core_.lags(gate_.value()) ||
                           core_.age_of(blocks.front().key) > kSlowBlockMs);
@@ -250,7 +277,7 @@ std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const 
     if (!blocks.empty() && sequence > blocks.front().sequence) return sequence;
     auto put = read_put(page, at);
     if (put.is_removal && blocks_are_slow) return sequence;
-    part.add(std::move(put));
+    take(std::move(put), part);
   }
   return 0;
 }
@@ -260,7 +287,11 @@ void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& pa
   const auto page = unsent_rows(passing_after_, limit).value_or(std::vector<Hint>());
   for (std::size_t at = 0; at < page.size() && !is_full(part);) {
     auto put = read_put(page, at);
-    if (!put.has_blocks && !put.is_removal) part.add(std::move(put));
+    const auto is_guard = [&](const auto& row) {
+      return core_.withholding.guards({put.write.volume, put.write.partition_key, row.first}, row.second);
+    };
+    if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard)) return;
+    if (!put.has_blocks && !put.is_removal) take(std::move(put), part);
     if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
   }
 }
@@ -268,16 +299,20 @@ void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& pa
 void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vector<std::uint32_t>& writes,
                                   const Response<WriteRowsReply>& got) {
   if (!got) {
+    sent_guards_.clear();
     if (!not_delivered(got)) return;
     // Fewer rows next time, down to one. If that one can never go, others get their turn.
     most_rows_ = std::max<std::size_t>(1, hints.size() / 8);
     const auto code = got.error->code;
     const bool is_for_good = code == Errc::kCorrupt || code == Errc::kInvalid || code == Errc::kTooLarge;
-    if (hints.size() == 1 && is_for_good) rows_after_ = hints.back().sequence;
+    const bool is_alone = std::ssize(hints) - std::ranges::count(hints, kAhead, &Hint::sequence) == 1;
+    if (is_alone && is_for_good) rows_after_ = hints.back().sequence;
     return;
   }
   Batch batch;
   for (std::size_t i = 0; i < hints.size(); ++i) {
+    if (hints[i].sequence == kAhead) continue;
+    if (!keeps_entries()) sent_guards_.erase(hints[i].key);
     if (std::ranges::binary_search(got->withheld, writes[i])) {
       withhold(batch, hints[i]);
       continue;

@@ -18,6 +18,9 @@
 // blocks from a row. It also waits for later blocks that are slow to go: the removed data may live on in a row that has
 // changed again, and stands behind these blocks now.
 //
+// A row stands where it changed last, and the rights of a folder change with its time. So a guard (withholding.h) is
+// also sent *ahead* of its entry, before the first row that it guards. No row passes a guard.
+//
 // A large file must not hold up all else: after kMostHoldMs puts without blocks go first. Removals never do, or the
 // near hosts would have neither the old data nor its new form, as after `gzip` or `git gc`. Only the memory knows which
 // rows had blocks, so nothing passes a row from before this start.
@@ -78,7 +81,8 @@ class JournalSender {
     std::vector<Hint> hints, waiting;
     std::size_t bytes = 0;
     std::set<NodeId> guarded_by;
-    bool is_cut = false;  // it takes no more
+    std::map<RowKey, std::size_t> ahead;  // indexes of hints
+    bool is_cut = false;                  // it takes no more
     void add(Put put);
   };
   /// These return the entries that are still to be sent, as Reader::hints does.
@@ -91,12 +95,14 @@ class JournalSender {
   void offer_block(const BlockHint& hint);
   void send_block(const BlockHint& hint);
   void send_rows();
+  /// Adds `put` to `part`, after its guards.
+  void take(Put put, Part& part);
   void note_writers(const RowKey& key, const Row& row, Put& put) const;
   /// Reads the put that begins at `page[at]`, and moves `at` past it.
   Put read_put(const std::vector<Hint>& page, std::size_t& at) const;
   /// Adds the puts of `page` to `part`, up to the first one that waits for `blocks`, the first blocks of the journal.
   /// Returns the number of that put; 0 if none waits.
-  std::uint64_t take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks, Part& part) const;
+  std::uint64_t take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks, Part& part);
   /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
   void take_passing(std::uint64_t held, std::size_t limit, Part& part);
   bool is_full(const Part& part) const;
@@ -119,6 +125,7 @@ class JournalSender {
   std::set<NodeId> refused_by_;  // that have refused the first of what waits
   std::optional<Obstacle> obstacle_;
   OpenCalls rows_;
+  std::map<RowKey, Row> sent_guards_;          // under way or taken in that state
   std::map<std::uint64_t, SentBlock> blocks_;  // by the numbers of their entries
   Window window_{Window::kForBlocks};
   std::size_t last_row_bytes_ = 0;   // of the last batch

@@ -1,10 +1,11 @@
 #include "daemon/host/tree/waiting_rows.h"
 
 #include <algorithm>
-#include <set>
 
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
+#include "fs/format/links.h"
+#include "fs/format/orphans.h"
 #include "fs/format/place.h"
 #include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
@@ -40,7 +41,10 @@ void WaitingRows::changing(const RowKey& key, const Row& before, const Row& afte
     const auto left = fs::subdirectories_in(before), came = fs::subdirectories_in(after);
     matters = left != came && (std::ranges::any_of(left, is_known) || std::ranges::any_of(came, is_known));
   }
-  if (!matters) return;
+  if (matters) forget_folders();
+}
+
+void WaitingRows::forget_folders() {
   folders_.clear();
   ++changes_;
 }
@@ -60,20 +64,43 @@ const WaitingRows::Folder& WaitingRows::folder(const fs::DirectoryId& id) {
   return out;
 }
 
-bool WaitingRows::lies_in_public(const fs::DirectoryId& id) {
+std::set<fs::DirectoryId> WaitingRows::with_all_above(std::vector<fs::DirectoryId> next) {
   // Moves on two hosts may have given a folder two names, or made a loop.
-  std::set seen{id};
-  bool has_top = false;
-  for (std::vector<fs::DirectoryId> next{id}; !next.empty();) {
+  std::set<fs::DirectoryId> out;
+  while (!next.empty()) {
     const auto at = next.back();
     next.pop_back();
-    has_top |= fs::is_top(at);
-    for (const auto& parent : folder(at).parents) {
-      if (folder(parent).is_closed) return false;
-      if (seen.insert(parent).second) next.push_back(parent);
-    }
+    if (!out.insert(at).second) continue;
+    const auto& parents = folder(at).parents;
+    next.insert(next.end(), parents.begin(), parents.end());
   }
-  return has_top;
+  return out;
+}
+
+bool WaitingRows::lies_in_public(const fs::DirectoryId& id) {
+  const auto way = with_all_above({id});
+  return std::ranges::any_of(way, fs::is_top) &&
+         std::ranges::none_of(way, [&](const auto& at) { return at != id && folder(at).is_closed; });
+}
+
+std::vector<RowKey> WaitingRows::guards_of(const RowKey& key, const Row& row) {
+  constexpr std::size_t kMostFolders = 10'000;
+  if (key.volume != kVolumeHome) return {};
+  const auto orphaned = fs::orphaned_name(key);
+  const auto directory = orphaned ? orphaned->first : fs::directory_of(key.partition_key);
+  if (!directory) return {};
+  if (folders_.size() > kMostFolders && !node_.carries_stolen_rows()) forget_folders();
+  const auto name = fs::name_of(key.sort_key);
+  auto folders = name.empty() ? std::vector<fs::DirectoryId>() : fs::subdirectories_in(row);
+  folders.push_back(*directory);
+  if (name == fs::kBodyName) {
+    for (const auto& [dot, link] : fs::view_of(row, fs::kBodyName).links) folders.push_back(link.place.first);
+  }
+  std::vector<RowKey> out;
+  for (const auto& id : with_all_above(std::move(folders))) {
+    if (folder(id).is_closed) out.push_back({kVolumeHome, fs::partition_key(id), ""});
+  }
+  return out;
 }
 
 bool WaitingRows::guards(const RowKey& key, const Row& row) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <vector>
 
 #include "cluster/core/withholding.h"
@@ -21,6 +22,7 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   WaitingRows(cluster::Node& node, const Reader& store, const RowIndex& index);
   void changing(const RowKey& key, const Row& before, const Row& after) override;
   bool guards(const RowKey& key, const Row& row) override;
+  std::vector<RowKey> guards_of(const RowKey& key, const Row& row) override;
   std::uint64_t stamp() const override { return knows_all_folders() ? changes_ + 1 : 0; }
   bool waits(const RowKey& key, bool is_guard_stolen) const override;
 
@@ -31,6 +33,9 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   };
   bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps() && node_.keeps_all_files(); }
   const Folder& folder(const fs::DirectoryId& id);
+  void forget_folders();
+  /// Returns these folders, and all known ones above them.
+  std::set<fs::DirectoryId> with_all_above(std::vector<fs::DirectoryId> next);
   /// Leaves the rights of the folder itself out.
   bool lies_in_public(const fs::DirectoryId& id);
   bool is_public(const fs::DirectoryId& id) { return !folder(id).is_closed && lies_in_public(id); }

@@ -205,6 +205,36 @@ TEST_F(AfterATheft, RowsLeaveInTheirOrderAndNoNewWritePassesThem) {
   EXPECT_EQ(world.node(kLaptop).withheld(), 0U);
 }
 
+TEST_F(AfterATheft, RightsThatChangeAgainStillArriveBeforeTheirFiles) {
+  const auto folder = make_folder(own, kTop, "private", 0700);
+  did(own.chmod(kTop, "work", 0700, kRoot));
+  for (const auto parent : {folder, below}) did(own.save(parent, "secret", "secret", kRoot));
+  did(own.save(kTop, "film", Bytes(300'000, 'x'), kRoot));
+  for (const auto* name : {"private", "work"}) did(own.chmod(kTop, name, 0750, kRoot));
+  world.heal();
+  world.isolate(kStolen);
+  world.link(kLaptop, kServer).block_delay_us = 8'000'000;
+  const auto secret = name_in(folder_in_top("private"), "secret");
+  ASSERT_TRUE(world.run_until([&] { return has_arrived(secret); }, 15'000'000));
+  wait(1);
+  EXPECT_TRUE(world.store(kLaptop).has_hint(kJournal, name_in(folder_in_top("work"), "")));
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+}
+
+TEST_F(AfterATheft, NoSmallFilePassesTheOldNameOfItsFolder) {
+  const auto secret = name_in(folder_in_top("work"), "secret");
+  did(own.save(kTop, "film", Bytes(300'000, 'x'), kRoot));
+  did(own.save(kTop, "small", "small", kRoot));
+  did(own.files().rename(kTop, "work", did(own.find(kTop, "closed", kRoot)), "work", {}, kRoot));
+  did(own.save(work, "secret", "secret", kRoot));
+  world.heal();
+  world.isolate(kStolen);
+  world.link(kLaptop, kServer).block_delay_us = 60'000'000;
+  ASSERT_TRUE(world.run_until([&] { return has_arrived(name_in(fs::root_directory(), "small")); }, 30'000'000));
+  wait(1);
+  EXPECT_FALSE(has_arrived(secret));
+}
+
 TEST_F(AfterATheft, OwnFilesWaitForTheOldNameOfAMovedFolder) {
   const auto moved = folder_in_top("work");
   did(stolen.files().rename(kTop, "work", did(stolen.find(kTop, "closed", kRoot)), "work", {}, kRoot));
