@@ -93,6 +93,7 @@ struct PutResult {
 
 inline constexpr std::size_t kMaxBlocksOfSet = 512;
 inline constexpr std::size_t kMaxTreesHeld = 1024;
+inline constexpr const char* kUsesCommand = "note-uses";  // see Client::note_uses
 
 struct PutOptions {
   bool sync = false;  // W owners fsync it before the answer
@@ -161,6 +162,8 @@ class Client {
   /// many milliseconds; 0: for ever.
   virtual Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) = 0;
   virtual Task<Result<StoreUsage>> usage() = 0;
+  /// Gives the own daemon an encoded list of notes (fs/format/use_note.h). Does not wait, and may lose them.
+  virtual void note_uses(const Bytes& /*notes*/) {}
   /// Returns the changes after number `after`, without those of this client. May wait some seconds if there are none.
   /// The first call passes 0. A call without `wants_lease` gives the client's lease back.
   virtual Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) = 0;

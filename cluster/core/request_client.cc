@@ -159,6 +159,8 @@ Task<Result<StoreUsage>> RequestClient::usage() {
   co_return part_of<StoreUsage>(co_await ask(std::move(request)));
 }
 
+void RequestClient::note_uses(const Bytes& notes) { spawn(ask(AdminRequest{kUsesCommand, {notes}})); }
+
 Task<Result<Changes>> RequestClient::changes(std::uint64_t after, bool wants_lease) {
   Request request = ChangesRequest{id_, after, wants_lease};
   co_return part_of<Changes>(co_await ask(std::move(request)));

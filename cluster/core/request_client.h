@@ -39,6 +39,7 @@ class RequestClient : public Client {
   Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override;
+  void note_uses(const Bytes& notes) override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
 

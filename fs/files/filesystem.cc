@@ -102,6 +102,7 @@ void Filesystem::tick() {
   links_.tick();
   follower_.tick();
   listings_.tick();
+  uses_.tick();
   // Markers of removals are forgotten after some minutes.
   const auto now_ms = shared_.env.mono_ms();
   if (now_ms < next_follow_ms_) return;
@@ -156,6 +157,7 @@ Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags, cons
     if (!out.keep_cache) inode->cached = EventId{};
     handles_[out.handle].opened = event;
   }
+  uses_.opened(out.handle, file, caller.thread, out.keep_cache);
   return out;
 }
 
@@ -222,6 +224,7 @@ Task<Result<Bytes>> Filesystem::read(std::uint64_t handle, std::uint64_t offset,
   auto file = file_of_handle(handle);
   if (!file) co_return pass(std::move(file));
   (*file)->note_read();
+  uses_.transferred(handle, size, /*is_write=*/false);
   handle_used(handle, **file);
   if (auto& own = handles_.at(handle); std::exchange(own.awaits_read, false))
     loader_.remember_read(**file, {.thread = own.opener});
@@ -247,6 +250,7 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   handle_used(handle, *file);
   auto written = co_await write_in_memory(file, handle, offset, std::move(data), append, caller);
   if (!written) co_return refuse(written.error());
+  uses_.transferred(handle, *written, /*is_write=*/true);
   changed(handle);
   if (!syncs_data_) co_return written;
   auto synced = co_await publisher_.publish(file, true);
@@ -468,6 +472,7 @@ void Filesystem::release(std::uint64_t handle) {
   if (it == handles_.end()) return;
   const FilePtr file = it->second.file;
   const bool only_read = it->second.only_reads();
+  uses_.closed(handle);
   file->release(handle);
   handles_.erase(it);
   editors_.erase(handle);
@@ -552,6 +557,7 @@ Task<Result<std::vector<Listed>>> Filesystem::readdir(std::uint64_t handle, std:
 }
 
 Task<Result<Unit>> Filesystem::publish_all() {
+  uses_.send();
   const Moment any_time{std::numeric_limits<std::int64_t>::max()};
   co_await links_.settle(any_time);
   co_return co_await publisher_.publish_all();

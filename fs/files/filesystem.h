@@ -7,6 +7,7 @@
 //   open_files, file_loader, writers  which files are open, and which version each stands on
 //   publisher, block_holder           how what was written reaches the ring, and stays there
 //   closer                            tells other hosts that a writer has closed its file
+//   use_reporter                      tells a roaming host which files programs use
 //   inode_table, node_numbers         inode numbers
 //   follower                          changes that others make
 //   reviver                           the puts of a restore
@@ -50,6 +51,7 @@
 #include "fs/files/renames.h"
 #include "fs/files/reviver.h"
 #include "fs/files/shared.h"
+#include "fs/files/use_reporter.h"
 #include "fs/rows/row_sync.h"
 
 namespace kinfs::fs {
@@ -226,6 +228,7 @@ class Filesystem {
   FileLoader loader_{shared_, files_, numbers_};
   BlockHolder holder_{shared_, files_};
   Closer closer_{shared_, files_};
+  UseReporter uses_{shared_};
   Publisher publisher_{shared_, files_, loader_, holder_, closer_};
   Attributes attributes_{shared_, loader_};
   Lookup lookup_{shared_, files_, numbers_, loader_, attributes_};

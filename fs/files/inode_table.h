@@ -53,6 +53,7 @@ struct Inode : Place {
   std::uint64_t told = 0;  // a running number of the answers to lookups: the greatest is the latest; 0: absent since
   EventId cached{};        // the version of the bytes that the kernel may hold; zero: it may keep none
   EventId sized{};         // the version of the size that the kernel may hold; zero: unknown
+  std::uint64_t transferred_bytes = 0;  // read and written since the kernel last dropped the pages; see UseReporter
   ToldAttributes attributes;
   std::optional<std::pair<std::uint32_t, FileId>> reached_by;  // of a linked file: thread and link of the last lookup
   Moment listed;  // of a directory: the kernel's listing is no older; Moment{}: it must drop the listing

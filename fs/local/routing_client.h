@@ -35,6 +35,7 @@ class RoutingClient final : public Client {
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
   Task<Result<StoreUsage>> usage() override { return inner_.usage(); }
+  void note_uses(const Bytes& notes) override { inner_.note_uses(notes); }
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
 
   bool roams() const override { return inner_.roams(); }
