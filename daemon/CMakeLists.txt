@@ -23,14 +23,16 @@ target_sources(kinfs_host PRIVATE host/copies/census.cc host/copies/count.cc hos
 target_sources(kinfs_host PRIVATE host/tree/withheld.cc host/tree/waiting_rows.cc)
 target_sources(kinfs_host PRIVATE host/past/adoption.cc host/past/handover.cc)
 target_sources(kinfs_host PRIVATE host/past/return_log.cc host/past/lending.cc host/past/owners.cc)
+target_sources(kinfs_host PRIVATE host/tree/pins.cc host/tree/pin_keeper.cc host/tree/tree_fetcher.cc
+               host/tree/use_log.cc host/tree/use_keeper.cc host/tree/folder_choices.cc host/tree/choice_keeper.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog)
 
 add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server.cc serve/local_node.cc
-            serve/loop_platform.cc host/tree/pin_keeper.cc base/config.cc
+            serve/loop_platform.cc base/config.cc
             base/exit_code.cc join/invitations.cc join/key_file.cc serve/rebuild.cc
-            serve/notify.cc host/tree/pins.cc join/reception.cc serve/run_file.cc serve/host_log.cc
+            serve/notify.cc join/reception.cc serve/run_file.cc serve/host_log.cc
             base/numbers.cc)
 target_include_directories(kinfs_daemon PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_daemon

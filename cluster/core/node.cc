@@ -361,7 +361,11 @@ FormatLevel Node::format_level() const { return parts_->core.dots.level(); }
 LevelView Node::levels() const { return parts_->levels.view(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
 RoomView Node::room() const { return parts_->room.view(); }
-void Node::pin(std::optional<std::set<Bytes>> files) { parts_->room.pin(std::move(files)); }
+void Node::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) { parts_->room.pin(std::move(files), bytes); }
+bool Node::is_pinned(const Bytes& file_id) const { return parts_->room.is_pinned(file_id); }
+void Node::set_files_in_use(std::optional<FileRanks> files) { parts_->room.set_files_in_use(std::move(files)); }
+void Node::set_selective(bool is_selective) { parts_->room.set_selective(is_selective); }
+void Node::evict(const std::vector<BlockKey>& spans) { parts_->room.set_unwanted(spans); }
 void Node::defer_blocks(std::int64_t for_ms) { parts_->room.defer(for_ms); }
 bool Node::has_block(const BlockKey& key) const { return parts_->core.has_block(key); }
 bool Node::has_first_copy() const { return parts_->core.placement.reading().roams(self()) && incomplete() == 0; }

@@ -178,6 +178,11 @@ struct RoomView {
   bool is_short = false;
   std::uint64_t files_not_here = 0;  // at least, as counted last; 0 unless the room is short
   bool is_deferred = false;          // it counts as short by Node::defer_blocks()
+  bool is_only_selective = false;    // it has room, and counts as short by Node::set_selective()
+  std::uint64_t spare_bytes = 0;     // until it lacks room
+  std::uint64_t pinned_bytes = 0;
+  bool is_disk_tight = false;  // it keeps no block that it reads, unless that is pinned
+  bool is_evicting = false;    // the spans of Node::evict() have not all had their turn
 };
 
 /// Blocks that no file needs any more, and that stay because of members that are away (upkeep/contacts.h).
@@ -327,7 +332,16 @@ class Node {
   void set_sealed(bool is_sealed);
   bool is_sealed() const;
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
-  void pin(std::optional<std::set<Bytes>> files);
+  /// `bytes`: the sum of their sizes. This call and the next four have no effects.
+  void pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes);
+  bool is_pinned(const Bytes& file_id) const;
+  /// Sets the ids of the files that go only for a write that waits, the highest number first. nullopt: as for pin().
+  using FileRanks = std::map<Bytes, std::size_t>;
+  void set_files_in_use(std::optional<FileRanks> files);
+  /// A selective roaming host counts as short of room, so that it gets only the blocks that it asks for.
+  void set_selective(bool is_selective);
+  /// Tries once to evict these spans, even if there is room. The keys have no hash. Replaces the earlier call.
+  void evict(const std::vector<BlockKey>& spans);
   /// The history has marked references of these files as unused (kPastHolder). `is_urgent`: the disk needs their space
   /// now.
   void past_released(const std::set<Bytes>& file_ids, bool is_urgent);

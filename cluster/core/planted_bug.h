@@ -68,6 +68,8 @@ enum class PlantedBug : std::uint32_t {
   kHideChanges,           // a mount that follows its daemon is not told of each change
   kHideGap,               // such a mount is not told that it has missed changes
   kAskElsewhere,          // the mount of a roaming host turns to other hosts while its daemon is away
+  kCountScans,            // a roaming host takes each file that a scan has read for one in use
+  kForgetUses,            // a roaming host forgets at a restart which files are in use
   kEvictUnconfirmed,      // a roaming host makes room by erasing blocks that their owners lack
   kKeepWhenShort,         // a host that is short of room keeps the blocks that no version needs
   kHearBanned,            // messages of a stolen host are taken

@@ -126,7 +126,11 @@ void route(NodeParts& node, const Asker& asker, Request request) {
             if (coordinates(core, r)) return node.puts.put(asker, std::move(r));
             node.forwarder.put(asker, std::move(r));
           },
-          [&](PutBlockRequest& r) { r.is_seed ? node.room.seed(asker, r) : node.blocks.put(asker, std::move(r)); },
+          [&](PutBlockRequest& r) {
+            if (r.is_seed) return node.room.seed(asker, r);
+            if (auto busy = node.room.admit(r.key)) return core.answer(core.new_id(), asker, std::move(*busy));
+            node.blocks.put(asker, std::move(r));
+          },
           [&](GetBlockRequest& r) { node.blocks.get(asker, r); },
           [&](SyncBlocksRequest& r) { node.blocks.sync(asker, r.blocks); },
           [&](HoldTreesRequest& r) { node.tree_refs.hold(asker, std::move(r)); },
@@ -141,7 +145,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
             node.membership.change(asker, r);
           },
           [&](VolumesRequest& r) { node.volumes.ask(asker, r); },
-          [&](UsageRequest&) { core.answer(core.new_id(), asker, core.store.usage()); },
+          [&](UsageRequest&) { core.answer(core.new_id(), asker, node.room.usage_for_programs()); },
           [&](AdminRequest& r) {
             core.answer(core.new_id(), asker, Error{Errc::kUnsupported, "'" + r.command + "' is not known here"});
           },

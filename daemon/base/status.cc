@@ -19,6 +19,7 @@ void Status::hide_paths() {
   patterns.reset();
   withheld_paths.clear();
   for (auto& pin : own_copy.pins) pin.path = "(hidden)";
+  for (auto& eviction : own_copy.evictions) eviction.path = "(hidden)";
   if (own_copy.obstacle) own_copy.obstacle = "`kinfs status` tells root why";
 }
 

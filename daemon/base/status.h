@@ -49,6 +49,10 @@ struct Status {
     std::optional<std::uint64_t> pinned_bytes_to_come;
     std::optional<std::string> obstacle;
     bool is_stuck = false;
+    std::vector<Pin> evictions;
+    std::uint64_t evicted_still_here = 0, files_in_use = 0;
+    std::uint64_t files_to_come = 0, files_stuck = 0;  // that this host fetches by itself, beside the pinned ones
+    std::uint64_t behind_ms = 0;                       // the age of the oldest change that these four do not show yet
   };
   struct Task {
     enum class Step : std::uint8_t { kAnnouncing, kCopying, kFinishing };

@@ -123,6 +123,12 @@ void list_fields(JsonFields& f, Status::OwnCopy& v) {
   f.if_set("pinned_bytes_to_come", v.pinned_bytes_to_come);
   f("obstacle", v.obstacle);
   f("is_stuck", v.is_stuck);
+  f("evictions", v.evictions);
+  f("evicted_still_here", v.evicted_still_here);
+  f("files_in_use", v.files_in_use);
+  f("files_to_come", v.files_to_come);
+  f("files_stuck", v.files_stuck);
+  f("behind_ms", v.behind_ms);
 }
 
 void list_fields(JsonFields& f, Status::Fork& v) {

@@ -20,6 +20,7 @@
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/pattern_audit.h"
 #include "daemon/host/tree/tree_care.h"
+#include "daemon/host/tree/use_keeper.h"
 #include "daemon/host/tree/waiting_rows.h"
 #include "daemon/host/tree/withheld.h"
 
@@ -104,6 +105,7 @@ void Host::add_services(const Checkpoint& last) {
   add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env);
   add<Seeding>(*this, node_);
+  uses_ = &add<UseKeeper>(*this, node_, store_, env, config_.node.bug);
   add<PatternAudit>(store_, *index_, env, node_.self());
 }
 
@@ -205,7 +207,7 @@ Result<void> Host::apply(Batch& batch) {
 }
 
 void Host::block_saved(const BlockKey& key) {
-  if (copies_ != nullptr) copies_->block_saved(key);
+  for (const auto& one : services_) one.service->block_saved(key);
 }
 
 void Host::request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) {

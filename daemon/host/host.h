@@ -30,6 +30,7 @@ class History;
 class NameFeed;
 class RowIndex;
 class TreeCare;
+class UseKeeper;
 
 struct HostConfig {
   enum class Services : std::uint8_t {
@@ -97,6 +98,8 @@ class Host final : public NodeAccess {
   const ConflictCare& conflicts() const { return *conflicts_; }
   History& history() { return *history_; }
   NameFeed& feed() { return *feed_; }
+  UseKeeper& uses() { return *uses_; }
+  const RowIndex& index() const { return *index_; }
 
   /// Gathers the reports of the node and all services. Has no effects, so a node at rest may take a dead host for up.
   Status status() const;
@@ -142,6 +145,7 @@ class Host final : public NodeAccess {
   CopyService* copies_ = nullptr;
   ConflictCare* conflicts_ = nullptr;
   NameFeed* feed_ = nullptr;
+  UseKeeper* uses_ = nullptr;
   FreshAnswers fresh_answers_;
   std::unordered_map<std::uint64_t, Waiting> waiting_;  // for the node
   std::map<std::uint64_t, Reply> own_;                  // the services' requests and computations

@@ -22,7 +22,7 @@ class Service {
   /// node. Silence means that all is well, so a service that cannot tell adds a problem of the kind kCannotTell.
   virtual void report(Status& /*status*/) const {}
 
-  // The node is in the middle of its effects during these four, so they must make no request.
+  // The node is in the middle of its effects during these five, so they must make no request.
   /// The store is about to take `batch`, and may refuse it.
   virtual void saving(const Batch& /*batch*/) {}
   /// Comes next for each row of volume home that the batch puts.
@@ -31,6 +31,7 @@ class Service {
   virtual void add_to(Batch& /*batch*/) {}
   /// The store has taken the batch.
   virtual void saved(const Batch& /*batch*/) {}
+  virtual void block_saved(const BlockKey& /*key*/) {}
 
   /// Comes each tick_ms() unless idle(), and else at least once a second.
   virtual void tick() {}

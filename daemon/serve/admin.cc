@@ -97,14 +97,12 @@ void IdentityPool::give_back(const EventId& event, Use use) {
   if (use == Use::kUnknown) slots_.erase(it);
 }
 
-Admin::Admin(const Config& config, cluster::Node& node, const Holdings& holdings, Pins& pins, PinKeeper& pin_keeper,
-             CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status,
-             Reception::Invite invite, Reception* reception)
+Admin::Admin(const Config& config, cluster::Node& node, const Holdings& holdings, CutSwitch transport,
+             const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status, Reception::Invite invite,
+             Reception* reception)
     : config_(config),
       node_(node),
       holdings_(holdings),
-      pins_(pins),
-      pin_keeper_(pin_keeper),
       transport_(std::move(transport)),
       self_(cluster::node_id_of(keys.public_key)),
       client_keys_(cluster::client_keys_of(keys)),
@@ -125,8 +123,6 @@ std::vector<Command> Admin::commands() {
       {"counters", kUsers, plain([this] { return counters(); })},
       {"scrub", kUsers, plain([this] { return scrub(); })},
       {"forget-lost", kUsers, plain([this] { return node_.forget_lost(), std::string("{}"); })},
-      {"pin", kUsers, answer_with([this](const Arguments& arguments) { return pin(arguments, true); })},
-      {"unpin", kUsers, answer_with([this](const Arguments& arguments) { return pin(arguments, false); })},
       {"catch-up", kUsers, by(&Admin::catch_up)},
       {"has-blocks", kUsers, by(&Admin::has_blocks)},
       {"cut", kUsers, by(&Admin::set_cut)},
@@ -241,22 +237,6 @@ Result<std::string> Admin::counters() const {
 Result<std::string> Admin::scrub() {
   node_.scrub();
   return text_of(json_of(scrub_of(node_)));
-}
-
-Result<std::string> Admin::pin(const std::vector<std::string>& arguments, bool on) {
-  if (arguments.size() != 1) return fail(Errc::kInvalid, "pin and unpin take one path");
-  const auto members = node_.members();
-  const auto near =
-      std::count_if(members.begin(), members.end(), [this](const Member& m) { return !node_.roams(m.node); });
-  if (on && !node_.roams(self_) && near > node_.quorum().n) {
-    return fail(Errc::kRefused, fmt::format("{0} is a near host, and keeps only its share of the large files; "
-                                            "`kinfs nodes {0} --roaming yes` lets it pin",
-                                            config_.name));
-  }
-  auto changed = on ? pins_.add(arguments[0]) : pins_.remove(arguments[0]);
-  if (!changed) return pass(std::move(changed));
-  pin_keeper_.pins_changed();
-  return std::string("{}");
 }
 
 Result<std::string> Admin::catch_up(const std::vector<std::string>& arguments) {

@@ -14,7 +14,6 @@
 //                             this host go on without this daemon, see cluster/net/introduction.h
 //   ready                     {ready}: for clients of other hosts, see the same header
 //   scrub                     {passes, done, blocks, rows, damaged, ...}: begins a pass over all rows and blocks
-//   pin PATH, unpin PATH      {}: PATH is as fs::split_volume() takes it; status has the pins in own_copy{...}
 //   catch-up [SINCE]          {since, left[], obstacle{host,error}}: see Node::catch_up. SINCE is the `since` of the
 //                             first answer; without it, now
 //   has-blocks FILE LEVEL INDEX HASH
@@ -44,8 +43,7 @@
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
 #include "daemon/host/copies/holdings.h"
-#include "daemon/host/tree/pin_keeper.h"
-#include "daemon/host/tree/pins.h"
+#include "daemon/host/service.h"
 #include "daemon/join/reception.h"
 #include "daemon/serve/line.h"
 #include "storage/disk/store.h"
@@ -110,9 +108,9 @@ struct CutSwitch {
 class Admin : public Service {
  public:
   /// `reception` is null where the configuration lists the hosts.
-  Admin(const Config& config, cluster::Node& node, const Holdings& holdings, Pins& pins, PinKeeper& pin_keeper,
-        CutSwitch transport, const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status,
-        Reception::Invite invite, Reception* reception = nullptr);
+  Admin(const Config& config, cluster::Node& node, const Holdings& holdings, CutSwitch transport,
+        const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status, Reception::Invite invite,
+        Reception* reception = nullptr);
 
   std::vector<Command> commands() override;
   /// Tells of the configuration, the data directory and the sockets.
@@ -124,7 +122,6 @@ class Admin : public Service {
   Result<std::string> ring(const std::vector<std::string>& arguments) const;
   Result<std::string> counters() const;
   Result<std::string> scrub();
-  Result<std::string> pin(const std::vector<std::string>& arguments, bool on);
   Result<std::string> catch_up(const std::vector<std::string>& arguments);
   Result<std::string> has_blocks(const std::vector<std::string>& arguments) const;
   Result<std::string> set_cut(const std::vector<std::string>& names);
@@ -146,8 +143,6 @@ class Admin : public Service {
   const Config& config_;
   cluster::Node& node_;
   const Holdings& holdings_;
-  Pins& pins_;
-  PinKeeper& pin_keeper_;
   CutSwitch transport_;
   NodeId self_;
   cluster::KeyPair client_keys_;

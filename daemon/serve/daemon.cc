@@ -30,9 +30,9 @@
 #include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
 #include "daemon/host/status/levels.h"
+#include "daemon/host/tree/choice_keeper.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/local_holders.h"
-#include "daemon/host/tree/pin_keeper.h"
 #include "daemon/host/tree/pins.h"
 #include "daemon/join/key_file.h"
 #include "daemon/join/reception.h"
@@ -106,11 +106,10 @@ struct Daemon::Impl {
   std::optional<RunFile> run_file;
   std::optional<Line> line;
   std::unique_ptr<cluster::ZmqTransport> transport;
-  std::optional<Pins> pins;
+  std::optional<Pins> pins, evictions;
   std::optional<LoopPlatform> platform;
   std::optional<Host> host;
-  cluster::Node* node = nullptr;  // these three are parts of the host
-  PinKeeper* pin_keeper = nullptr;
+  cluster::Node* node = nullptr;  // these two are parts of the host
   LocalHolders* local_holders = nullptr;
   std::unique_ptr<LocalNode> local;                             // null until it is needed
   std::optional<std::pair<Error, std::int64_t>> local_failure;  // why it could not be opened, and when
@@ -184,6 +183,9 @@ Result<void> Daemon::Impl::open_all() {
   auto pinned = Pins::open(config.data_dir);
   if (!pinned) return pass(std::move(pinned));
   pins = std::move(*pinned);
+  auto evicted = Pins::open(config.data_dir, "evictions");
+  if (!evicted) return pass(std::move(evicted));
+  evictions = std::move(*evicted);
   const auto receive = [this](cluster::Message m) {
     host_log->heard(m.from, EventLoop::mono_ms());
     host->receive(std::move(m));
@@ -282,7 +284,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   }
   enforce_bans();
   host->add<Admin>(
-      config, *node, host->copies().holdings(), *pins, *pin_keeper,
+      config, *node, host->copies().holdings(),
       CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
                 [this]() -> const std::set<NodeId>& { return transport->cut(); },
                 [this]() -> const cluster::TransportCounters& { return transport->counters(); },
@@ -382,8 +384,7 @@ void Daemon::Impl::add_services() {
     if (metrics) metrics->count_http(method, status, took_us);
   };
   host->add<KeyService>(loop, *host, config, run_file->name(), count);
-  pin_keeper = &host->add<PinKeeper>(*host, platform->env(), *pins, std::bind_front(&cluster::Node::pin, node));
-  pin_keeper->pins_changed();
+  host->add<ChoiceKeeper>(*host, platform->env(), *pins, *evictions);
   host->add<ScrubPlace>(*node, *platform, config.data_dir);
 }
 

@@ -59,7 +59,8 @@ void add_status(const Status& status, Families& out) {
   add("local_files", copies.local.files, "Files in this host's local folders, which have no other copy.");
   add("local_bytes", copies.local.bytes, "The size of those files.");
   add("refilling_blocks", status.database.lacks_blocks, "1 while a new disk may still lack blocks.");
-  add("files_not_here", status.own_copy.files_not_here, "Large files for which this roaming host has no room.");
+  add("files_not_here", status.own_copy.files_not_here,
+      "Large files that this roaming host has evicted, or has no room for.");
   add("damaged_total", status.scrub.damaged, "Rows and blocks that were found damaged.");
   add("failed_saves_total", status.failed_saves, "Writes that the disk did not take.");
   add("disk_size_bytes", status.disk.total, "The size of the disk with the data directory.");

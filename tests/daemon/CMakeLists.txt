@@ -20,6 +20,9 @@ gtest_discover_tests(handover_test PROPERTIES TIMEOUT 60)
 add_executable(withheld_test host/tree/withheld_test.cc)
 target_link_libraries(withheld_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(withheld_test PROPERTIES TIMEOUT 60)
+add_executable(laptop_test host/tree/laptop_test.cc)
+target_link_libraries(laptop_test PRIVATE kinfs_simulation GTest::gtest_main)
+gtest_discover_tests(laptop_test PROPERTIES TIMEOUT 300)
 target_sources(daemon_test PRIVATE host/past/snapshots_test.cc)
 
 # Runs the built programs as a user does, without mounts. All of them are built into one folder.

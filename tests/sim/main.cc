@@ -114,6 +114,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"hide-changes", PlantedBug::kHideChanges},
     {"hide-gap", PlantedBug::kHideGap},
     {"ask-elsewhere", PlantedBug::kAskElsewhere},
+    {"count-scans", PlantedBug::kCountScans},
+    {"forget-uses", PlantedBug::kForgetUses},
     {"evict-unconfirmed", PlantedBug::kEvictUnconfirmed},
     {"keep-when-short", PlantedBug::kKeepWhenShort},
     {"hear-banned", PlantedBug::kHearBanned},

@@ -21,6 +21,8 @@ constexpr std::int64_t kSurveyRestPerSpanMs = 5;
 constexpr std::int64_t kOwnersSyncMs = 5000;
 constexpr std::int64_t kCountAgainMs = 1000;
 constexpr std::int64_t kReadLatelyMs = 2000;
+constexpr std::int64_t kWriteWaitsMs = 30'000;  // for the next eviction; mounts try for longer
+constexpr std::int64_t kForgetUnnamedMs = 10'000;
 constexpr std::size_t kRefsCountedAtOnce = 64;
 constexpr std::size_t kMostQuestions = 64;
 constexpr std::size_t kBlocksOfQuestion = 64;
@@ -31,13 +33,10 @@ std::uint64_t left_free(const StoreUsage& usage) {
   return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree);
 }
 
-/// Returns none if they cannot be read.
-std::vector<TreeRef> refs_of_file(const Reader& store, const BlockKey& block) {
-  return store.tree_refs(tree_ref_prefix(block.volume, block.file_id), {}, SIZE_MAX).value_or(TreeRefPage{}).refs;
-}
-
-bool is_same_span(const BlockKey& a, const BlockKey& b) {
-  return a.volume == b.volume && a.span == b.span && a.file_id == b.file_id;
+/// Whether the store is about to refuse blocks. The slack is for those that come with a row.
+bool is_nearly_full(const StoreUsage& usage) {
+  const auto reserve = reserve_of(usage.total_bytes);
+  return usage.total_bytes != 0 && usage.free_bytes < kBlockReserves * reserve + reserve / 4;
 }
 
 }  // namespace
@@ -49,14 +48,91 @@ void Room::tick() {
     measure();
     if (core_.is_short_of_room() && core_.roams()) count_missing();
   }
-  if (!may_evict()) {
+  if (core_.now.mono_ms >= forget_unnamed_ms_) {
+    forget_unnamed_ms_ = core_.now.mono_ms + kForgetUnnamedMs;
+    std::erase_if(unnamed_,
+                  [this](const auto& one) { return one.second + core_.config.reclaim_after_ms <= core_.age_ms(); });
+  }
+  if (writes_wait_ && core_.now.mono_ms - writes_wait_->last_ms > kWriteWaitsMs) writes_wait_.reset();
+  if (to_evict_bytes_ == 0 && unwanted_.empty() && questions_.empty() && !survey_ && spans_.empty()) return;
+  const bool can_ask = may_evict();
+  if (!can_ask || to_evict_bytes_ == 0) {
     survey_.reset();
     spans_.clear();
+  }
+  if (!can_ask) {
+    unwanted_.clear();
     return questions_.clear();
   }
-  if (!pinned_) return;
-  if (questions_.empty()) return spans_.empty() ? survey() : ask_owners();
-  if (std::ranges::all_of(questions_, &OpenCalls::empty, &Question::pending)) evict();
+  if (!pinned_ || !in_use_) return;
+  if (!questions_.empty()) {
+    if (std::ranges::all_of(questions_, &OpenCalls::empty, &Question::pending)) evict();
+  } else if (!unwanted_.empty()) {
+    ask_owners(unwanted_, kMostEvictedAtOnce);
+  } else if (to_evict_bytes_ != 0) {
+    spans_.empty() ? survey() : ask_for_room();
+  }
+}
+
+RoomView Room::view() const {
+  const bool is_short = core_.is_short_of_room();
+  return {.bytes = room_bytes_,
+          .is_short = is_short,
+          .files_not_here = is_short ? not_here_ : 0,
+          .is_deferred = is_deferred(),
+          .is_only_selective = is_short && !lacks_room_,
+          .spare_bytes = spare_bytes_,
+          .pinned_bytes = pinned_bytes_,
+          .is_disk_tight = was_disk_tight_,
+          .is_evicting = !unwanted_.empty() || (!questions_.empty() && questions_.front().part == Part::kUnwanted)};
+}
+
+void Room::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) {
+  pinned_ = std::move(files);
+  pinned_bytes_ = bytes;
+}
+
+void Room::set_selective(bool is_selective) {
+  if (std::exchange(is_selective_, is_selective) != is_selective) measure();
+}
+
+void Room::set_unwanted(const std::vector<BlockKey>& spans) {
+  if (!questions_.empty() && questions_.front().part == Part::kUnwanted) questions_.clear();
+  unwanted_.clear();
+  for (const auto& span : spans)
+    unwanted_.push_back({span, partition_of(span.volume, block_partition_key(span)), Part::kUnwanted});
+  if (!spans.empty()) core_.tick_soon();
+}
+
+std::optional<Error> Room::admit(const BlockKey& key) {
+  if (!core_.roams()) return std::nullopt;
+  if (core_.config.reclaim_after_ms != 0) unnamed_[key] = core_.age_ms();
+  if (!is_nearly_full(core_.store.usage())) return std::nullopt;
+  const auto now_ms = core_.now.mono_ms;
+  // A new wait lets the files in use go too, and the blocks of the journal can go once they have arrived.
+  if (!writes_wait_ || (core_.store.hint_count(kJournal) != 0 && !core_.journal_waits())) {
+    is_exhausted_ = false;
+    needs_survey_ = true;
+  }
+  if (!writes_wait_ && !syncs_) measure();
+  writes_wait_ = Wait{writes_wait_ ? writes_wait_->since_ms : now_ms, now_ms};
+  if (!may_evict() || to_evict_bytes_ == 0 || is_exhausted_ || now_ms - writes_wait_->since_ms > kWriteWaitsMs)
+    return std::nullopt;
+  survey_ms_ = std::min(survey_ms_, now_ms + kSurveyAgainMs);
+  return Error{Errc::kBusy, "the disk is nearly full, and this host is evicting files; try again in a moment"};
+}
+
+StoreUsage Room::usage_for_programs() const {
+  auto usage = core_.store.usage();
+  if (!may_evict() || usage.total_bytes == 0) return usage;
+  constexpr std::uint16_t kSamples = 32;
+  std::uint64_t reached = 0;
+  for (std::uint16_t partition = 0; partition < kPartitions; partition += kPartitions / kSamples)
+    reached += core_.is_held(partition, owners_in_reach(partition)) ? 1 : 0;
+  const auto staying = pinned_bytes_ + core_.store.hint_count(kJournal) * BlockTree::kLeafBytes;
+  const auto evictable = (usage.block_bytes - std::min(usage.block_bytes, staying)) / kSamples * reached;
+  usage.free_bytes = std::min(usage.total_bytes, usage.free_bytes + evictable);
+  return usage;
 }
 
 void Room::defer(std::int64_t for_ms) {
@@ -87,7 +163,10 @@ void Room::measure() {
   to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
   const bool was_short = core_.is_short_of_room(), was_full = core_.is_full(core_.config.self);
   core_.set_full(this, usage.full);
-  core_.set_short_of_room(this, is_deferred() || usage.full || used >= room_bytes_ - (was_short ? 3 : 1) * margin);
+  lacks_room_ = is_deferred() || usage.full || used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin;
+  spare_bytes_ = room_bytes_ - margin - std::min(used, room_bytes_ - margin);
+  was_disk_tight_ = roams && lacks_room_ && is_disk_tight();
+  core_.set_short_of_room(this, lacks_room_ || (roams && is_selective_));
   if (roams ? was_short && !core_.is_short_of_room() : was_full && !usage.full) anti_entropy_.compare_all();
 }
 
@@ -104,7 +183,7 @@ void Room::was_read(const BlockKey& key) {
   if (!read_lately_.insert(key.file_id).second) return;
   if (const auto bytes = core_.store.read_block(key, {}))
     core_.save_block(core_.new_id(), key, *bytes);  // renews its time
-  if (may_evict()) read_since_survey_.insert(key.file_id);
+  if (survey_ || !spans_.empty() || !questions_.empty()) read_since_survey_.insert(key.file_id);
 }
 
 bool Room::is_disk_tight() const {
@@ -132,109 +211,133 @@ void Room::count_missing() {
 
 /// While the members change, this host may be about to own blocks, and their owners may not have them yet.
 bool Room::may_evict() const {
-  return to_evict_bytes_ != 0 && core_.roams() && !core_.placement.history().changing() &&
-         !core_.peers.reached().empty();
+  return core_.roams() && !core_.placement.history().changing() && !core_.peers.reached().empty();
+}
+
+std::vector<NodeId> Room::owners_in_reach(std::uint16_t partition) const {
+  auto owners = core_.placement.owners(partition);
+  std::erase_if(owners, [this](NodeId owner) { return !core_.peers.healthy(owner); });
+  return owners;
+}
+
+/// Much may have changed since the order was found.
+bool Room::stays(const Bytes& file_id, Part part) const {
+  if (part == Part::kUnwanted) return is_pinned(file_id);
+  if (to_evict_bytes_ == 0) return true;
+  if (part == Part::kPast) return false;
+  if (is_pinned(file_id)) return true;
+  if (in_use_->contains(file_id) && part != Part::kReplaced) return part == Part::kSpare || !writes_wait_;
+  return read_since_survey_.contains(file_id) && !writes_wait_;
 }
 
 void Room::survey() {
+  is_exhausted_ |= !survey_ && !needs_survey_;
   if (core_.now.mono_ms < survey_ms_) return;
   core_.tick_soon();
   if (!survey_) {
     survey_.emplace();
     read_since_survey_.clear();
+    needs_survey_ = false;
   }
-  auto& [partition, after, spans, used, with_past] = *survey_;
-  for (std::size_t items = 0; partition < kPartitions && items < kPageItems;) {
-    const bool is_empty = core_.store.sum(ItemKind::kBlock, partition).items == 0;
-    const auto page =
-        is_empty ? ItemPage{} : core_.store.items(ItemKind::kBlock, partition, after, kPageItems).value_or(ItemPage{});
-    items += page.items.size();
-    for (const auto& item : page.items) {
-      auto key = parse_block_key(item.key);
-      if (!key) continue;
-      if (!used.contains(key->file_id) && std::ranges::any_of(refs_of_file(core_.store, *key), is_of_past)) {
-        with_past.insert(key->file_id);
-      }
-      auto& last = used[key->file_id];
-      last = std::max(last, item.put_at);
-      if (spans.empty() || !is_same_span(spans.back().first, *key)) spans.push_back({std::move(*key), partition});
-    }
-    after = page.complete ? Bytes() : page.last;
-    if (page.complete) ++partition;
-  }
-  if (partition < kPartitions) return;
-  spans_ = std::move(spans);
-  std::sort(spans_.begin(), spans_.end(), [this](const Span& a, const Span& b) {
-    return std::tie(survey_->used.at(a.first.file_id), a.first) < std::tie(survey_->used.at(b.first.file_id), b.first);
-  });
-  auto past = spans_;
-  std::erase_if(past, [this](const Span& span) { return !survey_->with_past.contains(span.first.file_id); });
-  for (auto& span : past) span.is_past = true;
-  spans_.insert(spans_.begin(), past.begin(), past.end());
+  if (!survey_->survey_some(core_)) return;
+  spans_ = survey_->take(*in_use_, room_bytes_);
   survey_.reset();
   waiting_bytes_ = 0;
   survey_ms_ = core_.now.mono_ms + kSurveyAgainMs + kSurveyRestPerSpanMs * std::ssize(spans_);
 }
 
-/// Returns the blocks of the span to which other references than those of the history lead; nullopt: that is unknown.
-std::optional<std::set<Digest256>> Room::needed_without_past(const BlockKey& span) const {
-  const auto refs = refs_of_file(core_.store, span);
-  if (refs.empty()) return std::nullopt;
+/// Returns nullopt if all blocks of the span stay, or if it is unknown which.
+std::optional<std::set<Digest256>> Room::blocks_that_stay(const EvictedSpan& span) const {
+  if (stays(span.first.file_id, span.part)) return std::nullopt;
+  if (span.part != Part::kPast && span.part != Part::kReplaced) return std::set<Digest256>();
+  const auto refs = refs_of_file(core_.store, span.first);
+  if (!refs) return std::nullopt;
   std::set<BlockTree> trees;
-  for (const auto& ref : refs) {
-    if (!is_of_past(ref)) trees.insert(ref.tree);
+  for (const auto& ref : *refs) {
+    const bool is_held_open = !ref.holder.empty() && ref.holder != kMemberHolder;
+    if (!is_of_past(ref) && (span.part == Part::kPast || is_held_open || refs_.in_use(ref))) trees.insert(ref.tree);
   }
-  return blocks_of_trees(core_.store, trees, span);
+  return blocks_of_trees(core_.store, trees, span.first);
 }
 
 /// Takes at most `most` blocks of the first span.
-BlockSet Room::take_blocks(std::size_t most) {
-  auto& [first, partition, is_past] = spans_.front();
-  const auto needed = is_past ? needed_without_past(first) : std::nullopt;
-  BlockSet out{first.volume, first.file_id, first.span, {}};
-  auto before = block_key_bytes(first);
+BlockSet Room::take_blocks(std::deque<EvictedSpan>& spans, std::size_t most) {
+  auto& span = spans.front();
+  const auto staying = blocks_that_stay(span);
+  BlockSet out{span.first.volume, span.first.file_id, span.first.span, {}};
+  auto before = block_key_bytes(span.first);
   before.pop_back();
-  const auto page = (is_past ? !needed : stays(first.file_id))
-                        ? ItemPage{}
-                        : core_.store.items(ItemKind::kBlock, partition, before, most + 1).value_or(ItemPage{});
+  const auto page =
+      staying ? core_.store.items(ItemKind::kBlock, span.partition, before, most + 1).value_or(ItemPage{}) : ItemPage{};
   for (const auto& item : page.items) {
     const auto key = parse_block_key(item.key);
-    if (!key || !is_same_span(*key, first)) break;
-    first.hash = key->hash;
+    if (!key || !span.has(*key)) break;
+    span.first.hash = key->hash;
     if (most-- == 0) return out;
     const bool is_young = item.put_at + core_.config.reclaim_after_ms > core_.age_ms();  // its version may yet come
-    if (is_past && (is_young || needed->contains(key->hash))) continue;
-    out.hashes.push_back(key->hash);
+    if (!staying->contains(key->hash) && !(is_young && span.part == Part::kPast)) out.hashes.push_back(key->hash);
   }
-  spans_.pop_front();
+  spans.pop_front();
   return out;
 }
 
-void Room::ask_owners() {
+void Room::ask_for_room() {
   const auto goes_later = is_disk_tight() ? 0 : waiting_bytes_;
   if (goes_later >= to_evict_bytes_) return spans_.clear();
-  auto left = std::min<std::size_t>((to_evict_bytes_ - goes_later) / BlockTree::kLeafBytes + 1, kMostEvictedAtOnce);
-  while (left > 0 && !spans_.empty() && questions_.size() < kMostQuestions) {
+  ask_owners(spans_,
+             std::min<std::size_t>((to_evict_bytes_ - goes_later) / BlockTree::kLeafBytes + 1, kMostEvictedAtOnce));
+}
+
+void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
+  core_.tick_soon();
+  for (auto looks = kPageItems; looks > 0 && most > 0 && !spans.empty() && questions_.size() < kMostQuestions;
+       --looks) {
     Question question;
-    question.partition = spans_.front().partition;
-    question.is_past = spans_.front().is_past;
-    auto owners = core_.placement.owners(question.partition);
-    std::erase_if(owners, [this](NodeId owner) { return !core_.peers.healthy(owner); });
-    if (!met_by(core_.placement.write_quorums(question.partition), owners)) {
-      spans_.pop_front();
+    question.partition = spans.front().partition;
+    question.part = spans.front().part;
+    // The answers for the other files may end the wait.
+    if (question.part == Part::kInUse && !questions_.empty() && questions_.front().part != Part::kInUse) return;
+    const auto owners = owners_in_reach(question.partition);
+    if (!core_.is_held(question.partition, owners)) {
+      spans.pop_front();
       continue;
     }
-    question.blocks = take_blocks(std::min(left, kBlocksOfQuestion));
+    question.blocks = take_blocks(spans, std::min(most, kBlocksOfQuestion));
     if (question.blocks.hashes.empty()) continue;
-    left -= question.blocks.hashes.size();
+    most -= question.blocks.hashes.size();
     auto& asked = questions_.emplace_back(std::move(question));
     for (const auto owner : owners) {
-      const CallTerms terms{.wait_ms = kOwnersSyncMs, .ttl_ms = core_.patience_ms(owner)};
+      const CallTerms terms{.wait_ms = std::max<std::int64_t>(kOwnersSyncMs, core_.patience_ms(owner)),
+                            .ttl_ms = core_.patience_ms(owner)};
       core_.calls.ask(asked.pending, owner, SyncBlocks{asked.blocks}, terms, [&asked](const auto& got) {
         if (got && got->all) asked.have.push_back(got.from);
         asked.is_lacked |= got && !got->all;
       });
     }
+  }
+}
+
+/// Whether the near hosts have all versions of the block's file. They count copies from the names down, so they would
+/// not notice that any other block is a last copy. Takes the blocks of these versions out of unnamed_.
+bool Room::has_sent_rows(const BlockKey& block) {
+  const auto& store = core_.store;
+  auto refs = refs_of_file(store, block);
+  if (!refs) return false;
+  std::erase_if(*refs, [](const TreeRef& ref) { return !ref.holder.empty(); });
+  const auto is_unsent = [&](const TreeRef& ref) {
+    return store.has_hint(kJournal, ref.row) || store.has_hint(kWithheld, ref.row);
+  };
+  if (std::ranges::any_of(*refs, is_unsent)) return false;
+  // All spans at once, since the root may go next.
+  for (BlockKey span{block.volume, block.file_id, 0, {}};; ++span.span) {
+    const auto next = unnamed_.lower_bound(span);
+    if (next == unnamed_.end() || next->first.volume != span.volume || next->first.file_id != span.file_id) return true;
+    span.span = next->first.span;
+    for (const auto& ref : *refs) {
+      for (const auto& hash : blocks_of_trees(store, {ref.tree}, span).value_or(std::set<Digest256>()))
+        unnamed_.erase({span.volume, span.file_id, span.span, hash});
+    }
+    if (span.span == UINT64_MAX) return true;
   }
 }
 
@@ -246,25 +349,31 @@ void Room::evict() {
   std::set<ByteView> on_their_way;
   for (const auto& hint : *journal) on_their_way.insert(hint.key.file_id);
   Batch batch;
+  std::set<BlockKey> gone;  // two parts of a span may have the same block
   for (const auto& question : questions) {
     const auto& blocks = question.blocks;
-    if (!question.is_past && stays(blocks.file_id)) continue;
-    const bool is_on_its_way = on_their_way.contains(blocks.file_id);
-    const bool is_safe = met_by(core_.placement.write_quorums(question.partition), question.have) ||
-                         core_.bug(PlantedBug::kEvictUnconfirmed);
-    if (is_on_its_way || !is_safe) waiting_bytes_ += blocks.hashes.size() * BlockTree::kLeafBytes;
+    if (stays(blocks.file_id, question.part)) continue;
+    const bool is_on_its_way = on_their_way.contains(blocks.file_id) || !has_sent_rows(blocks.key({}));
+    // Owners that are short of room leave the blocks of the history to one of them.
+    const bool is_shed = question.part == Part::kPast && question.is_lacked && !question.have.empty();
+    const bool is_safe =
+        core_.is_held(question.partition, question.have) || is_shed || core_.bug(PlantedBug::kEvictUnconfirmed);
+    if (question.part != Part::kUnwanted && (is_on_its_way || !is_safe))
+      waiting_bytes_ += blocks.hashes.size() * BlockTree::kLeafBytes;
     if (is_on_its_way) continue;
     const bool is_only_here = question.is_lacked && question.have.empty();  // else they give it to each other
     for (const auto& hash : blocks.hashes) {
-      if (is_safe) batch.erase_blocks.push_back(blocks.key(hash));
+      if (is_safe && !unnamed_.contains(blocks.key(hash))) gone.insert(blocks.key(hash));
       if (!is_safe && is_only_here) core_.keep_hint(batch, kJournal, blocks.key(hash));
     }
   }
+  batch.erase_blocks.assign(gone.begin(), gone.end());
   if (batch.empty()) return;
   core_.save(core_.new_id(), std::move(batch));
   syncs_ = true;
-  core_.after_sync(core_.new_id(), [this] {
+  core_.after_sync(core_.new_id(), [this, has_freed = !gone.empty()] {
     syncs_ = false;
+    if (has_freed) writes_wait_.reset();
     measure();
     if (to_evict_bytes_ == 0) survey_ms_ = 0;  // only a survey that was not enough needs a rest
   });

@@ -3,10 +3,10 @@
 // While there is room, the host is given all blocks, like any keeper. When the room is nearly used up, the host is
 // *short of room*, and says so in its pongs. Then it gets only the blocks that it asks for, and compares none.
 //
-// Beyond its room it evicts files, first the one that was read or written longest ago. It never evicts pinned files,
-// nor files with blocks in the journal. A block goes only after W owners have said that it is on their disks. A block
-// that they lack goes into the journal once more. No file that was used later goes in place of such a block, unless the
-// disk is nearly full. Blocks that only the history needs go before all others, also those of pinned files.
+// Beyond its room it evicts files, in the order of eviction_order.h. It never evicts pinned files, and those in use
+// only for a write that waits. A block goes only after its owners have said that it is on their disks (Core::is_held),
+// and have the version that names it. A block that they all lack goes into the journal once more. No later file of the
+// order goes in place of such a block, unless the disk is nearly full.
 //
 // The room of a near host is all that its store takes. Such a host evicts no file, and gets the blocks that it owns
 // until its disk is *full* (Core::is_full). Then it gets none, but keeps its vote on rows. It compares when it has
@@ -25,6 +25,7 @@
 
 #include "cluster/core/core.h"
 #include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/eviction_order.h"
 #include "cluster/core/upkeep/tree_refs.h"
 
 namespace kinfs::cluster {
@@ -35,8 +36,17 @@ class Room {
       : core_(core), anti_entropy_(anti_entropy), refs_(refs) {}
   /// Call it before anything has saved in this tick.
   void tick();
-  /// See Node::pin.
-  void pin(std::optional<std::set<Bytes>> files) { pinned_ = std::move(files); }
+  /// See Node::pin(), and the four calls after it.
+  void pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes);
+  bool is_pinned(const Bytes& file_id) const { return pinned_ && pinned_->contains(file_id); }
+  void set_files_in_use(std::optional<Node::FileRanks> files) { in_use_ = std::move(files); }
+  void set_selective(bool is_selective);
+  void set_unwanted(const std::vector<BlockKey>& spans);
+  /// A client wants to put this block. Returns kBusy, so that it asks again, while the disk is nearly full and an
+  /// eviction may help.
+  std::optional<Error> admit(const BlockKey& key);
+  /// Counts the blocks that would make room for a write as free.
+  StoreUsage usage_for_programs() const;
   /// See Node::defer_blocks.
   void defer(std::int64_t for_ms);
   /// Saves a block that other hosts have already, as if one of them had sent it.
@@ -46,32 +56,17 @@ class Room {
   bool may_keep(const BlockKey& key) const;
   /// A client has read this block from here. Its file now goes last, also if the order was found before.
   void was_read(const BlockKey& key);
-  RoomView view() const {
-    return {room_bytes_, core_.is_short_of_room(), core_.is_short_of_room() ? not_here_ : 0, is_deferred()};
-  }
+  RoomView view() const;
 
  private:
-  /// The blocks of one file in one span.
-  struct Span {
-    BlockKey first;  // that has not had its turn
-    std::uint16_t partition = 0;
-    bool is_past = false;  // stands for those of the blocks that only the history needs
-  };
-  /// Finds all spans, and when each file was used last.
-  struct Survey {
-    std::uint16_t partition = 0;
-    Bytes after;
-    std::deque<Span> spans;
-    std::map<Bytes, std::uint64_t> used;  // by file id: the latest Item::put_at
-    std::set<Bytes> with_past;            // ids of files with versions in the history
-  };
+  using Part = EvictedSpan::Part;
   struct Question {
     BlockSet blocks;
     std::uint16_t partition = 0;
     std::vector<NodeId> have;
     OpenCalls pending;
     bool is_lacked = false;
-    bool is_past = false;
+    Part part = Part::kSpare;
   };
 
   bool is_deferred() const { return deferred_until_ms_ && core_.now.mono_ms < *deferred_until_ms_; }
@@ -79,27 +74,42 @@ class Room {
   void count_missing();
   bool is_disk_tight() const;
   bool may_evict() const;
-  bool stays(const Bytes& file_id) const { return pinned_->contains(file_id) || read_since_survey_.contains(file_id); }
+  std::vector<NodeId> owners_in_reach(std::uint16_t partition) const;
+  bool stays(const Bytes& file_id, Part part) const;
   void survey();
-  std::optional<std::set<Digest256>> needed_without_past(const BlockKey& span) const;
-  BlockSet take_blocks(std::size_t most);
-  void ask_owners();
+  std::optional<std::set<Digest256>> blocks_that_stay(const EvictedSpan& span) const;
+  BlockSet take_blocks(std::deque<EvictedSpan>& spans, std::size_t most);
+  void ask_for_room();
+  void ask_owners(std::deque<EvictedSpan>& spans, std::size_t most);
+  bool has_sent_rows(const BlockKey& block);
   void evict();
 
   Core& core_;
   AntiEntropy& anti_entropy_;
   const TreeRefs& refs_;
   std::optional<std::set<Bytes>> pinned_ = std::set<Bytes>();
+  std::optional<Node::FileRanks> in_use_ = Node::FileRanks();
+  std::uint64_t pinned_bytes_ = 0, spare_bytes_ = 0;
+  bool is_selective_ = false, lacks_room_ = false, was_disk_tight_ = false;
   std::uint64_t room_bytes_ = 0;
   std::uint64_t to_evict_bytes_ = 0;
   std::int64_t measure_ms_ = 0;
   std::optional<std::int64_t> deferred_until_ms_;
-  std::optional<Survey> survey_;
+  std::optional<EvictionOrder> survey_;
   std::int64_t survey_ms_ = 0;                   // none begins earlier
-  std::deque<Span> spans_;                       // in the order in which they go
+  std::deque<EvictedSpan> unwanted_, spans_;     // in the order in which they go
   std::uint64_t waiting_bytes_ = 0;              // have had their turn since the survey, and cannot go yet
   std::deque<Question> questions_;
   bool syncs_ = false;  // the last eviction is not on disk yet, and its room not free
+  bool needs_survey_ = false;  // more may go than when the last one began
+  bool is_exhausted_ = false;  // it needs none, and all spans have had their turn
+  struct Wait {
+    std::int64_t since_ms = 0, last_ms = 0;
+  };
+  std::optional<Wait> writes_wait_;  // since the last eviction
+  /// Young blocks that clients have put, with the age at that time, until a version is known to name them.
+  std::map<BlockKey, std::uint64_t> unnamed_;
+  std::int64_t forget_unnamed_ms_ = 0;
 
   // Ids of files.
   std::set<Bytes> read_lately_, read_since_survey_;

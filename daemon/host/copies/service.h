@@ -30,7 +30,7 @@ class CopyService : public Service {
   /// there is no such host. It fails if their store cannot be opened.
   void count_local_folders(std::function<Result<CopyService*>()> local) { local_ = std::move(local); }
   /// The store has taken a block.
-  void block_saved(const BlockKey& key);
+  void block_saved(const BlockKey& key) override;
   /// Looks at the latest changes now, as far as that takes no time. Call it before a status that somebody reads.
   void refresh();
   /// Whether the status has all changes here so far, and the words that were announced.

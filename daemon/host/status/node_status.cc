@@ -76,7 +76,7 @@ Status::OwnCopy own_copy_of(const cluster::Node& node) {
   return {.first_copy_percent = percent,
           .room = room.bytes,
           .files_not_here = room.files_not_here,
-          .short_of_room = room.is_short,
+          .short_of_room = room.is_short && !room.is_only_selective,
           .awaits_import = room.is_deferred};
 }
 

@@ -59,6 +59,13 @@ std::optional<fs::DirectoryId> FolderTrail::last() const {
   return folders.empty() || folders.size() != names_of_path(path).size() ? std::nullopt : std::optional(folders.back());
 }
 
+std::optional<fs::NamePlace> FolderTrail::target() const {
+  const auto names = names_of_path(path);
+  if (folders.size() + 1 < names.size()) return std::nullopt;
+  return fs::NamePlace(folders.empty() ? fs::top_of(fs::split_volume(path).volume) : folders.back(),
+                       folders.size() < names.size() ? names.back() : "");
+}
+
 std::optional<FolderTrail> follow_folders(const Reader& store, const FolderTrail& known) {
   const auto names = names_of_path(known.path);
   auto folders = known.folders;

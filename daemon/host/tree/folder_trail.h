@@ -20,6 +20,8 @@ struct FolderTrail {
 
   /// Returns the id of the last name; nullopt if that is no folder.
   std::optional<fs::DirectoryId> last() const;
+  /// Returns the folder at the path with an empty name, or else the last name in its folder; nullopt if that is gone.
+  std::optional<fs::NamePlace> target() const;
   bool operator==(const FolderTrail&) const = default;
 };
 

@@ -11,9 +11,7 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kLooksAtOnce = 256;  // at rows or blocks
-constexpr std::size_t kMostFetches = 4;
-constexpr std::uint32_t kFetchMs = 15'000;
+constexpr std::size_t kLooksAtOnce = 256;   // at rows
 constexpr std::int64_t kLeastRestMs = 200;  // after a pass
 constexpr std::int64_t kRestAfterErrorMs = 1000;
 constexpr std::int64_t kMostUnwalkedMs = 30'000;
@@ -32,7 +30,7 @@ void PinKeeper::pins_changed() {
 
 void PinKeeper::tell_node() {
   if (files_) files_->insert(saved_.begin(), saved_.end());
-  pin_(has_new_directory_ ? std::nullopt : files_);
+  pin_(has_new_directory_ ? std::nullopt : files_, bytes_);
 }
 
 void PinKeeper::saved(const Batch& batch) {
@@ -59,7 +57,7 @@ PinProgress PinKeeper::progress() const {
   const auto& node = access_.node();
   out.is_done = pins_.paths().empty() || !node.roams(node.self()) || (!is_due_ && !pass_);
   out.files_missing = out.files - std::min(out.files, whole_.size());
-  if (pass_) out.bytes_to_come = pass_->bytes_to_come;
+  out.bytes_to_come = fetcher_.bytes_to_come();
   return out;
 }
 
@@ -86,15 +84,14 @@ void PinKeeper::tick() {
   }
   // Nothing is evicted until a new directory has been walked, and fetching may take hours.
   has_new_paths_ |= has_new_directory_ && pass_ && pass_->is_walked && now_ms >= pass_->walked_ms + kMostUnwalkedMs;
-  if (has_new_paths_ && pass_ && pass_->under_way != 0) return;
   if (has_rows && (has_new_paths_ || (!pass_ && is_due_ && now_ms >= next_ms_))) begin();
   if (!pass_ || !has_rows) return;
   if (!pass_->is_walked) {
     pass_->walked_ms = now_ms;
     return walk();
   }
-  fetch();
-  if (!pass_->blocks.empty() || pass_->under_way != 0) return;
+  fetcher_.tick();
+  if (!fetcher_.empty()) return;
   progress_.obstacle = std::move(pass_->obstacle);
   is_due_ |= progress_.obstacle.has_value();
   if (!progress_.obstacle) ++progress_.passes;
@@ -103,13 +100,16 @@ void PinKeeper::tick() {
   pass_.reset();
 }
 
-// --- Which files are pinned ---
-
 void PinKeeper::begin() {
   if (has_new_directory_) files_.reset();
   is_due_ = has_new_paths_ = has_new_directory_ = false;
   saved_.clear();  // files_ has them
+  fetcher_.clear();
   pass_.emplace();
+  for (const auto& trail : evictions_.follow(access_.store())) {
+    const auto target = trail.target();
+    if (target && !pins_.paths().contains(trail.path)) pass_->evicted.insert(*target);
+  }
   progress_.not_found.clear();
   for (const auto& trail : pins_.follow(access_.store())) {
     if (!find(trail.path)) progress_.not_found.insert(trail.path);
@@ -158,10 +158,8 @@ void PinKeeper::take(const fs::Shown& shown) {
   const auto below = entry.body.value_or(entry.directory_id);  // a linked file lies in a directory of its own
   if (entry.type != fs::FileType::kDirectory && !entry.body) {
     const auto tree = fs::tree_of(entry);
-    if (!tree || tree->root == cluster::kHole || !pass_->trees.emplace(*tree, 1).second) return;
-    if (!whole_.contains(*tree))
-      pass_->bytes_to_come += (entry.size + fs::kBlockBytes - 1) / fs::kBlockBytes * fs::kBlockBytes;
-  } else if (pass_->seen.insert(below).second) {
+    if (tree && tree->root != cluster::kHole) pass_->trees.emplace(*tree, fs::used_bytes(entry.size, entry.holes));
+  } else if (!pass_->evicted.contains({below, ""}) && pass_->seen.insert(below).second) {
     pass_->pages.emplace_back(below, Bytes());
   }
 }
@@ -181,7 +179,7 @@ void PinKeeper::walk() {
     pass_->rows += page->rows.size();
     for (const auto& [sort_key, row] : page->rows) {
       const auto name = fs::name_of(sort_key);
-      if (name.empty()) continue;
+      if (name.empty() || pass_->evicted.contains({id, std::string(name)})) continue;
       for (const auto& shown : fs::view_of(row, name).names) take(shown);
     }
   }
@@ -193,9 +191,11 @@ void PinKeeper::end_walk() {
   watched_ = std::move(pass_->watched);
   std::erase_if(whole_, [this](const BlockTree& tree) { return !pass_->trees.contains(tree); });
   std::set<Bytes> files;
-  for (const auto& [tree, missing] : pass_->trees) {
+  bytes_ = 0;
+  for (const auto& [tree, bytes] : pass_->trees) {
     files.insert(tree.file_id);
-    if (!whole_.contains(tree)) pass_->blocks.push_back({&tree, {tree.level, 0, tree.root}});
+    bytes_ += bytes;
+    if (!whole_.contains(tree)) fetcher_.add(tree, bytes, std::bind_front(&PinKeeper::fetched, this));
   }
   progress_.files = pass_->trees.size();
   // A directory that cannot be read may have any file.
@@ -203,51 +203,14 @@ void PinKeeper::end_walk() {
   tell_node();
 }
 
-// --- Their blocks ---
-
-void PinKeeper::fetch() {
-  auto& blocks = pass_->blocks;
-  for (std::size_t looks = 0; looks < kLooksAtOnce && !blocks.empty() && pass_->under_way < kMostFetches; ++looks) {
-    const auto block = blocks.back();
-    blocks.pop_back();
-    const auto& top = block.top;
-    const BlockKey key{kVolumeHome, block.tree->file_id, cluster::span_of(top.level, top.index), top.hash};
-    if (top.level == 0 && access_.node().has_block(key)) {
-      is_here(block);
-      continue;
-    }
-    ++pass_->under_way;
-    access_.request(cluster::GetBlockRequest{key}, kFetchMs,
-                    [this, block, key](const cluster::Answer& answer) { fetched(block, key, answer); });
-  }
-}
-
-void PinKeeper::fetched(const Block& block, const BlockKey& key, const cluster::Answer& answer) {
-  --pass_->under_way;
-  const auto* found = std::get_if<cluster::BlockFound>(&answer);
-  if (found == nullptr) {
-    const auto* error = std::get_if<Error>(&answer);
-    pass_->obstacle = error != nullptr ? *error : Error{Errc::kTimeout, "no host has sent a block in time"};
-    if (pass_->obstacle->code == Errc::kCorrupt) {
-      pass_->obstacle->text = "a part of a pinned file is on no host; `kinfs scrub` names the file";
-    }
+void PinKeeper::fetched(const BlockTree& tree, const Result<void>& outcome) {
+  if (outcome) {
+    whole_.insert(tree);
     return;
   }
-  if (!access_.node().has_block(key)) {
-    pass_->obstacle = Error{Errc::kNoSpace, "the disk has no room for all that is pinned; free some, or unpin a path"};
-    return pass_->blocks.clear();
-  }
-  for (const auto& below : cluster::children(block.top, *found->bytes)) {
-    ++pass_->trees.at(*block.tree);
-    pass_->blocks.push_back({block.tree, below});
-  }
-  is_here(block);
-  if (!has_new_paths_) fetch();
-}
-
-void PinKeeper::is_here(const Block& block) {
-  if (block.top.level == 0) pass_->bytes_to_come -= std::min<std::uint64_t>(pass_->bytes_to_come, fs::kBlockBytes);
-  if (--pass_->trees.at(*block.tree) == 0) whole_.insert(*block.tree);
+  auto& why = pass_->obstacle.emplace(outcome.error());
+  if (why.code == Errc::kCorrupt) why.text = "a part of a pinned file is on no host; `kinfs scrub` names the file";
+  if (why.code == Errc::kNoSpace) why.text = "the disk has no room for all that is pinned; free some, or unpin a path";
 }
 
 }  // namespace kinfs::daemon

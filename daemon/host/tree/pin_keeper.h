@@ -1,4 +1,4 @@
-// Keeps the contents of all files at and below the pinned paths on a roaming host.
+// Keeps the contents of all files at and below the pinned paths on a roaming host, except at evicted paths below them.
 //
 // It works in passes. A pass walks the pinned directories in the own store, tells the node which files it must not
 // evict, and asks for their missing blocks, which the node then keeps. A large file or a directory that is saved in one
@@ -16,9 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/upkeep/tree_shape.h"
-#include "daemon/host/service.h"
 #include "daemon/host/tree/pins.h"
+#include "daemon/host/tree/tree_fetcher.h"
 #include "fs/merge/siblings.h"
 #include "fs/rows/env.h"
 
@@ -29,16 +28,16 @@ struct PinProgress {
   std::uint64_t passes = 0;         // that have ended with all they found here
   std::size_t files = 0;            // large ones, as the last pass found them
   std::size_t files_missing = 0;    // of these
-  std::uint64_t bytes_to_come = 0;  // of these; an estimate, which counts holes too
+  std::uint64_t bytes_to_come = 0;  // of these; an estimate
   std::optional<Error> obstacle;    // of the last pass
   std::set<std::string> not_found;  // pinned paths
 };
 
 class PinKeeper : public Service {
  public:
-  /// `pin` is Node::pin.
-  PinKeeper(NodeAccess& access, fs::Env& env, Pins& pins, std::function<void(std::optional<std::set<Bytes>>)> pin)
-      : access_(access), env_(env), pins_(pins), pin_(std::move(pin)) {}
+  using PinCall = std::function<void(std::optional<std::set<Bytes>>, std::uint64_t)>;  // Node::pin
+  PinKeeper(NodeAccess& access, fs::Env& env, Pins& pins, Pins& evictions, PinCall pin)
+      : access_(access), env_(env), pins_(pins), evictions_(evictions), pin_(std::move(pin)) {}
   /// Call it at the start, and when a pin was added or removed.
   void pins_changed();
   void saved(const Batch& batch) override;
@@ -51,10 +50,6 @@ class PinKeeper : public Service {
   bool idle() const override { return !pass_; }
 
  private:
-  struct Block {
-    const BlockTree* tree = nullptr;  // of Pass::trees
-    cluster::Subtree top;
-  };
   struct Pass {
     std::vector<std::pair<fs::DirectoryId, Bytes>> pages;  // to read, from that sort key on
     std::set<fs::DirectoryId> seen;
@@ -62,10 +57,8 @@ class PinKeeper : public Service {
     std::size_t rows = 0;
     bool is_walked = false;
     std::int64_t walked_ms = 0;
-    std::map<BlockTree, std::size_t> trees;  // with the number of their blocks that are not known to be here
-    std::vector<Block> blocks;               // to look for, the last first
-    std::uint64_t bytes_to_come = 0;
-    std::size_t under_way = 0;
+    std::map<BlockTree, std::uint64_t> trees;  // with their bytes
+    std::set<fs::NamePlace> evicted;           // see FolderTrail::target()
     std::optional<Error> obstacle;
   };
 
@@ -76,14 +69,15 @@ class PinKeeper : public Service {
   void walk();
   void end_walk();
   void tell_node();
-  void fetch();
-  void fetched(const Block& block, const BlockKey& key, const cluster::Answer& answer);
-  void is_here(const Block& block);
+  void fetched(const BlockTree& tree, const Result<void>& outcome);
 
   NodeAccess& access_;
   fs::Env& env_;
   Pins& pins_;
-  const std::function<void(std::optional<std::set<Bytes>>)> pin_;
+  Pins& evictions_;
+  const PinCall pin_;
+  TreeFetcher fetcher_{access_};
+  std::uint64_t bytes_ = 0;  // of the pinned files
   bool is_due_ = false;  // a pass
   bool has_new_paths_ = false;
   std::int64_t next_ms_ = 0;

@@ -12,11 +12,11 @@ constexpr std::size_t kMostPinBytes = 1 << 20;
 constexpr std::size_t kMostFolderBytes = 64 * kMostPinBytes;
 }  // namespace
 
-Result<Pins> Pins::open(const std::string& data_dir) {
-  Pins out(data_dir + "/pins");
+Result<Pins> Pins::open(const std::string& data_dir, const std::string& name) {
+  Pins out(data_dir + "/" + name);
   const auto text = read_whole_file(out.file_, kMostPinBytes);
   if (!text && text.error().code != Errc::kNotFound) {
-    return fail(Errc::kRefused, text.error().text + "; remove the file, and pin the paths again");
+    return fail(Errc::kRefused, text.error().text + "; remove the file, and pin or evict the paths again");
   }
   std::istringstream in(text.value_or(""));
   for (std::string path; std::getline(in, path, '\0');) out.paths_.insert(path);
@@ -68,7 +68,7 @@ Result<void> Pins::save_folders(const Folders& folders) const {
 
 Result<void> Pins::add(const std::string& path) {
   if (!fs::split_volume(path).below.starts_with('/') || path.find('\0') != std::string::npos) {
-    return fail(Errc::kInvalid, "a pin is a path from the top of the volume");
+    return fail(Errc::kInvalid, "the path must begin at the top of its volume");
   }
   auto paths = paths_;
   if (paths.insert(path).second) folders_.erase(path);
@@ -77,14 +77,15 @@ Result<void> Pins::add(const std::string& path) {
 
 Result<void> Pins::remove(const std::string& path) {
   auto paths = paths_;
-  if (paths.erase(path) == 0) return fail(Errc::kNotFound, "it has no pin of its own; see `kinfs pin --list`");
+  if (paths.erase(path) == 0)
+    return fail(Errc::kNotFound, "it has no pin of its own; see `kinfs pin --list` and `kinfs evict --list`");
   return save(std::move(paths));
 }
 
 Result<void> Pins::save(std::set<std::string> paths) {
   std::string text;
   for (const auto& path : paths) text += path + '\0';
-  if (text.size() > kMostPinBytes) return fail(Errc::kTooLarge, "there are too many pins; pin a folder above them");
+  if (text.size() > kMostPinBytes) return fail(Errc::kTooLarge, "there are too many paths; choose a folder above them");
   auto written = write_whole_file(file_, text, 0600);
   if (written) paths_ = std::move(paths);
   return written;

@@ -1,6 +1,7 @@
 // The paths that are pinned on this host, in a file of its data directory. Each is as fs::split_volume() takes
 // it, and ends with a zero byte. A second file has each path again, followed by the rest of its trail, so that a pin
 // follows its folders; older releases do not look at that file.
+// The evicted paths are another such list.
 //
 // Threading: none.
 #pragma once
@@ -18,7 +19,7 @@ namespace kinfs::daemon {
 class Pins {
  public:
   /// There are none if the file is not there. Fails if it cannot be read.
-  static Result<Pins> open(const std::string& data_dir);
+  static Result<Pins> open(const std::string& data_dir, const std::string& name = "pins");
   const std::set<std::string>& paths() const { return paths_; }
   /// Returns once the change is on disk. Fails with kInvalid if `path` is none.
   Result<void> add(const std::string& path);

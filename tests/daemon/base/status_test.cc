@@ -49,6 +49,9 @@ TEST(StatusJson, EachReleasedFieldIsReadAndWrittenAgain) {
   const auto released = Json::parse(kReleasedStatus);
   auto again = json_of(status_from(released).value());
   again.erase("problems");
+  for (const auto* added :
+       {"evictions", "evicted_still_here", "files_in_use", "files_to_come", "files_stuck", "behind_ms"})
+    again["own_copy"].erase(added);
   EXPECT_EQ(again.dump(), released.dump());
 }
 
@@ -81,6 +84,7 @@ TEST(StatusJson, APartThatTheDaemonLacksIsNotMadeUp) {
 
 TEST(StatusJson, ThePublicOneNamesNoFile) {
   auto shown = status_from(Json::parse(kReleasedStatus)).value();
+  shown.own_copy.evictions.push_back({"/secret"});
   shown.hide_paths();
   EXPECT_EQ(json_of(shown).dump().find("secret"), std::string::npos);
 }

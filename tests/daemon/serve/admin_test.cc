@@ -4,7 +4,6 @@
 #include <filesystem>
 
 #include "../../cluster/giving_fixture.h"
-#include "../host/tree/silent_access.h"
 #include "cluster/core/upkeep/tree_shape.h"
 #include "daemon/base/status_json.h"
 #include "daemon/cli/common/progress.h"
@@ -20,10 +19,8 @@ class AdminTest : public cluster::GivingTest {
   void SetUp() override {
     GivingTest::SetUp();
     const auto of_clients = [this]() -> const cluster::UnixServerCounters& { return clients; };
-    access.of = &*node;
-    access.disk = &disk;
     admin.emplace(
-        own, *node, holdings.emplace(*node, damage, cluster::PlantedBug{}), pins, pin_keeper,
+        own, *node, holdings.emplace(*node, damage, cluster::PlantedBug{}),
         CutSwitch{[](const std::set<NodeId>&) {}, [this]() -> const std::set<NodeId>& { return cut; },
                   [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
         cluster::make_key_pair(), "run", [this] { return node_status(*node, "host1", {}, {}, now); },
@@ -46,9 +43,6 @@ class AdminTest : public cluster::GivingTest {
   const std::set<NodeId> cut;
   const cluster::TransportCounters transport{};
   const cluster::UnixServerCounters clients{};
-  SilentAccess access;
-  Pins pins = Pins::open("/nonexistent").value();
-  PinKeeper pin_keeper{access, access, pins, [](const auto&) {}};
   DamageLog damage{disk};
   std::optional<Holdings> holdings;
   std::optional<Admin> admin;

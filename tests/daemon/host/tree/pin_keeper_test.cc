@@ -67,7 +67,8 @@ class PinKeeperTest : public cluster::CoreTest {
   std::optional<std::set<Bytes>> pinned;
   std::string folder = testing::TempDir() + "pins-" + std::to_string(::getpid());
   Pins pins = Pins::open(folder).value();
-  PinKeeper keeper{access, access, pins, [this](auto files) { pinned = std::move(files); }};
+  Pins evictions = Pins::open(folder, "evictions").value();
+  PinKeeper keeper{access, access, pins, evictions, [this](auto files, std::uint64_t) { pinned = std::move(files); }};
   fs::DirectoryId work{};
 };
 
