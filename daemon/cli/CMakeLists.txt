@@ -6,6 +6,7 @@ add_library(kinfs_cli STATIC files/conflicts.cc kv/tokens.cc setup/host_config.c
             setup/invitations.cc setup/stolen.cc setup/host_checks.cc common/host_status.cc setup/pasted_code.cc
             common/progress.cc common/thefts.cc common/waiting.cc common/volume_lookup.cc kv/writes.cc
             setup/mounting.cc files/local.cc files/open_path.cc files/tree_move.cc)
+target_sources(kinfs_cli PRIVATE common/evictions.cc files/import_offer.cc)
 target_link_libraries(kinfs_cli PUBLIC kinfs_daemon kinfs_control nlohmann_json::nlohmann_json)
 target_sources(kinfs_cli PRIVATE files/tree_watch.cc files/watch.cc)
 target_sources(kinfs_cli PRIVATE common/conflict_search.cc files/choice.cc files/diff.cc files/merge.cc

@@ -178,9 +178,13 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
   auto* j = app.add_subcommand("join", "add this host to a cluster, with a code from `kinfs invite`");
   j->add_option("CODE", w.join.word, "the invitation code; without it, or with -, read from standard input");
   j->add_flag("--roaming", w.join.roaming, "for a laptop: work on its own copy at full speed, near the others or not");
+  j->add_flag("--evict", w.join.host.evicts, "fetch large files only when they are used or pinned")->needs("--roaming");
   host(j, w.join.host);
   add_import(j, w, [&w] { w.join.host.importer = &w.importer; })->needs("--mount");
-  j->callback([&] { run = [&] { return join(w.join); }; });
+  j->callback([&] {
+    w.importing.becomes_near = !w.join.roaming;
+    run = [&] { return join(w.join); };
+  });
   auto* l = app.add_subcommand("leave", "remove this host, or a lost or stolen one, from the cluster");
   auto* lost = l->add_option("--lost", w.leave.lost, "remove the host with this name or id, which will not come back");
   l->add_flag("--force", w.leave.force, "even if the host answers, or if this host reaches half of the hosts or fewer");
@@ -489,9 +493,15 @@ void add_pins(CLI::App& app, Words& w, Run& run) {
   auto* list = p->add_flag("--list", w.pin.list, "print the pinned paths instead");
   p->add_flag("--json", w.pin.json, "one object a line: path, found")->needs(list);
   p->callback([&] { run = [&] { return pin(w.pin); }; });
-  auto* u = app.add_subcommand(
-      "unpin", "remove a pin, so that its large files may make room for others; exit 1 when there is no pin");
-  u->add_option("PATH", w.pin.path, "as `kinfs pin --list` prints it")->required();
+  auto* e =
+      app.add_subcommand("evict", "free the room of a file or folder here; its large files come when they are read");
+  e->add_option("PATH", w.pin.path, "a file or folder in a mount of a roaming host");
+  e->add_flag("--list", w.pin.list, "print the evicted paths instead");
+  e->add_flag("--json", w.pin.json, "print path, still_here, one_copy; with --list, one object a line: path, found");
+  e->callback([&] { run = [&] { return evict(w.pin); }; });
+  auto* u = app.add_subcommand("unpin",
+                               "end a pin or an eviction, so that the room decides again; exit 1 when there is none");
+  u->add_option("PATH", w.pin.path, "as `kinfs pin --list` or `kinfs evict --list` prints it")->required();
   u->callback([&] { run = [&] { return unpin(w.pin); }; });
   auto* a = app.add_subcommand("accept", "share changes of a stolen host that stay on this one");
   a->add_option("PATH", w.walk.path, "a file or folder in a mount")->check(is_word);

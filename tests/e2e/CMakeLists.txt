@@ -124,7 +124,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(everywhere 20 PROCESSORS 2)
   kinfs_e2e(roaming 20 sanitize PROCESSORS 2)
   kinfs_e2e(following 20 sanitize)
-  kinfs_e2e(laptop 100 PROCESSORS 2 QUICK Days.test_it_wakes_up_elsewhere
+  kinfs_e2e(laptop 160 PROCESSORS 2 QUICK Days.test_it_wakes_up_elsewhere
             Room.test_not_here_lists_the_files_that_cannot_be_read Room.test_pins_are_listed_and_bad_ones_refused)
   # A slow run sends more batches, and each has its cost.
   kinfs_e2e(small_writes 30 ALONE QUICK Near.test_log)

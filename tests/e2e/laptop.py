@@ -293,6 +293,93 @@ class Room(WithLaptop):
         for host in self.hosts.all:
             wait_until(lambda: host.run("kinfs", "status").returncode == DONE, 15, lambda: str(host.status()))
 
+    def missing(self, laptop, top=SHARED):
+        return sorted(os.path.relpath(p, top) for p in laptop.run("kinfs", "not-here", top).stdout.decode().split())
+
+    def test_a_document_from_the_kernels_cache_outlasts_scans(self):
+        self.begin(1)
+        laptop = self.add_laptop(room_mib=8)
+        for name in ("work/plan", *(f"music/{number}" for number in range(20))):
+            self.put(self.near[0], name, MIB)
+        laptop.must("kinfs", "sync")
+        laptop.must("sh", "-c", f"cat {SHARED}/*/* >/dev/null")
+        laptop.must("kinfs", "sync")
+        self.reads(laptop, "work")
+        wait_until(lambda: laptop.status()["own_copy"]["files_in_use"] == 1, 5, laptop.status)
+        laptop.must("kinfs", "sync")
+        for scan in ("cat music/*", "find music -type f -exec cat {} ';'"):
+            self.restart(laptop)
+            self.put(self.near[0], "work/plan", MIB)
+            laptop.must("sh", "-c", f"cd {SHARED}; {scan} >/dev/null")
+            laptop.must("kinfs", "sync")
+            self.fits(laptop, 8)
+            self.assertNotIn("work/plan", self.missing(laptop))
+
+    def test_evict(self):
+        self.begin(1)
+        server, laptop, films = self.near[0], self.add_laptop(), f"{SHARED}/films"
+        self.put(server, "films/old", MIB)
+        laptop.must("sh", "-c", f"kinfs sync && cd {SHARED} && kinfs local --name cache . && mkdir cache")
+        for host, words, code, said in ((server, [films], REFUSED, "--roaming yes"), (laptop, [], USAGE, "--list"),
+                                        (laptop, [films + "/none"], ATTENTION, "there is no"),
+                                        (laptop, [f"{SHARED}/cache"], REFUSED, "is local"),
+                                        (laptop, [films], DONE, "one copy")):
+            done = host.run("kinfs", "evict", *words)
+            self.assertEqual(done.returncode, code, done)
+            self.assertIn(said, done.stderr.decode())
+        self.assertLess(laptop.status()["disk"]["block_bytes"], 100)  # the header of a segment
+        self.hosts.cut(laptop)
+        self.put(laptop, "films/own", MIB)
+        done = laptop.run("kinfs", "evict", "--json", films)
+        self.assertEqual((done.returncode, json.loads(done.stdout)),
+                         (ATTENTION, {"path": films, "still_here": 1, "one_copy": True}))
+        self.restart(laptop)
+        self.reconnect(laptop)
+        for name in ("films/new", "work/plan"):
+            self.put(server, name, MIB)
+        laptop.must("kinfs", "sync")
+        self.assertNotIn("work/plan", self.missing(laptop))
+        wait_until(lambda: self.missing(laptop) == ["films/new", "films/old", "films/own"], 10, laptop.status)
+        self.reads(server)
+        self.assertEqual(laptop.must("kinfs", "evict", "--list"), films + "\n")
+        self.assertRegex(laptop.must("kinfs", "status"), r"evicted +1 path")
+        laptop.must("kinfs", "unpin", films)
+        laptop.must("kinfs", "sync")
+        self.assertEqual(self.missing(laptop), [])
+
+    def test_a_laptop_joins_without_large_files(self):
+        self.begin(1)
+        server, laptop, photos = self.near[0], self.hosts.add(2), SHARED + "-photos"
+        for name in ("films/a", "work/plan"):
+            self.put(server, name, 4 * MIB)
+        server.must("kinfs", "volume", "create", "photos", "--files")
+        mount = ("sh", "-c", f"mkdir {photos} && kinfs mount photos {photos}")
+        server.must(*mount)
+        write(server.path(photos + "/a"), os.urandom(MIB))
+        self.join(laptop, "--roaming", "--evict")
+        laptop.must("kinfs", "sync")
+        self.assertLess(laptop.status()["line"]["bytes_received"], 4 * MIB)
+        laptop.must(*mount)
+        self.assertEqual(laptop.must("kinfs", "evict", "--list"), f"{SHARED}/\n{photos}/\n")
+        self.assertEqual(self.missing(laptop, photos), ["a"])
+        laptop.must("kinfs", "pin", f"{SHARED}/work")
+        laptop.must("kinfs", "unpin", photos)
+        laptop.must("kinfs", "sync")
+        self.assertEqual((self.missing(laptop), self.missing(laptop, photos)), (["films/a"], []))
+
+    def test_an_import_offers_to_evict(self):
+        self.begin(1)
+        server, laptop = self.near[0], self.hosts.add(2)
+        for name in ("films/a", "music/best/a", "music/rest/a", "work/plan"):
+            self.put(server, name, MIB)
+        os.makedirs(on(laptop), exist_ok=True)
+        write(on(laptop, ".stignore"), "!/music/best\n/music\n/films\n")
+        join = f"kinfs join {server.must('kinfs', 'invite').strip()} --roaming --import --mount {SHARED}"
+        said = laptop.must("script", "-qec", join, "/dev/null", stdin=b"y\n" * 4)
+        self.assertIn("one copy", said)
+        laptop.must("kinfs", "sync")
+        wait_until(lambda: self.missing(laptop) == ["films/a", "music/rest/a"], 10, said)
+
     def test_pins_are_listed_and_bad_ones_refused(self):
         self.begin(1)
         laptop = self.add_laptop()

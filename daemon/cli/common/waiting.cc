@@ -55,6 +55,18 @@ Part pins_part() {
   };
 }
 
+Part choosing_part() {
+  return
+      [since_ms = std::optional<std::int64_t>(), known_ms = std::uint64_t{0}](const Status& status, Session&) mutable {
+        // `status` was taken after the previous call.
+        since_ms = since_ms.value_or(detail::mono_now_ms());
+        if (status.own_copy.behind_ms <= std::exchange(known_ms, detail::mono_now_ms() - *since_ms)) return Left{};
+        const bool lacks_rows = status.own_copy.first_copy_percent < 100 || status.database.incomplete != 0;
+        return Left{"choosing the large files for this host",
+                    status.disk.full || (lacks_rows && others_up(status).empty())};
+      };
+}
+
 int wait_for_all(const OpenSession& open, const std::vector<Part>& parts, const char* done_words) {
   Left left;
   bool has_waited = false;
@@ -74,7 +86,7 @@ int wait_for_all(const OpenSession& open, const std::vector<Part>& parts, const 
       if (left.words.empty()) return Stage{};
       if (!left.in_vain) return Stage{"waiting: " + left.words, left.reading, left.notice};
       if (detail::mono_now_ms() - moved >= kObstacleMayLastMs) return Stage{};
-      return left.needs_a_person ? Stage{"", {}, left.words} : Stage{"waiting: looking for the other hosts"};
+      return left.needs_a_person ? Stage{"", {}, left.words} : Stage{"waiting: " + left.meanwhile};
     });
     if (!last) return give_up(last.error());
   } catch (const Json::exception& e) {

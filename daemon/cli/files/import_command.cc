@@ -44,6 +44,7 @@ Result<void> ImportCommand::confirm(const std::string& folder) {
   (void)std::fflush(stdout);
   const bool needs_consent = !found.others.empty() || !found.troubles.empty();
   listed_ = paths_of(found);
+  if (!options_.becomes_near) ignore_files_ = found.files;
   // A script of an earlier release may send the messages of init elsewhere, so that nobody would see a question.
   if (asks() && (!options_.is_first || ::isatty(STDERR_FILENO) != 0)) {
     const auto stop = fail(Errc::kCancelled, "nothing was imported; move the files that must not be shared out of " +
@@ -104,7 +105,8 @@ int ImportCommand::run(const std::string& originals, const std::string& mount) {
         "forget` for it");
   }
   const bool needs_plan = !options_.is_first || !is_only_host(mount);
-  if (const int code = needs_plan ? seed_from(*from, mount) : kExitDone; code != kExitDone) return stop(code);
+  const auto offer = [&] { return offer_evictions(ignore_files_, *to, asks()); };
+  if (const int code = needs_plan ? seed_from(*from, mount, offer) : kExitDone; code != kExitDone) return stop(code);
   if (const auto adapted = adapt_patterns(*to); !adapted) return stop(give_up(adapted.error()));
   const auto plan = needs_plan ? agreed_plan(*from, *to) : std::nullopt;
   if (needs_plan && !plan) return stop(kExitAttention);

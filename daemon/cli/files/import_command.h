@@ -3,6 +3,7 @@
 
 #include "daemon/cli/common/importer.h"
 #include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/import_offer.h"
 #include "daemon/cli/files/import_plan.h"
 
 namespace kinfs::daemon {
@@ -11,6 +12,7 @@ struct ImportOptions {
   bool is_first = false;        // the command is init
   bool yes = false;             // ask nothing; ignored folders become local
   bool shares_ignored = false;  // ask nothing about ignored files, and share all
+  bool becomes_near = false;    // the host roams only during the import
 };
 
 class ImportCommand : public Importer {
@@ -31,6 +33,7 @@ class ImportCommand : public Importer {
   IgnoredFiles local_;  // empty if all is to be shared
   std::set<std::string> listed_;  // the ignored paths that confirm() has printed
   bool lacks_consent_ = false;    // to share ignored files
+  IgnoreFiles ignore_files_;
 };
 
 }  // namespace kinfs::daemon

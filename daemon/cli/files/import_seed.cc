@@ -7,6 +7,7 @@
 #include "daemon/cli/common/tree_walk.h"
 #include "daemon/cli/common/waiting.h"
 #include "daemon/cli/files/file_count.h"
+#include "fs/format/use_note.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -101,7 +102,7 @@ Left left_of_names(const Status& status, Session& session, std::vector<std::stri
 
 }  // namespace
 
-int seed_from(const OpenPath& originals, const std::string& mount) {
+int seed_from(const OpenPath& originals, const std::string& mount, const std::function<Result<void>()>& choose) {
   const auto start = start_of_walk({.path = mount});
   auto session = start.and_then([](const WalkStart& at) { return Session::open(at.socket); });
   const auto status = session.and_then([](Session& open) { return open.admin("status"); });
@@ -120,6 +121,7 @@ int seed_from(const OpenPath& originals, const std::string& mount) {
       if (!tree || tree->root == cluster::kHole) continue;
       const auto file = open_regular_below(originals, join_path(folder, name).substr(1));
       if (!file) continue;
+      (void)session->admin(kUsesCommand, {fs::encode_notes({{fs::UseNote::Kind::kImport, shown.entry.file_id}})});
       if (auto done = FileSeed(*session, *file, tree->file_id).seed({tree->level, 0, tree->root}); !done) seeded = done;
       count.add(1, shown.entry.size);
     }
@@ -127,8 +129,9 @@ int seed_from(const OpenPath& originals, const std::string& mount) {
   const auto walked = TreeWalk(*session, visit).tree(fs::top_of(start->volume), "/");
   if (!walked) return give_up(walked.error());
   if (!seeded) complain("note: some large files will come from the other hosts: " + seeded.error().text);
+  const auto chosen = choose();
   defer_blocks(*session, false);
-  return kExitDone;
+  return chosen ? kExitDone : give_up(chosen.error());
 }
 
 }  // namespace kinfs::daemon

@@ -1,4 +1,4 @@
-// kinfs pin and kinfs unpin: the files that a roaming host keeps, however short of room it is.
+// kinfs pin, evict and unpin: the files that a roaming host always keeps, and those that it does without.
 #pragma once
 
 #include <optional>
@@ -20,5 +20,9 @@ int pin(const PinOptions& options);
 int unpin(const PinOptions& options);
 /// Sets or removes the pin of `options.path`, and does not wait. Returns the socket of the daemon that has it.
 Result<std::string> set_pin(const PinOptions& options, bool is_pinned);
+/// Evicts the path, and waits until its large files are gone; or lists the evicted paths. Returns the exit code.
+int evict(const PinOptions& options);
+/// As set_pin().
+Result<std::string> set_eviction(const PinOptions& options);
 
 }  // namespace kinfs::daemon

@@ -21,7 +21,7 @@ constexpr std::pair<const char*, const char*> kSubjects[] = {
     {"Set up hosts", "init invite join nodes leave replace-disk reset"},
     {"Shared directories", "mount umount volume local"},
     {"See what goes on", "status copies web watch ring scrub"},
-    {"Laptops and slow lines", "sync pin unpin not-here pause resume limit accept"},
+    {"Laptops and slow lines", "sync pin evict unpin not-here pause resume limit accept"},
     {"Conflicts", "conflicts diff merge resolve"},
     {"Get files back", "log restore snapshot history forget export"},
     {"Keys and values", "get put del keys counter set token"}};

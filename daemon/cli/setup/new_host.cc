@@ -15,6 +15,7 @@
 #include "cluster/net/interfaces.h"
 #include "cluster/net/names.h"
 #include "daemon/base/numbers.h"
+#include "daemon/cli/common/evictions.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
@@ -338,13 +339,19 @@ Result<void> NewHost::start() const {
     if (auto allowed = launcher_.use_data_dir(config_.data_dir); !allowed) return allowed;
   }
   if (auto started = launcher_.start(config_, is_resumed_); !started) return started;
-  // The others would begin at once to send the large files that the import has too.
-  if (options_.importer != nullptr && !config_.members.empty() && (is_importing() || !is_mounted()))
-    (void)Session::open(config_.socket).and_then([](Session open) { return open.admin("defer-blocks", {"yes"}); });
+  const auto defer_blocks = [this](const char* defers) {
+    (void)Session::open(config_.socket).and_then([&](Session open) { return open.admin("defer-blocks", {defers}); });
+  };
+  // The others would begin at once to send the large files that the import has too, or that are to be evicted.
+  const bool seeds = options_.importer != nullptr && !config_.members.empty() && (is_importing() || !is_mounted());
+  if (seeds || options_.evicts) defer_blocks("yes");
   auto is_member = Launcher::wait_for_members(config_);
   if (!is_member) return pass(std::move(is_member));
   if (is_resumed_ && !*is_member) return fail(Errc::kExists, belongs_already());
-  return {};
+  if (!options_.evicts) return {};
+  auto evicted = evict_all_volumes(config_.socket);
+  if (!seeds) defer_blocks("no");
+  return evicted;
 }
 
 int NewHost::finish() const {

@@ -28,6 +28,7 @@ struct SetUpOptions {
   bool user = false;                         // a host of this user, without root; see storage/base/user_paths.h
   std::string data_dir = {};                 // empty: the configuration's, else the usual one
   Importer* importer = nullptr;              // if it is set, `mount` may have files
+  bool evicts = false;                       // all volumes, on a host that joins and roams
 };
 
 /// Returns the IP address from which this machine reaches `towards` (tcp://HOST:PORT; empty: any host), else the first

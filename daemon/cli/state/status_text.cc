@@ -243,6 +243,16 @@ void print_own_copy(std::FILE* out, const Status& s, const std::string& self) {
   } else if (copy.short_of_room) {
     fmt::print(out, "not here          at least {} large files, since {} has room for {}; see `kinfs not-here`\n",
                copy.files_not_here, self, bytes_words(copy.room));
+  } else if (!copy.evictions.empty()) {
+    fmt::print(out, "not here          at least {} large files; see `kinfs not-here`\n", copy.files_not_here);
+  }
+  if (const auto wanted = copy.files_to_come + copy.files_stuck; wanted != 0)
+    fmt::print(out, "to fetch          up to {} large files; {} cannot come now\n", wanted, copy.files_stuck);
+  if (copy.files_in_use != 0)
+    fmt::print(out, "in use            {} large files, which stay while there is room\n", copy.files_in_use);
+  if (const auto paths = copy.evictions.size(); paths != 0) {
+    fmt::print(out, "evicted           {} {}; {} large files have yet to go; see `kinfs evict --list`\n", paths,
+               paths == 1 ? "path" : "paths", copy.evicted_still_here);
   }
   if (const auto pins = copy.pins.size(); pins != 0) {
     fmt::print(out, "pinned            {} {} with {} large files; {} of these are not here\n", pins,

@@ -68,6 +68,15 @@ Part copies_part() {
   };
 }
 
+Left left_to_fetch(const Status& status, Session& /*session*/) {
+  const auto& copy = status.own_copy;
+  if (copy.files_to_come != 0)
+    return waiting_for("fetching large files", copy.files_to_come, "",
+                       line_bytes(status, &Status::Line::bytes_received));
+  if (copy.files_stuck == 0) return {};
+  return {fmt::format("{} large files cannot be fetched now; `kinfs not-here` lists them", copy.files_stuck), true};
+}
+
 /// The last part of `sync`: says what the wait does not cover.
 Left print_limits(const Status& status, Session& /*session*/) {
   ProgressLine::erase();
@@ -88,7 +97,8 @@ Left print_limits(const Status& status, Session& /*session*/) {
       complain(h.name + " gets no large files until its disk has room; `kinfs copies` shows which have fewer copies");
   }
   if (status.own_copy.files_not_here != 0) {
-    complain("some large files are not here for lack of room; `kinfs not-here` lists them");
+    complain(fmt::format("some large files are {}; `kinfs not-here` lists them",
+                         status.own_copy.short_of_room ? "not here for lack of room" : "evicted"));
   }
   for (const auto& path : gone_pins(status)) complain(gone_pin_words(path));
   return {};
@@ -222,9 +232,9 @@ bool print_mount_troubles(const SyncOptions& options) {
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
   const auto to_get = [&answers](const Status& status, Session&) { return left_to_get(status, answers); };
-  const int code = wait_for_all(
-      [&] { return session_for(options); },
-      {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld, copies_part(), print_limits});
+  const int code = wait_for_all([&] { return session_for(options); },
+                                {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld,
+                                 copies_part(), choosing_part(), left_to_fetch, print_limits});
   if (code == kExitDone) print_conflict_count(options);
   return print_mount_troubles(options) && code == kExitDone ? kExitAttention : code;
 }
