@@ -84,10 +84,6 @@ Task<Result<Unit>> BlockHolder::confirm_anew(FilePtr file, Entry entry, std::vec
 }
 
 Task<Result<Unit>> BlockHolder::keep(FilePtr file, Entry entry, std::vector<NewBlock> unsent) {
-  if (is_in_doubt(*file)) {
-    auto confirmed = co_await confirm_anew(file, entry, unsent);
-    if (!confirmed) co_return confirmed;
-  }
   const auto now_ms = shared_.env.real_ms();
   const std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);
   if (!entry.root || for_ms == 0 || now_ms - file->blocks_ms() <= for_ms / 2) co_return Unit{};

@@ -172,6 +172,7 @@ Task<Result<Unit>> Publisher::publish_orphan(FilePtr file, bool sync) {
   const Entry entry = file->entry();
   guard.release();
   if (done) done = co_await holder_.keep(file, entry);
+  if (done) done = co_await holder_.confirm_anew(file, entry);
   const auto key = orphan_row(shared_.volume, file->draft().orphaned()->name);
   if (done) done = co_await put_orphan(shared_.rows, key, file->draft().orphaned()->id, entry, sync);
   if (done) done = co_await holder_.confirm_anew(file, entry);
@@ -261,7 +262,22 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
   co_return co_await put_pending(file, sync, exclusive);
 }
 
+/// Gives the changes up if a block is nowhere, or the file could be neither saved again nor removed.
+Task<Result<Unit>> Publisher::confirm_offer(FilePtr file, bool is_put) {
+  const auto* offer = file->draft().offered();
+  auto done = co_await holder_.confirm_anew(file, offer->entry, offer->change.put.blocks);
+  if (done) co_return done;
+  file->fail_put(/*is_in_doubt=*/is_put);
+  if (done.error().code == Errc::kCorrupt && file->give_up(done.error())) note_given_up(*file, done.error());
+  if (done.error().code == Errc::kNoSpace) file->withdraw_commit();
+  co_return done;
+}
+
 Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusive) {
+  if (holder_.is_in_doubt(*file)) {
+    auto confirmed = co_await confirm_offer(file, /*is_put=*/false);
+    if (!confirmed) co_return pass(std::move(confirmed));
+  }
   std::vector<RowChange> rows;
   rows.push_back(file->draft().offered()->change);
   const RowClient::Exclusive how{sync, file->draft().state() == Draft::State::kInDoubt};
@@ -284,11 +300,8 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusiv
     co_return pass(std::move(done));
   }
   if (holder_.is_in_doubt(*file)) {
-    auto confirmed = co_await holder_.confirm_anew(file, file->draft().offered()->entry);
-    if (!confirmed) {
-      file->fail_put(/*is_in_doubt=*/true);
-      co_return pass(std::move(confirmed));
-    }
+    auto confirmed = co_await confirm_offer(file, /*is_put=*/true);
+    if (!confirmed) co_return pass(std::move(confirmed));
   }
   file->confirm_put(done->front(), sync);
   closer_.look_at(*file);

@@ -72,6 +72,7 @@ class Publisher {
   Task<Result<Unit>> publish_orphan(FilePtr file, bool sync);
   Task<Result<Unit>> sync_published(FilePtr file);
   Task<Result<bool>> put_file(FilePtr file, bool sync, bool exclusive = false);
+  Task<Result<Unit>> confirm_offer(FilePtr file, bool is_put);
   void note_given_up(const OpenFile& file, const Error& why);
   void count_backlog();
 

@@ -74,14 +74,16 @@ TEST_F(OnANewDisk, APutThatWasUnderWayGetsItsBlocks) {
   MUST(a.close(file));
 }
 
-TEST_F(OnANewDisk, CloseAndFsyncFailIfABlockIsNowhere) {
-  const auto file = written(large);
+TEST_F(OnANewDisk, ACloseFailsIfABlockIsNowhereAndTheFileCanBeSavedAgain) {
+  MUST(a.write("f", "small"));
   cluster.before_any_put = [this] {
     replace_disk();
     a.fs.shrink_caches();
   };
-  REFUSED(cluster.wait(a.fs.fsync(file.handle)), Errc::kCorrupt);
-  REFUSED(a.close(file), Errc::kCorrupt);
+  REFUSED(a.write("f", large), Errc::kCorrupt);
+  MUST(a.write("f", other));
+  everywhere("f", other);
+  MUST(a.rm("f"));
 }
 
 }  // namespace
