@@ -114,7 +114,9 @@ void Withholding::end_return() {
 }
 
 bool Withholding::is_draining() const {
-  return phase_ != Phase::kOpen && !core_.bans.all().empty() && !core_.roams() && core_.store.hint_count(kJournal) != 0;
+  if (phase_ == Phase::kOpen || core_.bans.all().empty() || core_.roams()) return false;
+  const auto first = core_.store.hints(kJournal, 0, 1);
+  return !first || !first->empty();
 }
 
 }  // namespace kinfs::cluster

@@ -152,7 +152,7 @@ struct Batch {
   }
   /// Whether the batch frees space, or begins to: a removal is also a row, and has hints.
   bool makes_room() const {
-    if (rows.empty()) return add_hints.empty() && add_block_hints.empty();
+    if (rows.empty()) return add_hints.size() <= drop_hints.size() && add_block_hints.empty();
     return std::all_of(rows.begin(), rows.end(), [](const auto& entry) {
       const auto& versions = entry.second.versions;
       return std::all_of(versions.begin(), versions.end(), [](const Version& v) { return v.tombstone; });

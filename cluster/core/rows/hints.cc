@@ -93,7 +93,7 @@ void HintReplay::go_on(NodeId target, Queue& queue) {
 bool HintReplay::take_rows(NodeId target, Queue& queue, UnderWay& op, Rows& rows) {
   const auto& withholding = core_.withholding;
   const bool keeps_order = target == kJournal && withholding.is_draining();
-  if (keeps_order && (withholding.is_returning() || queue.left_over)) return false;
+  if (keeps_order && (withholding.is_returning() || queue.has_put_off_rows)) return false;
   const auto page = core_.store.hints(target, queue.rows_after, kRowsPerBatch);
   if (!page || page->empty()) return false;
   std::size_t bytes = 0;
@@ -299,6 +299,7 @@ void HintReplay::put_off(const UnderWay& op, Queue& queue) {
   queue.silences = 0;
   queue.left_over = true;
   if (op.rows.empty()) return;
+  queue.has_put_off_rows = true;
   if (!contains(op.holders, op.target) && op.rows.size() > 1) {
     queue.alone_until = op.rows.back().second.sequence;
   } else {

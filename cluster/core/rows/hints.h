@@ -66,6 +66,7 @@ class HintReplay {
     bool delivered = false;                    // this pass has delivered something
     int in_vain = 0;                           // passes in a row that delivered nothing, up to kMostInVain
     bool left_over = false;                    // this pass has left some hints
+    bool has_put_off_rows = false;             // among these
     std::uint64_t alone_until = 0;             // rows go one by one up to here, since one of a batch was refused
   };
   struct Rows;

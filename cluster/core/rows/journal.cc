@@ -15,7 +15,7 @@ void Journal::release_withheld() {
   const bool is_returning = withholding.is_returning();
   if (!std::exchange(is_whole_pass_, is_returning) && is_returning) withheld_after_ = 0;
   if (!is_returning) withholding.end_return();
-  if (core_.store.hint_count(kWithheld) == 0) return;
+  if (core_.store.hint_count(kWithheld) == 0 || core_.now.mono_ms < release_ms_) return;
   const auto limit = is_returning ? kReturningAtOnce : kAtOnce;
   const auto page = core_.store.hints(kWithheld, withheld_after_, limit);
   if (!page) return;
@@ -32,7 +32,10 @@ void Journal::release_withheld() {
   home_.rewind();
   for (auto& [node, sender] : carriers_) sender.rewind();
   const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this](const Error&) { is_whole_pass_ = false; });
+  core_.on_save_failure(origin, [this](const Error&) {
+    is_whole_pass_ = false;
+    release_ms_ = core_.now.mono_ms + kSaveAgainMs;
+  });
   core_.save(origin, std::move(batch));
 }
 

@@ -39,6 +39,7 @@ class Journal {
   std::map<NodeId, JournalSender> carriers_;
   std::uint64_t withheld_after_ = 0;  // the next look begins after this hint
   bool is_whole_pass_ = false;        // no entry up to that one is left to return
+  std::int64_t release_ms_ = 0;       // after a save that failed
 };
 
 }  // namespace kinfs::cluster
