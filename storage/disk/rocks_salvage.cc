@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "storage/disk/data_directory.h"
 #include "storage/disk/disk_room.h"
 #include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_index.h"
@@ -258,6 +259,21 @@ Result<Salvaged> write_new_database(const std::string& path, const std::function
   for (auto* family : made.families) made.db->DestroyColumnFamilyHandle(family);
   made.db.reset();
   if (!done) std::filesystem::remove_all(folder, ignored);
+  return done;
+}
+
+Result<Salvaged> RocksStore::salvage(const std::string& path, const std::function<void()>& goes_on,
+                                     const SalvageOptions& options) {
+  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
+  if (!directory) return pass(std::move(directory));
+  finish_replacing(path);
+  auto done = write_new_database(path, goes_on, options);
+  if (!done) return done;
+  if (auto ok = replace_database(path); !ok) {
+    std::error_code ignored;
+    if (std::filesystem::exists(path + "/db", ignored)) std::filesystem::remove_all(path + "/db.new", ignored);
+    return pass(std::move(ok));
+  }
   return done;
 }
 

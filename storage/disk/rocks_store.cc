@@ -11,7 +11,6 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <filesystem>
 #include <mutex>
 #include <set>
 
@@ -28,13 +27,13 @@
 #include "storage/disk/rocks_index.h"
 #include "storage/disk/rocks_items.h"
 #include "storage/disk/rocks_marks.h"
+#include "storage/disk/rocks_meta.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_order.h"
 #include "storage/disk/rocks_past.h"
 #include "storage/disk/rocks_patches.h"
 #include "storage/disk/rocks_purge.h"
 #include "storage/disk/rocks_refs.h"
-#include "storage/disk/rocks_salvage.h"
 #include "storage/model/block_patch.h"
 #include "storage/model/record_codec.h"
 
@@ -43,9 +42,6 @@ namespace {
 
 using rocksdb::Slice;
 
-// More keys in kMeta. Earlier releases read kMetaKey alone, and refuse new fields in their records.
-constexpr ByteView kContactsKey = "contacts", kLevelWordsKey = "levels";
-constexpr ByteView kDatesKey = "dates", kDatesSumKey = "dates-sum";
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
 
 class Rocks : public Store {
@@ -73,7 +69,7 @@ class Rocks : public Store {
   std::uint64_t hint_count(NodeId target) const override { return hints_->hint_count(target); }
   std::vector<NodeId> hint_targets() const override { return hints_->hint_targets(); }
   Result<std::uint64_t> last_hint_sequence() const override { return hints_->last_hint_sequence(); }
-  Result<std::optional<NodeMeta>> meta() const override;
+  Result<std::optional<NodeMeta>> meta() const override { return read_meta(meta_reader()); }
   Result<SharedBytes> get_block(const BlockKey& key) const override;
   Result<SharedBytes> read_block(const BlockKey& key, BlockRange range) const override;
   SharedBytes patch_of(const BlockKey& key) const override;
@@ -109,6 +105,7 @@ class Rocks : public Store {
   const std::string& path() const { return directory_.path(); }
   /// Returns the value of a key; nullopt if there is none.
   Result<std::optional<Bytes>> read(Family family, ByteView key) const;
+  ReadMetaKey meta_reader() const { return std::bind_front(&Rocks::read, this, kMeta); }
   Result<std::optional<BlockLocation>> location_of(const BlockKey& key) const;
   Result<BlockLocation> find_block(const BlockKey& key) const;
   Result<Bytes> read_unchecked(const BlockLocation& at, const Digest256& hash, BlockRange range) const;
@@ -357,20 +354,6 @@ Result<PartitionStat> Rocks::stat(VolumeId volume, ByteView partition_key) const
   return *value ? decode_stat(**value) : PartitionStat{};
 }
 
-Result<std::optional<NodeMeta>> Rocks::meta() const {
-  auto value = read(kMeta, kMetaKey);
-  if (!value) return pass(std::move(value));
-  if (!*value) return std::nullopt;
-  auto meta = decode_meta(**value);
-  if (!meta) return pass(std::move(meta));
-  const auto contacts = read(kMeta, kContactsKey).value_or(std::nullopt);
-  meta->contacts = decode_contacts(contacts.value_or(Bytes()), meta->boot);
-  meta->level_words = decode_level_words(read(kMeta, kLevelWordsKey).value_or(std::nullopt).value_or(Bytes()));
-  const auto dates = read(kMeta, kDatesKey).value_or(std::nullopt);
-  meta->dates = decode_dot_dates(dates.value_or(Bytes())).value_or(DotDates());  // gossip brings them again
-  return std::move(*meta);
-}
-
 Result<std::optional<BlockLocation>> Rocks::location_of(const BlockKey& key) const {
   auto value = read(kBlocks, block_key_bytes(key));
   if (!value) return pass(std::move(value));
@@ -547,15 +530,7 @@ Result<void> Rocks::apply(const Batch& batch) {
       return write(some, /*frees=*/false, {}, /*drops_checkpoint=*/false);
     };
     index_->seal(out, batch.meta->boot, write_spares);
-    out.Put(families_[kMeta], slice(kMetaKey), encode_meta(*batch.meta));
-    out.Put(families_[kMeta], slice(kContactsKey), encode_contacts(batch.meta->contacts, batch.meta->boot));
-    out.Put(families_[kMeta], slice(kLevelWordsKey), encode_level_words(batch.meta->level_words));
-    // The dates may be many, and seldom change.
-    const auto sum = std::to_string(batch.meta->dates.sum());
-    if (read(kMeta, kDatesSumKey).value_or(Bytes()).value_or("0") != sum) {
-      out.Put(families_[kMeta], slice(kDatesSumKey), sum);
-      out.Put(families_[kMeta], slice(kDatesKey), encode_dot_dates(batch.meta->dates));
-    }
+    write_meta(*batch.meta, meta_reader(), families_[kMeta], out);
   }
   if (auto ok = write(out, batch.makes_room(), sums, ends_checkpoint(batch)); !ok) return ok;
   hints_->note_hints(batch, changes);
@@ -759,21 +734,6 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
 }
 
 }  // namespace
-
-Result<Salvaged> RocksStore::salvage(const std::string& path, const std::function<void()>& goes_on,
-                                     const SalvageOptions& options) {
-  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
-  if (!directory) return pass(std::move(directory));
-  finish_replacing(path);
-  auto done = write_new_database(path, goes_on, options);
-  if (!done) return done;
-  if (auto ok = replace_database(path); !ok) {
-    std::error_code ignored;
-    if (std::filesystem::exists(path + "/db", ignored)) std::filesystem::remove_all(path + "/db.new", ignored);
-    return pass(std::move(ok));
-  }
-  return done;
-}
 
 Result<std::unique_ptr<Store>> RocksStore::open(const std::string& path) {
   auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
