@@ -656,6 +656,8 @@ Result<void> Daemon::run() {
   d.loop.every(kLookForDamageMs, [&d] {
     d.look_for_damage();
     d.look_at_memory();
+    d.store->tend();
+    if (d.local) d.local->tend();
   });
   if (const auto interval_ms = watchdog_interval_ms(); interval_ms > 0) d.loop.every(interval_ms, notify_alive);
   const auto q = d.node->quorum();

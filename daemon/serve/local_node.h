@@ -41,9 +41,10 @@ class LocalNode {
   bool is_busy() const;
   void set_sealed(bool is_sealed) { host_->node().set_sealed(is_sealed); }
   Status status() const { return host_->status(); }
-  /// See Node::rested_ms and Store::release_memory.
+  /// See Node::rested_ms, Store::release_memory and Store::tend.
   std::int64_t rested_ms() const { return host_ ? host_->node().rested_ms() : 0; }
   void release_memory() { store_->release_memory(); }
+  void tend() { store_->tend(); }
   CopyService& copies() { return host_->copies(); }
   const Store& store() const { return *store_; }
   /// Syncs the store. Call it last, after the loop has ended.

@@ -18,6 +18,17 @@ StoreUsage usage_of_disk(const std::string& path) {
   return usage;
 }
 
+bool shrinks_rows(const Batch& batch, const Reader& store) {
+  const auto weight = [](const Row& row) {
+    std::size_t sum = 0;
+    for (const auto& version : row.versions) sum += version.value.size() + (version.tree ? kMaxBlockBytes : 0);
+    return sum;
+  };
+  return !batch.rows.empty() && std::ranges::all_of(batch.rows, [&](const auto& one) {
+    return !one.second.is_live() || weight(one.second) < store.get(one.first).map(weight).value_or(0);
+  });
+}
+
 Result<void> DiskRoom::take(const std::string& path, std::uint64_t bytes, std::uint64_t reserves,
                             std::uint64_t buffered) {
   constexpr std::uint64_t kLookAgainBytes = 1 << 20;

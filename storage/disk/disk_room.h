@@ -9,7 +9,7 @@
 #include <string>
 
 #include "storage/base/result.h"
-#include "storage/model/records.h"
+#include "storage/disk/store.h"
 
 namespace kinfs {
 
@@ -24,6 +24,9 @@ constexpr std::uint64_t reserve_of(std::uint64_t total_bytes) {
 /// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
 /// tell.
 StoreUsage usage_of_disk(const std::string& path);
+
+/// Whether `batch` makes each of its rows smaller than it is in `store`, as the truncation of a file does.
+bool shrinks_rows(const Batch& batch, const Reader& store);
 
 class DiskRoom {
  public:

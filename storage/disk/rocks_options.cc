@@ -8,12 +8,14 @@
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "storage/disk/damage.h"
+#include "storage/disk/rocks_descent.h"
 #include "storage/disk/rocks_hooks.h"
 
 #if __has_include(<rocksdb/advanced_cache.h>)
@@ -29,7 +31,7 @@ constexpr std::array<const char*, kFamilies> kFamilyNames{"rows", "stats", "hint
 constexpr std::size_t kWriteBufferBytes = 48 << 20;  // of all families
 constexpr std::size_t kBlockCacheBytes = 48 << 20;   // index and filter blocks included
 constexpr std::size_t kMaxLogBytes = 128 << 20;      // how much is replayed after kill -9 at most
-constexpr int kMaxOpenTables = 256;
+constexpr long kLeastOpenTables = 256, kMostOpenTables = 2048;
 
 rocksdb::DBOptions database_options(bool create) {
   rocksdb::DBOptions o;
@@ -42,7 +44,7 @@ rocksdb::DBOptions database_options(bool create) {
   o.track_and_verify_wals_in_manifest = true;
   o.db_write_buffer_size = kWriteBufferBytes;
   o.max_total_wal_size = kMaxLogBytes;
-  o.max_open_files = kMaxOpenTables;
+  o.max_open_files = static_cast<int>(std::clamp(::sysconf(_SC_OPEN_MAX) / 8, kLeastOpenTables, kMostOpenTables));
   o.max_background_jobs = 2;
   // There is only one writer: support for several would only cost time.
   o.allow_concurrent_memtable_write = false;
@@ -80,6 +82,9 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
   // Each start and each rest writes small tables, and four of them rewrite the first level. At the usual 256 MiB, that
   // took seven seconds for each family of a large store.
   o.max_bytes_for_level_base = 16 << 20;
+  o.target_file_size_base = 16 << 20;  // a full disk must have the room to rewrite two tables
+  o.sst_partitioner_factory = descent_partitioner();
+  o.level0_stop_writes_trigger = 1 << 20;  // a write must not wait for a compaction that has no room
   o.write_buffer_size = family == kRows ? 32 << 20 : 8 << 20;
   o.compression = rocksdb::kNoCompression;
   if (family == kRows) {
@@ -152,6 +157,7 @@ rocksdb::Status open_database(const std::string& path, bool create, DatabaseHook
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);  // of this thread: it would count each comparison of keys
   auto options = database_options(create);
   options.listeners = std::move(hooks.listeners);
+  options.env = hooks.env;
   options.wal_filter = hooks.log_filter;
   // Readable parts of a damaged database are served. RocksDB refuses writes once it has to rewrite a damaged part.
   const bool rewrites = noted_damage(path).empty();

@@ -44,6 +44,7 @@ struct OpenedDatabase {
 struct DatabaseHooks {
   std::vector<std::shared_ptr<rocksdb::EventListener>> listeners;
   rocksdb::WalFilter* log_filter = nullptr;  // is used only while the database is opened
+  rocksdb::Env* env = rocksdb::Env::Default();
 };
 
 /// Makes an empty database in `folder`, which must have none.

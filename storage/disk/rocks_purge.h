@@ -40,6 +40,7 @@ class RocksPurge {
   ~RocksPurge();
   /// See Store::Purge. A step that fails does not keep the later ones from their work.
   std::optional<Result<void>> go_on();
+  bool has_ended() const { return is_ending_ && !job_.valid(); }
 
  private:
   struct Group {

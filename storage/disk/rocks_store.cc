@@ -34,6 +34,7 @@
 #include "storage/disk/rocks_patches.h"
 #include "storage/disk/rocks_purge.h"
 #include "storage/disk/rocks_refs.h"
+#include "storage/disk/rocks_shrinker.h"
 #include "storage/model/block_patch.h"
 #include "storage/model/record_codec.h"
 
@@ -96,6 +97,7 @@ class Rocks : public Store {
   Result<void> sync() override;
   Purge purge(PurgeOf what) override;
   std::vector<std::string> purge_obstacles() const override;
+  void tend() override;
   void release_memory() override;
   std::uint64_t written() const override { return db_->GetLatestSequenceNumber(); }
   bool must_be_reopened() const override { return must_be_reopened_ && has_room_to_go_on(); }
@@ -111,6 +113,9 @@ class Rocks : public Store {
   Result<Bytes> read_unchecked(const BlockLocation& at, const Digest256& hash, BlockRange range) const;
   Result<SharedBytes> read_checked(const BlockLocation& at, const Digest256& hash) const;
   void write_failed(const rocksdb::Status& status);
+  void flush();
+  void shrink();
+  Result<void> take_room(std::uint64_t bytes, bool frees);
   Result<void> resume();
   Result<void> check_log();
   Result<void> sync_files();
@@ -131,6 +136,8 @@ class Rocks : public Store {
   Result<void> move_block(const BlockKey& key, const std::optional<BlockKey>& base);
 
   DataDirectory directory_;
+  Ballast ballast_{path()};
+  const std::shared_ptr<RocksGuard> guard_ = std::make_shared<RocksGuard>(path(), ballast_);
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kFamilies> families_{};
   rocksdb::ColumnFamilyHandle* past_ = nullptr;
@@ -154,12 +161,14 @@ class Rocks : public Store {
 
   DiskRoom room_;
   std::optional<RocksPurge> purge_;
+  std::optional<RocksShrinker> shrinker_;
 
   std::mutex freed_mutex_;
   std::vector<BlockLocation> freed_;  // the next sync() frees these
 };
 
 Rocks::~Rocks() {
+  shrinker_.reset();
   purge_.reset();
   for (auto* family : families_) {
     if (family != nullptr) db_->DestroyColumnFamilyHandle(family);
@@ -193,8 +202,10 @@ Result<void> Rocks::start() {
   if (auto ok = mark->check(); !ok) return ok;
   OpenedDatabase opened;
   log_filter_ = std::make_unique<LogUpToLostBlock>(*blocks_);
-  DatabaseHooks hooks{{std::make_shared<MarkKeeper>(mark, path()), std::make_shared<BlocksBeforeTables>(*blocks_)},
-                      log_filter_.get()};
+  DatabaseHooks hooks{
+      {std::make_shared<MarkKeeper>(mark, path()), std::make_shared<BlocksBeforeTables>(*blocks_), guard_},
+      log_filter_.get(),
+      guard_->env()};
   const auto status = open_database(path(), directory_.fresh(), std::move(hooks), opened);
   if (!status.ok()) {
     Error error = error_of(status, path());
@@ -218,9 +229,11 @@ Result<void> Rocks::start() {
   const auto record = meta().value_or(std::nullopt).value_or(NodeMeta{});
   index_ = std::make_unique<RocksIndex>(*db_, opened.families, record.boot);
   keeps_marks_ = record.level >= FormatLevel::kWriters;
+  shrinker_.emplace(RocksShrinker::Parts{*db_, opened.families, *guard_, ballast_, path(), [this] { flush(); },
+                                         [mark] { mark->renew(); }});
   mark->renew();
   if (auto ok = mark_what_was_cut(); !ok) return ok;
-  return directory_.commit();
+  return directory_.commit().map([this] { ballast_.refill(); });
 }
 
 /// Updates the node's record after a log was cut: other hosts may rely on the lost batches.
@@ -255,6 +268,7 @@ Store::Purge Rocks::purge(PurgeOf what) {
   const std::lock_guard lock(log_mutex_);
   if (must_resume_ || log_failed_ || !RocksPurge::has_room(*db_, usage()))
     return [] { return std::optional<Result<void>>(fail(Errc::kNoSpace, "the disk is too full")); };
+  shrinker_->stop();
   RocksPurge::Parts parts{*db_, {families_.begin(), families_.end()}, *blocks_, *patches_, path()};
   parts.families.push_back(past_);
   parts.move = std::bind_front(&Rocks::move_block, this);
@@ -285,11 +299,24 @@ Result<void> Rocks::move_block(const BlockKey& key, const std::optional<BlockKey
   return write(out, /*frees=*/false, {}, /*drops_checkpoint=*/false).map([&] { to_free(freed); });
 }
 
+void Rocks::tend() {
+  if (const std::lock_guard lock(log_mutex_); !must_resume_) ballast_.refill();
+  shrink();
+}
+
+void Rocks::shrink() {
+  if (!purge_ || purge_->has_ended()) shrinker_->tend();
+}
+
 void Rocks::release_memory() {
   forget_cached();
   page_sums_.forget();
+  if (!usage().full) flush();
+}
+
+void Rocks::flush() {
   const std::lock_guard lock(log_mutex_);
-  if (must_resume_ || log_failed_ || usage().full) return;
+  if (must_resume_ || log_failed_) return;
   std::vector all(families_.begin(), families_.end());
   all.push_back(past_);
   rocksdb::FlushOptions options;
@@ -480,14 +507,24 @@ Result<void> Rocks::check_log() {
   return ok ? ok : fail(Errc::kBusy, ok.error().text);
 }
 
-Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums, bool drops_checkpoint) {
-  if (drops_checkpoint) past_table_->drop_checkpoint(batch);
-  const auto leaves = items_->add_to(batch, sums);
-  // Batches that free space, and the node's record, may use the reserve.
+/// Batches that free space, and the node's record, may use the reserve. They leave half of the ballast to the descent.
+Result<void> Rocks::take_room(std::uint64_t bytes, bool frees) {
   std::uint64_t buffered = 0;
   if (!frees && room_.is_short())
     db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
-  if (auto ok = room_.take(path(), batch.GetDataSize(), frees ? 0 : 1, buffered); !ok) return ok;
+  if (auto ok = room_.take(path(), bytes, 1, buffered); ok || !frees) return ok;
+  shrinker_->throttle(bytes);
+  if (const std::lock_guard lock(log_mutex_); must_resume_) ballast_.make_room(UINT64_MAX, Ballast::Spend::kAll);
+  if (ballast_.make_room(bytes + Ballast::kSlackBytes, Ballast::Spend::kHalf)) return {};
+  return room_.take(path(), bytes, 0);
+}
+
+Result<void> Rocks::write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums, bool drops_checkpoint) {
+  if (drops_checkpoint) past_table_->drop_checkpoint(batch);
+  const auto leaves = items_->add_to(batch, sums);
+  if (auto ok = take_room(batch.GetDataSize(), frees); !ok) return ok;
+  if (shrinker_->has_fallen_behind()) shrink();
+  shrinker_->note(batch);
   const std::lock_guard lock(log_mutex_);
   if (auto ok = resume(); !ok) return ok;
   if (const auto status = db_->Write(rocksdb::WriteOptions(), &batch); !status.ok()) {
@@ -532,7 +569,8 @@ Result<void> Rocks::apply(const Batch& batch) {
     index_->seal(out, batch.meta->boot, write_spares);
     write_meta(*batch.meta, meta_reader(), families_[kMeta], out);
   }
-  if (auto ok = write(out, batch.makes_room(), sums, ends_checkpoint(batch)); !ok) return ok;
+  const bool frees = batch.makes_room() || (!room_.take(path(), 0, kBlockReserves) && shrinks_rows(batch, *this));
+  if (auto ok = write(out, frees, sums, ends_checkpoint(batch)); !ok) return ok;
   hints_->note_hints(batch, changes);
   if (batch.meta) keeps_marks_ = batch.meta->level >= FormatLevel::kWriters;
   to_free(freed);

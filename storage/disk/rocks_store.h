@@ -8,6 +8,7 @@
 //   MARK       manifest_mark.h
 //   DAMAGED, db.damaged/, LOG.cut    damage.h
 //   blocks/    block_files.h
+//   ballast/   ballast.h
 //
 // If the process dies, every applied batch survives, because it is in the kernel before apply() returns; a batch
 // that was cut in the middle is dropped whole. If the machine dies, a prefix of the batches survives, at least up
@@ -15,7 +16,7 @@
 // end is read up to the damage, and the lost part may have been synced. So the node's record then vouches for no dot of
 // earlier starts, and says that rows may be missing everywhere (damage.h).
 //
-// Room: the last 64 MiB of a disk (a quarter, on a small one) are reserved for RocksDB's own rewriting and for
+// Room: the last 64 MiB of a disk (a quarter, on a small one) are reserved for RocksDB's flushes and for
 // removals. Blocks must leave twice as much free. So a full disk answers kNoSpace and stays usable.
 #pragma once
 

@@ -120,6 +120,9 @@ class Store : public Reader {
   }
   /// Returns the reasons why a purge would fail now, each as a clause about this host with its way out.
   virtual std::vector<std::string> purge_obstacles() const { return {}; }
+  /// Begins upkeep that is due, such as giving the space of replaced rows back. Call it about once a second, on the
+  /// thread that writes.
+  virtual void tend() {}
   /// Gives up the memory of caches and buffers, within some seconds.
   virtual void release_memory() {}
   /// Returns a number that grows with each write; 0: not counted. If it is lower than before, the store is an older

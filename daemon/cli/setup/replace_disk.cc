@@ -28,7 +28,8 @@ namespace {
 /// Whether `path` is a store without data, as the first host's daemon leaves when it refuses to start on a new disk.
 bool is_unused_store(const std::string& path) {
   const std::set<std::string> usual{"FORMAT", "LOCK", "MARK", "blocks", "db"};
-  const auto names = data_entries(path);
+  auto names = data_entries(path);
+  if (names) std::erase(*names, "ballast");  // a full disk has none
   if (!names || std::set(names->begin(), names->end()) != usual) return false;
   const auto store = OfflineStore::open(path);
   if (!store || (*store)->files().has_lost_writes()) return false;

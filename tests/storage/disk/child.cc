@@ -15,9 +15,12 @@
 #include <filesystem>
 #include <random>
 #include <sstream>
+#include <thread>
 #include <vector>
 
 #include "../samples.h"
+#include "storage/disk/disk_room.h"
+#include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_store.h"
 #include "store_fixture.h"
 
@@ -134,9 +137,78 @@ int lose_the_race_for_room(const std::string& tmp) {
   return (*store)->get({kVolume, "p", std::to_string(rows + 1)}) == sample_row(rows + 1, "after") ? 0 : 7;
 }
 
+/// Lets another program take the disk, except for `bytes`.
+void leave_free(const std::string& tmp, std::uint64_t bytes) {
+  std::filesystem::remove(tmp + "/hog");
+  const auto free_bytes = usage_of_disk(tmp).free_bytes;
+  write_file(tmp + "/hog", std::string(free_bytes - std::min(free_bytes, bytes), 'h'));
+}
+
+/// Waits as a daemon does. Returns false after a minute.
+bool tend_until(Store& store, const std::function<bool()>& is_done) {
+  for (int turn = 0; turn < 60'000 && !is_done(); ++turn) {
+    store.tend();
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));  // tidy: allow sleep, the pause between two looks
+  }
+  return is_done();
+}
+
+/// Leaves four tables of 26 MiB that overlap, the last one still as a log. RocksDB compacts them at the next open.
+constexpr std::uint64_t kSmallFiles = 6800;
+bool store_small_files(const std::string& path) {
+  std::mt19937_64 random(8);
+  const auto noise = random_bytes(random, 16'000);
+  for (std::uint64_t first = 1; first <= 4; ++first) {
+    const auto store = RocksStore::open(path);
+    for (auto i = first; i <= kSmallFiles; i += 4) {
+      if (!store || !(*store)->apply(one_row(i, noise))) return false;
+    }
+  }
+  return true;
+}
+
+/// A third of the rows is erased, and the rest is much larger than the room.
+int get_space_back(const std::string& tmp, std::uint64_t free_bytes, std::uint64_t least_bytes) {
+  if (!have_small_disk(tmp)) return 100;
+  if (!store_small_files(tmp + "/data")) return 1;
+  leave_free(tmp, free_bytes);
+  auto store = RocksStore::open(tmp + "/data");
+  if (!store) return 2;
+  auto least_seen = UINT64_MAX;
+  const auto look = [&] { least_seen = std::min(least_seen, usage_of_disk(tmp).free_bytes); };
+  for (std::uint64_t i = 3; i <= kSmallFiles; i += 3) {
+    look();
+    if (!(*store)->apply(i % 2 == 0 ? one_row(i, "") : Batch{.erase_rows = {{kVolume, "p", std::to_string(i)}}}))
+      return 4;
+  }
+  const auto has_shrunk = [&] {
+    look();
+    std::uint64_t bytes = 0;
+    for (const auto& file : std::filesystem::directory_iterator(tmp + "/data/db")) {
+      std::error_code gone;
+      const auto size = file.file_size(gone);
+      if (gone) return false;
+      bytes += size;
+    }
+    return bytes < 74U << 20;
+  };
+  if (!tend_until(**store, has_shrunk)) return 5;
+  if (least_seen < least_bytes) return 6;
+  store->reset();
+  if (!OfflineStore::open(tmp + "/data").value()->files().is_sound()) return 7;
+  store = RocksStore::open(tmp + "/data");
+  for (std::uint64_t i = 1; store && i <= kSmallFiles; ++i) {
+    const auto row = (*store)->get({kVolume, "p", std::to_string(i)}).value();
+    if ((row.empty() ? 0 : row.versions.front().value.size()) != (i % 3 == 0 ? 0U : 16'000U)) return 8;
+  }
+  return store ? 0 : 9;
+}
+
 const std::map<std::string, int (*)(const std::string&)> kRoles{
     {"apply-and-exit", apply_and_exit},
     {"put-until-killed", put_until_killed},
+    {"shrink-beside-the-reserve", [](const std::string& tmp) { return get_space_back(tmp, 100 << 20, 60 << 20); }},
+    {"shrink-without-a-byte", [](const std::string& tmp) { return get_space_back(tmp, 0, 0); }},
     {"second-open", second_open},
     {"fill-the-disk", fill_the_disk},
     {"lose-the-race-for-room", lose_the_race_for_room},

@@ -544,6 +544,14 @@ TEST(RocksStore, AFullDiskSaysSoAndHarmsNothing) {
   EXPECT_EQ(with_small_disk("fill-the-disk"), 0) << "(100: needs root)";
 }
 
+TEST(RocksStore, SpaceComesBackAndCompactionsLeaveTheReserve) {
+  EXPECT_EQ(with_small_disk("shrink-beside-the-reserve"), 0) << "(100: needs root)";
+}
+
+TEST(RocksStore, SpaceComesBackOnADiskWithoutAFreeByte) {
+  EXPECT_EQ(with_small_disk("shrink-without-a-byte"), 0) << "(100: needs root)";
+}
+
 TEST(RocksStore, ItGoesOnWhenTheDiskHasRoomAgain) {
   EXPECT_EQ(with_small_disk("lose-the-race-for-room"), 0) << "(100: needs root)";
 }

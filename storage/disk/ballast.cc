@@ -1,0 +1,80 @@
+#include "storage/disk/ballast.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <cerrno>
+
+#include "storage/base/descriptor.h"
+#include "storage/disk/disk_room.h"
+
+namespace kinfs {
+namespace {
+
+constexpr std::uint64_t kPieceBytes = 2 << 20;
+
+bool is_whole_piece(const std::string& path) {
+  struct stat st {};
+  return ::stat(path.c_str(), &st) == 0 && static_cast<std::uint64_t>(st.st_blocks) * 512 >= kPieceBytes;
+}
+
+}  // namespace
+
+/// The 40 MiB of a usual disk suffice to rewrite the largest table.
+Ballast::Ballast(std::string path)
+    : path_(std::move(path)), wanted_pieces_(reserve_of(usage_of_disk(path_).total_bytes) / 8 * 5 / kPieceBytes) {
+  while (is_whole_piece(piece_path(pieces_))) ++pieces_;
+}
+
+void Ballast::refill() { grow(UINT64_MAX, kBlockReserves); }
+
+void Ballast::lend(const std::function<void()>& work) {
+  std::unique_lock lock(mutex_);
+  const auto before = pieces_;
+  lock.unlock();
+  work();
+  grow(before, 1);
+}
+
+void Ballast::grow(std::uint64_t pieces, std::uint64_t reserves) {
+  for (const std::lock_guard lock(mutex_); pieces_ < std::min(pieces, wanted_pieces_); ++pieces_) {
+    if (const auto disk = usage_of_disk(path_);
+        disk.free_bytes < reserves * reserve_of(disk.total_bytes) + 2 * kPieceBytes)
+      return;
+    (void)::mkdir((path_ + "/ballast").c_str(), 0700);
+    const auto name = piece_path(pieces_);
+    const Descriptor file(::open(name.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+    if (!file || (::fallocate(file.get(), FALLOC_FL_KEEP_SIZE, 0, kPieceBytes) != 0 && errno == ENOSPC)) return;
+    if (is_whole_piece(name)) continue;
+    wanted_pieces_ = pieces_;  // the file system cannot do it
+    return;
+  }
+}
+
+bool Ballast::make_room(std::uint64_t bytes, Spend most) {
+  for (const std::lock_guard lock(mutex_); free_bytes() < bytes;) {
+    if (pieces_ <= (most == Spend::kAll ? 0 : wanted_pieces_ / 2)) return false;
+    (void)::unlink(piece_path(--pieces_).c_str());
+  }
+  return true;
+}
+
+std::uint64_t Ballast::room() {
+  const std::lock_guard lock(mutex_);
+  return free_bytes() + pieces_ * kPieceBytes;
+}
+
+/// If root has filled its own share of the disk too, freed space goes to that share first. Only the growth of the share
+/// counts, because ext4 keeps a part of it even from root.
+std::uint64_t Ballast::free_bytes() {
+  struct statvfs fs {};
+  if (::statvfs(path_.c_str(), &fs) != 0) return 0;
+  const std::uint64_t for_all = fs.f_bavail * fs.f_frsize, for_root = fs.f_bfree * fs.f_frsize;
+  if (for_all == 0 && ::geteuid() == 0) least_root_bytes_ = std::min(least_root_bytes_, for_root);
+  if (for_all >= reserve_of(fs.f_blocks * fs.f_frsize)) least_root_bytes_ = UINT64_MAX;
+  return std::max(for_all, for_root - std::min(for_root, least_root_bytes_));
+}
+
+}  // namespace kinfs

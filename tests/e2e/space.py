@@ -1,0 +1,85 @@
+"""Tests that a full data disk gets the space of small files back, without a restart."""
+import errno
+import os
+import unittest
+
+from hosts import SHARED, Hosts
+from joining import ATTENTION, DONE, REFUSED, Joining
+from lab import read, wait_until, write
+
+MIB = 1 << 20
+DATA = "/var/lib/kinfs"
+NOISE = os.urandom(16_000)
+
+
+class SmallDisk(Joining):
+    def setUp(self):
+        self.hosts = self.enterContext(Hosts(1, disk_mib=400))
+        self.one = self.hosts[1]
+        self.init(self.one, "--mount", SHARED)
+
+    def free_mib(self):
+        disk = os.statvfs(self.one.path(DATA))
+        return disk.f_bavail * disk.f_frsize // MIB
+
+    def leave_free(self, mib):
+        self.one.must("fallocate", "-l", f"{self.free_mib() - mib}M", DATA + "/other")
+
+
+class SpaceComesBack(SmallDisk):
+    def fill(self, folder="d", days=0):
+        """Writes small files until the disk takes no more. Returns their names."""
+        self.one.must("kinfs", "history", SHARED, "--days", str(days))
+        os.makedirs(self.on(self.one, folder), exist_ok=True)
+        names = []
+        with self.assertRaises(OSError) as refused:
+            while True:
+                write(self.on(self.one, f"{folder}/{len(names)}"), NOISE)
+                names.append(f"{folder}/{len(names)}")
+        self.assertEqual(refused.exception.errno, errno.ENOSPC)
+        self.assertGreater(self.free_mib(), 32)
+        return names
+
+    def remove(self, names, host=None):
+        for name in names:
+            os.unlink(self.on(host or self.one, name))
+
+    def has_room_again(self, mib=180):
+        wait_until(lambda: self.free_mib() >= mib, 60, lambda: self.one.must("sh", "-c", f"df {DATA}; ls -sR {DATA}"))
+
+    def test_after_overwrites(self):
+        names = self.fill()
+        for name in names[::4] + names[1::4] + names[2::4]:
+            write(self.on(self.one, name), "short")
+        self.has_room_again()
+        self.assertEqual({read(self.on(self.one, name)) for name in names[3::4]}, {NOISE})
+
+    def test_with_a_history(self):
+        self.remove(self.fill(days=30))
+        self.has_room_again(140)
+
+    def test_in_a_local_folder(self):
+        self.one.must("kinfs", "local", SHARED + "/own")
+        self.remove(self.fill("own"))
+        self.has_room_again()
+
+    def test_after_another_program_has_taken_the_last_byte(self):
+        names = self.fill()
+        self.says(self.one.run("dd", "if=/dev/zero", f"of={DATA}/other", "bs=64k"), 1, "No space")
+        self.remove(names[::4] + names[1::4] + names[2::4])
+        self.has_room_again(64)
+
+    def test_after_removals_on_another_host(self):
+        two = self.hosts.add(2)
+        self.join(two, self.invite(self.one), "--mount", SHARED)
+        self.one.must("kinfs", "history", SHARED, "--days", "0")
+        names = [str(number) for number in range(6000)]
+        for name in names:
+            write(self.on(two, name), NOISE)
+        self.leave_free(50)
+        self.remove(names, two)
+        self.has_room_again(135)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
