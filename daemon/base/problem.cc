@@ -25,6 +25,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kFailedWrites: return "failed_writes";
     case kDamagedDatabase: return "damaged_database";
     case kKeptDatabase: return "kept_database";
+    case kNoSpares: return "no_spares";
     case kLocalStore: return "local_store";
     case kDamagedData: return "damaged_data";
     case kLostData: return "lost_data";

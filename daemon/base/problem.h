@@ -31,6 +31,7 @@ struct Problem {
     kFailedWrites,
     kDamagedDatabase,
     kKeptDatabase,
+    kNoSpares,
     kLocalStore,
     kDamagedData,
     kLostData,

@@ -66,6 +66,7 @@ void LocalHealth::report(Status& status) const {
   // The node's other problems are those of the disk that both stores share, or of a cluster.
   for (const auto& problem : (*node)->status().problems) {
     if (problem.kind == kFailedWrites) add("has failed writes in local folders", problem.way_out);
+    if (problem.kind == kNoSpares) add("has no spare copy of the index of its local folders", problem.way_out);
     if (problem.kind == kLostData) add("has lost data in local folders", problem.way_out);
     if (problem.kind == kDamagedData)
       add("has damaged data in local folders",

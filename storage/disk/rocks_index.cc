@@ -17,7 +17,7 @@ RocksIndex::RocksIndex(rocksdb::DB& db, const std::vector<rocksdb::ColumnFamilyH
                        std::uint64_t last_boot)
     : db_(db), blocks_(families[kBlocks]), meta_(families[kMeta]), past_(families.back()) {
   if (Bytes sealed; db_.Get({}, meta_, slice(kSparesSealKey), &sealed).ok() && sealed == std::to_string(last_boot))
-    has_all_spares_ = true;
+    spares_ = Spares::kWhole;
 }
 
 void RocksIndex::put(rocksdb::WriteBatch& out, const BlockKey& key, const BlockLocation& at) const {
@@ -32,10 +32,28 @@ void RocksIndex::erase(rocksdb::WriteBatch& out, const BlockKey& key) const {
   out.Delete(past_, spare_key(name));
 }
 
+void RocksIndex::note_new(rocksdb::WriteBatch& out, const BlockKey& key) {
+  constexpr std::size_t kMostNewKeys = 1024;
+  if (new_keys_.size() >= kMostNewKeys) repeat_spares(out);
+  new_keys_.push_back(block_key_bytes(key));
+}
+
+void RocksIndex::repeat_spares(rocksdb::WriteBatch& out) {
+  for (const auto& key : std::exchange(new_keys_, {})) {
+    if (Bytes entry; db_.Get({}, blocks_, key, &entry).ok()) out.Put(past_, spare_key(key), entry);
+  }
+}
+
 /// The open would be too early for the work: its writes would hide that the store is an older copy (Store::written).
 void RocksIndex::seal(rocksdb::WriteBatch& out, std::uint64_t boot, const Write& write) {
-  if (!has_all_spares_) has_all_spares_ = correct_spares(write);
-  if (*has_all_spares_) out.Put(meta_, slice(kSparesSealKey), std::to_string(boot));
+  if (spares_ == Spares::kUnchecked) spares_ = correct_spares(write) ? Spares::kWhole : Spares::kLacking;
+  if (spares_ == Spares::kWhole) out.Put(meta_, slice(kSparesSealKey), std::to_string(boot));
+}
+
+void RocksIndex::retry(const Write& write) {
+  if (!lacks_spares() || std::chrono::steady_clock::now() < retry_at_) return;
+  if (correct_spares(write)) spares_ = Spares::kWhole;
+  retry_at_ = std::chrono::steady_clock::now() + std::chrono::minutes(10);
 }
 
 /// Stops at damage: an entry that cannot be read needs its spare most.
@@ -68,7 +86,7 @@ bool RocksIndex::correct_spares(const Write& write) const {
 }
 
 Result<void> RocksIndex::after_cut_log(const Write& write) {
-  has_all_spares_.reset();
+  spares_ = Spares::kUnchecked;
   const std::unique_ptr<rocksdb::Iterator> it(db_.NewIterator(iteration(), blocks_));
   for (it->SeekToFirst(); it->Valid();) {
     rocksdb::WriteBatch out;

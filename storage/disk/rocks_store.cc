@@ -121,6 +121,7 @@ class Rocks : public Store {
   Result<void> sync_files();
   bool has_room_to_go_on() const;
   Result<void> write(rocksdb::WriteBatch& batch, bool frees, const SumChanges& sums = {}, bool drops_checkpoint = true);
+  Result<void> write_aside(rocksdb::WriteBatch& out) { return write(out, false, {}, /*drops_checkpoint=*/false); }
 
   Result<void> erase_blocks(rocksdb::WriteBatch& out, const std::vector<BlockKey>& keys, SumChanges& sums,
                             std::vector<BlockLocation>& freed) const;
@@ -296,11 +297,12 @@ Result<void> Rocks::move_block(const BlockKey& key, const std::optional<BlockKey
   std::tie(at->put_at, at->first_put_at, at->anchors) = std::tie(old->put_at, old->first_put_at, old->anchors);
   index_->put(out, key, *at);
   RocksMarks::add(out, past_, key, *at);
-  return write(out, /*frees=*/false, {}, /*drops_checkpoint=*/false).map([&] { to_free(freed); });
+  return write_aside(out).map([&] { to_free(freed); });
 }
 
 void Rocks::tend() {
   if (const std::lock_guard lock(log_mutex_); !must_resume_) ballast_.refill();
+  if (index_->lacks_spares() && !usage().full) index_->retry(std::bind_front(&Rocks::write_aside, this));
   shrink();
 }
 
@@ -461,6 +463,7 @@ StoreUsage Rocks::usage() const {
   auto usage = usage_of_disk(path());
   db_->GetIntProperty(families_[kRows], rocksdb::DB::Properties::kEstimateNumKeys, &usage.rows_estimate);
   usage.block_bytes = blocks_->bytes();
+  usage.lacks_spares = index_->lacks_spares();
   return usage;
 }
 
@@ -540,6 +543,7 @@ Result<void> Rocks::apply(const Batch& batch) {
   if (batch.empty()) return {};
   if (auto ok = check_batch(batch); !ok) return ok;
   rocksdb::WriteBatch out(kUsualBatchBytes);
+  if (!batch.rows.empty()) index_->repeat_spares(out);
   SumChanges sums;
   for (const auto& [key, row] : batch.rows) {
     const Bytes at = row_key_bytes(key);
@@ -563,10 +567,7 @@ Result<void> Rocks::apply(const Batch& batch) {
   write_refs(batch, {families_[kRefs], families_[kMeta]}, out);
   past_table_->add(out, batch);
   if (batch.meta) {
-    const auto write_spares = [this](auto& some) {
-      return write(some, /*frees=*/false, {}, /*drops_checkpoint=*/false);
-    };
-    index_->seal(out, batch.meta->boot, write_spares);
+    index_->seal(out, batch.meta->boot, std::bind_front(&Rocks::write_aside, this));
     write_meta(*batch.meta, meta_reader(), families_[kMeta], out);
   }
   const bool frees = batch.makes_room() || (!room_.take(path(), 0, kBlockReserves) && shrinks_rows(batch, *this));
@@ -673,6 +674,7 @@ Result<void> Rocks::enter_block(rocksdb::WriteBatch& out, const BlockKey& key, B
     if (auto ok = directory_.raise_format(RocksStore::kMarkFormat); !ok) return ok;
     at.anchors = outer_anchors(bytes);
   }
+  if (at.patch == 0) index_->note_new(out, key);
   index_->put(out, key, at);
   RocksMarks::add(out, past_, key, at);
   return {};

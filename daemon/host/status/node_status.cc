@@ -241,6 +241,9 @@ Status node_status(const cluster::Node& node, const std::string& name, const Sto
   if (knows && node.horizon() != Hlc{}) out.removals.known_up_to = utc_time(node.horizon().physical_ms());
   out.clocks = clocks_of(node, name);
   add_counters(node, out);
+  if (usage.lacks_spares)
+    out.add_own(Problem::Kind::kNoSpares, "could not write the spare copy of its index of large files",
+                "free some space on its disk; it tries again by itself");
   add_node_problems(node, saves_fail(saves, now.mono_ms), out);
   return out;
 }

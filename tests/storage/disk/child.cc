@@ -204,11 +204,29 @@ int get_space_back(const std::string& tmp, std::uint64_t free_bytes, std::uint64
   return store ? 0 : 9;
 }
 
+int make_spares_later(const std::string& tmp) {
+  if (!have_small_disk(tmp)) return 100;
+  auto store = open_rocks(tmp + "/data");
+  if (!store->put_block(block_key(block_bytes(1)), share(block_bytes(1)))) return 1;
+  const auto spares = store->past("x", {}, {}).value();
+  if (!store->apply({.drop_past = {spares.at(0).first}})) return 2;
+  store.reset();
+  leave_free(tmp, 60 << 20);
+  store = open_rocks(tmp + "/data");
+  if (!store->apply({.meta = NodeMeta{.node = NodeId{1}, .cluster_id = Bytes(16, 'c'), .boot = 1}})) return 3;
+  store->tend();
+  if (!store->usage().lacks_spares) return 4;
+  std::filesystem::remove(tmp + "/hog");
+  store->tend();
+  return !store->usage().lacks_spares && store->past("x", {}, {}).value() == spares ? 0 : 5;
+}
+
 const std::map<std::string, int (*)(const std::string&)> kRoles{
     {"apply-and-exit", apply_and_exit},
     {"put-until-killed", put_until_killed},
     {"shrink-beside-the-reserve", [](const std::string& tmp) { return get_space_back(tmp, 100 << 20, 60 << 20); }},
     {"shrink-without-a-byte", [](const std::string& tmp) { return get_space_back(tmp, 0, 0); }},
+    {"make-spares-later", make_spares_later},
     {"second-open", second_open},
     {"fill-the-disk", fill_the_disk},
     {"lose-the-race-for-room", lose_the_race_for_room},

@@ -206,6 +206,18 @@ TEST_F(LostIndex, ADamagedKeyCostsNoBlockAndAddsNone) {
   expect_exactly_the_blocks();
 }
 
+TEST_F(LostIndex, ADamagedRecordOfTheLogCostsNoBlock) {
+  const auto key = block_key(block_bytes(1), "in the log");
+  auto store = open_rocks(tmp.path());
+  ASSERT_TRUE(store->put_block(key, share(blocks[key] = block_bytes(1)), 1) && store->apply(one_row(1, "names it")));
+  store.reset();
+  for (const auto& file : std::filesystem::directory_iterator(tmp / "db")) {
+    if (file.path().extension() == ".log") write_file(file.path(), read_file(file.path()).replace(30, 2, "?!"));
+  }
+  ASSERT_TRUE(OfflineStore::open(tmp.path()).value()->files().has_lost_writes());
+  expect_exactly_the_blocks();
+}
+
 TEST_F(LostIndex, AStartCorrectsSparesThatAreOutOfStep) {
   auto store = open_rocks(tmp.path());
   const auto spares = store->past("x", {}, {}).value();

@@ -552,6 +552,10 @@ TEST(RocksStore, SpaceComesBackOnADiskWithoutAFreeByte) {
   EXPECT_EQ(with_small_disk("shrink-without-a-byte"), 0) << "(100: needs root)";
 }
 
+TEST(RocksStore, SparesWithoutRoomAreReportedAndMadeLater) {
+  EXPECT_EQ(with_small_disk("make-spares-later"), 0) << "(100: needs root)";
+}
+
 TEST(RocksStore, ItGoesOnWhenTheDiskHasRoomAgain) {
   EXPECT_EQ(with_small_disk("lose-the-race-for-room"), 0) << "(100: needs root)";
 }
