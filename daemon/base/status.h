@@ -74,6 +74,7 @@ struct Status {
     std::uint64_t total = 0, free = 0, rows = 0, block_bytes = 0;
     bool full = false;
     std::uint64_t room_after_s = 0;
+    std::optional<bool> lacks_holes = {};  // set only if so
   };
   struct Space {
     struct Kept {

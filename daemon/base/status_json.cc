@@ -163,6 +163,7 @@ void list_fields(JsonFields& f, Status::Disk& v) {
   f("block_bytes", v.block_bytes);
   f("full", v.full);
   f("room_after_s", v.room_after_s);
+  f.if_set("lacks_holes", v.lacks_holes);
 }
 
 void list_fields(JsonFields& f, Status::Space::Kept& v) {

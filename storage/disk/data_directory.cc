@@ -182,4 +182,20 @@ Result<void> DataDirectory::commit() {
   return {};
 }
 
+bool lacks_holes(const std::string& folder) {
+  stdfs::path there = folder;
+  while (::access(there.c_str(), F_OK) != 0 && there.has_relative_path()) there = there.parent_path();
+  const auto fails_in = [](const Descriptor& file) {
+    return file && ::fallocate(file.get(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 4096) != 0 &&
+           errno == EOPNOTSUPP;
+  };
+  if (const Descriptor file(::open(there.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600)); file) return fails_in(file);
+  std::string name = there / ".kinfs-holes-XXXXXX";
+  const int named = ::mkostemp(name.data(), O_CLOEXEC);
+  if (named < 0) return false;
+  const bool lacks = fails_in(Descriptor(named));
+  ::unlink(name.c_str());
+  return lacks;
+}
+
 }  // namespace kinfs

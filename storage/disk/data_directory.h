@@ -53,4 +53,8 @@ class DataDirectory {
   bool fresh_ = false, older_ = false;
 };
 
+/// Whether the file system of `folder` is known to have no holes, so that erased blocks keep their space. Writes a
+/// temporary file there, or in the nearest folder above that exists.
+bool lacks_holes(const std::string& folder);
+
 }  // namespace kinfs

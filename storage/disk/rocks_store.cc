@@ -151,6 +151,7 @@ class Rocks : public Store {
   std::unique_ptr<RocksMarks> marks_;
   std::unique_ptr<RocksPast> past_table_;
   bool keeps_marks_ = false;  // the format level allows it
+  bool lacks_holes_ = false;
   mutable PageSums page_sums_;
   // Held while RocksDB writes, and guards these fields.
   std::mutex log_mutex_;
@@ -229,6 +230,7 @@ Result<void> Rocks::start() {
   past_table_ = std::make_unique<RocksPast>(*db_, past_, *blocks_, path());
   const auto record = meta().value_or(std::nullopt).value_or(NodeMeta{});
   index_ = std::make_unique<RocksIndex>(*db_, opened.families, record.boot);
+  lacks_holes_ = lacks_holes(blocks_path);
   keeps_marks_ = record.level >= FormatLevel::kWriters;
   shrinker_.emplace(RocksShrinker::Parts{*db_, opened.families, *guard_, ballast_, path(), [this] { flush(); },
                                          [mark] { mark->renew(); }});
@@ -463,6 +465,7 @@ StoreUsage Rocks::usage() const {
   auto usage = usage_of_disk(path());
   db_->GetIntProperty(families_[kRows], rocksdb::DB::Properties::kEstimateNumKeys, &usage.rows_estimate);
   usage.block_bytes = blocks_->bytes();
+  usage.lacks_holes = lacks_holes_;
   usage.lacks_spares = index_->lacks_spares();
   return usage;
 }

@@ -184,6 +184,7 @@ struct StoreUsage {
   std::uint64_t rows_estimate = 0;
   std::uint64_t block_bytes = 0;
   bool full = false;  // the store refuses blocks, or all writes, for want of space
+  bool lacks_holes = false;   // its file system cannot free the space of erased blocks
   bool lacks_spares = false;  // it could not write the second copy of its index of blocks
 };
 

@@ -25,6 +25,7 @@
 #include "fs/mount/mount_table.h"
 #include "storage/base/descriptor.h"
 #include "storage/base/whole_file.h"
+#include "storage/disk/data_directory.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -173,7 +174,12 @@ Result<void> check_places(const Config& config, const std::optional<SystemdServi
                 fmt::format("kinfsd cannot use {}: {}, or name another {} in {}{}", place.path, why, place.key, file,
                             place.path == config.data_dir ? " or with --data-dir" : ""));
   }
-  return {};
+  if (::access((config.data_dir + "/FORMAT").c_str(), F_OK) == 0 || !lacks_holes(config.data_dir)) return {};
+  return fail(Errc::kRefused,
+              fmt::format("kinfsd cannot use {}: its file system cannot punch holes into files, so the "
+                          "space of removed files would never be free again. Choose a folder on ext4, XFS, "
+                          "Btrfs or ZFS with --data-dir",
+                          config.data_dir));
 }
 
 Result<void> check_port(const Config& config, const std::optional<SystemdService>& service, const std::string& file) {

@@ -59,7 +59,7 @@ void print_removals(std::FILE* out, const Status& s, const std::string& self) {
     fmt::print(out, "removals          known to all hosts up to {}; {} records of them cleaned up since {} started\n",
                *removals.known_up_to, removals.forgotten, self);
   }
-  if (const auto n = removals.blocks_reclaimed; n != 0) {
+  if (const auto n = removals.blocks_reclaimed; n != 0 && !s.disk.lacks_holes) {
     fmt::print(out, "room given back   {} blocks that no file needed any more, since {} started\n", n, self);
   }
 }
@@ -342,7 +342,11 @@ void print_status(std::FILE* out, const Status& s) {
   }
   fmt::print(out, "disk              {}: {} of {} free, about {} rows, {} in blocks\n", disk.path,
              bytes_words(disk.free), bytes_words(disk.total), disk.rows, bytes_words(disk.block_bytes));
-  if (const auto after_s = disk.room_after_s; disk.full && after_s != 0) {
+  if (disk.lacks_holes) {
+    fmt::print(out,
+               "                  warning: its file system has no holes, so the space of removed large files is never "
+               "free again; move the data to another one, see \"A data disk without holes\" in kinfsd(8)\n");
+  } else if (const auto after_s = disk.room_after_s; disk.full && after_s != 0) {
     fmt::print(out,
                "                  full: remove files, on another host if that fails here; their space is free again "
                "after {} or more\n",

@@ -224,6 +224,7 @@ Status node_status(const cluster::Node& node, const std::string& name, const Sto
               .rows = usage.rows_estimate,
               .block_bytes = usage.block_bytes,
               .full = usage.full || usage.free_bytes < usage.total_bytes / 50};
+  if (usage.lacks_holes) out.disk.lacks_holes = true;
   out.failed_saves = saves.all;
   out.failed_for_room = saves.for_room;
   out.space = space_of(node);
