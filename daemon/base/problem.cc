@@ -26,6 +26,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kDamagedDatabase: return "damaged_database";
     case kKeptDatabase: return "kept_database";
     case kNoSpares: return "no_spares";
+    case kForgottenBytes: return "forgotten_bytes";
     case kLocalStore: return "local_store";
     case kDamagedData: return "damaged_data";
     case kLostData: return "lost_data";

@@ -32,6 +32,7 @@ struct Problem {
     kDamagedDatabase,
     kKeptDatabase,
     kNoSpares,
+    kForgottenBytes,
     kLocalStore,
     kDamagedData,
     kLostData,

@@ -81,5 +81,31 @@ class SpaceComesBack(SmallDisk):
         self.has_room_again(135)
 
 
+class Forgetting(SmallDisk):
+    def test_a_full_host_tells_of_forgotten_bytes_until_they_are_wiped(self):
+        def has_secret():
+            return self.one.run("grep", "-rqaF", secret, DATA + "/db").returncode == 0
+
+        def is_told():
+            return "forgotten_bytes" in [problem["kind"] for problem in self.one.status()["problems"]]
+
+        two = self.hosts.add(2)
+        self.join(two, self.invite(self.one), "--mount", SHARED)
+        secret = os.urandom(12).hex()
+        write(self.on(two, "key"), secret)
+        os.unlink(self.on(two, "key"))
+        wait_until(has_secret, 10, "host1 has the file")
+        self.leave_free(100)
+        self.hosts.cut(self.one)
+        wait_until(lambda: not two.is_whole(), 20, "host2 misses host1")
+        self.says(two.run("kinfs", "forget", SHARED + "/key"), DONE, "host1 is away")
+        self.hosts.heal(self.one)
+        wait_until(is_told, 30, "host1 reports the bytes")
+        self.says(self.one.run("kinfs", "forget", SHARED), ATTENTION, "may stay on host1: its disk is too full")
+        os.unlink(self.one.path(DATA + "/other"))
+        wait_until(lambda: not is_told(), 90, "the purge")
+        wait_until(lambda: not has_secret(), 10, "the old files are gone")
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

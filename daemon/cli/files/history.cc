@@ -153,7 +153,7 @@ int forget(const HistoryOptions& options) {
   if (!path) return give_up(path.error());
   if (const auto is_shown = check_not_covered(path->mount, path->below); !is_shown) return give_up(is_shown.error());
   std::uint64_t forgotten = 0;
-  bool is_known = false, has_others = false, has_later_names = false;
+  bool is_known = false, has_others = false, has_later_names = false, has_older_hosts = false;
   std::set<std::string> away, partial, obstacles;
   // `kinfs local` has given a folder the second name before it removed the shared files.
   for (const auto& one : {*path, PastPath{path->mount, path->below.string() + ".kinfs-shared"}}) {
@@ -172,6 +172,7 @@ int forget(const HistoryOptions& options) {
     if (!answer) return give_up(answer.error());
     forgotten += answer->told.forgotten();
     has_others |= answer->told.has_others();
+    has_older_hosts |= !answer->told.all_hosts_name_obstacles();
     has_later_names |= answer->told.has_later_names();
     away.insert(answer->told.unheard().begin(), answer->told.unheard().end());
     partial.insert(answer->told.partial_snapshots().begin(), answer->told.partial_snapshots().end());
@@ -194,8 +195,12 @@ int forget(const HistoryOptions& options) {
   if (has_later_names)
     fmt::print("Files were renamed or moved from there. Their later versions stay; forget their new names too.\n");
   for (const auto& host : away)
-    fmt::print("{} is away. If it has edited these files meanwhile, run this again after its return.\n",
-               printable(host));
+    fmt::print(
+        "{} is away, and keeps the bytes until it is back; its status then tells if it cannot wipe them. If it "
+        "has edited these files meanwhile, run this again after its return.\n",
+        printable(host));
+  if (has_older_hosts)
+    fmt::print("Hosts with an older release may keep bytes until their upgrade; `kinfs status` names such hosts.\n");
   if (!has_others) return partial.empty() && obstacles.empty() ? kExitDone : kExitAttention;
   return give_up({Errc::kAccess, "versions that belong to other users stay; their owners or root can forget them"});
 }

@@ -65,6 +65,8 @@ History::History(Store& store) : store_(store), table_(store) {
     from = page.rows.back().first + '\0';
   }
   has_forgotten_ = false;  // PastSums::owes_purge tells of these orders
+  // Earlier releases have obeyed them without a purge of the blocks.
+  if (!orders_.empty() && block_purges_.last_ns == 0) block_purges_.pause_ns = fs::kDayNs;
   if (!table_.sums().owes_purge) to_sweep_.clear();
 }
 

@@ -92,6 +92,8 @@ class History {
   const std::vector<fs::MassChange>& mass_changes() const { return mass_changes_.all(); }
   /// See Ranking.
   void ignore_sizes() { by_size_.ignore_sizes(), by_blocks_.ignore_sizes(); }
+  /// Returns the reasons for which the last purge has left forgotten bytes; see Store::purge_obstacles().
+  const std::vector<std::string>& purge_obstacles() const { return obstacles_; }
   const PastTable& table() const { return table_; }
 
   // adoption.cc; see handover.h
