@@ -97,6 +97,28 @@ const std::map<fs::DirectoryId, fs::NamePlace>& Remains::folders() {
   return places_;
 }
 
+std::vector<RowKey> Remains::volume_rows() const {
+  constexpr ByteView kListOfVolumes = "iv";
+  std::vector<RowKey> out;
+  store_.files().scan(RawFamily::kPast, kListOfVolumes, [&](ByteView at, ByteView, Trust trust) {
+    const auto key = parse_row_key(at.substr(kListOfVolumes.size()));
+    if (key && trust != Trust::kDamaged) out.push_back(*key);
+  });
+  return out;
+}
+
+bool Remains::is_unsent(const RowKey& key, std::size_t other_hosts) {
+  if (!hinted_) {
+    hinted_.emplace();
+    store_.files().scan(RawFamily::kHints, {}, [this](ByteView at, ByteView row, Trust trust) {
+      const auto hint = parse_hint_order_key(HintKind::kRow, at);
+      if (hint && trust != Trust::kDamaged) (*hinted_)[Bytes(row)].insert(hint->target);
+    });
+  }
+  const auto found = hinted_->find(row_key_bytes(key));
+  return found != hinted_->end() && (found->second.contains(kJournal) || found->second.size() >= other_hosts);
+}
+
 std::string Remains::path_of(const fs::NamePlace& place) {
   constexpr std::size_t kLongestPath = 4096;  // moves on two hosts may have made a loop
   read_names();

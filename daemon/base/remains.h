@@ -32,6 +32,10 @@ class Remains {
   void each_lost_name(const std::function<void(const fs::NamePlace&)>& visit);
   /// Returns the last known name of each folder.
   const std::map<fs::DirectoryId, fs::NamePlace>& folders();
+  /// Returns the rows that list the volumes.
+  std::vector<RowKey> volume_rows() const;
+  /// Whether the last change of a row was still to be sent to each of that many other hosts.
+  bool is_unsent(const RowKey& key, std::size_t other_hosts);
   /// Returns the path of a name below its volume. It begins with "..." if the names above are unknown.
   std::string path_of(const fs::NamePlace& place);
 
@@ -40,6 +44,7 @@ class Remains {
 
   const OfflineStore& store_;
   std::optional<std::set<std::pair<fs::NamePlace, EventId>>> departed_;
+  std::optional<std::map<Bytes, std::set<NodeId>>> hinted_;
   bool has_read_names_ = false;
   std::map<fs::DirectoryId, Names> names_;
   std::map<fs::DirectoryId, fs::NamePlace> places_;

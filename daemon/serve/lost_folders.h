@@ -3,10 +3,11 @@
 //  - A folder gets its name back if its place (fs/format/place.h) or the index of rows still tells that. The new
 //    version is like a mender's, so it merges with the true one if another host has that.
 //  - A folder with files and no known name goes into a closed folder, kinfs-found.
-//  - A folder whose attributes are lost is closed. Without a row it would be open to all.
+//  - A folder whose attributes are lost is closed. Else an earlier mode would hold again, and a top would be open.
+//  - A hard link gets its name back from the file's own row, and a volume from the index of rows.
 //
-// The last two would override the rows of other hosts. So the second needs a host that is alone, and the third one
-// whose rows have no copies.
+// Most of these would override the rows of other hosts. So kinfs-found needs a host that is alone. Attributes and links
+// need a row whose last state no other host has.
 //
 // Threading: that of the store.
 #pragma once
@@ -15,15 +16,17 @@
 
 namespace kinfs::daemon {
 
-enum class SalvagedStore : std::uint8_t {
-  kWithCopies,
-  kOnlyCopyOfShare,  // other hosts have other rows
-  kOfLoneHost,
-  kOfLocalFolders,
+struct SalvagedStore {
+  std::string host;  // is named as the writer
+  std::size_t other_hosts = 0;
+  bool has_copies = false;  // else other hosts have other rows
+  bool is_local = false;
+  bool keeps_doubtful_rows = true;  // as Remains::keeps() decides; else the new database has only sound rows
 };
 
-/// Reads all rows, and prints a line for each folder that it renews. `host` is named as the writer.
-std::map<RowKey, Row> renew_lost_folders(const OfflineStore& store, Remains& remains, SalvagedStore kind,
-                                         const std::string& host);
+/// Reads all rows, and calls `goes_on` now and then. `says` gets a line for each thing that it renews.
+std::map<RowKey, Row> renew_lost_folders(const OfflineStore& store, Remains& remains, const SalvagedStore& kind,
+                                         const std::function<void(const std::string&)>& says,
+                                         const std::function<void()>& goes_on);
 
 }  // namespace kinfs::daemon

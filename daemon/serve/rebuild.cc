@@ -6,15 +6,27 @@
 
 #include "daemon/serve/notify.h"
 #include "storage/disk/damage.h"
+#include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_store.h"
 
 namespace kinfs::daemon {
+namespace {
+
+std::size_t members_of(const LayoutRecord& base, const Config& config) {
+  const auto is_member = [](const auto& role) { return role.second.part == Role::Part::kMember; };
+  return base.id.number == 0 ? config.members.size()
+                             : static_cast<std::size_t>(std::ranges::count_if(base.roles, is_member));
+}
+
+}  // namespace
 
 std::size_t copies_of(const LayoutRecord& base, const Config& config) {
-  if (base.id.number == 0) return std::min<std::size_t>(config.quorum.n, config.members.size());
-  const auto members = std::count_if(base.roles.begin(), base.roles.end(),
-                                     [](const auto& role) { return role.second.part == Role::Part::kMember; });
-  return std::min<std::size_t>(base.replicas, static_cast<std::size_t>(members));
+  return std::min<std::size_t>(base.id.number == 0 ? config.quorum.n : base.replicas, members_of(base, config));
+}
+
+SalvagedStore kind_of_shared(const OfflineStore& store, const Config& config) {
+  const auto base = store.meta().value_or(NodeMeta{}).layouts.base;
+  return {config.name, std::max<std::size_t>(members_of(base, config), 1) - 1, copies_of(base, config) > 1};
 }
 
 void log_without_copy(const std::string& path) {
@@ -26,6 +38,25 @@ void log_without_copy(const std::string& path) {
 }
 
 namespace {
+
+/// The log gets no names of files, since more users may read it.
+Result<SalvageOptions> plan_repair(const Config& config) {
+  auto store = OfflineStore::open(config.data_dir);
+  if (!store) return pass(std::move(store));
+  Remains remains(**store);
+  auto kind = kind_of_shared(**store, config);
+  kind.keeps_doubtful_rows = false;
+  const auto says_nothing = [](const std::string&) {};
+  SalvageOptions out{.new_rows = renew_lost_folders(**store, remains, kind, says_nothing, notify_still_starting)};
+  const auto closed = std::ranges::count_if(out.new_rows, [](const auto& one) { return one.first.sort_key.empty(); });
+  if (closed != 0) {
+    spdlog::warn(
+        "no host has the last mode and owner of {} folders. They get mode 700 and the user of kinfsd; set "
+        "both with chmod and chown",
+        closed);
+  }
+  return (*store)->files().failure().map([&] { return std::move(out); });
+}
 
 void keep(const std::string& path, std::string_view why) {
   const auto kept = keep_damaged_database(path);
@@ -63,7 +94,8 @@ Result<Rebuilt> rebuild_database(const Config& config, std::unique_ptr<Store>& s
   spdlog::warn("a part of the database in {} is damaged ({}): the readable part is written anew", path, what);
   notify_status("Repairing its damaged database");
   store.reset();
-  const auto done = RocksStore::salvage(path, notify_still_starting);
+  const auto done = plan_repair(config).and_then(
+      [&](const SalvageOptions& options) { return RocksStore::salvage(path, notify_still_starting, options); });
   // Keep the database now: end_rebuild() deletes db.damaged.
   if (done && done->only_here) keep(path, "the damaged database may hold changes that had not reached the other hosts");
   auto opened = RocksStore::open(path);

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "daemon/base/config.h"
+#include "daemon/serve/lost_folders.h"
 #include "storage/disk/store.h"
 
 namespace kinfs::daemon {
@@ -16,6 +17,9 @@ namespace kinfs::daemon {
 /// Returns how many hosts have a copy of each row, this one included. `base` is the layout by which all members
 /// read. A joining host does not count: it cannot have received rows that are unreadable here.
 std::size_t copies_of(const LayoutRecord& base, const Config& config);
+
+/// Describes the shared store of this host for renew_lost_folders().
+SalvagedStore kind_of_shared(const OfflineStore& store, const Config& config);
 
 /// Logs that the database is damaged and no other host has a copy.
 void log_without_copy(const std::string& path);

@@ -39,23 +39,18 @@ bool keeps_and_names(Remains& remains, const RowKey& key, const Row& row, Trust 
   return keeps;
 }
 
-SalvagedStore kind_of_shared(const OfflineStore& store, const Config& config) {
-  const auto base = store.meta().value_or(NodeMeta{}).layouts.base;
-  if (copies_of(base, config) > 1) return SalvagedStore::kWithCopies;
-  const auto is_member = [](const auto& role) { return role.second.part == Role::Part::kMember; };
-  const auto hosts = base.id.number == 0 ? std::ssize(config.members) : std::ranges::count_if(base.roles, is_member);
-  return hosts > 1 ? SalvagedStore::kOnlyCopyOfShare : SalvagedStore::kOfLoneHost;
-}
-
 Result<void> salvage_store(const Config& config, const std::string& path, bool is_local) {
   SalvageOptions options{.needs_record = !is_local};
   std::set<fs::NamePlace> named;
   if (const auto store = OfflineStore::open(path)) {  // else the salvage itself reports the reason
     Remains remains(**store);
-    const auto kind = is_local ? SalvagedStore::kOfLocalFolders : kind_of_shared(**store, config);
-    options.new_rows = renew_lost_folders(**store, remains, kind, config.name);
+    const auto kind = is_local ? SalvagedStore{.host = config.name, .is_local = true} : kind_of_shared(**store, config);
+    const auto says = [](const std::string& line) { fmt::print("{}\n", line); };
+    options.new_rows = renew_lost_folders(**store, remains, kind, says, [] {});
     if (const auto& read = (*store)->files().failure(); !read) return read;
-    for (const auto& [key, row] : options.new_rows) named.insert(*place_of_row(key));
+    for (const auto& [key, row] : options.new_rows) {
+      if (const auto place = place_of_row(key)) named.insert(*place);
+    }
     remains.each_lost_name([&](const fs::NamePlace& place) {
       if (named.insert(place).second)
         fmt::print("{} is left out: its record is damaged or lost\n", printable(remains.path_of(place)));

@@ -78,6 +78,13 @@ Task<Result<std::optional<Found>>> NameChanges::make_directory(Located located, 
   entry.type = FileType::kDirectory;
   entry.generation = located.row->view.generation;
   auto made = co_await put_own_rows(located, attributes, &entry.generation, caller.thread);
+  // Damage may have taken the name's generation. The id may then be that of a directory which has moved away.
+  while (made && !made->has_attributes && !made->back) {
+    auto known = co_await shared_.rows.place(made->id);
+    if (!known) co_return pass(std::move(known));
+    if (known->place.now() == nullptr || known->place.is_at(at.directory, at.name)) break;
+    made = co_await put_own_rows(located, attributes, &entry.generation, caller.thread);
+  }
   if (!made) co_return pass(std::move(made));
   entry.directory_id = made->id;
   entry.own_host = made->own_host;

@@ -16,6 +16,10 @@ DirectoryId top_of(std::string_view volume) {
 
 bool is_top(const DirectoryId& id) { return id == root_directory() || bytes_view(id).ends_with(kTopMark); }
 
+DirectoryAttributes attributes_of_folder(const DirectoryId& id, const Row& own) {
+  return own.is_live() || is_top(id) ? merge_attributes(own) : DirectoryAttributes{.mode = 0700};
+}
+
 std::vector<std::string> volumes_in(const std::vector<std::pair<Bytes, Row>>& rows) {
   std::vector<std::string> out{kHomeName};
   for (const auto& [name, row] : rows) {

@@ -23,6 +23,9 @@ inline constexpr std::size_t kMostFileVolumes = 100;
 /// Returns root_directory() for home.
 DirectoryId top_of(std::string_view volume);
 bool is_top(const DirectoryId& id);
+/// Returns the attributes in the own row of a folder. Only a top begins without that row. Any other folder has lost it,
+/// or is still waiting for it, and is closed to all but root.
+DirectoryAttributes attributes_of_folder(const DirectoryId& id, const Row& own);
 /// Returns the names of all volumes, removed ones too, home first, from the rows of kTopsPartition.
 std::vector<std::string> volumes_in(const std::vector<std::pair<Bytes, Row>>& rows);
 

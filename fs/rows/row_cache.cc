@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "fs/format/keys.h"
+#include "fs/format/tops.h"
 
 namespace kinfs::fs {
 namespace {
@@ -99,7 +100,7 @@ void RowCache::store_directory(const DirectoryId& id, std::optional<Row> row, co
   d.stat = std::max(d.stat, stat);
   if (!row) return;
   d.row = is_new ? std::move(*row) : merge(d.row, *row);
-  d.attributes = merge_attributes(d.row);
+  d.attributes = attributes_of_folder(id, d.row);
   d.as_of = std::max(d.as_of, as_of);
   d.is_followed |= can_follow(id, as_of);
 }

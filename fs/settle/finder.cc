@@ -6,6 +6,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/format/tops.h"
 #include "fs/merge/units.h"
 #include "fs/settle/permission.h"
 
@@ -84,7 +85,7 @@ void Finder::visit(Folder& folder) {
   if (is_local(folder.id) || !seen_.insert(folder.id).second) return;
   const auto leads = rows_.leads(folder.id);
   if (leads.empty()) return;
-  folder.attributes = merge_attributes(rows_.row({folder.id, ""}));
+  folder.attributes = attributes_of_folder(folder.id, rows_.row({folder.id, ""}));
   if (!Permission(search_.user(), folder.id, folder.attributes).allows(R_OK | X_OK)) return;
   const auto& only = folder.only;
   const auto plain = parse_sibling_name(only).value_or(ParsedSibling{only});

@@ -64,6 +64,7 @@ class Salvage {
     }
     for (const auto& [key, row] : options_.new_rows) {
       const auto at = row_key_bytes(key);
+      lost_.insert(at);
       add_row(at, encode_stored_row(row, item_digest(at, row)), Trust::kSound);
     }
     if (!has_past || !has_refs || !out_.partitions.empty()) batch_.Put(families_.back(), kLossKey, "");

@@ -1,5 +1,6 @@
 """Tests that damage to the only host's database costs an export and a salvage only the files that it has hit."""
 import glob
+import hashlib
 import os
 import random
 import shutil
@@ -151,7 +152,35 @@ class LostTables(SalvageTest):
         self.assertIn("/kinfs-found holds", self.lose_folders("", b"rows", b"default"))
         self.assertEqual(os.stat(self.lab.at(1, "kinfs-found")).st_mode & 0o777, 0o700)
         os.mkdir(self.lab.at(1, "Qz7Xw9Kj"))
+        os.mkdir(self.lab.at(1, "Qz7Xw9Kj/below"), 0o700)
+        self.assertEqual(os.listdir(self.lab.at(1, "Qz7Xw9Kj/below")), [], "a new folder is not the found one")
         os.rename(*glob.glob(self.lab.at(1, "kinfs-found/*")), self.lab.at(1, "Qz7Xw9Kj/below"))
+        self.has_the_files(self.lab.at(1))
+
+    def test_a_volume_and_hard_links_get_their_names_back(self):
+        self.lab.kinfs(1, "volume", "create", "photos", "--files").check_returncode()
+        self.put("Qz7Xw9Kj")
+        os.link(self.lab.at(1, "Qz7Xw9Kj"), self.lab.at(1, "link"))
+        self.into_tables()
+        table = self.table_with(b"rows", b"Qz7Xw9Kj")
+        self.put("link")
+        self.files["Qz7Xw9Kj"] = self.files["link"]
+        self.lab.lab("kill", 1)
+        os.unlink(table)
+        self.salvage()
+        self.lab.lab("start", 1)
+        self.has_the_files(self.lab.at(1))
+        self.assertIn(b"photos", self.lab.kinfs(1, "volume", "list").stdout)
+        os.unlink(self.lab.at(1, "link"))
+        self.assertEqual(os.stat(self.lab.at(1, "Qz7Xw9Kj")).st_nlink, 1)
+
+    def test_a_damaged_record_of_the_log_costs_no_block(self):
+        self.put("film", size=100_000)
+        self.lab.lab("kill", 1)
+        log = max(glob.glob(self.data + "/db/*.log"))
+        damage(log, read(log).index(hashlib.sha256(self.files["film"]).digest()))
+        self.salvage()
+        self.lab.lab("start", 1)
         self.has_the_files(self.lab.at(1))
 
 
@@ -169,6 +198,26 @@ class BesideAnotherHost(SalvageTest):
         wait_until(lambda: self.lab.status(1)["safe"], 60, lambda: str(self.lab.status(1)))
         for host in self.lab.each():
             self.has_the_files(self.lab.at(host))
+
+    def test_the_repair_renews_and_closes_folders_that_no_other_host_has(self):
+        self.put("closed/a")
+        self.into_tables()
+        self.lab.lab("kill", 2)
+        os.chmod(self.lab.at(1, "closed"), 0o700)
+        os.mkdir(self.lab.at(1, "Qz7Xw9Kj"), 0o700)
+        self.into_tables()
+        table = self.table_with(b"rows", b"Qz7Xw9Kj")
+        self.put("Qz7Xw9Kj/b")
+        self.lab.lab("kill", 1)
+        damage(table, 0)
+        write(self.data + "/DAMAGED", "as the scrub notes it")
+        for host in self.lab.each():
+            self.lab.lab("start", host)
+        wait_until(lambda: self.lab.status(1)["database"]["incomplete"] == 0, 60, "the repair")
+        for host in self.lab.each():
+            wait_until(lambda: os.path.exists(self.lab.at(host, "Qz7Xw9Kj/b")), 10, "the folder is back")
+            for name in ("closed", "Qz7Xw9Kj"):
+                self.assertEqual(os.stat(self.lab.at(host, name)).st_mode & 0o777, 0o700, name)
 
 
 class Forgetting(unittest.TestCase):

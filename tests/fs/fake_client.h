@@ -62,6 +62,9 @@ class FakeCluster {
 
   // --- trouble ---
   void cut(std::size_t host) { replicas_.at(host).cut = true; }
+  void lose_row(const RowKey& key) {
+    for (auto& replica : replicas_) replica.rows.erase(key);
+  }
   /// All but the host `but`, which stays as it is.
   void heal(std::optional<std::size_t> but = std::nullopt);
   /// The next `times` puts of rows change nothing and end with `code`.

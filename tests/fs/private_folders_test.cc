@@ -269,5 +269,24 @@ TEST(DirectoryIds, AnOrdinaryFolderHasTheIdOfOlderReleasesAndNoIdChanges) {
   EXPECT_EQ(id_of_new(made, 1), directory_id(root_directory(), hashed, 1));
 }
 
+TEST_F(PrivateFolders, AFolderWhoseOwnRowIsLostIsClosedUntilRootSetsItsRights) {
+  make(a, "d", kClosed);
+  const auto id = id_of_new({root_directory(), 0, "d", {.mode = 0700, .uid = 1000, .gid = 100}}, 1);
+  cluster.lose_row({kVolumeHome, partition_key(id), ""});
+  EXPECT_EQ(rights_of("d"), (Rights{0, 0, 0700}));
+  set(b, "d", kOpen);
+  EXPECT_EQ(rights_of("d"), kOpen);
+}
+
+TEST_F(PrivateFolders, ANameThatHasLostItsGenerationDoesNotLeadToAMovedFolder) {
+  make(a, "d", kOpen);
+  MUST(a.mv("d", "moved"));
+  set(a, "moved", kClosed);
+  cluster.lose_row({kVolumeHome, partition_key(root_directory()), sort_key("d")});
+  make(c, "d", kOpen);
+  EXPECT_EQ(rights_of("moved"), kClosed);
+  EXPECT_EQ(b.ls("d").size(), 1U);
+}
+
 }  // namespace
 }  // namespace kinfs::fs::test

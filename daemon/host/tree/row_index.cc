@@ -5,6 +5,7 @@
 
 #include "daemon/host/tree/local_holders.h"
 #include "fs/format/keys.h"
+#include "fs/format/tops.h"
 #include "fs/mend/mender.h"
 #include "fs/settle/auto_merge.h"
 #include "fs/settle/finder.h"
@@ -27,6 +28,7 @@ std::vector<Bytes> index_keys(const RowKey& key, const Row& row) {
   if (key.volume != kVolumeHome || row.versions.empty()) return out;
   const auto add = [&](const auto& where) { out.push_back(index_prefix(where) + row_key_bytes(key)); };
   if (fs::Mender::may_concern(key, row)) add(kToMend);
+  if (key.partition_key == fs::kTopsPartition) add(kVolumes);
   const auto directory = fs::directory_of(key.partition_key);
   if (!directory) return out;
   if (key.sort_key.empty() && asks_for_merges(row)) add(kContested);

@@ -32,6 +32,7 @@ class RowIndex {
     kFolders = 'f',    // rows that lead to a directory; see folders_in()
     kRuled = 'r',      // attributes with patterns for local folders
     kHolders = 'h',    // see fs::kHoldersName
+    kVolumes = 'v',    // the rows of fs::kTopsPartition, for a salvage
   };
   /// A pass over one list.
   struct Cursor {
