@@ -211,7 +211,7 @@ class BesideAnotherHost(SalvageTest):
         self.lab.lab("kill", 1)
         damage(table, 0)
         write(self.data + "/DAMAGED", "as the scrub notes it")
-        for host in self.lab.each():
+        for host in (2, 1):
             self.lab.lab("start", host)
         wait_until(lambda: self.lab.status(1)["database"]["incomplete"] == 0, 60, "the repair")
         for host in self.lab.each():

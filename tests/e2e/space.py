@@ -18,6 +18,12 @@ class SmallDisk(Joining):
         self.one = self.hosts[1]
         self.init(self.one, "--mount", SHARED)
 
+    def second_host(self):
+        two = self.hosts.add(2)
+        self.join(two, self.invite(self.one), "--mount", SHARED)
+        wait_until(lambda: self.one.is_whole() and two.is_whole(), 30, "the join has ended")
+        return two
+
     def free_mib(self):
         disk = os.statvfs(self.one.path(DATA))
         return disk.f_bavail * disk.f_frsize // MIB
@@ -70,8 +76,7 @@ class SpaceComesBack(SmallDisk):
         self.has_room_again(64)
 
     def test_after_removals_on_another_host(self):
-        two = self.hosts.add(2)
-        self.join(two, self.invite(self.one), "--mount", SHARED)
+        two = self.second_host()
         self.one.must("kinfs", "history", SHARED, "--days", "0")
         names = [str(number) for number in range(6000)]
         for name in names:
@@ -89,11 +94,11 @@ class Forgetting(SmallDisk):
         def is_told():
             return "forgotten_bytes" in [problem["kind"] for problem in self.one.status()["problems"]]
 
-        two = self.hosts.add(2)
-        self.join(two, self.invite(self.one), "--mount", SHARED)
+        two = self.second_host()
         secret = os.urandom(12).hex()
         write(self.on(two, "key"), secret)
-        os.unlink(self.on(two, "key"))
+        write(self.on(two, "key"), "clean")
+        two.must("kinfs", "sync")
         wait_until(has_secret, 10, "host1 has the file")
         self.leave_free(100)
         self.hosts.cut(self.one)
@@ -105,6 +110,23 @@ class Forgetting(SmallDisk):
         os.unlink(self.one.path(DATA + "/other"))
         wait_until(lambda: not is_told(), 90, "the purge")
         wait_until(lambda: not has_secret(), 10, "the old files are gone")
+
+
+class WithoutHoles(Joining):
+    COUNT = 1
+
+    def test_a_new_host_refuses_the_disk_and_an_existing_one_warns(self):
+        one = self.hosts[1]
+        one.must("mount", "-t", "ramfs", "none", DATA)
+        self.says(one.run("kinfs", "init"), REFUSED, "cannot punch holes")
+        self.assertEqual(os.listdir(one.path(DATA)), [])
+        one.must("umount", DATA)
+        self.init(one, "--mount", SHARED)
+        self.assertNotIn("holes", one.must("kinfs", "status"))
+        one.kill("kinfsd", "mount.kinfs")
+        one.must("mount", "-t", "ramfs", "none", DATA + "/blocks")
+        one.start()
+        self.says(one.run("kinfs", "status"), None, "has no holes")
 
 
 if __name__ == "__main__":
