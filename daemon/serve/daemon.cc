@@ -237,7 +237,7 @@ Result<Bytes> Daemon::Impl::look_at_last_run() {
 Result<void> Daemon::Impl::open_store() {
   if (auto made = make_data_dir(config.data_dir); !made) return made;
   if (auto made = make_socket_dir(config.socket); !made) return made;
-  auto opened = RocksStore::open(config.data_dir);
+  auto opened = open_past_damaged_log(config, config.data_dir);
   if (!opened) return pass(std::move(opened));
   store = std::move(*opened);
   const bool log_is_damaged = has_damaged_log(config.data_dir);

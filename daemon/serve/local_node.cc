@@ -42,7 +42,7 @@ Result<std::unique_ptr<LocalNode>> LocalNode::open(cluster::EventLoop& loop, con
 }
 
 Result<void> LocalNode::start(cluster::EventLoop& loop, const Config& config, Hooks hooks) {
-  auto opened = RocksStore::open(path_);
+  auto opened = open_past_damaged_log(config, path_);
   if (!opened) return pass(std::move(opened));
   store_ = std::move(*opened);
   if (auto synced = sync_folder_of(path_); !synced) return synced;

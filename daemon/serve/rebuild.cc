@@ -5,7 +5,9 @@
 #include <algorithm>
 
 #include "daemon/serve/notify.h"
+#include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
+#include "storage/disk/log_mark.h"
 #include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_store.h"
 
@@ -40,14 +42,16 @@ void log_without_copy(const std::string& path) {
 namespace {
 
 /// The log gets no names of files, since more users may read it.
-Result<SalvageOptions> plan_repair(const Config& config) {
-  auto store = OfflineStore::open(config.data_dir);
+Result<SalvageOptions> plan_repair(const Config& config, const std::string& path) {
+  auto store = OfflineStore::open(path);
   if (!store) return pass(std::move(store));
   Remains remains(**store);
-  auto kind = kind_of_shared(**store, config);
-  kind.keeps_doubtful_rows = false;
+  auto kind =
+      path == config.data_dir ? kind_of_shared(**store, config) : SalvagedStore{.host = config.name, .is_local = true};
+  kind.keeps_doubtful_rows = !kind.has_copies;
   const auto says_nothing = [](const std::string&) {};
   SalvageOptions out{.new_rows = renew_lost_folders(**store, remains, kind, says_nothing, notify_still_starting)};
+  if (kind.keeps_doubtful_rows) out.keeps = [](auto&&...) { return true; };
   const auto closed = std::ranges::count_if(out.new_rows, [](const auto& one) { return one.first.sort_key.empty(); });
   if (closed != 0) {
     spdlog::warn(
@@ -64,7 +68,28 @@ void keep(const std::string& path, std::string_view why) {
   spdlog::warn("{}. It is kept as {}: remove it when you no longer need it", why, *kept);
 }
 
+Result<Salvaged> repair(const Config& config, const std::string& path) {
+  auto options = plan_repair(config, path);
+  if (!options) return pass(std::move(options));
+  auto done = RocksStore::salvage(path, notify_still_starting, *options);
+  // Keep the database now: end_rebuild() deletes db.damaged.
+  if (done && done->only_here) keep(path, "the damaged database may hold changes that had not reached the other hosts");
+  return done;
+}
+
 }  // namespace
+
+Result<std::unique_ptr<Store>> open_past_damaged_log(const Config& config, const std::string& path) {
+  auto opened = RocksStore::open(path, /*cuts_synced_writes=*/false);
+  if (opened || opened.error().code != Errc::kCorrupt || !path_exists(path + "/blocks") ||
+      !has_synced_writes_behind_damage(path))
+    return opened;
+  spdlog::warn("the log of the database in {} is damaged: all readable changes go to a new database", path);
+  if (const auto done = repair(config, path); !done)
+    return fail(done.error().code,
+                fmt::format("{} has a damaged log, and cannot be repaired: {}", path, done.error().text));
+  return RocksStore::open(path);
+}
 
 void end_rebuild(const std::string& path, std::size_t copies) {
   if (copies < 2) return keep(path, "no other host has the unreadable part of the damaged database");
@@ -94,10 +119,7 @@ Result<Rebuilt> rebuild_database(const Config& config, std::unique_ptr<Store>& s
   spdlog::warn("a part of the database in {} is damaged ({}): the readable part is written anew", path, what);
   notify_status("Repairing its damaged database");
   store.reset();
-  const auto done = plan_repair(config).and_then(
-      [&](const SalvageOptions& options) { return RocksStore::salvage(path, notify_still_starting, options); });
-  // Keep the database now: end_rebuild() deletes db.damaged.
-  if (done && done->only_here) keep(path, "the damaged database may hold changes that had not reached the other hosts");
+  const auto done = repair(config, path);
   auto opened = RocksStore::open(path);
   if (!opened) return pass(std::move(opened));
   store = std::move(*opened);

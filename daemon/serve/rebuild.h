@@ -24,6 +24,10 @@ SalvagedStore kind_of_shared(const OfflineStore& store, const Config& config);
 /// Logs that the database is damaged and no other host has a copy.
 void log_without_copy(const std::string& path);
 
+/// Opens the shared store or that of local folders. If synced writes follow damage in its log, repairs it first, so
+/// that only the damaged writes are lost. Fails as RocksStore::open() does, and if that repair fails.
+Result<std::unique_ptr<Store>> open_past_damaged_log(const Config& config, const std::string& path);
+
 /// Call after opening the database. If its log was damaged, only the part before the damage was read. This keeps
 /// the damaged log for good, since no other host may have the rest.
 void look_at_log(const std::string& path);

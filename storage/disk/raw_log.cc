@@ -15,9 +15,11 @@ ByteView from_next_fragment(ByteView bytes) {
   return bytes;
 }
 
+}  // namespace
+
 /// A log is made of pages. A record lies in one or more fragments, each with a checksum (4), a length (2) and a type
-/// (1) before it. `takes` returns false for a record that it cannot parse.
-bool each_log_record(ByteView file, const std::function<bool(ByteView)>& takes) {
+/// (1) before it.
+bool each_log_record(ByteView file, const std::function<bool(ByteView, bool)>& takes) {
   constexpr std::size_t kLogPageBytes = 32 << 10, kHeadBytes = 7;
   enum Type : std::uint8_t { kFull = 1, kFirst, kMiddle, kLast };
   bool is_whole = true, is_in_record = false;
@@ -41,11 +43,14 @@ bool each_log_record(ByteView file, const std::function<bool(ByteView)>& takes) 
       }
       is_whole &= is_in_record;
       record.append(typed.substr(1));
-      if ((typed[0] == kFull || typed[0] == kLast) && std::exchange(is_in_record, false)) is_whole &= takes(record);
+      if ((typed[0] == kFull || typed[0] == kLast) && std::exchange(is_in_record, false))
+        is_whole &= takes(record, !is_whole);
     }
   }
   return is_whole;
 }
+
+namespace {
 
 RawTable::Scope take_new_table(RawFields& in) {
   constexpr std::uint64_t kLastField = 1;
@@ -116,7 +121,7 @@ bool apply_edit(ByteView record, RawManifest& manifest, std::uint64_t& oldest_lo
 
 bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit) {
   constexpr std::uint64_t kNamesFamily = 4, kDeleteRange = 14;  // the first is a bit of a tag, beside the kind
-  return each_log_record(file, [&](ByteView batch) {
+  return each_log_record(file, [&](ByteView batch, bool) {
     RawFields in(batch);
     auto sequence = in.fixed(8);
     for (auto left = in.fixed(4); left > 0; --left) {
@@ -135,7 +140,8 @@ bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>
 std::optional<RawManifest> parse_raw_manifest(ByteView file) {
   RawManifest out;
   std::uint64_t oldest_log = 0;
-  const bool is_whole = each_log_record(file, [&](ByteView record) { return apply_edit(record, out, oldest_log); });
+  const bool is_whole =
+      each_log_record(file, [&](ByteView record, bool) { return apply_edit(record, out, oldest_log); });
   if (!is_whole || !out.first_logs.contains(RawFamily::kSums)) return std::nullopt;
   out.logs.erase(out.logs.begin(), out.logs.lower_bound(oldest_log));
   return out;

@@ -12,6 +12,9 @@
 
 namespace kinfs {
 
+/// Visits the readable records. Returns false if one is damaged, or if `takes` has returned false.
+bool each_log_record(ByteView file, const std::function<bool(ByteView record, bool follows_damage)>& takes);
+
 /// Visits the entries of all readable batches, in their order. Returns false if a batch is damaged. One that the end of
 /// the file cuts short was never confirmed, and is no damage.
 bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit);

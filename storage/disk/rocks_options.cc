@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "storage/disk/damage.h"
+#include "storage/disk/log_mark.h"
 #include "storage/disk/rocks_descent.h"
 #include "storage/disk/rocks_hooks.h"
 
@@ -163,7 +164,8 @@ rocksdb::Status open_database(const std::string& path, bool create, DatabaseHook
   const bool rewrites = noted_damage(path).empty();
   auto status = open_with(options, path + "/db", rewrites, out);
   // The next attempt shows whether a log is damaged.
-  if (!status.IsCorruption() || create || !keep_damaged_log(path)) return status;
+  if (!status.IsCorruption() || create) return status;
+  if ((!hooks.cuts_synced_writes && has_synced_writes_behind_damage(path)) || !keep_damaged_log(path)) return status;
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
   // RocksDB before 7.9 may list a log that it has removed as of no more use, and then miss it (its issue 10892). A log
   // that is really lost is like one that was cut: the caller takes the writes at its end for missing.

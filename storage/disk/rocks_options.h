@@ -45,6 +45,7 @@ struct DatabaseHooks {
   std::vector<std::shared_ptr<rocksdb::EventListener>> listeners;
   rocksdb::WalFilter* log_filter = nullptr;  // is used only while the database is opened
   rocksdb::Env* env = rocksdb::Env::Default();
+  bool cuts_synced_writes = true;  // see RocksStore::open()
 };
 
 /// Makes an empty database in `folder`, which must have none.

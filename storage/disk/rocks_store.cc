@@ -19,6 +19,7 @@
 #include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
 #include "storage/disk/disk_room.h"
+#include "storage/disk/log_mark.h"
 #include "storage/disk/manifest_mark.h"
 #include "storage/disk/page_sums.h"
 #include "storage/disk/rocks_errors.h"
@@ -49,7 +50,7 @@ class Rocks : public Store {
  public:
   explicit Rocks(DataDirectory directory) : directory_(std::move(directory)) {}
   ~Rocks() override;
-  Result<void> start();
+  Result<void> start(bool cuts_synced_writes);
   Result<void> mark_what_was_cut();
 
   Result<Row> get(const RowKey& key) const override;
@@ -161,6 +162,7 @@ class Rocks : public Store {
   std::mutex sync_mutex_;                       // held during a sync; taken before the others
   Result<void> last_sync_;
 
+  LogMark log_mark_;
   DiskRoom room_;
   std::optional<RocksPurge> purge_;
   std::optional<RocksShrinker> shrinker_;
@@ -170,6 +172,7 @@ class Rocks : public Store {
 };
 
 Rocks::~Rocks() {
+  if (db_) log_mark_.save(path());
   shrinker_.reset();
   purge_.reset();
   for (auto* family : families_) {
@@ -179,7 +182,7 @@ Rocks::~Rocks() {
   db_.reset();
 }
 
-Result<void> Rocks::start() {
+Result<void> Rocks::start(bool cuts_synced_writes) {
   const std::string db_path = path() + "/db";
   const std::string blocks_path = path() + "/blocks";
   if (directory_.fresh()) {
@@ -207,7 +210,8 @@ Result<void> Rocks::start() {
   DatabaseHooks hooks{
       {std::make_shared<MarkKeeper>(mark, path()), std::make_shared<BlocksBeforeTables>(*blocks_), guard_},
       log_filter_.get(),
-      guard_->env()};
+      guard_->env(),
+      cuts_synced_writes};
   const auto status = open_database(path(), directory_.fresh(), std::move(hooks), opened);
   if (!status.ok()) {
     Error error = error_of(status, path());
@@ -303,6 +307,7 @@ Result<void> Rocks::move_block(const BlockKey& key, const std::optional<BlockKey
 }
 
 void Rocks::tend() {
+  log_mark_.save(path());
   if (const std::lock_guard lock(log_mutex_); !must_resume_) ballast_.refill();
   if (index_->lacks_spares() && !usage().full) index_->retry(std::bind_front(&Rocks::write_aside, this));
   shrink();
@@ -725,14 +730,15 @@ Result<void> Rocks::sync_files() {
     const std::lock_guard lock(freed_mutex_);
     freed.swap(freed_);
   }
+  const auto sequence = written();
   // Blocks first: an entry in the log must not come to the disk before what it points to.
   if (auto ok = blocks_->sync(); !ok) return ok;
   if (auto ok = check_log(); !ok) {  // the sync may have taken long
     to_free(freed);
     return ok;
   }
-  const auto status = db_->SyncWAL();
-  if (!status.ok()) return write_fail(status, path());
+  if (const auto status = db_->SyncWAL(); !status.ok()) return write_fail(status, path());
+  log_mark_.synced(sequence);
   // No entry points to these blocks any more, even after a power cut.
   if (!freed.empty() && !blocks_->sync_mark()) to_free(std::exchange(freed, {}));
   blocks_->free(std::move(freed));
@@ -778,11 +784,11 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
 
 }  // namespace
 
-Result<std::unique_ptr<Store>> RocksStore::open(const std::string& path) {
+Result<std::unique_ptr<Store>> RocksStore::open(const std::string& path, bool cuts_synced_writes) {
   auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
   if (!directory) return pass(std::move(directory));
   auto store = std::make_unique<Rocks>(std::move(*directory));
-  if (auto ok = store->start(); !ok) return pass(std::move(ok));
+  if (auto ok = store->start(cuts_synced_writes); !ok) return pass(std::move(ok));
   return std::unique_ptr<Store>(std::move(store));
 }
 

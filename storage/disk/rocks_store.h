@@ -49,8 +49,8 @@ class RocksStore {
   /// Opens the store, or makes one in an empty or absent directory. Deletes nothing, whatever it finds. Fails
   /// with kFormat if the directory is foreign or of another version, with kRefused if this or another process has
   /// it open, with kCorrupt if files are missing or damaged, and with kIo or kNoSpace if the operating system
-  /// reports that.
-  static Result<std::unique_ptr<Store>> open(const std::string& path);
+  /// reports that. Without `cuts_synced_writes`, it also fails with kCorrupt if such writes follow damage in the log.
+  static Result<std::unique_ptr<Store>> open(const std::string& path, bool cuts_synced_writes = true);
   /// Writes the readable part of the database to a new one, which replaces it. No process may have the store open.
   /// The old database is kept (drop_damaged_database), and need not be one that open() accepts. Calls `goes_on` now and
   /// then.

@@ -174,12 +174,13 @@ class LostTables(SalvageTest):
         os.unlink(self.lab.at(1, "link"))
         self.assertEqual(os.stat(self.lab.at(1, "Qz7Xw9Kj")).st_nlink, 1)
 
-    def test_a_damaged_record_of_the_log_costs_no_block(self):
-        self.put("film", size=100_000)
+    def test_a_damaged_record_of_the_log_costs_no_block_and_no_later_file(self):
+        self.put("film", "later", size=100_000)
+        must("sync", self.lab.at(1, "later"))
+        time.sleep(3)  # tidy: allow sleep, the daemon notes its syncs once a second
         self.lab.lab("kill", 1)
         log = max(glob.glob(self.data + "/db/*.log"))
         damage(log, read(log).index(hashlib.sha256(self.files["film"]).digest()))
-        self.salvage()
         self.lab.lab("start", 1)
         self.has_the_files(self.lab.at(1))
 

@@ -108,6 +108,21 @@ TEST_F(LostFiles, ADamagedLengthInALogIsNotTakenForItsEnd) {
   EXPECT_TRUE(OfflineStore::open(path).value()->files().has_lost_writes());
 }
 
+TEST_F(LostFiles, OnlyASyncedWriteBehindDamageKeepsALogFromBeingCut) {
+  for (const bool syncs : {false, true}) {
+    auto store = open_rocks(path);
+    ASSERT_TRUE(store->sync() && store->apply(one_row(1, "damaged")) && store->apply(one_row(2, "behind")));
+    ASSERT_TRUE(!syncs || store->sync());
+    store.reset();
+    for (const auto& file : std::filesystem::directory_iterator(path + "/db")) {
+      auto bytes = read_file(file.path());
+      if (file.path().extension() == ".log" && bytes.find("damaged") != Bytes::npos)
+        write_file(file.path(), bytes.replace(bytes.find("damaged"), 2, "?!"));
+    }
+    EXPECT_EQ(RocksStore::open(path, /*cuts_synced_writes=*/false).has_value(), !syncs);
+  }
+}
+
 TEST_F(LostFiles, BadBytesAnywhereInATableCostAtMostTheirPage) {
   for (const auto& table : {table_with(2), table_with(1)}) {
     const auto bytes = read_file(table);
