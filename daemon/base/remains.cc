@@ -115,6 +115,8 @@ bool Remains::is_unsent(const RowKey& key, std::size_t other_hosts) {
       if (hint && trust != Trust::kDamaged) (*hinted_)[Bytes(row)].insert(hint->target);
     });
   }
+  const auto target_bytes = hint_index_key(HintKind::kRow, {}, {}).size();
+  if (store_.files().has_damaged_put(RawFamily::kHints, row_key_bytes(key), target_bytes)) return true;
   const auto found = hinted_->find(row_key_bytes(key));
   return found != hinted_->end() && (found->second.contains(kJournal) || found->second.size() >= other_hosts);
 }

@@ -14,6 +14,7 @@
 #include "fs/merge/siblings.h"
 #include "fs/settle/finder.h"
 #include "storage/base/printable.h"
+#include "storage/disk/raw_files.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -117,6 +118,7 @@ class LostFolders {
   bool has_lost_attributes(const fs::DirectoryId& id) {
     const auto key = key_of({id, ""});
     const auto [row, trust] = store_.get(key);
+    if (store_.files().has_damaged_put(RawFamily::kRows, row_key_bytes(key))) return true;
     return !keeps(key, row, trust) || remains_.trust_of(key, row, trust) >= Trust::kOutdated ||
            (is_alone() && !row.is_live() && !fs::is_top(id));
   }

@@ -41,24 +41,23 @@ void log_without_copy(const std::string& path) {
 
 namespace {
 
-/// The log gets no names of files, since more users may read it.
-Result<SalvageOptions> plan_repair(const Config& config, const std::string& path) {
+/// Adds a line to `report` for each thing that it renews.
+Result<SalvageOptions> plan_repair(const Config& config, const std::string& path, std::string* report) {
   auto store = OfflineStore::open(path);
   if (!store) return pass(std::move(store));
   Remains remains(**store);
   auto kind =
       path == config.data_dir ? kind_of_shared(**store, config) : SalvagedStore{.host = config.name, .is_local = true};
-  kind.keeps_doubtful_rows = !kind.has_copies;
-  const auto says_nothing = [](const std::string&) {};
-  SalvageOptions out{.new_rows = renew_lost_folders(**store, remains, kind, says_nothing, notify_still_starting)};
-  if (kind.keeps_doubtful_rows) out.keeps = [](auto&&...) { return true; };
-  const auto closed = std::ranges::count_if(out.new_rows, [](const auto& one) { return one.first.sort_key.empty(); });
-  if (closed != 0) {
-    spdlog::warn(
-        "no host has the last mode and owner of {} folders. They get mode 700 and the user of kinfsd; set "
-        "both with chmod and chown",
-        closed);
-  }
+  // A lost record of the log leaves an earlier state of its rows, as a power cut does.
+  kind.keeps_doubtful_rows = !kind.has_copies || (*store)->files().has_lost_writes();
+  const auto says = [report](const std::string& line) { report->append(line).push_back('\n'); };
+  SalvageOptions out{.needs_record = !kind.is_local,
+                     .new_rows = renew_lost_folders(**store, remains, kind, says, notify_still_starting)};
+  out.keeps = [kind, of_old = std::optional<Remains>()](const OfflineStore& old, const RowKey& key, const Row& row,
+                                                        Trust trust) mutable {
+    auto& known = of_old ? *of_old : of_old.emplace(old);
+    return kind.keeps_doubtful_rows || (known.is_unsent(key, kind.other_hosts) && known.keeps(key, row, trust));
+  };
   return (*store)->files().failure().map([&] { return std::move(out); });
 }
 
@@ -69,9 +68,13 @@ void keep(const std::string& path, std::string_view why) {
 }
 
 Result<Salvaged> repair(const Config& config, const std::string& path) {
-  auto options = plan_repair(config, path);
+  std::string report;
+  auto options = plan_repair(config, path, &report);
   if (!options) return pass(std::move(options));
   auto done = RocksStore::salvage(path, notify_still_starting, *options);
+  // The log gets no names of files, since more users may read it.
+  if (done && !report.empty() && write_whole_file(path + "/REPAIRED", report, 0600))
+    spdlog::warn("folders were renewed or closed: {}/REPAIRED names them", path);
   // Keep the database now: end_rebuild() deletes db.damaged.
   if (done && done->only_here) keep(path, "the damaged database may hold changes that had not reached the other hosts");
   return done;
@@ -84,8 +87,12 @@ Result<std::unique_ptr<Store>> open_past_damaged_log(const Config& config, const
   if (opened || opened.error().code != Errc::kCorrupt || !path_exists(path + "/blocks") ||
       !has_synced_writes_behind_damage(path))
     return opened;
-  spdlog::warn("the log of the database in {} is damaged: all readable changes go to a new database", path);
-  if (const auto done = repair(config, path); !done)
+  spdlog::warn(
+      "the log of the database in {} is damaged: all readable changes go to a new database. The others "
+      "are lost, which may undo a recent chmod",
+      path);
+  // Without the host's own record there is nothing to repair, and the log is cut.
+  if (const auto done = repair(config, path); !done && done.error().code != Errc::kCorrupt)
     return fail(done.error().code,
                 fmt::format("{} has a damaged log, and cannot be repaired: {}", path, done.error().text));
   return RocksStore::open(path);

@@ -148,12 +148,15 @@ Result<void> RawFiles::read_logs(const std::map<std::uint64_t, std::string>& pat
     auto bytes = read_what_is_left(log.second);
     if (!bytes) return pass(std::move(bytes));
     manifest.logs.erase(log.first);
-    has_lost_writes_ |= !parse_raw_log(*bytes, [&](RawFamily family, RawEntry entry) {
-      if (log.first < manifest.first_logs[family]) return;
-      auto& page = logs_[family];
-      if (!page) page = std::make_shared<RawTable::Page>(RawTable::Page{.is_sound = true});
-      page->entries.push_back(std::move(entry));
-    });
+    has_lost_writes_ |= !parse_raw_log(
+        *bytes,
+        [&](RawFamily family, RawEntry entry) {
+          if (log.first < manifest.first_logs[family]) return;
+          auto& page = logs_[family];
+          if (!page) page = std::make_shared<RawTable::Page>(RawTable::Page{.is_sound = true});
+          page->entries.push_back(std::move(entry));
+        },
+        &damaged_records_);
   }
   has_lost_writes_ |= !manifest.logs.empty();
   for (const auto& [family, page] : logs_) std::ranges::sort(page->entries, {}, &RawEntry::key);
@@ -166,6 +169,17 @@ bool RawFiles::scan(RawFamily family, ByteView prefix, const Visit& visit) const
 
 bool RawFiles::find(RawFamily family, ByteView key, const Visit& visit) const {
   return Merge(*this, family, key, Bytes(key) + '\0').run(visit);
+}
+
+bool RawFiles::has_damaged_put(RawFamily family, ByteView key, std::size_t bytes_before) const {
+  constexpr std::uint64_t kPutInFamily = 5;
+  const auto head_bytes = 3 + bytes_before;
+  for (auto at = damaged_records_.find(key, head_bytes); at != Bytes::npos; at = damaged_records_.find(key, at + 1)) {
+    RawFields in(ByteView(damaged_records_).substr(at - head_bytes));
+    if (in.fixed(1) == kPutInFamily && raw_family(in.fixed(1)) == family && in.fixed(1) == bytes_before + key.size())
+      return true;
+  }
+  return false;
 }
 
 bool RawFiles::is_sound() const {

@@ -28,6 +28,9 @@ class RawFiles {
   bool find(RawFamily family, ByteView key, const Visit& visit) const;
   /// Whether the manifest or a part of a log is lost. Any entry may then be missing or outdated, whatever scan() says.
   bool has_lost_writes() const { return has_lost_writes_; }
+  /// Whether a damaged record of a log still shows a put of a key that ends with `key`. No sum can tell that, since it
+  /// was in the same record. Only for keys of less than 128 bytes, with `bytes_before` more in front.
+  bool has_damaged_put(RawFamily family, ByteView key, std::size_t bytes_before = 0) const;
   /// Reads all tables.
   bool is_sound() const;
   /// Returns the last error of a read that was no damage, although scan() had to take it for that.
@@ -39,6 +42,7 @@ class RawFiles {
 
   std::vector<RawTable> tables_;
   std::map<RawFamily, std::shared_ptr<RawTable::Page>> logs_;
+  Bytes damaged_records_;
   bool has_lost_writes_ = false;
   mutable Result<void> failure_;
 };

@@ -19,7 +19,7 @@ ByteView from_next_fragment(ByteView bytes) {
 
 /// A log is made of pages. A record lies in one or more fragments, each with a checksum (4), a length (2) and a type
 /// (1) before it.
-bool each_log_record(ByteView file, const std::function<bool(ByteView, bool)>& takes) {
+bool each_log_record(ByteView file, const std::function<bool(ByteView, bool)>& takes, Bytes* skipped) {
   constexpr std::size_t kLogPageBytes = 32 << 10, kHeadBytes = 7;
   enum Type : std::uint8_t { kFull = 1, kFirst, kMiddle, kLast };
   bool is_whole = true, is_in_record = false;
@@ -34,6 +34,7 @@ bool each_log_record(ByteView file, const std::function<bool(ByteView, bool)>& t
       // A later fragment shows that the length is damaged. It is not used: it may be the content of a user's file.
       if (!in.ok() && fits_page) return is_whole && from_next_fragment(rest).empty();
       if (!in.ok() || crc != masked_crc(typed)) {
+        if (skipped != nullptr) skipped->append(is_in_record ? record : "").append(in.ok() ? typed.substr(1) : rest);
         is_whole = is_in_record = false;
         continue;
       }
@@ -42,6 +43,7 @@ bool each_log_record(ByteView file, const std::function<bool(ByteView, bool)>& t
         is_in_record = true;
       }
       is_whole &= is_in_record;
+      if (skipped != nullptr && !is_in_record) skipped->append(typed.substr(1));
       record.append(typed.substr(1));
       if ((typed[0] == kFull || typed[0] == kLast) && std::exchange(is_in_record, false))
         is_whole &= takes(record, !is_whole);
@@ -119,22 +121,25 @@ bool apply_edit(ByteView record, RawManifest& manifest, std::uint64_t& oldest_lo
 
 }  // namespace
 
-bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit) {
+bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit, Bytes* skipped) {
   constexpr std::uint64_t kNamesFamily = 4, kDeleteRange = 14;  // the first is a bit of a tag, beside the kind
-  return each_log_record(file, [&](ByteView batch, bool) {
-    RawFields in(batch);
-    auto sequence = in.fixed(8);
-    for (auto left = in.fixed(4); left > 0; --left) {
-      const auto tag = in.fixed(1);
-      const auto family = (tag & kNamesFamily) != 0 ? raw_family(in.varint()) : RawFamily::kPast;
-      RawEntry entry{Bytes(in.sized()), {}, sequence++, static_cast<RawEntry::Kind>(tag & ~kNamesFamily)};
-      if (entry.kind != RawEntry::Kind::kDelete) entry.value = in.sized();
-      if (tag == kDeleteRange) continue;  // only of the sums, before they are made anew
-      if (!in.ok() || entry.kind > RawEntry::Kind::kMerge) return false;
-      visit(family, std::move(entry));
-    }
-    return in.ok();
-  });
+  return each_log_record(
+      file,
+      [&](ByteView batch, bool) {
+        RawFields in(batch);
+        auto sequence = in.fixed(8);
+        for (auto left = in.fixed(4); left > 0; --left) {
+          const auto tag = in.fixed(1);
+          const auto family = (tag & kNamesFamily) != 0 ? raw_family(in.varint()) : RawFamily::kPast;
+          RawEntry entry{Bytes(in.sized()), {}, sequence++, static_cast<RawEntry::Kind>(tag & ~kNamesFamily)};
+          if (entry.kind != RawEntry::Kind::kDelete) entry.value = in.sized();
+          if (tag == kDeleteRange) continue;  // only of the sums, before they are made anew
+          if (!in.ok() || entry.kind > RawEntry::Kind::kMerge) return false;
+          visit(family, std::move(entry));
+        }
+        return in.ok();
+      },
+      skipped);
 }
 
 std::optional<RawManifest> parse_raw_manifest(ByteView file) {

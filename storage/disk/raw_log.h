@@ -12,12 +12,14 @@
 
 namespace kinfs {
 
-/// Visits the readable records. Returns false if one is damaged, or if `takes` has returned false.
-bool each_log_record(ByteView file, const std::function<bool(ByteView record, bool follows_damage)>& takes);
+/// Visits the readable records. Returns false if one is damaged, or if `takes` has returned false. Appends the
+/// bytes of damaged records to `skipped`.
+bool each_log_record(ByteView file, const std::function<bool(ByteView record, bool follows_damage)>& takes,
+                     Bytes* skipped = nullptr);
 
 /// Visits the entries of all readable batches, in their order. Returns false if a batch is damaged. One that the end of
 /// the file cuts short was never confirmed, and is no damage.
-bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit);
+bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit, Bytes* skipped = nullptr);
 
 struct RawManifest {
   std::map<std::uint64_t, RawTable::Scope> tables;  // by their numbers

@@ -174,15 +174,28 @@ class LostTables(SalvageTest):
         os.unlink(self.lab.at(1, "link"))
         self.assertEqual(os.stat(self.lab.at(1, "Qz7Xw9Kj")).st_nlink, 1)
 
-    def test_a_damaged_record_of_the_log_costs_no_block_and_no_later_file(self):
-        self.put("film", "later", size=100_000)
-        must("sync", self.lab.at(1, "later"))
+    def damage_synced_log(self, some):
+        must("sync", *(self.lab.at(1, name) for name in self.files))
         time.sleep(3)  # tidy: allow sleep, the daemon notes its syncs once a second
         self.lab.lab("kill", 1)
         log = max(glob.glob(self.data + "/db/*.log"))
-        damage(log, read(log).index(hashlib.sha256(self.files["film"]).digest()))
+        damage(log, read(log).index(some))
         self.lab.lab("start", 1)
         self.has_the_files(self.lab.at(1))
+
+    def test_a_damaged_record_of_the_log_costs_no_block_and_no_later_file(self):
+        self.put("film", "later", size=100_000)
+        self.damage_synced_log(hashlib.sha256(self.files["film"]).digest())
+
+    def test_a_damaged_chmod_in_the_log_opens_no_later_file(self):
+        self.put("d/public")
+        os.setxattr(self.lab.at(1, "d"), "user.mark", b"Qz7Xw9Kj")
+        self.into_tables()
+        os.chmod(self.lab.at(1, "d"), 0o750)
+        self.put("d/secret")
+        self.damage_synced_log(b"Qz7Xw9Kj")
+        self.assertEqual(os.stat(self.lab.at(1, "d")).st_mode & 0o777, 0o700)
+        self.assertIn(b"/d/ is closed", read(self.data + "/REPAIRED"))
 
 
 class BesideAnotherHost(SalvageTest):
