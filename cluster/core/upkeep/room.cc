@@ -152,18 +152,17 @@ void Room::measure() {
   const bool roams = core_.roams();
   const auto usage = core_.store.usage();
   const auto used = usage.block_bytes;
-  room_bytes_ = roams ? core_.config.room_bytes : UINT64_MAX;
+  room_bytes_ = roams ? core_.config.room_bytes : 0;
   if (usage.total_bytes != 0) {
     const auto all = used + usage.free_bytes;
-    const auto stays_free = roams ? left_free(usage) : kBlockReserves * reserve_of(usage.total_bytes);
-    room_bytes_ = std::min(room_bytes_, all - std::min(all, stays_free));
+    room_bytes_ = std::min(room_bytes_, all - std::min(all, left_free(usage)));
   }
   const auto margin = std::min(room_bytes_ / 10, kMostMargin);
   const auto goal = room_bytes_ - margin / 2;
   to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
   const bool was_short = core_.is_short_of_room(), was_full = core_.is_full(core_.config.self);
   core_.set_full(this, usage.full);
-  lacks_room_ = is_deferred() || usage.full || used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin;
+  lacks_room_ = is_deferred() || usage.full || (roams && used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin);
   spare_bytes_ = room_bytes_ - margin - std::min(used, room_bytes_ - margin);
   was_disk_tight_ = roams && lacks_room_ && is_disk_tight();
   core_.set_short_of_room(this, lacks_room_ || (roams && is_selective_));

@@ -8,9 +8,8 @@
 // and have the version that names it. A block that they all lack goes into the journal once more. No later file of the
 // order goes in place of such a block, unless the disk is nearly full.
 //
-// The room of a near host is all that its store takes. Such a host evicts no file, and gets the blocks that it owns
-// until its disk is *full* (Core::is_full). Then it gets none, but keeps its vote on rows. It compares when it has
-// room.
+// A near host evicts no file, and gets the blocks that it owns until its disk is *full* (Core::is_full). Then it is
+// short of room too, and gets none, but keeps its vote on rows. It compares when it has room again.
 //
 // Threading: none.
 #pragma once

@@ -126,8 +126,7 @@ CopyWord CopyService::word() const {
   out.is_counting = !watch_.has_counted();
   out.has_failed = watch_.has_failed();
   out.has_rows = node.incomplete() == 0 && !node.layouts().changing();
-  const bool goes_without = node.roams(node.self()) ? node.room().is_short : parts_.store.usage().full;
-  out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !goes_without &&
+  out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !node.room().is_short &&
                    out.lacked_files == 0 && missing.size() < CopyWord::kMostNamed &&
                    (out.damaged.empty() || !node.roams(node.self()));
   if (!out.has_blocks) return out;

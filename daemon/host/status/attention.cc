@@ -12,17 +12,15 @@ namespace {
 constexpr const char* kBringItBack = "start its kinfsd, or check the network";
 constexpr const char* kAwaitCopying = "keep all hosts up until the data is copied";
 constexpr const char* kUpgradeIt = "upgrade kinfs on that host";
-constexpr const char* kFreeItsDisk = "free some space on its disk";
-constexpr const char* kRelieveIt =
-    "free some space on its disk, give it a larger one with `kinfs replace-disk`, or let it roam with `kinfs nodes "
-    "HOST --roaming yes`; `kinfs copies` shows which files have fewer copies";
-constexpr const char* kRelieveOnlyOne =
-    "free some space on its disk, give it a larger one, or let a host with room join with `kinfs invite`";
 
-const char* way_out_of_full_disk(const cluster::Node& node, NodeId host) {
-  if (node.roams(host)) return kFreeItsDisk;
-  const auto is_near = [&](const Member& member) { return !node.roams(member.node); };
-  return std::ranges::count_if(node.members(), is_near) > 1 ? kRelieveIt : kRelieveOnlyOne;
+std::string way_out_of_full_disk(const cluster::Node& node, NodeId host) {
+  if (node.roams(host)) return "free some space on its disk";
+  if (std::ranges::count_if(node.members(), [&](const Member& one) { return !node.roams(one.node); }) == 1)
+    return "free some space on its disk, give it a larger one, or let a host with room join with `kinfs invite`";
+  return fmt::format(
+      "free some space on its disk, give it a larger one with `kinfs replace-disk`, or let it roam with `kinfs nodes "
+      "{} --roaming yes`; `kinfs copies` shows which files have fewer copies",
+      node.name_of(host));
 }
 
 Problem problem_of(Problem::Kind kind, const std::string& host, std::string_view predicate, const char* way_out) {
@@ -42,7 +40,7 @@ void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vec
     if (is_needed && was_heard && peer.suspected) add(kHostDown, "is down", kBringItBack);
     if (peer.hints != 0) add(kHostLacksChanges, "lacks changes that wait here", kAwaitCopying);
   }
-  if (peer.full) add(kHostFull, "has a full disk", way_out_of_full_disk(node, peer.member.node));
+  if (peer.full) add(kHostFull, "has a full disk", way_out_of_full_disk(node, peer.member.node).c_str());
   // Data that only one host has does not show in the counters of the others.
   if (peer.owes != 0) add(kHostKeepsChanges, "keeps changes that others lack", kAwaitCopying);
   if (peer.lacks) add(kHostIncomplete, "is incomplete", kAwaitCopying);
