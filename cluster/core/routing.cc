@@ -37,6 +37,11 @@ bool coordinates(const Core& core, const PutRequest& put) {
       if (core.peers.healthy(owner)) return owner == core.config.self;
     }
   }
+  // A full disk may refuse the row at any moment.
+  const auto has_room = [&](NodeId owner) { return core.peers.healthy(owner) && !core.is_full(owner); };
+  if (core.is_full(core.config.self) && !core.roams() && !core.works_alone(shard) &&
+      std::ranges::any_of(core.placement.head().owners(shard), has_room))
+    return false;
   return needs_owner ? core.placement.owns(core.config.self, shard) : core.keeps(ItemKind::kRow, shard);
 }
 

@@ -274,7 +274,7 @@ class FullDisk(unittest.TestCase):
             self.keep(one, f"meanwhile-{number}", 1 << 20)
             self.keep(two, f"meanwhile-small-{number}", 1000)
             self.assertLess(time.monotonic() - began, SERVED_SECONDS)
-        self.refused(three, "full-")
+        self.keep(three, "on-the-others", 1 << 20)
         self.all_kept(self.hosts.all)
         self.free(three)
         back = []

@@ -75,6 +75,7 @@ class Placement {
   Preference preference(ItemKind kind, std::uint16_t partition) const;
   OwnerQuorums write_quorums(std::uint16_t partition) const;
   std::uint32_t read_quorum() const { return quorum_of(config_.quorum.r, *reading_); }
+  std::uint32_t head_read_quorum() const { return quorum_of(config_.quorum.r, *head_); }
   std::uint32_t write_quorum() const { return quorum_of(config_.quorum.w, *head_); }
 
  private:

@@ -1,4 +1,5 @@
-// Puts that this node hands to an owner, since it does not own the partition or cannot read its copy of the row.
+// Puts that this node hands to an owner, since it does not own the partition, cannot read its copy of the row, or
+// has a full disk.
 //
 // The put goes to the first healthy owner, and to the next one when that does not answer. Retrying is safe, since a
 // request carries its events. An owner that did not answer may have done the put: from then on no error says that

@@ -241,7 +241,10 @@ bool HintReplay::held(const UnderWay& op, std::uint16_t partition) const {
 
 bool HintReplay::are_enough(const UnderWay& op, std::uint16_t partition, const std::vector<NodeId>& holders) const {
   if (is_for_keeper(op, partition)) return true;
-  return op.block ? core_.is_held(partition, holders) : met_by(core_.placement.write_quorums(partition), holders);
+  // A host that has left has given its rows to enough owners for each read (AntiEntropy::give_all).
+  const bool has_given = !core_.placement.hosts().contains(core_.config.self) && op.pending.empty();
+  return op.block || has_given ? core_.is_held(partition, holders)
+                               : met_by(core_.placement.write_quorums(partition), holders);
 }
 
 bool HintReplay::all_held(const UnderWay& op) const {

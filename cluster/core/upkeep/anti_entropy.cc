@@ -91,6 +91,7 @@ bool AntiEntropy::give_all() {
   if (to_give_ == head) return false;
   to_give_ = head;
   given_to_.clear();
+  without_rows_.clear();
   give_from_ms_ = core_.now.mono_ms;
   abandon_pass();
   return false;
@@ -392,6 +393,7 @@ AntiEntropy::Place AntiEntropy::next_place() const {
 SyncStore AntiEntropy::floors_for(NodeId node, const Peer& peer) const {
   SyncStore out;
   if (pass_->aim != Aim::kGiveAll || !peer.run || core_.placement.head().id() != pass_->head) return out;
+  if (without_rows_.contains(node)) return out;
   out.run = *peer.run;
   for (const auto p : core_.placement.shards()) {
     const bool whole = !pass_->unreadable.contains({ItemKind::kRow, p});

@@ -154,6 +154,7 @@ class AntiEntropy {
   void end_giving();
   bool leaves() const { return !core_.placement.history().is_member(core_.config.self); }
   void await_room_for_last_copies();
+  bool spares_rows(NodeId node, Shard shard);
   void spare(NodeId node, Walk& walk);
   bool may_surrender() const;
   bool hints_go_out() const;
@@ -225,6 +226,7 @@ class AntiEntropy {
   bool started_ = true;             // no pass has begun yet
   std::optional<LayoutId> to_give_, given_;
   std::map<NodeId, std::set<Shard>> given_to_;  // owners in to_give_ that have everything but Pass::spared
+  std::set<NodeId> without_rows_;               // have had no room for rows of to_give_, and need not get them
   std::optional<Obstacle> obstacle_;
   std::int64_t give_from_ms_ = 0;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts

@@ -253,6 +253,22 @@ void AntiEntropy::spare(NodeId node, Walk& walk) {
   walk.to_end = true;
 }
 
+/// Whether a change of members can end although that full host has refused rows. It is then like one that has missed
+/// writes. So it must have had the same duty before, and each read must still meet an owner that has the rows.
+bool AntiEntropy::spares_rows(NodeId node, Shard shard) {
+  if (pass_->aim != Aim::kGiveAll || !core_.is_full(node) || core_.bug(PlantedBug::kAwaitFullHost)) return false;
+  const auto& placement = core_.placement;
+  const bool votes = placement.head().owns(node, shard);
+  for (const auto& [id, layout] : placement.active()) {
+    if (votes ? !layout->owns(node, shard) : !layout->keeps(node, ItemKind::kRow, shard)) return false;
+  }
+  const auto goes_without = [&](NodeId owner) { return owner == node || without_rows_.contains(owner); };
+  if (votes && std::ranges::count_if(placement.head().owners(shard), goes_without) >= placement.head_read_quorum())
+    return false;
+  without_rows_.insert(node);
+  return true;
+}
+
 void AntiEntropy::exchange(NodeId node, Walk& walk) {
   const bool rows = walk.place.first == ItemKind::kRow;
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
@@ -289,6 +305,8 @@ bool AntiEntropy::end_exchange(const Exchange& exchange, const Outcome& got) {
     window.ended(exchange.row_bytes);
   }
   if (got) return true;
+  const auto [kind, shard] = exchange.place;
+  if (kind == ItemKind::kRow && got.error->code == Errc::kNoSpace && spares_rows(got.from, shard)) return false;
   leave_over(got, !exchange.only_theirs, exchange.gift || got.error->code == Errc::kCorrupt);
   lacks(got.from, exchange.place);
   return false;

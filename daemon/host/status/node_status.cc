@@ -141,6 +141,12 @@ std::vector<Status::Task> tasks_of(const cluster::Node& node) {
     // Before this step the obstacle may be that of an earlier change.
     if (const auto& said = node.obstacle(); said && step == Step::kSynced)
       task.obstacle = Status::Task::Obstacle{node.name_of(said->node), said->error.text};
+    for (const auto& peer : node.peers()) {
+      // Such a host has not even saved the new layout.
+      if (step == Step::kAcked && peer.full && !peer.suspected && !node.layouts().has(peer.member.node, step))
+        task.obstacle =
+            Status::Task::Obstacle{peer.member.name, "its disk is full; if this lasts, free a few MiB there"};
+    }
     return {task};
   }
   return {};
