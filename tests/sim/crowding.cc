@@ -84,9 +84,14 @@ void Crowding::judge_rest() {
 
 void Crowding::judge_change() {
   using enum cluster::ChangeMemberRequest::Change;
-  const auto host = dice_() % 2 == 0 ? *crowded_.begin() : *crowded_.rbegin();
+  const auto host = std::array{*crowded_.begin(), *crowded_.rbegin(), std::size_t{0}}.at(dice_() % 3);
   if (!world_.joins() || world_.gone(host)) return;
-  const auto change = world_.roams(host) ? kStay : dice_() % 2 == 0 ? kRoam : kShare;
+  // The last near host with room may leave later (decay.h).
+  const auto has_room = [&](std::size_t other) {
+    return other != host && !world_.roams(other) && !crowded_.contains(other);
+  };
+  const bool may_roam = std::ranges::any_of(members_of(world_), has_room);
+  const auto change = world_.roams(host) ? kStay : may_roam && dice_() % 2 == 0 ? kRoam : kShare;
   const cluster::ChangeMemberRequest request{.host = world_.member(host).name, .change = change, .weight = 3};
   const auto before = world_.node(0).layout();
   std::optional<bool> is_refused;

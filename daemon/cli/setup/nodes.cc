@@ -8,6 +8,7 @@
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/last_copies.h"
+#include "fs/past/calls.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -55,6 +56,24 @@ Result<std::optional<cluster::ChangeMemberRequest>> request_of(const NodesOption
   return out;
 }
 
+/// The history reaches as far as a near host has room, so it would shrink at once without the roomiest one.
+Result<void> check_history_fits(Session& session, const Status& status, const Status::Ring::Share& roamer) {
+  const auto state_of = [&](const Status::Ring::Share& host) {
+    return session.ask<fs::PastStateCall>({.host = host.id == status.node.id ? "" : host.name})
+        .value_or(fs::HistoryState{});
+  };
+  const auto own = state_of(roamer);
+  std::uint64_t room = 16 << 20;  // even a full disk keeps so much
+  for (const auto& host : status.ring->hosts) {
+    if (!host.roaming && host.id != roamer.id) room = std::max(room, state_of(host).limit_bytes);
+  }
+  if (std::min(own.bytes, own.limit_bytes) <= room) return {};
+  return fail(Errc::kNoSpace,
+              fmt::format("the history of {0} has {1} MiB, and the other near hosts in reach have room for {2} MiB; "
+                          "give one of them more, or shorten the history with `kinfs history --room-mib {2}` on {0}",
+                          roamer.name, own.bytes >> 20, room >> 20));
+}
+
 /// A host drops a copy only after the new owners have it. But a change whose last copies find no room would never end.
 Result<void> check_can_roam(const std::string& socket, Session& session, const std::string& id) {
   auto status = session.status();
@@ -65,6 +84,7 @@ Result<void> check_can_roam(const std::string& socket, Session& session, const s
   if (!status->cluster.by_invitation || host == hosts.end() ||
       std::ranges::count(hosts, false, &Status::Ring::Share::roaming) == 1)
     return {};
+  if (auto good = check_history_fits(session, *status, *host); !good) return good;
   auto last = count_last_copies(socket, {.without = {id}}, FileList::kSome);
   if (!last) return last.error().code == Errc::kUnsupported ? Result<void>() : pass(std::move(last));
   return check_room_for(*last, host->name, id == status->node.id ? status->disk.block_bytes : UINT64_MAX,

@@ -77,8 +77,12 @@ Result<Adoption> History::adopt_one(OfferedRecord offered, std::int64_t now_ns, 
   auto twin = twin_of(age.place, record);
   if (!twin) return pass(std::move(twin));
   // The giver may be the host on which this one relies for the blocks.
-  if (*twin != 0 && age.block_bytes != 0 && (*twin < table_.lent().until || (is_full && lacks_root(age.place, *twin))))
-    return Adoption::kBeyondLimits;
+  if (*twin != 0 && age.block_bytes != 0) {
+    const auto lacked_bytes = lacks_root(age.place, *twin) ? age.block_bytes : 0;
+    if (*twin < table_.lent().until || (lacked_bytes != 0 && awaited_bytes_ + lacked_bytes > spare_bytes_))
+      return Adoption::kBeyondLimits;
+    awaited_bytes_ += lacked_bytes;
+  }
   if (*twin != 0 && is_full) return Adoption::kKept;
   if (*twin != 0)
     return table_.add_former_stamps(age.place, *twin, record.former_stamps).map([] { return Adoption::kKept; });

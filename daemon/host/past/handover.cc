@@ -54,7 +54,7 @@ Task<bool> HistoryHandover::lend(History::Loan loan) {
   const bool is_last = next == 0;
   if (is_last) next = history.table().sums().last_stamp + 1;
   Heir heir{loan.heir};
-  auto offering = offer_to(&heir, &*offers, /*is_last=*/false);
+  auto offering = offer_to(&heir, &*offers, /*is_last=*/false, history.table().sums().limits.days);
   const auto answers = co_await offering;
   if (answers) history.offered(loan, *offers, *answers, next, is_last);
   co_return answers.has_value() && !is_last;
@@ -72,6 +72,8 @@ Task<Result<AdoptResponse>> HistoryHandover::adopt(AdoptRequest request) {
   adopts_until_ms_ = env_.mono_ms() + kAdoptTimeoutMs;
   auto answers = history.adopt(request.offers, env_.wall_ns());
   if (!answers) co_return pass(std::move(answers));
+  if (request.days > history.table().sums().limits.days)
+    std::ranges::replace(*answers, Adoption::kKept, Adoption::kBeyondLimits);
   if (request.known_since_ns != 0) (void)history.adopt_bound(request.known_since_ns);  // the later bound is true too
   auto synced = co_await host_.sync();
   if (!synced) co_return pass(std::move(synced));
@@ -89,8 +91,9 @@ Task<Result<std::vector<Adoption>>> HistoryHandover::ask(Heir* heir, AdoptReques
 }
 
 /// An heir mostly has the records already, so the contents of small files follow only on demand.
-Task<Result<std::vector<Adoption>>> HistoryHandover::offer_to(Heir* heir, const Offers* offers, bool is_last) {
-  AdoptRequest abridged{*offers}, whole;
+Task<Result<std::vector<Adoption>>> HistoryHandover::offer_to(Heir* heir, const Offers* offers, bool is_last,
+                                                              std::int64_t days) {
+  AdoptRequest abridged{.offers = *offers, .days = days}, whole{.days = days};
   for (auto& one : abridged.offers) one.record.abridge();
   const auto own_ns = host_.history().table().sums().known_since_ns;
   if (is_last && own_ns != 0 && host_.node().keeps_all_files())

@@ -22,7 +22,8 @@ namespace kinfs::daemon {
 struct AdoptRequest {
   std::vector<OfferedRecord> offers;
   std::int64_t known_since_ns = 0;  // set in the last call; see History::adopt_bound()
-  static auto fields(auto& v) { return std::tie(v.offers, v.known_since_ns); }
+  std::int64_t days = 0;            // set by a host that keeps the records for so long, and sheds their blocks
+  static auto fields(auto& v) { return std::tie(v.offers, v.known_since_ns, v.days); }
 };
 struct AdoptResponse {
   std::vector<Adoption> answers;      // one for each offer
@@ -55,7 +56,7 @@ class HistoryHandover : public Service {
   Result<void> check_level() const;
   Task<Result<AdoptResponse>> adopt(AdoptRequest request);
   Task<Result<std::vector<Adoption>>> ask(Heir* heir, AdoptRequest request);
-  Task<Result<std::vector<Adoption>>> offer_to(Heir* heir, const Offers* offers, bool is_last);
+  Task<Result<std::vector<Adoption>>> offer_to(Heir* heir, const Offers* offers, bool is_last, std::int64_t days = 0);
   /// Returns for each offer whether an heir keeps it. Takes the hosts that fail out of `heirs`.
   Task<std::vector<bool>> offer_to_all(std::vector<Heir>* heirs, const Offers* offers, bool is_last);
   std::vector<Heir> find_heirs() const;

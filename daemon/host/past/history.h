@@ -104,7 +104,7 @@ class History {
   /// This history has adopted each record of a version that went after this time.
   Result<void> adopt_bound(std::int64_t since_ns);
   /// Frees the memory that speeds up the next adopt().
-  void end_adoption() { twins_.clear(); }
+  void end_adoption() { twins_.clear(), awaited_bytes_ = 0; }
 
   // lending.cc
   struct Loan {
@@ -158,6 +158,7 @@ class History {
     std::set<std::uint64_t> refused;  // the stamps of the large versions that the heir does not keep
     std::set<Bytes> files;
   };
+  static std::uint64_t shedding_margin(std::uint64_t margin) { return margin / 4 * 3; }
   void measure_lending(std::uint64_t free_bytes, std::uint64_t margin);
   bool lacks_room() const;
   bool keeps_too_much() const;
@@ -248,6 +249,8 @@ class History {
   std::vector<std::string> obstacles_;              // at the beginning of the last purge, unless it has succeeded
   BlockPurges block_purges_ = table_.block_purges();
   std::uint64_t full_room_ = 0, room_ = 0;
+  std::uint64_t spare_bytes_ = 0;    // of the disk, beyond its margin
+  std::uint64_t awaited_bytes_ = 0;  // of the versions that this adoption keeps, and whose blocks are not here
   PastRoom others_room_;
   bool is_other_full_ = false;
   Shortage own_shortage_, others_shortage_;

@@ -15,8 +15,9 @@ void History::measure_lending(std::uint64_t free_bytes, std::uint64_t margin) {
   const auto block_bytes = std::min(most.block_bytes, most.full_bytes);
   lending_.is_over_budget =
       most.full_bytes > full_room_ && block_bytes > (lending_.is_over_budget ? full_room_ / 4 * 3 : full_room_);
-  lending_.is_short = free_bytes < margin;
-  lending_.is_tight = free_bytes < margin / 4 * 5;
+  lending_.is_short = free_bytes < shedding_margin(margin);
+  // The room counts blocks that may not be here. So a host that tells of room for all of them must also fetch them.
+  lending_.is_tight = free_bytes < margin;
   if (lacks_room()) return;
   table_.set_lent({});
   // By the next shortage, the heir may have more room, or a new disk.

@@ -34,16 +34,17 @@ void History::measure_room(std::int64_t now_ns) {
   if (std::abs(now_ns - freed_ns_) > kFreedAfterNs) freed_ns_ = now_ns, freed_bytes_ = 0;
   const auto& sums = table_.sums();
   const auto margin = free_margin(disk.total_bytes);
-  const auto room_for = [&](std::uint64_t bytes) {
+  const auto room_for = [&](std::uint64_t bytes, std::uint64_t left_free) {
     const auto without_them = disk.free_bytes + bytes + table_.backlog().bytes + freed_bytes_;
-    return std::min(full_room_, without_them - std::min(without_them, margin));
+    return std::min(full_room_, without_them - std::min(without_them, left_free));
   };
-  room_ = room_for(sums.bytes());
+  room_ = room_for(sums.bytes(), margin);
+  spare_bytes_ = disk.free_bytes - std::min(disk.free_bytes, margin);
   owners_.set_own({room_, full_room_, sums.block_bytes}, disk.full);
   measure_lending(disk.free_bytes, margin);
   const auto own_bytes = bears_all() ? sums.bytes() : sums.record_bytes;
-  own_shortage_.measure({room_for(own_bytes), full_room_}, own_bytes, disk.block_bytes + indexed_bytes_, disk.full,
-                        now_ns);
+  const auto own_room = bears_all() ? room_ : room_for(own_bytes, shedding_margin(margin));
+  own_shortage_.measure({own_room, full_room_}, own_bytes, disk.block_bytes + indexed_bytes_, disk.full, now_ns);
   const auto bearer = weakest_bearer();
   others_shortage_.measure(bearer.room, sums.block_bytes, disk.block_bytes, bearer.is_full, now_ns);
 }

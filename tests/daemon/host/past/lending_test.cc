@@ -65,6 +65,12 @@ struct Household {
     EXPECT_TRUE(texts) << texts.error().text;
     return texts.value_or(Texts()).size();
   }
+  /// Returns the number of versions that `kinfs leave` would name on the first host.
+  std::size_t left_behind() {
+    using daemon::HandoverCall;
+    auto asking = ask_daemon(world, 0, HandoverCall::kName, HandoverCall::encode_request({.moves_blocks = true}));
+    return run_to_end(world, std::move(asking)).and_then(HandoverCall::decode_response).value().left_behind.size();
+  }
   fs::PastVersion record_of(std::size_t host, const std::string& name) {
     auto all = history(host).versions({fs::root_directory(), name}, 0, 8, /*with_gaps=*/true).value();
     std::erase_if(all, [&](const fs::PastVersion& one) { return one.name != name || one.size != kFilmBytes; });
@@ -108,8 +114,7 @@ TEST(UnequalDisks, ASmallDiskKeepsItsTenthAlsoAfterARestart) {
 
 TEST(UnequalDisks, ARestoredFileGetsItsCopyBack) {
   Household home;
-  home.world.set_disk(2, kSmallDisk);
-  home.world.leave_free(2, 22 << 20);
+  home.world.leave_free(2, 200 << 20);
   home.remove_films(2);
   home.wait(40);
   ASSERT_EQ(home.films_on(2), 0U);
@@ -162,14 +167,23 @@ TEST(UnequalDisks, AFullHostKeepsTheRecordsOfShedVersionsWhileTheServerIsAway) {
 }
 
 TEST(UnequalDisks, AServerThatLeavesNamesTheVersionsThatOnlyItHasRoomFor) {
-  using daemon::HandoverCall;
   Household home(2);
   home.world.set_disk(1, kSmallDisk);
   home.remove_films(8);
+  home.wait(40);
+  EXPECT_EQ(home.left_behind(), 2U);
+  home.world.set_disk(1, 4ULL << 30, (4096ULL - 300) << 20);  // it neither sheds nor fetches
   home.wait(10);
-  auto asking = ask_daemon(home.world, 0, HandoverCall::kName, HandoverCall::encode_request({.moves_blocks = true}));
-  const auto report = run_to_end(home.world, std::move(asking)).and_then(HandoverCall::decode_response);
-  EXPECT_EQ(report.value().left_behind.size(), 2U);
+  EXPECT_EQ(home.left_behind(), 2U);
+}
+
+TEST(UnequalDisks, AHostDoesNotRelyOnOneWithFewerDays) {
+  Household home(2);
+  home.set_days(1, 90);
+  home.remove_films(2);
+  home.world.leave_free(1, 200 << 20);
+  home.wait(40);
+  EXPECT_EQ(home.films_on(1), 2U);
 }
 
 TEST(UnequalDisks, AVersionGoesOnlyIfAllOfItsOwnersAreFull) {
