@@ -138,7 +138,8 @@ class Core {
   /// later, so a cluster without it keeps hints instead.
   bool is_full(NodeId node) const;
   void set_full(Only<Room>, bool is_full) { is_full_ = is_full; }
-  /// Whether enough owners of a block are among its `holders`: W, or at least one if all the others are full.
+  /// Whether enough owners of a block are among its `holders`: W, or at least one if all the others are full. That
+  /// may be the old word of an absent host, which is no reason to give up a copy.
   bool is_held(std::uint16_t partition, const std::vector<NodeId>& holders) const;
   /// The format levels that this host reads, which each message tells.
   HostLevels reads() const { return reads_; }

@@ -360,6 +360,7 @@ bool Node::journal_waits() const { return parts_->core.journal_waits(); }
 FormatLevel Node::format_level() const { return parts_->core.dots.level(); }
 LevelView Node::levels() const { return parts_->levels.view(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
+bool Node::is_full() const { return parts_->core.is_full(self()); }
 RoomView Node::room() const { return parts_->room.view(); }
 void Node::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) { parts_->room.pin(std::move(files), bytes); }
 bool Node::is_pinned(const Bytes& file_id) const { return parts_->room.is_pinned(file_id); }

@@ -324,6 +324,8 @@ class Node {
   FormatLevel format_level() const;
   LevelView levels() const;
   RoomView room() const;
+  /// Whether this host goes without blocks, since its disk is full or has hardly any room since.
+  bool is_full() const;
   SpaceView space() const;
   /// Lets a roaming host count as short of room for so long, so that it gets no blocks unasked. Has no effects.
   void defer_blocks(std::int64_t for_ms);

@@ -29,6 +29,12 @@ constexpr std::size_t kBlocksOfQuestion = 64;
 constexpr std::size_t kMostEvictedAtOnce = 256;  // an owner may read each block that it is asked about
 constexpr std::size_t kMostJournalBlocks = 100'000;
 
+/// A host that lacks blocks fills its disk to the brim. Without a margin, each temporary file would start a comparison.
+bool has_room_again(const StoreUsage& usage) {
+  const auto margin = std::min<std::uint64_t>(usage.total_bytes / 64, 256 << 20);
+  return usage.free_bytes >= kBlockReserves * reserve_of(usage.total_bytes) + margin;
+}
+
 std::uint64_t left_free(const StoreUsage& usage) {
   return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree);
 }
@@ -161,12 +167,13 @@ void Room::measure() {
   const auto goal = room_bytes_ - margin / 2;
   to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
   const bool was_short = core_.is_short_of_room(), was_full = core_.is_full(core_.config.self);
-  core_.set_full(this, usage.full);
-  lacks_room_ = is_deferred() || usage.full || (roams && used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin);
+  const bool is_full = usage.full || (was_full && !has_room_again(usage));
+  core_.set_full(this, is_full);
+  lacks_room_ = is_deferred() || is_full || (roams && used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin);
   spare_bytes_ = room_bytes_ - margin - std::min(used, room_bytes_ - margin);
   was_disk_tight_ = roams && lacks_room_ && is_disk_tight();
   core_.set_short_of_room(this, lacks_room_ || (roams && is_selective_));
-  if (roams ? was_short && !core_.is_short_of_room() : was_full && !usage.full) anti_entropy_.compare_all();
+  if (roams ? was_short && !core_.is_short_of_room() : was_full && !is_full) anti_entropy_.compare_all();
 }
 
 bool Room::may_keep(const BlockKey& key) const {

@@ -153,7 +153,7 @@ WordResponse CopyService::answer_to(NodeId asker, const WordRequest& request) {
   const auto reserve = std::min(disk.free_bytes, kBlockReserves * reserve_of(disk.total_bytes));
   return {words_.own(), is_leaving(), node.only_here() + node.withheld() + parts_.store.hint_count(asker),
           request.wants_sums ? holdings_.sums() : std::vector<std::uint64_t>(),
-          disk.full ? 0 : disk.free_bytes - reserve};
+          disk.full || node.is_full() ? 0 : disk.free_bytes - reserve};
 }
 
 Result<CopyService::Job> CopyService::job_for(const CountRequest& request) {

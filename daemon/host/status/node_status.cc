@@ -219,7 +219,7 @@ Status node_status(const cluster::Node& node, const std::string& name, const Sto
   const auto quorum = node.quorum();
   Status out;
   out.node = {name, id_in_hex(node.self()), node.roams(node.self())};
-  out.hosts = hosts_of(node, now, usage.full);
+  out.hosts = hosts_of(node, now, usage.full || node.is_full());
   out.hints = out.only_here = node.only_here();
   for (const auto& host : out.hosts) out.hints += host.hints;
   out.withheld = node.withheld();
@@ -229,7 +229,7 @@ Status node_status(const cluster::Node& node, const std::string& name, const Sto
               .free = usage.free_bytes,
               .rows = usage.rows_estimate,
               .block_bytes = usage.block_bytes,
-              .full = usage.full || usage.free_bytes < usage.total_bytes / 50};
+              .full = usage.full || node.is_full() || usage.free_bytes < usage.total_bytes / 50};
   if (usage.lacks_holes) out.disk.lacks_holes = true;
   out.failed_saves = saves.all;
   out.failed_for_room = saves.for_room;
