@@ -378,9 +378,9 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
   using Change = cluster::ChangeMemberRequest::Change;
   const bool roams = what == "join-roaming" || what == "admit-roaming";
   const bool joins = what == "join" || what == "admit" || roams;
-  const std::map<std::string, Change> changes{{"leave", Change::kLeave},   {"dismiss", Change::kLeave},
-                                              {"excuse", Change::kExcuse}, {"roam", Change::kRoam},
-                                              {"stay", Change::kStay},     {"recall", Change::kStay}};
+  const std::map<std::string, Change> changes{
+      {"leave", Change::kLeave}, {"dismiss", Change::kLeave}, {"excuse", Change::kExcuse}, {"roam", Change::kRoam},
+      {"stay", Change::kStay},   {"recall", Change::kStay},   {"release", Change::kRoam}};
   cluster::Request request = cluster::AdmitRequest{world_->member(host), roams};
   if (const auto change = changes.find(what); change != changes.end()) {
     request = cluster::ChangeMemberRequest{world_->member(host).name, change->second, true, 1, ""};
@@ -403,7 +403,7 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
     return bad("the change was refused: " + (error != nullptr ? error->text : "no answer"));
   }
   if (joins) world_->join(host, std::move(admitted->members));
-  if (what.starts_with("admit") || what == "dismiss" || what == "recall") return {};
+  if (what.starts_with("admit") || what == "dismiss" || what == "recall" || what == "release") return {};
   const auto done = [&] {
     for (std::size_t h = 0; h < world_->hosts(); ++h) {
       const bool counts = world_->up(h) && !world_->given_up(h) && !world_->is_cut(h, by);

@@ -50,7 +50,7 @@
 //   restore-clock HOST                  to the time of its backup; it has no battery, and `clock HOST 0` is its NTP
 //   join HOST via HOST | leave HOST via HOST | excuse HOST via HOST   and that change comes to its end
 //   admit HOST via HOST | dismiss HOST via HOST    as join and leave, and the change may still be under way
-//   recall HOST via HOST                           as stay, likewise
+//   recall HOST via HOST | release HOST via HOST   as stay and roam, likewise
 //   join-roaming HOST via HOST | roam HOST via HOST | stay HOST via HOST    with roaming hosts
 //   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
 //   ban HOST via HOST                   reports it as stolen; it goes on running until `recover`

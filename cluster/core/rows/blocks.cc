@@ -163,7 +163,9 @@ void BlockCoordinator::begin(const Asker& asker, const BlockKey& key, bool is_la
 void BlockCoordinator::ask_next(std::uint64_t id) {
   auto& op = under_way_.at(id);
   if (op.left.empty()) {
-    const auto owners = core_.placement.owners(partition_of(op.key.volume, block_partition_key(op.key)));
+    auto owners = core_.placement.owners(partition_of(op.key.volume, block_partition_key(op.key)));
+    if (std::ranges::any_of(owners, std::bind_front(&Core::is_full, &core_)))  // any host may keep it for them
+      owners.assign(core_.placement.hosts().begin(), core_.placement.hosts().end());
     const bool lost = OwnerQuorum{owners, static_cast<std::uint32_t>(owners.size())}.met_by(op.without);
     if (lost && lost_.size() < kMostLost) lost_.insert(op.key);
     core_.answer(id, op.asker,

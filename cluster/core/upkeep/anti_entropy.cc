@@ -92,6 +92,7 @@ bool AntiEntropy::give_all() {
   to_give_ = head;
   given_to_.clear();
   without_rows_.clear();
+  past_ = Past::kNoneMet;
   give_from_ms_ = core_.now.mono_ms;
   abandon_pass();
   return false;
@@ -144,6 +145,16 @@ bool AntiEntropy::may_surrender() const {
   const auto& history = core_.placement.history();
   return !history.changing() && history.is_member(core_.config.self) &&
          core_.placement.hosts().size() > core_.placement.head().replicas() && !waits;
+}
+
+/// Whether this host leaves the cluster, or the near hosts.
+bool AntiEntropy::leaves() const {
+  const auto self = core_.config.self;
+  const auto is_near = [self](const auto& layout) {
+    return std::ranges::count(layout.second->preference(0), self) != 0 && !layout.second->roams(self);
+  };
+  return !core_.placement.history().is_member(self) ||
+         (core_.roams() && std::ranges::any_of(core_.placement.active(), is_near));
 }
 
 bool AntiEntropy::joins() const {
@@ -293,7 +304,7 @@ void AntiEntropy::await_room_for_last_copies() {
     if (!std::ranges::all_of(owners, std::bind_front(&Core::is_full, &core_))) continue;
     obstacle_ = Obstacle{owners.front(),
                          {Errc::kNoSpace,
-                          "the disk is too full for the last copies of the host that leaves; free some space there, "
+                          "the disk is too full for the last copies of some files; free some space there, "
                           "or let another host join"}};
     give_from_ms_ = core_.now.mono_ms + kAwaitRoomMs;
   }
@@ -309,6 +320,10 @@ void AntiEntropy::end_giving() {
   give_from_ms_ = core_.now.mono_ms + kAgainMs;
   if (leaves() && to_be_given().empty() && !core_.bug(PlantedBug::kLeaveLastCopies)) await_room_for_last_copies();
   if (!to_be_given().empty()) return;
+  if (std::exchange(past_, Past::kDue) == Past::kPutOff) {
+    give_from_ms_ = core_.now.mono_ms;
+    return given_to_.clear();
+  }
   given_ = std::exchange(to_give_, std::nullopt);
   obstacle_.reset();
 }

@@ -152,9 +152,10 @@ class AntiEntropy {
   }
   bool may_give() const;
   void end_giving();
-  bool leaves() const { return !core_.placement.history().is_member(core_.config.self); }
+  bool leaves() const;
   void await_room_for_last_copies();
   bool spares_rows(NodeId node, Shard shard);
+  void put_off_past(Walk& walk);
   void spare(NodeId node, Walk& walk);
   bool may_surrender() const;
   bool hints_go_out() const;
@@ -227,6 +228,8 @@ class AntiEntropy {
   std::optional<LayoutId> to_give_, given_;
   std::map<NodeId, std::set<Shard>> given_to_;  // owners in to_give_ that have everything but Pass::spared
   std::set<NodeId> without_rows_;               // have had no room for rows of to_give_, and need not get them
+  /// The blocks of a host that leaves which are not live. They go last, so that they take no room from the others.
+  enum class Past : std::uint8_t { kNoneMet, kPutOff, kDue } past_ = Past::kNoneMet;
   std::optional<Obstacle> obstacle_;
   std::int64_t give_from_ms_ = 0;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts

@@ -26,20 +26,21 @@ LeafSet set_of(const std::vector<std::uint32_t>& leaves) {
   return out;
 }
 
-/// Whether a present version of a file may need one of these blocks, or a version that is still to come.
-bool may_be_live(const Core& core, const std::deque<Bytes>& blocks) {
+/// Keeps the blocks that a present version of a file may need, or one that is still to come. Returns whether there
+/// were others.
+bool keep_live(const Core& core, std::deque<Bytes>& blocks) {
   const auto young_ms = core.config.reclaim_after_ms;
-  if (young_ms == 0 || core.dots.lacks_any() || !core.placement.reading().has_files_everywhere()) return true;
+  if (young_ms == 0 || core.dots.lacks_any() || !core.placement.reading().has_files_everywhere()) return false;
   std::optional<BlockKey> span;
   std::optional<std::set<Digest256>> live;
-  for (const auto& name : blocks) {
+  const auto is_past = [&](const Bytes& name) {
     auto key = parse_block_key(name);
-    if (!key || key->volume != kVolumeHome || core.age_of(*key) < young_ms) return true;
+    if (!key || key->volume != kVolumeHome || core.age_of(*key) < young_ms) return false;
     const auto hash = std::exchange(key->hash, {});
     if (std::exchange(span, *key) != *key) live = blocks_in_use(core.store, *key);
-    if (!live || live->contains(hash)) return true;
-  }
-  return false;
+    return live && !live->contains(hash);
+  };
+  return std::erase_if(blocks, is_past) != 0;
 }
 
 }  // namespace
@@ -75,6 +76,7 @@ void AntiEntropy::go_on(NodeId node, Peer& peer) {
   const auto compared = compare_page(walk);
   if (compared) {
     leave_reclaimed(node, walk);
+    put_off_past(walk);
     return exchange(node, walk);
   }
   cannot_list(core_.config.self, compared.error());
@@ -242,13 +244,18 @@ void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
   started_ = true;
 }
 
+void AntiEntropy::put_off_past(Walk& walk) {
+  if (pass_->aim != Aim::kGiveAll || walk.place.first == ItemKind::kRow || past_ == Past::kDue) return;
+  if (leaves() && keep_live(core_, walk.give)) past_ = Past::kPutOff;
+}
+
 /// Gives nothing to a node without room, and notes if it lacks a block that must not go with this disk.
 void AntiEntropy::spare(NodeId node, Walk& walk) {
-  const auto lacked = std::exchange(walk.give, {});
+  auto lacked = std::exchange(walk.give, {});
   if (lacked.empty() || walk.place.first == ItemKind::kRow || !pass_->only_gives()) return;
   if (core_.bug(PlantedBug::kAwaitFullHost)) return leave_over(node);
   // A host that leaves reclaims nothing any more, so it would wait for ever with the blocks of removed files.
-  if (leaves() && !may_be_live(core_, lacked)) return;
+  if (leaves() && keep_live(core_, lacked) && lacked.empty()) return;
   pass_->spared[node].insert(walk.place.second);
   walk.to_end = true;
 }
