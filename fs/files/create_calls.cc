@@ -47,6 +47,7 @@ Task<Result<Created>> Filesystem::open_existing(std::string name, Located locate
 
 Task<Result<Created>> Filesystem::open_new(Located located, Entry entry, OpenFlags flags, Caller caller) {
   const RowId at = located.at;
+  if (auto kept = check_keeps_cover(located, entry); !kept) co_return pass(std::move(kept));
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
   entry.mtime_ns = shared_.env.wall_ns();
   entry.file_id = file_id(shared_.client.next_event(), at.directory);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/files/local_folders.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::fs {
@@ -74,6 +75,7 @@ Task<Result<Found>> Links::put_link(std::uint64_t node, RowId to, Caller caller)
   auto there = co_await lookup_.locate(to.directory, to.name, Freshness::kRecent, caller.thread);
   if (!there) co_return pass(std::move(there));
   if (there->exists()) co_return fail(Errc::kExists, to.name + " exists");
+  if (auto kept = check_keeps_cover(*there, Entry{}); !kept) co_return pass(std::move(kept));
   const auto* known = shared_.inodes.find(node);
   if (known == nullptr || !known->bound) co_return fail(Errc::kNotFound, "the file is no longer there");
   const Inode inode = *known;

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "fs/format/access.h"
 #include "fs/format/keys.h"
 #include "fs/format/path_pattern.h"
 #include "fs/format/tops.h"
@@ -90,6 +91,11 @@ Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, 
   co_return true;
 }
 
+Result<void> check_keeps_cover(const Located& target, const Entry& entry) {
+  if (!target.row || target.row->view.covered() == nullptr || entry.own_host != kAllHosts) return {};
+  return fail(Errc::kNotPermitted, target.at.name + " can only be a local folder here, until `kinfs local --undo`");
+}
+
 Task<Unit> release_own_folders(RowClient& rows, DirectoryId parent, RowClient::Inside inside) {
   for (const auto& one : inside.unseen) {
     if (one.second.own_host == kAllHosts) continue;
@@ -155,7 +161,19 @@ Task<Result<Unit>> LocalFolders::uncover(RowId at) {
   auto row = co_await shared_.rows.row(at, Freshness::kNow);
   if (!row) co_return pass(std::move(row));
   const auto& view = (*row)->view;
-  if (view.covered() == nullptr || !view.names.empty()) co_return Unit{};
+  if (view.covered() == nullptr) co_return Unit{};
+  if (!view.names.empty()) {
+    const auto& below = view.covered()->entry;
+    const auto own = co_await shared_.rows.directory(view.names.front().entry.directory_id, Freshness::kNow);
+    const auto other = co_await shared_.rows.directory(below.directory_id, Freshness::kNow);
+    if (!own || !other) co_return tl::unexpected(own ? other.error() : own.error());
+    if (below.type == FileType::kDirectory && own->attributes.uid == other->attributes.uid &&
+        has_same_access(own->attributes, other->attributes))
+      co_return Unit{};
+    co_return fail(Errc::kRefused,
+                   "other hosts share a file of this name, or a folder with another owner or mode; rename this host's "
+                   "folder, run the command again, and move the files by hand");
+  }
   // The new marker says nothing, but tells listings that the directory has changed.
   auto marker = shared_.rows.version(*row, view.hidden, nullptr, Bytes(), true);
   auto change = shared_.rows.row_put(*row, at.name, view.hidden, std::move(marker));

@@ -18,6 +18,9 @@ Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at);
 /// Whether the directory has only names that were removed, and have come back for the local files of other hosts. No
 /// program here could empty it for good. False after an error.
 Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth = 0);
+/// Fails with kNotPermitted if `entry` would end this host's cover of `target`, as all but an own folder do. Programs
+/// would then write their private files into the shared folder, and remove those of other hosts.
+Result<void> check_keeps_cover(const Located& target, const Entry& entry);
 /// Call it before `parent` is removed. From now on, the own folders of other hosts in it last only while they have
 /// files, like folders that have come back. Else an empty one, or that of a lost host, would bring `parent` back for
 /// ever.
@@ -50,7 +53,8 @@ class LocalFolders {
   /// Sets or withdraws rules of a shared directory: all or none. Fails with kAccess unless the caller owns the
   /// directory, or the one folder that a rule is about; with kRefused below a rule's level; with kInvalid or kTooLarge.
   /// A pattern of another host can only be withdrawn. Withdrawing the rule for one folder also lifts this host's
-  /// cover from its name, whether the rule was set or not.
+  /// cover from its name, whether the rule was set or not. While the own folder is still there, it only checks
+  /// that the shared one could take its files, and else fails with kRefused.
   Task<Result<Unit>> set_rules(std::uint64_t node, std::vector<LocalRule> rules, bool holds, ActsFor acts_for);
 
  private:

@@ -196,6 +196,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
 }
 
 Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry entry, bool is_open) {
+  if (auto kept = check_keeps_cover(located, entry); !kept) co_return pass(std::move(kept));
   const RowId at = located.at;
   const auto& view = located.row->view;
   const auto dots = superseded_by_write(view, nullptr);
@@ -217,7 +218,7 @@ Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string na
   if (!files_.created_in(id).empty()) co_return fail(Errc::kNotEmpty, name + " is not empty");
   auto inside = co_await shared_.rows.look_inside(id);
   if (!inside) co_return pass(std::move(inside));
-  bool is_empty = !inside->has_names;
+  bool is_empty = !inside->has_names && (may_return || inside->unseen.empty());
   if (!is_empty && may_return) is_empty = co_await has_only_returned_folders(shared_.rows, *inside);
   if (!is_empty) co_return fail(Errc::kNotEmpty, name + " is not empty");
   if (inside->place.place.of_later_release) {

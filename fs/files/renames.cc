@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "fs/files/local_folders.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
@@ -114,6 +115,7 @@ Task<Result<bool>> Renames::rename_locked(Ends ends, RenameFlags flags, Caller c
     co_return fail(Errc::kNotFound, ends.name + " is another file now");
   }
   if (flags.no_replace && ends.to.exists()) co_return fail(Errc::kExists, ends.new_name + " exists");
+  if (auto kept = check_keeps_cover(ends.to, ends.from.shown->entry); !kept) co_return pass(std::move(kept));
   auto over = co_await check_replace(ends);
   if (!over) co_return pass(std::move(over));
   if (same_row) co_return co_await move_within_row(std::move(ends), std::move(*over));

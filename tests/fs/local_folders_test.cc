@@ -211,6 +211,22 @@ TEST_F(OwnFolder, LeavesACoverUntilThatIsLifted) {
   agree({"photo"}, "p/d");
 }
 
+TEST_F(OwnFolder, HasACoverThatNoOtherCallEnds) {
+  b.caller.uid = 77;
+  fill(b, "p/d", "photo");
+  REFUSED(set(a, "p", {"d"}, false), Errc::kRefused);
+  MUST(a.remove_all("p/d"));
+  fill(b, "other", "f");
+  for (const bool exclusive : {false, true}) REFUSED(a.create("p/d", exclusive), Errc::kNotPermitted);
+  for (const auto* from : {"other", "other/f"}) REFUSED(a.mv(from, "p/d"), Errc::kNotPermitted);
+  const auto parent = a.node_of("p").value(), file = a.node_of("other/f").value();
+  REFUSED(cluster.wait(a.fs.link(file, parent, "d", a.caller)), Errc::kNotPermitted);
+  REFUSED(cluster.wait(a.fs.symlink(parent, "d", "x", a.caller)), Errc::kNotPermitted);
+  REFUSED(a.mv("other", "p"), Errc::kNotEmpty);
+  fill(a, "p/d", "secret");
+  expect_apart("p/d", "p/d");
+}
+
 TEST_F(OwnFolder, AndTheSharedOneOutlastTheRemovalOfTheirParentOnTheOtherSide) {
   fill(b, "p/d", "photo");
   MUST(a.remove_all("p"));

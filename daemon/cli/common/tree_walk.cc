@@ -24,7 +24,7 @@ Result<fs::DirectoryId> step(Session& session, const fs::DirectoryId& directory,
     auto got =
         session.call([&](auto& c) { return c.get(kVolumeHome, fs::partition_key(directory), fs::sort_key(row)); });
     if (!got) return pass(std::move(got));
-    view = fs::view_of(got->row, row);
+    view = fs::view_of(got->row, row, {}, session.client().host_id());
   }
   const auto* shown = view.find(name);
   if (shown == nullptr) return fail(Errc::kNotFound, fmt::format("there is no {}", printable(path)));
@@ -36,7 +36,7 @@ Result<fs::DirectoryId> step(Session& session, const fs::DirectoryId& directory,
 
 /// Returns the names that a mount shows for `row`: a hard link stands for its file, and brings the file's siblings.
 Result<fs::View> shown_names(Session& session, const Row& row, std::string_view name) {
-  auto view = fs::view_of(row, name);
+  auto view = fs::view_of(row, name, {}, session.client().host_id());
   for (std::size_t i = 0, own = view.names.size(); i < own; ++i) {
     if (!view.names[i].entry.body) continue;
     const auto pointer = view.names[i];
