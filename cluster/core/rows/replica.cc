@@ -256,7 +256,15 @@ void Replica::sync_blocks(const Message& message, const SyncBlocks& sync) {
   const ReturnTo to{message.from, message.id};
   const auto here = has_all(core_, sync.blocks);
   if (!here) return refuse(origin, to, here.error());
-  confirm(origin, to, *here, SyncBlocksReply{*here});
+  // A host that sheds or evicts may leave this copy as the last one. The new blocks of an fsync(2) are not read.
+  const auto is_sound = [&](const Digest256& hash) {
+    const auto key = sync.blocks.key(hash);
+    const auto young_ms = core_.config.reclaim_after_ms;
+    const bool is_new = young_ms == 0 || core_.age_of(key) < young_ms / 4;
+    return (is_new && !core_.peers.is_short_of_room(message.from)) || core_.store.get_block(key).has_value();
+  };
+  const bool all = *here && std::ranges::all_of(sync.blocks.hashes, is_sound);
+  confirm(origin, to, all, SyncBlocksReply{all});
 }
 
 void Replica::sync_store(const Message& message) {

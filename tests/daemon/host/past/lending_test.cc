@@ -186,6 +186,17 @@ TEST(UnequalDisks, AHostDoesNotRelyOnOneWithFewerDays) {
   EXPECT_EQ(home.films_on(1), 2U);
 }
 
+TEST(UnequalDisks, ARottenCopyIsNoReasonToShed) {
+  Household home(2);
+  home.remove_films(1);
+  for (const auto& key : home.world.store(0).block_keys()) {
+    if (home.world.store(0).get_block(key).value()->size() == BlockTree::kLeafBytes) home.world.damage_block(0, key);
+  }
+  home.world.leave_free(1, 200 << 20);
+  home.wait(40);
+  EXPECT_EQ(home.readable_films(), 1U);
+}
+
 TEST(UnequalDisks, AVersionGoesOnlyIfAllOfItsOwnersAreFull) {
   constexpr int kFilms = 12;
   Household home(4);
