@@ -26,7 +26,7 @@ class Album {
   fs::PastTree& past_of(SimMount& mount) { return commands_of(mount).past; }
 
   struct Trial {
-    std::vector<SimMount*> mounts;  // by host
+    std::vector<SimMount*> mounts;
     std::int64_t clock_ms = 0;      // no clock has been further ahead; 0: all stay right
     bool is_short = false;
   };

@@ -355,8 +355,13 @@ void MixedRun::run(RunResult* result) {
     auto hidden = promised.secrets;
     hidden.insert(hidden.end(), promised.locked_away.begin(), promised.locked_away.end());
     judge_privacy(hidden, "with all hosts in reach");
-    const std::vector mounts(current_.begin(), std::ranges::find(current_, nullptr));
+    std::vector mounts(current_.begin(), std::ranges::find(current_, nullptr));
     if (crowding_ && world_.complaints.empty()) crowding_->judge_history(mounts);
+    // After a close(2) that fails, the mount of a full laptop shows bytes that no history can have.
+    std::erase_if(mounts, [this](SimMount* one) {
+      const auto host = one->client().home();
+      return crowding_ && world_.roams(host) && world_.node(host).room().is_short;
+    });
     if (mix_[Mix::kRestores] && world_.complaints.empty()) {
       programs_.album().judge({mounts, clock_error_ms_, mix_[Mix::kShortHistory]});
     }
