@@ -81,8 +81,9 @@ void Heartbeat::heard(const Message& message, const Gossip& gossip) {
 
 Pong Heartbeat::pong(NodeId to) const {
   Pong out{core_.store.usage().full || core_.is_full(core_.config.self), peers_.reached()};
-  // A roaming host may not reach the hosts from which something is still to come here.
-  out.owes_you = core_.placement.head().roams(to) && !core_.roams() ? peers_.owed() : 0;
+  // A roaming host may not reach the hosts from which something is still to come here. But it must not wait for
+  // rows that this disk may never take.
+  out.owes_you = core_.placement.head().roams(to) && !core_.roams() && !out.full ? peers_.owed() : 0;
   for (const auto target : core_.store.hint_targets()) {
     if (target == kWithheld) continue;
     // A journal that moves is no reason to worry, nor is a roaming host that is away.
