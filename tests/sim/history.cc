@@ -679,7 +679,11 @@ void History::reads_by(std::size_t reader, const LayoutRecord& layout) {
   }
   for (const auto& key : needed()) {
     const auto& b = blocks_.at(key);
-    if (!counts(b) || world_.are_quorum(layout, key.volume, block_partition_key(key), holders_of(key))) continue;
+    auto excused = holders_of(key);  // a full owner goes without a block that another host has
+    for (std::size_t h = 0; h < world_.hosts() && !excused.empty(); ++h) {
+      if (world_.up(h) && world_.node(h).is_full()) excused.insert(h);
+    }
+    if (!counts(b) || world_.are_quorum(layout, key.volume, block_partition_key(key), excused)) continue;
     lacks("a block");
   }
 }
