@@ -20,12 +20,14 @@ from joining import ATTENTION, Joining
 from lab import read, wait_until, write
 
 MIB, BLOCK_BYTES, BLOCKS, PHOTOS = 1 << 20, 256 << 10, 32, 256
-NOISE = random.Random(1).randbytes(BLOCK_BYTES)
 LABEL = re.compile(rb"<photo (\d+), block (\d+)>")
 
 
 def photo(number):
-    return b"".join((b"<photo %d, block %d>" % (number, block) + NOISE)[:BLOCK_BYTES] for block in range(BLOCKS))
+    """No two blocks are alike, or they would travel as deltas."""
+    noise = random.Random(number).randbytes
+    labels = (b"<photo %d, block %d>" % (number, block) for block in range(BLOCKS))
+    return b"".join(label + noise(BLOCK_BYTES - len(label)) for label in labels)
 
 
 def blocks_on(host):
