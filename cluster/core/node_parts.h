@@ -63,7 +63,7 @@ struct NodeParts {
   Replica replica{core, claims, gate};
   Replication replication{core, outbox, gate};
   Journal journal{core, saves};
-  Carrier carrier{core, replica, journal};
+  Carrier carrier{core, replica, journal, [this] { return room.lacks_room(); }};
   PutCoordinator puts{core, replication, claims, horizon, journal, saves, [this](const Asker& asker, PutRequest r) {
                         forwarder.put(asker, std::move(r));
                       }};

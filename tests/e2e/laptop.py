@@ -347,6 +347,15 @@ class Room(WithLaptop):
         laptop.must("kinfs", "sync")
         self.assertEqual(self.missing(laptop), [])
 
+    def test_a_laptop_with_an_eviction_carries_large_files(self):
+        self.begin(1)
+        laptop, other = self.add_laptop(), self.add_laptop()
+        self.put(laptop, "films/a", MIB)
+        laptop.must("kinfs", "evict", f"{SHARED}/films")
+        self.hosts.cut(self.near[0])
+        self.put(other, "plan", MIB)
+        wait_until(lambda: read(on(laptop, "plan")) == self.files["plan"], 20, laptop.status)
+
     def test_a_laptop_joins_without_large_files(self):
         self.begin(1)
         server, laptop, photos = self.near[0], self.hosts.add(2), SHARED + "-photos"

@@ -36,7 +36,7 @@ Result<std::vector<std::uint32_t>> withhold_stolen(const Core& core, const Messa
 }
 
 void Carrier::add_to(CatchUp& state, std::int64_t since_ms) const {
-  if (refused_ms_ >= since_ms && core_.needs_carriers() && core_.is_short_of_room())
+  if (refused_ms_ >= since_ms && core_.needs_carriers() && lacks_room_())
     state.obstacle = Obstacle{core_.config.self, no_room_to_carry()};
 }
 
@@ -82,7 +82,7 @@ void Carrier::take(const Message& message, const SyncBlocks& offer) {
   const ReturnTo to{message.from, message.id};
   const bool is_here = has_all(core_, offer.blocks).value_or(false);
   // A block of the journal cannot be evicted.
-  if (!is_here && core_.is_short_of_room()) {
+  if (!is_here && lacks_room_()) {
     refused_ms_ = core_.now.mono_ms;
     return replica_.refuse(origin, to, no_room_to_carry());
   }

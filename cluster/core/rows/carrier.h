@@ -20,7 +20,9 @@ namespace kinfs::cluster {
 
 class Carrier {
  public:
-  Carrier(Core& core, Replica& replica, Journal& journal) : core_(core), replica_(replica), journal_(journal) {}
+  /// `lacks_room`: see Room::lacks_room().
+  Carrier(Core& core, Replica& replica, Journal& journal, std::function<bool()> lacks_room)
+      : core_(core), replica_(replica), journal_(journal), lacks_room_(std::move(lacks_room)) {}
   /// These answer once the entries are on disk. They refuse unless this node roams, and has all rows.
   void take(const Message& message, HandOver part);
   void take(const Message& message, WriteBlock write);
@@ -35,6 +37,7 @@ class Carrier {
   Core& core_;
   Replica& replica_;
   Journal& journal_;
+  const std::function<bool()> lacks_room_;
   std::optional<std::int64_t> refused_ms_;  // the last offer that found no room
 };
 

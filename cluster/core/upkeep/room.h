@@ -56,6 +56,8 @@ class Room {
   /// A client has read this block from here. Its file now goes last, also if the order was found before.
   void was_read(const BlockKey& key);
   RoomView view() const;
+  /// Whether the host is short of room for another reason than being selective.
+  bool lacks_room() const { return lacks_room_; }
 
  private:
   using Part = EvictedSpan::Part;
@@ -78,6 +80,7 @@ class Room {
   void survey();
   std::optional<std::set<Digest256>> blocks_that_stay(const EvictedSpan& span) const;
   BlockSet take_blocks(std::deque<EvictedSpan>& spans, std::size_t most);
+  bool awaits_journal() const;
   void ask_for_room();
   void ask_owners(std::deque<EvictedSpan>& spans, std::size_t most);
   bool has_sent_rows(const BlockKey& block);
