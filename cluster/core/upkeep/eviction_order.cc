@@ -34,8 +34,8 @@ EvictionOrder::File EvictionOrder::look_at(const Core& core, const BlockKey& blo
   const auto is_here = [&](const TreeRef& ref) {
     return ref.holder.empty() && ref.unused_since == 0 && seems_whole(core, ref);
   };
-  // Without a reference here, the history of another host may still keep the blocks from being reclaimed.
-  return {.has_past = refs.empty() ? core.config.reclaim_after_ms != 0 : std::ranges::any_of(refs, is_of_past),
+  // The history of another host may keep old blocks of any file from being reclaimed.
+  return {.has_past = core.config.reclaim_after_ms != 0 || std::ranges::any_of(refs, is_of_past),
           .is_fragment = std::ranges::none_of(refs, is_here)};
 }
 

@@ -14,10 +14,11 @@ namespace kinfs::cluster {
 struct EvictedSpan {
   /// In the order in which they go.
   enum class Part : std::uint8_t {
-    kUnwanted,  // see Node::evict()
-    kPast,      // the old blocks that at most the history needs
-    kSpare,     // of a file that is not in use
-    kReplaced,  // of a file in use: the blocks that no present version needs
+    kUnwantedPast,  // both of the next two
+    kUnwanted,      // see Node::evict()
+    kPast,          // the old blocks that at most the history needs
+    kSpare,         // of a file that is not in use
+    kReplaced,      // of a file in use: the blocks that no present version needs
     kInUse,
   };
   BlockKey first;  // that has not had its turn

@@ -39,6 +39,11 @@ std::uint64_t left_free(const StoreUsage& usage) {
   return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree);
 }
 
+bool is_unwanted_part(EvictedSpan::Part part) { return part <= EvictedSpan::Part::kUnwanted; }
+bool is_past_part(EvictedSpan::Part part) {
+  return part == EvictedSpan::Part::kUnwantedPast || part == EvictedSpan::Part::kPast;
+}
+
 /// Whether the store is about to refuse blocks. The slack is for those that come with a row.
 bool is_nearly_full(const StoreUsage& usage) {
   const auto reserve = reserve_of(usage.total_bytes);
@@ -90,7 +95,7 @@ RoomView Room::view() const {
           .spare_bytes = spare_bytes_,
           .pinned_bytes = pinned_bytes_,
           .is_disk_tight = was_disk_tight_,
-          .is_evicting = !unwanted_.empty() || (!questions_.empty() && questions_.front().part == Part::kUnwanted)};
+          .is_evicting = !unwanted_.empty() || (!questions_.empty() && is_unwanted_part(questions_.front().part))};
 }
 
 void Room::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) {
@@ -103,10 +108,13 @@ void Room::set_selective(bool is_selective) {
 }
 
 void Room::set_unwanted(const std::vector<BlockKey>& spans) {
-  if (!questions_.empty() && questions_.front().part == Part::kUnwanted) questions_.clear();
+  if (!questions_.empty() && is_unwanted_part(questions_.front().part)) questions_.clear();
   unwanted_.clear();
-  for (const auto& span : spans)
-    unwanted_.push_back({span, partition_of(span.volume, block_partition_key(span)), Part::kUnwanted});
+  // An owner that has shed the past would deny a set that mixes it with present blocks.
+  for (const auto part : {Part::kUnwantedPast, Part::kUnwanted}) {
+    for (const auto& span : spans)
+      unwanted_.push_back({span, partition_of(span.volume, block_partition_key(span)), part});
+  }
   if (!spans.empty()) core_.tick_soon();
 }
 
@@ -228,9 +236,9 @@ std::vector<NodeId> Room::owners_in_reach(std::uint16_t partition) const {
 
 /// Much may have changed since the order was found.
 bool Room::stays(const Bytes& file_id, Part part) const {
-  if (part == Part::kUnwanted) return is_pinned(file_id);
+  if (is_unwanted_part(part)) return is_pinned(file_id);
   if (to_evict_bytes_ == 0) return true;
-  if (part == Part::kPast) return false;
+  if (is_past_part(part)) return false;
   if (is_pinned(file_id)) return true;
   if (in_use_->contains(file_id) && part != Part::kReplaced) return part == Part::kSpare || !writes_wait_;
   return read_since_survey_.contains(file_id) && !writes_wait_;
@@ -255,13 +263,13 @@ void Room::survey() {
 /// Returns nullopt if all blocks of the span stay, or if it is unknown which.
 std::optional<std::set<Digest256>> Room::blocks_that_stay(const EvictedSpan& span) const {
   if (stays(span.first.file_id, span.part)) return std::nullopt;
-  if (span.part != Part::kPast && span.part != Part::kReplaced) return std::set<Digest256>();
+  if (!is_past_part(span.part) && span.part != Part::kReplaced) return std::set<Digest256>();
   const auto refs = refs_of_file(core_.store, span.first);
   if (!refs) return std::nullopt;
   std::set<BlockTree> trees;
   for (const auto& ref : *refs) {
     const bool is_held_open = !ref.holder.empty() && ref.holder != kMemberHolder;
-    if (!is_of_past(ref) && (span.part == Part::kPast || is_held_open || refs_.in_use(ref))) trees.insert(ref.tree);
+    if (!is_of_past(ref) && (is_past_part(span.part) || is_held_open || refs_.in_use(ref))) trees.insert(ref.tree);
   }
   return blocks_of_trees(core_.store, trees, span.first);
 }
@@ -281,10 +289,16 @@ BlockSet Room::take_blocks(std::deque<EvictedSpan>& spans, std::size_t most) {
     span.first.hash = key->hash;
     if (most-- == 0) return out;
     const bool is_young = item.put_at + core_.config.reclaim_after_ms > core_.age_ms();  // its version may yet come
-    if (!staying->contains(key->hash) && !(is_young && span.part == Part::kPast)) out.hashes.push_back(key->hash);
+    if (!staying->contains(key->hash) && !(is_young && is_past_part(span.part))) out.hashes.push_back(key->hash);
   }
   spans.pop_front();
   return out;
+}
+
+/// Whether other files can go soon, so that those in use need not.
+bool Room::awaits_journal() const {
+  return waiting_bytes_ != 0 && core_.store.hint_count(kJournal) != 0 && !core_.journal_waits() && writes_wait_ &&
+         core_.now.mono_ms - writes_wait_->since_ms < kWriteWaitsMs / 3;
 }
 
 void Room::ask_for_room() {
@@ -301,8 +315,9 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
     Question question;
     question.partition = spans.front().partition;
     question.part = spans.front().part;
-    // The answers for the other files may end the wait.
-    if (question.part == Part::kInUse && !questions_.empty() && questions_.front().part != Part::kInUse) return;
+    // The answers for the earlier part may end the wait, or take blocks out of this one.
+    if (!questions_.empty() && questions_.front().part != question.part) return;
+    if (question.part == Part::kInUse && awaits_journal()) return spans.clear();
     const auto owners = owners_in_reach(question.partition);
     if (!core_.is_held(question.partition, owners)) {
       spans.pop_front();
@@ -355,29 +370,31 @@ void Room::evict() {
   std::set<ByteView> on_their_way;
   for (const auto& hint : *journal) on_their_way.insert(hint.key.file_id);
   Batch batch;
-  std::set<BlockKey> gone;  // two parts of a span may have the same block
   for (const auto& question : questions) {
     const auto& blocks = question.blocks;
     if (stays(blocks.file_id, question.part)) continue;
     const bool is_on_its_way = on_their_way.contains(blocks.file_id) || !has_sent_rows(blocks.key({}));
     // Owners that are short of room leave the blocks of the history to one of them.
-    const bool is_shed = question.part == Part::kPast && question.is_lacked && !question.have.empty();
+    const bool is_shed = is_past_part(question.part) && question.is_lacked && !question.have.empty();
     const bool is_safe =
         core_.is_held(question.partition, question.have) || is_shed || core_.bug(PlantedBug::kEvictUnconfirmed);
-    if (question.part != Part::kUnwanted && (is_on_its_way || !is_safe))
+    if (!is_unwanted_part(question.part) && (is_on_its_way || !is_safe))
       waiting_bytes_ += blocks.hashes.size() * BlockTree::kLeafBytes;
     if (is_on_its_way) continue;
     const bool is_only_here = question.is_lacked && question.have.empty();  // else they give it to each other
+    // An entry that no owner takes would hold up the removals that make room there.
+    const bool can_send = !std::ranges::all_of(core_.placement.owners(question.partition),
+                                               [this](NodeId owner) { return core_.is_full(owner); });
     for (const auto& hash : blocks.hashes) {
-      if (is_safe && !unnamed_.contains(blocks.key(hash))) gone.insert(blocks.key(hash));
-      if (!is_safe && is_only_here) core_.keep_hint(batch, kJournal, blocks.key(hash));
+      if (is_safe && !unnamed_.contains(blocks.key(hash))) batch.erase_blocks.push_back(blocks.key(hash));
+      if (!is_safe && is_only_here && can_send) core_.keep_hint(batch, kJournal, blocks.key(hash));
     }
   }
-  batch.erase_blocks.assign(gone.begin(), gone.end());
+  const bool has_freed = !batch.erase_blocks.empty();
   if (batch.empty()) return;
   core_.save(core_.new_id(), std::move(batch));
   syncs_ = true;
-  core_.after_sync(core_.new_id(), [this, has_freed = !gone.empty()] {
+  core_.after_sync(core_.new_id(), [this, has_freed] {
     syncs_ = false;
     if (has_freed) writes_wait_.reset();
     measure();

@@ -49,7 +49,8 @@ std::vector<Command> ChoiceKeeper::commands() {
     return answer_with([this, choose](const Arguments& arguments) -> Result<Bytes> {
       if (arguments.size() != 1) return fail(Errc::kInvalid, "pin, unpin and evict take one path");
       const auto done = choose(arguments.front());
-      choices_changed();  // also after a failure, which may have done a part
+      // Any other failure may have done a part.
+      if (done || (done.error().code != Errc::kRefused && done.error().code != Errc::kNotFound)) choices_changed();
       return done.map([] { return Bytes("{}"); });
     });
   };
