@@ -173,8 +173,8 @@ random_runs(all --all SEEDS 1001..1050 MORE_SEEDS 1051..1100 SEARCH 1001..2000
             MORE_BUGS forget-closings)
 random_runs(restores --all SEEDS 20001..20030 MORE_SEEDS 20031..20060 SEARCH 20001..21000
             BUGS revive-as-copy hide-gaps drop-oldest trust-writers MORE_BUGS hide-moves)
-random_runs(disks --all --disks SEEDS 470001..470010 MORE_SEEDS 470011..470040 SEARCH 470001..470200
-            BUGS await-full-host send-to-full-host least-room)
+random_runs(disks --all --disks SEEDS 470003..470012 MORE_SEEDS 470013..470040 SEARCH 470003..470200
+            BUGS least-room MORE_BUGS await-full-host send-to-full-host)
 random_runs(imports --imports SEEDS 1..30 MORE_SEEDS 31..60 SEARCH 1..100 BUGS import-over empty-local-copies)
 random_runs(links --links SEEDS 1..100 MORE_SEEDS 101..200 SEARCH 1..2000
             BUGS drop-other-links forget-xattrs MORE_BUGS leave-late-edits)

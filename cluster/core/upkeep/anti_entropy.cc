@@ -29,6 +29,7 @@ void AntiEntropy::start() {
 }
 
 void AntiEntropy::came_back(NodeId node) {
+  still_spared_.erase(node);
   if (core_.config.compare_interval_ms == 0) return;
   if (wanted_.empty()) next_pass_ms_ = core_.now.mono_ms + kAfterReturnMs;
   wanted_.insert(node);
@@ -563,7 +564,15 @@ void AntiEntropy::compared(const Response<ComparePartitionsReply>& got) {
   }
   for (const auto index : got->differing) {
     if (index >= sums.size()) break;
-    peer.differing.emplace_back(sums[index].kind, sums[index].partition);
+    const auto kind = sums[index].kind;
+    const auto partition = sums[index].partition;
+    const auto& known = still_spared_[got.from];
+    if (pass_->aim == Aim::kSurrender && kind == ItemKind::kBlock && core_.is_full(got.from) &&
+        known.contains(partition) && known.at(partition) == core_.changes(kind, partition)) {
+      pass_->spared[got.from].insert(partition);
+      continue;
+    }
+    peer.differing.emplace_back(kind, partition);
   }
 }
 

@@ -236,6 +236,9 @@ class AntiEntropy {
   /// By partition and peer: how the sum of the blocks here exceeds the peer's, since one of the two is lean. Without
   /// it, each pass would list all of their blocks again.
   std::map<std::uint16_t, std::map<NodeId, ItemSum>> left_out_;
+  /// Pass::spared of earlier passes, each with its Core::changes(). A full owner gets no blocks, so it lacks them
+  /// still.
+  std::map<NodeId, std::map<Shard, std::uint64_t>> still_spared_;
   std::map<Shard, Hlc> reaped_;                          // see CompareItemsReply
 };
 

@@ -257,6 +257,7 @@ void AntiEntropy::spare(NodeId node, Walk& walk) {
   // A host that leaves reclaims nothing any more, so it would wait for ever with the blocks of removed files.
   if (leaves() && keep_live(core_, lacked) && lacked.empty()) return;
   pass_->spared[node].insert(walk.place.second);
+  still_spared_[node][walk.place.second] = core_.changes(ItemKind::kBlock, walk.place.second);
   walk.to_end = true;
 }
 

@@ -42,8 +42,8 @@ struct Household {
     EXPECT_TRUE(history(host).set_limits({.days = days}));
     wait(2);
   }
-  void save(const std::string& name) {
-    EXPECT_TRUE(run_to_end(world, mount.save(fs::kRootNode, name, Bytes(kFilmBytes, '.'), {})));
+  void save(const std::string& name, std::size_t bytes = kFilmBytes) {
+    EXPECT_TRUE(run_to_end(world, mount.save(fs::kRootNode, name, Bytes(bytes, '.'), {})));
     wait(1);
   }
   void remove_films(int count) {
@@ -212,6 +212,19 @@ TEST(UnequalDisks, AVersionGoesOnlyIfAllOfItsOwnersAreFull) {
   home.wait(90);
   EXPECT_EQ(home.readable_films(), on_server);
   for (const std::size_t host : {1, 2, 3}) EXPECT_EQ(home.films_on(host), 0U);
+}
+
+TEST(UnequalDisks, TheLinesRestWhileAStandInKeepsBlocksForFullOwners) {
+  for (const auto bug : {PlantedBug::kNone, PlantedBug::kSendToFullHost}) {
+    Household home(4, bug);
+    for (const std::size_t host : {2, 3}) home.world.isolate(host);
+    home.wait(5);
+    for (const auto* name : {"a", "b", "c", "d"}) home.save(name, 17'000);
+    for (const std::size_t host : {2, 3}) home.fill(host);
+    home.world.heal();
+    EXPECT_EQ(do_lines_rest(home.world), bug == PlantedBug::kNone);
+    for (const std::size_t host : {0, 1}) EXPECT_EQ(home.world.store(host).block_keys().size(), 4U);
+  }
 }
 
 /// Each of two hosts takes the other for the roomier one, and their questions cross.
