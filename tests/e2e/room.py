@@ -88,8 +88,8 @@ class FullDisk(Shortly):
     def leave_no_room(self, host):
         """Fills the disk completely: larger values first, and again when the store has freed some space."""
         size = 900_000
-        for number in range(2000):
-            if host.run("kinfs", "put", f"key {number}", stdin=os.urandom(size)).returncode == DONE:
+        for _ in range(2000):
+            if host.run("kinfs", "put", os.urandom(8).hex(), stdin=os.urandom(size)).returncode == DONE:
                 size = min(900_000, size * 2)
             elif size == 1:
                 return
