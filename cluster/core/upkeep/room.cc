@@ -121,10 +121,13 @@ void Room::set_unwanted(const std::vector<BlockKey>& spans) {
 std::optional<Error> Room::admit(const BlockKey& key) {
   if (!core_.roams()) return std::nullopt;
   if (core_.config.reclaim_after_ms != 0) unnamed_[key] = core_.age_ms();
-  if (!is_nearly_full(core_.store.usage())) return std::nullopt;
+  const auto usage = core_.store.usage();
+  if (!is_nearly_full(usage)) return std::nullopt;
   const auto now_ms = core_.now.mono_ms;
   // A new wait lets the files in use go too, and the blocks of the journal can go once they have arrived.
-  if (!writes_wait_ || (core_.store.hint_count(kJournal) != 0 && !core_.journal_waits())) {
+  // Once nothing else can go, writes first use up the slack: else each block would wait for the one before.
+  const bool is_sending = core_.store.hint_count(kJournal) != 0 && !core_.journal_waits();
+  if (!writes_wait_ || (is_sending && (!is_exhausted_ || usage.full))) {
     is_exhausted_ = false;
     needs_survey_ = true;
   }
