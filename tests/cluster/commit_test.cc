@@ -73,6 +73,19 @@ TEST_F(CommitTest, TheCoordinatorSyncsOnceAndMeanwhileSendsOneMessageToEachOwner
   EXPECT_EQ(*disk.get_block(key_of(changed)).value(), changed);
 }
 
+TEST_F(CommitTest, APutThatOwnersHaveTakenAndReplacedCountsAsRepeated) {
+  put("k", {}, {version("first")}, {.exclusive = true});
+  const auto writes = std::exchange(sent, {});
+  auto later = std::get<WriteRows>(writes.at(0).body).rows.at(0).second;
+  later.versions.clear();
+  add_version(later, version("second"), {NodeId{2}, 1});
+  // Each owner has got the write twice, and its first answer is lost.
+  for (const auto& write : writes) receive(write.to, write.id, WriteRowsReply{{{"k", later}}});
+  while (const auto again = next<WriteRows>(0)) receive(again->to, again->id, WriteRowsReply{});
+  ASSERT_EQ(answers.size(), 1U);
+  EXPECT_TRUE(std::get<PutResult>(answers.front()).was_repeated) << "else its mount takes the machine for replayed";
+}
+
 TEST_F(CommitTest, AnOwnerConfirmsBlocksAndRowAfterOneSync) {
   store_base();
   receive_commit();

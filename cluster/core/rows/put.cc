@@ -62,9 +62,9 @@ void PutCoordinator::was_kept_out(Asker asker, PutRequest request, const std::ve
                                     [&, &key = sort_key](const RowPut& p) { return p.sort_key == key; });
       if (put == request.rows.end()) continue;
       is_done &= was_done(*put, row);
-      // An owner may be asked twice, and have more the second time.
+      // An owner may be asked twice, and have more the second time, even a version that replaces this one.
       asker.tried_before |= std::any_of(put->add.begin(), put->add.end(),
-                                        [&, &now = row](const Version& v) { return now.has_event(v.event); });
+                                        [&, &now = row](const Version& v) { return now.context.covers(v.event); });
       const auto known = std::find_if(found.unseen.begin(), found.unseen.end(),
                                       [&, &key = sort_key](const auto& other) { return other.first == key; });
       if (known != found.unseen.end()) {
