@@ -1,4 +1,4 @@
-// What a near host does for the blocks that only histories need. Its history decides it; see upkeep/shedding.h.
+// The duty of a near host for the blocks that only histories need. Its history decides it; see upkeep/shedding.h.
 #pragma once
 
 #include <cstdint>

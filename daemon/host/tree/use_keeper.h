@@ -18,7 +18,7 @@
 
 namespace kinfs::daemon {
 
-/// The user's choice for a file on this host. Of the choices for the names of a linked file, the first here counts.
+/// The user's choice for a file on this host. If the names of a linked file differ, the first choice here counts.
 enum class FileChoice : std::uint8_t {
   kPinned,
   kNone,
