@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/base/index_keys.h"
 #include "fs/format/tops.h"
 #include "fs/past/records.h"
 #include "fs/settle/finder.h"
@@ -60,15 +61,14 @@ bool Remains::keeps(const RowKey& key, const Row& row, Trust said) {
 }
 
 void Remains::read_names() {
-  constexpr ByteView kNamesOfFolders = "id";
   if (std::exchange(has_read_names_, true)) return;
   store_.files().scan(RawFamily::kRefs, {}, [this](ByteView, ByteView value, Trust trust) {
     const auto ref = decode_tree_ref(kVolumeHome, value);
     const auto place = ref && trust == Trust::kSound && ref->unused_since == 0 ? place_of_row(ref->row) : std::nullopt;
     if (place) names_[place->first].try_emplace(place->second);
   });
-  store_.files().scan(RawFamily::kPast, kNamesOfFolders, [&](ByteView at, ByteView, Trust trust) {
-    RawFields in(at.substr(kNamesOfFolders.size()));
+  store_.files().scan(RawFamily::kPast, kIndexNamesPrefix, [&](ByteView at, ByteView, Trust trust) {
+    RawFields in(at.substr(kIndexNamesPrefix.size()));
     const auto id = leading_id(in.take(sizeof(fs::DirectoryId)));
     const auto place = place_of_row(parse_row_key(in.rest()).value_or(RowKey{}));
     if (!place || trust == Trust::kDamaged) return;
@@ -98,10 +98,10 @@ const std::map<fs::DirectoryId, fs::NamePlace>& Remains::folders() {
 }
 
 std::vector<RowKey> Remains::volume_rows() const {
-  constexpr ByteView kListOfVolumes = "iv";
+  const auto prefix = index_prefix(IndexList::kVolumes);
   std::vector<RowKey> out;
-  store_.files().scan(RawFamily::kPast, kListOfVolumes, [&](ByteView at, ByteView, Trust trust) {
-    const auto key = parse_row_key(at.substr(kListOfVolumes.size()));
+  store_.files().scan(RawFamily::kPast, prefix, [&](ByteView at, ByteView, Trust trust) {
+    const auto key = parse_row_key(at.substr(prefix.size()));
     if (key && trust != Trust::kDamaged) out.push_back(*key);
   });
   return out;

@@ -16,14 +16,11 @@ namespace {
 
 constexpr std::uint64_t kIndexVersion = 2;  // raise it when index_keys() names other rows
 constexpr std::size_t kIndexPageRows = 250;
-constexpr ByteView kIndexPrefix = "i", kIndexSealKey = "i!";
 
 Bytes index_seal(const NodeMeta& meta) { return CanonicalWriter().u64(kIndexVersion).u64(meta.boot).out(); }
-Bytes index_prefix(RowIndex::List list) { return Bytes(kIndexPrefix) + static_cast<char>(list); }
-Bytes index_prefix(const fs::DirectoryId& id) { return Bytes(kIndexPrefix).append("d").append(bytes_view(id)); }
 
 std::vector<Bytes> index_keys(const RowKey& key, const Row& row) {
-  using enum RowIndex::List;
+  using enum IndexList;
   std::vector<Bytes> out;
   if (key.volume != kVolumeHome || row.versions.empty()) return out;
   const auto add = [&](const auto& where) { out.push_back(index_prefix(where) + row_key_bytes(key)); };

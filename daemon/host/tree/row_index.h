@@ -16,6 +16,7 @@
 #include <optional>
 #include <vector>
 
+#include "daemon/base/index_keys.h"
 #include "fs/rows/row_state.h"
 #include "storage/disk/store.h"
 
@@ -26,14 +27,7 @@ bool asks_for_merges(const Row& row);
 
 class RowIndex {
  public:
-  enum class List : char {
-    kContested = 'c',  // rows with rival versions, rows that ask for merges, and rows that could not be read
-    kToMend = 'm',     // see fs::Mender::may_concern()
-    kFolders = 'f',    // rows that lead to a directory; see folders_in()
-    kRuled = 'r',      // attributes with patterns for local folders
-    kHolders = 'h',    // see fs::kHoldersName
-    kVolumes = 'v',    // the rows of fs::kTopsPartition, for a salvage
-  };
+  using List = IndexList;
   /// A pass over one list.
   struct Cursor {
     List list = List::kContested;
