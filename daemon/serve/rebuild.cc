@@ -71,10 +71,14 @@ Result<Salvaged> repair(const Config& config, const std::string& path) {
   std::string report;
   auto options = plan_repair(config, path, &report);
   if (!options) return pass(std::move(options));
-  auto done = RocksStore::salvage(path, notify_still_starting, *options);
   // The log gets no names of files, since more users may read it.
-  if (done && !report.empty() && write_whole_file(path + "/REPAIRED", report, 0600))
-    spdlog::warn("folders were renewed or closed: {}/REPAIRED names them", path);
+  const auto add_report = [&, file = path + "/REPAIRED"] {
+    constexpr std::size_t kMostEarlierBytes = 16 << 20;
+    return write_whole_file(file, read_whole_file(file, kMostEarlierBytes).value_or("") + report, 0600);
+  };
+  if (!report.empty()) options->before_replacing = add_report;
+  auto done = RocksStore::salvage(path, notify_still_starting, *options);
+  if (done && !report.empty()) spdlog::warn("files or folders need a check: {}/REPAIRED names them", path);
   // Keep the database now: end_rebuild() deletes db.damaged.
   if (done && done->only_here) keep(path, "the damaged database may hold changes that had not reached the other hosts");
   return done;

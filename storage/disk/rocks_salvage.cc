@@ -270,7 +270,7 @@ Result<Salvaged> RocksStore::salvage(const std::string& path, const std::functio
   finish_replacing(path);
   auto done = write_new_database(path, goes_on, options);
   if (!done) return done;
-  if (auto ok = replace_database(path); !ok) {
+  if (auto ok = options.before_replacing().and_then([&] { return replace_database(path); }); !ok) {
     std::error_code ignored;
     if (std::filesystem::exists(path + "/db", ignored)) std::filesystem::remove_all(path + "/db.new", ignored);
     return pass(std::move(ok));

@@ -225,6 +225,11 @@ class BesideAnotherHost(SalvageTest):
         self.lab.lab("kill", 1)
         damage(table, 0)
         write(self.data + "/DAMAGED", "as the scrub notes it")
+        os.mkdir(self.data + "/REPAIRED")
+        self.lab.lab("start", 1)
+        self.assertRegex(read(self.lab.state("host1", "kinfsd.log")), b"stays damaged: .*REPAIRED")
+        self.lab.lab("kill", 1)
+        os.rmdir(self.data + "/REPAIRED")
         for host in (2, 1):
             self.lab.lab("start", host)
         wait_until(lambda: self.lab.status(1)["database"]["incomplete"] == 0, 60, "the repair")
