@@ -42,8 +42,8 @@ void log_without_copy(const std::string& path) {
 namespace {
 
 /// Adds a line to `report` for each thing that it renews.
-Result<SalvageOptions> plan_repair(const Config& config, const std::string& path, std::string* report) {
-  auto store = OfflineStore::open(path);
+Result<SalvageOptions> plan_repair(const Config& config, const std::string& path, LogEnd end, std::string* report) {
+  auto store = OfflineStore::open(path, end);
   if (!store) return pass(std::move(store));
   Remains remains(**store);
   auto kind =
@@ -52,7 +52,8 @@ Result<SalvageOptions> plan_repair(const Config& config, const std::string& path
   kind.keeps_doubtful_rows = !kind.has_copies || (*store)->files().has_lost_writes();
   const auto says = [report](const std::string& line) { report->append(line).push_back('\n'); };
   SalvageOptions out{.needs_record = !kind.is_local,
-                     .new_rows = renew_lost_folders(**store, remains, kind, says, notify_still_starting)};
+                     .new_rows = renew_lost_folders(**store, remains, kind, says, notify_still_starting),
+                     .log_end = end};
   out.keeps = [kind, of_old = std::optional<Remains>()](const OfflineStore& old, const RowKey& key, const Row& row,
                                                         Trust trust) mutable {
     auto& known = of_old ? *of_old : of_old.emplace(old);
@@ -67,9 +68,9 @@ void keep(const std::string& path, std::string_view why) {
   spdlog::warn("{}. It is kept as {}: remove it when you no longer need it", why, *kept);
 }
 
-Result<Salvaged> repair(const Config& config, const std::string& path) {
+Result<Salvaged> repair(const Config& config, const std::string& path, LogEnd end) {
   std::string report;
-  auto options = plan_repair(config, path, &report);
+  auto options = plan_repair(config, path, end, &report);
   if (!options) return pass(std::move(options));
   // The log gets no names of files, since more users may read it.
   const auto add_report = [&, file = path + "/REPAIRED"] {
@@ -96,7 +97,7 @@ Result<std::unique_ptr<Store>> open_past_damaged_log(const Config& config, const
       "are lost, which may undo a recent chmod",
       path);
   // Without the host's own record there is nothing to repair, and the log is cut.
-  if (const auto done = repair(config, path); !done && done.error().code != Errc::kCorrupt)
+  if (const auto done = repair(config, path, LogEnd::kPowerCut); !done && done.error().code != Errc::kCorrupt)
     return fail(done.error().code,
                 fmt::format("{} has a damaged log, and cannot be repaired: {}", path, done.error().text));
   return RocksStore::open(path);
@@ -130,7 +131,7 @@ Result<Rebuilt> rebuild_database(const Config& config, std::unique_ptr<Store>& s
   spdlog::warn("a part of the database in {} is damaged ({}): the readable part is written anew", path, what);
   notify_status("Repairing its damaged database");
   store.reset();
-  const auto done = repair(config, path);
+  const auto done = repair(config, path, LogEnd::kLostBlock);
   auto opened = RocksStore::open(path);
   if (!opened) return pass(std::move(opened));
   store = std::move(*opened);

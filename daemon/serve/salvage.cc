@@ -42,7 +42,7 @@ bool keeps_and_names(Remains& remains, const RowKey& key, const Row& row, Trust 
 Result<void> salvage_store(const Config& config, const std::string& path, bool is_local) {
   SalvageOptions options{.needs_record = !is_local};
   std::set<fs::NamePlace> named;
-  if (const auto store = OfflineStore::open(path)) {  // else the salvage itself reports the reason
+  if (const auto store = OfflineStore::open(path, options.log_end)) {  // else the salvage itself reports the reason
     Remains remains(**store);
     const auto kind = is_local ? SalvagedStore{.host = config.name, .is_local = true} : kind_of_shared(**store, config);
     const auto says = [](const std::string& line) { fmt::print("{}\n", line); };

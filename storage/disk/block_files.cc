@@ -119,8 +119,14 @@ std::string position_line(std::uint32_t segment, std::uint64_t offset) {
 
 BlockFiles::~BlockFiles() = default;
 
-std::string BlockFiles::path_of(std::uint32_t segment) const {
-  return fmt::format("{}/{:010}{}", directory_, segment, kSuffix);
+std::string BlockFiles::path_of(const std::string& directory, std::uint32_t segment) {
+  return fmt::format("{}/{:010}{}", directory, segment, kSuffix);
+}
+
+std::optional<BlockFiles::Position> BlockFiles::end_of_last_sync(std::string directory) {
+  BlockFiles files(std::move(directory), kSegmentBytes);
+  files.read_mark();
+  return files.lost_from_;
 }
 
 Result<std::unique_ptr<BlockFiles>> BlockFiles::open(std::string directory, std::uint64_t segment_bytes) {

@@ -48,6 +48,10 @@ class BlockFiles {
   /// with kIo if a segment cannot be read.
   static Result<std::unique_ptr<BlockFiles>> open(std::string directory, std::uint64_t segment_bytes = kSegmentBytes);
   ~BlockFiles();
+  /// These two serve readers that must change nothing. The second returns the first place for which may_be_lost()
+  /// holds.
+  static std::string path_of(const std::string& directory, std::uint32_t segment);
+  static std::optional<Position> end_of_last_sync(std::string directory);
 
   /// Returns once the bytes are in the kernel. After kNoSpace or kIo, all earlier blocks are as they were.
   Result<BlockLocation> append(ByteView bytes);
@@ -103,7 +107,7 @@ class BlockFiles {
   BlockFiles(std::string directory, std::uint64_t segment_bytes)
       : directory_(std::move(directory)), segment_bytes_(segment_bytes) {}
 
-  std::string path_of(std::uint32_t segment) const;
+  std::string path_of(std::uint32_t segment) const { return path_of(directory_, segment); }
   std::string mark_path() const { return directory_ + "/SYNCED"; }
   void free_one(const BlockLocation& at);
   void read_mark();

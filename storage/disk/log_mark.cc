@@ -24,10 +24,15 @@ void LogMark::save(const std::string& path) {
   if (file && ::write(file.get(), line.data(), line.size()) == std::ssize(line)) saved_ = sequence;
 }
 
-bool has_synced_writes_behind_damage(const std::string& path) {
+std::uint64_t read_log_mark(const std::string& path) {
   const auto line = read_what_is_left(path + "/db/SYNCED", 0, 64).value_or(Bytes());
   const std::uint64_t synced = std::strtoull(line.c_str(), nullptr, 10);
-  if (line != log_mark_line(synced)) return false;
+  return line == log_mark_line(synced) ? synced : 0;
+}
+
+bool has_synced_writes_behind_damage(const std::string& path) {
+  const auto synced = read_log_mark(path);
+  if (synced == 0) return false;
   std::map<std::uint64_t, std::string> logs;
   std::error_code error;
   for (std::filesystem::directory_iterator it(path + "/db", error), end; !error && it != end; it.increment(error)) {

@@ -24,6 +24,8 @@ class LogMark {
   std::uint64_t saved_ = UINT64_MAX;
 };
 
+/// Returns the sequence in the file of the data directory `path`; 0 if the file is missing or damaged.
+std::uint64_t read_log_mark(const std::string& path);
 /// Reads all logs of the data directory `path`.
 bool has_synced_writes_behind_damage(const std::string& path);
 

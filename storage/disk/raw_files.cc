@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "storage/disk/block_files.h"
 #include "storage/disk/damage.h"
+#include "storage/disk/log_mark.h"
 #include "storage/disk/manifest_mark.h"
+#include "storage/disk/rocks_index.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs {
@@ -117,7 +120,44 @@ class RawFiles::Merge {
   bool is_whole_ = true;
 };
 
-Result<RawFiles> RawFiles::open(const std::string& path) {
+/// Finds the batch before which the logs end.
+class RawFiles::LogCut {
+ public:
+  LogCut(const std::string& path, LogEnd end) : blocks_(path + "/blocks"), end_(end), synced_(read_log_mark(path)) {}
+
+  /// Call it for each batch, in their order.
+  bool drops(const RawBatch& batch) {
+    const bool follows_gap = std::exchange(next_, batch.next_sequence) < batch.sequence;
+    if (has_cut_ || end_ == LogEnd::kLastRecord || batch.sequence <= synced_) return has_cut_;
+    has_cut_ =
+        (follows_gap && end_ == LogEnd::kPowerCut) ||
+        std::ranges::any_of(batch.entries, [this](const auto& one) { return is_lost_block(one.first, one.second); });
+    return has_cut_;
+  }
+  bool has_cut() const { return has_cut_; }
+
+ private:
+  /// A repeated spare tells of a block whose own record is damaged.
+  bool is_lost_block(RawFamily family, const RawEntry& entry) const {
+    const bool is_spare = family == RawFamily::kPast && entry.key.starts_with(RocksIndex::kSparePrefix);
+    if (entry.kind == RawEntry::Kind::kDelete || (family != RawFamily::kBlocks && !is_spare)) return false;
+    const auto block = parse_block_key(ByteView(entry.key).substr(is_spare ? RocksIndex::kSparePrefix.size() : 0));
+    const auto at = decode_location(entry.value);
+    if (!block || !at || at->patch != 0 || !lost_from_ || BlockFiles::Position(at->segment, at->offset) < *lost_from_)
+      return false;
+    const auto bytes = read_what_is_left(BlockFiles::path_of(blocks_, at->segment), at->offset, at->length);
+    return bytes && sha256(*bytes) != block->hash;
+  }
+
+  const std::string blocks_;
+  const LogEnd end_;
+  const std::uint64_t synced_;
+  const std::optional<BlockFiles::Position> lost_from_ = BlockFiles::end_of_last_sync(blocks_);
+  std::uint64_t next_ = UINT64_MAX;
+  bool has_cut_ = false;
+};
+
+Result<RawFiles> RawFiles::open(const std::string& path, LogEnd log_end) {
   auto listed = read_manifest(path);
   if (!listed) return pass(std::move(listed));
   RawFiles out;
@@ -139,26 +179,29 @@ Result<RawFiles> RawFiles::open(const std::string& path) {
     if (!table) return pass(std::move(table));
     out.tables_.push_back(std::move(*table));
   }
-  if (auto read = out.read_logs(logs, std::move(manifest)); !read) return pass(std::move(read));
+  if (auto read = out.read_logs(logs, std::move(manifest), LogCut(path, log_end)); !read) return pass(std::move(read));
   return out;
 }
 
-Result<void> RawFiles::read_logs(const std::map<std::uint64_t, std::string>& paths, RawManifest manifest) {
+Result<void> RawFiles::read_logs(const std::map<std::uint64_t, std::string>& paths, RawManifest manifest, LogCut cut) {
   for (const auto& log : paths) {
     auto bytes = read_what_is_left(log.second);
     if (!bytes) return pass(std::move(bytes));
     manifest.logs.erase(log.first);
     has_lost_writes_ |= !parse_raw_log(
         *bytes,
-        [&](RawFamily family, RawEntry entry) {
-          if (log.first < manifest.first_logs[family]) return;
-          auto& page = logs_[family];
-          if (!page) page = std::make_shared<RawTable::Page>(RawTable::Page{.is_sound = true});
-          page->entries.push_back(std::move(entry));
+        [&](RawBatch batch) {
+          if (cut.drops(batch)) return;
+          for (auto& [family, entry] : batch.entries) {
+            if (log.first < manifest.first_logs[family]) continue;
+            auto& page = logs_[family];
+            if (!page) page = std::make_shared<RawTable::Page>(RawTable::Page{.is_sound = true});
+            page->entries.push_back(std::move(entry));
+          }
         },
         &damaged_records_);
   }
-  has_lost_writes_ |= !manifest.logs.empty();
+  has_lost_writes_ |= !manifest.logs.empty() || cut.has_cut();
   for (const auto& [family, page] : logs_) std::ranges::sort(page->entries, {}, &RawEntry::key);
   return {};
 }

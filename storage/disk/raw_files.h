@@ -18,7 +18,7 @@ namespace kinfs {
 class RawFiles {
  public:
   /// `path` is the data directory. Fails as read_what_is_left() does, and with kCorrupt if there is no table or log.
-  static Result<RawFiles> open(const std::string& path);
+  static Result<RawFiles> open(const std::string& path, LogEnd log_end);
 
   using Visit = std::function<void(ByteView key, ByteView value, Trust trust)>;
   /// Visits the newest entry of each key that begins with `prefix`, ascending, unless it is a deletion. Returns false
@@ -38,7 +38,8 @@ class RawFiles {
 
  private:
   class Merge;
-  Result<void> read_logs(const std::map<std::uint64_t, std::string>& paths, RawManifest manifest);
+  class LogCut;
+  Result<void> read_logs(const std::map<std::uint64_t, std::string>& paths, RawManifest manifest, LogCut cut);
 
   std::vector<RawTable> tables_;
   std::map<RawFamily, std::shared_ptr<RawTable::Page>> logs_;

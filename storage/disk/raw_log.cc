@@ -121,22 +121,24 @@ bool apply_edit(ByteView record, RawManifest& manifest, std::uint64_t& oldest_lo
 
 }  // namespace
 
-bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit, Bytes* skipped) {
+bool parse_raw_log(ByteView file, const std::function<void(RawBatch)>& visit, Bytes* skipped) {
   constexpr std::uint64_t kNamesFamily = 4, kDeleteRange = 14;  // the first is a bit of a tag, beside the kind
   return each_log_record(
       file,
       [&](ByteView batch, bool) {
         RawFields in(batch);
-        auto sequence = in.fixed(8);
+        RawBatch out;
+        out.sequence = out.next_sequence = in.fixed(8);
         for (auto left = in.fixed(4); left > 0; --left) {
           const auto tag = in.fixed(1);
           const auto family = (tag & kNamesFamily) != 0 ? raw_family(in.varint()) : RawFamily::kPast;
-          RawEntry entry{Bytes(in.sized()), {}, sequence++, static_cast<RawEntry::Kind>(tag & ~kNamesFamily)};
+          RawEntry entry{Bytes(in.sized()), {}, out.next_sequence++, static_cast<RawEntry::Kind>(tag & ~kNamesFamily)};
           if (entry.kind != RawEntry::Kind::kDelete) entry.value = in.sized();
           if (tag == kDeleteRange) continue;  // only of the sums, before they are made anew
           if (!in.ok() || entry.kind > RawEntry::Kind::kMerge) return false;
-          visit(family, std::move(entry));
+          out.entries.emplace_back(family, std::move(entry));
         }
+        if (in.ok()) visit(std::move(out));
         return in.ok();
       },
       skipped);

@@ -17,9 +17,13 @@ namespace kinfs {
 bool each_log_record(ByteView file, const std::function<bool(ByteView record, bool follows_damage)>& takes,
                      Bytes* skipped = nullptr);
 
-/// Visits the entries of all readable batches, in their order. Returns false if a batch is damaged. One that the end of
-/// the file cuts short was never confirmed, and is no damage.
-bool parse_raw_log(ByteView file, const std::function<void(RawFamily, RawEntry)>& visit, Bytes* skipped = nullptr);
+struct RawBatch {
+  std::uint64_t sequence = 0, next_sequence = 0;
+  std::vector<std::pair<RawFamily, RawEntry>> entries;
+};
+/// Visits all readable batches, in their order. Returns false if a batch is damaged. One that the end of the file cuts
+/// short was never confirmed, and is no damage.
+bool parse_raw_log(ByteView file, const std::function<void(RawBatch)>& visit, Bytes* skipped = nullptr);
 
 struct RawManifest {
   std::map<std::uint64_t, RawTable::Scope> tables;  // by their numbers

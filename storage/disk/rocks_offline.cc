@@ -9,6 +9,7 @@
 
 #include "storage/base/descriptor.h"
 #include "storage/base/whole_file.h"
+#include "storage/disk/block_files.h"
 #include "storage/disk/rocks_index.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_patches.h"
@@ -101,7 +102,7 @@ Result<Bytes> RocksOffline::get_block(const BlockKey& key) const {
 
 Result<Bytes> RocksOffline::block_at(const BlockLocation& at, const Digest256& hash) const {
   // BlockFiles opens segments for writing, and repairs the newest one.
-  const auto segment = fmt::format("{}/blocks/{:010}.blocks", path_, at.segment);
+  const auto segment = BlockFiles::path_of(path_ + "/blocks", at.segment);
   auto bytes = read_what_is_left(segment, at.offset, std::min<std::size_t>(at.length, kMaxBlockBytes));
   if (bytes && at.patch != 0) {
     std::vector<Bytes> records;
@@ -133,24 +134,24 @@ bool RocksOffline::each_row(ByteView prefix, const Visit& visit) const {
   return is_whole && is_decoded;
 }
 
-Result<std::unique_ptr<OfflineStore>> open_offline(const std::string& path, Descriptor lock) {
-  auto files = RawFiles::open(path);
+Result<std::unique_ptr<OfflineStore>> open_offline(const std::string& path, Descriptor lock, LogEnd end) {
+  auto files = RawFiles::open(path, end);
   if (!files) return pass(std::move(files));
   return std::make_unique<RocksOffline>(path, std::move(lock), std::move(*files));
 }
 
 }  // namespace
 
-Result<std::unique_ptr<OfflineStore>> OfflineStore::open(const std::string& path) {
+Result<std::unique_ptr<OfflineStore>> OfflineStore::open(const std::string& path, LogEnd end) {
   if (auto known = check_offline_format(path); !known) return pass(std::move(known));
   Descriptor lock(::open((path + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC));
   if (lock && ::flock(lock.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
     return fail(Errc::kBusy, path + " is in use; stop kinfsd first, or copy the files from a mount instead");
-  return open_offline(path, std::move(lock));
+  return open_offline(path, std::move(lock), end);
 }
 
-Result<std::unique_ptr<OfflineStore>> OfflineStore::open_claimed(const std::string& path) {
-  return open_offline(path, Descriptor());
+Result<std::unique_ptr<OfflineStore>> OfflineStore::open_claimed(const std::string& path, LogEnd end) {
+  return open_offline(path, Descriptor(), end);
 }
 
 }  // namespace kinfs

@@ -25,13 +25,21 @@ enum class Trust : std::uint8_t {
   kDamaged,   // each of its bytes may be wrong, those of the key too
 };
 
+/// How far the logs count. A power cut leaves unsynced writes in any order, so a version may be there without its
+/// blocks.
+enum class LogEnd : std::uint8_t {
+  kLastRecord,
+  kLostBlock,  // before the first unsynced block that is gone (rocks_order.h)
+  kPowerCut,   // also at the first gap behind the last known sync (log_mark.h), which may hide such a block
+};
+
 class OfflineStore {
  public:
   /// No daemon can open the directory while the object lives. Fails with kFormat for a foreign directory or an unknown
   /// format, with kAccess, with kBusy if a daemon uses it, and with kCorrupt if no file of the database is left.
-  static Result<std::unique_ptr<OfflineStore>> open(const std::string& path);
+  static Result<std::unique_ptr<OfflineStore>> open(const std::string& path, LogEnd end = LogEnd::kLastRecord);
   /// The same for a caller that has claimed the directory (data_directory.h).
-  static Result<std::unique_ptr<OfflineStore>> open_claimed(const std::string& path);
+  static Result<std::unique_ptr<OfflineStore>> open_claimed(const std::string& path, LogEnd end);
   virtual ~OfflineStore() = default;
 
   virtual const RawFiles& files() const = 0;

@@ -248,7 +248,7 @@ Result<void> check_room_for_copy(const std::string& path) {
 
 Result<Salvaged> write_new_database(const std::string& path, const std::function<void()>& goes_on,
                                     const SalvageOptions& options) {
-  auto old = OfflineStore::open_claimed(path);
+  auto old = OfflineStore::open_claimed(path, options.log_end);
   if (!old) return pass(std::move(old));
   const std::string folder = path + "/db.new";
   std::error_code ignored;

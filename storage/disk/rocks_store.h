@@ -37,6 +37,7 @@ struct SalvageOptions {
   std::function<bool(const OfflineStore& old, const RowKey& key, const Row& row, Trust trust)> keeps;
   bool needs_record = true;  // fail with kCorrupt if the node's own record is lost
   std::map<RowKey, Row> new_rows = {};  // are added, and replace those with the same keys
+  LogEnd log_end = LogEnd::kLostBlock;
   /// Is called when the new database is complete. If it fails, the old one stays in use.
   std::function<Result<void>()> before_replacing = [] { return Result<void>(); };
 };

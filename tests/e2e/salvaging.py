@@ -187,6 +187,20 @@ class LostTables(SalvageTest):
         self.put("film", "later", size=100_000)
         self.damage_synced_log(hashlib.sha256(self.files["film"]).digest())
 
+    def test_a_power_cut_after_damage_to_the_log_keeps_the_sound_version(self):
+        self.put("film", "later", size=100_000)
+        must("sync", self.lab.at(1, "later"))
+        time.sleep(3)  # tidy: allow sleep, the daemon notes its syncs once a second
+        synced = {path: read(path) for path in (self.data + "/db/SYNCED", *glob.glob(self.data + "/blocks/*"))}
+        write(self.lab.at(1, "film"), self.random.randbytes(100_000), mode="r+")
+        self.lab.lab("kill", 1)
+        for path, content in synced.items():  # only the log has reached the disk
+            write(path, content)
+        log = max(glob.glob(self.data + "/db/*.log"))
+        damage(log, read(log).index(hashlib.sha256(self.files["film"]).digest()))
+        self.lab.lab("start", 1)
+        self.has_the_files(self.lab.at(1))
+
     def test_a_damaged_chmod_in_the_log_opens_no_later_file(self):
         self.put("d/public")
         os.setxattr(self.lab.at(1, "d"), "user.mark", b"Qz7Xw9Kj")

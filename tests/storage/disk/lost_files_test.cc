@@ -123,6 +123,51 @@ TEST_F(LostFiles, OnlyASyncedWriteBehindDamageKeepsALogFromBeingCut) {
   }
 }
 
+/// The log has damage before a synced write. Two unsynced writes follow, and the block between them is lost.
+class DamageAndPowerCut : public testing::Test {
+ protected:
+  void SetUp() override {
+    auto store = open_rocks(tmp.path());
+    ASSERT_TRUE(store->put_block(block_key("old bytes"), share(Bytes("old bytes"))));
+    ASSERT_TRUE(store->apply(one_row(1, "damaged")) && store->apply(one_row(2, "synced")) && store->sync());
+    ASSERT_TRUE(store->apply(one_row(2, "sound")));
+    ASSERT_TRUE(store->put_block(block_key("new bytes", "photo"), share(Bytes("new bytes"))));
+    ASSERT_TRUE(store->apply(one_row(3, "has the spare")) && store->apply(one_row(2, "needs the block")));
+    store.reset();
+    damage(".log", "damaged");
+    damage(".blocks", "new bytes");
+  }
+  void damage(const char* extension, const char* some) const {
+    for (const auto& file : std::filesystem::recursive_directory_iterator(tmp.path())) {
+      auto bytes = file.path().extension() == extension ? read_file(file.path()) : Bytes();
+      if (const auto at = bytes.find(some); at != Bytes::npos) write_file(file.path(), bytes.replace(at, 2, "?!"));
+    }
+  }
+  Bytes salvaged(LogEnd end) const {
+    const SalvageOptions options{.keeps = [](const auto&...) { return true; }, .needs_record = false, .log_end = end};
+    EXPECT_TRUE(RocksStore::salvage(
+        tmp.path(), [] {}, options));
+    return open_rocks(tmp.path())->get({kVolume, "p", "2"}).value().versions.at(0).value;
+  }
+
+  const TempDirectory tmp;
+};
+
+TEST_F(DamageAndPowerCut, TheLastRecordLacksItsBlock) { EXPECT_EQ(salvaged(LogEnd::kLastRecord), "needs the block"); }
+
+TEST_F(DamageAndPowerCut, ALostBlockEndsTheLog) { EXPECT_EQ(salvaged(LogEnd::kLostBlock), "sound"); }
+
+TEST_F(DamageAndPowerCut, ASpareTellsOfTheLostBlock) {
+  damage(".log", "photo");
+  EXPECT_EQ(salvaged(LogEnd::kLostBlock), "sound");
+}
+
+TEST_F(DamageAndPowerCut, AGapThatHidesTheLostBlockEndsTheLog) {
+  damage(".log", "photo");
+  damage(".log", "has the spare");
+  EXPECT_EQ(salvaged(LogEnd::kPowerCut), "sound");
+}
+
 TEST_F(LostFiles, BadBytesAnywhereInATableCostAtMostTheirPage) {
   for (const auto& table : {table_with(2), table_with(1)}) {
     const auto bytes = read_file(table);
