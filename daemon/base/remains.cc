@@ -107,18 +107,27 @@ std::vector<RowKey> Remains::volume_rows() const {
   return out;
 }
 
-bool Remains::is_unsent(const RowKey& key, std::size_t other_hosts) {
+const std::map<Bytes, std::set<NodeId>>& Remains::hinted_rows() {
   if (!hinted_) {
     hinted_.emplace();
-    store_.files().scan(RawFamily::kHints, {}, [this](ByteView at, ByteView row, Trust trust) {
+    has_all_hints_ = store_.files().scan(RawFamily::kHints, {}, [this](ByteView at, ByteView row, Trust trust) {
       const auto hint = parse_hint_order_key(HintKind::kRow, at);
       if (hint && trust != Trust::kDamaged) (*hinted_)[Bytes(row)].insert(hint->target);
     });
   }
-  const auto target_bytes = hint_index_key(HintKind::kRow, {}, {}).size();
-  if (store_.files().has_damaged_put(RawFamily::kHints, row_key_bytes(key), target_bytes)) return true;
-  const auto found = hinted_->find(row_key_bytes(key));
-  return found != hinted_->end() && (found->second.contains(kJournal) || found->second.size() >= other_hosts);
+  return *hinted_;
+}
+
+bool Remains::may_have_hint(NodeId target, const RowKey& key) {
+  const auto row = row_key_bytes(key), hint = hint_index_key(HintKind::kRow, target, row);
+  const auto& hinted = hinted_rows();
+  if (const auto found = hinted.find(row); found != hinted.end() && found->second.contains(target)) return true;
+  if (store_.files().has_damaged_put(RawFamily::kHints, row, hint.size() - row.size())) return true;
+  if (has_all_hints_) return false;
+  bool has_twin = false;
+  const bool is_whole =
+      store_.files().find(RawFamily::kHints, hint, [&](ByteView, ByteView, Trust) { has_twin = true; });
+  return has_twin || !is_whole;
 }
 
 std::string Remains::path_of(const fs::NamePlace& place) {

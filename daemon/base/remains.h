@@ -34,8 +34,10 @@ class Remains {
   const std::map<fs::DirectoryId, fs::NamePlace>& folders();
   /// Returns the rows that list the volumes.
   std::vector<RowKey> volume_rows() const;
-  /// Whether the last change of a row was still to be sent to each of that many other hosts.
-  bool is_unsent(const RowKey& key, std::size_t other_hosts);
+  /// Whether the last change of a row may have been waiting for `target`. It may, if damage hides the hint.
+  bool may_have_hint(NodeId target, const RowKey& key);
+  /// Returns the stored keys of the rows with readable hints, and their targets.
+  const std::map<Bytes, std::set<NodeId>>& hinted_rows();
   /// Returns the path of a name below its volume. It begins with "..." if the names above are unknown.
   std::string path_of(const fs::NamePlace& place);
 
@@ -45,7 +47,7 @@ class Remains {
   const OfflineStore& store_;
   std::optional<std::set<std::pair<fs::NamePlace, EventId>>> departed_;
   std::optional<std::map<Bytes, std::set<NodeId>>> hinted_;
-  bool has_read_names_ = false;
+  bool has_read_names_ = false, has_all_hints_ = false;
   std::map<fs::DirectoryId, Names> names_;
   std::map<fs::DirectoryId, fs::NamePlace> places_;
 };

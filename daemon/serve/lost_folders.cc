@@ -6,6 +6,7 @@
 
 #include <chrono>
 
+#include "cluster/core/core.h"
 #include "cluster/net/pause_watch.h"
 #include "fs/format/links.h"
 #include "fs/format/place.h"
@@ -40,13 +41,12 @@ class LostFolders {
       if (kind_.is_local && fs::is_local_top(id)) continue;  // its own rows are shared
       if (left_.size() % 1024 == 0) goes_on();
       if (!named_.contains(id)) give_name(id);
-      if (!has_lost_attributes(id)) continue;
-      if (!is_only_here({id, ""})) {
-        tell({id, ""}, "has lost its last mode and owner, and gets those that the other hosts have; check them");
-        continue;
-      }
-      close(id);
-      tell({id, ""}, "is closed to other users: its last mode and owner are lost; set them with chmod and chown");
+      check_attributes(id);
+    }
+    survey_hints();
+    // Other hosts may have the name of a folder, and all that is in it.
+    for (const auto& id : with_attributes_) {
+      if (!folders_.contains(id) && !place_of(id).life.removed) check_attributes(id);
     }
     if (nameless_ != 0)
       says_(fmt::format("folders whose names this host lacks: {}; kinfs export writes their files", nameless_));
@@ -58,9 +58,7 @@ class LostFolders {
     return {kVolumeHome, fs::partition_key(at.first), fs::sort_key(at.second)};
   }
   bool is_alone() const { return kind_.other_hosts == 0; }
-  bool is_only_here(const fs::NamePlace& at) {
-    return !kind_.has_copies || remains_.is_unsent(key_of(at), kind_.other_hosts);
-  }
+  bool is_only_here(const fs::NamePlace& at) { return !kind_.has_copies || kind_.is_unsent(remains_, key_of(at)); }
   bool keeps(const RowKey& key, const Row& row, Trust trust) {
     return trust == Trust::kSound || (kind_.keeps_doubtful_rows && remains_.keeps(key, row, trust));
   }
@@ -83,6 +81,8 @@ class LostFolders {
     const auto at = row.is_live() && keeps(key, row, trust) ? place_of_row(key) : std::nullopt;
     if (key.volume == kVolumeHome && key.partition_key == fs::kTopsPartition && keeps(key, row, trust))
       named_.insert(fs::top_of(key.sort_key));
+    if (const auto own = key.sort_key.empty() && row.is_live() ? place_of_row(key) : std::nullopt)
+      with_attributes_.insert(own->first);
     if (!at || at->second.empty()) return;
     if (at->second == fs::kBodyName) return renew_links(at->first, row);
     add_folder(at->first);
@@ -90,6 +90,26 @@ class LostFolders {
       named_.insert(id);
       add_folder(id);
     }
+  }
+
+  void survey_hints() {
+    for (const auto& [row, targets] : remains_.hinted_rows()) {
+      const auto at = place_of_row(parse_row_key(row).value_or(RowKey{}));
+      if (!at) continue;
+      if (at->second.empty()) {
+        with_attributes_.insert(at->first);
+      } else if (!rows_.contains(key_of(*at)) && is_hit(*at) && is_only_here(*at)) {
+        tell(*at, "may have lost a change that no other host has; check its content and its mode");
+      }
+    }
+  }
+
+  void check_attributes(const fs::DirectoryId& id) {
+    if (!has_lost_attributes(id)) return;
+    if (!kind_.confirms_alone && !is_only_here({id, ""}))
+      return tell({id, ""}, "has lost its last mode and owner, and gets those that the other hosts have; check them");
+    close(id);
+    tell({id, ""}, "is closed to other users: its last mode and owner are lost; set them with chmod and chown");
   }
 
   void renew_volumes() {
@@ -219,11 +239,23 @@ class LostFolders {
   std::uint64_t writes_ = 0, nameless_ = 0;
   std::set<fs::DirectoryId> folders_, left_;  // all that should be there, and those that are yet to be checked
   std::set<fs::DirectoryId> named_{fs::root_directory()};  // a kept row leads to these
+  std::set<fs::DirectoryId> with_attributes_;              // this host had their own rows
   std::optional<fs::DirectoryId> found_;
   std::map<RowKey, Row> rows_;
 };
 
 }  // namespace
+
+bool SalvagedStore::is_unsent(Remains& remains, const RowKey& key) const {
+  const auto lacks = [&](NodeId one) { return one == self || remains.may_have_hint(one, key); };
+  if (remains.may_have_hint(kJournal, key) || remains.may_have_hint(cluster::kWithheld, key)) return true;
+  return std::ranges::any_of(layouts, [&](const cluster::Layout& layout) {
+    // The only owner has its copies on the hosts that roam.
+    const auto shard = shard_of(key.volume, key.partition_key);
+    return std::ranges::all_of(layout.replicas() > 1 ? layout.owners(shard) : layout.keepers(ItemKind::kRow, shard),
+                               lacks);
+  });
+}
 
 std::map<RowKey, Row> renew_lost_folders(const OfflineStore& store, Remains& remains, const SalvagedStore& kind,
                                          const std::function<void(const std::string&)>& says,

@@ -7,11 +7,12 @@
 //  - A hard link gets its name back from the file's own row, and a volume from the index of rows.
 //
 // Most of these would override the rows of other hosts. So kinfs-found needs a host that is alone. Attributes and links
-// need a row whose last state no other host has.
+// need a row whose last state may have reached no other host.
 //
 // Threading: that of the store.
 #pragma once
 
+#include "cluster/core/members/layout.h"
 #include "daemon/base/remains.h"
 
 namespace kinfs::daemon {
@@ -22,6 +23,12 @@ struct SalvagedStore {
   bool has_copies = false;  // else other hosts have other rows
   bool is_local = false;
   bool keeps_doubtful_rows = true;  // as Remains::keeps() decides; else the new database has only sound rows
+  bool confirms_alone = false;      // W is 1, so a confirmed write may have neither a copy nor a hint
+  NodeId self{};
+  std::vector<cluster::Layout> layouts = {};  // the active ones
+
+  /// Whether the last change of a row may have reached none of its other owners.
+  bool is_unsent(Remains& remains, const RowKey& key) const;
 };
 
 /// Reads all rows, and calls `goes_on` now and then. `says` gets a line for each thing that it renews.

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "cluster/core/members/layout_history.h"
+#include "cluster/net/zmq_transport.h"
 #include "daemon/serve/notify.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
@@ -20,6 +22,21 @@ std::size_t members_of(const LayoutRecord& base, const Config& config) {
                              : static_cast<std::size_t>(std::ranges::count_if(base.roles, is_member));
 }
 
+/// The store has no layout of a fixed list.
+std::vector<cluster::Layout> active_layouts(const NodeMeta& meta, const Config& config) {
+  std::vector<cluster::Layout> out;
+  if (meta.layouts.base.id.number != 0) {
+    const cluster::LayoutHistory history(meta.layouts);
+    for (const auto* record : history.active()) out.emplace_back(*record);
+  } else if (!config.members.empty()) {
+    std::vector<Member> members;
+    members.reserve(config.members.size());
+    for (const auto& one : config.members) members.push_back({cluster::node_id_of(one.public_key), one.name});
+    out.emplace_back(cluster::first_layout(1, config.quorum.n, members));
+  }
+  return out;
+}
+
 }  // namespace
 
 std::size_t copies_of(const LayoutRecord& base, const Config& config) {
@@ -27,8 +44,16 @@ std::size_t copies_of(const LayoutRecord& base, const Config& config) {
 }
 
 SalvagedStore kind_of_shared(const OfflineStore& store, const Config& config) {
-  const auto base = store.meta().value_or(NodeMeta{}).layouts.base;
-  return {config.name, std::max<std::size_t>(members_of(base, config), 1) - 1, copies_of(base, config) > 1};
+  const auto meta = store.meta().value_or(NodeMeta{});
+  const auto& base = meta.layouts.base;
+  auto layouts = active_layouts(meta, config);
+  const bool has_one_owner = std::ranges::count(layouts, 1U, &cluster::Layout::replicas) != 0;
+  return {.host = config.name,
+          .other_hosts = std::max<std::size_t>(members_of(base, config), 1) - 1,
+          .has_copies = copies_of(base, config) > 1,
+          .confirms_alone = config.quorum.w == 1 || has_one_owner,
+          .self = meta.node,
+          .layouts = std::move(layouts)};
 }
 
 void log_without_copy(const std::string& path) {
@@ -57,7 +82,7 @@ Result<SalvageOptions> plan_repair(const Config& config, const std::string& path
   out.keeps = [kind, of_old = std::optional<Remains>()](const OfflineStore& old, const RowKey& key, const Row& row,
                                                         Trust trust) mutable {
     auto& known = of_old ? *of_old : of_old.emplace(old);
-    return kind.keeps_doubtful_rows || (known.is_unsent(key, kind.other_hosts) && known.keeps(key, row, trust));
+    return kind.keeps_doubtful_rows || (kind.is_unsent(known, key) && known.keeps(key, row, trust));
   };
   return (*store)->files().failure().map([&] { return std::move(out); });
 }

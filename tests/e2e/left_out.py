@@ -2,7 +2,6 @@
 import glob
 import json
 import os
-import shutil
 
 import lab as e2e
 from history import ANNA, BERT, kinfs, moment
@@ -153,19 +152,8 @@ class SharesOfRows(Restoring):
 
     @classmethod
     def setUpClass(cls):
-        """Starts the lab anew with a fixed list of hosts, which keep only the rows that they own."""
         super().setUpClass()
-        for host in cls.lab.each():
-            cls.lab.lab("kill", host)
-            shutil.rmtree(cls.lab.state(f"host{host}", "data"))
-        record = cls.lab.state("lab.json")
-        write(record, json.dumps({**json.loads(read(record)), "lists_hosts": True}))
-        for host in cls.lab.each():
-            e2e.kinfs("lab", "start", cls.lab.root, str(host))  # a mount fails until the owners of the top folder run
-        for host in cls.lab.each():
-            cls.lab.lab("kill", host)
-            cls.lab.lab("start", host)
-        wait_until(lambda: all(cls.lab.status(host)["safe"] for host in cls.lab.each()), 30, "all hosts are in order")
+        cls.lab.use_fixed_list()
 
     def test_a_snapshot_needs_no_history(self):
         self.assertFalse(self.lab.status(1)["cluster"]["has_all_names"])

@@ -1,4 +1,5 @@
 """Tests that damage to the only host's database costs an export and a salvage only the files that it has hit."""
+import contextlib
 import glob
 import hashlib
 import os
@@ -33,8 +34,12 @@ class SalvageTest(ExportTest):
         self.lab.lab("kill", 1)
         self.lab.lab("start", 1)
 
-    def table_with(self, family, some):
-        tables = [(path, read(path)) for path in glob.glob(self.data + "/db/*.sst")]
+    def start_daemon(self, host):
+        """Its mount fails if no running host can read the top folder."""
+        e2e.kinfs("lab", "start", self.lab.root, str(host))
+
+    def table_with(self, family, some, but=()):
+        tables = [(path, read(path)) for path in glob.glob(self.data + "/db/*.sst") if path not in but]
         return next(path for path, has in tables if b"name" + family in has[-2000:] and some in has)
 
     def salvage(self, code=DONE):
@@ -227,6 +232,18 @@ class BesideAnotherHost(SalvageTest):
         for host in self.lab.each():
             self.has_the_files(self.lab.at(host))
 
+    def test_a_chmod_that_is_lost_with_its_hint_closes_the_folder(self):
+        self.put("closed/a")
+        self.into_tables()
+        self.lab.lab("kill", 2)
+        os.chmod(self.lab.at(1, "closed"), 0o700)
+        self.put("Qz7Xw9Kj")
+        self.into_tables()
+        self.lab.lab("kill", 1)
+        for family in (b"rows", b"hints"):
+            os.unlink(self.table_with(family, b"Qz7Xw9Kj"))
+        self.assertIn("/closed/ is closed", self.salvage())
+
     def test_the_repair_renews_and_closes_folders_that_no_other_host_has(self):
         self.put("closed/a")
         self.into_tables()
@@ -240,7 +257,7 @@ class BesideAnotherHost(SalvageTest):
         damage(table, 0)
         write(self.data + "/DAMAGED", "as the scrub notes it")
         os.mkdir(self.data + "/REPAIRED")
-        self.lab.lab("start", 1)
+        self.start_daemon(1)
         self.assertRegex(read(self.lab.state("host1", "kinfsd.log")), b"stays damaged: .*REPAIRED")
         self.lab.lab("kill", 1)
         os.rmdir(self.data + "/REPAIRED")
@@ -251,6 +268,39 @@ class BesideAnotherHost(SalvageTest):
             wait_until(lambda: os.path.exists(self.lab.at(host, "Qz7Xw9Kj/b")), 10, "the folder is back")
             for name in ("closed", "Qz7Xw9Kj"):
                 self.assertEqual(os.stat(self.lab.at(host, name)).st_mode & 0o777, 0o700, name)
+
+
+class WithShares(SalvageTest):
+    """Only three of the four hosts keep each row."""
+    hosts = 4
+
+    def test_a_lost_chmod_closes_its_folder(self):
+        self.lab.use_fixed_list()
+        folders = {}
+        for name in map(str, range(12)):
+            os.mkdir(self.lab.at(1, name), 0o755)
+            folders[name] = os.open(self.lab.at(1, name), os.O_RDONLY)
+        for host in (2, 3, 4):
+            self.lab.lab("kill", host)
+        closed = []
+        for name, folder in folders.items():
+            with contextlib.suppress(OSError):  # host 1 may not keep this row
+                os.fchmod(folder, 0o700)
+                closed.append(name)
+            os.close(folder)
+        self.assertTrue(closed)
+        self.lab.lab("kill", 1)
+        self.start_daemon(1)
+        self.lab.lab("kill", 1)
+        os.unlink(self.table_with(b"rows", b""))
+        self.salvage()
+        for host in self.lab.each():
+            self.start_daemon(host)
+        self.lab.lab("start", 2)
+
+        def open_ones():
+            return [name for name in closed if os.stat(self.lab.at(2, name)).st_mode & 0o077]
+        wait_until(lambda: not open_ones(), 10, lambda: f"open: {open_ones()}")
 
 
 class Forgetting(unittest.TestCase):
