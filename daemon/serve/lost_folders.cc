@@ -143,7 +143,21 @@ class LostFolders {
            (is_alone() && !row.is_live() && !fs::is_top(id));
   }
 
+  /// Returns kAllHosts also if the host is no member any more.
+  NodeId own_host_of(const fs::DirectoryId& id) {
+    const auto known = fs::merge_attributes(store_.get(key_of({id, ""})).first).own_host;
+    if (known != fs::kAllHosts) return known;
+    if (fs::as_own_top(id, kind_.self) == id) return kind_.self;
+    for (const auto& layout : kind_.layouts) {
+      for (const auto host : layout.preference(0)) {
+        if (fs::as_own_top(id, host) == id) return host;
+      }
+    }
+    return fs::kAllHosts;
+  }
+
   void give_name(const fs::DirectoryId& id) {
+    if (fs::is_own_top(id) && own_host_of(id) == fs::kAllHosts) return;  // its files have left with their host
     if (fs::is_top(id)) {
       if (is_alone())
         says_("a volume has lost its name; `kinfs volume create NAME --files` brings it back with its files");
@@ -197,7 +211,7 @@ class LostFolders {
     const fs::Entry entry{.type = fs::FileType::kDirectory,
                           .directory_id = id,
                           .generation = static_cast<std::uint64_t>(clock_.physical_ms()),
-                          .own_host = fs::merge_attributes(kept_row(key_of({id, ""}))).own_host};
+                          .own_host = own_host_of(id)};
     add(row_at(key_of(at)), fs::encode(entry), {.kind = fs::Step::Kind::kRenewal, .after = &entry, .placed = moved});
   }
 
@@ -205,6 +219,7 @@ class LostFolders {
   void close(const fs::DirectoryId& id) {
     auto& row = row_at(key_of({id, ""}));
     auto attributes = fs::merge_attributes(row);  // outdated rules for local folders are better than none
+    attributes.own_host = own_host_of(id);
     attributes.mode = S_IRWXU;
     attributes.uid = ::geteuid();
     attributes.gid = ::getegid();

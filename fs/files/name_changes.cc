@@ -166,7 +166,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
     made.id = again ? again->id : id_of_new(directory, ++*generation);
   } else {
     // It takes no generation, so that other hosts still agree on the id of their folder.
-    made.id = as_local_top(file_id(shared_.client.next_event()));
+    made.id = as_own_top(file_id(shared_.client.next_event()), made.own_host);
   }
   auto shown = std::make_shared<RowState>();
   if (again) shown->row = std::move(again->own);

@@ -20,6 +20,7 @@ constexpr char kDirectoryPrefix = 'd';  // of partition keys; other kinds of par
 
 // Local ids end with one of these. A shared id does so by chance once in 2^55, and 72 bits of the hash remain.
 constexpr std::string_view kLocalTopMark = "\xFFlocalT";
+constexpr std::string_view kOwnTopMark = "\xFFlocalO";
 constexpr std::string_view kLocalMark = "\xFFlocalI";
 
 Digest128 marked(Digest128 id, std::string_view mark) {
@@ -64,8 +65,17 @@ FileId file_id(const EventId& created_by, const DirectoryId& directory) {
 
 bool is_local(const DirectoryId& id) { return bytes_view(id).ends_with(kLocalMark) || is_local_top(id); }
 bool is_local_file(ByteView file_id) { return file_id.ends_with(kLocalMark); }
-bool is_local_top(const DirectoryId& id) { return bytes_view(id).ends_with(kLocalTopMark); }
-DirectoryId as_local_top(const DirectoryId& shared) { return marked(shared, kLocalTopMark); }
+bool is_local_top(const DirectoryId& id) { return bytes_view(id).ends_with(kLocalTopMark) || is_own_top(id); }
+bool is_own_top(const DirectoryId& id) { return bytes_view(id).ends_with(kOwnTopMark); }
+DirectoryId as_local_top(const DirectoryId& shared) {
+  return is_own_top(shared) ? shared : marked(shared, kLocalTopMark);
+}
+
+DirectoryId as_own_top(const DirectoryId& shared, NodeId host) {
+  Bytes whole;
+  append_be64(whole, static_cast<std::uint64_t>(host));
+  return marked(shared, whole.substr(6).append(kOwnTopMark));
+}
 
 std::uint64_t name_hash(std::string_view name) {
   CanonicalWriter w;

@@ -29,6 +29,10 @@ bool is_local_file(ByteView file_id);
 bool is_local_top(const DirectoryId& id);
 /// Returns the id that a new directory gets instead of `shared` when it is to be the top of a local folder.
 DirectoryId as_local_top(const DirectoryId& shared);
+/// The same for an own folder of `host` (Entry::own_host). The id says so even if all rows of the folder are lost, and
+/// has two bytes of the host's id. An id that was made for this host stays as it is.
+DirectoryId as_own_top(const DirectoryId& shared, NodeId host);
+bool is_own_top(const DirectoryId& id);
 /// The shared row of a local top that lists the hosts with contents. No file can have this name.
 inline constexpr std::string_view kHoldersName = "/";
 

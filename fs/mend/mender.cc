@@ -351,6 +351,7 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
   }
   read = co_await read_names(id, &out);
   if (!read) co_return pass(std::move(read));
+  if (is_own_top(id) && out.own_host == kAllHosts) co_return Directory{};  // all hosts would show a new name
   if (left_out_ == LeftOut::kNames) out.names.clear();
   co_return out;
 }

@@ -244,6 +244,23 @@ class BesideAnotherHost(SalvageTest):
             os.unlink(self.table_with(family, b"Qz7Xw9Kj"))
         self.assertIn("/closed/ is closed", self.salvage())
 
+    def test_an_ignored_folder_that_has_lost_its_rows_stays_with_its_host(self):
+        write(self.lab.at(1, ".stignore"), "Qz7Xw9Kj\n")
+        must(e2e.program("kinfs"), "local", "--from", self.lab.at(1, ".stignore"))
+        self.into_tables()
+        earlier = glob.glob(self.data + "/db/*.sst")
+        self.lab.lab("kill", 2)
+        self.put("Qz7Xw9Kj/a")
+        self.into_tables()
+        self.lab.lab("kill", 1)
+        os.unlink(self.table_with(b"rows", b"Qz7Xw9Kj", but=earlier))
+        self.assertIn("/Qz7Xw9Kj is kept", self.salvage())
+        for host in (2, 1):
+            self.lab.lab("start", host)
+        wait_until(lambda: self.lab.status(1)["database"]["incomplete"] == 0, 60, "the repair")
+        self.has_the_files(self.lab.at(1))
+        self.assertEqual(os.listdir(self.lab.at(2)), [".stignore"])
+
     def test_the_repair_renews_and_closes_folders_that_no_other_host_has(self):
         self.put("closed/a")
         self.into_tables()
