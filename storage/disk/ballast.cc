@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
 
 #include "storage/base/descriptor.h"
+#include "storage/base/whole_file.h"
 #include "storage/disk/disk_room.h"
 
 namespace kinfs {
@@ -20,22 +22,63 @@ bool is_whole_piece(const std::string& path) {
   return ::stat(path.c_str(), &st) == 0 && static_cast<std::uint64_t>(st.st_blocks) * 512 >= kPieceBytes;
 }
 
+/// A step may rewrite two tables, and those of releases before 0.5.0 exceed the usual ballast.
+std::uint64_t pieces_for_large_tables(const std::string& path) {
+  constexpr std::uint64_t kLargestUsualBytes = 36 << 20;
+  std::uint64_t largest = 0, second = 0;
+  std::error_code error, unknown;
+  for (std::filesystem::directory_iterator it(path + "/db", error), end; !error && it != end; it.increment(error)) {
+    const std::uint64_t size = it->file_size(unknown);
+    if (unknown || it->path().extension() != ".sst" || size <= kLargestUsualBytes) continue;
+    second = std::max(second, std::min(largest, size));
+    largest = std::max(largest, size);
+  }
+  return (largest + second) / kPieceBytes;
+}
+
 }  // namespace
 
 /// The 40 MiB of a usual disk suffice to rewrite the largest table.
 Ballast::Ballast(std::string path)
-    : path_(std::move(path)), wanted_pieces_(reserve_of(usage_of_disk(path_).total_bytes) / 8 * 5 / kPieceBytes) {
+    : path_(std::move(path)),
+      usual_pieces_(reserve_of(usage_of_disk(path_).total_bytes) / 8 * 5 / kPieceBytes),
+      wanted_pieces_(usual_pieces_ + pieces_for_large_tables(path_)) {
   while (is_whole_piece(piece_path(pieces_))) ++pieces_;
+  while (path_exists(piece_path(own_pieces_))) ++own_pieces_;
 }
 
-void Ballast::refill() { grow(UINT64_MAX, kBlockReserves); }
+void Ballast::refill() {
+  for (const std::lock_guard lock(mutex_); own_pieces_ > wanted_pieces_; pieces_ = std::min(pieces_, own_pieces_))
+    (void)::unlink(piece_path(--own_pieces_).c_str());
+  grow(UINT64_MAX, kBlockReserves);
+}
 
 void Ballast::lend(const std::function<void()>& work) {
   std::unique_lock lock(mutex_);
   const auto before = pieces_;
+  lent_bytes_ = 0;
   lock.unlock();
   work();
   grow(before, 1);
+}
+
+bool Ballast::borrow(std::uint64_t bytes) {
+  std::unique_lock lock(mutex_);
+  lent_bytes_ += bytes;
+  if (lent_bytes_ > own_pieces_ * kPieceBytes) return false;
+  while ((own_pieces_ - pieces_) * kPieceBytes < lent_bytes_) give_up_piece();
+  lock.unlock();
+  return make_room(bytes + kSlackBytes, Spend::kAll);
+}
+
+std::uint64_t Ballast::missing_bytes() {
+  const std::lock_guard lock(mutex_);
+  return (usual_pieces_ - std::min(usual_pieces_, own_pieces_)) * kPieceBytes;
+}
+
+void Ballast::give_up_piece() {
+  const auto name = piece_path(--pieces_);
+  if (::truncate(name.c_str(), 0) != 0 || is_whole_piece(name)) (void)::unlink(name.c_str());
 }
 
 void Ballast::grow(std::uint64_t pieces, std::uint64_t reserves) {
@@ -46,17 +89,21 @@ void Ballast::grow(std::uint64_t pieces, std::uint64_t reserves) {
     (void)::mkdir((path_ + "/ballast").c_str(), 0700);
     const auto name = piece_path(pieces_);
     const Descriptor file(::open(name.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-    if (!file || (::fallocate(file.get(), FALLOC_FL_KEEP_SIZE, 0, kPieceBytes) != 0 && errno == ENOSPC)) return;
-    if (is_whole_piece(name)) continue;
-    wanted_pieces_ = pieces_;  // the file system cannot do it
-    return;
+    if (!file) return;
+    const bool is_full = ::fallocate(file.get(), FALLOC_FL_KEEP_SIZE, 0, kPieceBytes) != 0 && errno == ENOSPC;
+    if (!is_whole_piece(name)) {
+      if (pieces_ == own_pieces_) (void)::unlink(name.c_str());
+      if (!is_full) wanted_pieces_ = pieces_;  // the file system cannot do it
+      return;
+    }
+    own_pieces_ = std::max(own_pieces_, pieces_ + 1);
   }
 }
 
 bool Ballast::make_room(std::uint64_t bytes, Spend most) {
   for (const std::lock_guard lock(mutex_); free_bytes() < bytes;) {
-    if (pieces_ <= (most == Spend::kAll ? 0 : wanted_pieces_ / 2)) return false;
-    (void)::unlink(piece_path(--pieces_).c_str());
+    if (pieces_ <= (most == Spend::kAll ? 0 : own_pieces_ / 2)) return false;
+    give_up_piece();
   }
   return true;
 }

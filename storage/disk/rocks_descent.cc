@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <thread>
 
-#include "storage/disk/disk_room.h"
 #include "storage/disk/rocks_guard.h"
 #include "storage/disk/rocks_options.h"
 
@@ -50,7 +49,7 @@ class Descent {
     // Without the room for a step, this still succeeds if few entries are left.
     Tables all;
     for (int level = 0; level < last_level_; ++level) all.insert(all.end(), at(level).begin(), at(level).end());
-    if (!all.empty()) merge(all, last_level_, std::min(shape_.size, 2 * kStepBytes));
+    if (!all.empty()) merge(all, last_level_);
     return status_;
   }
 
@@ -89,7 +88,7 @@ class Descent {
       Tables some;
       for (; !left.empty() && (some.empty() || size_of(some) + left.back().size <= kStepBytes); left.pop_back())
         some.push_back(left.back());
-      merge(some, 1, size_of(some));
+      merge(some, 1);
     }
     for (int from = 1, to = 2; to <= last_level_; ++to) {
       if (to == last_level_ || !at(to).empty()) empty_level(std::exchange(from, to), to);
@@ -105,31 +104,28 @@ class Descent {
       has_cut = !has_cut && lower.size() > 1 && size_of(some) + size_of(lower) > kStepBytes;
       if (has_cut) {
         for (const auto& table : lower) table_ends.push_back(table.largestkey);
-        merge(some, from, size_of(some));
+        merge(some, from);
         table_ends.clear();
         continue;
       }
       const auto bytes = [&] { return size_of(some) + size_of(overlapping(some, to)); };
       while (some.size() < at(from).size() && bytes() <= kStepBytes) some.push_back(at(from)[some.size()]);
       if (some.size() > 1 && bytes() > kStepBytes) some.pop_back();
-      merge(some, to, bytes());
+      merge(some, to);
       if (status_.ok() && at(0).size() >= most_new) status_ = rocksdb::Status::Aborted();
     }
     return status_.ok();
   }
 
   /// RocksDB adds the tables that overlap with `tables`, down to `level`.
-  void merge(const Tables& tables, int level, std::uint64_t needed_bytes) {
+  void merge(const Tables& tables, int level) {
     std::vector<std::string> names;
     names.reserve(tables.size());
     for (const auto& table : tables) names.push_back(table.name);
     rocksdb::CompactionOptions options;
     options.compression = db_.GetOptions(family_).compression;
     options.output_file_size_limit = kStepBytes / 2;
-    const auto room = ballast_.room(), reserve = reserve_of(usage_of_disk(db_.GetName()).total_bytes);
-    const auto left = room - std::min(needed_bytes + 2 * Ballast::kSlackBytes, room / 8 * 7);
-    const RocksGuard::Allowance allowance{std::min(reserve, left), stops_};
-    RocksGuard::allow(&allowance);
+    RocksGuard::allow(&stops_);
     if (!stops_) ballast_.lend([&] { status_ = db_.CompactFiles(options, family_, names, level); });
     RocksGuard::allow(nullptr);
     if (stops_) status_ = rocksdb::Status::Aborted();

@@ -19,8 +19,8 @@ namespace kinfs {
 /// Each family must have this in its options.
 std::shared_ptr<rocksdb::SstPartitionerFactory> descent_partitioner();
 
-/// Waits for flushes, and returns when the descent has ended. A step uses the ballast before the reserve, and of the
-/// reserve at most the size of its inputs. If that is too little, the result is a refusal (RocksGuard::is_refusal()),
+/// Waits for flushes, and returns when the descent has ended. A step uses the free space beyond the reserve, and
+/// then the ballast. If that is too little, the result is a refusal (RocksGuard::is_refusal()),
 /// and RocksDB's own compactions of the family stay off until the next descent. Gives up when `stops` is set, or when
 /// many new tables wait. Calls `changed` after each step.
 rocksdb::Status descend(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, Ballast& ballast,

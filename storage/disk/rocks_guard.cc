@@ -13,7 +13,7 @@ constexpr const char* kRefusalWords = "a compaction must leave the reserve free"
 
 // RocksDB announces, opens and writes a table on one thread, and passes nothing of ours along.
 thread_local std::string family_of_next_file;
-thread_local const RocksGuard::Allowance* allowance_of_thread = nullptr;
+thread_local const std::atomic<bool>* stop_of_descent = nullptr;
 
 }  // namespace
 
@@ -63,7 +63,7 @@ class RocksGuard::Files : public rocksdb::FileSystemWrapper {
 RocksGuard::RocksGuard(std::string path, Ballast& ballast)
     : path_(std::move(path)), ballast_(ballast), env_(rocksdb::NewCompositeEnv(std::make_shared<Files>(*this))) {}
 
-void RocksGuard::allow(const Allowance* allowance) { allowance_of_thread = allowance; }
+void RocksGuard::allow(const std::atomic<bool>* stops) { stop_of_descent = stops; }
 
 bool RocksGuard::is_refusal(const rocksdb::Status& status) {
   return status.ToString().find(kRefusalWords) != std::string::npos;
@@ -79,9 +79,9 @@ bool RocksGuard::admits(std::uint64_t bytes, const std::string& compacted) {
     ballast_.make_room(bytes + Ballast::kSlackBytes, Ballast::Spend::kAll);
     return true;
   }
-  if (const auto* own = allowance_of_thread)
-    return !own->stops && ballast_.make_room(bytes + own->free_bytes, Ballast::Spend::kAll);
+  if (stop_of_descent != nullptr && *stop_of_descent) return false;
   if (const auto disk = usage_of_disk(path_); disk.free_bytes >= bytes + reserve_of(disk.total_bytes)) return true;
+  if (stop_of_descent != nullptr) return ballast_.borrow(bytes);
   const std::lock_guard lock(mutex_);
   refused_.insert(compacted);
   return false;

@@ -24,16 +24,12 @@ class RocksGuard : public rocksdb::EventListener {
   RocksGuard(std::string path, Ballast& ballast);
   rocksdb::Env* env() const { return env_.get(); }
 
-  /// Replaces the rule for one compaction, which may use the ballast.
-  struct Allowance {
-    std::uint64_t free_bytes = 0;  // must stay on the disk
-    const std::atomic<bool>& stops;
-  };
-  /// Holds for the compactions on the calling thread, until it is called with null.
-  static void allow(const Allowance* allowance);
+  /// Lets the compactions on the calling thread borrow the ballast, and ends them when `stops` is set. Holds until it
+  /// is called with null.
+  static void allow(const std::atomic<bool>* stops);
   /// Whether a compaction has failed because of the guard.
   static bool is_refusal(const rocksdb::Status& status);
-  /// Whether a compaction of that family without an allowance was refused since the last call. RocksDB repeats such a
+  /// Whether a compaction of that family without allow() was refused since the last call. RocksDB repeats such a
   /// compaction each second.
   bool take_refusal(const std::string& family);
 

@@ -523,7 +523,7 @@ Result<void> Rocks::take_room(std::uint64_t bytes, bool frees) {
   std::uint64_t buffered = 0;
   if (!frees && room_.is_short())
     db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
-  if (auto ok = room_.take(path(), bytes, 1, buffered); ok || !frees) return ok;
+  if (auto ok = room_.take(path(), bytes, 1, buffered + ballast_.missing_bytes()); ok || !frees) return ok;
   shrinker_->throttle(bytes);
   if (const std::lock_guard lock(log_mutex_); must_resume_) ballast_.make_room(UINT64_MAX, Ballast::Spend::kAll);
   if (ballast_.make_room(bytes + Ballast::kSlackBytes, Ballast::Spend::kHalf)) return {};

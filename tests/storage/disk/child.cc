@@ -221,12 +221,37 @@ int make_spares_later(const std::string& tmp) {
   return !store->usage().lacks_spares && store->past("x", {}, {}).value() == spares ? 0 : 5;
 }
 
+/// The disk was too full for a ballast, and has less than one step beside the reserve.
+int wait_for_room_to_shrink(const std::string& tmp) {
+  if (!have_small_disk(tmp)) return 100;
+  if (!store_small_files(tmp + "/data")) return 1;
+  std::filesystem::remove_all(tmp + "/data/ballast");
+  leave_free(tmp, 68 << 20);
+  auto store = RocksStore::open(tmp + "/data");
+  if (!store || !tend_until(**store, [&] { return usage_of_disk(tmp).free_bytes >= 63U << 20; })) return 2;
+  for (std::uint64_t i = 3; i <= kSmallFiles; i += 3) {
+    if (!(*store)->apply({.erase_rows = {{kVolume, "p", std::to_string(i)}}})) return 3;
+  }
+  int looks = 0;
+  auto least_seen = UINT64_MAX;
+  const auto look = [&] {
+    const auto free_bytes = usage_of_disk(tmp).free_bytes;
+    least_seen = std::min(least_seen, free_bytes);
+    return free_bytes;
+  };
+  tend_until(**store, [&] { return look() == 0 || ++looks >= 2000; });
+  std::filesystem::resize_file(tmp + "/hog", std::filesystem::file_size(tmp + "/hog") - (30 << 20));
+  if (!tend_until(**store, [&] { return look() >= 120U << 20; })) return 4;
+  return least_seen >= 60U << 20 ? 0 : 5;
+}
+
 const std::map<std::string, int (*)(const std::string&)> kRoles{
     {"apply-and-exit", apply_and_exit},
     {"put-until-killed", put_until_killed},
     {"shrink-beside-the-reserve", [](const std::string& tmp) { return get_space_back(tmp, 100 << 20, 60 << 20); }},
     {"shrink-without-a-byte", [](const std::string& tmp) { return get_space_back(tmp, 0, 0); }},
     {"make-spares-later", make_spares_later},
+    {"shrink-without-ballast", wait_for_room_to_shrink},
     {"second-open", second_open},
     {"fill-the-disk", fill_the_disk},
     {"lose-the-race-for-room", lose_the_race_for_room},

@@ -556,6 +556,10 @@ TEST(RocksStore, SparesWithoutRoomAreReportedAndMadeLater) {
   EXPECT_EQ(with_small_disk("make-spares-later"), 0) << "(100: needs root)";
 }
 
+TEST(RocksStore, ACompactionWithoutBallastWaitsForRoomBesideTheReserve) {
+  EXPECT_EQ(with_small_disk("shrink-without-ballast"), 0) << "(100: needs root)";
+}
+
 TEST(RocksStore, ItGoesOnWhenTheDiskHasRoomAgain) {
   EXPECT_EQ(with_small_disk("lose-the-race-for-room"), 0) << "(100: needs root)";
 }
