@@ -6,6 +6,7 @@ namespace kinfs::cluster {
 namespace {
 
 Error sealed_disk() { return {Errc::kBusy, "this host is about to get a new disk; try again in a moment"}; }
+Error compacting() { return {Errc::kBusy, "this host is freeing space on its full disk; try again in a moment"}; }
 
 }  // namespace
 
@@ -29,6 +30,9 @@ std::optional<Error> Admission::refusal(const Request& request) {
   }
   const bool writes = std::holds_alternative<PutRequest>(request) || std::holds_alternative<PutBlockRequest>(request);
   if (is_sealed_ && writes) return sealed_disk();
+  // Only shared files have a history, so other removals are small.
+  const auto* put = std::get_if<PutRequest>(&request);
+  if (put != nullptr && put->volume == kVolumeHome && core_.store.needs_pause()) return compacting();
   return refusal_when_full();
 }
 
@@ -37,12 +41,14 @@ std::optional<Error> Admission::refusal_of_forwarded() {
     core_.count(&Counters::refused);
     return Error{Errc::kBusy, std::move(error->text)};
   }
+  if (core_.store.needs_pause()) return compacting();
   return is_sealed_ ? sealed_disk() : refusal_when_full();
 }
 
 /// A near host also gives its rows to the other owners, or keeps hints for them. A roaming one relies on its gate. A
 /// block may find no room on any other host.
 std::optional<Error> Admission::refusal(const Message& message) const {
+  if (is_one_of<WriteRows, HandOver>(message.body) && core_.store.needs_pause()) return compacting();
   if (is_sealed_ && is_one_of<WriteBlock, SyncBlocks>(message.body)) return sealed_disk();
   if (!is_sealed_ || !is_one_of<WriteRows, HandOver>(message.body)) return std::nullopt;
   const auto& layout = core_.placement.head();

@@ -30,7 +30,7 @@ class Admission {
   std::optional<Error> refusal(const Request& request);
   /// Does the same for a put that another node forwarded. The error is one after which that node tries another owner.
   std::optional<Error> refusal_of_forwarded();
-  /// Returns why a sealed node refuses this message (Node::set_sealed).
+  /// Returns why the node refuses this message: it is sealed (Node::set_sealed), or its store needs a pause.
   std::optional<Error> refusal(const Message& message) const;
   void set_sealed(bool is_sealed) { is_sealed_ = is_sealed; }
   bool is_sealed() const { return is_sealed_; }

@@ -9,6 +9,7 @@ namespace kinfs {
 namespace {
 
 constexpr std::uint64_t kFewBytes = 1 << 20, kSomeBytes = 8 << 20, kManyBytes = 32 << 20;
+constexpr std::chrono::milliseconds kBurstOfWrites(250), kLongestWritePause(150);
 
 }  // namespace
 
@@ -97,10 +98,15 @@ void RocksShrinker::finish() {
   if (status.IsNoSpace() || RocksGuard::is_refusal(status)) one.retry_at_room = parts_.ballast.room() + kSomeBytes;
 }
 
-void RocksShrinker::throttle(std::uint64_t bytes) const {
-  constexpr std::uint64_t kBytesPerMicrosecond = 8;
-  if (descent_.valid()) descent_.wait_for(std::chrono::microseconds(std::min(bytes, kFewBytes) / kBytesPerMicrosecond));
+void RocksShrinker::charge(std::uint64_t bytes) {
+  constexpr std::uint64_t kBytesPerMicrosecond = 4;
+  if (!descent_.valid()) return;
+  const auto now = Clock::now();
+  charged_until_ = std::min(std::max(charged_until_, now) + std::chrono::microseconds(bytes / kBytesPerMicrosecond),
+                            now + kBurstOfWrites + kLongestWritePause);
 }
+
+bool RocksShrinker::is_outrun() const { return descent_.valid() && charged_until_ > Clock::now() + kBurstOfWrites; }
 
 void RocksShrinker::stop() {
   if (!descent_.valid()) return;

@@ -38,8 +38,10 @@ class RocksShrinker : private rocksdb::WriteBatch::Handler {
   bool has_fallen_behind() const { return busy_at_ > tended_at_; }
   /// Begins the work that is due. Call it about once a second, but not during a purge.
   void tend();
-  /// Delays a write of `bytes` into the reserve while a descent runs. With a history, removals would outrun it.
-  void throttle(std::uint64_t bytes) const;
+  /// Counts a write of rows into the reserve. With a history, removals would fill that before a descent frees anything.
+  void charge(std::uint64_t bytes);
+  /// Whether such writes have come too fast during a descent; see Reader::needs_pause().
+  bool is_outrun() const;
   /// Interrupts the descent, and waits for it.
   void stop();
 
@@ -66,7 +68,7 @@ class RocksShrinker : private rocksdb::WriteBatch::Handler {
   std::vector<Ledger> ledgers_;
   std::minstd_rand random_;
   std::uint64_t logged_bytes_ = 0;  // since the last flush()
-  Clock::time_point busy_at_, tended_at_, began_at_;
+  Clock::time_point busy_at_, tended_at_, began_at_, charged_until_;
   std::size_t turn_ = 0;  // the family of the last descent
   std::atomic<bool> stops_ = false;
   std::future<rocksdb::Status> descent_;

@@ -88,6 +88,7 @@ class Rocks : public Store {
     return past_table_->read(prefix, from, limit);
   }
   StoreUsage usage() const override;
+  bool needs_pause() const override { return shrinker_->is_outrun(); }
   void forget_cached() const override {
     items_->forget_seen();
     empty_cache(*db_);
@@ -524,7 +525,6 @@ Result<void> Rocks::take_room(std::uint64_t bytes, bool frees) {
   if (!frees && room_.is_short())
     db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
   if (auto ok = room_.take(path(), bytes, 1, buffered + ballast_.missing_bytes()); ok || !frees) return ok;
-  shrinker_->throttle(bytes);
   if (const std::lock_guard lock(log_mutex_); must_resume_) ballast_.make_room(UINT64_MAX, Ballast::Spend::kAll);
   if (ballast_.make_room(bytes + Ballast::kSlackBytes, Ballast::Spend::kHalf)) return {};
   return room_.take(path(), bytes, 0);
@@ -580,6 +580,7 @@ Result<void> Rocks::apply(const Batch& batch) {
   }
   const bool frees = batch.makes_room() || (!room_.take(path(), 0, kBlockReserves) && shrinks_rows(batch, *this));
   if (auto ok = write(out, frees, sums, ends_checkpoint(batch)); !ok) return ok;
+  if (frees && !batch.rows.empty() && !room_.take(path(), 0, 1)) shrinker_->charge(out.GetDataSize());
   hints_->note_hints(batch, changes);
   if (batch.meta) keeps_marks_ = batch.meta->level >= FormatLevel::kWriters;
   to_free(freed);

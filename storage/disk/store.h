@@ -82,6 +82,9 @@ class Reader {
   /// `limit`.
   virtual Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const = 0;
   virtual StoreUsage usage() const = 0;
+  /// Whether writers should wait, because removals fill the reserve faster than their space comes back. It ends 150 ms
+  /// after the last write at the latest. Call it on the thread that writes.
+  virtual bool needs_pause() const { return false; }
   /// Makes the next reads go to the files, so that they meet any damage there.
   virtual void forget_cached() const {}
 };

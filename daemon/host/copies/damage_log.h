@@ -70,6 +70,7 @@ class DamageLog final : public Reader {
     return store_.tree_refs(prefix, after, limit);
   }
   StoreUsage usage() const override { return store_.usage(); }
+  bool needs_pause() const override { return store_.needs_pause(); }
   void forget_cached() const override { store_.forget_cached(); }
 
  private:

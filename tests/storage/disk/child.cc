@@ -245,6 +245,22 @@ int wait_for_room_to_shrink(const std::string& tmp) {
   return least_seen >= 60U << 20 ? 0 : 5;
 }
 
+/// Each removal adds a large record to the history.
+int outrun_a_descent(const std::string& tmp) {
+  if (!have_small_disk(tmp)) return 100;
+  if (!store_small_files(tmp + "/data")) return 1;
+  leave_free(tmp, 50 << 20);
+  auto store = RocksStore::open(tmp + "/data");
+  if (!store || (*store)->needs_pause()) return 2;
+  for (std::uint64_t i = 1; !(*store)->needs_pause(); ++i) {
+    (*store)->tend();
+    auto batch = one_row(i, "");
+    batch.put_past.emplace_back("j" + std::to_string(i), Bytes(1 << 20, 'v'));
+    if (i > 20 || !(*store)->apply(batch)) return 3;
+  }
+  return tend_until(**store, [&] { return !(*store)->needs_pause(); }) ? 0 : 4;
+}
+
 const std::map<std::string, int (*)(const std::string&)> kRoles{
     {"apply-and-exit", apply_and_exit},
     {"put-until-killed", put_until_killed},
@@ -252,6 +268,7 @@ const std::map<std::string, int (*)(const std::string&)> kRoles{
     {"shrink-without-a-byte", [](const std::string& tmp) { return get_space_back(tmp, 0, 0); }},
     {"make-spares-later", make_spares_later},
     {"shrink-without-ballast", wait_for_room_to_shrink},
+    {"outrun-a-descent", outrun_a_descent},
     {"second-open", second_open},
     {"fill-the-disk", fill_the_disk},
     {"lose-the-race-for-room", lose_the_race_for_room},

@@ -560,6 +560,10 @@ TEST(RocksStore, ACompactionWithoutBallastWaitsForRoomBesideTheReserve) {
   EXPECT_EQ(with_small_disk("shrink-without-ballast"), 0) << "(100: needs root)";
 }
 
+TEST(RocksStore, FastRemovalsIntoTheReserveAskForAPause) {
+  EXPECT_EQ(with_small_disk("outrun-a-descent"), 0) << "(100: needs root)";
+}
+
 TEST(RocksStore, ItGoesOnWhenTheDiskHasRoomAgain) {
   EXPECT_EQ(with_small_disk("lose-the-race-for-room"), 0) << "(100: needs root)";
 }
