@@ -2,7 +2,7 @@
 
     flood.py [--puts N] [--mib N] sizes of the burst, and of the data written while a host is stopped
 
-Run this by hand on an idle machine, because it checks time limits.
+Run this by hand on an idle machine, because it checks time limits. `tests/run --waits` runs FullDisk.
 
 A daemon's memory must stay bounded, other clients must be served meanwhile, and no confirmed write may be lost. """
 import argparse

@@ -109,6 +109,8 @@ bool Replica::unpack(const Message& message, WriteRows& write) {
 void Replica::write_rows(const Message& message, const WriteRows& write) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
+  if (std::ranges::find(without_room_, to) != without_room_.end())
+    return refuse(origin, to, {Errc::kNoSpace, "the disk of this host was full; free some space there"});
   if (write.exclusive && is_kept_out(origin, message, write)) return;
   Batch batch;
   if (const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch); !merged) {
@@ -154,7 +156,12 @@ void Replica::take_over(const Message& message, const HandOver& hand_over) {
 
 void Replica::save_rows(std::uint64_t origin, ReturnTo to, bool sync, Batch batch,
                         std::function<std::vector<RowsOfKey>()> rows) {
-  core_.on_save_failure(origin, [this, origin, to](const Error& error) { refuse(origin, to, error); });
+  core_.on_save_failure(origin, [this, origin, to](const Error& error) {
+    constexpr std::size_t kMostRemembered = 256;
+    if (error.code == Errc::kNoSpace) without_room_.push_back(to);
+    if (without_room_.size() > kMostRemembered) without_room_.pop_front();
+    refuse(origin, to, error);
+  });
   if (!core_.bug(PlantedBug::kAckBeforeSave)) core_.save(origin, std::move(batch));
   if (core_.bug(PlantedBug::kConfirmStrangers)) rows = nullptr;
   const auto go_on = [this, origin, to, sync] { confirm(origin, to, sync, WriteRowsReply{}); };

@@ -1,6 +1,8 @@
 // The node as a replica: merges the states that coordinators send, keeps their hints, and answers their reads.
 #pragma once
 
+#include <deque>
+
 #include "cluster/core/core.h"
 #include "cluster/core/leases/write_gate.h"
 #include "cluster/core/rows/claims.h"
@@ -11,6 +13,7 @@ namespace kinfs::cluster {
 struct ReturnTo {
   NodeId node{};
   std::uint64_t id = 0;
+  bool operator==(const ReturnTo&) const = default;
 };
 
 class Replica {
@@ -50,6 +53,8 @@ class Replica {
   Core& core_;
   Claims& claims_;
   WriteGate& gate_;
+  /// The last writes that found no room. Their programs may have heard that, so a duplicate must fail too.
+  std::deque<ReturnTo> without_room_;
 };
 
 /// Whether `row` has a version that is not in `seen`. Copies of one event count as one.

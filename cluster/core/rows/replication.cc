@@ -168,6 +168,7 @@ void Replication::not_here(std::uint64_t id, const Error& error) {
   op.origin = id;
   op.here = true;
   op.hint_lost = true;
+  if (error.code == Errc::kNoSpace && op.confirmed.empty() && !op.perhaps_taken) op.no_room = error;
   settle(id);
 }
 
@@ -252,6 +253,7 @@ void Replication::answered(std::uint64_t id, const std::vector<NodeId>& hint_for
   auto& op = under_way_.at(id);
   const bool is_needed = contains(op.plan.needs_one_of, got.from) && !contains(op.confirmed, got.from);
   const bool is_for_itself = hint_for.empty() || is_needed;
+  if (got || got.is_silent || got.error->code != Errc::kNoSpace) op.no_room.reset();
   if (!got) {
     op.perhaps_taken |= got.is_silent;
     if (is_needed) op.failure = got.error;
@@ -305,6 +307,8 @@ void Replication::settle(std::uint64_t id) {
       answer(op, op.origin, op.decided_alone);
     } else if (op.failure && !OwnerQuorum{op.plan.needs_one_of, 1}.met_by(op.confirmed)) {
       op.plan.fail(*op.failure);
+    } else if (op.no_room) {
+      op.plan.fail(*op.no_room);
     } else if (op.hint_lost || !op.plan.hints.empty()) {
       open();
     } else if (op.hint_round == core_.round()) {

@@ -110,6 +110,7 @@ class Replication {
     bool hint_lost = false;           // a hint could not be saved: a keeper may never get the state
     std::size_t next_hinter = 0;      // index into `confirmed`, of the next one that is asked to keep Plan::hints
     std::optional<Error> failure;     // the last one of a host in Plan::needs_one_of
+    std::optional<Error> no_room;     // for an exclusive write: here, and on each host that has answered since
   };
   void ask_keeper(UnderWay& op, NodeId keeper);
   /// `hint_for` is empty for a keeper, unless it is to keep Plan::hints.
