@@ -145,7 +145,7 @@ StoreUsage Room::usage_for_programs() const {
   constexpr std::uint16_t kSamples = 32;
   std::uint64_t reached = 0;
   for (std::uint16_t partition = 0; partition < kPartitions; partition += kPartitions / kSamples)
-    reached += core_.is_held(partition, owners_in_reach(partition)) ? 1 : 0;
+    reached += are_enough(partition, owners_in_reach(partition)) ? 1 : 0;
   const auto staying = pinned_bytes_ + core_.store.hint_count(kJournal) * BlockTree::kLeafBytes;
   const auto evictable = (usage.block_bytes - std::min(usage.block_bytes, staying)) / kSamples * reached;
   usage.free_bytes = std::min(usage.total_bytes, usage.free_bytes + evictable);
@@ -237,6 +237,12 @@ std::vector<NodeId> Room::owners_in_reach(std::uint16_t partition) const {
   return owners;
 }
 
+/// Fewer than W copies are enough only if all owners have answered, since an absent one may have room by now.
+bool Room::are_enough(std::uint16_t partition, const std::vector<NodeId>& have, std::size_t lacking) const {
+  return met_by(core_.placement.write_quorums(partition), have) ||
+         (have.size() + lacking == core_.placement.owners(partition).size() && core_.is_held(partition, have));
+}
+
 /// Much may have changed since the order was found.
 bool Room::stays(const Bytes& file_id, Part part) const {
   if (is_unwanted_part(part)) return is_pinned(file_id);
@@ -322,7 +328,7 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
     if (!questions_.empty() && questions_.front().part != question.part) return;
     if (question.part == Part::kInUse && awaits_journal()) return spans.clear();
     const auto owners = owners_in_reach(question.partition);
-    if (!core_.is_held(question.partition, owners)) {
+    if (!are_enough(question.partition, owners)) {
       spans.pop_front();
       continue;
     }
@@ -334,8 +340,7 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
       const CallTerms terms{.wait_ms = std::max<std::int64_t>(kOwnersSyncMs, core_.patience_ms(owner)),
                             .ttl_ms = core_.patience_ms(owner)};
       core_.calls.ask(asked.pending, owner, SyncBlocks{asked.blocks}, terms, [&asked](const auto& got) {
-        if (got && got->all) asked.have.push_back(got.from);
-        asked.is_lacked |= got && !got->all;
+        if (got) (got->all ? asked.have : asked.lack).push_back(got.from);
       });
     }
   }
@@ -378,13 +383,13 @@ void Room::evict() {
     if (stays(blocks.file_id, question.part)) continue;
     const bool is_on_its_way = on_their_way.contains(blocks.file_id) || !has_sent_rows(blocks.key({}));
     // Owners that are short of room leave the blocks of the history to one of them.
-    const bool is_shed = is_past_part(question.part) && question.is_lacked && !question.have.empty();
-    const bool is_safe =
-        core_.is_held(question.partition, question.have) || is_shed || core_.bug(PlantedBug::kEvictUnconfirmed);
+    const bool is_shed = is_past_part(question.part) && !question.lack.empty() && !question.have.empty();
+    const bool is_safe = are_enough(question.partition, question.have, question.lack.size()) || is_shed ||
+                         core_.bug(PlantedBug::kEvictUnconfirmed);
     if (!is_unwanted_part(question.part) && (is_on_its_way || !is_safe))
       waiting_bytes_ += blocks.hashes.size() * BlockTree::kLeafBytes;
     if (is_on_its_way) continue;
-    const bool is_only_here = question.is_lacked && question.have.empty();  // else they give it to each other
+    const bool is_only_here = !question.lack.empty() && question.have.empty();  // else they give it to each other
     // An entry that no owner takes would hold up the removals that make room there.
     const bool can_send = !std::ranges::all_of(core_.placement.owners(question.partition),
                                                [this](NodeId owner) { return core_.is_full(owner); });

@@ -64,9 +64,8 @@ class Room {
   struct Question {
     BlockSet blocks;
     std::uint16_t partition = 0;
-    std::vector<NodeId> have;
+    std::vector<NodeId> have, lack;
     OpenCalls pending;
-    bool is_lacked = false;
     Part part = Part::kSpare;
   };
 
@@ -76,6 +75,7 @@ class Room {
   bool is_disk_tight() const;
   bool may_evict() const;
   std::vector<NodeId> owners_in_reach(std::uint16_t partition) const;
+  bool are_enough(std::uint16_t partition, const std::vector<NodeId>& have, std::size_t lacking = 0) const;
   bool stays(const Bytes& file_id, Part part) const;
   void survey();
   std::optional<std::set<Digest256>> blocks_that_stay(const EvictedSpan& span) const;
