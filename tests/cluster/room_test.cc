@@ -14,6 +14,8 @@ class RoomTest : public CoreTest {
     config.room_bytes = BlockTree::kLeafBytes * 3 / 2;
     EXPECT_TRUE(disk.apply({.add_block_hints = {{kJournal, 1, earlier}}}));
     start();
+    tick();
+    tick(config.reclaim_after_ms);  // no version names these blocks, so they stay while they are young
   }
   BlockKey add_file(const Bytes& id, std::uint64_t used_at) {
     const Bytes bytes(BlockTree::kLeafBytes, id.front());
@@ -61,6 +63,14 @@ TEST_F(RoomTest, AnInterruptedImportDefersBlocksOnlyForItsTime) {
   now.mono_ms += 20'000;
   tick();
   EXPECT_FALSE(node.value().room().is_short);
+}
+
+TEST_F(RoomTest, AnOpenFileStaysUntilItHasAVersion) {
+  node.value().request(1, HoldTreesRequest{kVolumeHome, {{.file_id = later.file_id, .root = later.hash}}}, 4000, now);
+  run();
+  disk.size_bytes = 160 * kMiB;
+  owners_say(/*have_blocks=*/true);
+  EXPECT_TRUE(has(later));
 }
 
 }  // namespace

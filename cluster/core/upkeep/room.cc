@@ -54,6 +54,7 @@ bool is_nearly_full(const StoreUsage& usage) {
 
 void Room::tick() {
   if (syncs_) return;
+  if (!recall_.noted_from || !core_.roams()) recall_ = {core_.age_ms(), 0, {}};
   if (core_.now.mono_ms >= measure_ms_) {
     measure_ms_ = core_.now.mono_ms + kMeasureMs;
     measure();
@@ -75,7 +76,7 @@ void Room::tick() {
     unwanted_.clear();
     return questions_.clear();
   }
-  if (!pinned_ || !in_use_) return;
+  if (!pinned_ || !in_use_ || !recall_unnamed()) return;
   if (!questions_.empty()) {
     if (std::ranges::all_of(questions_, &OpenCalls::empty, &Question::pending)) evict();
   } else if (!unwanted_.empty()) {
@@ -346,12 +347,38 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
   }
 }
 
+/// The disk does not say which blocks clients have put, so this enters all young ones into unnamed_, a page at a time.
+/// Returns whether unnamed_ is complete.
+bool Room::recall_unnamed() {
+  const auto is_young = [this](std::uint64_t at) { return at + core_.config.reclaim_after_ms > core_.age_ms(); };
+  if (!is_young(recall_.noted_from.value_or(0))) return true;
+  for (std::size_t items = 0; recall_.partition < kPartitions && items < kPageItems;) {
+    const auto page = core_.store.items(ItemKind::kBlock, recall_.partition, recall_.after, kPageItems);
+    if (!page) return false;
+    core_.tick_soon();
+    items += page->items.size();
+    for (const auto& item : page->items) {
+      const auto key = parse_block_key(item.key);
+      if (key && is_young(item.put_at)) unnamed_.try_emplace(*key, item.put_at);
+    }
+    recall_.after = page->complete ? Bytes() : page->last;
+    if (page->complete) ++recall_.partition;
+  }
+  return recall_.partition == kPartitions;
+}
+
 /// Whether the near hosts have all versions of the block's file. They count copies from the names down, so they would
 /// not notice that any other block is a last copy. Takes the blocks of these versions out of unnamed_.
 bool Room::has_sent_rows(const BlockKey& block) {
   const auto& store = core_.store;
   auto refs = refs_of_file(store, block);
   if (!refs) return false;
+  // A long copy, or an open file without a name, may get its first version when its blocks are old.
+  const auto is_of_client = [](const TreeRef& ref) {
+    return !ref.holder.empty() && ref.holder != kMemberHolder && !is_of_past(ref);
+  };
+  const auto is_of_version = [](const TreeRef& ref) { return ref.holder.empty() || is_of_past(ref); };
+  if (std::ranges::any_of(*refs, is_of_client) && std::ranges::none_of(*refs, is_of_version)) return false;
   std::erase_if(*refs, [](const TreeRef& ref) { return !ref.holder.empty(); });
   const auto is_unsent = [&](const TreeRef& ref) {
     return store.has_hint(kJournal, ref.row) || store.has_hint(kWithheld, ref.row);

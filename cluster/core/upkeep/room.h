@@ -83,6 +83,7 @@ class Room {
   bool awaits_journal() const;
   void ask_for_room();
   void ask_owners(std::deque<EvictedSpan>& spans, std::size_t most);
+  bool recall_unnamed();
   bool has_sent_rows(const BlockKey& block);
   void evict();
 
@@ -112,6 +113,12 @@ class Room {
   /// Young blocks that clients have put, with the age at that time, until a version is known to name them.
   std::map<BlockKey, std::uint64_t> unnamed_;
   std::int64_t forget_unnamed_ms_ = 0;
+  /// The search for the blocks that were put before a restart, or before this host roamed.
+  struct {
+    std::optional<std::uint64_t> noted_from;  // the age since which admit() has seen all puts
+    std::uint16_t partition = 0;
+    Bytes after;
+  } recall_;
 
   // Ids of files.
   std::set<Bytes> read_lately_, read_since_survey_;
