@@ -4,6 +4,21 @@
 #include <utility>
 
 namespace kinfs::cluster {
+namespace {
+
+/// Whether `laptop` hears from each near host in reach without this node: directly, or through a host with room.
+bool has_other_ways(const Core& core, NodeId laptop) {
+  const auto& layout = core.placement.head();
+  const auto direct = core.peers.reached_by(laptop);
+  const auto passes_on = [&](NodeId node) {
+    return contains(direct, node) && !layout.roams(node) && !core.is_full(node);
+  };
+  return std::ranges::all_of(core.peers.reached(), [&](NodeId node) {
+    return layout.roams(node) || contains(direct, node) || std::ranges::any_of(core.peers.reached_by(node), passes_on);
+  });
+}
+
+}  // namespace
 
 void Heartbeat::tick() {
   const bool rests = !core_.rest.watches(core_.now.mono_ms);
@@ -81,9 +96,10 @@ void Heartbeat::heard(const Message& message, const Gossip& gossip) {
 
 Pong Heartbeat::pong(NodeId to) const {
   Pong out{core_.store.usage().full || core_.is_full(core_.config.self), peers_.reached()};
-  // A roaming host may not reach the hosts from which something is still to come here. But it must not wait for
-  // rows that this disk may never take.
-  out.owes_you = core_.placement.head().roams(to) && !core_.roams() && !out.full ? peers_.owed() : 0;
+  // A roaming host may not reach the hosts from which something is still to come here. A full disk may never take
+  // that, so the host waits for it only if it has no other way.
+  const bool passes_on = core_.placement.head().roams(to) && !core_.roams();
+  out.owes_you = passes_on && !(out.full && has_other_ways(core_, to)) ? peers_.owed() : 0;
   for (const auto target : core_.store.hint_targets()) {
     if (target == kWithheld) continue;
     // A journal that moves is no reason to worry, nor is a roaming host that is away.

@@ -25,12 +25,14 @@ class Disk : public MemStore {
   std::optional<Errc> block_error, row_error;
   std::set<Bytes> corrupt;  // sort keys
   bool full = false;
+  bool is_short = false;  // usage() says that it takes no blocks
   mutable int looks = 0;
   mutable std::size_t blocks_listed = 0, refs_listed = 0;
   std::uint64_t size_bytes = 0;  // only blocks fill it; 0: not bounded
 
   StoreUsage usage() const override {
     auto out = MemStore::usage();
+    out.full |= is_short;
     out.total_bytes = size_bytes;
     out.free_bytes = size_bytes - std::min(size_bytes, out.block_bytes);
     return out;

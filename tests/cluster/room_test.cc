@@ -73,5 +73,21 @@ TEST_F(RoomTest, AnOpenFileStaysUntilItHasAVersion) {
   EXPECT_TRUE(has(later));
 }
 
+using FullGateTest = CoreTest;
+
+TEST_F(FullGateTest, ALaptopWaitsForChangesThatHaveNoOtherWay) {
+  const NodeId server{2}, laptop{3};
+  config.roaming = {laptop};
+  disk.is_short = true;
+  start();
+  const auto owed_to_laptop = [&](std::vector<NodeId> server_reaches) {
+    receive(server, 0, Pong{.reaches = std::move(server_reaches), .owes_you = 5});
+    receive(laptop, 7, Ping{});
+    return std::get<Pong>(next<Pong>(0).value().body).owes_you;
+  };
+  EXPECT_EQ(owed_to_laptop({config.self}), 5U);
+  EXPECT_EQ(owed_to_laptop({config.self, laptop}), 0U);
+}
+
 }  // namespace
 }  // namespace kinfs::cluster
