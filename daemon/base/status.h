@@ -53,6 +53,7 @@ struct Status {
     std::uint64_t evicted_still_here = 0, files_in_use = 0;
     std::uint64_t files_to_come = 0, files_stuck = 0;  // that this host fetches by itself, beside the pinned ones
     std::uint64_t behind_ms = 0;                       // the age of the oldest change that these four do not show yet
+    std::uint64_t unread_folders = 0;                  // that they leave out, since the disk fails to list them
   };
   struct Task {
     enum class Step : std::uint8_t { kAnnouncing, kCopying, kFinishing };

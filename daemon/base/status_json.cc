@@ -128,6 +128,7 @@ void list_fields(JsonFields& f, Status::OwnCopy& v) {
   f("files_in_use", v.files_in_use);
   f("files_to_come", v.files_to_come);
   f("files_stuck", v.files_stuck);
+  f("unread_folders", v.unread_folders);
   f("behind_ms", v.behind_ms);
 }
 

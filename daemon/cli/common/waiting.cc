@@ -60,7 +60,14 @@ Part choosing_part() {
       [since_ms = std::optional<std::int64_t>(), known_ms = std::uint64_t{0}](const Status& status, Session&) mutable {
         // `status` was taken after the previous call.
         since_ms = since_ms.value_or(detail::mono_now_ms());
-        if (status.own_copy.behind_ms <= std::exchange(known_ms, detail::mono_now_ms() - *since_ms)) return Left{};
+        const bool has_looked = status.own_copy.behind_ms <= std::exchange(known_ms, detail::mono_now_ms() - *since_ms);
+        if (status.own_copy.unread_folders != 0) {
+          return Left{
+              "this host cannot read some folders, so it neither evicts nor fetches their large files; "
+              "run `kinfs scrub`",
+              true, true};
+        }
+        if (has_looked) return Left{};
         const bool lacks_rows = status.own_copy.first_copy_percent < 100 || status.database.incomplete != 0;
         return Left{"choosing the large files for this host",
                     status.disk.full || (lacks_rows && others_up(status).empty())};

@@ -88,7 +88,7 @@ Left left_to_evict(const Status& status, Session& /*session*/) {
                                files == 1 ? "file stays" : "files stay"),
           .in_vain = true,
           .count = files + status.only_here + status.disk.block_bytes / BlockTree::kLeafBytes,
-          .meanwhile = fmt::format("evicting {} large files", files)};
+          .meanwhile = fmt::format("evicting {} large {}", files, files == 1 ? "file" : "files")};
 }
 
 }  // namespace

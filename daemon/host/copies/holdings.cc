@@ -59,10 +59,11 @@ bool Holdings::has_span(const FilePart& part, const Bytes& node) const {
   return true;
 }
 
-bool Holdings::has_any(const BlockKey& span) const {
+Result<bool> has_any_block(const Reader& store, const BlockKey& span) {
   const auto prefix = prefix_of_span(span);
-  const auto page = store_.items(ItemKind::kBlock, partition_of(span.volume, block_partition_key(span)), prefix, 1);
-  return page && !page->items.empty() && page->items.front().key.starts_with(prefix);
+  auto page = store.items(ItemKind::kBlock, partition_of(span.volume, block_partition_key(span)), prefix, 1);
+  if (!page) return pass(std::move(page));
+  return !page->items.empty() && page->items.front().key.starts_with(prefix);
 }
 
 Holding Holdings::of(const Wanted& wanted) const {
@@ -77,7 +78,7 @@ Holding Holdings::of(const Wanted& wanted) const {
     return {has_all(key, {part.hash}) ? kWhole : kNothing};
   const auto node = store_.get_block(key);
   if (!node || (*node)->size() > BlockTree::kFanOut * sizeof(Digest256))
-    return {part.level > 1 || has_any(key) ? kBelow : kNothing};
+    return {part.level > 1 || has_any_block(store_, key).value_or(false) ? kBelow : kNothing};
   return {part.level == 1 && has_span(part, **node) ? kWhole : kTop, wanted.wants_node ? **node : Bytes()};
 }
 

@@ -58,6 +58,9 @@ struct HoldingsCall : PackedCall<std::vector<Wanted>, std::vector<Holding>> {
   static constexpr std::size_t kMostWanted = 1024;
 };
 
+/// Whether the index has any block of that file in that span. Fails if the index cannot be read.
+Result<bool> has_any_block(const Reader& store, const BlockKey& span);
+
 class Holdings {
  public:
   /// The node and the log must outlive it.
@@ -80,7 +83,6 @@ class Holdings {
  private:
   bool has_all(BlockKey span, const std::set<Digest256>& hashes) const;
   bool has_span(const FilePart& part, const Bytes& node) const;
-  bool has_any(const BlockKey& span) const;
 
   const cluster::Node& node_;
   const DamageLog& store_;

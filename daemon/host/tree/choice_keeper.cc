@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "daemon/base/status.h"
+#include "daemon/host/copies/holdings.h"
 #include "daemon/host/host.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
@@ -15,15 +16,6 @@ constexpr std::size_t kChoiceRowsAtOnce = 256;
 constexpr std::int64_t kNoteArrivesMs = 1000;      // a mount has told of a use by then, and the peers know of a choice
 constexpr std::int64_t kOpenFileNotedMs = 90'000;  // likewise for a file that stays open
 constexpr std::int64_t kEvictRoundMs = 250;
-
-bool has_any_block(const Reader& store, const BlockKey& span) {
-  auto before = block_key_bytes(span);
-  before.pop_back();
-  const auto page = store.items(ItemKind::kBlock, partition_of(span.volume, block_partition_key(span)), before, 1);
-  if (!page || page->items.empty()) return !page;
-  const auto first = parse_block_key(page->items.front().key);
-  return first && first->file_id == span.file_id && first->span == span.span;
-}
 
 }  // namespace
 
@@ -100,6 +92,7 @@ void ChoiceKeeper::saved(const Batch& batch) {
   };
   const auto may_be_folder = [](const Version& v) { return v.tombstone || fs::may_be_directory(v.value); };
   for (const auto& [key, row] : batch.rows) {
+    if (unread_.contains(key.partition_key)) walk_retry_ = {};  // this may be the repair
     if (key.volume != kVolumeHome || !fs::directory_of(key.partition_key)) continue;
     const bool is_name = !fs::name_of(key.sort_key).empty();
     if (!is_name || std::ranges::any_of(row.versions, may_be_folder)) choices_.folders_changed();
@@ -128,11 +121,13 @@ void ChoiceKeeper::look_at_arrivals() {
 }
 
 void ChoiceKeeper::walk_all() {
-  const auto tops = store_.scan(kVolumeHome, fs::kTopsPartition, {}, {}).value_or(RowPage());
+  const auto tops = store_.scan(kVolumeHome, fs::kTopsPartition, {}, {});
+  unread_.clear();
+  if (!tops) unread_.emplace(fs::kTopsPartition);
   pages_.clear();
   queued_.clear();
-  for (const auto& volume : fs::volumes_in(tops.rows)) walk_later(fs::top_of(volume), *chosen_ms_);
-  chosen_ms_.reset();
+  for (const auto& volume : fs::volumes_in(tops.value_or(RowPage()).rows)) walk_later(fs::top_of(volume), *chosen_ms_);
+  walked_ms_ = *std::exchange(chosen_ms_, std::nullopt);
   lacked_room_at_.reset();
 }
 
@@ -159,11 +154,14 @@ void ChoiceKeeper::walk() {
     const auto [folder, from, since_ms] = std::move(pages_.front());
     pages_.pop_front();
     const auto partition = fs::partition_key(folder);
-    // The repair of a damaged row saves it, so it is looked at then.
-    const auto page = store_.scan(kVolumeHome, partition, from, {.rows = kChoiceRowsAtOnce}).value_or(RowPage());
-    if (!page.complete) pages_.push_front({folder, page.rows.back().first + '\0', since_ms});
-    rows += page.rows.size();
-    for (const auto& [sort_key, row] : page.rows) {
+    const auto page = store_.scan(kVolumeHome, partition, from, {.rows = kChoiceRowsAtOnce});
+    if (!page) {
+      unread_.insert(partition);
+      continue;
+    }
+    if (!page->complete) pages_.push_front({folder, page->rows.back().first + '\0', since_ms});
+    rows += page->rows.size();
+    for (const auto& [sort_key, row] : page->rows) {
       if (const auto name = fs::name_of(sort_key); !name.empty())
         look_at({kVolumeHome, partition, sort_key}, fs::view_of(row, name), since_ms);
     }
@@ -171,8 +169,25 @@ void ChoiceKeeper::walk() {
   if (pages_.empty()) queued_.clear();
 }
 
-fs::View ChoiceKeeper::view_at(const RowKey& key) const {
-  return fs::view_of(store_.get(key).value_or(Row{}), fs::name_of(key.sort_key));
+void ChoiceKeeper::retry_unread() {
+  if (!pages_.empty()) return;
+  if (unread_.empty()) walk_retry_ = {};
+  if (unread_.empty() || !walk_retry_.is_due(node_, env_.mono_ms())) return;
+  // These walks are overdue, so each command waits for them.
+  for (const auto& partition : std::exchange(unread_, {})) {
+    if (const auto folder = fs::directory_of(partition)) {
+      walk_later(*folder, walked_ms_);
+    } else {
+      chosen_ms_ = walked_ms_;
+    }
+  }
+}
+
+/// Returns an empty view if the row cannot be read, and notes its folder for another walk.
+fs::View ChoiceKeeper::view_at(const RowKey& key) {
+  const auto row = store_.get(key);
+  if (!row) unread_.insert(key.partition_key);
+  return fs::view_of(row.value_or(Row{}), fs::name_of(key.sort_key));
 }
 
 void ChoiceKeeper::look_at(const RowKey& key, const fs::View& view, std::int64_t since_ms) {
@@ -227,7 +242,7 @@ std::vector<BlockKey> ChoiceKeeper::spans_to_evict(const RowKey& key, const fs::
   for (const auto& file : large_files_in(view)) {
     for (std::uint64_t span = 0; span * kSpanBytes < file.size && span < kMostSpans; ++span) {
       BlockKey first{kVolumeHome, file.tree.file_id, span, {}};
-      if (has_any_block(store_, first)) out.push_back(std::move(first));
+      if (has_any_block(store_, first).value_or(true)) out.push_back(std::move(first));
     }
   }
   return out;
@@ -270,6 +285,7 @@ void ChoiceKeeper::tick() {
     return fetcher_.clear();
   }
   if (chosen_ms_ && env_.mono_ms() - *chosen_ms_ < kNoteArrivesMs) return;
+  retry_unread();
   if (chosen_ms_) walk_all();
   look_at_arrivals();
   walk();
@@ -289,6 +305,7 @@ void ChoiceKeeper::report(Status& status) const {
   if (!is_on() || node_.room().is_deferred) return;
   copy.evicted_still_here = leaving_.size();
   copy.files_to_come += coming_.size() + fetcher_.size();
+  copy.unread_folders = unread_.size();
   copy.files_stuck += failed_.size();
   const auto after_ms = env_.mono_ms() + 1;
   auto since_ms = chosen_ms_.value_or(after_ms);

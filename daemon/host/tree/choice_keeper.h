@@ -44,9 +44,10 @@ class ChoiceKeeper : public Service {
   void walk_all();
   void walk_later(const fs::DirectoryId& folder, std::int64_t since_ms);
   void walk();
+  void retry_unread();
   void look_at(const RowKey& key, const fs::View& view, std::int64_t since_ms);
   void look_at_arrivals();
-  fs::View view_at(const RowKey& key) const;
+  fs::View view_at(const RowKey& key);
   void fetch_some();
   std::vector<BlockKey> spans_to_evict(const RowKey& key, const fs::View& view);
   void evict_some();
@@ -61,6 +62,8 @@ class ChoiceKeeper : public Service {
   TreeFetcher fetcher_;
 
   std::optional<std::int64_t> chosen_ms_;  // a walk of all folders is due since then
+  std::int64_t walked_ms_ = 0;             // the same for the last such walk
+  std::set<Bytes> unread_;                 // the partition keys of folders with a row that could not be read
   std::deque<Page> pages_;
   std::set<fs::DirectoryId> queued_;        // since pages_ was empty
   std::map<RowKey, std::int64_t> changed_;  // since when
@@ -71,7 +74,7 @@ class ChoiceKeeper : public Service {
   std::map<RowKey, std::int64_t> leaving_;       // not before that time
   std::optional<RowKey> leaving_from_;           // where the present round over leaving_ goes on
   std::int64_t settles_ms_ = 0;                  // until then, no backoff delays these rounds
-  RetryBackoff fetch_retry_, evict_retry_;
+  RetryBackoff walk_retry_, fetch_retry_, evict_retry_;
   std::int64_t next_round_ms_ = 0;
 };
 

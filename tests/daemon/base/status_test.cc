@@ -49,8 +49,8 @@ TEST(StatusJson, EachReleasedFieldIsReadAndWrittenAgain) {
   const auto released = Json::parse(kReleasedStatus);
   auto again = json_of(status_from(released).value());
   again.erase("problems");
-  for (const auto* added :
-       {"evictions", "evicted_still_here", "files_in_use", "files_to_come", "files_stuck", "behind_ms"})
+  for (const auto* added : {"evictions", "evicted_still_here", "files_in_use", "files_to_come", "files_stuck",
+                            "unread_folders", "behind_ms"})
     again["own_copy"].erase(added);
   EXPECT_EQ(again.dump(), released.dump());
 }

@@ -8,6 +8,7 @@
 #include "daemon/base/status.h"
 #include "daemon/host/host.h"
 #include "daemon/host/tree/choice_keeper.h"
+#include "sim/copy_checker.h"
 #include "sim/reach.h"
 
 namespace kinfs::sim {
@@ -362,6 +363,20 @@ TEST_F(Evicting, ALastCopyStaysUntilAnotherDiskHasIt) {
   wait(30);
   EXPECT_EQ(offline("films"), 0u);
   use("films/own");
+}
+
+TEST_F(Evicting, AnUnreadableFolderIsReportedAndWalkedAfterItsRepair) {
+  const auto top =
+      world.store(kLaptop).get({kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("films")});
+  const auto films = fs::view_of(top.value(), "films").names.at(0).entry.directory_id;
+  ASSERT_TRUE(world.damage_row(kLaptop, {kVolumeHome, fs::partition_key(films), fs::sort_key("7")}));
+  choose("evict", "/films");
+  wait(3);
+  EXPECT_EQ(status().unread_folders, 1u);
+  scrub_disks(world);
+  wait(10);
+  EXPECT_EQ(status().unread_folders, 0u);
+  EXPECT_EQ(offline("films"), 0u);
 }
 
 TEST(ALaptopFullOfCopies, AWriteWaitsForTheirEviction) {
