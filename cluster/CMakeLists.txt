@@ -26,7 +26,7 @@ add_library(kinfs_core STATIC
             core/locks/lease_table.cc core/locks/lock_coordinator.cc core/locks/lock_voter.cc core/locks/tally.cc
             core/reconcile.cc core/save_checks.cc
             core/commit_barrier.cc core/rows/commit.cc core/rows/value_patches.cc core/calls.cc)
-target_sources(kinfs_core PRIVATE core/upkeep/eviction_order.cc)
+target_sources(kinfs_core PRIVATE core/upkeep/eviction_order.cc core/upkeep/copy_check.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)
 

@@ -300,6 +300,7 @@ struct ReadBlockReply {
 struct SyncBlocks {
   BlockSet blocks;
   bool carry = false;  // as in HandOver, if the receiver has them all
+  bool checks = false;  // the sender gives up its copies, so the receiver checks the hashes of its own
 };
 struct SyncBlocksReply {
   bool all = false;

@@ -538,6 +538,7 @@ struct BodyWriter {
   void operator()(wire::NodeHeader* out, const Reclaim& in) { put(out->mutable_reclaim(), in.blocks); }
   void operator()(wire::NodeHeader* out, const SyncBlocks& in) {
     put(in.carry ? out->mutable_carry_blocks() : out->mutable_sync_blocks(), in.blocks);
+    if (!in.carry) out->mutable_sync_blocks()->set_checks(in.checks);
   }
   void operator()(wire::NodeHeader* out, const SyncBlocksReply& in) {
     out->mutable_sync_blocks_reply()->set_all(in.all);

@@ -58,7 +58,7 @@ class NodeDecoder : public ClientDecoder {
       case wire::NodeHeader::kCompareItemsReply:
         return compare_items_reply(*in.mutable_compare_items_reply());
       case wire::NodeHeader::kSyncBlocks:
-        return SyncBlocks{block_set(*in.mutable_sync_blocks())};
+        return SyncBlocks{block_set(*in.mutable_sync_blocks()), false, in.sync_blocks().checks()};
       case wire::NodeHeader::kCarryBlocks:
         return SyncBlocks{block_set(*in.mutable_carry_blocks()), true};
       case wire::NodeHeader::kSyncBlocksReply:

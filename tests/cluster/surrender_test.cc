@@ -72,12 +72,16 @@ class SurrenderTest : public CoreTest {
     } else if (std::holds_alternative<HandOver>(m.body)) {
       receive(m.to, m.id, WriteRowsReply{});
     } else if (std::holds_alternative<WriteBlock>(m.body)) {
-      receive(m.to, m.id, WriteBlockReply{});
+      receive(m.to, m.id, is_rotten && refuses ? Body(Refusal{{Errc::kIo, "as the test says"}}) : WriteBlockReply{});
+    } else if (const auto* blocks = std::get_if<SyncBlocks>(&m.body)) {
+      receive(m.to, m.id, SyncBlocksReply{!is_rotten || !blocks->checks});
+    } else if (const auto* read = std::get_if<ReadRow>(&m.body); read != nullptr && !read->to_restore) {
+      receive(m.to, m.id, is_rotten ? Body(Refusal{{Errc::kCorrupt, "as the test says"}}) : ReadRowReply{.same = true});
     }
   }
 
   Bytes partition_key, file;
-  bool lacks = false, refuses = false, restarts = false, hangs = false;
+  bool lacks = false, refuses = false, restarts = false, hangs = false, is_rotten = false;
   std::function<void()> between_syncs;
   std::map<NodeId, int> syncs_of;
   std::set<std::pair<NodeId, Bytes>> given;
@@ -96,6 +100,17 @@ TEST_F(SurrenderTest, WhatAnOwnerLacksItIsGivenFirst) {
   lacks = true;
   play();
   EXPECT_EQ(given.size(), 2u);
+  EXPECT_FALSE(is_here("old"));
+  EXPECT_FALSE(block_is_here());
+}
+
+TEST_F(SurrenderTest, AnItemThatNoOwnerCanReadStaysUntilOneTakesIt) {
+  is_rotten = refuses = true;
+  play();
+  EXPECT_TRUE(is_here("old"));
+  EXPECT_TRUE(block_is_here());
+  refuses = false;
+  play();
   EXPECT_FALSE(is_here("old"));
   EXPECT_FALSE(block_is_here());
 }

@@ -165,6 +165,7 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.emplace_back(ReadBlock{.key = sample_block_key(), .takes_delta = true});
   bodies.emplace_back(ReadBlockReply{.bytes = share("delta"), .delta_of = sample_block_key()});
   bodies.emplace_back(SyncBlocks{sample_block_set(), true});
+  bodies.emplace_back(SyncBlocks{.blocks = sample_block_set(), .checks = true});
   bodies.emplace_back(CompareItemsReply{.reaped = Hlc{9}, .is_lean = true});
 }
 
@@ -404,7 +405,7 @@ struct Dump {
   std::string operator()(const ReadBlockReply& v) const {
     return all(v.bytes, v.age_ms, v.delta_of.value_or(BlockKey{}));
   }
-  std::string operator()(const SyncBlocks& v) const { return all(v.blocks, v.carry); }
+  std::string operator()(const SyncBlocks& v) const { return all(v.blocks, v.carry, v.checks); }
   std::string operator()(const SyncBlocksReply& v) const { return all(v.all); }
   std::string operator()(const Forward& v) const { return all(v.request); }
   std::string operator()(const ForwardReply& v) const { return all(v.answer); }

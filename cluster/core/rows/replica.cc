@@ -261,17 +261,14 @@ void Replica::read_block(const Message& message, const ReadBlock& read) {
 void Replica::sync_blocks(const Message& message, const SyncBlocks& sync) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
-  const auto here = has_all(core_, sync.blocks);
+  // A laptop of an earlier release does not say that it evicts.
+  const bool checks =
+      sync.checks || (core_.placement.head().roams(message.from) && core_.is_short_of_room(message.from));
+  const auto is_sound = [&](const Digest256& hash) { return core_.store.get_block(sync.blocks.key(hash)).has_value(); };
+  const auto here =
+      checks ? Result<bool>(std::ranges::all_of(sync.blocks.hashes, is_sound)) : has_all(core_, sync.blocks);
   if (!here) return refuse(origin, to, here.error());
-  // A host that sheds or evicts may leave this copy as the last one. The new blocks of an fsync(2) are not read.
-  const auto is_sound = [&](const Digest256& hash) {
-    const auto key = sync.blocks.key(hash);
-    const auto young_ms = core_.config.reclaim_after_ms;
-    const bool is_new = young_ms == 0 || core_.age_of(key) < young_ms / 4;
-    return (is_new && !core_.peers.is_short_of_room(message.from)) || core_.store.get_block(key).has_value();
-  };
-  const bool all = *here && std::ranges::all_of(sync.blocks.hashes, is_sound);
-  confirm(origin, to, all, SyncBlocksReply{all});
+  confirm(origin, to, *here, SyncBlocksReply{*here});
 }
 
 void Replica::sync_store(const Message& message) {

@@ -88,11 +88,13 @@ void AntiEntropy::cannot_list(NodeId node, const Error& error) {
 
 bool AntiEntropy::give_all() {
   const auto head = core_.placement.head().id();
-  if (given_ == head) return true;
+  if (given_ == head) return core_.placement.history().is_member(core_.config.self) || check_copies();
   if (to_give_ == head) return false;
   to_give_ = head;
   given_to_.clear();
   without_rows_.clear();
+  check_.reset();
+  checked_ = {};
   past_ = Past::kNoneMet;
   give_from_ms_ = core_.now.mono_ms;
   abandon_pass();
@@ -100,6 +102,11 @@ bool AntiEntropy::give_all() {
 }
 
 double AntiEntropy::given() const {
+  if (core_.placement.history().is_member(core_.config.self)) return compared_share();
+  return compared_share() * (1 + static_cast<double>(checked_.places) / Checked::kPlaces) / 2;
+}
+
+double AntiEntropy::compared_share() const {
   const auto head = core_.placement.head().id();
   if (given_ == head) return 1;
   if (to_give_ != head) return 0;
@@ -326,6 +333,7 @@ void AntiEntropy::end_giving() {
     return given_to_.clear();
   }
   given_ = std::exchange(to_give_, std::nullopt);
+  give_from_ms_ = core_.now.mono_ms;
   obstacle_.reset();
 }
 

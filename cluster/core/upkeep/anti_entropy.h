@@ -19,7 +19,8 @@
 // after a change of members. This node gives up the data that all owners have on their disks (surrender.h).
 //
 // A full owner (room.h) is given no blocks, and no pass waits for it. But a host that leaves needs one owner with all
-// of its live blocks in each partition, and one that surrenders needs W.
+// of its live blocks in each partition, and one that surrenders needs W. Both then have an owner read each item
+// (copy_check.h).
 //
 // Pace: for each peer, a tick looks at one page of items at most, one question is under way, and only as many gifts as
 // do not delay the peer (pacer.h, window.h). The next pass repeats what was lost on the way or refused.
@@ -131,6 +132,13 @@ class AntiEntropy {
     std::map<NodeId, std::set<Shard>> spared;       // partitions with blocks that a node lacks, and has no room for
     bool only_gives() const { return aim != Aim::kEqual; }
   };
+  /// How far the owners have read the data of this host, which leaves: first all rows, then all blocks.
+  struct Checked {
+    static constexpr std::size_t kPlaces = 2 * std::size_t{kPartitions};
+    std::size_t places = 0;
+    Bytes after;
+    ItemKind kind() const { return places < kPartitions ? ItemKind::kRow : ItemKind::kBlock; }
+  };
   /// One fetch or gift.
   struct Exchange {
     Place place;
@@ -152,6 +160,9 @@ class AntiEntropy {
   }
   bool may_give() const;
   void end_giving();
+  double compared_share() const;
+  bool check_copies();
+  void begin_check();
   bool leaves() const;
   void await_room_for_last_copies();
   bool spares_rows(NodeId node, Shard shard);
@@ -230,6 +241,8 @@ class AntiEntropy {
   std::set<NodeId> without_rows_;               // have had no room for rows of to_give_, and need not get them
   /// The blocks of a host that leaves which are not live. They go last, so that they take no room from the others.
   enum class Past : std::uint8_t { kNoneMet, kPutOff, kDue } past_ = Past::kNoneMet;
+  std::optional<CopyCheck> check_;
+  Checked checked_, checking_;  // before and after check_
   std::optional<Obstacle> obstacle_;
   std::int64_t give_from_ms_ = 0;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts

@@ -15,6 +15,7 @@ constexpr std::size_t kFetches = 32;  // under way with one peer
 constexpr std::size_t kBlockFetches = 4;
 constexpr std::size_t kRowsPerGift = 64;
 constexpr std::size_t kBytesPerGift = 256 << 10;
+constexpr std::int64_t kCheckAgainMs = 5000;
 constexpr double kLeastRowGifts = 4;  // at once, however slow: they are small, and there are many
 
 /// The part of the sum of a leaf that is sent, which is enough to see a difference.
@@ -445,6 +446,58 @@ void AntiEntropy::gift_answered(const Exchange& gift, const Outcome& got) {
 
 Pacer& AntiEntropy::pacer_of(NodeId node, ItemKind kind) {
   return pacers_.try_emplace({node, kind}, kind == ItemKind::kRow ? kLeastRowGifts : 1).first->second;
+}
+
+// --- The last step of a host that leaves ---
+
+/// Takes the next page of items, which may span many partitions.
+void AntiEntropy::begin_check() {
+  const auto kind = checked_.kind();
+  std::vector<Item> items;
+  auto& at = checking_ = checked_;
+  while (at.places < Checked::kPlaces && at.kind() == kind && items.size() < kPageItems) {
+    auto page = core_.store.items(kind, static_cast<Shard>(at.places % kPartitions), at.after, kPageItems);
+    if (!page) {
+      obstacle_ = Obstacle{core_.config.self, page.error()};
+      give_from_ms_ = core_.now.mono_ms + kCheckAgainMs;
+      return;
+    }
+    std::ranges::move(page->items, std::back_inserter(items));
+    at = page->complete ? Checked{at.places + 1, {}} : Checked{at.places, page->last};
+  }
+  check_.emplace(core_, kind, std::move(items));
+}
+
+/// Returns whether each item here has a sound copy on an owner.
+bool AntiEntropy::check_copies() {
+  if (checked_.places == Checked::kPlaces || core_.bug(PlantedBug::kLeaveLastCopies)) return true;
+  if (core_.now.mono_ms < give_from_ms_) return false;
+  if (!check_) begin_check();
+  if (!check_ || !check_->step()) return false;
+  std::vector<Item> again;
+  obstacle_.reset();
+  for (const auto& name : check_->unconfirmed()) {
+    const bool is_row = checked_.kind() == ItemKind::kRow;
+    const auto row = is_row ? parse_row_key(name).value() : RowKey();
+    const auto block = is_row ? BlockKey() : parse_block_key(name).value();
+    const auto owners = core_.placement.head().owners(is_row ? shard_of(row.volume, row.partition_key)
+                                                             : partition_of(block.volume, block_partition_key(block)));
+    const bool lacks_room = !is_row && std::ranges::all_of(owners, std::bind_front(&Core::is_full, &core_));
+    if (std::deque<Bytes> one{name}; lacks_room && keep_live(core_, one)) continue;  // as in spare()
+    again.push_back({.key = name});
+    obstacle_ = Obstacle{owners.front(),
+                         {lacks_room ? Errc::kNoSpace : Errc::kUnavailable,
+                          "it has not confirmed a sound copy of some files; see that it runs and has room, and run "
+                          "`kinfs scrub` there"}};
+  }
+  if (again.empty()) {
+    check_.reset();
+    checked_ = checking_;
+  } else {
+    check_.emplace(core_, checked_.kind(), std::move(again));
+    give_from_ms_ = core_.now.mono_ms + kCheckAgainMs;
+  }
+  return false;
 }
 
 // --- Asked by a peer ---

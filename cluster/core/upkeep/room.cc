@@ -340,9 +340,10 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
     for (const auto owner : owners) {
       const CallTerms terms{.wait_ms = std::max<std::int64_t>(kOwnersSyncMs, core_.patience_ms(owner)),
                             .ttl_ms = core_.patience_ms(owner)};
-      core_.calls.ask(asked.pending, owner, SyncBlocks{asked.blocks}, terms, [&asked](const auto& got) {
-        if (got) (got->all ? asked.have : asked.lack).push_back(got.from);
-      });
+      core_.calls.ask(asked.pending, owner, SyncBlocks{.blocks = asked.blocks, .checks = true}, terms,
+                      [&asked](const auto& got) {
+                        if (got) (got->all ? asked.have : asked.lack).push_back(got.from);
+                      });
     }
   }
 }

@@ -72,7 +72,7 @@ void Shedding::ask_next() {
   for (const auto owner : core_.placement.head().owners(partition)) {
     if (!contains(duty_.roomier, owner) || !core_.peers.healthy(owner) || core_.placement.history().changing())
       continue;
-    core_.calls.ask(asked_, owner, SyncBlocks{blocks}, {.wait_ms = kAnswerMs}, answered);
+    core_.calls.ask(asked_, owner, SyncBlocks{.blocks = blocks, .checks = true}, {.wait_ms = kAnswerMs}, answered);
   }
   if (asked_.empty()) left_ = {};  // the reclaimer comes back to this file
 }

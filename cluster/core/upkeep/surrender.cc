@@ -19,25 +19,33 @@ bool Surrender::still_holds() const {
 void Surrender::tick() {
   if (!queue_.empty()) core_.tick_soon();
   if (queue_.empty() || syncs_) return;
-  if (!still_holds()) return queue_.clear();
-  auto& first = queue_.front();
-  const bool as_confirmed = core_.changes(first.kind, first.partition) == first.changes;
-  auto page = as_confirmed && !core_.keeps(first.kind, first.partition)
-                  ? core_.store.items(first.kind, first.partition, after_, kPageItems)
-                  : ItemPage{};
-  if (page && !page->items.empty()) {
-    after_ = page->items.back().key;
-    erase(std::move(page->items));
-    first.changes = core_.changes(first.kind, first.partition);
+  if (!still_holds()) {
+    check_.reset();
+    return queue_.clear();
   }
-  if (page && !page->complete) return;
+  auto& first = queue_.front();
+  if (core_.changes(first.kind, first.partition) != first.changes || core_.keeps(first.kind, first.partition)) {
+    check_.reset();
+  } else if (!check_) {
+    auto page = core_.store.items(first.kind, first.partition, after_, kPageItems).value_or(ItemPage{});
+    after_ = page.complete ? Bytes() : page.last;
+    check_.emplace(core_, first.kind, std::move(page.items));
+  }
+  if (check_) {
+    if (!core_.bug(PlantedBug::kSurrenderUnconfirmed) && !check_->step()) return;
+    if (!check_->items().empty()) erase(*check_);
+    check_.reset();
+    first.changes = core_.changes(first.kind, first.partition);
+    if (!after_.empty()) return;
+  }
   queue_.pop_front();
   after_.clear();
 }
 
-void Surrender::erase(std::vector<Item> items) {
+void Surrender::erase(const CopyCheck& check) {
   Batch batch;
-  for (const auto& item : items) {
+  for (const auto& item : check.items()) {
+    if (std::ranges::count(check.unconfirmed(), item.key) != 0) continue;
     if (auto row = parse_row_key(item.key); row && queue_.front().kind == ItemKind::kRow) {
       if (!core_.withholding.covers(*row)) batch.erase_rows.push_back(std::move(*row));
     } else if (auto block = parse_block_key(item.key); block && queue_.front().kind == ItemKind::kBlock) {

@@ -2,7 +2,8 @@
 // it took in an owner's place and has handed over.
 //
 // A partition is erased only after all owners have confirmed that they have all of it on their disks, by its digests
-// (AntiEntropy). When the partition changes after that, the rest of it stays.
+// (AntiEntropy). When the partition changes after that, the rest of it stays. So does each item that no owner can read
+// (copy_check.h).
 //
 // It goes page by page. The next page waits until the erasure of the last one is on disk: only then its space is free.
 //
@@ -11,9 +12,11 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/upkeep/copy_check.h"
 
 namespace kinfs::cluster {
 
@@ -35,12 +38,13 @@ class Surrender {
  private:
   /// Whether no change of members since begin() has made this node an owner, or is about to.
   bool still_holds() const;
-  void erase(std::vector<Item> items);
+  void erase(const CopyCheck& check);
 
   Core& core_;
   LayoutId head_;
   std::deque<Confirmed> queue_;
-  Bytes after_;  // items of the first partition up to this key are erased
+  Bytes after_;                     // items of the first partition up to this key have had their turn
+  std::optional<CopyCheck> check_;  // of the page that ends there
   bool syncs_ = false;
 };
 
