@@ -1,5 +1,7 @@
 // Tests which files a roaming host evicts when its disk is nearly full. The simulator's disks have no size.
+#include "cluster/core/past_duty.h"
 #include "core_fixture.h"
+#include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -87,6 +89,46 @@ TEST_F(FullGateTest, ALaptopWaitsForChangesThatHaveNoOtherWay) {
   };
   EXPECT_EQ(owed_to_laptop({config.self}), 5U);
   EXPECT_EQ(owed_to_laptop({config.self, laptop}), 0U);
+}
+
+using LeanHostTest = CoreTest;
+
+TEST_F(LeanHostTest, AFileComesThatIsRestoredWhileItsPartitionIsCompared) {
+  config.rule = kLatestRule;
+  start();
+  node.value().set_past_duty({.is_tight = true}, {});
+  const BlockKey block{kVolumeHome, "film", 0, sha256("bytes")};
+  Disk theirs;
+  ASSERT_TRUE(theirs.put_block(block, share("bytes")));
+  const auto answer = [&](const Message& m) {
+    if (const auto* sums = std::get_if<ComparePartitions>(&m.body)) {
+      ComparePartitionsReply reply;
+      for (std::uint32_t i = 0; m.to == NodeId{2} && i < sums->sums.size(); ++i) {
+        const auto& one = sums->sums[i];
+        if (one.items != theirs.sum(one.kind, one.partition).items) reply.differing.push_back(i);
+      }
+      receive(m.to, m.id, reply);
+    } else if (const auto* items = std::get_if<CompareItems>(&m.body); items != nullptr && items->after.empty()) {
+      const auto page = theirs.items(items->kind, items->partition, {}, 1).value();
+      receive(m.to, m.id, CompareItemsReply{{0}, page.items, /*all=*/false, block_key_bytes(block)});
+    } else if (items != nullptr) {
+      const TreeRef ref{{.file_id = block.file_id, .root = block.hash}, {kVolumeHome, "p", "film"}};
+      EXPECT_TRUE(disk.apply({.put_refs = {ref}}));
+      node.value().miss_blocks(block.file_id, 5);
+      receive(m.to, m.id, CompareItemsReply{});
+    }
+  };
+  for (int turn = 0; turn < 1000; ++turn) {
+    hear_peers();
+    tick();
+    for (const auto& m : std::exchange(sent, {})) {
+      answer(m);
+      if (!std::holds_alternative<ReadBlock>(m.body)) continue;
+      EXPECT_EQ(disk.tree_refs({}, {}, 1).value().refs.size(), 1U) << "the block was not left out at first";
+      return;
+    }
+  }
+  FAIL() << "the block was never fetched";
 }
 
 }  // namespace

@@ -195,6 +195,10 @@ void AntiEntropy::fetch_left_out(const Bytes& file_id, std::uint64_t size) {
   for (const auto partition : partitions_of_file(file_id, size)) {
     if (!shedding_.is_lean(partition)) continue;
     left_out_.erase(partition);
+    // A walk may have passed these blocks by already, and would note at its end that they need not come.
+    for (auto& [node, peer] : peers_) {
+      if (peer.walk && peer.walk->place.second == partition) peer.walk->left_out = {};
+    }
     if (!core_.store.usage().full) compare_all();
   }
 }

@@ -124,9 +124,13 @@ TEST(UnequalDisks, ARestoredFileGetsItsCopyBack) {
   fs::Restores restores(files, &past);
   settle::RestoreCall call;
   call.set_path("film0");
+  home.world.link(0, 2).block_delay_us = home.world.link(1, 2).block_delay_us = 900'000'000;  // the first fetches fail
   do {
     call.set_plan(run_to_end(home.world, restores.answer(call, user_with(0))).value().plan());
   } while (call.plan() != 0);
+  home.wait(30);
+  EXPECT_EQ(home.films_on(2), 0U);
+  home.world.heal();
   home.wait(30);
   EXPECT_EQ(home.films_on(2), 1U);
 }
