@@ -124,6 +124,27 @@ Task<Result<Unit>> BlockHolder::sync_before_move(Shown moving) {
 }
 
 Task<Result<Entry>> BlockHolder::copy(Entry entry, FileId id) {
+  const auto since = shared_.client.connections();
+  auto made = co_await copy_blocks(entry, id);
+  if (!made) co_return made;
+  auto confirmed = co_await confirm_copy(std::move(entry), *made, since);
+  if (!confirmed) co_return pass(std::move(confirmed));
+  co_return made;
+}
+
+Task<Result<Unit>> BlockHolder::confirm_copy(Entry from, Entry made, std::uint64_t since) {
+  if (!from.root || !made.root || made.file_id == from.file_id || since == shared_.client.connections())
+    co_return Unit{};
+  FileContent content(shared_.client, shared_.blocks, shared_.volume, made);
+  auto done = co_await content.put_missing(nullptr);
+  if (done) co_return done;
+  auto again = co_await copy_blocks(std::move(from), made.file_id);
+  if (!again) co_return pass(std::move(again));
+  content = FileContent(shared_.client, shared_.blocks, shared_.volume, made);
+  co_return co_await content.put_missing(nullptr);
+}
+
+Task<Result<Entry>> BlockHolder::copy_blocks(Entry entry, FileId id) {
   if (entry.type == FileType::kDirectory || entry.file_id == id) co_return entry;
   const Entry from = entry;
   entry.file_id = id;

@@ -48,8 +48,12 @@ class BlockHolder {
   /// Returns `entry` as a new file with id `id`. Blocks are stored under their file's id, so they are copied, which
   /// may take hours. Meanwhile the blocks of both files are held.
   Task<Result<Entry>> copy(Entry entry, FileId id);
+  /// Call it after the put of `made`, which copy() has returned for `from`. `since`: Client::connections() before that
+  /// call. Copies the blocks again if they have gone with a disk.
+  Task<Result<Unit>> confirm_copy(Entry from, Entry made, std::uint64_t since);
 
  private:
+  Task<Result<Entry>> copy_blocks(Entry entry, FileId id);
   std::int64_t hold_every_ms() const;
   Task<Result<Unit>> hold_open();
 

@@ -391,6 +391,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   for (const auto& trail : view.trails) {  // the file comes back
     if (trail.facts.is_same_file(from->facts) && !view.has_siblings()) dots.push_back(trail.dot);
   }
+  const auto connections = shared_.client.connections();
   auto own = co_await entry_at_new_name(ends);
   if (!own) co_return pass(std::move(own));
   const Entry entry = entry_on_top(std::move(*own), &view, to);
@@ -425,7 +426,8 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
     }
   }
   moved(ends, *state, version, entry);
-  co_return true;
+  const auto confirmed = co_await holder_.confirm_copy(from->entry, entry, connections);
+  co_return confirmed.map([](Unit) { return true; });
 }
 
 /// Updates the tables after a move. A replaced file remains only for its handles; the moved file gets the new name.

@@ -259,6 +259,10 @@ Task<Result<Unit>> Reviver::move_beside(Revival from, std::string name) {
   co_return Unit{};
 }
 
+Task<Result<Unit>> Reviver::confirm_copy(Entry from, Entry made, std::uint64_t since) {
+  return parts_.holder.confirm_copy(std::move(from), std::move(made), since);
+}
+
 Task<Result<Entry>> Reviver::copy(Entry entry) {
   return parts_.holder.copy(std::move(entry), file_id(shared_.client.next_event()));
 }

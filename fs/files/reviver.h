@@ -53,6 +53,8 @@ class Reviver {
   Task<Result<Unit>> move_beside(Revival from, std::string name);
   /// Returns `entry` as a file of its own, and copies its blocks.
   Task<Result<Entry>> copy(Entry entry);
+  /// See BlockHolder::confirm_copy().
+  Task<Result<Unit>> confirm_copy(Entry from, Entry made, std::uint64_t since);
 
  private:
   Task<Result<Located>> locate(const Revival& one, Freshness fresh);

@@ -49,6 +49,7 @@ class Restores::Run {
   Task<Result<Unit>> check_folder(const RestoreStep& step, DirectoryId id);
   Task<Result<Unit>> check_unit();
   Task<Result<Unit>> take(Steps steps);
+  Task<Result<Unit>> put(Steps steps, std::vector<Revival> all);
   Steps next_batch() const;
   Task<Result<Unit>> take_and_count(Steps steps);
 
@@ -287,12 +288,22 @@ Task<Result<Unit>> Restores::Run::take(Steps steps) {
   auto allowed = co_await check_folder(steps.front(), steps.front().at.directory);
   if (allowed) allowed = co_await check_folder(steps.front(), steps.front().from.directory);
   if (!allowed) co_return allowed;
+  const auto connections = shared_.client.connections();
   std::vector<Revival> all;
   for (const auto& step : steps) {
     auto one = co_await revival_of(step);
     if (!one) co_return pass(std::move(one));
     all.push_back(std::move(*one));
   }
+  auto done = co_await put(steps, all);
+  for (std::size_t i = 0; done && i < steps.size(); ++i) {
+    if (steps[i].is_copy && all[i].entry)
+      done = co_await reviver_.confirm_copy(steps[i].wanted->entry, *all[i].entry, connections);
+  }
+  co_return done;
+}
+
+Task<Result<Unit>> Restores::Run::put(Steps steps, std::vector<Revival> all) {
   const auto& step = steps.front();
   if (step.kind == StepKind::kFile || step.kind == StepKind::kRemove) co_return co_await reviver_.put(std::move(all));
   unsynced_.insert({step.at.directory, step.from.directory, step.id});

@@ -108,10 +108,11 @@ Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optio
   const auto& parent = view.names.at(kept);
   Result<Entry> entry = parent.entry;
   auto facts = parent.facts;
+  const auto connections = client_.connections();
   if (text) {
     auto merged = with_merged_attributes(view, parent);
     facts = std::move(merged.facts);
-    entry = co_await with_text(std::move(merged.entry), std::move(*text));
+    entry = co_await with_text(std::move(merged.entry), *text);
     if (!entry) co_return pass(std::move(entry));
   }
   entry->branch.reset();
@@ -143,6 +144,10 @@ Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optio
   auto done = co_await rows_.put_over_known(contest.at.directory, std::move(change));
   if (!done) co_return pass(std::move(done));
   if (done->empty()) co_return fail(Errc::kNotFound, kChangedMeanwhile);
+  if (text && connections != client_.connections()) {  // its blocks may have gone with a disk
+    auto again = co_await with_text(*entry, *text);
+    if (!again) co_return pass(std::move(again));
+  }
   // After an error, or a newer edit of a body, a mender makes that a sibling again.
   for (const auto& link : contest.links) (void)co_await drop_link(rows_, link);
   co_return Unit{};

@@ -10,7 +10,7 @@ add_executable(filesystem_test fake_client.cc filesystem_test.cc filesystem_sibl
                filesystem_parts_test.cc follower_test.cc late_files_test.cc mender_test.cc undo_test.cc
                sibling_names_test.cc replacing_test.cc
                writers_test.cc private_folders_test.cc facts_test.cc put_checks_test.cc)
-target_link_libraries(filesystem_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
+target_link_libraries(filesystem_test PRIVATE kinfs_settle GTest::gtest GTest::gtest_main)
 gtest_discover_tests(filesystem_test TEST_FILTER -All/Seeds* PROPERTIES TIMEOUT 120)
 set(seeds_timeout 300)
 if(KINFS_SANITIZE OR CMAKE_CROSSCOMPILING)

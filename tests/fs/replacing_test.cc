@@ -1,6 +1,7 @@
 // A version that replaces another one is put only after its blocks are synced. After a new connection, any is.
 #include <gtest/gtest.h>
 
+#include "fs/settle/decision.h"
 #include "mount_fixture.h"
 
 namespace kinfs::fs::test {
@@ -84,6 +85,41 @@ TEST_F(OnANewDisk, ACloseFailsIfABlockIsNowhereAndTheFileCanBeSavedAgain) {
   MUST(a.write("f", other));
   everywhere("f", other);
   MUST(a.rm("f"));
+}
+
+class ResolvingOnANewDisk : public Replacing {
+ protected:
+  /// The next put finds only the blocks that versions have named.
+  void SetUp() override {
+    Replacing::SetUp();
+    cut(c);
+    MUST(a.write("f", large));
+    cluster.advance_ms(10);
+    MUST(c.write("f", other));
+    heal();
+    sibling =
+        cluster.wait(a.fs.shared().rows.row({root_directory(), "f"}, Freshness::kNow)).value()->view.names.at(1).name;
+    cluster.before_any_put = [this, named = cluster.blocks] {
+      cluster.blocks = named;
+      ++a.client.connection;
+      a.fs.shrink_caches();
+    };
+  }
+  std::string sibling;
+};
+
+TEST_F(ResolvingOnANewDisk, ASiblingThatMovesIsCopiedAgain) {
+  MUST(a.mv(sibling, "kept"));
+  everywhere("kept", large);
+}
+
+TEST_F(ResolvingOnANewDisk, AMergedTextIsSentAgain) {
+  auto& shared = a.fs.shared();
+  const RowId at{root_directory(), "f"};
+  const Contest contest{.at = at, .row = cluster.wait(shared.rows.row(at, Freshness::kNow)).value()};
+  Decider decider(a.client, a.env, shared.rows, shared.blocks);
+  MUST(cluster.wait(decider.decide(contest, 0, large + other)));
+  everywhere("f", large + other);
 }
 
 }  // namespace
