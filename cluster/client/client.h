@@ -174,6 +174,7 @@ class Client {
   /// Returns a number that grows before another host's daemon answers a call.
   virtual std::uint64_t detours() const { return 0; }
   /// Returns a number that grows before a new connection answers a call. The disk behind it may be another one.
+  /// It also grows with each block that only another host takes, since no connection ends with that disk.
   virtual std::uint64_t connections() const { return 0; }
   /// Takes, tests, renews or releases locks on a file (locks.h). `partition_key` is that of the file's row. It is not
   /// sent: a client that keeps some directories on its own host answers kNotShared for them.

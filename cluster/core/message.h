@@ -132,6 +132,7 @@ using Request = std::variant<GetRequest, ScanRequest, PutRequest, PutBlockReques
 
 struct BlockStored {
   bool degraded = false;
+  bool is_elsewhere = false;  // the only copy is on another host; see Client::connections()
 };
 struct BlockFound {
   SharedBytes bytes;  // a frame of its own on the wire

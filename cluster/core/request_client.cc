@@ -123,6 +123,7 @@ Task<Result<Unit>> RequestClient::put_new_block(NewBlock block, PutOptions optio
       PutBlockRequest{std::move(block.key), std::move(block.bytes), options, std::move(block.patch), block.checksum};
   auto stored = part_of<BlockStored>(co_await ask(std::move(request)));
   if (!stored) co_return pass(std::move(stored));
+  if (stored->is_elsewhere) ++blocks_elsewhere_;
   co_return Unit{};
 }
 

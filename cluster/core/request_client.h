@@ -49,6 +49,7 @@ class RequestClient : public Client {
   EventId next_event() override { return {id_, boot_, ++sequence_}; }
   Hlc next_hlc() override;
   const std::string& host() const override { return host_; }
+  std::uint64_t connections() const override { return blocks_elsewhere_; }
 
  protected:
   /// Returns the answer to `request`; an Error if none comes.
@@ -78,6 +79,7 @@ class RequestClient : public Client {
   OwnEvents own_events_;
   std::uint64_t boot_;
   std::uint64_t sequence_ = 0;
+  std::uint64_t blocks_elsewhere_ = 0;  // see BlockStored
   std::uint32_t commit_pause_ = 0;  // puts that send their blocks first, before the next commit is tried
 };
 

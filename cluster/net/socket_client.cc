@@ -395,7 +395,7 @@ bool SocketClient::roams() const { return impl_->roams_; }
 
 NodeId SocketClient::host_id() const { return impl_->host_id_; }
 std::uint64_t SocketClient::detours() const { return impl_->detours_; }
-std::uint64_t SocketClient::connections() const { return impl_->connections_; }
+std::uint64_t SocketClient::connections() const { return impl_->connections_ + RequestClient::connections(); }
 bool SocketClient::is_elsewhere() const { return impl_->is_away(); }
 
 SocketClient::Counters SocketClient::counters() const {

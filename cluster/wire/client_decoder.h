@@ -78,7 +78,7 @@ class ClientDecoder : public FieldDecoder {
       case wire::Answer::kPut:
         return put_result(*in.mutable_put());
       case wire::Answer::kBlockStored:
-        return BlockStored{in.block_stored().degraded()};
+        return BlockStored{in.block_stored().degraded(), in.block_stored().is_elsewhere()};
       case wire::Answer::kBlockFound:
         return BlockFound{needed_payload(), in.block_found().is_range()};
       case wire::Answer::kUsage: {

@@ -284,7 +284,10 @@ struct BodyWriter {
       r->set_gone(row.gone.value);
     }
   }
-  void operator()(wire::Answer* out, const BlockStored& in) { out->mutable_block_stored()->set_degraded(in.degraded); }
+  void operator()(wire::Answer* out, const BlockStored& in) {
+    out->mutable_block_stored()->set_degraded(in.degraded);
+    out->mutable_block_stored()->set_is_elsewhere(in.is_elsewhere);
+  }
   void operator()(wire::Answer* out, const BlockFound& in) {
     out->mutable_block_found()->set_is_range(in.is_range);
     payload = in.bytes;

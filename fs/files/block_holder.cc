@@ -66,11 +66,10 @@ Task<Result<Unit>> BlockHolder::hold_open() {
   co_return Unit{};
 }
 
-Task<Result<Unit>> BlockHolder::confirm_anew(FilePtr file, Entry entry, std::vector<NewBlock> unsent) {
+Task<Result<Unit>> BlockHolder::confirm_anew(FilePtr file, Entry entry, bool is_put, std::vector<NewBlock> unsent) {
   const auto before = file->connections();
   const bool is_last_seal = entry.root == file->entry().root;
-  for (auto confirmed = before.confirmed; entry.root && confirmed != shared_.client.connections();) {
-    confirmed = shared_.client.connections();
+  if (entry.root && is_in_doubt(*file)) {
     auto done = co_await shared_.client.put_synced(unsent);
     if (!done) co_return done;
     const bool has_base = file->shown() && file->shown()->entry.file_id == entry.file_id;
@@ -79,7 +78,8 @@ Task<Result<Unit>> BlockHolder::confirm_anew(FilePtr file, Entry entry, std::vec
     done = co_await putting;
     if (!done) co_return done;
   }
-  if (is_last_seal) file->connections().confirmed = before.sealed;
+  // Only from the put on does a count of copies protect the blocks.
+  if (is_put && is_last_seal) file->connections().confirmed = before.sealed;
   co_return Unit{};
 }
 

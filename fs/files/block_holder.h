@@ -38,7 +38,8 @@ class BlockHolder {
   bool is_in_doubt(OpenFile& file) const { return file.connections().confirmed != shared_.client.connections(); }
   /// In that case, has the owners confirm the new blocks of `entry`, and puts those that they lack. Fails with kCorrupt
   /// if one is nowhere. Call it before a put, and after it too: the next daemon may have answered.
-  Task<Result<Unit>> confirm_anew(FilePtr file, Entry entry, std::vector<NewBlock> unsent = std::vector<NewBlock>());
+  Task<Result<Unit>> confirm_anew(FilePtr file, Entry entry, bool is_put,
+                                  std::vector<NewBlock> unsent = std::vector<NewBlock>());
   /// Which blocks to sync before a put without fsync. `has_had_file`: the name has a file, or had one of late.
   SyncedBlocks synced_before_put(bool has_had_file) const {
     return has_had_file && !shared_.rows.follows() ? SyncedBlocks::kWritten : SyncedBlocks::kNone;

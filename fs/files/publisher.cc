@@ -172,10 +172,10 @@ Task<Result<Unit>> Publisher::publish_orphan(FilePtr file, bool sync) {
   const Entry entry = file->entry();
   guard.release();
   if (done) done = co_await holder_.keep(file, entry);
-  if (done) done = co_await holder_.confirm_anew(file, entry);
+  if (done) done = co_await holder_.confirm_anew(file, entry, /*is_put=*/false);
   const auto key = orphan_row(shared_.volume, file->draft().orphaned()->name);
   if (done) done = co_await put_orphan(shared_.rows, key, file->draft().orphaned()->id, entry, sync);
-  if (done) done = co_await holder_.confirm_anew(file, entry);
+  if (done) done = co_await holder_.confirm_anew(file, entry, /*is_put=*/true);
   if (!done && refused_for_good(done.error().code)) {
     file->give_up_orphan(done.error());
     note_given_up(*file, done.error());
@@ -265,7 +265,7 @@ Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) 
 /// Gives the changes up if a block is nowhere, or the file could be neither saved again nor removed.
 Task<Result<Unit>> Publisher::confirm_offer(FilePtr file, bool is_put) {
   const auto* offer = file->draft().offered();
-  auto done = co_await holder_.confirm_anew(file, offer->entry, offer->change.put.blocks);
+  auto done = co_await holder_.confirm_anew(file, offer->entry, is_put, offer->change.put.blocks);
   if (done) co_return done;
   file->fail_put(/*is_in_doubt=*/is_put);
   if (done.error().code == Errc::kCorrupt && file->give_up(done.error())) note_given_up(*file, done.error());

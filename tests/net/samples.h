@@ -101,6 +101,7 @@ inline std::vector<Answer> sample_answers() {
   out.push_back(PutResult{.wants_blocks_first = true});
   out.emplace_back(PutResult{.was_repeated = true});
   out.push_back(BlockStored{true});
+  out.emplace_back(BlockStored{.is_elsewhere = true});
   out.push_back(BlockFound{share("block")});
   out.push_back(BlockFound{share("range"), true});
   out.push_back(StoreUsage{1, 2, 3, 4});
@@ -309,7 +310,7 @@ struct Dump {
   std::string operator()(const PutResult& v) const {
     return all(v.rows, v.degraded, v.unseen, v.perhaps_put, v.wants_blocks_first, v.was_repeated);
   }
-  std::string operator()(const BlockStored& v) const { return all(v.degraded); }
+  std::string operator()(const BlockStored& v) const { return all(v.degraded, v.is_elsewhere); }
   std::string operator()(const BlockFound& v) const { return all(v.bytes, v.is_range); }
   std::string operator()(const StoreUsage& v) const {
     return fmt::format("{} {} {} {}", v.total_bytes, v.free_bytes, v.rows_estimate, v.block_bytes);

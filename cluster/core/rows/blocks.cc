@@ -97,8 +97,12 @@ void BlockCoordinator::replicate(const Asker& asker, const PutBlockRequest& requ
     out.hint_for = std::move(hint_for);
     return out;
   };
-  plan.answer = [this, asker](std::uint64_t origin, bool degraded) {
-    core_.answer(origin, asker, BlockStored{degraded});
+  const auto takes_it = [this](NodeId owner) { return !core_.is_full(owner); };
+  const auto owners = core_.placement.head().owners(partition);
+  const bool is_elsewhere =
+      !plan.self_keeps && (plan.needs_one_of.size() == 1 || std::ranges::count_if(owners, takes_it) == 1);
+  plan.answer = [this, asker, is_elsewhere](std::uint64_t origin, bool degraded) {
+    core_.answer(origin, asker, BlockStored{degraded, is_elsewhere});
   };
   plan.fail = [this, asker, request, partition, saves](const Error& error) {
     if (saves && error.code == Errc::kNoSpace && !others_with_room(core_, partition).empty())

@@ -256,5 +256,23 @@ TEST(UnequalDisks, TwoShortHostsDoNotRelyOnEachOther) {
   EXPECT_EQ(copies_after_crossing(PlantedBug::kShedTogether), 0U);
 }
 
+TEST(UnequalDisks, AnOpenFileOfAFullHostOutlastsTheDiskOfTheServer) {
+  Household home(2);
+  home.fill(0);
+  home.wait(3);
+  auto& files = home.mount.files();
+  const auto made = run_to_end(home.world, files.create(fs::kRootNode, "film", 0644, {.write = true}, {})).value();
+  ASSERT_TRUE(run_to_end(home.world, files.write(made.opened.handle, 0, Bytes(kFilmBytes, '.'), /*append=*/false)));
+  ASSERT_TRUE(home.world.run_until([&] { return home.world.usage(1).block_bytes != 0; }, 1'000'000));
+  home.world.run_until(home.world.now_us() + 50'000);
+  home.world.crash(1, /*power_cut=*/false);
+  home.world.empty_disk(1);
+  home.world.restart(1);
+  ASSERT_EQ(home.world.usage(1).block_bytes, 0U);
+  EXPECT_TRUE(run_to_end(home.world, files.flush(made.opened.handle)));
+  files.release(made.opened.handle);
+  EXPECT_EQ(home.films_on(1), 1U);
+}
+
 }  // namespace
 }  // namespace kinfs::sim
