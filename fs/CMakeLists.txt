@@ -58,4 +58,4 @@ target_sources(mount.kinfs PRIVATE mount/replay_gate.cc)
 target_link_libraries(mount.kinfs PRIVATE kinfs_watch kinfs_malloc)
 
 kinfs_precompile(core kinfs_fs kinfs_past kinfs_control kinfs_fuse mount.kinfs)
-target_sources(kinfs_fs PRIVATE format/use_note.cc files/use_reporter.cc)
+target_sources(kinfs_fs PRIVATE files/use_reporter.cc)

@@ -1,5 +1,7 @@
 #include "fs/files/use_reporter.h"
 
+#include "fs/past/fields.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -60,7 +62,7 @@ void UseReporter::tick() {
 }
 
 void UseReporter::send() {
-  if (!notes_.empty()) shared_.client.note_uses(encode_notes(std::exchange(notes_, {})));
+  if (!notes_.empty()) shared_.client.note_uses(pack(std::exchange(notes_, {})));
 }
 
 }  // namespace kinfs::fs

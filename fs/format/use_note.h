@@ -1,7 +1,7 @@
 // Tells the daemon of a roaming host that a program has used a file (Client::note_uses). A note has no name in it.
 #pragma once
 
-#include <vector>
+#include <tuple>
 
 #include "fs/format/keys.h"
 
@@ -29,10 +29,7 @@ struct UseNote {
   std::uint64_t bytes = 0;                 // of the whole file
   std::uint32_t process = 0;               // 0: unknown
   std::int64_t from_ms = 0, until_ms = 0;  // Env::mono_ms
+  static auto fields(auto& v) { return std::tie(v.kind, v.file, v.row, v.bytes, v.process, v.from_ms, v.until_ms); }
 };
-
-Bytes encode_notes(const std::vector<UseNote>& notes);
-/// Fails with kInvalid for bytes that encode_notes() does not make.
-Result<std::vector<UseNote>> decode_notes(ByteView bytes);
 
 }  // namespace kinfs::fs

@@ -8,6 +8,7 @@
 #include "daemon/cli/common/waiting.h"
 #include "daemon/cli/files/file_count.h"
 #include "fs/format/use_note.h"
+#include "fs/past/fields.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -121,7 +122,8 @@ int seed_from(const OpenPath& originals, const std::string& mount, const std::fu
       if (!tree || tree->root == cluster::kHole) continue;
       const auto file = open_regular_below(originals, join_path(folder, name).substr(1));
       if (!file) continue;
-      (void)session->admin(kUsesCommand, {fs::encode_notes({{fs::UseNote::Kind::kImport, shown.entry.file_id}})});
+      (void)session->admin(kUsesCommand,
+                           {fs::pack(std::vector{fs::UseNote{fs::UseNote::Kind::kImport, shown.entry.file_id}})});
       if (auto done = FileSeed(*session, *file, tree->file_id).seed({tree->level, 0, tree->root}); !done) seeded = done;
       count.add(1, shown.entry.size);
     }

@@ -5,6 +5,7 @@
 #include "cluster/core/planted_bug.h"
 #include "daemon/base/status.h"
 #include "fs/format/links.h"
+#include "fs/past/fields.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -60,11 +61,12 @@ void UseKeeper::choices_changed() {
 
 Result<Bytes> UseKeeper::take_notes(const Arguments& arguments) {
   if (arguments.size() != 1) return fail(Errc::kInvalid, "note-uses takes one list of notes");
-  auto notes = fs::decode_notes(arguments.front());
-  if (!notes) return pass(std::move(notes));
+  auto notes = fs::unpack<std::vector<fs::UseNote>>(arguments.front());
+  if (!notes) return fail(Errc::kInvalid, "the notes of used files cannot be read");
   if (!roams()) notes->clear();
   const auto changes = log_.changes();
   for (auto& note : *notes) {
+    if (note.kind > fs::UseNote::Kind::kImport) continue;  // of a later release
     const auto key = row_for(note);
     if (key) note.row = fs::tag_of(key->partition_key, key->sort_key);
     if (!fs::directory_of(fs::partition_in(note.row))) continue;
