@@ -36,7 +36,11 @@ bool has_copies_of(const std::string& file, const std::string& name, const PastF
 class Forgetter {
  public:
   Forgetter(PastTree& tree, Viewer viewer, settle::History* answer)
-      : reader_(tree.reader()), top_(tree.views().top_directory()), viewer_(std::move(viewer)), answer_(answer) {}
+      : reader_(tree.reader()),
+        top_(tree.views().top_directory()),
+        host_(tree.rows().client().host_id()),
+        viewer_(std::move(viewer)),
+        answer_(answer) {}
 
   Task<Result<Unit>> run(PastNode node, std::optional<std::string> path) {
     for (const auto& layer : node.layers) left_.emplace_back(layer.id, node.record.name);
@@ -77,12 +81,23 @@ class Forgetter {
  private:
   using Runs = std::map<std::uint64_t, RunPart>;
 
+  /// Whether an own folder of this host hides the shared name of a row. The user has not seen those files, and so
+  /// cannot mean them. `folder` is the present one.
+  bool spares(const DirectoryId& directory, const PastFolder& folder, const std::string& name) {
+    if (!folder.own_folder(name, host_, kNeverNs) || folder.names_at(name, kNeverNs).empty()) return false;
+    spared_.emplace(directory, name);
+    answer_->set_has_covered_names(true);
+    return true;
+  }
+
   Task<Result<Unit>> take(NamePlace place) {
     auto folder = co_await reader_.folder(place.first, 0);
     if (!folder) co_return pass(std::move(folder));
     const auto is_meant = [&](const std::string& name) {
-      return !name.empty() && (place.second.empty() || name == place.second ||
-                               has_copies_of(place.second, name, (*folder)->versions(name)));
+      return !name.empty() &&
+             (place.second.empty() || name == place.second ||
+              has_copies_of(place.second, name, (*folder)->versions(name))) &&
+             !spares(place.first, **folder, name);
     };
     for (const auto& [name, markers] : (*folder)->markers()) {
       if (!is_meant(name)) continue;
@@ -181,9 +196,16 @@ class Forgetter {
       const auto rights = (*folder)->rights_at(kNeverNs);
       if (!only.empty() && rights.is_known && !Permission(viewer_, id, rights.attributes).allows(X_OK)) continue;
       if (depth + 1 >= path.size() && !out->emplace(id, only).second) continue;
+      if (!places_.contains({id, ""})) {  // take() has not been here: the folder may have another path by now
+        auto present = co_await reader_.folder(id, 0);
+        if (!present) co_return pass(std::move(present));
+        for (const auto& [name, versions] : (*folder)->rows()) {
+          if (only.empty() || name == only) spares(id, **present, name);
+        }
+      }
       for (const auto& [name, versions] : (*folder)->rows()) {
         if (depth + 1 == path.size() && is_swap_name(only, name)) out->emplace(id, name);
-        if (name.empty() || (!only.empty() && name != only)) continue;
+        if (name.empty() || (!only.empty() && name != only) || spared_.contains({id, name})) continue;
         for (const auto& one : (*folder)->names_at(name, kNeverNs)) {
           const auto& entry = one.shown.entry;
           if (entry.body || entry.type == FileType::kDirectory)
@@ -195,6 +217,7 @@ class Forgetter {
   }
 
   bool goes_from_snapshot(const std::set<NamePlace>& found, const DirectoryId& directory, PastVersion record) {
+    if (spared_.contains({directory, record.name})) return false;
     const auto is_in = [&](const auto& all) {
       return all.contains({directory, ""}) || all.contains({directory, record.name});
     };
@@ -287,6 +310,7 @@ class Forgetter {
 
   PastReader& reader_;
   const DirectoryId top_;
+  const NodeId host_;
   const Viewer viewer_;
   settle::History* const answer_;
   std::vector<NamePlace> left_;
@@ -298,7 +322,7 @@ class Forgetter {
   std::set<std::pair<NamePlace, Digest256>> moved_contents_;  // with the later names
   std::multimap<EventId, Save> moved_away_;                   // by identity
   std::map<std::uint64_t, std::uint64_t> first_live_;  // a sequence for each RunPart::run
-  std::set<NamePlace> places_;
+  std::set<NamePlace> places_, spared_;
   std::set<EventId> forgotten_, identities_;
   std::set<Digest256> live_contents_;
   std::set<std::string> partial_;  // the names of snapshots

@@ -184,6 +184,16 @@ class Near(LabTest):
             self.lists(host, "p/d", "later", "photo")
             self.lists(host, "p", "d")
 
+    def test_forgetting_above_an_ignored_folder_spares_unseen_files(self):
+        self.fill_apart()
+        self.sh(2, "echo 3 >p/key; kinfs snapshot create unseen p; rm p/d/photo p/key; kinfs sync .")
+        self.addCleanup(self.sh, 2, "kinfs snapshot remove unseen .")
+        said = [self.sh(1, f"{before}; kinfs forget p 2>&1") for before in (":", "rm -r p/d")]
+        self.sh(2, "kinfs restore p/d/photo; rm p/d/photo; kinfs restore p/d/photo --at unseen")
+        self.sh(2, "kinfs restore p/key || :; kinfs restore p/key --at unseen || :; test ! -e p/key")
+        for words in said:
+            self.assertIn("Their history stays", words)
+
     def test_removals_above_an_ignored_folder_spare_unseen_files(self):
         self.fill_apart()
         self.sh(2, "rm -r p")

@@ -153,7 +153,7 @@ int forget(const HistoryOptions& options) {
   if (!path) return give_up(path.error());
   if (const auto is_shown = check_not_covered(path->mount, path->below); !is_shown) return give_up(is_shown.error());
   std::uint64_t forgotten = 0;
-  bool is_known = false, has_others = false, has_later_names = false, has_older_hosts = false;
+  bool is_known = false, has_others = false, has_later_names = false, has_older_hosts = false, has_covered = false;
   std::set<std::string> away, partial, obstacles;
   // `kinfs local` has given a folder the second name before it removed the shared files.
   for (const auto& one : {*path, PastPath{path->mount, path->below.string() + ".kinfs-shared"}}) {
@@ -174,6 +174,7 @@ int forget(const HistoryOptions& options) {
     has_others |= answer->told.has_others();
     has_older_hosts |= !answer->told.all_hosts_name_obstacles();
     has_later_names |= answer->told.has_later_names();
+    has_covered |= answer->told.has_covered_names();
     away.insert(answer->told.unheard().begin(), answer->told.unheard().end());
     partial.insert(answer->told.partial_snapshots().begin(), answer->told.partial_snapshots().end());
     obstacles.insert(answer->told.purge_obstacles().begin(), answer->told.purge_obstacles().end());
@@ -185,6 +186,11 @@ int forget(const HistoryOptions& options) {
         fmt::format("the snapshot {} is not complete on this host, and may still have versions of {}; run this again "
                     "when `kinfs snapshot list` shows it as complete, or remove it",
                     pasteable(name), pasteable(options.path)));
+  }
+  if (has_covered) {
+    complain(
+        "local folders of this host hide shared names there, which `kinfs local --list` shows. Their history stays; "
+        "if you mean that too, run the command on another host");
   }
   if (!is_known && forgotten == 0 && !has_others) return has_no_past(options.path);
   fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n", forgotten,
