@@ -12,7 +12,7 @@
 
 namespace kinfs::daemon {
 
-/// The first request sets only `moves_blocks` and `giver`. Each later one is HandoverReport::rest.
+/// The first request sets only `moves_blocks`, `giver` and `is_to_roam`. Each later one is HandoverReport::rest.
 struct HandoverRequest {
   struct Heir {
     NodeId node{};
@@ -23,7 +23,9 @@ struct HandoverRequest {
   std::uint64_t next = 0;     // a stamp; in a report, 0 means that all is done
   std::vector<Heir> heirs;
   NodeId giver{};  // if set, that host hands its history to this one instead, and keeps its disk
-  static auto fields(auto& v) { return std::tie(v.moves_blocks, v.next, v.heirs, v.giver); }
+  /// The giver, or else this host, hands its history to the near hosts. It keeps the records, but will evict blocks.
+  bool is_to_roam = false;
+  static auto fields(auto& v) { return std::tie(v.moves_blocks, v.next, v.heirs, v.giver, v.is_to_roam); }
 };
 
 /// A version of a file that no heir has.
@@ -42,8 +44,8 @@ struct HandoverReport {
   static auto fields(auto& v) { return std::tie(v.rest, v.offered, v.total, v.heirs, v.left_behind); }
 };
 
-/// Only for admins. Without a giver, it also means CountRequest::Intent::kGiveUp. Fails with kUnsupported below
-/// FormatLevel::kCopies, and as the store does if the history cannot be read.
+/// Only for admins. For a host that gives up its disk, it also means CountRequest::Intent::kGiveUp. Fails with
+/// kUnsupported below FormatLevel::kCopies, and as the store does if the history cannot be read.
 struct HandoverCall : PackedCall<HandoverRequest, HandoverReport> {
   static constexpr const char* kName = "hand-history-over";
 };

@@ -234,6 +234,8 @@ void add_nodes(CLI::App& app, Words& w, Run& run) {
         return CLI::detail::lexical_cast(word, roams) ? "" : "say yes or no, not '" + printable(word) + "'";
       })
       ->excludes(weight, zone);
+  n->add_flag("--drop-history", w.nodes_of.drops_history, "even if no near host takes all of that host's history")
+      ->needs("--roaming");
   n->add_flag("--json", w.nodes_of.json, "print one JSON list");
   n->callback([&] { run = [&] { return nodes(w.nodes_of); }; });
 }

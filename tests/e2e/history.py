@@ -494,7 +494,7 @@ class Limits(Shortly):
         self.comes_to(two, 6, 8.1)
         self.comes_to(one, 20, 20.1)
         refused = two.run("kinfs", "nodes", one.status()["node"]["name"], "--roaming", "yes")
-        self.assertIn(b"shorten the history", refused.stderr)
+        self.assertIn(b"--drop-history", refused.stderr)
         self.assertEqual(read(self.on(two, ".kinfs/removed/built")), last)
         free_mib = shutil.disk_usage(two.path("/var/lib/kinfs")).free // MIB
         two.must("fallocate", "-l", f"{free_mib - 180}M", "/var/lib/kinfs/full")

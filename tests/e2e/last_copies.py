@@ -248,6 +248,26 @@ class OneServer(howto.Reader):
         self.stop(self.server)
         self.assertEqual(self.unreadable(small), set())
 
+    def test_the_server_hands_its_history_over_before_it_roams(self):
+        self.begin()
+        film = os.urandom(1 << 20)
+        write(self.on(self.server, "film"), film)
+        os.unlink(self.on(self.server, "film"))
+        self.add_desktop()
+        roam = ("kinfs", "nodes", "server", "--roaming", "yes")
+        self.hosts.cut(self.server)
+        wait_until(lambda: any(host["state"] == "down" for host in self.desktop.status()["hosts"]), 30, "the cut")
+        waited = self.desktop.run("timeout", "3", *roam)
+        self.assertFalse(self.desktop.status()["tasks"])
+        self.assertIn(b"server does not answer", waited.stderr)
+        self.hosts.heal(self.server)
+        self.desktop.must("kinfs", "history", "--days", "0")
+        self.says(self.desktop.run(*roam), REFUSED, "/film", "--drop-history")
+        self.desktop.must("kinfs", "history", "--days", "30")
+        self.laptop.must(*roam)
+        self.hosts.cut(self.desktop)
+        self.assertTrue(self.desktop.run("cat", f"{SHARED}/.kinfs/removed/film").stdout == film)
+
     def test_a_reset_names_the_last_copies_and_an_export_has_them(self):
         self.begin()
         said = self.says(self.server.run("kinfs", "reset", "--force", "--yes"), DONE, "sets aside the only copy")

@@ -40,22 +40,28 @@ Result<HandoverReport> run_handover(const std::string& socket, HandoverRequest r
 
 }  // namespace
 
+NodeId id_of_host(const Status::Host& host) { return cluster::node_id_of(from_hex(host.public_key).value_or("")); }
+
 Result<std::string> hand_history_over(const std::string& socket, const HandoverOptions& options) {
   FileList left{options.may_drop ? FileList::kAll : FileList::kSome};
-  auto report = run_handover(socket, {.moves_blocks = options.moves_blocks}, &left);
+  const auto& roamer = options.roamer;
+  HandoverRequest request{.moves_blocks = options.moves_blocks, .is_to_roam = roamer.has_value()};
+  if (roamer && !roamer->is_self) request.giver = id_of_host(*roamer);
+  const auto giver = roamer ? printable(roamer->name) : "this host";
+  auto report = run_handover(socket, std::move(request), &left);
   if (!report) {
     const auto& error = report.error();
     if (options.may_drop || error.code == Errc::kUnsupported) {
-      return "the history of this host is not handed over, so removed files and old versions that only it has stay "
-             "behind: " +
-             error.text;
+      return fmt::format(
+          "the history of {} is not handed over, so removed files and old versions that only it has stay behind: {}",
+          giver, error.text);
     }
     if (error.code == Errc::kRefused) return pass(std::move(report));
     return fail(Errc::kRefused,
                 fmt::format("cannot hand the history over: {}\nkinfs: {}", error.text, options.way_out));
   }
   if (left.empty()) return "";
-  auto words = fmt::format("no other host takes {} of this host's history:{}", amount_words(left.amount, "version"),
+  auto words = fmt::format("no other host takes {} of {}'s history:{}", amount_words(left.amount, "version"), giver,
                            left.text());
   if (options.may_drop) return words;
   const auto remedy = report->heirs.empty()
@@ -67,9 +73,8 @@ Result<std::string> hand_history_over(const std::string& socket, const HandoverO
 
 Result<void> take_history_of(const std::string& socket, const Status::Host& giver) {
   FileList left;
-  const auto node = cluster::node_id_of(from_hex(giver.public_key).value_or(""));
   // The blocks come as those of all files do.
-  auto report = run_handover(socket, {.moves_blocks = true, .giver = node}, &left);
+  auto report = run_handover(socket, {.moves_blocks = true, .giver = id_of_host(giver)}, &left);
   if (!report && report.error().code != Errc::kUnsupported) return pass(std::move(report));
   if (!left.empty()) {
     complain(fmt::format("only {} keeps {} of its history, beyond the limits that `kinfs history` shows here:{}",

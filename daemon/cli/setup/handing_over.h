@@ -5,13 +5,17 @@
 
 #include "daemon/base/status.h"
 #include "storage/base/result.h"
+#include "storage/model/version.h"
 
 namespace kinfs::daemon {
+
+NodeId id_of_host(const Status::Host& host);
 
 struct HandoverOptions {
   bool moves_blocks = false;  // see HandoverRequest
   bool may_drop = false;      // the user has agreed to lose versions
   std::string way_out;        // ends a refusal
+  std::optional<Status::Host> roamer = {};  // its history is meant, since it is to roam
 };
 /// Returns words for what stays behind; none if nothing does. Without `may_drop`, it fails with kRefused instead,
 /// unless an older release is the cause.

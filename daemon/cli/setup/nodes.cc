@@ -7,8 +7,8 @@
 #include "daemon/base/config.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
-#include "fs/past/calls.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -56,26 +56,38 @@ Result<std::optional<cluster::ChangeMemberRequest>> request_of(const NodesOption
   return out;
 }
 
-/// The history reaches as far as a near host has room, so it would shrink at once without the roomiest one.
-Result<void> check_history_fits(Session& session, const Status& status, const Status::Ring::Share& roamer) {
-  const auto state_of = [&](const Status::Ring::Share& host) {
-    return session.ask<fs::PastStateCall>({.host = host.id == status.node.id ? "" : host.name})
-        .value_or(fs::HistoryState{});
+/// A roaming host evicts old versions, and nobody keeps their blocks while it is away. So the near hosts adopt them.
+Result<void> hand_roamers_history_over(const std::string& socket, const std::string& id, bool may_drop) {
+  const auto is_roamer = [&](const Status::Host& host) {
+    return fmt::format("{:016x}", static_cast<std::uint64_t>(id_of_host(host))) == id;
   };
-  const auto own = state_of(roamer);
-  std::uint64_t room = 16 << 20;  // even a full disk keeps so much
-  for (const auto& host : status.ring->hosts) {
-    if (!host.roaming && host.id != roamer.id) room = std::max(room, state_of(host).limit_bytes);
-  }
-  if (std::min(own.bytes, own.limit_bytes) <= room) return {};
-  return fail(Errc::kNoSpace,
-              fmt::format("the history of {0} has {1} MiB, and the other near hosts in reach have room for {2} MiB; "
-                          "give one of them more, or shorten the history with `kinfs history --room-mib {2}` on {0}",
-                          roamer.name, own.bytes >> 20, room >> 20));
+  // The change would wait for these hosts too.
+  auto status = follow_status(by_socket(socket), [&](const Status& now, Session&) {
+    const auto is_heir = [&](const Status::Host& host) { return host.is_up() && !host.roaming && !is_roamer(host); };
+    const bool has_heir = std::ranges::any_of(now.hosts, is_heir);
+    for (const auto& host : now.hosts) {
+      if (may_drop || host.is_up() || host.roaming || (has_heir && !is_roamer(host))) continue;
+      return Stage{"waiting to hand the history over",
+                   {},
+                   printable(host.name) +
+                       " does not answer, and the change begins when it is back. To begin now, add --drop-history"};
+    }
+    return Stage{};
+  });
+  if (!status) return pass(std::move(status));
+  const auto roamer = std::ranges::find_if(status->hosts, is_roamer);
+  if (roamer == status->hosts.end()) return fail(Errc::kNotFound, "that host is no member any more");
+  auto left = hand_history_over(socket, {.moves_blocks = true,
+                                         .may_drop = may_drop,
+                                         .way_out = "to let it roam all the same, add --drop-history",
+                                         .roamer = *roamer});
+  if (!left) return pass(std::move(left));
+  if (!left->empty()) complain(*left);
+  return {};
 }
 
 /// A host drops a copy only after the new owners have it. But a change whose last copies find no room would never end.
-Result<void> check_can_roam(const std::string& socket, Session& session, const std::string& id) {
+Result<void> prepare_roaming(const std::string& socket, Session& session, const std::string& id, bool drops_history) {
   auto status = session.status();
   if (!status) return pass(std::move(status));
   const auto hosts = status->ring.value_or(Status::Ring()).hosts;
@@ -84,18 +96,21 @@ Result<void> check_can_roam(const std::string& socket, Session& session, const s
   if (!status->cluster.by_invitation || host == hosts.end() ||
       std::ranges::count(hosts, false, &Status::Ring::Share::roaming) == 1)
     return {};
-  if (auto good = check_history_fits(session, *status, *host); !good) return good;
   auto last = count_last_copies(socket, {.without = {id}}, FileList::kSome);
   if (!last) return last.error().code == Errc::kUnsupported ? Result<void>() : pass(std::move(last));
-  return check_room_for(*last, host->name, id == status->node.id ? status->disk.block_bytes : UINT64_MAX,
-                        status->quorum.wanted);
+  auto fits = check_room_for(*last, host->name, id == status->node.id ? status->disk.block_bytes : UINT64_MAX,
+                             status->quorum.wanted);
+  if (!fits) return fits;
+  const bool is_upgraded = status->format && status->format->level >= number_of(FormatLevel::kCopies);
+  return hand_roamers_history_over(socket, id, drops_history || !is_upgraded);
 }
 
 int change(const NodesOptions& options, Session& session, const Json& ring, const std::string& socket) {
   const auto request = request_of(options, ring);
   if (!request) return give_up(request.error());
   if (*request && (*request)->change == cluster::ChangeMemberRequest::Change::kRoam) {
-    if (auto good = check_can_roam(socket, session, (*request)->host); !good) return give_up(good.error());
+    if (auto good = prepare_roaming(socket, session, (*request)->host, options.drops_history); !good)
+      return give_up(good.error());
   }
   if (*request) {
     auto changed = session.change_member(**request);

@@ -14,6 +14,7 @@ struct NodesOptions {
   std::optional<std::uint32_t> weight;  // 1 to kMaxWeight
   std::optional<std::string> zone;      // empty: none
   std::optional<bool> roaming;          // whether it roams from now on
+  bool drops_history = false;
   bool json = false;
 };
 /// A change prints its progress, and returns when the data has moved. After an interrupt the cluster finishes by

@@ -28,8 +28,12 @@ std::vector<Command> HistoryHandover::commands() {
   };
   const auto handing_back = [this](const Call& call, HandoverRequest request, const Respond<HandBackCall>& respond) {
     if (call.caller != Caller::kPeer) return respond(fail(Errc::kRefused, "only another host can take a history"));
-    request.heirs.resize(1);
-    request.heirs.front().node = call.peer;
+    if (!request.is_to_roam) {
+      request.heirs.resize(1);
+      request.heirs.front().node = call.peer;
+    } else if (request.next == 0) {
+      request.heirs = find_heirs();
+    }
     spawn(offer_part(std::move(request)), respond);
   };
   return {handing, command_for<AdoptCall>(adopting), command_for<HandBackCall>(handing_back)};
@@ -169,10 +173,11 @@ Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request)
   if (request.giver != NodeId{}) {
     auto asking = ask_peer<HandBackCall>(host_.peers(), host_.node(), request.giver, request, 2 * kAdoptTimeoutMs);
     auto got = co_await asking;
-    if (got && got->heirs.empty()) co_return fail(Errc::kUnavailable, "it has stopped; its log says why");
+    if (got && got->heirs.empty() && !request.is_to_roam)
+      co_return fail(Errc::kUnavailable, "it has stopped; its log says why");
     co_return got;
   }
-  host_.copies().give_up();
+  if (!request.is_to_roam) host_.copies().give_up();
   if (request.next == 0) request.heirs = find_heirs();
   auto offering = offer_part(std::move(request));
   co_return co_await offering;
@@ -196,6 +201,7 @@ Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request
     const auto& [age, record] = (*offers)[i];
     out.offered += age.is_gap ? 0 : 1;
     if ((is_kept[i] && !lacks_blocks[i]) || !has_file_content(record)) continue;
+    if (out.rest.is_to_roam && !record.version.tree) continue;
     const bool was_linked = record.name == fs::kBodyName && !record.from.second.empty();
     out.left_behind.push_back({path_of_(was_linked ? record.from : age.place), record.size, record.went_ns});
   }

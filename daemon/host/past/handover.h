@@ -1,4 +1,4 @@
-// Hands this host's history over before it gives up its disk, and adopts the histories of other hosts.
+// Hands this host's history over before it gives up its disk or roams, and adopts the histories of other hosts.
 //
 // The *heirs* are the near hosts that answer and stay; the roaming ones if no other member is near.
 // The only near host asks for it back when it runs on its new disk.
