@@ -310,10 +310,11 @@ void AntiEntropy::await_room_for_last_copies() {
     if (owners.empty() || !std::ranges::all_of(owners, is_spared)) continue;
     for (const auto owner : owners) given_to_.erase(owner);
     if (!std::ranges::all_of(owners, std::bind_front(&Core::is_full, &core_))) continue;
-    obstacle_ = Obstacle{owners.front(),
-                         {Errc::kNoSpace,
-                          "the disk is too full for the last copies of some files; free some space there, "
-                          "or let another host join"}};
+    obstacle_ =
+        Obstacle{owners.front(),
+                 {Errc::kNoSpace,
+                  "the disk is too full for the last copies of some files; free some space there, "
+                  "or let another host join. A leave also waits with old versions, unless you add --drop-history"}};
     give_from_ms_ = core_.now.mono_ms + kAwaitRoomMs;
   }
 }

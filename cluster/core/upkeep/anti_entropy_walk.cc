@@ -27,9 +27,9 @@ LeafSet set_of(const std::vector<std::uint32_t>& leaves) {
   return out;
 }
 
-/// Keeps the blocks that a present version of a file may need, or one that is still to come. Returns whether there
-/// were others.
-bool keep_live(const Core& core, std::deque<Bytes>& blocks) {
+/// Keeps the blocks that a present version of a file may need, or one that is still to come; `with_past`, also those of
+/// this host's history. Returns whether there were others.
+bool keep_live(const Core& core, std::deque<Bytes>& blocks, bool with_past = false) {
   const auto young_ms = core.config.reclaim_after_ms;
   if (young_ms == 0 || core.dots.lacks_any() || !core.placement.reading().has_files_everywhere()) return false;
   std::optional<BlockKey> span;
@@ -38,7 +38,7 @@ bool keep_live(const Core& core, std::deque<Bytes>& blocks) {
     auto key = parse_block_key(name);
     if (!key || key->volume != kVolumeHome || core.age_of(*key) < young_ms) return false;
     const auto hash = std::exchange(key->hash, {});
-    if (std::exchange(span, *key) != *key) live = blocks_in_use(core.store, *key);
+    if (std::exchange(span, *key) != *key) live = blocks_in_use(core.store, *key, with_past);
     return live && !live->contains(hash);
   };
   return std::erase_if(blocks, is_past) != 0;
@@ -259,8 +259,9 @@ void AntiEntropy::spare(NodeId node, Walk& walk) {
   auto lacked = std::exchange(walk.give, {});
   if (lacked.empty() || walk.place.first == ItemKind::kRow || !pass_->only_gives()) return;
   if (core_.bug(PlantedBug::kAwaitFullHost)) return leave_over(node);
-  // A host that leaves reclaims nothing any more, so it would wait for ever with the blocks of removed files.
-  if (leaves() && keep_live(core_, lacked) && lacked.empty()) return;
+  // A host that leaves reclaims nothing any more, so it would wait for ever with blocks that nobody needs.
+  const bool gives_up_disk = !core_.placement.history().is_member(core_.config.self);
+  if (leaves() && keep_live(core_, lacked, /*with_past=*/gives_up_disk) && lacked.empty()) return;
   pass_->spared[node].insert(walk.place.second);
   still_spared_[node][walk.place.second] = core_.changes(ItemKind::kBlock, walk.place.second);
   walk.to_end = true;

@@ -44,12 +44,12 @@ std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const 
   return blocks_of_trees(store, trees, key);
 }
 
-std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const BlockKey& key) {
+std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const BlockKey& key, bool with_past) {
   const auto page = store.tree_refs(tree_ref_prefix(key.volume, key.file_id), {}, SIZE_MAX);
   if (!page) return std::nullopt;
   std::set<BlockTree> trees;
   for (const auto& ref : page->refs) {
-    if (!is_of_past(ref)) trees.insert(ref.tree);
+    if (!is_of_past(ref) || (with_past && ref.unused_since == 0)) trees.insert(ref.tree);
   }
   return blocks_of_trees(store, trees, key);
 }

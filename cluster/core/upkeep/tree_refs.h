@@ -33,8 +33,8 @@ std::optional<std::set<Digest256>> blocks_of_trees(const Reader& store, const st
                                                    const BlockKey& span);
 /// The same for all references to the file of `key`; also nullopt if they are too many, or cannot be read.
 std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const BlockKey& key);
-/// The same for all references but those of the history, however many.
-std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const BlockKey& key);
+/// The same for all references but those of the history, however many. `with_past` adds those that it still has.
+std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const BlockKey& key, bool with_past = false);
 /// As Reader::tree_refs, for the references of `files`, which are named by tree_ref_prefix().
 Result<TreeRefPage> refs_of_files(const Reader& store, const ChangedFiles& files, ByteView after, std::size_t limit);
 

@@ -14,6 +14,7 @@
 #include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/stolen.h"
+#include "fs/past/calls.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
@@ -82,6 +83,11 @@ Result<std::vector<std::string>> prepare_departure(const std::string& socket, co
 /// This file keeps the words for what stays behind, since a host that is leaving cannot find that out again.
 std::string exceptions_note(const Status& status) { return status.disk.path + "/left-behind"; }
 
+/// A full disk must not keep a host from leaving. Without the note, a later run promises nothing.
+void note_exceptions(const Status& status, const std::string& words) {
+  if (!write_whole_file(exceptions_note(status), words, 0600)) ::unlink(exceptions_note(status).c_str());
+}
+
 std::string noted_exceptions(const Status& status) {
   constexpr std::size_t kMostBytes = 16 << 20;
   return read_whole_file(exceptions_note(status), kMostBytes)
@@ -94,17 +100,24 @@ Result<std::string> begin_departure(const std::string& socket, Session& session,
   const GivingUp intent(socket);
   auto exceptions = prepare_departure(socket, status, drops_history);
   const auto words = exceptions ? fmt::format("{}", fmt::join(*exceptions, "\nkinfs: ")) : "";
-  const auto note = exceptions_note(status);
-  // A full disk must not keep a host from leaving. Without the note, a later run promises nothing.
-  if (exceptions && !write_whole_file(note, words, 0600)) ::unlink(note.c_str());
+  if (exceptions) note_exceptions(status, words);
   auto changed = exceptions.and_then([&](const std::vector<std::string>&) {
     return session.change_member({status.node.id, cluster::ChangeMemberRequest::Change::kLeave, false, 1, ""});
   });
   if (changed) return words;
   // The request of an interrupted command may have come first.
   if (is_leaving(session.status().value_or(status).cluster)) return exceptions ? words : noted_exceptions(status);
-  ::unlink(note.c_str());
+  ::unlink(exceptions_note(status).c_str());
   return pass(std::move(changed));
+}
+
+/// The change of members then gives the blocks of old versions only as far as they fit, and waits for none of them.
+void drop_own_history(Session& session, const Status& status, std::string* exceptions) {
+  const std::string words = "old versions of large files stay behind if the disks of the other hosts fill up";
+  if (!exceptions->ends_with(words)) *exceptions += (exceptions->empty() ? "" : "\nkinfs: ") + words;
+  note_exceptions(status, *exceptions);
+  if (const auto dropped = session.ask<fs::PastStateCall>({.limits = {.days = 0}}); !dropped)
+    complain("cannot drop the history, so the leave may wait for room: " + dropped.error().text);
 }
 
 /// A near host may have refused some changes while this host was leaving.
@@ -133,9 +146,10 @@ int leave_itself(const std::string& socket, Session& session, const Status& stat
                                 "files that no other host has, so do not delete {}; see leave --lost in kinfs(1)",
                                 status.node.name, status.disk.path)});
   }
-  const auto exceptions = is_leaving(status.cluster) ? Result<std::string>(noted_exceptions(status))
-                                                     : begin_departure(socket, session, status, drops_history);
+  auto exceptions = is_leaving(status.cluster) ? Result<std::string>(noted_exceptions(status))
+                                               : begin_departure(socket, session, status, drops_history);
   if (!exceptions) return give_up(exceptions.error());
+  if (drops_history && !status.cluster.has_left) drop_own_history(session, status, &*exceptions);
   if (!exceptions->empty()) complain(*exceptions);
   if (auto followed = follow_change(socket, true); !followed) return give_up(followed.error());
   return tell_departure(socket, !exceptions->empty());

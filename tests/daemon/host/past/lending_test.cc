@@ -16,17 +16,24 @@ constexpr std::uint64_t kSmallDisk = 32 << 20;  // its history has 3.2 MiB, and 
 constexpr std::uint64_t kFilmBytes = 500'000;
 
 struct Household {
-  explicit Household(std::size_t hosts = 3, PlantedBug bug = PlantedBug::kNone)
+  explicit Household(std::size_t hosts = 3, PlantedBug bug = PlantedBug::kNone, bool joins = false)
       : world({.seed = 4,
                .hosts = hosts,
                .bug = bug,
                .compare_interval_ms = 2000,
                .reclaim_after_ms = 5000,
+               .joins = joins,
                .rule = kLatestRule,
                .reads = kLatestLevel,
                .has_files = true,
                .keeps_history = true}) {
     wait(5);
+    for (std::size_t host = 1; joins && host < hosts; ++host) {
+      world.request(0, cluster::AdmitRequest{world.member(host)}, 5000, [this, host](const auto& answer) {
+        world.join(host, std::get<cluster::Admitted>(answer.value()).members);
+      });
+      wait(15);
+    }
   }
   ~Household() {
     EXPECT_EQ(world.complaints, std::set<std::string>());
@@ -179,6 +186,26 @@ TEST(UnequalDisks, AServerThatLeavesNamesTheVersionsThatOnlyItHasRoomFor) {
   home.world.set_disk(1, 4ULL << 30, (4096ULL - 300) << 20);  // it neither sheds nor fetches
   home.wait(10);
   EXPECT_EQ(home.left_behind(), 2U);
+}
+
+TEST(UnequalDisks, ALeaveWaitsWithItsHistoryUntilTheHeirHasRoomOrItIsDropped) {
+  for (const bool drops : {false, true}) {
+    Household home(2, PlantedBug::kNone, /*joins=*/true);
+    auto& world = home.world;
+    world.leave_free(0, 100 << 20);
+    home.wait(5);
+    home.remove_films(2);
+    home.wait(30);
+    ASSERT_EQ(home.films_on(0), 0U);
+    world.request(1, cluster::ChangeMemberRequest{world.member(1).name}, 5000, [](const auto&) {});
+    home.wait(30);
+    ASSERT_FALSE(world.node(1).has_left());
+    EXPECT_EQ(world.node(1).obstacle().value().error.code, Errc::kNoSpace);
+    drops ? home.set_days(1, 0) : world.set_disk(0, 1 << 30);
+    home.wait(80);
+    EXPECT_TRUE(world.node(1).has_left());
+    EXPECT_EQ(home.films_on(0), drops ? 0U : 2U);
+  }
 }
 
 TEST(UnequalDisks, AHostDoesNotRelyOnOneWithFewerDays) {
