@@ -179,10 +179,11 @@ struct PastQuestion {
   bool is_for_rows = false;           // kHosts is to name none if the receiver keeps all rows
   FileId file{};
   std::uint64_t block_bytes = 0;  // kRoom: the size of the large versions in the history
+  std::int64_t term = 0;          // kRoom: changes whenever the host may not keep all records that it has adopted
   static constexpr int kFirstFields = 8;
   static auto fields(auto& v) {
     return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room_bytes, v.orders,
-                    v.full_room_bytes, v.knows_gaps, v.is_for_rows, v.file, v.block_bytes);
+                    v.full_room_bytes, v.knows_gaps, v.is_for_rows, v.file, v.block_bytes, v.term);
   }
 };
 

@@ -363,6 +363,7 @@ Result<void> History::set_limits(fs::HistoryLimits limits) {
     return fail(Errc::kInvalid, "the limits of the history are out of range; see kinfs history --help");
   }
   now = limits;
+  ++limit_changes_;
   Batch batch;
   return table_.commit(batch);
 }

@@ -71,6 +71,7 @@ class History {
   }
   /// Fails with kInvalid for limits that are out of range.
   Result<void> set_limits(fs::HistoryLimits limits);
+  std::int64_t limit_changes() const { return limit_changes_; }
   /// Other hosts have the blocks of this history too. Each block stays while one of its owners has room.
   PastOwners& owners() { return owners_; }
   /// Sets the least room of the others. It limits all blocks until owners() has a layout: older releases shed none.
@@ -110,7 +111,13 @@ class History {
   struct Loan {
     NodeId heir{};
     std::uint64_t next = 0;  // see offer()
+    std::uint64_t epoch = 0;
   };
+  /// Takes the PastRoom::term of this host and of the near ones. A change begins a new epoch, in which no earlier
+  /// adoption counts.
+  using Terms = std::map<NodeId, std::int64_t>;
+  void set_terms(Terms terms);
+  std::uint64_t epoch() const { return epoch_; }
   /// Returns the records that are to be offered now, so that their blocks can leave this disk.
   std::optional<Loan> next_loan() const;
   /// The heir has answered for the records before the stamp `next`. `is_last`: there were no later ones.
@@ -256,6 +263,9 @@ class History {
   Shortage own_shortage_, others_shortage_;
   PastOwners owners_;
   Lending lending_;
+  Terms terms_;
+  std::uint64_t epoch_ = 0;
+  std::int64_t limit_changes_ = 0;
   Ranking by_size_{Ranking::Of::kAll}, by_blocks_{Ranking::Of::kBlocks}, by_records_{Ranking::Of::kRecords};
   struct {
     std::uint64_t bytes = 0;

@@ -24,6 +24,14 @@ void History::measure_lending(std::uint64_t free_bytes, std::uint64_t margin) {
   if (lending_.offered.next == lending_.adopted_until && !lending_.is_tight) lending_ = {};
 }
 
+void History::set_terms(Terms terms) {
+  if (terms == terms_) return;
+  terms_ = std::move(terms);
+  ++epoch_;
+  lending_ = {lending_.is_over_budget, lending_.is_short, lending_.is_tight};
+  table_.set_lent({});
+}
+
 bool History::lacks_room() const { return !owners_.roams() && (lending_.is_short || lending_.is_over_budget); }
 
 bool History::keeps_too_much() const {
@@ -47,12 +55,13 @@ std::optional<History::Loan> History::next_loan() const {
   const auto roomier = owners_.roomier();
   const auto heir = std::ranges::find_if(roomier, &PastOwner::is_up);
   if (heir == roomier.end() || lending_.adopted_until > table_.sums().last_stamp) return std::nullopt;
-  return Loan{heir->id, heir->id == last.heir ? last.next : lending_.adopted_until};
+  return Loan{heir->id, heir->id == last.heir ? last.next : lending_.adopted_until, epoch_};
 }
 
 /// The rights of a version follow from later records, so only a whole round counts.
 void History::offered(const Loan& loan, const std::vector<OfferedRecord>& offers, const std::vector<Adoption>& answers,
                       std::uint64_t next, bool is_last) {
+  if (loan.epoch != epoch_) return;
   if (loan.next > lending_.offered.next) return;  // the shortage has ended meanwhile
   for (std::size_t i = 0; i < offers.size(); ++i) {
     const auto& record = offers[i].record;

@@ -35,7 +35,7 @@ std::vector<PastOwner> PastOwners::roomier() const {
 PastRoom PastOwners::greatest() const {
   auto out = roams_ && !others_.empty() ? others_.front().room : own_.room;
   for (const auto& other : others_) {
-    const auto& [bytes, full_bytes, block_bytes] = other.room;
+    const auto& [bytes, full_bytes, block_bytes, term] = other.room;
     out = {std::max(out.bytes, bytes), std::max(out.full_bytes, full_bytes), std::max(out.block_bytes, block_bytes)};
   }
   return out;

@@ -8,14 +8,14 @@ namespace {
 constexpr std::uint64_t kIdsOfOneStart = 1'000'000;  // ids that lie further apart are of different starts
 
 PastRoom room_in(const fs::PastQuestion& told) {
-  return {told.room_bytes, std::max(told.room_bytes, told.full_room_bytes), told.block_bytes};
+  return {told.room_bytes, std::max(told.room_bytes, told.full_room_bytes), told.block_bytes, told.term};
 }
 
 bool is_much_the_same(const PastRoom& a, const PastRoom& b) {
   const auto is_close = [](std::uint64_t x, std::uint64_t y) { return std::max(x, y) - std::min(x, y) <= x / 16; };
   // The shortage of a large disk changes its room by less than that, and may decide which host has the most.
   return is_close(a.bytes, b.bytes) && is_close(a.full_bytes, b.full_bytes) && is_close(a.block_bytes, b.block_bytes) &&
-         (a.bytes < a.block_bytes) == (b.bytes < b.block_bytes);
+         (a.bytes < a.block_bytes) == (b.bytes < b.block_bytes) && a.term == b.term;
 }
 
 }  // namespace

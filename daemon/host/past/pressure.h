@@ -11,11 +11,13 @@ struct PastRoom {
   std::uint64_t bytes = UINT64_MAX;
   std::uint64_t full_bytes = UINT64_MAX;  // if the disk were not nearly full
   std::uint64_t block_bytes = 0;          // that the large versions of this history have, wherever they lie
+  std::int64_t term = 0;                  // see PastQuestion
   fs::PastQuestion as_question() const {
     return {.verb = fs::PastQuestion::Verb::kRoom,
             .room_bytes = bytes,
             .full_room_bytes = full_bytes,
-            .block_bytes = block_bytes};
+            .block_bytes = block_bytes,
+            .term = term};
   }
 };
 

@@ -207,9 +207,13 @@ Task<Result<Unit>> PastService::sweep_snapshots() {
 /// A roaming host makes room by evicting blocks.
 PastRoom PastService::room_for_others() const {
   if (node_.roams(node_.self())) return {};
-  const auto block_mib = all_shed() ? history_.table().sums().block_bytes >> 20 : 0;  // less is not worth a message
-  return {history_.room(), history_.full_room(), block_mib << 20};
+  if (!all_shed()) return {history_.room(), history_.full_room()};
+  const auto block_mib = history_.table().sums().block_bytes >> 20;  // less is not worth a message
+  return {history_.room(), history_.full_room(), block_mib << 20, term()};
 }
+
+/// A start may have found a new or a repaired disk.
+std::int64_t PastService::term() const { return started_ns_ + history_.limit_changes(); }
 
 bool PastService::all_shed() const {
   return node_.format_level() >= FormatLevel::kCopies && bug_ != cluster::PlantedBug::kLeastRoom;
@@ -234,7 +238,11 @@ std::set<NodeId> PastService::look_at_members() {
   }
   may_lack_orders_ |= peers_.set(members, !node_.roams(node_.self())) && !node_.keeps_all_files();
   history_.set_others_room(peers_.block_room(), peers_.is_one_full());
-  history_.owners().set_others(peers_.near_hosts());
+  auto near = peers_.near_hosts();
+  History::Terms terms{{node_.self(), term()}};
+  for (const auto& one : near) terms[one.id] = one.room.term;
+  history_.set_terms(std::move(terms));
+  history_.owners().set_others(std::move(near));
   if (all_shed() && node_.knows_members() && std::exchange(layout_, node_.layout()) != node_.layout()) {
     std::vector<std::vector<NodeId>> owners(kPartitions);
     for (std::size_t partition = 0; partition < owners.size(); ++partition) owners[partition] = node_.owners(partition);

@@ -46,6 +46,7 @@ class PastService : public Service {
   bool all_shed() const;
   bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }
   PastRoom room_for_others() const;
+  std::int64_t term() const;
 
   History& history_;
   cluster::Node& node_;
@@ -55,6 +56,7 @@ class PastService : public Service {
   const Store& store_;
   PastPeers peers_;
   const cluster::PlantedBug bug_;
+  const std::int64_t started_ns_ = env_.wall_ns();
   std::optional<LayoutId> layout_;  // that the history knows
   std::int64_t next_ms_ = 0, next_sweep_ms_ = 0;
   bool is_trimming_ = false;

@@ -217,6 +217,18 @@ TEST(UnequalDisks, AHostDoesNotRelyOnOneWithFewerDays) {
   EXPECT_EQ(home.films_on(1), 2U);
 }
 
+TEST(UnequalDisks, AnAdoptionEndsWhenTheHeirGetsFewerDays) {
+  Household home(2);
+  home.remove_films(10);
+  home.world.set_disk(1, kSmallDisk);
+  home.wait(40);
+  ASSERT_EQ(home.films_on(1), 6U);
+  home.set_days(0, 7);
+  home.world.set_disk(1, 4ULL << 30, (4096ULL - 200) << 20);
+  home.wait(40);
+  EXPECT_EQ(home.films_on(1), 6U);
+}
+
 TEST(UnequalDisks, ARottenCopyIsNoReasonToShed) {
   Household home(2);
   home.remove_films(1);
