@@ -22,7 +22,7 @@ target_sources(kinfs_host PRIVATE host/copies/census.cc host/copies/count.cc hos
                host/copies/service.cc host/copies/store_size.cc host/copies/watch.cc host/copies/words.cc)
 target_sources(kinfs_host PRIVATE host/tree/withheld.cc host/tree/waiting_rows.cc)
 target_sources(kinfs_host PRIVATE host/past/adoption.cc host/past/handover.cc)
-target_sources(kinfs_host PRIVATE host/past/return_log.cc host/past/lending.cc host/past/owners.cc)
+target_sources(kinfs_host PRIVATE host/past/return_log.cc host/past/lending.cc host/past/owners.cc host/past/audit.cc)
 target_sources(kinfs_host PRIVATE host/tree/pins.cc host/tree/pin_keeper.cc host/tree/tree_fetcher.cc
                host/tree/use_log.cc host/tree/use_keeper.cc host/tree/folder_choices.cc host/tree/choice_keeper.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})

@@ -8,6 +8,7 @@
 #include "daemon/host/checkpoint.h"
 #include "daemon/host/copies/service.h"
 #include "daemon/host/name_feed.h"
+#include "daemon/host/past/audit.h"
 #include "daemon/host/past/fork_log.h"
 #include "daemon/host/past/handover.h"
 #include "daemon/host/past/return_log.h"
@@ -98,6 +99,7 @@ void Host::add_services(const Checkpoint& last) {
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
   const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_, config_.node.bug);
   add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
+  add<HistoryAudit>(*this, env);
   add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
   add<ReturnLog>(store_, client(), env, [this] { return node_.keeps_all_files(); });
   add<SnapshotCare>(*history_, store_, client(), env, [this] { return node_.keeps_all_files(); });

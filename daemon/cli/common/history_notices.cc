@@ -61,9 +61,10 @@ void add_history_notices(Status& status) {
   const auto history = status.history.value_or(Status::History{});
   std::vector<std::string> notices;
   if (history.shortened) {
-    notices.push_back(fmt::format(
-        "the history has too little room for its {} days, and is complete only since {}; see `kinfs history`",
-        history.days, fs::as_local_time(history.complete_since.value_or("-"))));
+    notices.push_back(
+        fmt::format("the history has too little room for its {} days or has lost a disk, and is complete only since "
+                    "{}; see `kinfs history`",
+                    history.days, fs::as_local_time(history.complete_since.value_or("-"))));
   }
   std::size_t shown = 0;
   const auto mass_changes = history.mass_changes;

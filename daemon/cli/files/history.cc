@@ -84,7 +84,8 @@ void print_history(const fs::HistoryState& state) {
   if (state.complete_ns != 0) fmt::print("complete  since {}\n", fs::local_time(state.complete_ns));
   fmt::print("limits    {} days, {}{}\n", state.limits.days, bytes_words(state.room_bytes),
              state.limits.room_mib < 0 ? " (a tenth of the disk)" : "");
-  if (state.is_shortened) fmt::print("Earlier versions have gone for want of room; --room-mib gives it more.\n");
+  if (state.is_shortened)
+    fmt::print("Earlier versions have gone with a disk, or for want of room; --room-mib gives it more.\n");
   if (state.limit_bytes < state.room_bytes)
     fmt::print("The disk is nearly full, so new files may shrink the history to {}.\n", bytes_words(state.limit_bytes));
   if (state.limit_bytes < state.block_limit_bytes / 10 * 9)

@@ -126,6 +126,11 @@ class History {
   /// These two are for Node::set_past_duty().
   cluster::PastDuty duty() const;
   std::set<Bytes> take_lent_files() { return std::exchange(lending_.files, {}); }
+  /// Looks at some versions from the stamp `next` on, and moves that on; to 0 at the end. Returns by their stamps those
+  /// that have blocks of their own, and no root on this disk. See audit.h.
+  Result<std::map<std::uint64_t, BlockTree>> without_roots(std::uint64_t* next) const;
+  /// Leaves a gap for one of these that no other host has either, unless its root has come meanwhile.
+  Result<void> drop_lost(std::uint64_t stamp);
 
  private:
   /// The recent versions of a row, or the recent removals in a directory.
@@ -215,6 +220,8 @@ class History {
   Result<void> renew(const PastAge& age, const fs::PastVersion& record, std::int64_t now_ns);
   /// Leaves a gap. A record that has no content goes whole.
   Result<void> drop_content(const PastAge& age, fs::PastVersion record);
+  /// The same, and notes that the history is shortened.
+  Result<void> lose(const PastAge& age, const fs::PastVersion& record);
   Result<void> drop(const PastAge& age, const std::optional<BlockTree>& tree, Batch batch);
 
   // shared_blocks.cc

@@ -4,6 +4,7 @@
 // keeps blocks for the history of one that is away, so another host must have adopted the record before.
 #include <algorithm>
 
+#include "cluster/core/upkeep/tree_shape.h"
 #include "daemon/host/past/history.h"
 
 namespace kinfs::daemon {
@@ -73,7 +74,31 @@ void History::offered(const Loan& loan, const std::vector<OfferedRecord>& offers
 
 bool History::lacks_root(const fs::NamePlace& place, std::uint64_t stamp) const {
   const auto tree = table_.version(place, stamp).value_or(fs::PastVersion{}).version.tree;
-  return tree && !store_.has_block({kVolumeHome, tree->file_id, 0, tree->root}).value_or(true);
+  return tree && tree->root != cluster::kHole &&
+         !store_.has_block({kVolumeHome, tree->file_id, 0, tree->root}).value_or(true);
+}
+
+Result<std::map<std::uint64_t, BlockTree>> History::without_roots(std::uint64_t* next) const {
+  constexpr int kMostLooks = 256;
+  const auto from = std::exchange(*next, 0);
+  Series out;
+  if (table_.sums().block_bytes == 0) return out;
+  auto ages = table_.ages_from(from);
+  if (!ages) return pass(std::move(ages));
+  int looks = 0;
+  for (const auto& age : *ages) {
+    if (age.block_bytes != 0 && ++looks > kMostLooks) break;
+    *next = age.stamp + 1;
+    if (age.block_bytes == 0 || !lacks_root(age.place, age.stamp)) continue;
+    if (const auto record = table_.version(age.place, age.stamp)) out[age.stamp] = *record->version.tree;
+  }
+  return out;
+}
+
+Result<void> History::drop_lost(std::uint64_t stamp) {
+  const auto age = table_.age_of(stamp);
+  if (!age || !lacks_root(age->place, stamp)) return {};
+  return table_.version(age->place, stamp).and_then([&](const fs::PastVersion& record) { return lose(*age, record); });
 }
 
 bool History::lend_oldest() {

@@ -224,8 +224,7 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
     return renew(*age, record, now_ns).has_value();
   auto& sums = table_.sums();
   const auto before = sums.bytes();
-  sums.lost_until_ns = std::max(sums.lost_until_ns, end_of(record));
-  if (!drop_content(*age, record)) {
+  if (!lose(*age, record)) {
     ranking.add(*age);
     return false;
   }
@@ -234,6 +233,11 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
   own_shortage_.freed(freed);
   others_shortage_.freed(freed);
   return true;
+}
+
+Result<void> History::lose(const PastAge& age, const fs::PastVersion& record) {
+  table_.sums().lost_until_ns = std::max(table_.sums().lost_until_ns, end_of(record));
+  return drop_content(age, record);
 }
 
 Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {

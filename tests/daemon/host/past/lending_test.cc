@@ -177,6 +177,24 @@ TEST(UnequalDisks, AFullHostKeepsTheRecordsOfShedVersionsWhileTheServerIsAway) {
   EXPECT_FALSE(home.history(0).state().is_shortened);
 }
 
+TEST(UnequalDisks, AShedVersionLeavesAGapOnceNoHostHasIt) {
+  Household home;
+  home.remove_films(2);
+  home.world.leave_free(0, 200 << 20);
+  home.wait(40);
+  ASSERT_EQ(home.films_on(0), 0U);
+  home.world.crash(2, /*power_cut=*/false);
+  home.world.empty_disk(1);
+  home.world.restart(1);
+  home.wait(60);
+  EXPECT_FALSE(home.record_of(0, "film0").is_gap());
+  home.world.empty_disk(2);
+  home.world.restart(2);
+  home.wait(60);
+  EXPECT_TRUE(home.record_of(0, "film0").is_gap());
+  EXPECT_TRUE(home.history(0).state().is_shortened);
+}
+
 TEST(UnequalDisks, AServerThatLeavesNamesTheVersionsThatOnlyItHasRoomFor) {
   Household home(2);
   home.world.set_disk(1, kSmallDisk);
