@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/magic.h>
+#include <mntent.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
@@ -74,15 +75,32 @@ std::string empty_disk_advice(const Config& config) {
           : "run `truncate -s 0 " + disk_note_file(config) + "` first; any other hosts then fill the directory");
 }
 
+/// Whether /etc/fstab names a file system for this path that is not mounted.
+bool awaits_disk(const std::string& path) {
+  FILE* table = ::setmntent("/etc/fstab", "re");
+  if (table == nullptr) return false;
+  std::error_code error;
+  const auto place = std::filesystem::weakly_canonical(path, error) / "";
+  const auto mounted = data_disk_at(path).mount_point;
+  std::array<char, 4096> buffer{};
+  bool out = false;
+  for (mntent entry{}; ::getmntent_r(table, &entry, buffer.data(), static_cast<int>(buffer.size())) != nullptr;) {
+    const auto point = (std::filesystem::path(entry.mnt_dir) / "").string();
+    const bool is_bound = ::hasmntopt(&entry, "bind") != nullptr;  // its device may be that of the folder above
+    out |= !is_bound && point.size() > mounted.size() && place.native().starts_with(point);
+  }
+  ::endmntent(table);
+  return out;
+}
+
 /// Earlier releases wrote no note. But a host that has joined has had data, unless its setup is still going on. A host
-/// of a fixed list may have, if such a release has made its key; an empty note says that its disk is new.
+/// of a fixed list needs no setup, so it may be new; an empty note says that it is.
 bool may_have_had_data(const Config& config) {
   if (config.by_invitation) {
     return !config.members.empty() && !path_exists(config.file + kUnfinishedSuffix) &&
            !path_exists(config.data_dir + "/" + kFoundingFile);
   }
-  const auto key = read_whole_file(config.key_file, kMostDiskNoteBytes).value_or("");
-  return key.find(kKeyWithDiskNote) == std::string::npos && !path_exists(disk_note_file(config));
+  return awaits_disk(config.data_dir) && !path_exists(disk_note_file(config));
 }
 
 std::string refusal_without_note(const Config& config) {
@@ -94,7 +112,7 @@ std::string refusal_without_note(const Config& config) {
   // Such a host never gets a note, and could never have its directory filled again.
   if (std::ranges::none_of(disk_note_files(config), can_be_written)) return "";
   return fmt::format("the data disk is missing, or was emptied: {} has no data, although {}. {}", config.data_dir,
-                     config.by_invitation ? "this host has run before" : "the key is of an earlier release",
+                     config.by_invitation ? "this host has run before" : "/etc/fstab names a disk for it",
                      empty_disk_advice(config));
 }
 
@@ -105,6 +123,15 @@ std::string disk_refusal(const Config& config, const DataDisk& noted) {
   if (!path_exists(config.data_dir + "/FORMAT")) {
     return fmt::format("the data disk is missing: {} has no data, and lies on another file system than before. {}",
                        config.data_dir, empty_disk_advice(config));
+  }
+  // Releases without notes wrote no such mark either. So this is no copy of the noted data, which it hides.
+  const bool lies_on_top = now.mount_point != noted.mount_point && now.mount_point.starts_with(noted.mount_point);
+  if (lies_on_top && !config.by_invitation && !path_exists(config.data_dir + "/db/SYNCED")) {
+    return fmt::format(
+        "kinfsd has run without the disk at {}, which now hides what was saved in {} meanwhile. Unmount it, and get "
+        "these "
+        "files with `kinfs export`. Then mount it again, and remove {}",
+        now.mount_point, config.data_dir, disk_note_file(config));
   }
   std::error_code error;
   const auto place = std::filesystem::canonical(config.data_dir, error) / "";

@@ -13,12 +13,9 @@
 
 namespace kinfs::daemon {
 
-/// A line of each key file that was made since hosts write notes. With it, a missing note means a first start.
-inline constexpr const char* kKeyWithDiskNote = "notes-data-disk yes";
-
-/// Fails with kRefused if the data directory lies on another file system than the note says, and either has no data or
-/// lies below the bare mount point. Without a note, it fails if a host has no data, and has joined or has an older
-/// key. Call it before the directory is made.
+/// Fails with kRefused if the data directory lies on another file system than the note says, and has no data, lies
+/// below the bare mount point, or hides newer data. Without a note, it fails if a host has no data, and has joined or
+/// lacks a disk of /etc/fstab. Call it before the directory is made.
 Result<void> check_data_disk(const Config& config, ByteView public_key);
 /// Writes the note, unless it is right already. Fails with kIo.
 Result<void> note_data_disk(const Config& config, ByteView public_key);

@@ -13,7 +13,6 @@
 #include <optional>
 #include <string_view>
 
-#include "daemon/base/disk_note.h"
 #include "storage/base/bytes.h"
 #include "storage/base/whole_file.h"
 
@@ -74,8 +73,8 @@ Result<cluster::KeyPair> read_key_file(const std::string& path) {
 
 Result<cluster::KeyPair> make_key_file(const std::string& path) {
   auto keys = cluster::make_key_pair();
-  const auto text = fmt::format("{}{}\n{}{}\n{}\n", kPublicWord, to_hex(keys.public_key), kSecretWord,
-                                to_hex(keys.secret_key), kKeyWithDiskNote);
+  const auto text =
+      fmt::format("{}{}\n{}{}\n", kPublicWord, to_hex(keys.public_key), kSecretWord, to_hex(keys.secret_key));
   // Sync the file: other hosts soon learn this key, and a power cut must not lose it.
   if (auto made = create_whole_file(path, text, 0600); !made) {
     if (made.error().code != Errc::kExists) return fail(Errc::kRefused, "cannot save the key: " + made.error().text);

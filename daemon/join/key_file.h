@@ -1,8 +1,7 @@
 // The key pair of one host, on disk.
 //
-// It has the lines `public-key HEX` and `secret-key HEX`, with 64 digits each, and may have kKeyWithDiskNote. Any
-// program that can read the file can speak as the host. So a file that other users may read is refused, not repaired:
-// they may have read it already.
+// It has two lines, `public-key HEX` and `secret-key HEX`, with 64 digits each. Any program that can read the file can
+// speak as the host. So a file that other users may read is refused, not repaired: they may have read it already.
 #pragma once
 
 #include <string>

@@ -107,10 +107,18 @@ class Booting(Joining):
         self.format_disk()
         self.start(host)
         self.stop(host)
-        host.must("sh", "-ec", f"umount {DATA}; rm {key}.disk; sed -i 3d {key}")  # as an earlier release leaves it
-        words = self.says(host.run("timeout", "5", "kinfsd"), REFUSED, "data disk is missing")
+        # An earlier release leaves it so.
+        host.must("sh", "-ec", f"rm {DATA}/db/SYNCED {key}.disk; umount {DATA}; sed -i '3,$d' {key}")
+        host.must("sh", "-ec", f"mkdir -p /srv/lib/kinfs; mount --bind /srv/lib /var/lib; echo /srv/image {DATA} ext4 "
+                  "nofail >/srv/fstab; mount --bind /srv/fstab /etc/fstab")
+        self.says(host.run("timeout", "5", "kinfsd"), REFUSED, "data disk is missing")
         self.assertEqual(os.listdir(host.path(DATA)), [])
-        host.must("sh", "-c", re.search("`(truncate .*?)`", words)[1])
+        host.must("umount", "/etc/fstab")
+        self.start(host)  # nothing tells it from a new host now
+        self.stop(host)
+        host.must("mount", "-o", "loop", "/srv/image", DATA)
+        words = self.says(host.run("timeout", "5", "kinfsd"), REFUSED, "hides what was saved")
+        host.must("rm", re.search(r"remove (\S+)", words)[1])
         self.start(host)
 
     def test_a_scratch_disk_may_be_new_but_not_missing(self):
