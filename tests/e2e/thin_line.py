@@ -142,7 +142,7 @@ class FullDisks(WithLaptop):
         write(on(desktop, "film"), film)
         self.assertTrue(read(on(server, "film")) == film)
         for host in self.near:
-            self.says(host.run("kinfs", "sync", timeout=30), DONE, f"{desktop.name} gets no large files")
+            self.says(host.run("kinfs", "sync", timeout=30), ATTENTION, f"{desktop.name} has a full disk")
             self.says(host.run("kinfs", "status"), ATTENTION, "replace-disk", "--roaming yes")
         self.says(server.run("kinfs", "copies", SHARED), ATTENTION, "film")
         os.unlink(desktop.path(FILLER))

@@ -77,6 +77,27 @@ Left left_to_fetch(const Status& status, Session& /*session*/) {
   return {fmt::format("{} large files cannot be fetched now; `kinfs not-here` lists them", copy.files_stuck), true};
 }
 
+/// Success means that this host has the large files, and another one too. Further full hosts hold nothing up.
+Part room_part() {
+  constexpr std::int64_t kCountMs = 7000;  // by then a host has counted the latest files, and told the others
+  return [since_ms = std::int64_t{0}](const Status& status, Session& /*session*/) mutable -> Left {
+    if (status.node.roaming) return {};  // its journal waits for a host with room
+    const auto has_room = [](const Status::Host& host) { return !host.roaming && !host.full; };
+    const bool has_taker = std::ranges::any_of(others_up(status), has_room);
+    Left out;
+    for (const auto& host : status.hosts) {
+      if (!host.full || host.roaming || !host.is_up() || (has_taker && !host.is_self)) continue;
+      const auto kind = host.is_self ? Problem::Kind::kLacksCopies : Problem::Kind::kHostLacksCopies;
+      const auto is_lack = [&](const Problem& one) { return one.kind == kind && one.subject == host.name; };
+      if (std::ranges::any_of(status.problems, is_lack))
+        return waiting_for("exchanging large files", 0, host.name, std::nullopt);
+      if (since_ms == 0) since_ms = detail::mono_now_ms();
+      if (detail::mono_now_ms() - since_ms < kCountMs) out.words = "counting copies";
+    }
+    return out;
+  };
+}
+
 /// The last part of `sync`: says what the wait does not cover.
 Left print_limits(const Status& status, Session& /*session*/) {
   ProgressLine::erase();
@@ -234,7 +255,7 @@ int sync(const SyncOptions& options) {
   const auto to_get = [&answers](const Status& status, Session&) { return left_to_get(status, answers); };
   const int code = wait_for_all([&] { return session_for(options); },
                                 {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld,
-                                 copies_part(), choosing_part(), left_to_fetch, print_limits});
+                                 copies_part(), choosing_part(), left_to_fetch, room_part(), print_limits});
   if (code == kExitDone) print_conflict_count(options);
   return print_mount_troubles(options) && code == kExitDone ? kExitAttention : code;
 }

@@ -101,9 +101,11 @@ void CopyService::refresh() {
 
 std::uint64_t CopyService::lacked_files() const {
   const auto now_ms = parts_.env.mono_ms();
+  const bool has_room = !parts_.node.is_full();
   return std::ranges::count_if(watch_.findings(), [&](const auto& entry) {
     const auto& found = entry.second;
-    const bool may_arrive = found.is_outdated || now_ms < std::max(found.since_ms, receiving_ms_) + kOnItsWayMs;
+    const bool may_arrive =
+        found.is_outdated || (has_room && now_ms < std::max(found.since_ms, receiving_ms_) + kOnItsWayMs);
     return found.verdict == CopyWatch::Verdict::kLacked && (!may_arrive || now_ms >= found.since_ms + kLongestWayMs);
   });
 }
