@@ -1,6 +1,6 @@
 // The work that the upkeep of a node has left. A start that gets it need not read the whole store to find that work.
 //
-// It holds for as long as no row, reference or block changes. The lists of fields are for fs/past/fields.h.
+// It holds for as long as no row, reference or block changes. The lists of fields are for fs/format/fields.h.
 #pragma once
 
 #include <cstdint>

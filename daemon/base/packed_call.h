@@ -1,10 +1,10 @@
-// The encoders and decoders of an endpoint (daemon/host/endpoint.h) whose types list their fields (fs/past/fields.h).
+// The encoders and decoders of an endpoint (daemon/host/endpoint.h) whose types list their fields (fs/format/fields.h).
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "fs/past/fields.h"
+#include "fs/format/fields.h"
 
 namespace kinfs::daemon {
 

@@ -13,7 +13,7 @@
 #include "daemon/find/address_book.h"
 #include "daemon/find/beacon.h"
 #include "daemon/host/host.h"
-#include "fs/past/fields.h"
+#include "fs/format/fields.h"
 
 namespace kinfs::daemon {
 

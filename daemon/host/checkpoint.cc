@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "fs/past/fields.h"
+#include "fs/format/fields.h"
 #include "storage/disk/checkpoint.h"
 
 namespace kinfs::daemon {

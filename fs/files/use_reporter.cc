@@ -1,6 +1,6 @@
 #include "fs/files/use_reporter.h"
 
-#include "fs/past/fields.h"
+#include "fs/format/fields.h"
 
 namespace kinfs::fs {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <sstream>
 
-#include "fs/past/fields.h"
+#include "fs/format/fields.h"
 #include "fs/past/records.h"
 #include "fs/settle/settle.pb.h"
 

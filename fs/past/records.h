@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "fs/format/facts.h"
-#include "fs/past/fields.h"
+#include "fs/format/fields.h"
 
 namespace kinfs::fs {
 

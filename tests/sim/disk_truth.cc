@@ -1,8 +1,8 @@
 #include "sim/disk_truth.h"
 
+#include "fs/format/fields.h"
 #include "fs/format/keys.h"
 #include "fs/merge/siblings.h"
-#include "fs/past/fields.h"
 #include "fs/past/snapshots.h"
 
 namespace kinfs::sim {

@@ -11,9 +11,9 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/open_path.h"
+#include "fs/format/fields.h"
 #include "fs/format/links.h"
 #include "fs/merge/siblings.h"
-#include "fs/past/fields.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {

@@ -7,8 +7,8 @@
 #include "daemon/cli/common/tree_walk.h"
 #include "daemon/cli/common/waiting.h"
 #include "daemon/cli/files/file_count.h"
+#include "fs/format/fields.h"
 #include "fs/format/use_note.h"
-#include "fs/past/fields.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {

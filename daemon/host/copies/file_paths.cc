@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "fs/format/fields.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
 #include "fs/past/control.h"
-#include "fs/past/fields.h"
 #include "fs/past/snapshots.h"
 
 namespace kinfs::daemon {

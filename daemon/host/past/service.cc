@@ -5,9 +5,9 @@
 #include "cluster/core/planted_bug.h"
 #include "daemon/base/status.h"
 #include "daemon/host/past/return_log.h"
+#include "fs/format/fields.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
-#include "fs/past/fields.h"
 #include "fs/past/snapshots.h"
 #include "fs/past/times.h"
 

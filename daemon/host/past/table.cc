@@ -1,8 +1,8 @@
 #include "daemon/host/past/table.h"
 
 #include "daemon/host/past/departures.h"
+#include "fs/format/fields.h"
 #include "fs/format/keys.h"
-#include "fs/past/fields.h"
 #include "storage/disk/damage.h"
 
 namespace kinfs::daemon {

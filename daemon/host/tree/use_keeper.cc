@@ -4,8 +4,8 @@
 
 #include "cluster/core/planted_bug.h"
 #include "daemon/base/status.h"
+#include "fs/format/fields.h"
 #include "fs/format/links.h"
-#include "fs/past/fields.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -1,6 +1,6 @@
 #include "daemon/host/tree/use_log.h"
 
-#include "fs/past/fields.h"
+#include "fs/format/fields.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -1,4 +1,4 @@
-// Encodes the records of the history: their fields one after the other, as CanonicalWriter writes them.
+// Encodes records, such as those of the history: their fields one after the other, as CanonicalWriter writes them.
 //
 // A record lists its fields in `static auto fields(auto& self)`. Fields are only ever appended, and a reader passes
 // over those that it does not know. A record that has grown says in `kFirstFields` how many it must have; the others
