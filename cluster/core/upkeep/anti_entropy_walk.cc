@@ -488,7 +488,7 @@ bool AntiEntropy::check_copies() {
     const auto owners = core_.placement.head().owners(is_row ? shard_of(row.volume, row.partition_key)
                                                              : partition_of(block.volume, block_partition_key(block)));
     const bool lacks_room = !is_row && std::ranges::all_of(owners, std::bind_front(&Core::is_full, &core_));
-    if (std::deque<Bytes> one{name}; lacks_room && keep_live(core_, one)) continue;  // as in spare()
+    if (std::deque<Bytes> one{name}; lacks_room && keep_live(core_, one, /*with_past=*/true)) continue;
     again.push_back({.key = name});
     obstacle_ = Obstacle{owners.front(),
                          {lacks_room ? Errc::kNoSpace : Errc::kUnavailable,
