@@ -28,6 +28,10 @@ class WaitingRule {
   virtual bool guards(const RowKey& key, const Row& row) = 0;
   /// Returns the guards whose rights keep users from that row, or from the rows that it leads to.
   virtual std::vector<RowKey> guards_of(const RowKey& key, const Row& row) = 0;
+  /// Returns the events of the row that let further users at the rows below it (rows/opening_queue.h).
+  virtual std::vector<EventId> openings_in(const RowKey& key, const Row& row) const = 0;
+  /// Returns the other rows that can have openings for this one; nullopt if any row can.
+  virtual std::optional<std::vector<RowKey>> rows_above(const RowKey& key) = 0;
   /// Returns a number that changes when an earlier answer of guards() may no longer hold.
   virtual std::uint64_t stamp() const = 0;
   /// Whether the row waits while some row is stolen.
@@ -38,6 +42,8 @@ class Withholding {
  public:
   explicit Withholding(const Core& core) : core_(core) {}
   void set_rule(WaitingRule& rule) { rule_ = &rule; }
+  /// Null on a node without files.
+  WaitingRule* rule() const { return rule_; }
   /// See Node::carries_stolen_rows().
   bool is_active() const;
   /// See Node::is_stolen().

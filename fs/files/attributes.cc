@@ -6,6 +6,7 @@
 
 #include "fs/format/access.h"
 #include "fs/format/keys.h"
+#include "fs/format/openings.h"
 
 namespace kinfs::fs {
 
@@ -123,7 +124,50 @@ Task<bool> Attributes::is_removed(std::uint64_t node) {
   co_return now.has_value() && now->place.life.removed;
 }
 
+bool Attributes::lists_openings(const DirectoryId& id) const {
+  return shared_.client.roams() && shared_.client.format_level() >= FormatLevel::kCopies && !is_local(id);
+}
+
+Task<Result<Attributes::Way>> Attributes::way_to(DirectoryId id) {
+  Way out;
+  while (!out.contains(id)) {
+    auto state = co_await shared_.rows.directory(id, Freshness::kRecent);
+    if (!state) co_return pass(std::move(state));
+    out.emplace(id, state->attributes);
+    const auto* inode = shared_.inodes.find(shared_.inodes.node_of(id));
+    if (inode != nullptr && inode->node != kRootNode) id = inode->at.directory;
+  }
+  co_return out;
+}
+
+Task<Result<Unit>> Attributes::prepare_move(DirectoryId id, DirectoryId from, DirectoryId to) {
+  if (!lists_openings(id)) co_return Unit{};
+  auto own = co_await shared_.rows.directory(id, Freshness::kRecent);
+  if (!own) co_return pass(std::move(own));
+  const auto old_way = co_await way_to(from);
+  const auto new_way = co_await way_to(to);
+  if (!old_way || !new_way) co_return tl::unexpected(old_way ? new_way.error() : old_way.error());
+  Opening opening;
+  for (const auto& above : *old_way) {
+    if (new_way->contains(above.first)) continue;
+    auto left = above.second;
+    undo_pending_openings({}, &left);  // they may be pending on other hosts
+    const auto is_as_closed = [&](const auto& one) {
+      return has_same_access(left, one.second) && left.acl == one.second.acl;
+    };
+    if (std::ranges::none_of(*new_way, is_as_closed)) add_gains(left, own->attributes, &opening);
+  }
+  if (!has_gains(opening) || !own->row.is_live()) co_return Unit{};
+  auto putting = put_change(id, shared_.inodes.node_of(id), Change(), opening);
+  const auto done = co_await putting;
+  co_return done.map([](const Attr&) { return Unit{}; });
+}
+
 Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t node, Change change) {
+  return put_change(id, node, std::move(change), {});
+}
+
+Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Change change, Opening opening) {
   if (change.size) co_return fail(Errc::kIsDirectory, "a directory has no size to set");
   const RowId own_row{id, ""};
   const auto lock = co_await shared_.rows.lock(own_row);
@@ -136,15 +180,19 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
   shown->row = state->row;
   std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
+  if (lists_openings(id)) opening.event = shared_.rows.next_event();
   auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false, {.makings = makings_of(shown->row)});
   // A time that is set by hand overrides every change of the directory seen so far, also those of this mount.
   if (state->stat.last_hlc >= version.hlc) version.hlc = Hlc{state->stat.last_hlc.value + 1};
   auto attributes = state->attributes;
+  // The new version must have the rights of pending openings, or they would be lost.
+  if (!attributes.openings.empty()) attributes = merge_attributes({.versions = state->row.versions});
   if (attributes.of_later_release) {
     co_return fail(Errc::kFormat,
                    "the attributes of a directory were set by a later version of kinfs: upgrade this host");
   }
   if (node == kRootNode && attributes.owner_set == Hlc{}) attributes.uid = top_uid_, attributes.gid = top_gid_;
+  const auto before = attributes;
   const bool has_level = shared_.client.format_level() >= FormatLevel::kWriters;
   if (change.uid) attributes.uid_set.reset();
   if (change.gid) attributes.gid_set.reset();
@@ -152,7 +200,7 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
     auto& unchanged = change.uid ? attributes.gid_set : attributes.uid_set;
     unchanged = unchanged.value_or(attributes.owner_set);
   }
-  if (change.mode && has_level) note_earlier_mode(state->attributes, &attributes);
+  if (change.mode && has_level) note_earlier_mode(before, &attributes);
   if (change.mode) attributes.mode = *change.mode;
   if (change.mode) attributes.mode_set = version.hlc;
   if (change.uid) attributes.uid = *change.uid;
@@ -166,9 +214,18 @@ Task<Result<Attr>> Attributes::change_directory(DirectoryId id, std::uint64_t no
     attributes.atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
   }
   for (const auto& [rule, holds] : change.local_rules) attributes.local_rules.set(rule, holds, version.hlc);
+  auto base = superseding(shown->row, dots);
+  if (change.mode) {  // it holds at once, also if the host of a pending opening never comes back
+    for (const auto& earlier : attributes.openings) base.context.add(earlier.event);
+  }
+  add_gains(before, attributes, &opening);
+  if (has_gains(opening) && opening.event != EventId{}) {
+    base.context.add(opening.event);
+    add_opening(opening, &attributes);
+  }
   version.value = encode(attributes);
   note_replaced(shown->row, &version);
-  auto base = superseding(shown->row, dots);
+  undo_pending_openings(base.context, &attributes);
   auto done = co_await shared_.rows.put_directory(id, std::move(base), attributes, std::move(version), std::nullopt);
   if (!done) co_return pass(std::move(done));
   auto after = co_await shared_.rows.directory(id, Freshness::kRecent);

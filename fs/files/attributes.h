@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 
 #include "fs/files/calls.h"
 #include "fs/files/file_loader.h"
@@ -29,8 +30,16 @@ class Attributes {
   std::uint32_t valid_ms(const RowState* row) const;
   /// Changes a directory and returns its attributes. Fails with kIsDirectory if `change` sets a size.
   Task<Result<Attr>> change_directory(DirectoryId id, std::uint64_t node, Change change);
+  /// Call it before a directory moves to another parent. Lists an opening if the move is one (fs/format/openings.h).
+  Task<Result<Unit>> prepare_move(DirectoryId id, DirectoryId from, DirectoryId to);
 
  private:
+  /// `opening` has the gains that `change` does not tell.
+  Task<Result<Attr>> put_change(DirectoryId id, std::uint64_t node, Change change, Opening opening);
+  bool lists_openings(const DirectoryId& id) const;
+  using Way = std::map<DirectoryId, DirectoryAttributes>;
+  /// Returns a directory that the kernel knows, and all above it.
+  Task<Result<Way>> way_to(DirectoryId id);
   Task<bool> is_removed(std::uint64_t node);
   void count_names(const RowState* row, Attr* attr) const;
 

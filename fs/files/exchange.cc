@@ -19,6 +19,7 @@ Task<Result<Renames::Half>> Renames::half_of(Ends ends) {
   const bool is_directory = from.entry.type == FileType::kDirectory;
   if (is_directory && ends.from_directory != ends.to_directory) {
     auto good = co_await check_loop(from.entry.directory_id, ends.to_directory, ends.name);
+    if (good) good = co_await attributes_.prepare_move(from.entry.directory_id, ends.from_directory, ends.to_directory);
     if (!good) co_return pass(std::move(good));
   }
   ends.is_exchange = true;

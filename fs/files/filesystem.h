@@ -233,7 +233,7 @@ class Filesystem {
   Attributes attributes_{shared_, loader_};
   Lookup lookup_{shared_, files_, numbers_, loader_, attributes_};
   NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_};
-  Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_};
+  Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_, attributes_};
   Links links_{shared_, files_, lookup_, names_, renames_};
   Listings listings_{shared_, files_, numbers_, lookup_};
   LocalFolders local_folders_{shared_, lookup_, attributes_};

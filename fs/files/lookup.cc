@@ -266,6 +266,9 @@ Task<Result<Found>> Lookup::ask(DirectoryId directory, std::string name, Caller 
     located->row->looked_up_us = shared_.env.mono_us();
   }
   const auto link = located->link;
+  // The pointer is newer or older than the body, so these bytes and rights may never have been under this name.
+  if (is_body(located->at) && !link && caller.uid != 0 && caller.uid != located->shown->entry.uid)
+    co_return fail(Errc::kUnavailable, name + " is a hard link whose last change has not arrived");
   auto out = co_await found(name, *located);
   if (is_second_try && out && located->exists() && located->type() != FileType::kDirectory) {
     out->valid_ms = out->attr.valid_ms = 0;  // the next system call must look for itself

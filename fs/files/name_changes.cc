@@ -170,6 +170,10 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
   }
   auto shown = std::make_shared<RowState>();
   if (again) shown->row = std::move(again->own);
+  // Both still guard the files of its earlier life.
+  auto earlier = merge_attributes(shown->row);
+  attributes.openings = std::move(earlier.openings);
+  attributes.earlier_modes = std::move(earlier.earlier_modes);
   std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
   auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false);
@@ -185,6 +189,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
     puts.push_back(shared_.rows.put_place(made.id, std::move(again->place), std::move(place)));
   }
   auto base = superseding(shown->row, dots);
+  for (const auto& opening : attributes.openings) base.context.add(opening.event);
   puts.push_back(shared_.rows.put_directory(made.id, std::move(base), attributes, std::move(version), made_by));
   auto results = co_await when_all(std::move(puts));
   made.has_attributes = results.back() || results.back().error().code != Errc::kExists;

@@ -128,6 +128,7 @@ Task<Result<PlaceState>> Renames::check_replace(Ends ends) {
   const bool is_directory = moving.type == FileType::kDirectory;
   if (is_directory && ends.from_directory != ends.to_directory) {
     auto good = co_await check_loop(moving.directory_id, ends.to_directory, ends.name);
+    if (good) good = co_await attributes_.prepare_move(moving.directory_id, ends.from_directory, ends.to_directory);
     if (!good) co_return pass(std::move(good));
   }
   if (!ends.to.exists()) co_return PlaceState{};

@@ -16,14 +16,15 @@ namespace kinfs::fs {
 class Renames {
  public:
   Renames(Shared& shared, OpenFiles& files, const NodeNumbers& numbers, BlockHolder& holder, Publisher& publisher,
-          Lookup& lookup, NameChanges& names)
+          Lookup& lookup, NameChanges& names, Attributes& attributes)
       : shared_(shared),
         files_(files),
         numbers_(numbers),
         holder_(holder),
         publisher_(publisher),
         lookup_(lookup),
-        names_(names) {}
+        names_(names),
+        attributes_(attributes) {}
 
   /// rename(2), between names that are given with their directories. Fails with kInvalid for a directory that would
   /// move below itself, and for an exchange of names that have siblings. Fails like NameChanges::remove if the name to
@@ -90,6 +91,7 @@ class Renames {
   Publisher& publisher_;
   Lookup& lookup_;
   NameChanges& names_;
+  Attributes& attributes_;
 };
 
 }  // namespace kinfs::fs

@@ -142,6 +142,7 @@ Task<Result<Unit>> Reviver::put_directory(RowId at, DirectoryId id, DirectoryAtt
     auto version = rows.version(nullptr, {}, nullptr, Bytes(), false);
     attributes.mode_set = attributes.owner_set = attributes.mtime_set = version.hlc;
     attributes.uid_set = attributes.gid_set = std::nullopt;
+    attributes.openings.clear();  // their events are in another row
     version.value = encode(attributes);
     auto made = co_await rows.put_directory(id, own->row, attributes, std::move(version), std::nullopt);
     if (!made) co_return made;

@@ -8,6 +8,7 @@
 #include "fs/format/access.h"
 #include "fs/format/format.pb.h"
 #include "fs/format/keys.h"
+#include "fs/format/openings.h"
 #include "fs/format/parse.h"
 
 namespace kinfs::fs {
@@ -96,6 +97,8 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
                           in.atime_ns()};
   out.of_later_release |= !out.local_rules.read(in);
   out.earlier_modes.insert(in.earlier_modes().begin(), in.earlier_modes().end());
+  for (const auto& one : in.openings())
+    out.openings.push_back({read_event(one.event()), one.bits(), one.has_new_owner()});
   if (in.has_uid_set()) out.uid_set = Hlc{in.uid_set()};
   if (in.has_gid_set()) out.gid_set = Hlc{in.gid_set()};
   out.own_host = NodeId{in.own_host()};
@@ -278,6 +281,12 @@ Bytes encode(const DirectoryAttributes& attributes) {
   attributes.local_rules.write(out);
   out.set_own_host(static_cast<std::uint64_t>(attributes.own_host));
   for (const auto& mode : attributes.earlier_modes) out.add_earlier_modes(mode);
+  for (const auto& opening : attributes.openings) {
+    auto& to = *out.add_openings();
+    write_event(opening.event, *to.mutable_event());
+    to.set_bits(opening.bits);
+    to.set_has_new_owner(opening.has_new_owner);
+  }
   if (attributes.uid_set) out.set_uid_set(attributes.uid_set->value);
   if (attributes.gid_set) out.set_gid_set(attributes.gid_set->value);
   return serialize(out);
@@ -310,6 +319,9 @@ DirectoryAttributes merge_attributes(const Row& row) {
     if (take(atime, v.hlc, v)) out.atime_ns = a->atime_ns;
     out.local_rules.merge(a->local_rules);
     out.own_host = std::max(out.own_host, a->own_host);
+    for (const auto& opening : a->openings) {
+      if (std::ranges::count(out.openings, opening) == 0) out.openings.push_back(opening);
+    }
     if (take(mode, a->mode_set, v)) {
       out.acl = a->acl;
       out.mode = a->mode;
@@ -328,6 +340,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
   if (std::get<0>(group) != out.owner_set) out.gid_set = std::get<0>(group);
   honour_closings(row, &out);
   keep_private(row, &out);
+  if (!row.context.empty()) undo_pending_openings(row.context, &out);
   return out;
 }
 

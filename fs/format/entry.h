@@ -112,6 +112,14 @@ std::optional<BlockTree> tree_of(const Entry& entry);
 /// Returns how many bytes of a file of `size` lie outside of its `holes`.
 std::uint64_t used_bytes(std::uint64_t size, std::uint64_t holes);
 
+/// A change by a roaming host that has let further users into a directory: see openings.h.
+struct Opening {
+  EventId event;           // of no version
+  std::uint32_t bits = 0;  // of the mode: those that let them in
+  bool has_new_owner = false;
+  bool operator==(const Opening&) const = default;
+};
+
 /// The value of row (directory id, ""): a directory's attributes.
 struct DirectoryAttributes {
   std::uint32_t mode = 0755;
@@ -127,6 +135,7 @@ struct DirectoryAttributes {
   std::set<Bytes> earlier_modes = {};             // see note_earlier_mode(); empty below level 3
   std::optional<Hlc> uid_set = {}, gid_set = {};  // if that was before `owner_set`; none below level 3
   NodeId own_host = kAllHosts;                    // that of its entry, for those who put the entry anew
+  std::vector<Opening> openings = {};             // the oldest first; empty below level 4
   bool operator==(const DirectoryAttributes&) const = default;
 };
 
@@ -172,7 +181,8 @@ bool has_same_content(const Entry& a, const Entry& b);
 /// branch are left out.
 Digest256 content_digest(const Entry& entry);
 
-/// Returns the attributes of all live versions of row (id, ""), merged field by field: the last writer wins.
+/// Returns the attributes of all live versions of row (id, ""), merged field by field: the last writer wins. They
+/// lack the rights of pending openings, unless the row has no context.
 DirectoryAttributes merge_attributes(const Row& row);
 
 }  // namespace kinfs::fs

@@ -37,13 +37,14 @@ bool JournalSender::lacks_room(NodeId gate) const {
 
 void JournalSender::rewind() {
   row_cursor_ = {};
+  openings_.clear();
   rows_after_ = passing_after_ = 0;
 }
 
 bool JournalSender::has_sent_all() const {
   const auto rows = unsent_rows(0, 1);
   const auto blocks = unsent_blocks(0, 1);
-  return rows && rows->empty() && blocks && blocks->empty();
+  return rows && rows->empty() && blocks && blocks->empty() && openings_.empty();
 }
 
 Result<std::vector<Hint>> JournalSender::unsent_rows(std::uint64_t after, std::size_t limit) const {
@@ -89,6 +90,7 @@ CallTerms JournalSender::terms() const { return {.least_wait_ms = patience_ms_};
 void JournalSender::tick() {
   if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
     rows_.cancel();
+    rewind();
     sent_guards_.clear();
     blocks_.clear();
     window_ = Window(Window::kForBlocks);
@@ -162,19 +164,24 @@ void JournalSender::send_rows() {
   const auto page = unsent_rows(rows_after_, limit);
   const auto blocks = unsent_blocks(0, kManyBlocks);
   if (!page || !blocks) return;
+  Part part;
+  unopened_.clear();
+  const auto held = take_in_order(*page, *blocks, part);
+  take_openings(limit, part);
   if (page->empty() && rows_after_ != 0) {  // those that were refused have their turn again
     rows_after_ = 0;
     next_ms_ = core_.now.mono_ms + kPauseMs;
   }
-  Part part;
-  const auto held = take_in_order(*page, *blocks, part);
   if (held == 0) held_since_ms_ = 0;
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
   if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
     take_passing(held, limit, part);
   if (!part.waiting.empty()) {
     Batch moved;
-    for (const auto& hint : part.waiting) withhold(moved, hint);
+    for (const auto& hint : part.waiting) {
+      withhold(moved, hint);
+      openings_.remove(hint.key);
+    }
     core_.save(core_.new_id(), std::move(moved));
   }
   if (part.hints.empty()) {
@@ -227,11 +234,27 @@ void JournalSender::take(Put put, Part& part) {
       if (guard.hints.empty()) continue;
       auto state = guard.write.rows.front().second;
       if (sent_guards_[key] == state) continue;
-      if (!is_among(part.hints)) part.add(std::move(guard));
+      if (!is_among(part.hints)) add_to(part, std::move(guard));
       if (!part.is_cut) sent_guards_[key] = std::move(state);
     }
   }
+  add_to(part, std::move(put));
+}
+
+void JournalSender::add_to(Part& part, Put put) {
+  for (std::size_t i = 0; i < put.hints.size(); ++i) {
+    const auto& key = put.hints[i].key;
+    if (openings_.hold_back(key, put.write.rows[i].second, part.front)) unopened_.insert(key);
+  }
   part.add(std::move(put));
+}
+
+void JournalSender::take_openings(std::size_t limit, Part& part) {
+  for (const auto& entry : openings_.due(part.front)) {
+    if (is_full(part) || part.hints.size() >= limit) return;
+    std::size_t at = 0;
+    if (std::ranges::count(part.hints, entry.key, &Hint::key) == 0) part.add(read_put({entry}, at));
+  }
 }
 
 void JournalSender::note_writers(const RowKey& key, const Row& row, Put& put) const {
@@ -272,13 +295,18 @@ std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const 
   const bool blocks_are_slow =
       !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || core_.lags(gate_.value()) ||
                           core_.age_of(blocks.front().key) > kSlowBlockMs);
+  const auto reach = [&](std::uint64_t sequence) {
+    if (rows_after_ == 0) part.front = sequence;  // else refused entries lie before the page
+  };
   for (std::size_t at = 0; at < page.size() && !is_full(part);) {
     const auto sequence = page[at].sequence;
+    reach(sequence);
     if (!blocks.empty() && sequence > blocks.front().sequence) return sequence;
     auto put = read_put(page, at);
     if (put.is_removal && blocks_are_slow) return sequence;
     take(std::move(put), part);
   }
+  if (!is_full(part)) reach(page.empty() ? UINT64_MAX : page.back().sequence + 1);
   return 0;
 }
 
@@ -312,12 +340,16 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
   Batch batch;
   for (std::size_t i = 0; i < hints.size(); ++i) {
     if (hints[i].sequence == kAhead) continue;
-    if (!keeps_entries()) sent_guards_.erase(hints[i].key);
+    const bool is_unopened = unopened_.contains(hints[i].key);
+    const bool stays = keeps_entries() || is_unopened;
+    if (!stays) sent_guards_.erase(hints[i].key);
+    openings_.remove(hints[i].key);
     if (std::ranges::binary_search(got->withheld, writes[i])) {
       withhold(batch, hints[i]);
       continue;
     }
-    keeps_entries() ? row_cursor_.done(hints[i].sequence) : batch.drop_hints.push_back(hints[i]);
+    if (is_unopened) openings_.add(hints[i]);
+    stays ? row_cursor_.done(hints[i].sequence) : batch.drop_hints.push_back(hints[i]);
   }
   most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
   delivered(std::move(batch));

@@ -20,6 +20,7 @@
 //
 // A row stands where it changed last, and the rights of a folder change with its time. So a guard (withholding.h) is
 // also sent *ahead* of its entry, before the first row that it guards. No row passes a guard.
+// The rights that such a row gives, in turn, wait for all rows below it (opening_queue.h).
 //
 // A large file must not hold up all else: after kMostHoldMs puts without blocks go first. Removals never do, or the
 // near hosts would have neither the old data nor its new form, as after `gzip` or `git gc`. Only the memory knows which
@@ -34,6 +35,7 @@
 
 #include "cluster/core/core.h"
 #include "cluster/core/rows/hint_cursor.h"
+#include "cluster/core/rows/opening_queue.h"
 #include "cluster/core/rows/save_watch.h"
 #include "cluster/core/window.h"
 
@@ -83,6 +85,7 @@ class JournalSender {
     std::set<NodeId> guarded_by;
     std::map<RowKey, std::size_t> ahead;  // indexes of hints
     bool is_cut = false;                  // it takes no more
+    std::uint64_t front = 1;              // all entries before this number were sent, or are in it
     void add(Put put);
   };
   /// These return the entries that are still to be sent, as Reader::hints does.
@@ -97,6 +100,10 @@ class JournalSender {
   void send_rows();
   /// Adds `put` to `part`, after its guards.
   void take(Put put, Part& part);
+  /// Adds `put` to `part`, without the openings that must wait.
+  void add_to(Part& part, Put put);
+  /// Adds the rows whose openings have waited for those of `part`, or of earlier ones.
+  void take_openings(std::size_t limit, Part& part);
   void note_writers(const RowKey& key, const Row& row, Put& put) const;
   /// Reads the put that begins at `page[at]`, and moves `at` past it.
   Put read_put(const std::vector<Hint>& page, std::size_t& at) const;
@@ -125,6 +132,8 @@ class JournalSender {
   std::set<NodeId> refused_by_;  // that have refused the first of what waits
   std::optional<Obstacle> obstacle_;
   OpenCalls rows_;
+  OpeningQueue openings_{core_};
+  std::set<RowKey> unopened_;                  // the rows of the last message that lack their openings
   std::map<RowKey, Row> sent_guards_;          // under way or taken in that state
   std::map<std::uint64_t, SentBlock> blocks_;  // by the numbers of their entries
   Window window_{Window::kForBlocks};

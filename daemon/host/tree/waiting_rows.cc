@@ -61,6 +61,7 @@ const WaitingRows::Folder& WaitingRows::folder(const fs::DirectoryId& id) {
   // A removed folder has no name, but still a place.
   const auto place = fs::merge_places(store_.get({kVolumeHome, partition, fs::place_key()}).value_or(Row()));
   if (const auto* last = place.now()) out.parents.push_back(last->parent);
+  out.was_moved = place.moves.size() > 1;
   return out;
 }
 
@@ -83,7 +84,7 @@ bool WaitingRows::lies_in_public(const fs::DirectoryId& id) {
          std::ranges::none_of(way, [&](const auto& at) { return at != id && folder(at).is_closed; });
 }
 
-std::vector<RowKey> WaitingRows::guards_of(const RowKey& key, const Row& row) {
+std::set<fs::DirectoryId> WaitingRows::folders_around(const RowKey& key, const Row& row) {
   constexpr std::size_t kMostFolders = 10'000;
   if (key.volume != kVolumeHome) return {};
   const auto orphaned = fs::orphaned_name(key);
@@ -96,10 +97,31 @@ std::vector<RowKey> WaitingRows::guards_of(const RowKey& key, const Row& row) {
   if (name == fs::kBodyName) {
     for (const auto& [dot, link] : fs::view_of(row, fs::kBodyName).links) folders.push_back(link.place.first);
   }
+  return with_all_above(std::move(folders));
+}
+
+std::vector<RowKey> WaitingRows::guards_of(const RowKey& key, const Row& row) {
   std::vector<RowKey> out;
-  for (const auto& id : with_all_above(std::move(folders))) {
-    if (folder(id).is_closed) out.push_back({kVolumeHome, fs::partition_key(id), ""});
+  for (const auto& id : folders_around(key, row)) {
+    // The own row of a moved folder may have the opening that keeps it closed at its new place.
+    if (folder(id).is_closed || folder(id).was_moved) out.push_back({kVolumeHome, fs::partition_key(id), ""});
   }
+  return out;
+}
+
+std::vector<EventId> WaitingRows::openings_in(const RowKey& key, const Row& row) const {
+  std::vector<EventId> out;
+  if (key.volume != kVolumeHome || !key.sort_key.empty() || !fs::directory_of(key.partition_key)) return out;
+  std::ranges::transform(fs::merge_attributes(row).openings, std::back_inserter(out), &fs::Opening::event);
+  return out;
+}
+
+std::optional<std::vector<RowKey>> WaitingRows::rows_above(const RowKey& key) {
+  const auto body = key.volume == kVolumeHome && fs::name_of(key.sort_key) == fs::kBodyName ? store_.get(key) : Row();
+  if (!body || !knows_all_folders()) return std::nullopt;
+  std::vector<RowKey> out;
+  for (const auto& id : folders_around(key, *body)) out.push_back({kVolumeHome, fs::partition_key(id), ""});
+  std::erase(out, key);
   return out;
 }
 

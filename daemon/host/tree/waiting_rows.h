@@ -23,6 +23,8 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   void changing(const RowKey& key, const Row& before, const Row& after) override;
   bool guards(const RowKey& key, const Row& row) override;
   std::vector<RowKey> guards_of(const RowKey& key, const Row& row) override;
+  std::vector<EventId> openings_in(const RowKey& key, const Row& row) const override;
+  std::optional<std::vector<RowKey>> rows_above(const RowKey& key) override;
   std::uint64_t stamp() const override { return knows_all_folders() ? changes_ + 1 : 0; }
   bool waits(const RowKey& key, bool is_guard_stolen) const override;
 
@@ -30,12 +32,15 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   struct Folder {
     bool is_closed = false;  // to some user
     std::vector<fs::DirectoryId> parents;
+    bool was_moved = false;
   };
   bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps() && node_.keeps_all_files(); }
   const Folder& folder(const fs::DirectoryId& id);
   void forget_folders();
   /// Returns these folders, and all known ones above them.
   std::set<fs::DirectoryId> with_all_above(std::vector<fs::DirectoryId> next);
+  /// Returns the folders that have the row or its names, those to which it leads, and all known ones above.
+  std::set<fs::DirectoryId> folders_around(const RowKey& key, const Row& row);
   /// Leaves the rights of the folder itself out.
   bool lies_in_public(const fs::DirectoryId& id);
   bool is_public(const fs::DirectoryId& id) { return !folder(id).is_closed && lies_in_public(id); }

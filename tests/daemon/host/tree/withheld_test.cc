@@ -235,6 +235,98 @@ TEST_F(AfterATheft, NoSmallFilePassesTheOldNameOfItsFolder) {
   EXPECT_FALSE(has_arrived(secret));
 }
 
+/// The server has closed/inner/secret, which only its folders keep from others. The laptop is away.
+class OpenedOnALaptop : public AfterATheft {
+ protected:
+  void SetUp() override {
+    AfterATheft::SetUp();
+    world.heal();
+    closed = did(own.find(kTop, "closed", kRoot));
+    inner = make_folder(own, closed, "inner", 0755);
+    for (const auto* name : {"secret", "shared"}) did(own.save(inner, name, name, kRoot));
+    wait(10);
+    world.isolate(kLaptop);
+    wait(8);
+  }
+  /// Puts the row of the secret behind a large file, and lets all before that file arrive.
+  void send_all_but_secret() {
+    did(own.save(inner, "secret", Bytes(300'000, 'x'), kRoot));
+    send_small_files();
+  }
+  void send_small_files() {
+    did(own.save(kTop, "last", "old", kRoot));
+    world.heal();
+    world.isolate(kStolen);
+    world.link(kLaptop, kServer).block_delay_us = 60'000'000;
+    ASSERT_TRUE(world.run_until([&] { return has_arrived(name_in(fs::root_directory(), "last")); }, 30'000'000));
+    wait(2);
+  }
+  void expect_open_in_the_end() {
+    EXPECT_EQ(readable(kStranger), Words{"old"});
+    world.link(kLaptop, kServer).block_delay_us = 0;
+    ASSERT_TRUE(world.run_until([&] { return world.store(kLaptop).hint_count(kJournal) == 0; }, 120'000'000));
+    wait(2);
+    EXPECT_EQ(readable(kStranger), (Words{"old", "shared"}));
+  }
+  std::uint64_t closed = 0, inner = 0;
+};
+
+TEST_F(OpenedOnALaptop, AFolderWaitsForARemovalBehindALargeFile) {
+  did(own.save(make_folder(own, kTop, "films", 0700), "film", Bytes(300'000, 'x'), kRoot));
+  did(own.files().unlink(inner, "secret", kRoot));
+  did(own.chmod(kTop, "closed", 0755, kRoot));
+  send_small_files();
+  expect_open_in_the_end();
+}
+
+TEST_F(OpenedOnALaptop, AFolderWaitsForAFileThatChangesAgainThoughTheServerTouchesIt) {
+  did(own.chmod(inner, "secret", 0600, kRoot));
+  did(own.chmod(kTop, "closed", 0755, kRoot));
+  send_all_but_secret();
+  did(server.files().setattr(did(server.find(kTop, "closed", kRoot)), {.mtime_ns = 1}, 0, kRoot));
+  expect_open_in_the_end();
+}
+
+TEST_F(OpenedOnALaptop, ANewOwnerWaitsAlsoAfterARestart) {
+  did(own.chmod(inner, "secret", 0600, kRoot));
+  did(own.files().setattr(closed, {.uid = kStranger}, 0, kRoot));
+  send_all_but_secret();
+  world.crash(kLaptop, /*power_cut=*/false);
+  world.restart(kLaptop);
+  wait(15);
+  expect_open_in_the_end();
+}
+
+TEST_F(OpenedOnALaptop, AFolderThatLeavesAClosedOneWaits) {
+  did(own.chmod(inner, "secret", 0600, kRoot));
+  did(own.files().rename(closed, "inner", kTop, "inner", {}, kRoot));
+  send_all_but_secret();
+  expect_open_in_the_end();
+}
+
+TEST_F(OpenedOnALaptop, OtherFoldersDoNotWaitAndAChmodEndsTheWait) {
+  did(own.save(make_folder(own, kTop, "other", 0700), "file", "other", kRoot));
+  for (const auto* name : {"other", "closed"}) did(own.chmod(kTop, name, 0755, kRoot));
+  send_all_but_secret();
+  world.isolate(kLaptop);
+  wait(15);
+  EXPECT_EQ(readable(kStranger), (Words{"old", "other"}));
+  did(server.chmod(kTop, "closed", 0755, kRoot));
+  EXPECT_TRUE(readable(kStranger).contains("shared"));
+}
+
+TEST_F(OpenedOnALaptop, AHardLinkWaitsForItsFile) {
+  world.heal();
+  did(own.files().link(did(own.find(inner, "secret", kRoot)), inner, "second", kRoot));
+  wait(10);
+  world.isolate(kLaptop);
+  did(own.chmod(inner, "secret", 0600, kRoot));
+  did(own.files().link(did(own.find(inner, "secret", kRoot)), kTop, "third", kRoot));
+  send_all_but_secret();
+  EXPECT_TRUE(run_to_end(world, server.find(kTop, "third", kRoot)));
+  EXPECT_FALSE(run_to_end(world, server.find(kTop, "third", {.uid = kStranger})));
+}
+
 TEST_F(AfterATheft, OwnFilesWaitForTheOldNameOfAMovedFolder) {
   const auto moved = folder_in_top("work");
   did(stolen.files().rename(kTop, "work", did(stolen.find(kTop, "closed", kRoot)), "work", {}, kRoot));
