@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "fs/format/acl.h"
 #include "fs/format/facts.h"
@@ -18,6 +19,7 @@ constexpr std::uint32_t kMayWrite = 02;
 constexpr std::uint32_t kStickyBit = 01000;
 constexpr std::uint32_t kNotOwners = 077;
 constexpr std::size_t kMostEarlierModes = 32;
+constexpr std::size_t kPlainStampBytes = 12;     // a longer stamp has only the digest of its ACL
 constexpr std::uint32_t kAnyOwner = 0xffffffff;  // no user has this number
 
 /// What a directory allows, without the differences that give nobody a right. Its owner can take any right.
@@ -138,7 +140,6 @@ void note_earlier_mode(const DirectoryAttributes& earlier, DirectoryAttributes* 
 
 std::optional<std::vector<DirectoryAttributes>> rights_between(const DirectoryAttributes& earlier,
                                                                const DirectoryAttributes& later) {
-  constexpr std::size_t kPlainStampBytes = 12;  // a longer stamp has only the digest of its ACL
   const auto first = mode_stamp(earlier);
   if (earlier.owner_set != later.owner_set || !later.earlier_modes.contains(first)) return std::nullopt;
   std::vector<DirectoryAttributes> out;
@@ -147,6 +148,24 @@ std::optional<std::vector<DirectoryAttributes>> rights_between(const DirectoryAt
     if (stamp.size() != kPlainStampBytes) return std::nullopt;
     const auto mode = static_cast<std::uint32_t>(read_be64(ByteView(stamp).substr(4)));  // its last four bytes
     out.push_back({.mode = mode, .uid = later.uid, .gid = later.gid, .owner_set = later.owner_set});
+  }
+  return out;
+}
+
+std::optional<std::vector<DirectoryAttributes>> rights_until(const DirectoryAttributes& last) {
+  if (last.earlier_modes.size() >= kMostEarlierModes) return std::nullopt;
+  auto stamps = last.earlier_modes;
+  stamps.insert(mode_stamp(last));
+  std::vector<DirectoryAttributes> out;
+  for (const auto& stamp : stamps) {
+    if (stamp.size() < kPlainStampBytes) return std::nullopt;
+    DirectoryAttributes one{.uid = last.uid, .gid = last.gid, .owner_set = last.owner_set};
+    one.mode_set = Hlc{read_be64(stamp)};
+    one.mode = static_cast<std::uint32_t>(read_be64(ByteView(stamp).substr(4)));
+    if (stamp.size() > kPlainStampBytes) one.acl = last.acl;
+    if (mode_stamp(one) != stamp) return std::nullopt;
+    if (one.mode_set < last.owner_set) one.mode = permissions_of_all({one.mode, std::exchange(one.acl, {})}) * 0111;
+    out.push_back(std::move(one));
   }
   return out;
 }

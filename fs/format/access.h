@@ -46,6 +46,9 @@ void note_earlier_mode(const DirectoryAttributes& earlier, DirectoryAttributes* 
 /// Returns the rights that a directory had between these two; nullopt if `later` does not tell all of them.
 std::optional<std::vector<DirectoryAttributes>> rights_between(const DirectoryAttributes& earlier,
                                                                const DirectoryAttributes& later);
+/// Returns the rights that a directory has had since it was made; nullopt if `last` does not tell all of them. Those
+/// from before its last chown(2) have only what they gave to everybody.
+std::optional<std::vector<DirectoryAttributes>> rights_until(const DirectoryAttributes& last);
 /// Applies keep_closed() to `merged`, which has the latest mode of `row`, for each mode that this one had not seen. A
 /// mode that it has forgotten counts as unseen.
 void honour_closings(const Row& row, DirectoryAttributes* merged);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/format/access.h"
 #include "fs/format/tops.h"
 
 namespace kinfs::fs {
@@ -26,6 +27,15 @@ bool has_order(const PastVersion& record, const PastMoment& moment) {
     return stamp_after(record, kept.first, 0) != kNoStamp ||
            (adopted != record.stamps.end() && adopted->second < kept.second);
   });
+}
+
+/// Returns the key of the witness among the stamps, if `folder` has all of its records from that moment on.
+std::optional<std::string> witness_in(const PastFolder& folder, const PastMoment& moment) {
+  if (auto former = former_keeper(moment.witness); moment.stamps.contains(former)) return former;
+  const auto* bound = folder.bound_of(moment.witness);
+  const auto own = bound != nullptr ? moment.stamps.find(bound->keeper) : moment.stamps.end();
+  if (own == moment.stamps.end() || static_cast<std::int64_t>(own->second) < bound->went_ns) return std::nullopt;
+  return own->first;
 }
 
 }  // namespace
@@ -68,13 +78,48 @@ std::vector<PastAccessCheck::Span> PastAccessCheck::spans_of(const DirectoryId& 
   return out;
 }
 
+/// Hosts of older releases cannot act as witnesses.
+bool PastAccessCheck::needs_witness(const PastMoment& moment) const {
+  return moment.witness != kWitnessNotNoted && rows_.client().format_level() >= FormatLevel::kCopies;
+}
+
+bool PastAccessCheck::was_always_open(const DirectoryId& id, const PastFolder& folder) const {
+  const auto lets_in = [&](const DirectoryAttributes& one) { return Permission(user_, id, one).allows(X_OK); };
+  return std::ranges::all_of(folder.versions(""), [&](const auto& one) {
+    const auto all = decode_attributes(one.second.version.value).map(rights_until).value_or(std::nullopt);
+    return all && std::ranges::all_of(*all, lets_in);
+  });
+}
+
+bool PastAccessCheck::was_open_on_witness(const DirectoryId& id, const PastFolder& folder,
+                                          const PastMoment& moment) const {
+  const auto witness = witness_in(folder, moment);
+  if (!witness) return false;
+  std::map<EventId, const PastVersion*> went_later;
+  bool may_still_be_closed = false;
+  for (const auto& [event, record] : folder.versions("")) {
+    if (stamp_after(record, *witness, moment.stamps.at(*witness)) != kNoStamp) went_later.emplace(event, &record);
+    may_still_be_closed |= !record.stamps.contains(*witness) && !is_open(id, record);
+  }
+  if (went_later.empty()) {  // the witness has had the same rights ever since
+    const auto* bound = folder.bound_of(moment.witness);
+    return bound != nullptr && bound->keeper == *witness ? is_open(id, *bound) : !may_still_be_closed;
+  }
+  return std::ranges::all_of(went_later, [&](const auto& one) {
+    const auto was_still_there = [&](const Save& replaced) { return went_later.contains(replaced.event); };
+    return is_open(id, *one.second) || std::ranges::any_of(facts_of(one.second->version).seen, was_still_there);
+  });
+}
+
 bool PastAccessCheck::was_open(const DirectoryId& id, const FolderPtr& folder, const PastMoment& moment) {
   const auto& versions = folder->versions("");
   if (versions.empty()) return is_top(id);
   if (!spans_.contains(folder)) {
     spans_[folder] = spans_of(id, *folder);
     if (chain_of(id, versions).has_gap()) with_gaps_.insert(folder);
+    if (!was_always_open(id, *folder)) once_closed_.insert(folder);
   }
+  if (once_closed_.contains(folder) && needs_witness(moment) && !was_open_on_witness(id, *folder, moment)) return false;
   const auto has_rows = [&](const auto& kept) { return folder->is_kept_by(kept.first); };
   const auto is_placed = [&](const auto& one) {
     const PastVersion& record = one.second;
@@ -101,6 +146,21 @@ Task<Result<FolderPtr>> PastAccessCheck::folder_after(const DirectoryId& id, con
   auto least_ns = moment.time_ns;
   for (const auto& [host, stamp] : moment.stamps) least_ns = std::max(least_ns, static_cast<std::int64_t>(stamp));
   return reader_.folder(id, std::min(least_ns, asked_ns_));
+}
+
+Task<Result<std::vector<DirectoryId>>> PastAccessCheck::unplaced_parents(DirectoryId id, FolderPtr folder,
+                                                                         const PastMoment& moment) {
+  std::vector<DirectoryId> out;
+  for (const auto& move : folder->place().moves) {
+    auto parent = co_await folder_after(move.parent, moment);
+    if (!parent) co_return pass(std::move(parent));
+    const auto witness = witness_in(**parent, moment);
+    const auto is_missed = [&](const auto& one) {
+      return one.second.fate != Fate::kLive && points_to(one.second, id) && !one.second.stamps.contains(*witness);
+    };
+    if (!witness || std::ranges::any_of((*parent)->versions(move.name), is_missed)) out.push_back(move.parent);
+  }
+  co_return out;
 }
 
 Task<Result<std::vector<DirectoryId>>> PastAccessCheck::parents_at(DirectoryId id, FolderPtr folder,
@@ -139,6 +199,11 @@ Task<Result<std::vector<DirectoryId>>> PastAccessCheck::parents_at(DirectoryId i
     }
     out.push_back(next.second);
   }
+  if (!needs_witness(moment)) co_return out;
+  auto unplaced = co_await unplaced_parents(id, folder, moment);
+  if (!unplaced) co_return unplaced;
+  out.insert(out.end(), unplaced->begin(), unplaced->end());
+  if (moves.size() == kMostMoves && !unplaced->empty()) out.clear();
   co_return out;
 }
 

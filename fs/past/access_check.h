@@ -8,6 +8,9 @@
 // which each host took the versions into its history. No clock changes that order. If a folder may have been closed at
 // a point that has no place in that order, it counts as closed.
 //
+// Rows overtake each other, so only the order of one host is a proof: that of the *witness*, on which the version was
+// ended. Without its history, the folders above must always have been open, at each place that they have had.
+//
 // A snapshot has no such order, and nothing else tells whether a removal came before the chmod(2) of a folder. So it
 // shows a removed name only if the folders above have been open ever since the snapshot.
 //
@@ -39,6 +42,11 @@ class PastAccessCheck {
   bool is_open(const DirectoryId& id, const PastVersion& own_row) const;
   RightsChain chain_of(const DirectoryId& id, const PastFolder::Versions& versions) const;
   std::vector<Span> spans_of(const DirectoryId& id, const PastFolder& folder) const;
+  bool needs_witness(const PastMoment& moment) const;
+  bool was_always_open(const DirectoryId& id, const PastFolder& folder) const;
+  bool was_open_on_witness(const DirectoryId& id, const PastFolder& folder, const PastMoment& moment) const;
+  /// Returns the parents of a moved directory of which the witness cannot tell whether it was in them.
+  Task<Result<std::vector<DirectoryId>>> unplaced_parents(DirectoryId id, FolderPtr folder, const PastMoment& moment);
   bool was_open(const DirectoryId& id, const FolderPtr& folder, const PastMoment& moment);
   /// Returns the parents that the directory had by the time and by each order; none if they are not known.
   Task<Result<std::vector<DirectoryId>>> parents_at(DirectoryId id, FolderPtr folder, const PastMoment& moment);
@@ -55,7 +63,7 @@ class PastAccessCheck {
   const std::int64_t asked_ns_;
   PresentRights present_;
   std::map<FolderPtr, std::vector<Span>> spans_;
-  std::set<FolderPtr> with_gaps_;  // among those of spans_
+  std::set<FolderPtr> with_gaps_, once_closed_;  // among those of spans_
   std::set<std::pair<Bytes, DirectoryId>> reached_since_;
 };
 

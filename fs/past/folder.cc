@@ -96,7 +96,7 @@ std::int64_t rights_set_ns(const DirectoryAttributes& attributes) {
 std::optional<PastMoment> last_moment(const PastVersion& one, const PastVersion& other) {
   const auto& first = other.went_ns < one.went_ns ? other : one;
   if (first.fate == Fate::kLive) return std::nullopt;
-  return PastMoment{first.went_ns - 1, first.stamps};
+  return PastMoment{first.went_ns - 1, first.stamps, first.witness};
 }
 
 bool has_same_rights(const DirectoryAttributes& a, const DirectoryAttributes& b) {
@@ -180,8 +180,11 @@ void PastFolder::label(std::int64_t now_ns) {
 }
 
 void PastFolder::add_past(PastVersion version) {
-  if (version.fate == Fate::kBound) known_since_ns_ = std::min(known_since_ns_, version.went_ns);
-  if (version.fate == Fate::kBound) keepers_.insert(version.keeper);
+  if (version.fate == Fate::kBound) {
+    known_since_ns_ = std::min(known_since_ns_, version.went_ns);
+    if (version.went_ns != kNeverNs) keepers_.insert(version.keeper);
+    bounds_.try_emplace(version.witness, version).first->second.went_ns = version.went_ns;
+  }
   if (version.fate == Fate::kEarly) arrivals_[{version.name, version.version.event}].add(version);
   if (version.fate > Fate::kOrphaned) return;
   if (version.fate != Fate::kLive) departures_[{version.version.event, version.version.time_ns}].add(version);
@@ -202,6 +205,8 @@ void PastFolder::add_past(PastVersion version) {
   if (kept.fate != Fate::kLive && version.fate != Fate::kLive && end(version) < end(kept))
     std::tie(kept.fate, kept.went_ns, kept.from) = std::tie(version.fate, version.went_ns, version.from);
   kept.stamps.merge(version.stamps);
+  if (version.witness != kWitnessNotNoted && (kept.witness == kWitnessNotNoted || kept.witness == NodeId{}))
+    kept.witness = version.witness;
   std::ranges::move(version.removed_on, std::back_inserter(kept.removed_on));
   if (kept.names.empty()) kept.names = std::move(version.names);
   kept.has_unknown_end |= version.has_unknown_end;

@@ -28,6 +28,7 @@ struct PastRights {
 struct PastMoment {
   std::int64_t time_ns = 0;
   std::map<std::string, std::uint64_t> stamps;
+  NodeId witness = kWitnessNotNoted;
 };
 /// Returns the last moment at which both were there; nullopt if they still are.
 std::optional<PastMoment> last_moment(const PastVersion& one, const PastVersion& other);
@@ -74,6 +75,8 @@ class PastFolder {
   std::int64_t known_since_ns() const { return known_since_ns_; }
   /// Whether this host has answered, and has the rows of the directory.
   bool is_kept_by(const std::string& host) const { return keepers_.contains(host); }
+  /// Returns the bound of that host, with its rights of the directory (PastVersion::witness); null if it has sent none.
+  const PastVersion* bound_of(NodeId host) const { return bounds_.contains(host) ? &bounds_.at(host) : nullptr; }
   /// By name: the markers that the rows have now.
   const std::map<std::string, std::vector<Version>>& markers() const { return markers_; }
   /// If the rights of that time are unknown, only the owner has any. For kNeverNs, returns the last ones.
@@ -97,6 +100,7 @@ class PastFolder {
   std::map<std::string, Versions> rows_;
   std::map<std::string, std::vector<Version>> markers_;
   std::set<std::string> keepers_;
+  std::map<NodeId, PastVersion> bounds_;
   // These two are empty after label().
   std::map<std::pair<std::string, EventId>, Receipts> arrivals_;
   std::map<std::pair<EventId, std::int64_t>, Receipts> departures_;  // by event and Version::time_ns

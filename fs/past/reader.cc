@@ -85,15 +85,14 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
   }
 }
 
-/// The stamps of a former keeper stay an order of their own, under a key that is no host's name.
+/// The stamps of a former keeper stay an order of their own.
 void note_keeper(const std::string& host, PastVersion* record) {
   const auto note = [record](const std::string& key, std::uint64_t stamp, bool is_adopted) {
     record->stamps.emplace(is_adopted ? kAdoptedMark + key : key, stamp);
   };
   record->keeper = host;
   note(host, record->adopted_at != 0 ? record->adopted_at : record->stamp, record->adopted_at != 0);
-  for (const auto& former : record->former_stamps)
-    note("/" + std::to_string(static_cast<std::uint64_t>(former.host)), former.stamp, former.is_adopted);
+  for (const auto& former : record->former_stamps) note(former_keeper(former.host), former.stamp, former.is_adopted);
 }
 
 bool has_all_shared(const Facts& base, const Facts& one, const Facts& other) {

@@ -55,6 +55,11 @@ struct FormerStamp {
 };
 /// Precedes a key of PastVersion::stamps if that host has not seen the version go. It had gone by that stamp.
 inline constexpr char kAdoptedMark = '+';
+/// Returns the key of PastVersion::stamps for a former keeper. It is no host's name.
+inline std::string former_keeper(NodeId host) { return "/" + std::to_string(static_cast<std::uint64_t>(host)); }
+
+/// PastVersion::witness in the records of releases that name none.
+inline constexpr NodeId kWitnessNotNoted{UINT64_MAX};
 
 struct PastVersion {
   std::string name;  // of its row
@@ -82,6 +87,9 @@ struct PastVersion {
   std::vector<FormerStamp> former_stamps;
   /// If the keeper has the record from another host: the keeper's last stamp at that moment.
   std::uint64_t adopted_at = 0;
+  /// The host that coordinated the put which ended the version; NodeId{} if that is unknown. In a bound: the
+  /// keeper. The first page begins with one, whose version has the keeper's attributes of the directory as its value.
+  NodeId witness = kWitnessNotNoted;
   static constexpr int kFirstFields = 12;
 
   bool is_gap() const { return !stub.empty(); }
@@ -94,7 +102,7 @@ struct PastVersion {
   static auto fields(auto& v) {
     return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
                     v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end, v.received_ns, v.stub,
-                    v.is_text, v.names, v.former_stamps, v.adopted_at);
+                    v.is_text, v.names, v.former_stamps, v.adopted_at, v.witness);
   }
 };
 

@@ -7,7 +7,6 @@
 namespace kinfs::fs::test {
 namespace {
 
-constexpr std::uint64_t kFirstNode = 100;  // node id of host 0
 
 }  // namespace
 

@@ -99,6 +99,7 @@ class FakeCluster {
   std::uint32_t hold_for_ms = 0;               // what is said to whoever holds trees
   std::vector<std::vector<BlockTree>> held{};  // each time that somebody did
   const std::map<RowKey, Row>& rows(std::size_t host) const { return replicas_.at(host).rows; }
+  static constexpr std::uint64_t kFirstNode = 100;  // in the dots of host 0
   std::size_t hosts() const { return replicas_.size(); }
 
  private:

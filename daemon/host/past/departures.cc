@@ -62,6 +62,15 @@ std::int64_t time_of_end(const Version& old, const Heir& heir) {
   return std::min(heir_ns, fs::came_ns({.hlc = std::prev(own)->hlc}));
 }
 
+/// This host may have missed the version that really ended `old`, and a mender only repeats an earlier end.
+NodeId witness_of(const Version& old, const Heir& heir) {
+  if (heir.version == nullptr || heir.facts.went) return {};
+  const auto& recent = heir.facts.recent;
+  const auto own = std::ranges::find(recent, old.event, &fs::Save::event);
+  const bool is_merged = own == recent.end() && recent.size() < kMaxLineage;
+  return own == recent.begin() || is_merged ? heir.version->dot.node : NodeId{};
+}
+
 bool is_step(const fs::Entry& entry, const Version& next, std::int64_t life_ns) {
   // A shell empties the file and closes it once before its command writes.
   if (entry.size == 0 && life_ns < kOneSaveNs) return true;
@@ -114,6 +123,7 @@ std::optional<Departure> departure_of_file(const fs::NamePlace& place, const Ver
       (may_be_thinned && is_step(*entry, *heir.version, life_ns)))
     return std::nullopt;
   Departure out{{name, old, heir.fate, went_ns, entry->size, entry->uid}};
+  out.record.witness = witness_of(old, heir);
   if (heir.fate != fs::Fate::kReplaced) note_end(after, &out.record);
   const bool has_next = heir.version != nullptr && !heir.version->tombstone;
   const auto next = has_next ? fs::decode_entry(heir.version->value).value_or(*entry) : *entry;

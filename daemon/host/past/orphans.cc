@@ -35,6 +35,7 @@ void History::take_orphans(const fs::NamePlace& place, const Row& before, const 
     // It goes as it comes: at no time did the name lead to it.
     fs::PastVersion record{place.second, old, fs::Fate::kOrphaned, fs::came_ns(old), entry.size, entry.uid};
     record.received_ns = wall_ns;
+    record.witness = {};  // a mender brings it, long after the write
     if (is_forgotten(place.first, record)) continue;
     const auto stamp = table_.append({place.first, std::move(record), block_bytes}, time_at(wall_ns), batch);
     if (old.event < orphan.event) continue;

@@ -123,11 +123,21 @@ Result<std::vector<fs::PastVersion>> PastService::list(const fs::PastQuestion& q
   if (!page) return pass(std::move(page));
   for (auto& record : *page) record.abridge();
   const auto known_ns = history_.table().sums().known_since_ns;
-  if (!page->empty() || !question.knows_gaps || known_ns == 0) return page;
+  const bool is_first = question.place.second.empty() && question.stamp == 0;
+  if ((!page->empty() && !is_first) || !question.knows_gaps || known_ns == 0) return page;
   // A host that keeps only its share of the rows sees only the changes of some directories.
   const auto own = store_.scan(kVolumeHome, fs::partition_key(question.place.first), {}, {.rows = 1});
-  if (node_.keeps_all_files() || (own && !own->rows.empty()))
-    page->push_back({.fate = fs::Fate::kBound, .went_ns = known_ns});
+  if (!node_.keeps_all_files() && (!own || own->rows.empty())) return page;
+  // Only the last page may promise that the reader has all records.
+  fs::PastVersion bound{
+      .fate = fs::Fate::kBound, .went_ns = page->empty() ? known_ns : fs::kNeverNs, .witness = node_.self()};
+  // The rights are read before the records, so each later change of them is among these.
+  if (is_first && own) {
+    const bool has_row = !own->rows.empty() && own->rows.front().first.empty();
+    const auto row = has_row ? own->rows.front().second : Row();
+    bound.version.value = fs::encode(fs::attributes_of_folder(question.place.first, row));
+  }
+  page->insert(page->begin(), std::move(bound));
   return page;
 }
 

@@ -11,6 +11,8 @@
 #include "daemon/host/past/return_log.h"
 #include "daemon/host/past/snapshot_care.h"
 #include "daemon/host/rows_before.h"
+#include "fs/format/keys.h"
+#include "fs/format/tops.h"
 #include "fs/past/control.h"
 #include "fs/past/times.h"
 #include "fs/past/tree.h"
@@ -146,6 +148,11 @@ class HostsWithHistory : public LateEdits {
     if (question.verb != PastQuestion::Verb::kList) return fail(Errc::kUnsupported, "the test has no answer");
     auto page = history.versions(question.place, 0, 1000, /*with_gaps=*/true).value();
     page.push_back({.fate = Fate::kBound, .went_ns = history.table().sums().known_since_ns});
+    const auto* const keeper = std::ranges::find_if(keepers_, is_asked);
+    const auto& id = question.place.first;
+    page.back().witness = NodeId{FakeCluster::kFirstNode + static_cast<std::uint64_t>(keeper - keepers_.data())};
+    page.back().version.value =
+        encode(attributes_of_folder(id, *keeper->disk.get({kVolumeHome, partition_key(id), ""})));
     return pack(page);
   }
 

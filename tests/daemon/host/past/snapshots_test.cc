@@ -583,6 +583,42 @@ TEST_F(WrongClocks, OpenNoHistoryIfNoHostHasBothRows) {
   EXPECT_FALSE(stranger_reads("d/sub/f", then));
 }
 
+/// Host b removes d/sub/f while d is closed. By its clock, and on all other hosts, that comes after the opening.
+class LateRemovals : public KeptSnapshots {
+ protected:
+  void SetUp() override {
+    record();
+    for (const auto* name : {"d", "d/sub", "open"}) did(a.mkdir(name));
+    did(chmod(a, "d", 0700));
+    for (const auto* name : {"d/sub/f", "d/sub/later", "open/f"}) did(a.write(name, "text"));
+    cut(b);
+    set_clock(b, kOneHourMs);
+    for (const auto* name : {"d/sub/f", "open/f"}) did(b.rm(name));
+  }
+  void expect_hidden_in(const std::string& folder) {
+    reunite();
+    record(2 * kOneHourMs);
+    did(c.rm(folder + "/later"));
+    for (const auto* absent : {"none", "host2"}) {
+      away = {absent};
+      EXPECT_FALSE(stranger_reads(folder + "/f", "removed")) << absent;
+      EXPECT_TRUE(stranger_reads(folder + "/later", "removed")) << absent;
+      EXPECT_TRUE(stranger_reads("open/f", "removed")) << absent;
+    }
+    EXPECT_EQ(found_in("removed/" + folder + "/f"), Contents{"text"});
+  }
+};
+
+TEST_F(LateRemovals, StayHiddenInAnOpenedFolderWhileTheirHostIsAway) {
+  did(chmod(a, "d", 0755), 60'000);
+  expect_hidden_in("d/sub");
+}
+
+TEST_F(LateRemovals, StayHiddenInAMovedFolderWhileTheirHostIsAway) {
+  did(a.mv("d/sub", "sub"), 60'000);
+  expect_hidden_in("sub");
+}
+
 TEST(DeepFolders, AreWalkedAndFreedWithoutRecursion) {
   constexpr std::size_t kLevels = 100'000;
   Wanted top;
