@@ -270,6 +270,16 @@ bool Node::keeps_all_files() const {
   });
 }
 
+Hlc Node::reaped_until(const RowKey& key, NodeId writer) const {
+  const auto& core = parts_->core;
+  const auto& placement = core.placement;
+  const auto shard = shard_of(key.volume, key.partition_key);
+  // A complete owner has all that a former host wrote in time. Its late write may continue a row of any partition.
+  const bool is_late = !placement.hosts().contains(writer) && placement.owns(self(), shard) && !core.lacks(shard) &&
+                       !placement.history().changing();
+  return is_late ? Hlc{UINT64_MAX} : core.floor(shard);
+}
+
 Volumes Node::volumes() const { return with_first_volumes(parts_->volumes.on_disk()); }
 
 Quorum Node::quorum() const {

@@ -287,6 +287,9 @@ class Node {
   bool has_rows(std::uint16_t partition) const;
   /// Whether this node is to keep all rows of files, by each active layout.
   bool keeps_all_files() const;
+  /// Returns a clock up to which removals may have been forgotten (upkeep/reaper.h) although `writer`, whose version
+  /// arrives in that row, knew nothing of them.
+  Hlc reaped_until(const RowKey& key, NodeId writer) const;
   /// The volumes of kind kv.
   Volumes volumes() const;
   Hlc hlc() const;

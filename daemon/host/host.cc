@@ -101,7 +101,9 @@ void Host::add_services(const Checkpoint& last) {
   add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
   add<HistoryAudit>(*this, env);
   add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
-  add<ReturnLog>(store_, client(), env, [this] { return node_.keeps_all_files(); });
+  add<ReturnLog>(
+      store_, client(), env, [this] { return node_.keeps_all_files(); },
+      std::bind_front(&cluster::Node::reaped_until, &node_));
   add<SnapshotCare>(*history_, store_, client(), env, [this] { return node_.keeps_all_files(); });
   add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);

@@ -23,11 +23,21 @@ struct Party {
 };
 using Parties = std::vector<Party>;
 
+/// Whether the file may have been in its row by the clock `reaped`. If the row knows nothing of it, it has ended there.
+bool is_as_old_as(const Facts& facts, Hlc reaped) {
+  if (reaped == Hlc{} || facts.origin != Facts::Origin::kContinued || facts.identity.empty()) return false;
+  if (facts.placed != Hlc{}) return facts.placed <= reaped;
+  if (facts.identity.front() == facts.self.event) return false;
+  const auto first = std::ranges::find(facts.recent, facts.identity.front(), &Save::event);
+  return first == facts.recent.end() || first->hlc <= reaped;
+}
+
 /// Whether the row has one line of versions, or none before, and no restore has touched it.
-bool is_straight(const Row& before, const Row& after) {
+bool is_straight(const Row& before, const Row& after, Hlc reaped) {
   const auto counts = [](const Version& one) { return !only_keeps_names(one); };
   if (std::ranges::any_of(after.versions, is_restored)) return false;
-  if (before.empty()) return true;
+  const auto is_old = [&](const Version& one) { return is_as_old_as(facts_of(one), reaped); };
+  if (before.empty()) return reaped == Hlc{} || std::ranges::none_of(after.versions, is_old);
   if (std::ranges::count_if(after.versions, counts) > 1) return false;
   if (before.is_live()) return std::ranges::count_if(before.versions, counts) == 1;
   return std::ranges::all_of(after.versions,
@@ -116,9 +126,9 @@ bool has_same_rights(const Facts& a, const Facts& b) {
   return std::equal(a.changed.begin(), &a.changed[kModified], b.changed.begin());
 }
 
-Returns returns_by(const NamePlace& place, const Row& before, const Row& after) {
+Returns returns_by(const NamePlace& place, const Row& before, const Row& after, Hlc reaped) {
   Returns out;
-  if (is_straight(before, after)) return out;
+  if (is_straight(before, after, reaped)) return out;
   Parties all;
   add_parties(before, place.second, &Party::was_there, &all);
   add_parties(after, place.second, &Party::is_there, &all);
@@ -128,7 +138,9 @@ Returns returns_by(const NamePlace& place, const Row& before, const Row& after) 
     const bool is_back = one.facts.is_restored && !one.is_marker() && std::ranges::none_of(all, had_id);
     const bool is_late = comes_after_end(one, all, before.context);
     const bool outlasts = std::ranges::any_of(all, [&](const Party& other) { return ends_beside(one, other, all); });
-    if (!is_back && !is_late && !outlasts) continue;
+    const auto was_kin = [&](const Party& other) { return other.was_there && other.facts.is_same_file(one.facts); };
+    const bool is_forgotten = is_as_old_as(one.facts, reaped) && std::ranges::none_of(all, was_kin);
+    if (!is_back && !is_late && !outlasts && !is_forgotten) continue;
     Return note{file_id(one.facts.identity.front()), place, *one.version, one.entry_id, after.latest()};
     note.version.value.clear();
     note.version.tree.reset();

@@ -29,7 +29,8 @@ struct Return {
 using Returns = std::vector<Return>;
 
 /// Returns those that the change of a file's row shows. It decodes nothing for a plain save or removal.
-Returns returns_by(const NamePlace& place, const Row& before, const Row& after);
+/// `before` may have forgotten the markers up to the clock `reaped`.
+Returns returns_by(const NamePlace& place, const Row& before, const Row& after, Hlc reaped);
 /// Reads a row of kReturnsPartition. A value that cannot be read counts as untraceable.
 Returns returns_in(const Row& row);
 /// Adds `one` to the returns of its file, and drops those that it implies. Returns false if it tells nothing new.

@@ -43,7 +43,12 @@ void ReturnLog::changing(const RowKey& key, const Row& before, const Row& after)
   const auto name = fs::name_of(key.sort_key);
   if (!directory || name.empty() || (name.front() == '/' && name != fs::kBodyName)) return;
   if (client_.format_level() < FormatLevel::kCopies) return;
-  std::ranges::move(fs::returns_by({*directory, std::string(name)}, before, after), std::back_inserter(unsaved_));
+  Hlc reaped;
+  for (const auto& version : after.versions) {
+    if (!before.context.covers(version.event)) reaped = std::max(reaped, reaped_until_(key, version.dot.node));
+  }
+  std::ranges::move(fs::returns_by({*directory, std::string(name)}, before, after, reaped),
+                    std::back_inserter(unsaved_));
 }
 
 void ReturnLog::add_to(Batch& batch) {

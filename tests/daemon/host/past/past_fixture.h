@@ -31,7 +31,9 @@ class HostsWithHistory : public LateEdits {
   /// They lose the ends that wait in memory.
   void restart_daemons() {
     for (auto& one : keepers_) {
-      one.returns.emplace(one.disk, one.mount.client, one.mount.env, [this] { return !keeps; });
+      one.returns.emplace(
+          one.disk, one.mount.client, one.mount.env, [this] { return !keeps; },
+          [this](const RowKey&, NodeId) { return reaped; });
       one.care.emplace(one.history, one.disk, one.mount.client, one.mount.env, [this] { return !keeps; });
     }
   }
@@ -67,6 +69,12 @@ class HostsWithHistory : public LateEdits {
   void reunite() {
     cluster.heal();
     record();
+  }
+  /// All hosts forget the row.
+  void reap(const RowKey& key) {
+    reaped = a.client.next_hlc();
+    cluster.lose_row(key);
+    for (auto& one : keepers_) MUST(one.disk.apply({.erase_rows = {key}}));
   }
   void turn_histories_off() {
     for (auto& one : keepers_) MUST(one.history.set_limits({.days = 0}));
@@ -112,6 +120,7 @@ class HostsWithHistory : public LateEdits {
     return out;
   }
 
+  Hlc reaped;  // the floor of all partitions
   bool are_ends_put = true;
   bool has_room = true;                                 // else the disks take rows, but no records of the history
   std::vector<std::string> in_reach{"host2", "host3"};  // the other hosts whose histories answer

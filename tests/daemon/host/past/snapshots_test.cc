@@ -509,6 +509,21 @@ TEST_F(SecondLives, CountIfALateEditMeetsAnotherFile) {
   expect_reading(false);
 }
 
+TEST_F(SecondLives, CountIfALostHostHandsOverAnEditAfterTheRemovalWasReaped) {
+  const RowKey key{kVolumeHome, partition_key(root_directory()), sort_key("f")};
+  cut(c);
+  did(a.rm("f"));
+  lose_records();
+  did(c.write("f", "late"));
+  did(chmod(c, "f", 0600));
+  const RowPut late{key.sort_key, cluster.rows(2).at(key)};
+  reap(key);
+  did(cluster.wait(a.client.put(kVolumeHome, key.partition_key, {late}, {})));
+  did(b.rm("f"));
+  did(b.write("f", "another file"));
+  expect_reading(false);
+}
+
 TEST_F(SecondLives, CountForASiblingThatStays) {
   cut(c);
   did(a.write("f", "one"));
@@ -524,6 +539,7 @@ TEST_F(SecondLives, CountForASiblingThatStays) {
 }
 
 TEST_F(SecondLives, AreNotNotedForEverydayWork) {
+  reaped = a.client.next_hlc();
   for (auto* host : {&a, &a, &b}) {
     did(host->write("new", "by rename"));
     did(host->mv("new", "f"));
