@@ -31,6 +31,7 @@ struct Call {
   std::string asked;          // the host to whose daemon it was last sent; empty: the own one
   std::size_t cost = 0;       // bytes of the request and its answer, at most
   bool at_home = false;       // only the own daemon can answer it
+  bool is_command = false;    // about the daemon itself, so its caller hears of kBusy at once
   bool again = false;         // refused for now, and waits to be sent again
   Promise<Answer> promise;
 };

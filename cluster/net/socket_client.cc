@@ -169,7 +169,8 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->id = next_id_++;
   call->rows = row_names(request);
   call->cost = answer_bytes(request);
-  call->at_home = is_for_own_daemon(request) || is_for_local_volume(request);
+  call->is_command = is_for_own_daemon(request);
+  call->at_home = call->is_command || is_for_local_volume(request);
   if (std::holds_alternative<ChangesRequest>(request)) follow_id_ = call->id;
   const auto [now_ms, slept_ms] = awake_time();
   if (!call->at_home) used_ms_ = now_ms + slept_ms;
@@ -276,7 +277,7 @@ void SocketClient::Impl::send_those_in_turn(std::size_t most) {
 /// A request that the daemon refused for now was not done: it is sent again while there is time.
 bool SocketClient::Impl::ask_again(Call& call, const Answer& answer) {
   const auto* error = std::get_if<Error>(&answer);
-  if (error == nullptr || error->code != Errc::kBusy || call.at_home) return false;
+  if (error == nullptr || error->code != Errc::kBusy || call.is_command) return false;
   if (awake_ms() + 2 * kLookMs >= call.deadline_ms) return false;
   --call.sent;
   call.again = true;

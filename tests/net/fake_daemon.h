@@ -187,7 +187,7 @@ struct TestClient {
     spawn(std::move(task), [promise](T&& value) { promise->set_value(std::move(value)); });
     return future;
   }
-  Task<Result<PutResult>> put(std::vector<Bytes> sort_keys) {
+  Task<Result<PutResult>> put(std::vector<Bytes> sort_keys, VolumeId volume = kVolumeKv) {
     std::vector<RowPut> rows;
     for (auto& key : sort_keys) {
       Version version;
@@ -198,7 +198,7 @@ struct TestClient {
       }
       rows.push_back({std::move(key), {}, {std::move(version)}});
     }
-    return client->put(kVolumeKv, "p", std::move(rows), {});
+    return client->put(volume, "p", std::move(rows), {});
   }
 
   /// How many of its notices hold these words.

@@ -13,6 +13,7 @@
 #include "cluster/net/frame_stream.h"
 #include "fake_daemon.h"
 #include "samples.h"
+#include "storage/model/local_volume.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -501,6 +502,17 @@ TEST(SocketClient, WhatIsRefusedForNowIsAskedAgain) {
   TestClient hurried(dir / "s", 500);
   daemon.thread.call([&] { refusals = 1'000'000; });
   EXPECT_EQ(hurried.wait(hurried.put({"b"})).error().code, Errc::kBusy);
+}
+
+TEST(SocketClient, AWriteToALocalFolderWaitsForABusyDaemon) {
+  const TempDir dir;
+  int refusals = 3;
+  const FakeDaemon daemon(dir / "s", [&](const Request&) -> Answer {
+    if (refusals-- > 0) return Error{Errc::kBusy, "later"};
+    return PutResult{};
+  });
+  TestClient t(dir / "s");
+  EXPECT_TRUE(t.wait(t.put({"a"}, kVolumeLocal)));
 }
 
 TEST(SocketClient, WhatWasRefusedForNowIsServedBeforeWhatCameLater) {
