@@ -97,7 +97,8 @@ Result<Json> restore_as_copy(const ShownTree& tree, const WebRequest& request) {
   const std::lock_guard lock(one_copy);
   remove_leftovers(*to);
   const auto name = name_for_copy(*to, path->below.filename());
-  auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, *to, Owner::kMayChange), *to, name);
+  Keeping keeping(Keep::kWhatUserMay);
+  auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, *to, keeping), *to, name);
   if (!done) return pass(std::move(done));
   if (::fsync(to->fd()) != 0) return failure_at("sync", to->path());
   return Json{{"message", "Restored as " + printable(name)}};

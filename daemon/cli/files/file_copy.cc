@@ -32,7 +32,7 @@ Result<Bytes> read_piece(const OpenPath& file, off_t offset, off_t size) {
   return out;
 }
 
-Result<void> copy_regular(const OpenPath& from, const std::string& name, const OpenPath& to, Owner owner,
+Result<void> copy_regular(const OpenPath& from, const std::string& name, const OpenPath& to, Keeping& keeping,
                           const OnCopied& on_copied) {
   auto original = from.open(name, O_RDONLY);
   if (!original) return pass(std::move(original));
@@ -41,12 +41,16 @@ Result<void> copy_regular(const OpenPath& from, const std::string& name, const O
   auto copy = to.open(unfinished_name(), O_WRONLY | O_CREAT | O_EXCL);
   if (!copy) return pass(std::move(copy));
   if (auto done = copy_bytes(*original, *copy, to.path_of(name), on_copied); !done) return done;
-  return copy_attributes(*original, *st, *copy, owner);
+  if (auto done = copy_attributes(*original, *st, *copy, keeping); !done) return done;
+  // NFS reports a full disk only when a descriptor is closed.
+  if (keeping.keep() == Keep::kWhatDiskCan && ::close(::fcntl(copy->fd(), F_DUPFD_CLOEXEC, 0)) != 0)
+    return failure_at("write", to.path_of(name));
+  return {};
 }
 
 /// Copies a symbolic link, a fifo, a socket or a device.
 Result<void> copy_special(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
-                          Owner owner) {
+                          Keeping& keeping) {
   const auto* copy = unfinished_name().c_str();
   if (S_ISLNK(st.st_mode)) {
     auto target = link_target(from, name);
@@ -57,7 +61,17 @@ Result<void> copy_special(const OpenPath& from, const std::string& name, const F
   }
   auto original = from.open(name, O_PATH), made = to.open(copy, O_PATH);
   if (!original || !made) return pass(std::move(original ? made : original));
-  return copy_attributes(*original, st, *made, owner);
+  return copy_attributes(*original, st, *made, keeping);
+}
+
+/// Renames without replacing anything. false: see errno.
+bool rename_to_free_name(int folder, const char* from, const char* to) {
+  if (::renameat2(folder, from, folder, to, RENAME_NOREPLACE) == 0) return true;
+  if (errno != EINVAL) return false;
+  // NFS and many FUSE file systems lack that flag, but link(2) replaces nothing either.
+  if (::linkat(folder, from, folder, to, 0) == 0) return ::unlinkat(folder, from, 0) == 0;
+  // Folders and FAT have no links. The kernel has just found the name free.
+  return errno != EEXIST && ::renameat(folder, from, folder, to) == 0;
 }
 
 std::string& name_of_unfinished() {
@@ -88,11 +102,16 @@ void remove_unfinished(const OpenPath& folder) {
 }
 
 Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name) {
-  if (made && ::renameat2(folder.fd(), unfinished_name().c_str(), folder.fd(), name.c_str(), RENAME_NOREPLACE) != 0) {
+  if (made && !rename_to_free_name(folder.fd(), unfinished_name().c_str(), name.c_str())) {
     made = failure_at("make", folder.path_of(name));
   }
   if (!made) remove_unfinished(folder);
   return made;
+}
+
+Result<void> sync_folder(const OpenPath& folder) {
+  if (::fsync(folder.fd()) != 0 && errno != EINVAL) return failure_at("sync", folder.path());
+  return {};
 }
 
 tl::unexpected<Error> stays(const std::string& path, const std::string& why) {
@@ -147,16 +166,17 @@ Result<void> copy_bytes(const OpenPath& from, const OpenPath& to, const std::str
   return {};
 }
 
-Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name, Owner owner) {
+Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name, Keeping& keeping) {
   remove_unfinished(parent);
   if (::mkdirat(parent.fd(), unfinished_name().c_str(), S_IRWXU) != 0) return failure_at("make", parent.path_of(name));
-  const auto dress = [&](const OpenPath& made) { return copy_attributes(like, made, owner); };
+  const auto dress = [&](const OpenPath& made) { return copy_attributes(like, made, keeping); };
   return finish_copy(parent.open_folder(unfinished_name()).and_then(dress), parent, name);
 }
 
 /// The id of a directory depends on the user and the mode of its mkdir(2). With those of the owner, the owner's own
 /// mkdir finds the folder again after rm -r, and with it the contents on other hosts.
-Result<void> make_folder_in_place(const OpenPath& like, const OpenPath& parent, const std::string& name, Owner owner) {
+Result<void> make_folder_in_place(const OpenPath& like, const OpenPath& parent, const std::string& name,
+                                  Keeping& keeping) {
   auto st = like.status();
   if (!st) return pass(std::move(st));
   const auto make = [&] { return ::mkdirat(parent.fd(), name.c_str(), (st->st_mode & ALLPERMS) | S_IRWXU) == 0; };
@@ -168,12 +188,13 @@ Result<void> make_folder_in_place(const OpenPath& like, const OpenPath& parent, 
   ::setfsgid(::getegid());
   ::umask(mask);
   if (!is_made && !make()) return failure_at("make", parent.path_of(name));
-  return parent.open_folder(name).and_then([&](const OpenPath& made) { return copy_attributes(like, made, owner); });
+  return parent.open_folder(name).and_then([&](const OpenPath& made) { return copy_attributes(like, made, keeping); });
 }
 
 Result<void> copy_unfinished(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
-                             Owner owner, const OnCopied& on_copied) {
-  return S_ISREG(st.st_mode) ? copy_regular(from, name, to, owner, on_copied) : copy_special(from, name, st, to, owner);
+                             Keeping& keeping, const OnCopied& on_copied) {
+  return S_ISREG(st.st_mode) ? copy_regular(from, name, to, keeping, on_copied)
+                             : copy_special(from, name, st, to, keeping);
 }
 
 }  // namespace kinfs::daemon

@@ -38,7 +38,7 @@ void remove_leftovers(const OpenPath& folder);
 void remove_unfinished(const OpenPath& folder);
 /// Copies `name`, which has the status `st` and is no folder, to that name in `to`.
 Result<void> copy_unfinished(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
-                             Owner owner = Owner::kMustStay, const OnCopied& on_copied = {});
+                             Keeping& keeping, const OnCopied& on_copied = {});
 /// Gives the unfinished copy its name if `made` is no error, and removes it otherwise.
 Result<void> finish_copy(Result<void> made, const OpenPath& folder, const std::string& name);
 /// Fills the empty file `to`, which errors call `path`.
@@ -47,18 +47,19 @@ Result<void> copy_bytes(const OpenPath& from, const OpenPath& to, const std::str
 
 /// Makes the folder `name` in `parent`, with the attributes of `like`. It is made under another name first, so no rule
 /// for local folders applies to it.
-Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name,
-                              Owner owner = Owner::kMustStay);
+Result<void> make_folder_like(const OpenPath& like, const OpenPath& parent, const std::string& name, Keeping& keeping);
 /// Does the same under its own name, as its owner would. So the rules apply, and an equal folder of another host is
 /// the same one. After an interrupt it may lack its ACLs and extended attributes.
 Result<void> make_folder_in_place(const OpenPath& like, const OpenPath& parent, const std::string& name,
-                                  Owner owner = Owner::kMustStay);
+                                  Keeping& keeping);
 
 /// Links `name` in `to` to the file at `path` below `folder`, and returns whether that succeeded.
 bool link_below(const OpenPath& folder, const std::string& path, const OpenPath& to, const std::string& name);
 Result<std::string> link_target(const OpenPath& folder, const std::string& name);
 /// Whether both have the same bytes, and the blocks of the copy are on disk. Its folder's sync covers the rest.
 Result<bool> is_safe_copy(const OpenPath& original, const OpenPath& copy);
+/// Waits until the names in the folder are on disk, if its file system can do that.
+Result<void> sync_folder(const OpenPath& folder);
 /// Returns the refusal "PATH WHY".
 tl::unexpected<Error> stays(const std::string& path, const std::string& why);
 

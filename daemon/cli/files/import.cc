@@ -65,6 +65,7 @@ class FolderImport {
   const IgnoredFiles& local_;
   const ImportPlan* const plan_;  // see import_folder()
   TwinSearch twins_;
+  Keeping keeping_{Keep::kWhatUserMay};
   std::set<std::string> made_;              // paths that this run has made
   std::map<LinkKey, std::string> linked_;   // the first copy of each file with several names, below `to_`
   std::map<LinkKey, ino_t> linked_inodes_;  // of the same files and their copies
@@ -166,7 +167,7 @@ Result<void> FolderImport::copy_folder(const OpenPath& from, const std::string& 
     made_.insert(to.path_of(target));
     const bool is_in_place = plan_ != nullptr || std::ranges::binary_search(local_.folders, below(to, name + "/"));
     auto made = from.open_folder(name).and_then([&](const OpenPath& like) {
-      return (is_in_place ? make_folder_in_place : make_folder_like)(like, to, target, Owner::kMayChange);
+      return (is_in_place ? make_folder_in_place : make_folder_like)(like, to, target, keeping_);
     });
     if (!made) return made;
   }
@@ -183,8 +184,7 @@ Result<void> FolderImport::copy(const OpenPath& from, const std::string& name, c
   const bool is_sibling = is_there && plan_ != nullptr && plan_->differs(below(to, name));
   if ((!is_there || is_sibling) && !may_add_) return may_add_;
   if (is_sibling) {
-    auto done =
-        copy_unfinished(from, name, st, to, Owner::kMayChange).and_then([&] { return finish_beside(to, name); });
+    auto done = copy_unfinished(from, name, st, to, keeping_).and_then([&] { return finish_beside(to, name); });
     if (!done) remove_unfinished(to);
     count_.add(1, st.st_size);
     return done;
@@ -192,7 +192,7 @@ Result<void> FolderImport::copy(const OpenPath& from, const std::string& name, c
   const auto first = linked_.find(link_key(st, to));
   const bool is_linked = !is_there && first != linked_.end() && link_below(to_, first->second, to, name);
   if (!is_there && !is_linked) {
-    if (auto done = finish_copy(copy_unfinished(from, name, st, to, Owner::kMayChange), to, name); !done) return done;
+    if (auto done = finish_copy(copy_unfinished(from, name, st, to, keeping_), to, name); !done) return done;
   }
   if (!is_there && plan_ != nullptr && (!is_linked || is_copy_at(to_.path_of(first->second))))
     made_.insert(to.path_of(name));
@@ -264,7 +264,7 @@ Result<void> FolderImport::remove(const OpenPath& from, const std::string& name,
 int FolderImport::run() {
   // The mode comes first, so that the files of a private folder are never open to others.
   if (const auto names = to_.names(); is_all_new() ? names && names->empty() : plan_ != nullptr && is_untouched(to_))
-    note(copy_attributes(from_, to_, Owner::kMayChange));
+    note(copy_attributes(from_, to_, keeping_));
   const auto passes = [&](Step step) {
     const auto done = walk(from_, to_, step);
     note(done);

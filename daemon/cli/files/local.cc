@@ -282,7 +282,9 @@ Result<int> SideChange::move_over(const OpenPath& old) const {
                 fmt::format("another `kinfs local` is at work on {}; wait until it has finished", printable(path_)));
   }
   if (!parent_.status(name_)) {
-    if (auto made = to_local_ ? make_folder_in_place(old, parent_, name_) : make_folder_like(old, parent_, name_);
+    Keeping all(Keep::kAll);
+    if (auto made =
+            to_local_ ? make_folder_in_place(old, parent_, name_, all) : make_folder_like(old, parent_, name_, all);
         !made)
       return pass(std::move(made));
   }
@@ -294,9 +296,7 @@ Result<int> SideChange::move_over(const OpenPath& old) const {
                 fmt::format("{} was made by another user or program; move the files by hand", printable(path_)));
   }
   if (::fsync(parent_.fd()) != 0) return failure_at("sync", parent_.path());
-  const auto problems = move_contents(old, *folder);
-  for (const auto& problem : problems) complain(problem.text);
-  if (!problems.empty()) return kExitAttention;
+  if (!move_contents(old, *folder)) return kExitAttention;
   if (::unlinkat(parent_.fd(), old_name_.c_str(), AT_REMOVEDIR) != 0 && errno != ENOENT)
     return failure_at("remove", old.path());
   return kExitDone;

@@ -2,86 +2,71 @@
 
 #include <fcntl.h>
 #include <unistd.h>
-#include <array>
-#include <map>
 
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/restore_progress.h"
+#include "daemon/cli/files/tree_copy.h"
 
 namespace kinfs::daemon {
 namespace {
 
-constexpr const char* kInTheWay = "exists; move it away, or choose another place with --to";
-
-/// One name in an open folder.
-struct Spot {
-  const OpenPath& folder;
-  const std::string& name;
-  std::string path() const { return folder.path_of(name); }
-};
-
-bool is_unchanged(const Spot& from, const FileStatus& old, const Spot& to, const FileStatus& now) {
-  if (old.st_mode != now.st_mode || old.st_size != now.st_size || old.st_mtime != now.st_mtime) return false;
-  if (S_ISLNK(old.st_mode)) return link_target(from.folder, from.name) == link_target(to.folder, to.name);
-  if (!S_ISREG(old.st_mode)) return old.st_rdev == now.st_rdev;
-  const auto one = from.folder.open(from.name, O_RDONLY), other = to.folder.open(to.name, O_RDONLY);
-  return one && other && is_safe_copy(*one, *other).value_or(false);
+/// Whether a file has the mode and time that a new copy would get on its disk, which may store neither exactly.
+bool looks_like_copy(const CopyItem& item, const FileStatus& present) {
+  const auto matches = [&](const FileStatus& st) {
+    return st.st_mode == present.st_mode && st.st_mtime == present.st_mtime;
+  };
+  if (!S_ISREG(item.st.st_mode) || matches(item.st)) return true;
+  const auto sample = item.to.open(unfinished_name(), O_WRONLY | O_CREAT | O_EXCL).and_then([&](const OpenPath& empty) {
+    Keeping unreported(Keep::kWhatDiskCan);
+    return item.from.open(item.name, O_PATH)
+        .and_then([&](const OpenPath& original) { return copy_attributes(original, empty, unreported); })
+        .and_then([&] { return empty.status(); });
+  });
+  remove_unfinished(item.to);
+  return sample && matches(*sample);
 }
 
-struct HistoryCopy {
-  const OpenPath& top;  // all targets lie below it
-  std::set<std::string> only;
-  std::map<ino_t, std::string> linked;  // the first name of each linked file, below `top`
-  CopyCounts counts;
-  RestoreProgress progress;
+class HistoryCopy : public TreeCopy {
+ public:
+  HistoryCopy(const OpenPath& top, std::set<std::string> only)
+      : TreeCopy(top, Keep::kWhatDiskCan), only_(std::move(only)) {}
 
-  void bring(const Spot& from, const Spot& to) {
-    if (only.erase(from.path()) == 0) return;
-    const auto done = from.folder.status(from.name).and_then([&](const FileStatus& st) {
-      auto brought = S_ISDIR(st.st_mode) ? bring_folder(from, st, to) : bring_file(from, st, to);
-      progress.passed(st);
-      return brought;
-    });
-    if (done) return;
+  void run(const OpenPath& from, const std::string& name, const OpenPath& to, const std::string& new_name) {
+    progress_.survey(from, name, only_);
+    if (!name_for(from, name, to).empty())
+      note(from.status(name).and_then([&](const FileStatus& st) { return copy({from, name, st, to, new_name}); }));
     ProgressLine::erase();
-    complain(done.error().text);
-    ++counts.failed;
+    keeping().print_notes();
+    if (failures() > 0) return;
+    for (const auto& path : only_) note(stays(path, "is not copied: the history does not show it any more"));
   }
 
-  Result<void> bring_file(const Spot& from, const FileStatus& st, const Spot& to) {
-    const auto now = to.folder.status(to.name);
-    if (now && !is_unchanged(from, st, to, *now)) return stays(to.path(), kInTheWay);
-    if (!now) {
-      Result<void> done;
-      const OnCopied on_copied = [this](off_t offset) { progress.copied(offset); };
-      if (!linked.contains(st.st_ino) || !link_below(top, linked.at(st.st_ino), to.folder, unfinished_name()))
-        done = copy_unfinished(from.folder, from.name, st, to.folder, Owner::kMayChange, on_copied);
-      done = finish_copy(std::move(done), to.folder, to.name);
-      if (!done) return done;
-      ++counts.copied;
-    }
-    if (st.st_nlink > 1) linked.emplace(st.st_ino, to.path().substr(top.path_of("").size()));
-    return {};
+  Result<void> copy(const CopyItem& item) override {
+    auto done = TreeCopy::copy(item);
+    progress_.passed(item.st);
+    return done;
   }
 
-  Result<void> bring_folder(const Spot& from, const FileStatus& st, const Spot& to) {
-    const auto old = from.folder.open_folder(from.name);
-    auto names = old.and_then([](const OpenPath& open) { return open.names(); });
-    if (!names) return pass(std::move(names));
-    const auto before = to.folder.status(to.name);
-    if (before && !S_ISDIR(before->st_mode)) return stays(to.path(), kInTheWay);
-    if (!before) {
-      if (auto made = make_folder_like(*old, to.folder, to.name, Owner::kMayChange); !made) return made;
-      ++counts.copied;
-    }
-    auto now = to.folder.open_folder(to.name);
-    if (!now) return pass(std::move(now));
-    const Writable writable(*now);
-    if (before) remove_leftovers(*now);
-    for (const auto& name : *names) bring({*old, name}, {*now, name});
-    if (!before) ::futimens(now->fd(), std::array{st.st_atim, st.st_mtim}.data());
-    return ::fsync(now->fd()) == 0 ? Result<void>() : failure_at("sync", now->path());
+  Result<void> fill(const OpenPath& from, const OpenPath& to, bool sets_times) override {
+    const Writable writable(to);
+    remove_leftovers(to);
+    return TreeCopy::fill(from, to, sets_times).and_then([&] { return sync_folder(to); });
   }
+
+ private:
+  std::string name_for(const OpenPath& from, const std::string& name, const OpenPath& /*to*/) override {
+    return only_.erase(from.path_of(name)) != 0 ? name : "";
+  }
+
+  Result<bool> meet(const CopyItem& item, const FileStatus& present) override {
+    if (has_same_content(item).value_or(false) && looks_like_copy(item, present)) return true;
+    return stays(item.target(), "exists; move it away, or choose another place with --to");
+  }
+
+  void copied(off_t offset) override { progress_.copied(offset); }
+
+  std::set<std::string> only_;  // the paths that are still to come
+  RestoreProgress progress_;
 };
 
 }  // namespace
@@ -92,17 +77,9 @@ Result<CopyCounts> copy_from_history(const std::filesystem::path& source, const 
   if (!from || !to) return pass(std::move(from ? to : from));
   use_own_unfinished_name();
   remove_leftovers(*to);
-  HistoryCopy copy{*to, std::move(only)};
-  const std::string old_name = source.filename(), name = target.filename();
-  copy.progress.survey(*from, old_name, copy.only);
-  copy.bring({*from, old_name}, {*to, name});
-  ProgressLine::erase();
-  for (const auto& path : copy.counts.failed == 0 ? copy.only : std::set<std::string>()) {
-    complain(printable(path) + " is not copied: the history does not show it any more");
-    ++copy.counts.failed;
-  }
-  if (::fsync(to->fd()) != 0) return failure_at("sync", to->path());
-  return copy.counts;
+  HistoryCopy copy(*to, std::move(only));
+  copy.run(*from, source.filename(), *to, target.filename());
+  return sync_folder(*to).map([&] { return CopyCounts{copy.made(), copy.failures()}; });
 }
 
 }  // namespace kinfs::daemon

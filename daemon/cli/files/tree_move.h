@@ -6,14 +6,12 @@
 // There is no other state, so the same call continues a move that was interrupted.
 #pragma once
 
-#include <vector>
-
 #include "daemon/cli/files/file_copy.h"
 
 namespace kinfs::daemon {
 
-/// Keeps owners, modes, times, holes, hard links and extended attributes. Returns the reasons for what stays in `from`;
-/// none if it is empty now.
-std::vector<Error> move_contents(const OpenPath& from, const OpenPath& to);
+/// Keeps owners, modes, times, holes, hard links and extended attributes. Says on standard error why something stays in
+/// `from`, and returns whether that folder is empty now.
+bool move_contents(const OpenPath& from, const OpenPath& to);
 
 }  // namespace kinfs::daemon
