@@ -573,7 +573,8 @@ void add_mounts(CLI::App& app, Words& w, Run& run) {
   m->add_option("VOLUME", w.mount.volume, "home, or one from `kinfs volume create --files`")->required();
   m->add_option("DIR", w.mount.directory, "where")->required();
   m->add_option("-o", w.mount.options, "options of mount.kinfs, NAME=VALUE,…")->allow_extra_args(false);
-  m->add_flag("--keep", w.mount.keeps, "make DIR, and mount at each login (without root) or print the line for fstab");
+  m->add_flag("--keep", w.mount.keeps, "make DIR, and mount at each boot or login, or print the line for fstab");
+  m->add_flag(kIsDueOption, w.mount.only_asks)->group("");
   w.mount.importer = import_early_files;
   const auto* imports = add_import(m, w, [] {});
   m->callback([&w, &run, imports] {

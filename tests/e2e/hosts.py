@@ -1,8 +1,8 @@
 """The hosts of one test program, each with its own namespaces for network, mounts, processes and host name.
 
 The hosts share this machine's file system, except the directories that make a host: /etc/kinfs, /var/lib/kinfs,
-/run, /var/log and /srv. Their only network is a bridge in a further namespace. Each host is the first process of
-its process namespace, and the kernel kills it when the test ends, however the test ends. """
+/run, /var/log, /srv and /etc/systemd/system. Their only network is a bridge in a further namespace. Each host is the
+first process of its process namespace, and the kernel kills it when the test ends, however the test ends. """
 import ctypes
 import glob
 import json
@@ -16,7 +16,7 @@ from lab import BIN, SLACK, read, wait_until
 
 # Each host needs its own /run: mounts leave files there that are named by process numbers, which are the same on
 # several hosts, and `kinfs init` would find this machine's systemd there.
-OWN = ("/etc/kinfs", "/var/lib/kinfs", "/run", "/var/log", "/srv")
+OWN = ("/etc/kinfs", "/var/lib/kinfs", "/run", "/var/log", "/srv", "/etc/systemd/system")
 SHARED = "/srv/shared"
 PREFIX = "192.0.2."  # RFC 5737: reserved for examples
 
@@ -73,6 +73,14 @@ class Host(Namespace):
             os.makedirs(folder, exist_ok=True)
             script.append(f"mount --bind {own} {folder}")
         return [*script, "mkdir -p /run/kinfs"]
+
+    def keep_etc_apart(self):
+        """Lets the host change all of /etc, such as fstab, without changing that of this machine."""
+        self.must("sh", "-ec", "mkdir /run/etc; mount -t tmpfs none /run/etc; cd /run/etc; mkdir upper work; "
+                  "mount -t overlay none -o lowerdir=/etc,upperdir=upper,workdir=work /etc")
+        for folder in OWN:
+            if folder.startswith("/etc/"):
+                self.must("mount", "--bind", self.directory + folder, folder)
 
     def path(self, name):
         """Returns the path at which this test sees the host's file `name`, mounts included."""
@@ -172,7 +180,7 @@ class Machine(Host):
                 "mount --rbind /dev root/dev", "mount --rbind /sys root/sys", "mount -t proc proc root/proc",
                 "mount -t tmpfs run root/run", "cd root", "mkdir -p old-root", "pivot_root . old-root",
                 "umount -l /old-root", "cd /", "test $(stat -f -c %T /) = overlayfs",
-                "rm -rf /etc/kinfs /var/lib/kinfs /var/log/kinfsd.log"]
+                "rm -rf /etc/kinfs /var/lib/kinfs /var/log/kinfsd.log /etc/systemd/system/kinfs-mount*"]
 
 
 class Hosts:

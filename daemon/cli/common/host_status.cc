@@ -1,7 +1,6 @@
 #include "daemon/cli/common/host_status.h"
 
 #include <fmt/format.h>
-#include <mntent.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/syscall.h>
@@ -11,7 +10,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <climits>
 #include <cstdio>
 #include <map>
 #include <sstream>
@@ -19,6 +17,7 @@
 #include "cluster/core/members/layout.h"
 #include "daemon/base/config.h"
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/fstab.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/user_mounts.h"
@@ -88,37 +87,11 @@ MountState ask_systemd(const std::string& directory) {
   return code && *code == 0 && words.starts_with("failed") ? MountState::kFailed : MountState::kOnDemand;
 }
 
-struct FstabMount {
-  std::string volume;
-  bool is_wanted = false;  // it is to be mounted unasked
-};
-
-/// Returns the lines in /etc/fstab that use `socket`, by directory.
-std::map<std::string, FstabMount> fstab_directories(const std::string& socket) {
-  std::map<std::string, FstabMount> out;
-  FILE* table = ::setmntent("/etc/fstab", "re");
-  if (table == nullptr) return out;
-  std::vector<char> buffer(std::size_t{8} * PATH_MAX);
-  mntent entry{};
-  while (::getmntent_r(table, &entry, buffer.data(), static_cast<int>(buffer.size())) != nullptr) {
-    if (std::string_view(entry.mnt_type) != "kinfs") continue;
-    std::string its_socket = kDefaultSocket;
-    std::istringstream options(entry.mnt_opts);
-    for (std::string option; std::getline(options, option, ',');) {
-      if (option.starts_with("socket=")) its_socket = option.substr(option.find('=') + 1);
-    }
-    if (absolute_path(its_socket) != socket) continue;
-    out[absolute_path(entry.mnt_dir)] = {entry.mnt_fsname, ::hasmntopt(&entry, "noauto") == nullptr ||
-                                                               ::hasmntopt(&entry, "x-systemd.automount") != nullptr};
-  }
-  ::endmntent(table);
-  return out;
-}
-
 bool is_disabled(const UserMount& mount) {
   std::string words;
   return !mount.unit.empty() &&
-         run_program({"/usr/bin/systemctl", "--user", "is-enabled", mount.unit}, kMountPatienceMs, &words) &&
+         run_program({"/usr/bin/systemctl", mount.is_own ? "--user" : "--system", "is-enabled", mount.unit},
+                     kMountPatienceMs, &words) &&
          words.starts_with("disabled");
 }
 
@@ -127,14 +100,10 @@ using UserMounts = std::map<std::string, UserMount>;
 /// /etc/fstab has the last word on a host with root. A volume that is mounted elsewhere is not missed either.
 UserMounts mounts_beside_fstab(const std::string& socket) {
   auto out = user_mounts(socket);
-  const auto listed = fstab_directories(absolute_path(socket));
   std::erase_if(out, [&](const auto& one) {
     const auto& mount = one.second;
     if (mount.is_own) return false;
-    const auto mounts_it = [&](const auto& line) {
-      return line.second.is_wanted && line.second.volume == mount.volume;
-    };
-    return !mount.is_wanted || listed.contains(one.first) || std::ranges::any_of(listed, mounts_it) ||
+    return !mount.is_wanted || fstab_decides(socket, mount.volume, one.first) ||
            (!mount_at(one.first) && mounted_volumes(socket).contains(mount.volume));
   });
   return out;
@@ -144,7 +113,7 @@ std::string mount_command(const std::string& socket, const std::string& director
   const auto found = of_user.find(directory);
   if (found == of_user.end()) return "mount " + pasteable(directory);
   const auto& mount = found->second;
-  if (!mount.unit.empty()) return "systemctl --user restart " + mount.unit;
+  if (!mount.unit.empty()) return fmt::format("systemctl{} restart {}", mount.is_own ? " --user" : "", mount.unit);
   return fmt::format(
       "{} mount {} {}{}",
       socket == usual_socket() ? of_instance("kinfs", " --instance ") : "kinfs --socket " + pasteable(socket),
@@ -211,7 +180,7 @@ void add_mount_status(Status& status, const std::string& socket) {
     if (state == MountState::kMissing) all.back().command = command;
     if (const auto* trouble = verdict_of(state).trouble) {
       auto words = fmt::format("the mount {} {}", directory, trouble);
-      if (state == MountState::kMissing && of_user.contains(directory) && !of_user.at(directory).is_own) {
+      if (state == MountState::kMissing && of_user.contains(directory) && !of_user.at(directory).is_fixed()) {
         words += fmt::format(
             ", and not in /etc/fstab; `{} --keep` mounts it and prints its line, and `kinfs umount {}` gives it up",
             command, pasteable(directory));

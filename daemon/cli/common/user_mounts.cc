@@ -32,9 +32,9 @@ std::vector<std::string> paths_beginning(const std::string& prefix) {
   return out;
 }
 
-/// Reads the directory from the command that user_mount_unit() has written; empty if the user has rewritten that.
-std::string directory_in_unit(const std::string& volume) {
-  const auto text = read_small(user_unit_path(mount_unit_of(volume)));
+/// Reads the directory from the command that mount_unit() has written; empty if the user has rewritten that.
+std::string directory_in_unit(const std::string& volume, bool is_of_user) {
+  const auto text = read_small(unit_path(mount_unit_of(volume), is_of_user));
   const auto before = fmt::format(R"( "mount" "{}" ")", volume);
   const auto found = text.find(before);
   if (found == std::string::npos) return "";
@@ -85,14 +85,18 @@ std::string user_unit_path(const std::string& name) {
   return xdg_directory("XDG_CONFIG_HOME", ".config") + "/systemd/user/" + name;
 }
 
+std::string unit_path(const std::string& name, bool is_of_user) {
+  return is_of_user ? user_unit_path(name) : "/etc/systemd/system/" + name;
+}
+
 /// The name of a volume needs no escaping in that of a unit.
 std::string mount_unit_of(const std::string& volume) {
   return of_instance(volume == "home" ? "kinfs-mount" : std::string(kVolumeUnitPrefix) + volume, "@") + ".service";
 }
 
-std::vector<std::string> volumes_with_units() {
+std::vector<std::string> volumes_with_units(bool is_of_user) {
   std::vector<std::string> out;
-  for (const auto& path : paths_beginning(user_unit_path("kinfs-mount"))) {
+  for (const auto& path : paths_beginning(unit_path("kinfs-mount", is_of_user))) {
     if (!path.ends_with(".service") || !read_small(path).starts_with("# Written by kinfs")) continue;
     const auto stem = std::filesystem::path(path).stem().string(), name = stem.substr(0, stem.find('@'));
     if (stem == of_instance(name, "@"))
@@ -115,10 +119,14 @@ std::map<std::string, UserMount> user_mounts(const std::string& socket) {
                       .is_wanted = is_own || !last.starts_with(daemon_start_line(socket)),
                       .options = last.substr(last.find('\n') + 1)};
   }
-  if (!is_own) return out;
-  for (const auto& volume : volumes_with_units()) {
-    if (const auto directory = directory_in_unit(volume); directory.starts_with('/'))
-      out[absolute_path(directory)] = {volume, mount_unit_of(volume)};
+  if (!is_own && prefix != system_config_folder() + "/mount-") return out;
+  for (const auto& volume : volumes_with_units(is_own)) {
+    const auto directory = directory_in_unit(volume, is_own);
+    if (!directory.starts_with('/')) continue;
+    auto& mount = out[absolute_path(directory)];
+    mount.volume = volume;
+    mount.unit = mount_unit_of(volume);
+    mount.is_own = is_own;
   }
   return out;
 }
@@ -139,13 +147,15 @@ Result<void> remember_user_mount(const std::string& socket, const std::string& v
 bool forget_user_mount(const std::string& socket, const std::string& directory) {
   const auto all = user_mounts(socket);
   const auto found = all.find(directory);
-  return found != all.end() && !found->second.is_own &&
+  return found != all.end() && !found->second.is_fixed() &&
          remove_mount_link(mount_link_prefix(socket) + found->second.volume);
 }
 
-void forget_user_mounts(const std::string& socket) {
+void forget_user_mounts(const std::string& socket, const std::string& directory) {
   for (const auto& link : paths_beginning(mount_link_prefix(socket))) {
-    if (std::error_code error; std::filesystem::is_symlink(link, error)) remove_mount_link(link);
+    std::error_code error;
+    const auto place = std::filesystem::read_symlink(link, error);
+    if (!error && (directory.empty() || place == directory)) remove_mount_link(link);
   }
 }
 

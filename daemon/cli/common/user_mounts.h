@@ -1,8 +1,8 @@
 // The mounts that a host should have, apart from those in /etc/fstab.
 //
-// On a host without root, the user's systemd units name them. Otherwise a symbolic link for each volume remembers where
-// it was first mounted, and counts while that directory exists. A file beside the link has the options of the last
-// mount there, and names the start of the daemon that served it.
+// With systemd, the units of the user or of the system name them. Except beside a user's units, a symbolic link for
+// each volume remembers where it was first mounted, and counts while that directory exists. A file beside the link has
+// the options of the last mount there, and names the start of the daemon that served it.
 #pragma once
 
 #include <map>
@@ -14,10 +14,11 @@
 namespace kinfs::daemon {
 
 std::string user_unit_path(const std::string& name);
+std::string unit_path(const std::string& name, bool is_of_user);
 /// Returns the name of the unit that mounts `volume`.
 std::string mount_unit_of(const std::string& volume);
 /// Returns the volumes for which kinfs has written such a unit.
-std::vector<std::string> volumes_with_units();
+std::vector<std::string> volumes_with_units(bool is_of_user);
 
 struct UserMount {
   std::string volume;
@@ -27,17 +28,20 @@ struct UserMount {
   bool is_own = true;
   bool is_wanted = true;
   std::string options;  // for -o
+
+  /// Whether it is still expected after `kinfs umount`.
+  bool is_fixed() const { return is_own || !unit.empty(); }
 };
 /// Returns the mounts of the daemon at `socket`, by directory. Touches no mount.
 std::map<std::string, UserMount> user_mounts(const std::string& socket);
 /// Notes a mount that has just begun, if this user may write links. It replaces the link of another directory or volume
-/// only if it `is_lasting`, and never one that UserMount::is_own.
+/// only if it `is_lasting`, and never one that UserMount::is_fixed().
 Result<void> remember_user_mount(const std::string& socket, const std::string& volume, const std::string& directory,
                                  const std::string& options, bool is_lasting);
-/// Removes the link to `directory`, unless UserMount::is_own. Returns whether it has done so.
+/// Removes the link to `directory`, unless UserMount::is_fixed(). Returns whether it has done so.
 bool forget_user_mount(const std::string& socket, const std::string& directory);
-/// Removes all links.
-void forget_user_mounts(const std::string& socket);
+/// Removes all links, or all that lead to `directory`.
+void forget_user_mounts(const std::string& socket, const std::string& directory = "");
 
 /// Whether `directory`, which is not mounted, has early files: those that programs have put there meanwhile.
 bool has_early_files(const std::string& directory);

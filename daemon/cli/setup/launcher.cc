@@ -30,14 +30,6 @@ constexpr std::size_t kSelfLogLines = 12;
 
 std::string drop_in_path() { return "/etc/systemd/system/" + daemon_unit() + ".d/kinfs-data-dir.conf"; }
 
-/// Returns the names of this user's units, that of the daemon last.
-std::vector<std::string> user_units() {
-  auto names = volumes_with_units();
-  for (auto& name : names) name = mount_unit_of(name);
-  names.emplace_back(daemon_unit());
-  return names;
-}
-
 /// Asks the kernel, so it also finds a daemon that hangs or has lost its disk.
 std::optional<ProcessId> listener_at(const std::string& socket) {
   const int file = ::open(socket.c_str(), O_PATH | O_CLOEXEC);  // the path may be too long for an address
@@ -130,6 +122,12 @@ Result<void> Launcher::install(const std::string& path, const std::string& text)
   return systemctl({"daemon-reload"}).map([](const auto&) {});
 }
 
+Result<void> Launcher::uninstall(const std::string& path) const {
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT) return file_error("cannot remove", path, errno);
+  if (kind_ != Kind::kBackground) (void)systemctl({"daemon-reload"});
+  return {};
+}
+
 Result<void> Launcher::give_to_daemon(const std::string& path) {
   if (::geteuid() != 0) return {};
   const auto* user = ::getpwnam("kinfs");
@@ -149,7 +147,7 @@ Result<void> Launcher::make_data_dir(const std::string& path) const {
 
 Result<void> Launcher::use_data_dir(const std::string& path) const {
   if (kind_ != Kind::kSystem) return {};
-  if (path == system_data_dir()) return path_exists(drop_in_path()) ? forget() : Result<void>();
+  if (path == system_data_dir()) return path_exists(drop_in_path()) ? uninstall(drop_in_path()) : Result<void>();
   return install(drop_in_path(), data_dir_drop_in(path, lies_in_a_home(path)));
 }
 
@@ -231,43 +229,58 @@ Result<void> Launcher::stop(const Config& config) const {
   return fail(Errc::kBusy, fmt::format("{} is still in use; stop kinfsd, then run this again", config.data_dir));
 }
 
-Result<void> Launcher::keep_mounted(const Config& config, const std::string& volume, const std::string& directory,
+Result<void> Launcher::keep_mounted(const std::string& socket, const std::string& volume, const std::string& directory,
                                     const std::vector<std::string>& options) const {
   auto program = find_program("kinfs");
   if (!program) return pass(std::move(program));
-  std::vector<std::string> command{*program, "--socket", config.socket, "mount", volume, directory};
+  std::vector<std::string> command{*program, "--socket", socket, "mount", volume, directory};
   if (!own_instance().empty()) command.insert(command.end(), {"--instance", own_instance()});
   for (const auto& option : options) command.insert(command.end(), {"-o", option});
-  const auto unit = user_unit_path(mount_unit_of(volume));
-  (void)systemctl({"stop", mount_unit_of(volume)});  // it may serve another directory
-  if (auto written = install(unit, user_mount_unit(command, directory)); !written) return written;
-  if (auto enabled = systemctl({"enable", unit}); !enabled) return pass(std::move(enabled));
-  return start_mount(volume);
+  const auto unit = unit_path(mount_unit_of(volume), is_of_user()), earlier = read_small(unit);
+  if (is_of_user()) (void)systemctl({"stop", mount_unit_of(volume)});  // it may serve another directory
+  auto done = install(unit, mount_unit(command, directory, is_of_user()))
+                  .and_then([&] {
+                    return systemctl({"enable", unit});
+                  })
+                  .and_then([&](const std::string&) { return start_mount(volume); });
+  if (done || is_of_user()) return done;
+  // systemd would try again and again.
+  if (!systemctl({"is-active", mount_unit_of(volume)})) (void)systemctl({"stop", mount_unit_of(volume)});
+  (void)(earlier.empty() ? forget_mount(volume) : install(unit, earlier));
+  return done;
 }
 
 Result<void> Launcher::start_mount(const std::string& volume) const {
-  if (kind_ != Kind::kUser || !path_exists(user_unit_path(mount_unit_of(volume)))) return {};
-  (void)systemctl({"reset-failed", mount_unit_of(volume)});
-  if (systemctl({"start", mount_unit_of(volume)})) return {};
+  const auto unit = mount_unit_of(volume);
+  if (kind_ == Kind::kBackground || !path_exists(unit_path(unit, is_of_user()))) return {};
+  (void)systemctl({"reset-failed", unit});
+  if (systemctl({"start", unit})) return {};
   return fail(Errc::kRefused,
-              "systemd could not mount the directory; `journalctl --user -u " + mount_unit_of(volume) + "` says why");
+              fmt::format("systemd could not mount the directory; `journalctl{} -u {}` says why", scope(), unit));
 }
 
+/// Works without a running systemd too, as outside of a login session.
+Result<void> Launcher::remove_unit(const std::string& unit) const {
+  if (kind_ != Kind::kBackground) (void)systemctl({"disable", unit});
+  const auto file = unit_path(unit, is_of_user());
+  ::unlink(unit_path(start_target(is_of_user()) + ".wants/" + unit, is_of_user()).c_str());
+  if (auto removed = uninstall(file); !removed) return removed;
+  return path_exists(folder_above(file)) ? sync_folder_of(file) : Result<void>();
+}
+
+Result<void> Launcher::forget_mount(const std::string& volume) const { return remove_unit(mount_unit_of(volume)); }
+
 Result<void> Launcher::forget() const {
-  std::vector<std::string> files;
-  if (kind_ == Kind::kSystem) files.emplace_back(drop_in_path());
-  if (is_of_user()) {
-    files.push_back(user_socket_link());
-    for (const auto& unit : user_units()) {
-      if (kind_ == Kind::kUser) (void)systemctl({"disable", "--now", unit});
-      files.insert(files.end(), {user_unit_path(unit), user_unit_path("default.target.wants/" + unit)});
-    }
+  if (!is_of_user() && file_ != system_config_file()) return {};
+  auto units = volumes_with_units(is_of_user());
+  for (auto& name : units) name = mount_unit_of(name);
+  if (is_of_user()) units.push_back(daemon_unit());
+  for (const auto& unit : units) {
+    if (kind_ != Kind::kBackground) (void)systemctl({"stop", unit});
+    if (auto removed = remove_unit(unit); !removed) return removed;
   }
-  for (const auto& file : files) {
-    if (::unlink(file.c_str()) != 0 && errno != ENOENT) return file_error("cannot remove", file, errno);
-  }
-  if (kind_ != Kind::kBackground) (void)systemctl({"daemon-reload"});
-  return {};
+  return is_of_user() || kind_ == Kind::kSystem ? uninstall(is_of_user() ? user_socket_link() : drop_in_path())
+                                                : Result<void>();
 }
 
 }  // namespace kinfs::daemon

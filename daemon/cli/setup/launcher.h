@@ -52,11 +52,14 @@ class Launcher {
   static Result<bool> wait_for_members(const Config& config);
   /// Returns when no daemon uses the data directory, however it was started.
   Result<void> stop(const Config& config) const;
-  /// For kUser: mounts a volume, now and at each login.
-  Result<void> keep_mounted(const Config& config, const std::string& volume, const std::string& directory,
+  /// Has systemd mount a volume, now and at each login or boot. For kSystem, a unit that still serves another directory
+  /// goes on with that one until the next boot, and a failure leaves the earlier unit in place.
+  Result<void> keep_mounted(const std::string& socket, const std::string& volume, const std::string& directory,
                             const std::vector<std::string>& options) const;
   /// Starts that mount, if there is one.
   Result<void> start_mount(const std::string& volume) const;
+  /// Removes the unit of that mount. The mount itself goes on.
+  Result<void> forget_mount(const std::string& volume) const;
   /// Removes all that the calls above have told systemd.
   Result<void> forget() const;
 
@@ -65,6 +68,8 @@ class Launcher {
   /// Returns what systemctl prints. That is also the text of the error.
   Result<std::string> systemctl(std::vector<std::string> words) const;
   Result<void> install(const std::string& path, const std::string& text) const;
+  Result<void> uninstall(const std::string& path) const;
+  Result<void> remove_unit(const std::string& unit) const;
   Result<void> start_by_systemd(bool is_repeat) const;
   Result<void> start_in_background(const Config& config, bool is_repeat) const;
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <sstream>
 #include "daemon/base/config.h"
+#include "daemon/cli/common/fstab.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
@@ -99,10 +100,23 @@ int mount_at_each_login(const MountOptions& options) {
     return give_up(
         {Errc::kRefused, "systemd does not manage this login; leave --keep out, and mount after each restart"});
   }
-  const auto kept = host->first.keep_mounted(host->second, options.volume, options.directory, options.options);
+  const auto kept = host->first.keep_mounted(host->second.socket, options.volume, options.directory, options.options);
   if (!kept) return give_up(kept.error());
   fmt::print("mounted at {}, now and at each login\n", printable(options.directory));
   return kExitDone;
+}
+
+bool has_kinfs_at(const std::string& directory) { return is_kinfs(mount_at(directory).value_or(Mount{})); }
+
+bool is_due(const std::string& socket, const std::string& volume, const std::string& directory) {
+  return !fstab_decides(socket, volume, directory) &&
+         (!has_kinfs_at(directory) || !mount_answers(directory, kFirstListingMs));
+}
+
+void remember_mount(const MountOptions& mount, bool is_lasting) {
+  const auto given = fmt::format("{}", fmt::join(mount.options, ","));
+  const auto noted = remember_user_mount(mount.socket, mount.volume, mount.directory, given, is_lasting);
+  if (!noted) complain(noted.error().text);
 }
 
 /// Runs the `command` that mounts, and returns its exit code even if early files stay outside: systemd would end the
@@ -131,12 +145,14 @@ void print_fstab_line(const MountOptions& mount, const std::string& host) {
   for (const auto& option : mount.options) options += option + ",";
   // Without autofs, as in most containers, systemd would never mount a line that asks for an automount.
   const bool has_automount = !path_exists("/run/systemd/system") || path_exists("/dev/autofs");
+  const bool has_unit = !user_mounts(mount.socket)[mount.directory].unit.empty();
   // No _netdev: systemd would wait for a network, and a laptop needs its files without one.
   fmt::print(
-      "mounted at {}; to mount it at each boot, add this line to /etc/fstab:\n"
+      "mounted at {}{}, add this line to /etc/fstab:\n"
       "  {} {} kinfs {}nofail,{}x-systemd.after={} 0 0\n",
-      mount.directory, mount.volume, fstab_field(mount.directory), fstab_field(options),
-      has_automount ? "x-systemd.automount," : "", daemon_unit());
+      mount.directory, has_unit ? ", now and at each boot; only if you prefer fstab" : "; to mount it at each boot",
+      mount.volume, fstab_field(mount.directory), fstab_field(options), has_automount ? "x-systemd.automount," : "",
+      daemon_unit());
 }
 
 int mount(const MountOptions& options) {
@@ -144,6 +160,7 @@ int mount(const MountOptions& options) {
     return give_up({Errc::kRefused, "volume kv is of kind kv and holds no files; mount volume home"});
   const auto directory = absolute_path(options.directory);
   const auto socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
+  if (options.only_asks) return is_due(socket, options.volume, directory) ? kExitDone : kExitAttention;
   const auto wanted = user_mounts(socket);
   const bool is_wanted =
       wanted.contains(directory) && wanted.at(directory).is_own && wanted.at(directory).volume == options.volume;
@@ -171,6 +188,13 @@ int mount(const MountOptions& options) {
   auto status = session->admin("status");
   if (!status) return give_up(status.error());
   const auto node = status->value("node", Json::object());
+  if (options.keeps) {
+    if (const auto host = Launcher::of_host("", socket)) {
+      const int code = mount_for_good(host->first, whole);
+      if (code == kExitDone) print_fstab_line(whole, node.value("name", own_host_name()));
+      return code;
+    }
+  }
   auto helper = find_program("mount.kinfs");
   if (!helper) return give_up(helper.error());
   std::string all;
@@ -187,12 +211,18 @@ int mount(const MountOptions& options) {
   if (!code) return give_up(code.error());
   if (*code != kExitDone) return *code;
   if (options.keeps) print_fstab_line(whole, node.value("name", own_host_name()));
-  if (!path_exists(user_unit_path(daemon_unit()))) {
-    const auto given = fmt::format("{}", fmt::join(options.options, ","));
-    if (auto noted = remember_user_mount(socket, options.volume, directory, given, options.keeps || options.is_setup);
-        !noted)
-      complain(noted.error().text);
-  }
+  if (!path_exists(user_unit_path(daemon_unit()))) remember_mount(whole, options.keeps || options.is_setup);
+  return kExitDone;
+}
+
+int mount_for_good(const Launcher& launcher, MountOptions options) {
+  options.is_setup = true;
+  if (launcher.kind() != Launcher::Kind::kSystem || fstab_decides(options.socket, options.volume, options.directory))
+    return mount(options);
+  const auto kept = launcher.keep_mounted(options.socket, options.volume, options.directory, options.options);
+  if (!kept) complain("no boot will mount this directory: " + kept.error().text);
+  if (!has_kinfs_at(options.directory)) return mount(options);  // after a failure, that also shows the reason
+  remember_mount(options, /*is_lasting=*/true);
   return kExitDone;
 }
 

@@ -8,6 +8,12 @@
 
 namespace kinfs::daemon {
 
+/// With this option, `kinfs mount` only exits with 0 if a boot should run it: fstab leaves the mount to kinfs, and the
+/// mount is not up. Installed units rely on it.
+inline constexpr const char* kIsDueOption = "--is-due";
+
+class Launcher;
+
 struct MountOptions {
   std::string socket;
   std::string volume;
@@ -17,10 +23,14 @@ struct MountOptions {
   /// Takes early files (user_mounts.h) into the mount. Without it, they keep the mount from starting.
   int (*importer)(const std::string& originals, const std::string& mount) = nullptr;
   bool is_setup = false;  // the status expects this directory from now on, as with `keeps`
+  bool only_asks = false;  // kIsDueOption
 };
 
 /// Asks the daemon about this host and runs mount.kinfs accordingly. Returns its exit code.
 int mount(const MountOptions& options);
+/// Does the same, for the system's host through a unit that also mounts at each boot, unless fstab does that. The paths
+/// must be absolute.
+int mount_for_good(const Launcher& launcher, MountOptions options);
 /// Does the same at a folder that has files, and takes these in. The same call continues after an interrupt.
 int mount_and_import(MountOptions options, Importer& importer);
 /// Renames the folder to its name with kImportSuffix, and says so.

@@ -380,12 +380,8 @@ int NewHost::mount() const {
   }
   if (auto made = make_folder(directory); !made) return give_up(made.error());
   if (launcher_.kind() != Launcher::Kind::kUser)
-    return daemon::mount({.socket = config_.socket,
-                          .volume = "home",
-                          .directory = directory,
-                          .options = options_.id_options,
-                          .is_setup = true});
-  const auto mounted = launcher_.keep_mounted(config_, "home", directory, options_.id_options);
+    return mount_for_good(launcher_, {absolute_path(config_.socket), "home", directory, options_.id_options});
+  const auto mounted = launcher_.keep_mounted(config_.socket, "home", directory, options_.id_options);
   return mounted ? kExitDone : give_up(mounted.error());
 }
 

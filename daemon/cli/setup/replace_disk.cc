@@ -264,7 +264,10 @@ Result<void> DiskChange::start() const {
 
 Result<void> DiskChange::mount_again() const {
   if (mounted_volumes(old_.socket).contains(kinfs::fs::kHomeName)) return {};
-  if (launcher_.kind() == Launcher::Kind::kUser) return launcher_.start_mount(kinfs::fs::kHomeName);
+  auto started = launcher_.start_mount(kinfs::fs::kHomeName);
+  if (!started || launcher_.kind() == Launcher::Kind::kUser ||
+      mounted_volumes(old_.socket).contains(kinfs::fs::kHomeName))
+    return started;
   fmt::print("to mount the directory: `mount DIR` if it is in /etc/fstab, else `kinfs mount home DIR`\n");
   return {};
 }

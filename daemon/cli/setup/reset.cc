@@ -82,7 +82,7 @@ Result<void> unmount_all(const Config& config) {
     if (note ? absolute_path(note->socket) != absolute_path(config.socket)
              : std::ranges::count(served, it->directory) == 0)
       continue;
-    if (run_program({*program, "umount", it->directory}, kSaveMs).value_or(1) != 0) {
+    if (run_program({*program, "umount", "--keep", it->directory}, kSaveMs).value_or(1) != 0) {
       return fail(Errc::kBusy, "the host was not reset; run this again when the directory is unmounted");
     }
     if (const auto originals = it->directory + kImportSuffix; path_exists(originals)) {

@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include "daemon/base/config.h"
+#include "daemon/cli/common/fstab.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
@@ -62,8 +63,12 @@ int umount(const UmountOptions& options, const std::string& socket_option) {
   const bool is_served = process != nullptr || mount_answers(directory, kAnswerMs);
   // Look before unmounting: afterwards a new file system may get the device.
   const auto places = places_of_device(there->device);
-  if (auto done = unmount(directory, /*detach=*/false); !done) return give_up(done.error());
+  if (auto done = unmount(directory, /*detach=*/options.while_hidden != nullptr); !done) return give_up(done.error());
+  if (options.while_hidden) options.while_hidden();
   forget();
+  const auto kept = options.keeps ? UserMount() : user_mounts(socket)[directory];
+  if (!kept.is_own && !kept.unit.empty() && !fstab_decides(socket, kept.volume, directory))
+    complain(fmt::format("note: {} mounts it again at the next boot, unless you disable that unit", kept.unit));
   if (!is_served || is_still_mounted(*there, places)) return kExitDone;
   if (process == nullptr) {
     complain(fmt::format(

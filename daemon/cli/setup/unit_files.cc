@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/setup/folders.h"
+#include "daemon/cli/setup/mounting.h"
 #include "storage/base/instance.h"
 
 namespace kinfs::daemon {
@@ -52,33 +54,38 @@ WantedBy=default.target
                      daemon_service(), unit_command(command));
 }
 
-std::string user_mount_unit(const std::vector<std::string>& command, const std::string& directory) {
+std::string mount_unit(const std::vector<std::string>& command, const std::string& directory, bool is_of_user) {
+  const auto disk = fmt::format("RequiresMountsFor={}\n", unit_word(folder_above(directory), "%"));
+  const auto condition =
+      fmt::format("# Skips the start if /etc/fstab has a line for this mount.\nExecCondition={} {}\n",
+                  unit_command(command), kIsDueOption);
   const std::string clear_dead_mount = "stat -f \"$0\" >/dev/null 2>&1 || fusermount3 -uqz \"$0\"";
-  return fmt::format(R"(# Written by kinfs. To change it, use: systemctl --user edit
+  return fmt::format(R"(# Written by kinfs. To change it, use: systemctl{3} edit
 [Unit]
 Description=kinfs: mount of the shared directory
 Documentation=man:mount.kinfs(8) man:kinfs-howto(7)
-# The mount survives a restart of the daemon. At a logout it stops first, and saves its last changes.
+# The mount survives a restart of the daemon. It stops before the daemon, and saves its last changes.
 Wants={0}
 After={0}
-StartLimitIntervalSec=15min
+{4}StartLimitIntervalSec=15min
 StartLimitBurst=20
 
 [Service]
 Type=forking
-ExecStartPre=-{1}
+{5}ExecStartPre=-{1}
 ExecStart={2}
-# The start takes in the files that were put into the directory before.
+# Without root, the start takes in the files that were put into the directory before.
 TimeoutStartSec=15min
 KillMode=mixed
 Restart=on-failure
 RestartSec=15s
 
 [Install]
-WantedBy=default.target
+WantedBy={6}
 )",
-                     daemon_unit(), unit_command({"/bin/sh", "-c", clear_dead_mount, directory}),
-                     unit_command(command));
+                     daemon_unit(), unit_command({"/bin/sh", "-c", clear_dead_mount, directory}), unit_command(command),
+                     is_of_user ? " --user" : "", is_of_user ? "" : disk, is_of_user ? "" : condition,
+                     start_target(is_of_user));
 }
 
 std::string data_dir_drop_in(const std::string& path, bool is_in_a_home) {
