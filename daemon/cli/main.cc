@@ -14,6 +14,7 @@
 #include "daemon/cli/files/accept.h"
 #include "daemon/cli/files/conflicts.h"
 #include "daemon/cli/files/diff.h"
+#include "daemon/cli/files/eject.h"
 #include "daemon/cli/files/export.h"
 #include "daemon/cli/files/history.h"
 #include "daemon/cli/files/import.h"
@@ -35,6 +36,7 @@
 #include "daemon/cli/lab/lab.h"
 #include "daemon/cli/setup/invitations.h"
 #include "daemon/cli/setup/leave.h"
+#include "daemon/cli/setup/mount_end.h"
 #include "daemon/cli/setup/mounting.h"
 #include "daemon/cli/setup/nodes.h"
 #include "daemon/cli/setup/pasted_code.h"
@@ -73,6 +75,7 @@ struct Words {
   ResolveOptions resolve;
   MountOptions mount;
   UmountOptions umount;
+  EjectOptions eject{.check_mount = check_mount_can_end, .end_mount = end_mount};
   AcceptOptions accept;
   ImportOptions importing;
   ImportCommand importer{importing};
@@ -584,6 +587,13 @@ void add_mounts(CLI::App& app, Words& w, Run& run) {
   u->add_option("DIR", w.umount.directory, "the mounted folder")->required();
   u->add_flag("--keep", w.umount.keeps, "expect the mount again after the next boot");
   u->callback([&] { run = [&] { return umount(w.umount, w.socket); }; });
+  auto* e = app.add_subcommand("eject", "replace a mount by plain files; the cluster keeps its own");
+  e->add_option("DIR", w.eject.directory, "the mounted folder")->required();
+  e->add_option("--to", w.eject.to, "put the files into this new folder, such as one on another disk")
+      ->type_name("DIR")
+      ->check(is_word);
+  e->add_flag("--force", w.eject.force, "go on without the files that cannot be copied");
+  e->callback([&] { run = [&] { return eject(w.eject); }; });
 }
 
 void add_lab(CLI::App& app, Words& w, Run& run) {

@@ -101,10 +101,10 @@ class Howto(Reader):
                      lambda: self.follow("UPGRADE"), self.files_are_removed, self.night_falls, self.a_host_starts_over):
             self.all_is_well()
             step()
-        # finding.py, instances.py, moving_in.py and last_copies.py type the last four.
+        # finding.py, instances.py, moving_in.py, last_copies.py and ejecting.py type the last five.
         self.assertEqual(set(SECTIONS) - self.followed,
                          {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE",
-                          "MOVE FROM SYNCTHING", "A DISK THAT IS TOO SMALL"})
+                          "MOVE FROM SYNCTHING", "A DISK THAT IS TOO SMALL", "LEAVE KINFS"})
 
     def the_first_disk_fails(self):
         server = self.server
@@ -278,6 +278,8 @@ class Howto(Reader):
         self.assertIn("kinfs-mount-photos.service", os.listdir(host.path(units)))
         self.save_early(host, folder, "systemctl --user start kinfs-mount.service", *settings)
         self.says(self.as_user(host, "kinfs mount --keep photos ~/other", *settings), REFUSED, "not empty")
+        self.says(self.as_user(host, "kinfs eject ~/Photos", *settings), DONE)
+        self.assertCountEqual(os.listdir(host.path(units)), ["kinfsd.service", "kinfs-mount.service"])
         self.says(self.as_user(host, "kinfs reset --yes", *settings), DONE)
         self.assertEqual(os.listdir(host.path(units)), [])
 

@@ -60,7 +60,7 @@ Result<void> TreeCopy::each_name(const OpenPath& from, const OpenPath& to, const
         return stays(path, "has a name that kinfs needs for unfinished copies; rename or remove it");
       return step({from, name, st, to, new_name});
     });
-    if (done || excuses(name, done.error())) continue;
+    if (done || excuses(from, name, done.error())) continue;
     failed_.insert(path);
     note(done);
   }

@@ -70,6 +70,8 @@ class TreeCopy {
   std::string below(const OpenPath& to, const std::string& name) const;
   /// Returns that path for the copy of another name of the same file; null if there is none.
   const std::string* first_copy(const CopyItem& item) const;
+  /// Call this before copies are removed or replaced.
+  void forget_first_copies() { first_copies_.clear(); }
 
   /// Returns the name that `name` gets in `to`; empty to pass over it.
   virtual std::string name_for(const OpenPath& /*from*/, const std::string& name, const OpenPath& /*to*/) {
@@ -85,7 +87,9 @@ class TreeCopy {
   /// Only copies of one group become links to each other. It is asked for files with several names.
   virtual int link_group(const CopyItem& /*item*/) const { return 0; }
   /// Whether the failure of a name needs no report.
-  virtual bool excuses(const std::string& /*name*/, const Error& /*error*/) const { return false; }
+  virtual bool excuses(const OpenPath& /*from*/, const std::string& /*name*/, const Error& /*error*/) const {
+    return false;
+  }
   /// Hears up to which offset the current file is copied.
   virtual void copied(off_t /*offset*/) {}
 

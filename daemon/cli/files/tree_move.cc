@@ -67,7 +67,7 @@ class TreeMove : public TreeCopy {
     return item.st.st_nlink > 1 && has_same_content(item).value_or(false);
   }
 
-  bool excuses(const std::string& name, const Error& error) const override {
+  bool excuses(const OpenPath& /*from*/, const std::string& name, const Error& error) const override {
     return error.code == Errc::kNotFound && fs::parse_sibling_name(name);
   }
 

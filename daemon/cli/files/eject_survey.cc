@@ -1,0 +1,91 @@
+#include "daemon/cli/files/eject_survey.h"
+
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
+#include <set>
+
+#include "daemon/cli/files/file_attributes.h"
+#include "daemon/cli/files/file_count.h"
+#include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/local_calls.h"
+
+namespace kinfs::daemon {
+namespace {
+
+struct TreeSurvey {
+  std::uint64_t block_bytes;
+  std::string host;  // empty outside of a mount
+  std::uint64_t blocks = 0, inodes = 0;
+  std::vector<std::string> elsewhere, privileged;
+  std::set<ino_t> linked;
+  FileCount count{"counting"};
+
+  void add(const OpenPath& folder) {
+    if (!host.empty()) add_other_hosts(folder);
+    for (const auto& name : folder.names().value_or(std::vector<std::string>())) {
+      const auto st = folder.status(name);
+      if (!st) continue;
+      if (!S_ISDIR(st->st_mode)) {
+        add_file(folder.path_of(name), *st);
+      } else if (const auto inner = folder.open_folder(name)) {
+        ++inodes;
+        ++blocks;
+        add(*inner);
+      }
+    }
+  }
+
+  void add_file(const std::string& path, const FileStatus& st) {
+    if (st.st_nlink > 1 && !linked.insert(st.st_ino).second) return;
+    const std::uint64_t bytes = S_ISREG(st.st_mode) ? std::min(st.st_size, st.st_blocks * S_BLKSIZE) : 0;
+    ++inodes;
+    blocks += (bytes + block_bytes - 1) / block_bytes;
+    count.add(1, bytes);
+    if (S_ISBLK(st.st_mode) || S_ISCHR(st.st_mode) || (st.st_mode & (S_ISUID | S_ISGID)) != 0)
+      privileged.push_back(path);
+  }
+
+  void add_other_hosts(const OpenPath& folder) {
+    const auto about = full_description_of(folder);
+    if (!about) return complain("note: " + about.error().text);
+    for (const auto& name : about->covered())
+      elsewhere.push_back(folder.path_of(name) + " (the shared files that this host's own folder covers)");
+    for (const auto& holder : about->holders()) {
+      if (about->is_top() && holder != host)
+        elsewhere.push_back(fmt::format("{} (the local files of {})", folder.path(), holder));
+    }
+  }
+};
+
+}  // namespace
+
+Result<void> survey_for_eject(const OpenPath& mount, const OpenPath& copies, const Status& status) {
+  struct statfs disk {};
+  if (::fstatfs(copies.fd(), &disk) != 0) return failure_at("find the free space of", copies.path());
+  const auto block_bytes = std::max<std::uint64_t>(disk.f_frsize, S_BLKSIZE);
+  // NFS names the size of its messages as that of a block.
+  const auto unit = disk.f_type == NFS_SUPER_MAGIC ? 4096 : block_bytes;
+  TreeSurvey wanted{unit, status.node.name}, present{unit, ""};
+  wanted.add(mount);
+  present.add(copies);
+  const auto refuse = [&](const std::string& needed, const std::string& free) {
+    return fail(Errc::kNoSpace, fmt::format("the plain files need {}, but their disk has only {} free; make room, or "
+                                            "name a folder on another disk with --to",
+                                            needed, free));
+  };
+  // A total of zero means that the file system does not count.
+  if (const auto free = disk.f_bavail * block_bytes; disk.f_blocks != 0 && wanted.blocks > present.blocks + free / unit)
+    return refuse(bytes_words((wanted.blocks - present.blocks) * unit), bytes_words(free));
+  if (disk.f_files != 0 && wanted.inodes > present.inodes + disk.f_ffree)
+    return refuse(fmt::format("{} inodes", wanted.inodes - present.inodes), std::to_string(disk.f_ffree));
+  for (const auto& host : status.hosts) {
+    if (!host.is_self && (!host.is_up() || host.keeps_for_this.value_or(0) != 0))
+      wanted.elsewhere.push_back("any changes that have not arrived from " + host.name);
+  }
+  print_paths("This mount does not show these, so they are left out", wanted.elsewhere, SIZE_MAX);
+  print_paths("These devices and set-ID programs will work as such outside of kinfs", wanted.privileged, SIZE_MAX);
+  return {};
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,146 @@
+"""Tests the ways out of a mount: kinfs eject, and kinfs restore --to on disks that store less than kinfs does."""
+import os
+import signal
+import subprocess
+
+import howto
+import lab as e2e
+from hosts import SHARED
+from joining import ATTENTION, DONE, REFUSED
+from lab import read, wait_until, write
+from sample_tree import ACL, LARGE, described, plant
+
+STAGING = SHARED + ".kinfs-eject"
+# None of these has ACLs. The first two lack RENAME_NOREPLACE, as NFS does.
+DISKS = {"ntfs": "mkntfs -qFf $0.image; ntfs-3g $0.image $0",
+         "exfat": "mkfs.exfat $0.image; mount -t exfat-fuse -o loop $0.image $0",
+         "ramfs": "mount -t ramfs none $0"}
+
+
+class Ejecting(howto.Reader):
+    def setUp(self):
+        super().setUp()
+        self.desktop.keep_etc_apart()
+
+    def shell(self, line, code=DONE, *words):
+        return self.says(self.desktop.run("sh", "-ec", line), code, *words)
+
+    def is_mounted(self):
+        return self.desktop.run("mountpoint", SHARED).returncode == 0
+
+    def join_the_server(self, *options):
+        self.init(self.server, "--mount", SHARED)
+        self.join(self.desktop, self.invite(self.server), "--mount", SHARED, *options)
+
+    def make_disk(self, kind):
+        self.desktop.must("sh", "-ec", f"mkdir $0; truncate -s 32M $0.image; {DISKS[kind]}", f"/srv/{kind}")
+        return f"/srv/{kind}"
+
+    def test_all_comes_out_and_the_cluster_keeps_its_files(self):
+        server, desktop = self.server, self.desktop
+        self.join_the_server("--roaming")
+        plant(server.path(SHARED))
+        server.must("sh", "-ec", f"cd {SHARED}; kinfs local cache; echo theirs >cache/t; chown 7 .; chmod 750 .")
+        self.shell(f"kinfs sync; kinfs pause; cd {SHARED}; echo mine >cache/m; echo desktop >both")
+        write(self.on(server, "both"), "server")
+        self.shell("kinfs resume; kinfs sync", DONE, "conflict")
+        here, there = (described(host.path(SHARED), host is desktop) for host in (desktop, server))
+        self.assertIn("cache/m", here)
+        self.assertEqual(len([name for name in here if name.startswith("both")]), 2)
+        said = self.follow("LEAVE KINFS", lambda line: line + ("; kinfs status" if "eject" in line else ""))
+        for words in ("cache (the local files of server)", "set-ID programs", "now a plain folder"):
+            self.assertIn(words, said)
+        self.assertFalse(self.is_mounted())
+        self.assertEqual(described(desktop.path(SHARED)), here)
+        self.assertEqual(self.shell(f"ls /srv; stat -c '%u %a' {SHARED}"), "shared\n7 750\n")
+        self.assertLess(os.stat(self.on(desktop, "holes")).st_blocks * 512, 1 << 20)
+        self.assertEqual(described(server.path(SHARED), False), there)
+
+    def test_it_checks_first(self):
+        self.init(self.desktop, "--mount", SHARED)
+        write(self.on(self.desktop, "large"), LARGE)
+        self.shell(f"mkdir {SHARED}/d /srv/small /srv/b.kinfs-eject; chown 7 /srv/b.kinfs-eject; "
+                   "mount -t tmpfs -o size=512k none /srv/small")
+        for line, words in (("kinfs eject $D/d", "no mount of kinfs"), ("cd $D/d; kinfs eject ..; :", "in use by sh"),
+                            ("exec 3<$D/large; kinfs eject $D; :", "in use by sh"),
+                            ("kinfs eject $D --to /srv/small/out", "has only 512"),
+                            ("kinfs eject $D --to /srv/small", "top of a disk"),
+                            ("kinfs eject $D --to $D/out", "lies in a mount"),
+                            ("kinfs eject $D --to /srv/b", "the way"),
+                            ("touch /mnt/new/f; kinfs eject $D --to /mnt/new", "no empty folder"),
+                            ("mount -t tmpfs none $D/d; kinfs eject $D", "has a mount below it")):
+            self.shell(f"D={SHARED}; {line}", REFUSED, words)
+            self.assertTrue(self.is_mounted())
+        self.assertEqual(self.shell("ls -A /srv/small; ls /srv").split(), ["b.kinfs-eject", "shared", "small"])
+        self.shell(f"umount {SHARED}/d; kinfs eject {SHARED} --to /mnt/backup; kinfs status", DONE, "no longer mounted")
+        self.assertEqual(read(self.desktop.path("/mnt/backup/large")), LARGE)
+
+    def test_a_file_out_of_reach_stops_it_and_the_next_run_follows_all_changes(self):
+        self.join_the_server("--roaming", "--evict")
+        write(self.on(self.server, "large"), LARGE)
+        self.shell(f"kinfs sync; cd {SHARED}; mkdir -p d gone/in; echo 1 >a; echo 2 >b; touch -r a b; echo 3 >c; "
+                   "ln c d/c; touch gone/in/f kind same; chmod 500 gone/in; setfattr -n user.old d")
+        self.stop(self.server)
+        self.shell(f"kinfs eject {SHARED}", ATTENTION, f"{SHARED}/large", "--force", "stays mounted")
+        self.assertEqual(os.stat(self.desktop.path(STAGING)).st_mode & 0o777, 0o700)
+        same = os.stat(self.desktop.path(STAGING + "/files/same")).st_ctime_ns
+        self.shell(f"cd {SHARED}; mv a t; mv b a; mv t b; rm -r gone kind d/c; mkdir kind; cp -a c d/c; chmod 700 d; "
+                   "setfattr -x user.old d; rsync -aHX --exclude large ./ /srv/wanted")
+        self.shell(f"kinfs eject --force {SHARED}", ATTENTION, f"{SHARED}/large", "NOT complete")
+        self.assertFalse(self.is_mounted())
+        self.assertEqual(*(described(self.desktop.path(top), False) for top in (SHARED, "/srv/wanted")))
+        self.assertEqual(os.stat(self.on(self.desktop, "same")).st_ctime_ns, same)
+
+    def test_changes_during_the_copy_come_along(self):
+        desktop = self.desktop
+        self.init(desktop, "--mount", SHARED)
+        self.shell(f"cd {SHARED}; mkdir d; echo old | tee a d/b z; ln a l")
+        # The command stops itself at each sync: after the copy, and after the last comparison.
+        command = f"strace -qqo /srv/calls -e trace=syncfs -e inject=syncfs:signal=STOP {e2e.BIN}/kinfs eject {SHARED}"
+        with subprocess.Popen(desktop.enter + command.split()) as eject:
+            try:
+                for stops, line in enumerate(("echo new >a; mv d e; rm z", "echo late >late"), 1):
+                    wait_until(lambda: desktop.run("cat", "/srv/calls").stdout.count(b"stopped by") == stops, 30, line)
+                    self.shell(f"cd {SHARED}; {line}")
+                    desktop.signal(signal.SIGCONT, "kinfs")
+                self.assertEqual(eject.wait(60), DONE)
+            finally:
+                desktop.signal(signal.SIGKILL, "kinfs")
+        self.assertEqual(self.shell(f"cd {SHARED}; test a -ef l; grep -r . . ../*early-1 | LC_ALL=C sort").split(),
+                         ["../shared.kinfs-early-1/late:late", "./a:new", "./e/b:old", "./l:new"])
+
+    def test_without_root(self):
+        self.desktop.must("sh", "-c", howto.FOR_A_USER)
+        line = ("cd; kinfs init --user --mount S; mkdir S/d; echo text >S/d/f; chmod 400 S/d/f; chmod 500 S/d S; "
+                "kinfs eject S; kinfs status; stat -c %a S S/d S/d/f; cat S/d/f; mountpoint S || true")
+        self.says(self.as_user(self.desktop, line), DONE, "500\n500\n400\ntext\nS is not a mountpoint")
+
+    def test_names_that_exfat_cannot_store_are_named(self):
+        self.init(self.desktop, "--mount", SHARED)
+        self.shell(f"cd {SHARED}; echo upper >A; echo lower >a; ln A b; ln -s a link; touch 'why?'")
+        disk = self.make_disk("exfat")
+        for option in ("", "--force"):
+            self.shell(f"kinfs eject {SHARED} --to {disk}/out {option}", ATTENTION, "/a is left out", "/link", "/why?")
+        self.assertEqual(self.shell(f"cd {disk}/out; ls -A; cat *").split(), ["A", "b", "upper", "upper"])
+
+    def test_restore_to_other_file_systems(self):
+        self.init(self.desktop, "--mount", SHARED)
+        self.shell(f"cd {SHARED}; mkdir -p d/in; echo a >d/a; ln d/a d/in/l; setfattr -n user.url -v x d/a")
+        write(self.on(self.desktop, "d/in/large"), LARGE)
+        os.setxattr(self.on(self.desktop, "d/in/large"), "system.posix_acl_access", ACL)
+        self.shell(f"kinfs snapshot create then {SHARED}; rm -r {SHARED}/d")
+        for kind, lost in (("ntfs", "the mode"), ("exfat", "the hard link"), ("ramfs", "the attribute user.url")):
+            with self.subTest(kind):
+                copy = self.make_disk(kind) + "/d"
+                restore = f"kinfs restore {SHARED}/d --at then --to {copy}"
+                self.shell(restore, DONE, f"note: left out {lost}", "Restored 5")
+                self.assertEqual([read(self.desktop.path(f"{copy}/{name}")) for name in ("a", "in/l", "in/large")],
+                                 [b"a\n", b"a\n", LARGE])
+                self.shell(restore, DONE, "in that state already")
+                self.shell(f"echo b >{copy}/a; {restore}", REFUSED, f"{copy}/a exists")
+                self.assertEqual(self.shell(f"cd {copy}; ls -A; cat a").split(), ["a", "in", "b"])
+        self.assertEqual(self.shell("stat -c %a /srv/ramfs/d/in/large"), "700\n")
+
+
+if __name__ == "__main__":
+    e2e.main()
