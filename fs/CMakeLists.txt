@@ -14,7 +14,7 @@ add_library(kinfs_fs STATIC format/entry.cc format/file_time.cc format/keys.cc f
             locks/lock_table.cc files/locks.cc files/patches.cc files/writers.cc format/access.cc mount/mount_note.cc
             format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc format/tops.cc)
 target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/routing_client.cc
-               mount/id_map.cc)
+               mount/id_map.cc mount/kept_ids.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
 target_sources(kinfs_fs PRIVATE format/openings.cc)

@@ -26,6 +26,8 @@ class IdMap {
     /// Returns the number to store for chown(2). Returns nullopt for the number that all files show: a program that
     /// sets the owner which it has seen must not take the file from its real owner.
     std::optional<std::uint32_t> stored_by_chown(std::uint32_t here) const;
+    bool has_pairs() const { return !swaps_.empty(); }
+    bool is_plain() const { return swaps_.empty() && !all_; }
 
    private:
     friend class IdMap;

@@ -43,6 +43,7 @@
 #include "fs/mount/directory_log.h"
 #include "fs/mount/fuse_ops.h"
 #include "fs/mount/guardian.h"
+#include "fs/mount/kept_ids.h"
 #include "fs/mount/mount_helper.h"
 #include "fs/mount/mount_note.h"
 #include "fs/mount/mount_options.h"
@@ -519,6 +520,10 @@ int main_of(int argc, char** argv) {
   if (!refusal) {
     wait_for_socket(options.socket, options.wait_s.value_or(options.is_for_fstab ? kFstabWaitS : 0));
     refusal = check_directory(options);  // another program may have mounted or written there meanwhile
+  }
+  if (!refusal) {
+    const auto added = add_kept_ids(options.socket, options.volume, options.ids);
+    if (!added) refusal = Refusal{kRefused, added.error().text};
   }
   if (refusal) {
     fmt::print(stderr, "mount.kinfs: {}\n", refusal->text);

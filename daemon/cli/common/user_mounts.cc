@@ -8,6 +8,7 @@
 #include "daemon/base/config.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
+#include "fs/mount/kept_ids.h"
 #include "storage/base/bytes.h"
 #include "storage/base/printable.h"
 #include "storage/base/user_paths.h"
@@ -156,6 +157,19 @@ void forget_user_mounts(const std::string& socket, const std::string& directory)
     std::error_code error;
     const auto place = std::filesystem::read_symlink(link, error);
     if (!error && (directory.empty() || place == directory)) remove_mount_link(link);
+  }
+}
+
+Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
+                          const std::vector<std::string>& options) {
+  auto kept = kinfs::fs::keep_ids(mount_link_prefix(socket) + volume + kinfs::fs::kKeptIdsSuffix, socket, options);
+  if (!kept) kept.error().text += "; give each mount its map of user numbers with -o";
+  return kept;
+}
+
+void forget_id_maps(const std::string& socket) {
+  for (const auto& file : paths_beginning(mount_link_prefix(socket))) {
+    if (file.ends_with(kinfs::fs::kKeptIdsSuffix)) ::unlink(file.c_str());
   }
 }
 

@@ -43,6 +43,11 @@ bool forget_user_mount(const std::string& socket, const std::string& directory);
 /// Removes all links, or all that lead to `directory`.
 void forget_user_mounts(const std::string& socket, const std::string& directory = "");
 
+/// Keeps the maps among these options for all later mounts (fs/mount/kept_ids.h).
+Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
+                          const std::vector<std::string>& options);
+void forget_id_maps(const std::string& socket);
+
 /// Whether `directory`, which is not mounted, has early files: those that programs have put there meanwhile.
 bool has_early_files(const std::string& directory);
 /// Returns the folders beside `directory` in which early files wait.

@@ -15,7 +15,7 @@
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/keys.h"
 #include "daemon/cli/kv/writes.h"
-#include "fs/mount/id_map.h"
+#include "fs/mount/kept_ids.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -44,13 +44,10 @@ Result<void> put_value(Session& session, const RowKey& row, Bytes value, bool on
 /// Returns the attributes of a new top directory: it belongs to the caller, by the numbers that this host's mount
 /// stores.
 kinfs::fs::DirectoryAttributes top_of_caller(const std::string& socket) {
-  kinfs::fs::IdMap ids;
   const auto mounted = mounted_through(socket);
   const auto process = mounted.empty() ? std::nullopt : mount_process_of(mounted.front());
-  for (const auto& argument : process ? process->arguments : std::vector<std::string>()) {
-    std::istringstream options(argument);
-    for (std::string one; std::getline(options, one, ',');) (void)ids.take_option(one);
-  }
+  const auto arguments = process ? process->arguments : std::vector<std::string>();
+  const auto ids = kinfs::fs::ids_of_mount(socket, kinfs::fs::kHomeName, arguments).value_or(kinfs::fs::IdMap());
   // Other hosts may have this volume, unknown here. With the lowest clock, each chown(2) of theirs wins.
   return {.uid = ids.users().stored(::geteuid()), .gid = ids.groups().stored(::getegid()), .owner_set = Hlc{1}};
 }

@@ -126,6 +126,7 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   if (auto done = unmount_all(config); !done) return done;
   if (auto done = launcher.stop(config); !done) return done;
   forget_user_mounts(config.socket);
+  forget_id_maps(config.socket);
   if (auto done = launcher.forget(); !done) return done;
   const auto data = absolute_path(config.data_dir);
   const auto suffix = unused_suffix(data, config.key_file, launcher.file());
