@@ -31,6 +31,8 @@ target_sources(kinfs_cli PRIVATE setup/handing_over.cc setup/old_disk.cc)
 target_sources(kinfs_cli PRIVATE files/tree_copy.cc)
 target_sources(kinfs_cli PRIVATE common/fstab.cc)
 target_sources(kinfs_cli PRIVATE files/eject.cc files/eject_survey.cc files/tree_mirror.cc setup/mount_end.cc)
+target_sources(kinfs_cli PRIVATE files/import_owners.cc files/import_record.cc files/import_survey.cc
+               files/originals.cc setup/importing.cc)
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
 target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2)
 

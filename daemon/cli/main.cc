@@ -144,6 +144,13 @@ CLI::Option* add_import(CLI::App* command, Words& w, std::function<void()> chose
       ->needs(flag);
   command->add_flag("--share-ignored", w.importing.shares_ignored, "share all that .gitignore and .stignore name")
       ->needs(flag);
+  command->add_flag("--move", w.importing.moves, "remove each original once its copy is safe; for a full disk")
+      ->needs(flag);
+  command->add_flag("--dry-run", w.importing.is_dry_run, "only check whether the import can work")->needs(flag);
+  command
+      ->add_flag("--cluster-owners", w.importing.takes_cluster_owners,
+                 "let equal files get other owners, the cluster's")
+      ->needs(flag);
   return flag;
 }
 

@@ -213,15 +213,16 @@ class Howto(Reader):
         self.assertEqual(described(aside), files)
         self.says(host.run("kinfs", "status"), ATTENTION, "shared.kinfs-import")
         self.says(host.run(*command[:-1]), ATTENTION, "--import")
+        os.remove(aside + ".log")  # an earlier release has kept no record
         write(self.on(host, "photos/large"), LARGE[:-1] + b"!")
-        host.must("sh", "-ec", f"cd {SHARED}; chown -h 7 link; touch holes; chmod 777 thesis/empty; chmod u+w closed; "
+        host.must("sh", "-ec", f"cd {SHARED}; chown -h 7 link; touch holes; chmod 777 thesis/empty; "
                   "cp -a closed/second* copy; mv copy program")
         os.removexattr(self.on(host, "fifo"), "trusted.note")
         host.must("kinfs", "umount", SHARED)
         self.says(host.run(*command), ATTENTION, "large differs", "link in its owner", "holes in its time",
                   "in its mode", "fifo in its ACL or extended attributes", "program is a separate copy")
         self.assertEqual(described(aside), files)
-        host.must("sh", "-ec", f"cd {SHARED}; rm -r photos/large link holes thesis fifo program")
+        host.must("sh", "-ec", f"cd {SHARED}; rm -r photos/large link holes thesis fifo program ../*.log")
         self.says(host.run(*command), DONE, "imported and verified")
         self.assertEqual(described(host.path(SHARED)), files)
         self.assertFalse(os.path.exists(aside))

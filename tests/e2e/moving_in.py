@@ -48,6 +48,9 @@ def sent_by(host):
 
 
 class Moving(howto.Reader):
+    def joining(self, *options):
+        return ["kinfs", "join", self.invite(self.server), "--mount", SHARED, "--import", *options]
+
     def versions(self, host, name, top=SHARED):
         """Returns the contents of the plain name, and then those of its siblings."""
         path = host.path(f"{top}/{name}")
@@ -109,9 +112,6 @@ class FromSyncthing(Moving):
 
 
 class Importing(Moving):
-    def joining(self, *options):
-        return ["kinfs", "join", self.invite(self.server), "--mount", SHARED, "--import", *options]
-
     def test_every_version_stays_and_the_later_one_has_the_name(self):
         server, laptop = self.server, self.laptop
         for host in (server, laptop):
@@ -137,7 +137,6 @@ class Importing(Moving):
         for host in (server, laptop):
             wait_until(lambda: {name: self.versions(host, name) for name in wanted} == wanted, 10,
                        lambda: os.listdir(host.path(SHARED)))
-        own["thesis"][3] = os.stat(self.on(server, "own/thesis")).st_mtime_ns  # the second run has added a file
         self.assertEqual(described(self.on(server, "own")), own)
         self.assertEqual(os.getxattr(self.on(server, "holes"), "user.stars"), b"5")
         os.chmod(glob.glob(self.on(server, "older.+*"))[0], 0o600)
@@ -156,11 +155,11 @@ class Importing(Moving):
             os.chmod(self.on(host, "private"), 0o750)
             os.chown(self.on(host, "private"), 0, host.number)
         self.init(server, "--mount", SHARED, "--import")
-        files = described(server.path(SHARED))
+        files = [described(host.path(SHARED)) for host in (server, laptop)]
         self.says(laptop.run(*self.joining("--yes")), ATTENTION, "a folder and a file", "db is a part of a database",
                   "private is more private", "cache is ignored here, but the cluster shares it", "git pack-refs",
                   "nothing was removed")
-        self.assertEqual(described(laptop.path(SHARED)), files)
+        self.assertEqual([described(host.path(SHARED)) for host in (server, laptop)], files)
 
     def shared_of(self, host, other, *folders):
         """Makes a file in each of these new folders. Returns the folders whose file reaches the other host."""
@@ -236,14 +235,15 @@ class Importing(Moving):
         def answer_after(running, text):
             running.expect("by this plan")
             fill(server.path(SHARED), {"list": text})
-            wait_until(lambda: os.listdir(laptop.path(SHARED)) and read(self.on(laptop, "list")) == text, 10, text)
+            shown = laptop.path(SHARED + ".kinfs-plan/mount")
+            wait_until(lambda: os.listdir(shown) and read(shown + "/list") == text, 10, text)
             running.type("y\n")
         with Running(command) as running:
             answer_after(running, b"laptop")
             self.assertEqual(running.end(), ATTENTION)
             running.expect(r"more\s+private")
-        self.assertEqual(os.listdir(laptop.path(SHARED)), ["list"])
-        os.chmod(laptop.path(SHARED), 0o700)
+        self.assertEqual(os.listdir(server.path(SHARED)), ["list"])
+        os.chmod(server.path(SHARED), 0o700)
         with Running(command) as running:
             answer_after(running, b"server")
             running.expect("(?s)changed meanwhile.*sibling.*by this plan")
@@ -262,7 +262,7 @@ class Importing(Moving):
             running.expect("Keep ignored")
             running.type("n\n")
             running.expect("by this plan")
-            write(laptop.path(ASIDE + "/.env"), "secret")
+            write(self.on(laptop, ".env"), "secret")
             running.type("y\n")
             self.assertEqual(running.end(), ATTENTION)
         self.assertNotIn(".env", os.listdir(laptop.path(SHARED)))

@@ -428,8 +428,7 @@ class Commands(LabTest):
         write(place + "/tags", "of this host")
         self.addCleanup(self.lab.kinfs, 1, "umount", place)
         self.assertIn(b"need all hosts upgraded", self.lab.kinfs(1, "mount", "--import", "photos", place).stderr)
-        self.assertEqual([read(top + "/tags") for top in (place, place + ".kinfs-import")],
-                         [b"of the cluster", b"of this host"])
+        self.assertEqual(read(place + "/tags"), b"of this host")
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
@@ -456,14 +455,12 @@ class PatternsOfLevel3(LabTest):
             os.mkdir(place + "/films")
         self.addCleanup(lab.kinfs, 1, "umount", place)
         os.chmod(place, 0o755)
-        folder = place
-        for line, words in (("*", "matches every name."), ("(?i)Films", f"matches {place}/films,"),
+        for line, words in (("*", "matches every name."), ("(?i)Films", f"the cluster's {place}/films,"),
                             ("/films/*", "matches every name in"), ("cache", "if any host makes")):
-            write(folder + "/.stignore", line)
+            write(place + "/.stignore", line)
             done = lab.kinfs(1, "mount", "--import", "--yes", "photos", place)
             self.assertIn(words.encode(), done.stdout + done.stderr)
             self.assertEqual(done.returncode == 0, line == "cache", done.stderr)
-            folder = place + ".kinfs-import"
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")

@@ -15,6 +15,8 @@ namespace kinfs::daemon {
 
 /// An import keeps the original files beside the mount, under its name with this suffix, until it is done.
 inline constexpr const char* kImportSuffix = ".kinfs-import";
+/// The record of its progress lies there too.
+inline constexpr const char* kImportRecordSuffix = ".kinfs-import.log";
 
 struct Mount {
   std::string directory;

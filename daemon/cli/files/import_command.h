@@ -4,7 +4,8 @@
 #include "daemon/cli/common/importer.h"
 #include "daemon/cli/files/ignored_files.h"
 #include "daemon/cli/files/import_offer.h"
-#include "daemon/cli/files/import_plan.h"
+#include "daemon/cli/files/import_seed.h"
+#include "daemon/cli/files/import_survey.h"
 
 namespace kinfs::daemon {
 
@@ -13,23 +14,39 @@ struct ImportOptions {
   bool yes = false;             // ask nothing; ignored folders become local
   bool shares_ignored = false;  // ask nothing about ignored files, and share all
   bool becomes_near = false;    // the host roams only during the import
+  bool moves = false;           // each original goes as soon as its copy is safe
+  bool is_dry_run = false;
+  bool takes_cluster_owners = false;  // even if they are other people than the originals'
 };
 
 class ImportCommand : public Importer {
  public:
-  /// Reads `options` only in the two calls.
+  /// Reads `options` only in the calls below.
   explicit ImportCommand(const ImportOptions& options) : options_(options) {}
-  Result<void> confirm(const std::string& folder) override;
-  int run(const std::string& originals, const std::string& mount) override;
+  bool is_dry_run() const override { return options_.is_dry_run; }
+  Result<void> confirm(const std::string& directory, const std::string& data_dir, Start start) override;
+  int agree(Target& target) override;
+  int run() override;
 
  private:
   bool asks() const;
+  Result<void> ask_about_ignored();
+  Result<void> check_room(std::uint64_t equal_bytes) const;
+  Result<void> check_owners(Target& target) const;
+  int agree_on_plan(Target& target);
   /// Gives the patterns the scopes that the cluster knows. Fails with kRefused if one would then cover all folders.
   Result<void> adapt_patterns(const OpenPath& mount);
   /// Prints the plan. Returns it, unless it has an obstacle or the user declines it.
-  std::optional<ImportPlan> agreed_plan(const OpenPath& from, const OpenPath& to) const;
+  std::optional<ImportPlan> agreed_plan(const OpenPath& to, const fs::IdMap& ids) const;
 
   const ImportOptions& options_;
+  std::string directory_, data_dir_;
+  Start start_ = Start::kNewHost;
+  std::optional<OpenPath> from_;  // locked against a second import
+  ImportSurvey survey_;
+  ImportRecord record_;  // of earlier runs
+  std::optional<ImportSeed> seed_;
+  std::optional<ImportPlan> plan_;
   IgnoredFiles local_;  // empty if all is to be shared
   std::set<std::string> listed_;  // the ignored paths that confirm() has printed
   bool lacks_consent_ = false;    // to share ignored files

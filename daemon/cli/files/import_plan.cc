@@ -1,7 +1,6 @@
 #include "daemon/cli/files/import_plan.h"
 
 #include <fcntl.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -22,23 +21,6 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kUncutNameBytes = 128;  // no sibling's name loses any of so many first bytes
-
-Result<bool> has_same_bytes(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
-                            const std::string& copy) {
-  auto other = to.status(copy);
-  if (!other) return pass(std::move(other));
-  if ((other->st_mode & S_IFMT) != (st.st_mode & S_IFMT)) return false;
-  if (S_ISLNK(st.st_mode)) {
-    const auto target = link_target(from, name);
-    return target && target == link_target(to, copy);
-  }
-  if (!S_ISREG(st.st_mode)) return st.st_rdev == other->st_rdev;
-  auto original = open_unwritten(from, name);
-  auto copied = to.open(copy, O_RDONLY);
-  if (!original || !copied) return pass(std::move(original ? copied : original));
-  ::posix_fadvise(copied->fd(), 0, 0, POSIX_FADV_DONTNEED);  // kinfs is to answer, and not the kernel's cache
-  return is_safe_copy(*original, *copied);
-}
 
 /// Whether the file is a database of SQLite, or its log, while that log has commits or a transaction.
 bool has_database_log(const OpenPath& folder, const std::string& name) {
@@ -66,7 +48,14 @@ bool hides_packed_ref(const OpenPath& loose, const OpenPath& packed) {
   return false;
 }
 
-ChangeStamp change_stamp_of(const FileStatus& st) { return {st.st_ino, st.st_ctim.tv_sec, st.st_ctim.tv_nsec}; }
+Result<void> check_may_add_to(const OpenPath& folder) {
+  const auto owner = folder.status().value_or(FileStatus{}).st_uid;
+  if (::geteuid() == 0 || owner == ::geteuid() || ::faccessat(folder.fd(), ".", W_OK, 0) == 0) return {};
+  return stays(folder.path(),
+               fmt::format("belongs to user {0}, and you may not write in it; change that on another host, or "
+                           "add `-o uidmap={0}:{1}` if you are that user there",
+                           owner, ::geteuid()));
+}
 
 bool can_make_siblings(const OpenPath& mount) {
   const auto status = Session::through_mount(mount.path()).admin("status").value_or(Json::object());
@@ -75,12 +64,19 @@ bool can_make_siblings(const OpenPath& mount) {
 
 class ImportPlanner {
  public:
-  ImportPlanner(ImportPlan& out, const OpenPath& mount)
-      : out_(out), mount_(mount), history_(PastPath{mount.path(), {}}.in("versions")) {}
+  ImportPlanner(ImportPlan& out, const OpenPath& originals, const OpenPath& mount, const ImportRecord& record)
+      : out_(out),
+        originals_(originals),
+        mount_(mount),
+        record_(record),
+        history_(PastPath{mount.path(), {}}.in("versions")) {}
   /// `to` is null if the mount has no such folder.
   Result<void> compare_folder(const OpenPath& from, const OpenPath* to, const std::string& below);
 
  private:
+  std::string original_path(const OpenPath& from, const std::string& name) const {
+    return from.path_of(name).substr(originals_.path_of("").size());
+  }
   Result<void> compare(const OpenPath& from, const std::string& name, const OpenPath* to, const std::string& path);
   Result<void> compare_file(const OpenPath& from, const std::string& name, const FileStatus& st, const OpenPath& to,
                             const std::string& path);
@@ -90,7 +86,8 @@ class ImportPlanner {
   void compare_rights(const OpenPath& original, const OpenPath& present, const std::string& path);
 
   ImportPlan& out_;
-  const OpenPath& mount_;
+  const OpenPath &originals_, &mount_;
+  const ImportRecord& record_;
   const std::filesystem::path history_;
   TwinSearch twins_;
   std::uint64_t arrivals_ = 0;  // names so far that would come into the mount
@@ -124,6 +121,7 @@ Result<void> ImportPlanner::compare_file(const OpenPath& from, const std::string
     return {};
   }
   ++arrivals_;
+  if (auto may = check_may_add_to(to); !may) return may;
   return present->status().map([&](const FileStatus& other) {
     (fs::stored_time(other.st_mtim) < fs::stored_time(st.st_mtim) ? out_.newer : out_.older).push_back(path);
   });
@@ -135,10 +133,19 @@ Result<void> ImportPlanner::compare(const OpenPath& from, const std::string& nam
   auto other = to != nullptr ? to->status(name) : fail(Errc::kNotFound, name);
   if (!st || (!other && other.error().code != Errc::kNotFound)) return pass(std::move(st ? other : st));
   const bool is_folder = S_ISDIR(st->st_mode);
+  const auto key = ImportRecord::key_of(original_path(from, name), *st);
+  if (to != nullptr && record_.is_set_apart(key)) {
+    std::erase(out_.local.folders, path + "/");
+    return from.open_folder(name).and_then([&](const OpenPath& inner) { return set_apart(inner, *to, name, path); });
+  }
+  if (other ? !is_folder && record_.has_arrived(key, true)
+            : record_.has_all_arrived(from, name, original_path(from, name)))
+    return {};
   if (other && S_ISDIR(other->st_mode) != is_folder)
     return stays(from.path_of(name), "and the cluster's thing of that name are a folder and a file; rename one");
   if (!other) {
     ++arrivals_;
+    if (auto may = to != nullptr ? check_may_add_to(*to) : Result<void>(); !may) return may;
     if (to != nullptr && ::access((history_ / path).c_str(), F_OK) == 0)
       out_.removed.push_back(path + (is_folder ? "/" : ""));
     if (!is_folder) out_.added.add(1, st->st_size);
@@ -164,7 +171,7 @@ Result<void> ImportPlanner::compare(const OpenPath& from, const std::string& nam
 bool ImportPlanner::has_only_equal_files(const OpenPath& from, const OpenPath& to, const std::string& below) {
   ImportPlan trial;
   trial.equal_pairs.swap(out_.equal_pairs);
-  ImportPlanner planner(trial, mount_);
+  ImportPlanner planner(trial, originals_, mount_, record_);
   const auto done = planner.compare_folder(from, &to, below);
   trial.equal_pairs.swap(out_.equal_pairs);
   return done && trial.obstacles.empty() && planner.arrivals_ == 0;
@@ -191,12 +198,20 @@ Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath*
   if (!names) return pass(std::move(names));
   const auto before = arrivals_;
   for (const auto& name : *names) {
-    if (const auto done = compare(from, name, to, below + name); !done) out_.obstacles.push_back(done.error().text);
+    const auto done = compare(from, name, to, below + name);
+    if (!done && (out_.obstacles.empty() || out_.obstacles.back() != done.error().text))
+      out_.obstacles.push_back(done.error().text);
   }
   if (to == nullptr) return {};
   if (below.empty() && is_untouched(*to)) return {};
   compare_rights(from, *to, below);
-  if (std::ranges::binary_search(*names, "HEAD") && (hides_packed_ref(from, *to) || hides_packed_ref(*to, from)))
+  const auto owner_of = [](const OpenPath& folder) { return folder.status().value_or(FileStatus{}).st_uid; };
+  if (const std::pair owners(owner_of(*to), owner_of(from));
+      owners.first != owners.second && owners.first != 0 && owners.second != 0)
+    out_.other_owners.try_emplace(owners, "./" + below);
+  // Once a part of a repository has moved, the rest would seem to differ.
+  if (from.status("HEAD") && !record_.has_all_arrived(from, "HEAD", original_path(from, "HEAD")) &&
+      (hides_packed_ref(from, *to) || hides_packed_ref(*to, from)))
     return stays(from.path(),
                  "has a branch that would hide the cluster's, or be hidden by it; run `git pack-refs --all` "
                  "in both copies of the repository");
@@ -212,21 +227,11 @@ bool is_untouched(const OpenPath& top) {
   return st && names && names->empty() && (st->st_mode & ALLPERMS) == 0755 && st->st_uid == ::geteuid();
 }
 
-/// The kernel grants no read lease while a file is open for writing.
-Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name) {
-  auto file = folder.open(name, O_RDONLY);
-  if (!file) return file;
-  ::fcntl(file->fd(), F_SETSIG, SIGURG);  // a broken lease must not end this process
-  if (::fcntl(file->fd(), F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN) {
-    return stays(file->path(), "is open for writing; end the program that has it");
-  }
-  ::fcntl(file->fd(), F_SETLEASE, F_UNLCK);
-  return file;
-}
+ChangeStamp change_stamp_of(const FileStatus& st) { return {st.st_ino, st.st_ctim.tv_sec, st.st_ctim.tv_nsec}; }
 
 Result<std::string> TwinSearch::find(const OpenPath& from, const std::string& name, const FileStatus& st,
                                      const OpenPath& to) {
-  const auto is_same = has_same_bytes(from, name, st, to, name);
+  const auto is_same = has_same_content({from, name, st, to, name});
   if (!is_same || *is_same) return is_same.map([&](bool) { return name; });
   const auto [known, is_new] = siblings_.try_emplace(to.path());
   auto names = is_new ? to.names() : std::vector<std::string>();
@@ -236,8 +241,9 @@ Result<std::string> TwinSearch::find(const OpenPath& from, const std::string& na
       known->second.emplace(parsed->plain_name.substr(0, kUncutNameBytes), one);
   }
   const auto [first, end] = known->second.equal_range(name.substr(0, kUncutNameBytes));
-  const auto twin = std::find_if(
-      first, end, [&](const auto& one) { return has_same_bytes(from, name, st, to, one.second).value_or(false); });
+  const auto twin = std::find_if(first, end, [&](const auto& one) {
+    return has_same_content({from, name, st, to, one.second}).value_or(false);
+  });
   return twin == end ? std::string() : twin->second;
 }
 
@@ -270,12 +276,13 @@ void ImportPlan::print() const {
   local.print_patterns();
 }
 
-ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local, EqualPairs known) {
+ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local,
+                       const ImportRecord& record, EqualPairs known) {
   ImportPlan out;
   out.equal_pairs = std::move(known);
   out.local = local;
   out.obstacles = confine_patterns(out.local, originals, mount);
-  const auto done = ImportPlanner(out, mount).compare_folder(originals, &mount, "");
+  const auto done = ImportPlanner(out, originals, mount, record).compare_folder(originals, &mount, "");
   if (!done) out.obstacles.push_back(done.error().text);
   if (out.newer.size() + out.older.size() != 0 && !can_make_siblings(mount))
     out.obstacles.emplace_back("files that differ need all hosts upgraded; `kinfs status` names those that are not");

@@ -4,16 +4,16 @@
 #include <map>
 #include <set>
 
-#include "daemon/cli/files/file_copy.h"
 #include "daemon/cli/files/file_count.h"
 #include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/import_owners.h"
+#include "daemon/cli/files/import_record.h"
+#include "daemon/cli/files/originals.h"
 
 namespace kinfs::daemon {
 
 /// Whether the top of a mount is as a new volume has it, so that it may get the attributes of the originals' folder.
 bool is_untouched(const OpenPath& top);
-/// Opens a file for reading. Fails if a program has it open for writing.
-Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name);
 
 /// Finds the version of a name in a mount that equals an original. It lists each folder once, so it misses later
 /// siblings.
@@ -28,6 +28,7 @@ class TwinSearch {
 };
 
 using ChangeStamp = std::tuple<ino_t, time_t, long>;  // with the time of the last change
+ChangeStamp change_stamp_of(const FileStatus& st);
 /// Originals and files in the mount that had the same bytes.
 using EqualPairs = std::set<std::pair<ChangeStamp, ChangeStamp>>;
 
@@ -38,6 +39,8 @@ struct ImportPlan {
   std::vector<std::string> removed;       // are in the cluster's history, but no longer under their names
   std::vector<std::string> other_rights;  // the cluster's stay
   std::vector<std::string> obstacles;     // sentences with the way out
+  /// Folders that would go from one user to another: a path for each pair of owners, in the mount and here.
+  IdPairs other_owners;
   EqualPairs equal_pairs;
   IgnoredFiles local;  // the patterns to set, and the folders of the mount that must be local
   /// Folders that this host ignores, and the cluster shares. One with files of its own is set apart, under its name
@@ -51,7 +54,8 @@ struct ImportPlan {
 };
 
 /// `local`: the folders and patterns to keep local. `known`: from an earlier plan; these are not read again.
+/// The plan leaves out the files that have arrived by `record`.
 ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const IgnoredFiles& local,
-                       EqualPairs known = {});
+                       const ImportRecord& record, EqualPairs known);
 
 }  // namespace kinfs::daemon

@@ -19,8 +19,13 @@ void defer_blocks(Session& session, bool defers) { (void)session.admin("defer-bl
 
 class FileSeed {
  public:
-  FileSeed(Session& session, const OpenPath& file, Bytes file_id)
-      : session_(session), file_(file), file_id_(std::move(file_id)) {}
+  /// Calls `at_work` again and again.
+  FileSeed(Session& session, const OpenPath& file, Bytes file_id, std::function<void()> at_work)
+      : session_(session), file_(file), file_id_(std::move(file_id)), at_work_(std::move(at_work)) {}
+  bool has_root(const BlockTree& tree) const {
+    const auto own = own_block(tree.level, 0);
+    return (own.empty() ? cluster::kHole : sha256(own)) == tree.root;
+  }
   Result<void> seed(const cluster::Subtree& top);
 
  private:
@@ -28,12 +33,13 @@ class FileSeed {
     return {kVolumeHome, file_id_, cluster::span_of(part.level, part.index), part.hash};
   }
   Bytes own_leaf(std::uint64_t index) const;
-  Bytes own_node(std::uint64_t index) const;
+  Bytes own_block(std::uint8_t level, std::uint64_t index) const;
   Result<void> store(const cluster::Subtree& part, const Bytes& bytes);
 
   Session& session_;
   const OpenPath& file_;
   const Bytes file_id_;
+  const std::function<void()> at_work_;
 };
 
 /// These two return blocks as fs/content/content_tree.h makes them.
@@ -44,14 +50,20 @@ Bytes FileSeed::own_leaf(std::uint64_t index) const {
   return out;
 }
 
-Bytes FileSeed::own_node(std::uint64_t index) const {
-  const auto size = static_cast<std::uint64_t>(std::max<off_t>(0, ::lseek(file_.fd(), 0, SEEK_END)));
+Bytes FileSeed::own_block(std::uint8_t level, std::uint64_t index) const {
+  at_work_();
+  if (level == 0) return own_leaf(index);
+  const auto child_bytes = level == 1 ? fs::kBlockBytes : cluster::spans_below(level - 1) * kSpanBytes;
   Bytes out;
-  for (std::uint64_t i = 0; i < fs::kFanOut && (index * fs::kFanOut + i) * fs::kBlockBytes < size; ++i) {
-    const auto leaf = own_leaf(index * fs::kFanOut + i);
-    if (leaf.empty()) continue;
+  for (std::uint64_t i = 0; i < fs::kFanOut; ++i) {
+    const auto begin = (index * fs::kFanOut + i) * child_bytes;
+    const auto data = ::lseek(file_.fd(), static_cast<off_t>(begin), SEEK_DATA);
+    if (data < 0) break;
+    const auto child =
+        std::cmp_less(data, begin + child_bytes) ? own_block(level - 1, index * fs::kFanOut + i) : Bytes();
+    if (child.empty()) continue;
     out.resize(i * sizeof(Digest256));
-    out += bytes_view(sha256(leaf));
+    out += bytes_view(sha256(child));
   }
   return out;
 }
@@ -64,8 +76,7 @@ Result<void> FileSeed::store(const cluster::Subtree& part, const Bytes& bytes) {
 
 /// An equal file of up to one span needs no round trip to another host.
 Result<void> FileSeed::seed(const cluster::Subtree& top) {
-  defer_blocks(session_, true);
-  const auto own = top.level == 0 ? own_leaf(top.index) : top.level == 1 ? own_node(top.index) : Bytes();
+  const auto own = top.level <= 1 ? own_block(top.level, top.index) : Bytes();
   const bool is_equal = sha256(own) == top.hash;
   if (auto stored = is_equal ? store(top, own) : Result<void>(); !stored || top.level == 0) return stored;
   auto node =
@@ -78,21 +89,22 @@ Result<void> FileSeed::seed(const cluster::Subtree& top) {
   return {};
 }
 
-Result<OpenPath> open_regular_below(const OpenPath& folder, const std::string& path) {
-  if (const auto slash = path.find('/'); slash != std::string::npos) {
-    return folder.open_folder(path.substr(0, slash)).and_then([&](const OpenPath& next) {
-      return open_regular_below(next, path.substr(slash + 1));
-    });
-  }
-  const auto st = folder.status(path);
-  return st && S_ISREG(st->st_mode) ? folder.open(path, O_RDONLY) : fail(Errc::kNotFound, path);
+Result<OpenPath> open_regular_below(const OpenPath& top, const std::string& path) {
+  return open_folder_of(top, path).and_then([name = last_name_of(path)](const OpenPath& folder) {
+    const auto st = folder.status(name);
+    return st && S_ISREG(st->st_mode) ? folder.open(name, O_RDONLY) : fail(Errc::kNotFound, name);
+  });
+}
+
+bool begins_with_bytes(const OpenPath& file, const Bytes& content) {
+  Bytes own(content.size(), '\0');
+  return ::pread(file.fd(), own.data(), own.size(), 0) == std::ssize(own) && own == content;
 }
 
 /// A folder that this host does not know yet would be made a second time.
 Left left_of_names(const Status& status, Session& session, std::vector<std::string>& since) {
   if (auto paused = pause_words(status); !paused.empty()) return {std::move(paused), true, true};
   if (others_up(status).empty()) return {"the import needs another host to compare with", true};
-  defer_blocks(session, true);
   if (auto stage = first_copy_stage(status); !stage.is_over()) return under_way(std::move(stage));
   const auto answer = session.admin("catch-up", since);
   if (!answer) return {answer.error().text, true};
@@ -103,37 +115,87 @@ Left left_of_names(const Status& status, Session& session, std::vector<std::stri
 
 }  // namespace
 
-int seed_from(const OpenPath& originals, const std::string& mount, const std::function<Result<void>()>& choose) {
-  const auto start = start_of_walk({.path = mount});
-  auto session = start.and_then([](const WalkStart& at) { return Session::open(at.socket); });
-  const auto status = session.and_then([](Session& open) { return open.admin("status"); });
+void ImportSeed::keep_deferring() {
+  constexpr std::int64_t kAgainMs = 30'000;
+  if (!stores_ || detail::mono_now_ms() < defer_again_ms_) return;
+  defer_again_ms_ = detail::mono_now_ms() + kAgainMs;
+  defer_blocks(session_, roams_);
+}
+
+int ImportSeed::compare(const OpenPath& originals, const std::string& socket, const std::string& volume) {
+  const auto status = session_.admin("status");
   if (!status) return give_up(status.error());
-  if (!status->at("node").value("roaming", false)) return defer_blocks(*session, false), kExitDone;
+  roams_ = status->at("node").value("roaming", false);
+  keep_deferring();
   std::vector<std::string> since;
-  const auto names = [&since](const Status& now, Session& open) { return left_of_names(now, open, since); };
-  if (const int code = wait_for_all(by_socket(start->socket), {names}, "comparing your files with the cluster's");
+  const auto names = [&](const Status& now, Session& open) {
+    keep_deferring();
+    return left_of_names(now, open, since);
+  };
+  if (const int code =
+          roams_ ? wait_for_all(by_socket(socket), {names}, "comparing your files with the cluster's") : kExitDone;
       code != kExitDone)
     return code;
-  FileCount count("reading large files");
-  Result<void> seeded;
   const auto visit = [&](const fs::View& view, const std::string& folder, std::string_view name) {
-    for (const auto& shown : view.names) {
-      const auto tree = fs::tree_of(shown.entry);
-      if (!tree || tree->root == cluster::kHole) continue;
-      const auto file = open_regular_below(originals, join_path(folder, name).substr(1));
-      if (!file) continue;
-      (void)session->admin(kUsesCommand,
-                           {fs::pack(std::vector{fs::UseNote{fs::UseNote::Kind::kImport, shown.entry.file_id}})});
-      if (auto done = FileSeed(*session, *file, tree->file_id).seed({tree->level, 0, tree->root}); !done) seeded = done;
-      count.add(1, shown.entry.size);
-    }
+    keep_deferring();
+    compare_file(originals, join_path(folder, name).substr(1), view);
   };
-  const auto walked = TreeWalk(*session, visit).tree(fs::top_of(start->volume), "/");
-  if (!walked) return give_up(walked.error());
-  if (!seeded) complain("note: some large files will come from the other hosts: " + seeded.error().text);
-  const auto chosen = choose();
-  defer_blocks(*session, false);
-  return chosen ? kExitDone : give_up(chosen.error());
+  const auto walked = TreeWalk(session_, visit).tree(fs::top_of(volume), "/");
+  return walked ? kExitDone : give_up(walked.error());
 }
+
+void ImportSeed::compare_file(const OpenPath& originals, const std::string& path, const fs::View& view) {
+  const auto file = open_regular_below(originals, path);
+  const auto st = file.and_then([](const OpenPath& open) { return open.status(); });
+  if (!st) return;
+  // Without root, a copy would belong to this user, and to one of the user's groups.
+  const auto user = ::geteuid() == 0 ? st->st_uid : ::geteuid();
+  const auto group = ::geteuid() == 0 || ::group_member(st->st_gid) != 0 ? st->st_gid : ::getegid();
+  bool is_read_by_plan = false;
+  for (const auto& shown : view.names) {
+    const auto& entry = shown.entry;
+    if (entry.type != fs::FileType::kRegular) continue;
+    const auto tree = fs::tree_of(entry);
+    const bool has_size = std::cmp_equal(entry.size, st->st_size);
+    const bool is_equal =
+        has_size && (tree ? FileSeed(session_, *file, {}, [this] { keep_deferring(); }).has_root(*tree)
+                          : begins_with_bytes(*file, entry.content));
+    auto& owners = is_equal ? equal_owners_ : other_owners_;
+    owners.users.try_emplace({entry.uid, user}, path);
+    owners.groups.try_emplace({entry.gid, group}, path);
+    if (is_equal && shown.plain)
+      equal_bytes_ += std::min(st->st_size, st->st_blocks * 512) / std::max<nlink_t>(1, st->st_nlink);
+    if (!tree || tree->root == cluster::kHole) continue;
+    if (is_equal && shown.plain) equal_.emplace_back(path, change_stamp_of(*st));
+    if (stores_ && roams_) unseeded_.emplace(path, std::pair(entry.file_id, *tree));
+    is_read_by_plan |= has_size && !(is_equal && shown.plain);
+  }
+  if (is_read_by_plan) seed(originals, path);
+  count_.add(1, st->st_size);
+}
+
+EqualPairs ImportSeed::equal_pairs(const OpenPath& mount) const {
+  EqualPairs out;
+  for (const auto& [path, stamp] : equal_) {
+    if (const auto st = mount.status(path)) out.emplace(stamp, change_stamp_of(*st));
+  }
+  return out;
+}
+
+void ImportSeed::seed(const OpenPath& originals, const std::string& path) {
+  keep_deferring();
+  while (const auto next = unseeded_.extract(path)) {
+    const auto file = open_regular_below(originals, path);
+    if (!file) continue;
+    const auto& [id, tree] = next.mapped();
+    (void)session_.admin(kUsesCommand, {fs::pack(std::vector{fs::UseNote{fs::UseNote::Kind::kImport, id}})});
+    const auto done =
+        FileSeed(session_, *file, tree.file_id, [this] { keep_deferring(); }).seed({tree.level, 0, tree.root});
+    if (!done && !std::exchange(has_failed_, true))
+      complain("note: some large files will come from the other hosts: " + done.error().text);
+  }
+}
+
+void ImportSeed::finish() { defer_blocks(session_, false); }
 
 }  // namespace kinfs::daemon

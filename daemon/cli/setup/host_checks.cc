@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <pwd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -18,6 +19,7 @@
 #include <sstream>
 
 #include "daemon/base/numbers.h"
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
@@ -135,6 +137,28 @@ std::string obstacle_to_mounting(const std::string& directory, bool imports) {
                      printable(entry->path().filename().string()));
 }
 
+/// systemd knows one mount for each path, so no boot could put kinfs on top of the disk. The mount would also hide a
+/// data directory there.
+std::string advice_for_top_of_disk(const std::string& top, const std::string& data_dir) {
+  std::string name = "shared";
+  for (int number = 2; path_exists(std::filesystem::path(top) / name); ++number)
+    name = fmt::format("shared-{}", number);
+  auto stay = "! -name lost+found ! -name " + name;
+  if (lies_in(data_dir, top) && path_exists(data_dir))
+    stay += " ! -samefile " +
+            pasteable((top / *std::filesystem::path(absolute_path(data_dir)).lexically_relative(top).begin()).native());
+  struct stat st {};
+  (void)::stat(top.c_str(), &st);
+  const auto owner = ::geteuid() == 0 ? fmt::format(" -o {} -g {}", st.st_uid, st.st_gid) : "";
+  return fmt::format(
+      "{0} is the top of a disk, so kinfs cannot be mounted there. Move the files into a subfolder, which takes no "
+      "room:\n"
+      "  install -d -m {2:o}{3} {1}\n"
+      "  find {0} -mindepth 1 -maxdepth 1 {4} -exec mv -t {1} {{}} +\n"
+      "Then import {1}. To keep the files on this disk, give init or join --move --data-dir {5}",
+      pasteable(top), pasteable(top + "/" + name), st.st_mode & ALLPERMS, owner, stay, pasteable(top + "/kinfs"));
+}
+
 }  // namespace
 
 SystemdService service_of(const std::string& shown) {
@@ -245,6 +269,10 @@ Result<void> check_import(const std::string& directory, const std::string& aside
   const auto refuse = [&](const std::string& why) {
     return fail(Errc::kRefused, printable(fmt::format("cannot import {}: {}", directory, why)));
   };
+  if (directory == "/") return refuse("it holds the system; name a folder below it");
+  if (const auto there = kinfs::fs::mounted_at(directory);
+      there && there->type != kinfs::fs::kMountType && there->type != "autofs")
+    return fail(Errc::kRefused, advice_for_top_of_disk(directory, data_dir));
   for (const auto& mount : kinfs::fs::mount_table()) {
     if (!(mount.directory + "/").starts_with(directory + "/")) continue;
     return refuse(
@@ -260,7 +288,7 @@ Result<void> check_import(const std::string& directory, const std::string& aside
   if (::access(folder_above(directory).c_str(), W_OK) != 0) {
     return refuse("you may not rename it; mount at an empty folder instead, and copy the files in");
   }
-  return check_room_for_copy(directory, data_dir);
+  return {};
 }
 
 std::uint16_t unused_port() {

@@ -37,7 +37,7 @@ Result<void> check_mount_point(const std::string& directory, const Config& confi
                                bool imports);
 /// Checks the absolute path of --data-dir.
 Result<void> check_data_dir(const std::string& path);
-/// Checks that the files in `directory` can be set aside as `aside`, and that the data directory has room for them.
+/// Checks that the files in `directory` can be set aside as `aside`. `data_dir` is for the advice.
 Result<void> check_import(const std::string& directory, const std::string& aside, const std::string& data_dir);
 
 /// Returns the first port above the usual one that no program uses, and that no instance has in its configuration.

@@ -15,6 +15,7 @@
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/folders.h"
 #include "daemon/cli/setup/host_checks.h"
+#include "daemon/cli/setup/importing.h"
 #include "daemon/cli/setup/launcher.h"
 #include "storage/base/bytes.h"
 #include "storage/base/user_paths.h"
@@ -184,6 +185,8 @@ int mount(const MountOptions& options) {
         {Errc::kRefused, printable(directory) +
                              " is not empty: mounting would hide its files; use an empty directory, or add --import"});
   }
+  if (const auto kept = options.keeps ? keep_id_maps(socket, options.volume, options.options) : Result<void>(); !kept)
+    complain(kept.error().text);
   if (options.keeps && has_user_host()) return mount_at_each_login(whole);
   auto status = session->admin("status");
   if (!status) return give_up(status.error());
@@ -226,13 +229,6 @@ int mount_for_good(const Launcher& launcher, MountOptions options) {
   return kExitDone;
 }
 
-Result<void> set_originals_aside(const std::string& directory) {
-  return rename_synced(directory, directory + kImportSuffix).map([&] {
-    complain(
-        fmt::format("your files stay in {} until all are copied and verified", printable(directory + kImportSuffix)));
-  });
-}
-
 int mount_and_import(MountOptions options, Importer& importer) {
   // The import may rename the working directory.
   const auto& directory = options.directory = absolute_path(options.directory);
@@ -246,18 +242,22 @@ int mount_and_import(MountOptions options, Importer& importer) {
   const bool is_begun = path_exists(originals) && (is_mounted || !has_early_files(directory));
   const auto data_dir = status->value("disk", Json::object()).value("path", "");
   auto ready = check_has_files(*session, options.volume);
+  if (ready && !is_begun) ready = check_import(directory, originals, data_dir);
   if (ready && (lies_in(data_dir, directory) || lies_in(options.socket, directory)))
     ready = fail(Errc::kRefused, printable(directory) + " has the data of kinfs itself; import a folder beside that");
-  if (ready && !is_begun) ready = check_import(directory, originals, data_dir);
-  if (ready) ready = importer.confirm(is_begun ? originals : directory);
-  if (ready && !is_begun) ready = set_originals_aside(directory);
-  if (ready && !is_mounted) ready = make_folders(directory, 0755);
+  if (ready)
+    ready = importer.confirm(directory, data_dir, is_begun ? Importer::Start::kResumed : Importer::Start::kMember);
   if (!ready) return give_up(ready.error());
+  int code = begin_import(importer, directory, {options.socket, options.volume, options.options, is_mounted});
+  if (importer.is_dry_run()) return code;
   options.is_setup = true;
-  int code = is_mounted ? kExitDone : mount(options);
+  if (code == kExitDone && !is_mounted) {
+    const auto made = make_folders(directory, 0755);
+    code = made ? mount(options) : give_up(made.error());
+  }
   if (code == kExitDone) {
     wait_until(kFirstListingMs, [&] { return mount_answers(directory, kFirstListingMs); });
-    code = importer.run(originals, directory);
+    code = importer.run();
   }
   if (code != kExitDone) complain("the import is not finished; correct that, then run the same command again");
   return code;

@@ -33,8 +33,6 @@ int mount(const MountOptions& options);
 int mount_for_good(const Launcher& launcher, MountOptions options);
 /// Does the same at a folder that has files, and takes these in. The same call continues after an interrupt.
 int mount_and_import(MountOptions options, Importer& importer);
-/// Renames the folder to its name with kImportSuffix, and says so.
-Result<void> set_originals_aside(const std::string& directory);
 /// Prints the line that repeats this mount of `host` at each boot. The paths must be absolute.
 void print_fstab_line(const MountOptions& mount, const std::string& host);
 

@@ -19,7 +19,9 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/setup/host_config.h"
+#include "daemon/cli/setup/importing.h"
 #include "daemon/cli/setup/mounting.h"
 #include "daemon/join/key_file.h"
 #include "storage/base/user_paths.h"
@@ -197,29 +199,50 @@ Result<void> NewHost::resume(bool is_same_job, const std::function<Result<void>(
     return fail(Errc::kExists, belongs_already());
   }
   // A host that was shut out, or removed while it was off, does not know that.
-  if (auto welcome = is_unfinished || !ask_again ? Result<void>() : ask_again(); !welcome) {
+  if (auto welcome = is_unfinished || is_dry_run() || !ask_again ? Result<void>() : ask_again(); !welcome) {
     return fail(Errc::kExists, fmt::format("{}\nkinfs: {}", welcome.error().text, belongs_already()));
   }
   is_resumed_ = true;
   if (auto may = may_write_in(folder_above(file_)); !may) return may;
   if (auto good = check_start(config_); !good) return good;
-  if (auto confirmed = confirm_import(); !confirmed) return confirmed;
+  if (auto confirmed = confirm_import(); !confirmed || is_dry_run()) return confirmed;
   complain(
       fmt::format("this host belongs to cluster {} already; going on with what is left to do", config_.cluster_id));
   return make_data_dir();
 }
 
 Result<void> NewHost::confirm_import() const {
-  if (options_.importer == nullptr || (is_resumed_ && is_mounted() && !is_importing())) return {};
-  return options_.importer->confirm(is_importing() ? originals() : options_.mount);
+  using enum Importer::Start;
+  if (!has_import_left()) return {};
+  return options_.importer->confirm(options_.mount, config_.data_dir,
+                                    !is_resumed_     ? kNewHost
+                                    : is_importing() ? kResumed
+                                                     : kMember);
+}
+
+int NewHost::agree_on_import() const {
+  if (!has_import_left()) return kExitDone;
+  const int code =
+      begin_import(*options_.importer, options_.mount,
+                   {absolute_path(config_.socket), "home", options_.id_options, is_resumed_ && is_mounted()});
+  if (code != kExitDone && !is_importing() && !config_.members.empty()) {
+    complain(fmt::format(
+        "this host is a member, and receives the cluster's files; to go back, run `{0} leave`, then `{0} reset`",
+        of_instance("kinfs", " --instance ")));
+  }
+  return code;
+}
+
+int NewHost::finish_dry_run() const {
+  return is_resumed_ && has_import_left() && daemon_answers() ? agree_on_import() : end_dry_run();
 }
 
 Result<void> NewHost::check_start(const Config& config) const {
   if (!is_resumed_ ? !options_.mount.empty() : !is_mounted()) {
     const bool imports = options_.importer && !(is_resumed_ && is_importing());
-    if (auto good = check_mount_point(options_.mount, config, file_, imports); !good) return good;
     if (auto good = imports ? check_import(options_.mount, originals(), config.data_dir) : Result<void>(); !good)
       return good;
+    if (auto good = check_mount_point(options_.mount, config, file_, imports); !good) return good;
   }
   if (is_resumed_ && daemon_answers()) return {};
   const auto service = launcher_.service(options_.data_dir);
@@ -355,6 +378,7 @@ Result<void> NewHost::start() const {
 }
 
 int NewHost::finish() const {
+  if (const auto code = agree_on_import(); code != kExitDone) return code;
   if (const auto code = mount(); code != kExitDone) {
     if (is_importing()) complain("your files are in " + printable(originals()));
     return code;
@@ -367,7 +391,7 @@ int NewHost::finish() const {
     complain(fmt::format("the files in {} are not all imported; run this again with --import", printable(originals())));
     return kExitAttention;
   }
-  const auto code = is_importing() ? options_.importer->run(originals(), options_.mount) : kExitDone;
+  const auto code = is_importing() ? options_.importer->run() : kExitDone;
   if (code == kExitDone) ::unlink(launcher_.unfinished_mark().c_str());
   return code;
 }
@@ -375,9 +399,7 @@ int NewHost::finish() const {
 int NewHost::mount() const {
   const auto& directory = options_.mount;
   if (directory.empty() || (is_resumed_ && is_mounted())) return kExitDone;
-  if (options_.importer && !is_importing()) {
-    if (auto moved = set_originals_aside(directory); !moved) return give_up(moved.error());
-  }
+  if (const auto kept = keep_id_maps(config_.socket, "home", options_.id_options); !kept) complain(kept.error().text);
   if (auto made = make_folder(directory); !made) return give_up(made.error());
   if (launcher_.kind() != Launcher::Kind::kUser)
     return mount_for_good(launcher_, {absolute_path(config_.socket), "home", directory, options_.id_options});

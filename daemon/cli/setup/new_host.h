@@ -71,6 +71,10 @@ class NewHost {
   /// Mounts volume home, if the options say where and it is not mounted there. That ends the job. Returns an exit code.
   int finish() const;
 
+  /// If so, finish_dry_run() takes the place of all steps after plan() or resume(). It returns an exit code.
+  bool is_dry_run() const { return options_.importer != nullptr && options_.importer->is_dry_run(); }
+  int finish_dry_run() const;
+
   const Config& config() const { return config_; }
 
  private:
@@ -84,6 +88,8 @@ class NewHost {
   Result<void> is_free() const;
   Result<void> check_start(const Config& config) const;
   Result<void> confirm_import() const;
+  bool has_import_left() const { return options_.importer && (!is_resumed_ || !is_mounted() || is_importing()); }
+  int agree_on_import() const;
   int mount() const;
   /// Tells the user what to do on a host that belongs to a cluster.
   std::string belongs_already() const;

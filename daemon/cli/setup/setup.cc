@@ -42,6 +42,7 @@ Result<void> be_admitted(NewHost& host, cluster::Invitation& invitation, bool ro
     }
     return planned;
   }
+  if (host.is_dry_run()) return {};
   if (auto made = host.make_data_dir(); !made) return made;
   if (auto forbidden = host.forbid_founding(); !forbidden) return forbidden;
   auto keys = host.keys();
@@ -63,7 +64,7 @@ Result<void> ask_again(NewHost& host, cluster::Invitation invitation) {
 
 /// The steps of `kinfs init` up to the configuration.
 Result<void> found_cluster(NewHost& host, std::uint32_t copies) {
-  if (auto planned = host.plan(new_cluster_id(), copies, ""); !planned) return planned;
+  if (auto planned = host.plan(new_cluster_id(), copies, ""); !planned || host.is_dry_run()) return planned;
   if (auto keys = host.keys(); !keys) return pass(std::move(keys));
   if (auto allowed = host.allow_founding(); !allowed) return allowed;
   return host.write_config({});
@@ -159,6 +160,7 @@ int init(const InitOptions& options) {
   const auto ready = host->is_configured() ? host->resume(config.members.empty() && config.quorum.n == copies)
                                            : found_cluster(*host, copies);
   if (!ready) return give_up(ready.error());
+  if (host->is_dry_run()) return host->finish_dry_run();
   if (auto started = host->start(); !started) return stop_half_done(started.error());
   fmt::print("{} is the first host of cluster {}; others reach it at {}\n", config.name, config.cluster_id,
              config.address);
@@ -214,6 +216,7 @@ int join(const JoinOptions& options) {
                                         [&] { return ask_again(*host, *invitation); })
                          : be_admitted(*host, *invitation, options.roaming || becomes_near);
   if (!ready) return give_up(ready.error());
+  if (host->is_dry_run()) return host->finish_dry_run();
   if (auto started = host->start(); !started) return stop_half_done(started.error());
   fmt::print("{} has joined cluster {} as one of {} hosts; they reach it at {}\n", config.name, config.cluster_id,
              config.members.size() + 1, config.address);
