@@ -463,6 +463,7 @@ void AntiEntropy::begin_check() {
   while (at.places < Checked::kPlaces && at.kind() == kind && items.size() < kPageItems) {
     auto page = core_.store.items(kind, static_cast<Shard>(at.places % kPartitions), at.after, kPageItems);
     if (!page) {
+      page.error().text += "; restart kinfsd there for a repair, or remove that host with `kinfs leave --lost`";
       obstacle_ = Obstacle{core_.config.self, page.error()};
       give_from_ms_ = core_.now.mono_ms + kCheckAgainMs;
       return;
