@@ -74,8 +74,10 @@ Holding Holdings::of(const Wanted& wanted) const {
   }
   const auto& part = wanted.part;
   const auto key = part.key();
-  if (part.level == 0 || bug_ == cluster::PlantedBug::kCountRootsAlone)
-    return {has_all(key, {part.hash}) ? kWhole : kNothing};
+  if (part.level == 0 || bug_ == cluster::PlantedBug::kCountRootsAlone) {
+    if (has_all(key, {part.hash})) return {kWhole};
+    return {store_.has_block(key).value_or(true) ? kUnreadable : kNothing};
+  }
   const auto node = store_.get_block(key);
   if (!node || (*node)->size() > BlockTree::kFanOut * sizeof(Digest256))
     return {part.level > 1 || has_any_block(store_, key).value_or(false) ? kBelow : kNothing};

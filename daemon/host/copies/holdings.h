@@ -43,9 +43,10 @@ struct Holding {
   /// The numbers are sent. A part of several spans is never kWhole or kNothing, since only its own block is looked up.
   enum class Extent : std::uint8_t {
     kNothing = 0,
-    kWhole = 1,  // of a row: it has the version, or one that has replaced it
-    kTop = 2,    // the part's own block; ask for those below it
-    kBelow = 3,  // not that block; ask for those below it
+    kWhole = 1,       // of a row: it has the version, or one that has replaced it
+    kTop = 2,         // the part's own block; ask for those below it
+    kBelow = 3,       // not that block; ask for those below it
+    kUnreadable = 4,  // of a single block: it is no copy now, but a repair may find it
   };
   Extent extent = Extent::kNothing;
   Bytes node;  // the part's own block, if it is wanted and here
