@@ -56,19 +56,22 @@ void Ballast::refill() {
 void Ballast::lend(const std::function<void()>& work) {
   std::unique_lock lock(mutex_);
   const auto before = pieces_;
-  lent_bytes_ = 0;
+  lent_bytes_ = lent_pieces_ = 0;
   lock.unlock();
   work();
   grow(before, 1);
 }
 
+/// Another program may take each piece that is given up. So the work gets no more pieces than it fills itself, and
+/// never the last tenth.
 bool Ballast::borrow(std::uint64_t bytes) {
-  std::unique_lock lock(mutex_);
+  const std::lock_guard lock(mutex_);
   lent_bytes_ += bytes;
-  if (lent_bytes_ > own_pieces_ * kPieceBytes) return false;
-  while ((own_pieces_ - pieces_) * kPieceBytes < lent_bytes_) give_up_piece();
-  lock.unlock();
-  return make_room(bytes + kSlackBytes, Spend::kAll);
+  for (; (own_pieces_ - pieces_) * kPieceBytes < lent_bytes_ || free_bytes() < bytes + kSlackBytes; ++lent_pieces_) {
+    if (pieces_ <= own_pieces_ / 10 || lent_pieces_ * kPieceBytes >= lent_bytes_ + 3 * kSlackBytes) return false;
+    give_up_piece();
+  }
+  return true;
 }
 
 std::uint64_t Ballast::missing_bytes() {

@@ -27,7 +27,7 @@ class Ballast {
   void refill();
   /// Runs `work`, and takes back what was given up meanwhile, as far as the reserve stays free.
   void lend(const std::function<void()>& work);
-  /// Gives `bytes` more to the work of lend(). Returns false if that work would have more than the whole ballast.
+  /// Gives `bytes` more to the work of lend(). Returns false if the ballast does not suffice.
   bool borrow(std::uint64_t bytes);
   /// Returns the part of the usual ballast that this disk has never given. Rows must leave it free instead.
   std::uint64_t missing_bytes();
@@ -48,7 +48,7 @@ class Ballast {
   const std::uint64_t usual_pieces_;
   std::uint64_t pieces_ = 0, wanted_pieces_ = 0;
   std::uint64_t own_pieces_ = 0;  // with those that are given up for now
-  std::uint64_t lent_bytes_ = 0;
+  std::uint64_t lent_bytes_ = 0, lent_pieces_ = 0;
   std::uint64_t least_root_bytes_ = UINT64_MAX;  // that were free for root while none were for others
 };
 

@@ -579,8 +579,12 @@ Result<void> Rocks::apply(const Batch& batch) {
     write_meta(*batch.meta, meta_reader(), families_[kMeta], out);
   }
   const bool frees = batch.makes_room() || (!room_.take(path(), 0, kBlockReserves) && shrinks_rows(batch, *this));
+  const bool is_in_reserve = frees && !batch.rows.empty() && !room_.take(path(), 0, 1);
+  // A removal without its history comes even before a descent.
+  if (is_in_reserve && out.GetDataSize() <= 4 * kUsualBatchBytes)
+    ballast_.make_room(out.GetDataSize() + kUsualBatchBytes + Ballast::kSlackBytes, Ballast::Spend::kAll);
   if (auto ok = write(out, frees, sums, ends_checkpoint(batch)); !ok) return ok;
-  if (frees && !batch.rows.empty() && !room_.take(path(), 0, 1)) shrinker_->charge(out.GetDataSize());
+  if (is_in_reserve) shrinker_->charge(out.GetDataSize());
   hints_->note_hints(batch, changes);
   if (batch.meta) keeps_marks_ = batch.meta->level >= FormatLevel::kWriters;
   to_free(freed);

@@ -261,6 +261,22 @@ int outrun_a_descent(const std::string& tmp) {
   return tend_until(**store, [&] { return !(*store)->needs_pause(); }) ? 0 : 4;
 }
 
+/// Another program takes each byte that becomes free, while descents try their steps.
+int remove_beside_a_greedy_program(const std::string& tmp) {
+  if (!have_small_disk(tmp)) return 100;
+  if (!store_small_files(tmp + "/data")) return 1;
+  leave_free(tmp, 60 << 20);
+  auto store = RocksStore::open(tmp + "/data");
+  if (!store) return 2;
+  int turns = 0;
+  tend_until(**store, [&] {
+    if (const auto bytes = usage_of_disk(tmp).free_bytes)
+      write_file(tmp + "/hog" + std::to_string(turns), Bytes(bytes, 'h'));
+    return ++turns >= 1000;
+  });
+  return (*store)->apply(one_row(1, "")) ? 0 : 3;
+}
+
 const std::map<std::string, int (*)(const std::string&)> kRoles{
     {"apply-and-exit", apply_and_exit},
     {"put-until-killed", put_until_killed},
@@ -269,6 +285,7 @@ const std::map<std::string, int (*)(const std::string&)> kRoles{
     {"make-spares-later", make_spares_later},
     {"shrink-without-ballast", wait_for_room_to_shrink},
     {"outrun-a-descent", outrun_a_descent},
+    {"remove-beside-a-greedy-program", remove_beside_a_greedy_program},
     {"second-open", second_open},
     {"fill-the-disk", fill_the_disk},
     {"lose-the-race-for-room", lose_the_race_for_room},

@@ -564,6 +564,10 @@ TEST(RocksStore, FastRemovalsIntoTheReserveAskForAPause) {
   EXPECT_EQ(with_small_disk("outrun-a-descent"), 0) << "(100: needs root)";
 }
 
+TEST(RocksStore, NoDescentHandsTheRoomForRemovalsToAnotherProgram) {
+  EXPECT_EQ(with_small_disk("remove-beside-a-greedy-program"), 0) << "(100: needs root)";
+}
+
 TEST(RocksStore, ItGoesOnWhenTheDiskHasRoomAgain) {
   EXPECT_EQ(with_small_disk("lose-the-race-for-room"), 0) << "(100: needs root)";
 }
