@@ -25,7 +25,11 @@ Result<std::vector<std::string>> read_kept_ids(const std::string& file, const st
   constexpr std::size_t kMostFileBytes = 1 << 20;
   std::vector<std::string> out;
   struct stat st {};
-  if (::lstat(file.c_str(), &st) != 0 || (st.st_uid != 0 && st.st_uid != ::geteuid())) return out;
+  if (::lstat(file.c_str(), &st) != 0) {
+    if (errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ENAMETOOLONG) return out;
+    return file_error("cannot read", file, errno);
+  }
+  if (st.st_uid != 0 && st.st_uid != ::geteuid()) return out;
   auto text = read_whole_file(file, kMostFileBytes);
   if (!text) return pass(std::move(text));
   std::istringstream lines(*text);

@@ -131,6 +131,15 @@ class Resuming(Moving):
             self.assertEqual(host.must("sh", "-c", f"cd {top}; cat edited; stat -c %a . closed"), "new\n700\n600\n")
             self.assertEqual(names_in(host.path(f"{SHARED}.kinfs-outdated-1/{host.name}")), changed)
 
+    def test_a_record_holds_for_one_volume(self):
+        host = self.server
+        fill(host.path(SHARED), {"busy": "", "copied": ""})
+        with open(self.on(host, "busy"), "ab"):
+            self.says(host.run(*INIT), ATTENTION)
+        host.must("sh", "-ec", f"kinfs umount {SHARED}; kinfs volume create other --files; "
+                               f"kinfs mount --import other {SHARED}")
+        self.assertEqual(names_in(host.path(SHARED)), {"busy", "copied"})
+
     def test_a_move_keeps_links_siblings_and_local_folders(self):
         server, laptop = self.server, self.laptop
         films = {f"films/{number}": os.urandom(2 << 20) for number in range(8)}
@@ -140,9 +149,15 @@ class Resuming(Moving):
                                    "photos/early": "", "photos/busy": "", "cache/early": "", **films})
         plant(self.on(laptop, "own"))
         own, command = described(self.on(laptop, "own")), self.joining("--roaming", "--move", "--yes")
-        with open(self.on(laptop, "own/program"), "ab"), open(self.on(laptop, "photos/busy"), "ab") as busy:
-            self.says(laptop.run(*command), ATTENTION, "open for writing", "not in the mount yet")
-            busy.write(b"late")
+        with open(self.on(laptop, "list"), "ab"):
+            self.says(laptop.run(*command), REFUSED, "open for writing")
+        with Running([*laptop.enter, *command[:-1]]) as running:
+            running.type("y\n")
+            running.expect("by this plan")
+            with open(self.on(laptop, "own/program"), "ab"), open(self.on(laptop, "photos/busy"), "ab") as busy:
+                running.type("y\nn\n")
+                self.assertEqual(running.end(), ATTENTION)
+                busy.write(b"late")
         self.assertEqual(names_in(laptop.path(ASIDE)),
                          {".stignore", "more", "photos/busy", "own/program", "own/closed/second name"})
         # A kill in the midst of a removal leaves this.
@@ -158,16 +173,18 @@ class Resuming(Moving):
                          {"photos.kinfs-local/early", "photos.kinfs-local/busy", "cache/early"})
         self.assertEqual(read(self.on(laptop, "photos.kinfs-local/busy")), b"late")
 
-    def test_an_original_that_changes_after_its_copy_stays(self):
+    def test_an_original_stays_if_it_or_its_copy_changes(self):
         host = self.server
-        fill(host.path(SHARED), {".gitignore": "#old", **{f"files/{number}": "" for number in range(1000)}})
-        with Running([*host.enter, *INIT, "--move", "--yes"]) as running:
-            wait_until(lambda: os.path.exists(host.path(ASIDE)) and read(self.on(host, ".gitignore")), 30, "its copy")
-            times = os.stat(original := host.path(ASIDE + "/.gitignore"))
+        fill(host.path(SHARED), {"a": "#old", "b": "b", "c": "c", **{f"files/{number}": "" for number in range(1000)}})
+        with Running([*host.enter, *INIT]) as running:
+            wait_until(lambda: os.path.exists(host.path(ASIDE)) and read(self.on(host, "c")), 30, "the copies")
+            os.remove(self.on(host, "b"))
+            times = os.stat(original := host.path(ASIDE + "/a"))
             write(original, "#new")
             os.utime(original, ns=(times.st_atime_ns, times.st_mtime_ns))
             self.assertEqual(running.end(), ATTENTION)
         self.assertEqual(read(original), b"#new")
+        self.assertEqual(names_in(host.path(ASIDE)), {"a", "b"})
 
 
 if __name__ == "__main__":

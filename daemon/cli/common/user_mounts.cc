@@ -164,6 +164,11 @@ Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
                           const std::vector<std::string>& options) {
   auto kept = kinfs::fs::keep_ids(mount_link_prefix(socket) + volume + kinfs::fs::kKeptIdsSuffix, socket, options);
   if (!kept) kept.error().text += "; give each mount its map of user numbers with -o";
+  const auto beside_socket = absolute_path(socket) + ".mount-" + volume + kinfs::fs::kKeptIdsSuffix;
+  if (kept && path_exists(beside_socket)) {
+    return fail(Errc::kRefused,
+                fmt::format("note: a boot may remove {}; give later mounts its map with -o", printable(beside_socket)));
+  }
   return kept;
 }
 

@@ -43,7 +43,8 @@ bool forget_user_mount(const std::string& socket, const std::string& directory);
 /// Removes all links, or all that lead to `directory`.
 void forget_user_mounts(const std::string& socket, const std::string& directory = "");
 
-/// Keeps the maps among these options for all later mounts (fs/mount/kept_ids.h).
+/// Keeps the maps among these options for all later mounts (fs/mount/kept_ids.h). Fails with advice if
+/// they may not last.
 Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
                           const std::vector<std::string>& options);
 void forget_id_maps(const std::string& socket);

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/files/import_survey.h"
 #include "daemon/cli/files/local.h"
 #include "daemon/cli/files/local_calls.h"
@@ -42,6 +43,7 @@ class FolderImport : public TreeCopy {
   struct Original {
     std::vector<std::string> paths;
     OriginalStamp stamp;
+    std::vector<FileStamp> copies = {};  // of the same names in the mount
   };
 
   bool is_all_new() const { return source_ == Source::kFolder && plan_ == nullptr; }
@@ -83,7 +85,8 @@ class FolderImport : public TreeCopy {
   // Steps 4 to 6.
   Result<void> sync_batch();
   void end_batch();
-  void remove(Original& original);
+  Result<void> look_again(const std::string& path, const FileStamp& copy);
+  void remove(const Original& original);
   bool goes_last(const std::string& path) const;
   Result<void> remove_folders(const OpenPath& from, const OpenPath& to);
   Result<void> remove_top();
@@ -94,6 +97,7 @@ class FolderImport : public TreeCopy {
   const IgnoredFiles& local_;
   const ImportPlan* const plan_;
   std::string data_dir_;
+  ImportRecord::Key store_{};
   ImportRecord record_;
   TwinSearch twins_;
   std::map<ino_t, std::vector<std::string>> links_;  // paths of files with several; empty after their turn
@@ -204,7 +208,7 @@ Result<void> FolderImport::apply_rules(const OpenPath& to) const {
 Result<void> FolderImport::lay_out_top(const FileStatus& st) {
   // The mode of a mount point says nothing about early files.
   if (source_ == Source::kEarlyFiles) return lay_out(from_, to_);
-  auto done = record_.open(to_.path(), /*writes=*/true);
+  auto done = record_.open(to_.path(), store_, /*writes=*/true);
   const auto key = ImportRecord::key_of("", st);
   for (const auto* top : {&from_, &to_}) undo_writable(*top, record_.folder(key));
   // The mode comes first, so that the files of a private folder are never open to others.
@@ -335,6 +339,7 @@ Result<void> FolderImport::take_name(const CopyItem& item, Original& original) {
   batch_.folders.insert(below(item.to, ""));
   if (auto done = TreeCopy::copy(item); !done || outdated_.contains(path_of(item))) return done;
   original.paths.push_back(path_of(item));
+  original.copies.push_back(stamp_of(item.to.status(item.new_name).value_or(FileStatus{})));
   count_.add(1, item.st.st_size);
   return {};
 }
@@ -439,8 +444,25 @@ void FolderImport::end_batch() {
             .end_ms = now_ms + std::max(kImportBatchMs, 5 * (now_ms - began_ms))};
 }
 
-void FolderImport::remove(Original& original) {
-  for (const auto& path : original.paths) note(remove_original(from_, path, original.stamp));
+/// Hours may have passed since step 3. Finds the original outdated if the mount no longer has its bytes.
+Result<void> FolderImport::look_again(const std::string& path, const FileStamp& copy) {
+  if (to_.status(path).map(stamp_of) == copy) return {};
+  return reach(from_, to_, path, [&](const CopyItem& item) -> Result<void> {
+    if (item.to.status(item.new_name).map(stamp_of) == copy) return {};
+    auto twin = TwinSearch().find(item.from, item.name, item.st, item.to);
+    if (!twin && twin.error().code != Errc::kNotFound) return pass(std::move(twin));
+    if (!twin || twin->empty()) outdated_.insert(path);
+    return {};
+  });
+}
+
+void FolderImport::remove(const Original& original) {
+  std::vector<std::string> paths;
+  for (std::size_t i = 0; i < original.paths.size(); ++i) {
+    if (const auto seen = look_again(original.paths[i], original.copies[i]); !seen) return note(seen);
+    if (!outdated_.contains(original.paths[i])) paths.push_back(original.paths[i]);
+  }
+  note(remove_original(from_, paths, original.stamp));
 }
 
 /// Whether find_ignored() reads the file.
@@ -472,7 +494,7 @@ Result<void> FolderImport::remove_top() {
     if (::rename(from_.path().c_str(), kept.c_str()) != 0) return failure_at("rename", from_.path());
     print_paths("Changed, moved or removed in the mount since they were copied, and left so",
                 {outdated_.begin(), outdated_.end()});
-    fmt::print("Their originals are in {}; remove that folder if you do not need them.\n", printable(kept));
+    fmt::print("The mount may lack the original versions, so these stay in {}.\n", printable(kept));
   }
   if (source_ == Source::kEarlyFiles) return {};
   return sync_folder_of(from_.path()).map([this] { ::unlink((to_.path() + kImportRecordSuffix).c_str()); });
@@ -482,6 +504,8 @@ int FolderImport::run() {
   const auto status =
       Session::open(socket_of_mount(to_.path(), "")).and_then([](Session open) { return open.admin("status"); });
   data_dir_ = status.value_or(Json::object()).value("disk", Json::object()).value("path", "");
+  if (!status && source_ == Source::kFolder) return give_up(status.error());
+  if (status) store_ = ImportRecord::store_of(*status, volume_at(to_.path()));
   for (const auto& [folder, file] : local_.files) {
     for (const auto& line : file.lines)
       ignore_files_.insert(line.source.substr(0, line.source.find(':', folder.size())));
@@ -495,9 +519,10 @@ int FolderImport::run() {
   if (copied) end_batch();
   keeping().print_notes();
   if (!copied || is_stopped_ || (source_ == Source::kFolder && failures() != 0)) {
-    complain(fmt::format("{} are in {}",
-                         job_.moves ? "the files that are not in the mount yet" : "nothing was removed: the originals",
-                         printable(from_.path())));
+    complain(fmt::format(
+        "{} are in {}",
+        job_.moves ? "the files that are not in the mount yet" : "nothing was removed in this run: the originals",
+        printable(from_.path())));
     return kExitAttention;
   }
   // An ignore file goes before the files that make exceptions from it: deeper ones, includes, and git's index.

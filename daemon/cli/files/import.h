@@ -14,14 +14,14 @@
 //     itself, and seeded blocks come through no mount. So the file system of the data directory is synced as well.
 //     A laptop may evict the copy later, but only once its owners have it on their disks (cluster/core/upkeep/room.h).
 //  5. The record (import_record.h) is on disk.
-//  6. remove_original() finds the stamp of step 2, and no writer. A write after step 2 has changed the stamp, or its
-//     program still has the file open. Both keep the original.
+//  6. The copy is still there, and remove_original() finds the stamp of step 2, and no writer. A write after step 2
+//     has changed the stamp, or its program still has the file open. Both keep the original.
 //
 // All names of a file with hard links pass step 5 before one of them goes. A later run thus finds the remaining names
 // linked, and the room of the file is free at once. Without `moves`, step 6 waits until all files have passed step 5.
 //
-// An original whose copy has been changed or removed since an earlier run fails step 3. It is neither copied again nor
-// removed. No copy comes into a folder that more users can enter than that of its original.
+// An original whose copy has been changed or removed fails step 3 or 6. It is neither copied again nor removed. No copy
+// comes into a folder that more users can enter than that of its original.
 #pragma once
 
 #include <string>

@@ -73,14 +73,16 @@ Result<void> ImportCommand::confirm(const std::string& directory, const std::str
   survey_ = survey_originals(*from_, !is_resumed           ? Removals::kRefuse
                                      : options_.is_dry_run ? Removals::kPassOver
                                                            : Removals::kUndo);
+  // A move would take all other files from under the running program.
+  if (options_.moves && !is_resumed)
+    std::ranges::copy(std::exchange(survey_.busy, {}), std::back_inserter(survey_.obstacles));
   if (options_.is_dry_run) fmt::print("{} has {}\n", printable(from_->path()), survey_.files.words());
   if (options_.is_dry_run) print_paths("These files would stay outside for now", survey_.busy);
   print_paths("These files cannot be imported", survey_.obstacles);
   (void)std::fflush(stdout);
   if (!survey_.obstacles.empty())
     return stays(from_->path(), "is as it was; correct that, then run the same command again");
-  auto good = is_resumed ? record_.open(directory, /*writes=*/false) : Result<void>();
-  if (good) good = ask_about_ignored();
+  auto good = ask_about_ignored();
   if (good) good = check_pattern_counts(local_);
   return good && start == Start::kNewHost ? check_room(0) : good;
 }
@@ -184,6 +186,10 @@ int ImportCommand::agree(Target& target) {
   auto session = Session::open(target.socket);
   const auto status = session.and_then([](Session& open) { return open.admin("status"); });
   if (!status) return give_up(status.error());
+  if (start_ == Start::kResumed) {
+    const auto read = record_.open(directory_, ImportRecord::store_of(*status, target.volume), /*writes=*/false);
+    if (!read) return give_up(read.error());
+  }
   const bool is_alone = status->value("hosts", Json::array()).size() == 1;
   if (lacks_consent_) {
     // Scripts of earlier releases answer no question. But hosts may have joined since an interrupted run.
@@ -208,7 +214,7 @@ int ImportCommand::run() {
   const auto to = OpenPath::folder(directory_);
   if (!from || !to) return give_up((from ? to : from).error());
   const auto stop = [&](int code) {
-    complain("nothing was removed: the originals are in " + printable(from->path()));
+    complain("the files that are not in the mount yet are in " + printable(from->path()));
     return code;
   };
   // The call to the mount also proves that there is one.

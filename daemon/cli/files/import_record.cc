@@ -15,17 +15,22 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr char kMountLine = 'p', kCommitLine = 's';
+constexpr char kStoreLine = 'v', kMountLine = 'p', kCommitLine = 's';
 
 }  // namespace
 
 ImportRecord::Key ImportRecord::key_of(const std::string& path, const FileStatus& st) {
   if (S_ISDIR(st.st_mode)) return short_sha256("/" + path);
-  return short_sha256(
-      fmt::format("{} {} {} {}", st.st_size, fs::stored_time(st.st_mtim), fs::stored_time(st.st_ctim), path));
+  return short_sha256(fmt::format("{} {} {} {} {} {}", st.st_size, fs::stored_time(st.st_mtim), st.st_mode, st.st_uid,
+                                  st.st_gid, path));
 }
 
-Result<void> ImportRecord::open(const std::string& directory, bool writes) {
+ImportRecord::Key ImportRecord::store_of(const Json& status, const std::string& volume) {
+  const auto database = read_small(status.value("disk", Json::object()).value("path", "") + "/db/IDENTITY");
+  return short_sha256(fmt::format("{} {} {}", status.value("node", Json::object()).value("id", ""), database, volume));
+}
+
+Result<void> ImportRecord::open(const std::string& directory, const Key& store, bool writes) {
   path_ = directory + kImportRecordSuffix;
   const int access = writes ? O_RDWR | O_APPEND | O_CREAT : O_RDONLY;
   Descriptor file(::open(path_.c_str(), access | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600));
@@ -52,12 +57,17 @@ Result<void> ImportRecord::open(const std::string& directory, bool writes) {
   if (writes) file_ = std::move(file);
   const auto mount = mount_process_of(directory);
   const auto life = mount ? mount->process : process_of(::getpid()).value_or(ProcessId());
-  auto begun = append(kMountLine, short_sha256(fmt::format("{} {} {}", life.boot, life.pid, life.start)), {});
+  auto begun = append(kStoreLine, store, {});
+  if (begun) begun = append(kMountLine, short_sha256(fmt::format("{} {} {}", life.boot, life.pid, life.start)), {});
   return begun && writes ? sync_folder_of(path_) : begun;
 }
 
 void ImportRecord::take(char kind, const Key& key, const Folder& folder) {
   if (kind == kCommitLine) return uncommitted_.clear();
+  if (kind == kStoreLine && std::exchange(store_, key) != key) {
+    begun_.clear();
+    made_.clear();
+  }
   if (kind == kMountLine && std::exchange(mount_, key) != key) {
     for (const auto& one : std::exchange(uncommitted_, {})) made_.erase(one);
   }

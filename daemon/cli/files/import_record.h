@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "daemon/cli/common/session.h"
 #include "daemon/cli/files/file_attributes.h"
 
 namespace kinfs::daemon {
@@ -26,12 +27,16 @@ class ImportRecord {
     mode_t mode = 0;
   };
 
-  /// Returns the key of an original at `path` below the top. A file gets a new one with each change.
+  /// Returns the key of an original at `path` below the top. A file gets a new one with another size, time, mode or
+  /// owner. The time of change does not count, because the import itself alters it.
   static Key key_of(const std::string& path, const FileStatus& st);
 
   /// Reads the record of the import at `directory`, if there is one. With `writes`, marks are appended to it; without
   /// this call they stay in memory. Fails with kRefused if another user could have written it.
-  Result<void> open(const std::string& directory, bool writes);
+  /// `store` is from store_of(); the marks of copies in any other one do not count.
+  Result<void> open(const std::string& directory, const Key& store, bool writes);
+  /// Names the volume in the store of the daemon with this status. A new host or a new disk gets another name.
+  static Key store_of(const Json& status, const std::string& volume);
   bool empty() const { return begun_.empty() && made_.empty(); }
 
   /// Whether the mount has had a copy for certain. `is_present`: it has something under the name now.
@@ -55,7 +60,7 @@ class ImportRecord {
 
   std::string path_;
   Descriptor file_;
-  Key mount_{};
+  Key store_{}, mount_{};
   std::set<Key> begun_, made_, apart_;
   std::map<Key, Folder> folders_;
   std::vector<Key> uncommitted_;  // of `made_`

@@ -160,7 +160,8 @@ void ImportSeed::compare_file(const OpenPath& originals, const std::string& path
     const bool is_equal =
         has_size && (tree ? FileSeed(session_, *file, {}, [this] { keep_deferring(); }).has_root(*tree)
                           : begins_with_bytes(*file, entry.content));
-    auto& owners = is_equal ? equal_owners_ : other_owners_;
+    // The empty files of two people are equal too.
+    auto& owners = is_equal && entry.size != 0 ? equal_owners_ : other_owners_;
     owners.users.try_emplace({entry.uid, user}, path);
     owners.groups.try_emplace({entry.gid, group}, path);
     if (is_equal && shown.plain)

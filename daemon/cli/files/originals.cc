@@ -11,18 +11,18 @@
 namespace kinfs::daemon {
 namespace {
 
-Result<void> remove_out_of_reach(const OpenPath& folder, const std::string& name, OriginalStamp& stamp) {
+Result<void> remove_out_of_reach(const OpenPath& folder, const std::string& name, const FileStamp& stamp) {
   const auto path = folder.path_of(name);
   auto hold = folder.open_folder(kRemovalFolder);
   if (!hold) return pass(std::move(hold));
   const Writable writable(*hold);  // whatever a default ACL says
+  if (hold->status(name)) return stays(hold->path_of(name), "is in the way; move it away");
   if (::renameat(folder.fd(), name.c_str(), hold->fd(), name.c_str()) != 0) return failure_at("remove", path);
   const bool is_regular = S_ISREG(hold->status(name).value_or(FileStatus{}).st_mode);
-  const auto file = is_regular ? open_unwritten(*hold, name) : hold->open(name, O_PATH);
-  if (!file) return stays(path, "is in use; end the program that has it");
-  if (file->status().map(stamp_of) != stamp.first) return stays(path, "was changed meanwhile");
+  // The file is closed again first: NFS and FUSE would only rename an open one.
+  if (is_regular && !open_unwritten(*hold, name)) return stays(path, "is in use; end the program that has it");
+  if (hold->status(name).map(stamp_of) != stamp) return stays(path, "was changed meanwhile");
   if (::unlinkat(hold->fd(), name.c_str(), 0) != 0) return failure_at("remove", path);
-  stamp.second = fs::stored_time(file->status().value_or(FileStatus{}).st_ctim);
   return {};
 }
 
@@ -58,16 +58,22 @@ Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name)
   return file;
 }
 
-Result<void> remove_original(const OpenPath& top, const std::string& path, OriginalStamp& stamp) {
-  auto folder = open_folder_of(top, path);
-  if (!folder) return pass(std::move(folder));
-  const auto name = last_name_of(path);
-  if (folder->status(name).map(original_stamp_of) != stamp) return stays(top.path_of(path), "was changed meanwhile");
-  const Writable writable(*folder);
-  if (::mkdirat(folder->fd(), kRemovalFolder, S_IRWXU) != 0) return failure_at("make", folder->path_of(kRemovalFolder));
-  auto done = remove_out_of_reach(*folder, name, stamp);
-  if (::unlinkat(folder->fd(), kRemovalFolder, AT_REMOVEDIR) != 0) undo_removal(*folder);
-  return done;
+Result<void> remove_original(const OpenPath& top, const std::vector<std::string>& paths, const OriginalStamp& stamp) {
+  for (const auto& path : paths) {
+    auto folder = open_folder_of(top, path);
+    if (!folder) return pass(std::move(folder));
+    const auto name = last_name_of(path);
+    // The first rename alters the time of change, so later checks go without it.
+    if (path == paths.front() && folder->status(name).map(original_stamp_of) != stamp)
+      return stays(top.path_of(path), "was changed meanwhile");
+    const Writable writable(*folder);
+    if (::mkdirat(folder->fd(), kRemovalFolder, S_IRWXU) != 0 && errno != EEXIST)
+      return failure_at("make", folder->path_of(kRemovalFolder));
+    auto done = remove_out_of_reach(*folder, name, stamp.first);
+    if (::unlinkat(folder->fd(), kRemovalFolder, AT_REMOVEDIR) != 0) undo_removal(*folder);
+    if (!done) return done;
+  }
+  return {};
 }
 
 void undo_removal(const OpenPath& folder) {

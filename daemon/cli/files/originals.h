@@ -22,12 +22,11 @@ std::string last_name_of(const std::string& path);
 /// and to the file's owner, and only about this machine.
 Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name);
 
-/// Removes the file at `path` below `top`, unless it has another stamp or is open for writing. Then gives `stamp` the
-/// value for the file's other names.
+/// Removes the names of one file at `paths` below `top`, unless it has another stamp or is open for writing.
 ///
 /// No call removes a name on condition. So the file goes to kRemovalFolder first, where no program opens or replaces
 /// it, and is checked there.
-Result<void> remove_original(const OpenPath& top, const std::string& path, OriginalStamp& stamp);
+Result<void> remove_original(const OpenPath& top, const std::vector<std::string>& paths, const OriginalStamp& stamp);
 /// Takes back what an interrupt has left in the kRemovalFolder of `folder`, unless its name is taken by now.
 void undo_removal(const OpenPath& folder);
 

@@ -93,12 +93,11 @@ int agree_beside(Importer& importer, const std::string& directory, Importer::Tar
 
 }  // namespace
 
-int begin_import(Importer& importer, const std::string& directory, Importer::Target target) {
+int begin_import(Importer& importer, const std::string& directory, Importer::Target& target) {
   const auto originals = directory + kImportSuffix;
   const bool is_begun = path_exists(originals);
-  const auto given = target.options;
   if (const int code = agree_beside(importer, directory, target); code != kExitDone) {
-    complain(is_begun ? "nothing was removed: the originals are in " + printable(originals)
+    complain(is_begun ? "the files that are not in the mount yet are in " + printable(originals)
                       : "nothing was removed or shared: " + printable(directory) + " is as it was");
     return code;
   }
@@ -106,7 +105,6 @@ int begin_import(Importer& importer, const std::string& directory, Importer::Tar
   if (const auto kept = target.is_mounted ? Result<void>() : keep_id_maps(target.socket, target.volume, target.options);
       !kept) {
     complain(kept.error().text);
-    if (target.options != given) return kExitRefused;
   }
   if (is_begun) return kExitDone;
   const auto record = directory + kImportRecordSuffix;  // would speak of other originals

@@ -8,7 +8,7 @@ namespace kinfs::daemon {
 /// Has the importer agree on its plan while the folder `directory` is still in its place: unless the volume is mounted
 /// there, the plan reads a passing mount beside it. Only then, and never in a dry run, it keeps the map of user numbers
 /// and gives the folder its name with kImportSuffix. Returns an exit code.
-int begin_import(Importer& importer, const std::string& directory, Importer::Target target);
+int begin_import(Importer& importer, const std::string& directory, Importer::Target& target);
 /// Says that a dry run has found no obstacle, and returns the exit code.
 int end_dry_run();
 

@@ -248,7 +248,9 @@ int mount_and_import(MountOptions options, Importer& importer) {
   if (ready)
     ready = importer.confirm(directory, data_dir, is_begun ? Importer::Start::kResumed : Importer::Start::kMember);
   if (!ready) return give_up(ready.error());
-  int code = begin_import(importer, directory, {options.socket, options.volume, options.options, is_mounted});
+  Importer::Target target{options.socket, options.volume, options.options, is_mounted};
+  int code = begin_import(importer, directory, target);
+  options.options = target.options;
   if (importer.is_dry_run()) return code;
   options.is_setup = true;
   if (code == kExitDone && !is_mounted) {

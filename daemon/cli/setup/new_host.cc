@@ -220,11 +220,11 @@ Result<void> NewHost::confirm_import() const {
                                                      : kMember);
 }
 
-int NewHost::agree_on_import() const {
+int NewHost::agree_on_import() {
   if (!has_import_left()) return kExitDone;
-  const int code =
-      begin_import(*options_.importer, options_.mount,
-                   {absolute_path(config_.socket), "home", options_.id_options, is_resumed_ && is_mounted()});
+  Importer::Target target{absolute_path(config_.socket), "home", options_.id_options, is_resumed_ && is_mounted()};
+  const int code = begin_import(*options_.importer, options_.mount, target);
+  options_.id_options = target.options;
   if (code != kExitDone && !is_importing() && !config_.members.empty()) {
     complain(fmt::format(
         "this host is a member, and receives the cluster's files; to go back, run `{0} leave`, then `{0} reset`",
@@ -233,7 +233,7 @@ int NewHost::agree_on_import() const {
   return code;
 }
 
-int NewHost::finish_dry_run() const {
+int NewHost::finish_dry_run() {
   return is_resumed_ && has_import_left() && daemon_answers() ? agree_on_import() : end_dry_run();
 }
 
@@ -377,10 +377,10 @@ Result<void> NewHost::start() const {
   return evicted;
 }
 
-int NewHost::finish() const {
+int NewHost::finish() {
   if (const auto code = agree_on_import(); code != kExitDone) return code;
   if (const auto code = mount(); code != kExitDone) {
-    if (is_importing()) complain("your files are in " + printable(originals()));
+    if (is_importing()) complain("the files that are not imported yet are in " + printable(originals()));
     return code;
   }
   // A host that has just joined may refuse reads for a moment.

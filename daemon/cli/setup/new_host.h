@@ -69,11 +69,11 @@ class NewHost {
   /// Starts kinfsd unless it runs, and waits until it serves and knows the members.
   Result<void> start() const;
   /// Mounts volume home, if the options say where and it is not mounted there. That ends the job. Returns an exit code.
-  int finish() const;
+  int finish();
 
   /// If so, finish_dry_run() takes the place of all steps after plan() or resume(). It returns an exit code.
   bool is_dry_run() const { return options_.importer != nullptr && options_.importer->is_dry_run(); }
-  int finish_dry_run() const;
+  int finish_dry_run();
 
   const Config& config() const { return config_; }
 
@@ -89,7 +89,7 @@ class NewHost {
   Result<void> check_start(const Config& config) const;
   Result<void> confirm_import() const;
   bool has_import_left() const { return options_.importer && (!is_resumed_ || !is_mounted() || is_importing()); }
-  int agree_on_import() const;
+  int agree_on_import();
   int mount() const;
   /// Tells the user what to do on a host that belongs to a cluster.
   std::string belongs_already() const;

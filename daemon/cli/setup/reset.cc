@@ -76,6 +76,7 @@ Result<void> unmount_all(const Config& config) {
   if (!program) return pass(std::move(program));
   const auto served = mounted_through(config.socket);
   const auto table = fs::mount_table();
+  auto places = user_mounts(config.socket);
   for (auto it = table.rbegin(); it != table.rend(); ++it) {
     if (it->type != fs::kMountType || !mount_at(it->directory)) continue;
     const auto note = fs::read_mount_note(*it);
@@ -85,9 +86,14 @@ Result<void> unmount_all(const Config& config) {
     if (run_program({*program, "umount", "--keep", it->directory}, kSaveMs).value_or(1) != 0) {
       return fail(Errc::kBusy, "the host was not reset; run this again when the directory is unmounted");
     }
-    if (const auto originals = it->directory + kImportSuffix; path_exists(originals)) {
-      fmt::print("An import was not finished. Its files are in {}.\n", printable(originals));
-    }
+    places.try_emplace(it->directory);
+  }
+  for (const auto& [directory, mount] : places) {
+    if (!path_exists(directory + kImportSuffix)) continue;
+    fmt::print(
+        "An import was not finished. The rest of its files is in {}. The files that it has moved may be only in the "
+        "data that is kept now: get them with `kinfs export` before you remove that.\n",
+        printable(directory + kImportSuffix));
   }
   return {};
 }
