@@ -225,6 +225,7 @@ class LostFolders {
     attributes.gid = ::getegid();
     attributes.mode_set = attributes.owner_set = clock_;
     attributes.uid_set = attributes.gid_set = std::nullopt;
+    attributes.openings.clear();
     row.versions.clear();
     add(row, fs::encode(attributes), {});
   }

@@ -215,9 +215,11 @@ Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Ch
   }
   for (const auto& [rule, holds] : change.local_rules) attributes.local_rules.set(rule, holds, version.hlc);
   auto base = superseding(shown->row, dots);
-  if (change.mode) {  // it holds at once, also if the host of a pending opening never comes back
+  // A new mode or owner holds at once, also if the host of a pending opening never comes back.
+  if (change.mode) {
     for (const auto& earlier : attributes.openings) base.context.add(earlier.event);
   }
+  for (auto& earlier : attributes.openings) earlier.has_new_owner &= !change.uid || base.context.covers(earlier.event);
   add_gains(before, attributes, &opening);
   if (has_gains(opening) && opening.event != EventId{}) {
     base.context.add(opening.event);

@@ -20,7 +20,7 @@ CausalContext without_event(const CausalContext& context, const EventId& event) 
 }  // namespace
 
 bool OpeningQueue::read_journal() {
-  constexpr std::size_t kEntriesAtOnce = 16'384;
+  constexpr std::size_t kEntriesAtOnce = 4096;
   if (paused_in_ == core_.round()) return false;
   const auto page = core_.store.hints(kJournal, read_until_, kEntriesAtOnce);
   if (!page) return false;

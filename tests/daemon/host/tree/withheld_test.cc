@@ -315,6 +315,14 @@ TEST_F(OpenedOnALaptop, OtherFoldersDoNotWaitAndAChmodEndsTheWait) {
   EXPECT_TRUE(readable(kStranger).contains("shared"));
 }
 
+TEST_F(OpenedOnALaptop, AChownEndsTheWaitOfTheOwner) {
+  did(own.files().setattr(closed, {.uid = kStranger}, 0, kRoot));
+  send_all_but_secret();
+  const auto folder = did(server.find(kTop, "closed", kRoot));
+  EXPECT_EQ(did(server.files().setattr(folder, {.mtime_ns = 1}, 0, kRoot)).uid, 0U);
+  EXPECT_EQ(did(server.files().setattr(folder, {.uid = kStranger}, 0, kRoot)).uid, kStranger);
+}
+
 TEST_F(OpenedOnALaptop, AHardLinkWaitsForItsFile) {
   world.heal();
   did(own.files().link(did(own.find(inner, "secret", kRoot)), inner, "second", kRoot));
