@@ -600,6 +600,7 @@ void add_mounts(CLI::App& app, Words& w, Run& run) {
       ->type_name("DIR")
       ->check(is_word);
   e->add_flag("--force", w.eject.force, "go on without the files that cannot be copied");
+  e->add_flag("--suid", w.eject.suid, "also copy devices, and programs with set-ID bits or capabilities");
   e->callback([&] { run = [&] { return eject(w.eject); }; });
 }
 

@@ -47,8 +47,9 @@ class Ejecting(howto.Reader):
         here, there = (described(host.path(SHARED), host is desktop) for host in (desktop, server))
         self.assertIn("cache/m", here)
         self.assertEqual(len([name for name in here if name.startswith("both")]), 2)
-        said = self.follow("LEAVE KINFS", lambda line: line + ("; kinfs status" if "eject" in line else ""))
-        for words in ("cache (the local files of server)", "set-ID programs", "now a plain folder"):
+        self.shell(f"kinfs eject {SHARED}", ATTENTION, "/program would give", "--suid")
+        said = self.follow("LEAVE KINFS", lambda line: line + (" --suid; kinfs status" if "eject" in line else ""))
+        for words in ("cache (the local files of server)", "now a plain folder"):
             self.assertIn(words, said)
         self.assertFalse(self.is_mounted())
         self.assertEqual(described(desktop.path(SHARED)), here)
@@ -63,6 +64,8 @@ class Ejecting(howto.Reader):
                    "mount -t tmpfs -o size=512k none /srv/small")
         for line, words in (("kinfs eject $D/d", "no mount of kinfs"), ("cd $D/d; kinfs eject ..; :", "in use by sh"),
                             ("exec 3<$D/large; kinfs eject $D; :", "in use by sh"),
+                            ("exec kinfs eject $D >$D/log", "in use by kinfs"),
+                            ('unshare -m sh -c "mount -B $D /mnt; nsenter -m -t 1 kinfs eject $D; exit"', "container"),
                             ("kinfs eject $D --to /srv/small/out", "has only 512"),
                             ("kinfs eject $D --to /srv/small", "top of a disk"),
                             ("kinfs eject $D --to $D/out", "lies in a mount"),
@@ -72,8 +75,22 @@ class Ejecting(howto.Reader):
             self.shell(f"D={SHARED}; {line}", REFUSED, words)
             self.assertTrue(self.is_mounted())
         self.assertEqual(self.shell("ls -A /srv/small; ls /srv").split(), ["b.kinfs-eject", "shared", "small"])
+        os.chmod(self.desktop.path("/mnt/backup"), 0o700)
         self.shell(f"umount {SHARED}/d; kinfs eject {SHARED} --to /mnt/backup; kinfs status", DONE, "no longer mounted")
         self.assertEqual(read(self.desktop.path("/mnt/backup/large")), LARGE)
+        self.assertEqual(self.shell("stat -c %a /mnt/backup"), "700\n")
+
+    def test_force_brings_no_privileged_files(self):
+        self.init(self.desktop, "--mount", SHARED)
+        self.shell(f"cd {SHARED}; touch plain user able; chmod 4755 user; setcap cap_kill+p able; mknod null c 1 3")
+        self.shell(f"kinfs eject --force {SHARED}", ATTENTION, "/user would", "/able would", "/null would")
+        self.assertEqual(os.listdir(self.desktop.path(SHARED)), ["plain"])
+
+    def test_the_files_come_even_if_fstab_cannot_be_replaced(self):
+        self.init(self.desktop, "--mount", SHARED)
+        self.shell(f"echo text >{SHARED}/f; echo home {SHARED} kinfs nofail >/srv/t; mount -B /srv/t /etc/fstab")
+        self.shell(f"kinfs eject {SHARED}", ATTENTION, "remove the line", "now a plain folder")
+        self.shell(f"cat {SHARED}/f; mount.kinfs home {SHARED}", REFUSED, "text", "not empty")
 
     def test_a_file_out_of_reach_stops_it_and_the_next_run_follows_all_changes(self):
         self.join_the_server("--roaming", "--evict")

@@ -68,6 +68,9 @@ class MountUnits(Joining):
         host.must("systemctl", "start", "kinfs-mount.service")  # a mount that is up is no failure
         host.must("kinfs", "eject", "/srv/photos")
         self.assertEqual(self.boot(), [SHARED])
+        self.shut_down()
+        host.must("sh", "-ec", f"mv {SHARED} /srv/elsewhere; ln -s elsewhere {SHARED}")
+        self.assertEqual(self.boot(), [])
         host.must("kinfs", "reset", "--force", "--yes")
         self.has_no_units()
 

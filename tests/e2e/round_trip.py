@@ -56,7 +56,7 @@ class RoundTrip(Joining):
         for host in owners:
             self.measure(host, "sync")
         for host, owner in owners.items():
-            self.measure(host, "eject", SHARED)
+            self.measure(host, "eject", "--suid", SHARED)
             self.assertNotEqual(host.run("mountpoint", SHARED).returncode, 0)
             self.assertEqual(host.must("rsync", "-naHAXc", "--itemize-changes", "--delete", owner, model + "/", SHARED,
                                        timeout=HOURS), "")

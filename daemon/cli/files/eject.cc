@@ -77,6 +77,14 @@ struct Staging {
     return ::syncfs(copies.fd()) == 0 ? sync_folder(copies) : failure_at("sync", copies.path());
   }
 
+  /// An empty folder that the copies replace may have been made to keep other users out.
+  void keep_closed() const {
+    const auto given = above.status(name), own = copies.status();
+    if (!given || !own) return;
+    const mode_t of_group = given->st_gid == own->st_gid ? given->st_mode & S_IRWXG : (given->st_mode & S_IRWXO) << 3;
+    ::fchmod(copies.fd(), own->st_mode & (~(S_IRWXG | S_IRWXO) | of_group | (given->st_mode & S_IRWXO)));
+  }
+
   Result<void> put_in_place() const {
     const auto to = above.path_of(name);
     if (has_early_files(to)) {
@@ -133,7 +141,7 @@ void print_ejected(const EjectOptions& options, TreeMirror& mirror) {
 
 int copy_and_unmount(const EjectOptions& options, std::optional<OpenPath> mount, const Staging& staging,
                      const Status& status) {
-  TreeMirror mirror(staging.copies);
+  TreeMirror mirror(staging.copies, options.suid);
   const auto may_go_on = [&]() -> Result<void> {
     if (mirror.failures() == 0 || options.force) return {};
     return fail(Errc::kNotFound, "not all files can be copied; correct that, or add --force to go on without them");
@@ -151,6 +159,7 @@ int copy_and_unmount(const EjectOptions& options, std::optional<OpenPath> mount,
     return options.end_mount(options.directory, [&] {
       catch_up(mirror, *mount);
       mount.reset();
+      if (options.to != options.directory) staging.keep_closed();
       return secure();
     });
   });

@@ -19,6 +19,7 @@ struct EjectOptions {
   std::string directory;
   std::string to;      // empty: the directory itself
   bool force = false;  // go on without the files that cannot be copied
+  bool suid = false;   // copy devices and privileged programs too
   // The two calls of setup/mount_end.h.
   Result<void> (*check_mount)(const std::string& directory) = nullptr;
   Result<int> (*end_mount)(const std::string& directory, const std::function<Result<void>()>& last_use) = nullptr;

@@ -8,6 +8,7 @@
 #include "daemon/cli/files/file_attributes.h"
 #include "daemon/cli/files/file_count.h"
 #include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/import_survey.h"
 #include "daemon/cli/files/local_calls.h"
 
 namespace kinfs::daemon {
@@ -17,7 +18,7 @@ struct TreeSurvey {
   std::uint64_t block_bytes;
   std::string host;  // empty outside of a mount
   std::uint64_t blocks = 0, inodes = 0;
-  std::vector<std::string> elsewhere, privileged;
+  std::vector<std::string> elsewhere;
   std::set<ino_t> linked;
   FileCount count{"counting"};
 
@@ -27,7 +28,7 @@ struct TreeSurvey {
       const auto st = folder.status(name);
       if (!st) continue;
       if (!S_ISDIR(st->st_mode)) {
-        add_file(folder.path_of(name), *st);
+        add_file(*st);
       } else if (const auto inner = folder.open_folder(name)) {
         ++inodes;
         ++blocks;
@@ -36,14 +37,12 @@ struct TreeSurvey {
     }
   }
 
-  void add_file(const std::string& path, const FileStatus& st) {
+  void add_file(const FileStatus& st) {
     if (st.st_nlink > 1 && !linked.insert(st.st_ino).second) return;
     const std::uint64_t bytes = S_ISREG(st.st_mode) ? std::min(st.st_size, st.st_blocks * S_BLKSIZE) : 0;
     ++inodes;
     blocks += (bytes + block_bytes - 1) / block_bytes;
     count.add(1, bytes);
-    if (S_ISBLK(st.st_mode) || S_ISCHR(st.st_mode) || (st.st_mode & (S_ISUID | S_ISGID)) != 0)
-      privileged.push_back(path);
   }
 
   void add_other_hosts(const OpenPath& folder) {
@@ -69,13 +68,19 @@ Result<void> survey_for_eject(const OpenPath& mount, const OpenPath& copies, con
   TreeSurvey wanted{unit, status.node.name}, present{unit, ""};
   wanted.add(mount);
   present.add(copies);
-  const auto refuse = [&](const std::string& needed, const std::string& free) {
-    return fail(Errc::kNoSpace, fmt::format("the plain files need {}, but their disk has only {} free; make room, or "
-                                            "name a folder on another disk with --to",
-                                            needed, free));
+  const auto refuse = [&](const std::string& needed, const std::string& left) {
+    return fail(Errc::kNoSpace,
+                fmt::format("the plain files need {}, but their disk has only {} to spare; make room, or "
+                            "name a folder on another disk with --to",
+                            needed, left));
   };
+  auto free = disk.f_bavail * block_bytes;
+  // The daemon must still be able to save.
+  if (FileStatus store{};
+      ::stat(status.disk.path.c_str(), &store) == 0 && store.st_dev == copies.status().value_or(FileStatus{}).st_dev)
+    free = std::min(free, room_for_blocks(status.disk.path));
   // A total of zero means that the file system does not count.
-  if (const auto free = disk.f_bavail * block_bytes; disk.f_blocks != 0 && wanted.blocks > present.blocks + free / unit)
+  if (disk.f_blocks != 0 && wanted.blocks > present.blocks + free / unit)
     return refuse(bytes_words((wanted.blocks - present.blocks) * unit), bytes_words(free));
   if (disk.f_files != 0 && wanted.inodes > present.inodes + disk.f_ffree)
     return refuse(fmt::format("{} inodes", wanted.inodes - present.inodes), std::to_string(disk.f_ffree));
@@ -84,7 +89,6 @@ Result<void> survey_for_eject(const OpenPath& mount, const OpenPath& copies, con
       wanted.elsewhere.push_back("any changes that have not arrived from " + host.name);
   }
   print_paths("This mount does not show these, so they are left out", wanted.elsewhere, SIZE_MAX);
-  print_paths("These devices and set-ID programs will work as such outside of kinfs", wanted.privileged, SIZE_MAX);
   return {};
 }
 

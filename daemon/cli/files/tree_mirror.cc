@@ -6,6 +6,8 @@
 
 #include <algorithm>
 
+#include "fs/format/xattrs.h"
+
 namespace kinfs::daemon {
 namespace {
 
@@ -26,6 +28,18 @@ Result<void> remove_copy(const OpenPath& folder, const std::string& name) {
   }
   if (::unlinkat(folder.fd(), name.c_str(), inner ? AT_REMOVEDIR : 0) == 0) return {};
   return failure_at("remove", folder.path_of(name));
+}
+
+/// Looks at the copy, because another host can change the original at any time.
+Result<void> remove_if_privileged(const CopyItem& item) {
+  auto st = item.to.status(item.new_name);
+  if (!st) return pass(std::move(st));
+  const auto path = fmt::format("/proc/self/fd/{}/{}", item.to.fd(), item.new_name);
+  const bool gives_rights = S_ISREG(st->st_mode) && ((st->st_mode & (S_ISUID | S_ISGID)) != 0 ||
+                                                     ::lgetxattr(path.c_str(), fs::kCapability, nullptr, 0) > 0);
+  if (!gives_rights && !S_ISBLK(st->st_mode) && !S_ISCHR(st->st_mode)) return {};
+  if (auto removed = remove_copy(item.to, item.new_name); !removed) return removed;
+  return stays(item.source(), "would give its users further rights outside of kinfs; add --suid if you trust it");
 }
 
 /// Gives a folder that exists the attributes of `from`, and no others.
@@ -100,6 +114,7 @@ Result<void> TreeMirror::copy(const CopyItem& item) {
   counted_bytes_ = 0;
   const auto version = version_hash(item.source(), item.st);
   auto done = remove_outdated(item).and_then([&] { return TreeCopy::copy(item); });
+  if (done && !keeps_privileged_) done = remove_if_privileged(item);
   if (!done) {
     const auto now = item.from.status(item.name);
     if (now ? version_hash(item.source(), *now) == version : now.error().code != Errc::kNotFound) return done;

@@ -13,8 +13,10 @@ namespace kinfs::daemon {
 
 class TreeMirror : public TreeCopy {
  public:
-  /// `top` may have the copies of an earlier process. They are compared before they count.
-  explicit TreeMirror(const OpenPath& top) : TreeCopy(top, Keep::kWhatDiskCan), copies_(top) {}
+  /// `top` may have the copies of an earlier process. They are compared before they count. Without
+  /// `keeps_privileged`, devices and programs with set-ID bits or capabilities fail: any member can store these.
+  TreeMirror(const OpenPath& top, bool keeps_privileged)
+      : TreeCopy(top, Keep::kWhatDiskCan), copies_(top), keeps_privileged_(keeps_privileged) {}
 
   /// Makes one pass, and returns whether the tree has changed since the last one. Reads only the files that have.
   bool update(const OpenPath& tree);
@@ -32,6 +34,7 @@ class TreeMirror : public TreeCopy {
   Result<void> remove_outdated(const CopyItem& item);
 
   const OpenPath& copies_;
+  const bool keeps_privileged_;
   /// Hashes of path and status, for all names that the last pass has copied or confirmed, and for those of this pass.
   std::unordered_set<std::size_t> earlier_, current_;
   std::vector<std::string> listed_;  // the names that the folder being filled had before

@@ -19,20 +19,24 @@
 namespace kinfs::daemon {
 namespace {
 
-/// `process` is a folder of /proc. Asks no file system, so it cannot hang on one.
+/// Follows a link in /proc. Asks no file system, so it cannot hang on one.
+bool lies_on(const std::filesystem::path& link, const std::string& device) {
+  struct statx st {};
+  return ::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+         fmt::format("{}:{}", st.stx_dev_major, st.stx_dev_minor) == device;
+}
+
+/// `process` is a folder of /proc. Of this process, only the descriptors that it has inherited count.
 bool uses_device(const std::filesystem::path& process, const std::string& device) {
-  const auto lies_on_it = [&](const std::filesystem::path& link) {
-    struct statx st {};
-    return ::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, 0, &st) == 0 &&
-           fmt::format("{}:{}", st.stx_dev_major, st.stx_dev_minor) == device;
-  };
+  const bool is_self = process.filename() == std::to_string(::getpid());
   std::error_code error;
   for (std::filesystem::directory_iterator it(process / "fd", error), end; it != end; it.increment(error)) {
-    if (lies_on_it(it->path())) return true;
+    if (is_self && ::fcntl(std::stoi(it->path().filename()), F_GETFD) != 0) continue;
+    if (lies_on(it->path(), device)) return true;
   }
   const auto in_maps =
       fmt::format(" {:02x}:{:02x} ", std::stoul(device), std::stoul(device.substr(device.find(':') + 1)));
-  return lies_on_it(process / "cwd") || lies_on_it(process / "root") ||
+  return lies_on(process / "cwd", device) || lies_on(process / "root", device) ||
          read_small(process / "maps").find(in_maps) != std::string::npos;
 }
 
@@ -42,7 +46,7 @@ Result<void> check_unused(const fs::Mounted& mount) {
   std::error_code error;
   for (std::filesystem::directory_iterator it("/proc", error), end; it != end; it.increment(error)) {
     const auto pid = it->path().filename().string();
-    if (pid.find_first_not_of("0123456789") != std::string::npos || pid == std::to_string(::getpid())) continue;
+    if (pid.find_first_not_of("0123456789") != std::string::npos) continue;
     if (!uses_device(it->path(), mount.device)) continue;
     const auto line = read_small(it->path() / "cmdline");
     const auto program = std::filesystem::path(line.substr(0, line.find('\0'))).filename().string();
@@ -67,13 +71,20 @@ void stop_automount(const std::string& directory) {
   tell_systemd({"/usr/bin/systemctl", "stop", unit});
 }
 
-Result<void> forget_for_boots(const std::string& socket, const std::string& directory) {
-  if (is_in_fstab(directory)) {
-    if (const auto done = comment_out_in_fstab(directory); !done)
-      return fail(Errc::kRefused, done.error().text + "; remove the line for " + printable(directory) + " yourself");
-    tell_systemd({"/usr/bin/systemctl", "daemon-reload"});
-    fmt::print("The line for {} in {} is now a comment.\n", printable(directory), kFstab);
+/// Returns an exit code. A line that stays harms no file, since no mount covers a folder that has files.
+int take_out_of_fstab(const std::string& directory) {
+  if (!is_in_fstab(directory)) return kExitDone;
+  if (const auto done = comment_out_in_fstab(directory); !done) {
+    complain(done.error().text + "; remove the line for " + printable(directory) + " yourself");
+    return kExitAttention;
   }
+  tell_systemd({"/usr/bin/systemctl", "daemon-reload"});
+  fmt::print("The line for {} in {} is now a comment.\n", printable(directory), kFstab);
+  return kExitDone;
+}
+
+/// This must not fail unnoticed: a user's unit would take the plain files in again.
+Result<void> forget_for_boots(const std::string& socket, const std::string& directory) {
   // The directory decides about the instance, whatever the command line has said.
   for (const auto& one : instances()) {
     const auto config = load_config(one.config_file);
@@ -100,8 +111,12 @@ Result<void> check_mount_can_end(const std::string& directory) {
   for (const auto& other : fs::mount_table()) {
     if (other.directory.starts_with(directory + "/"))
       return refuse("has a mount below it; unmount " + printable(other.directory));
-    if (other.device == mount->device && other.directory != directory)
-      return refuse("is mounted at " + printable(other.directory) + " too; unmount that first");
+  }
+  // The copies of the mount that services have at the same path end with it.
+  for (const auto& place : places_of_device(mount->device)) {
+    if (place.directory == directory) continue;
+    return refuse(fmt::format("is mounted at {} too{}; end that mount first", printable(place.directory),
+                              place.process == "self" ? "" : ", in the container of process " + place.process));
   }
   return check_unused(*mount);
 }
@@ -121,7 +136,9 @@ Result<int> end_mount(const std::string& directory, const std::function<Result<v
   };
   const int code = umount({directory, /*keeps=*/true, while_hidden}, socket);
   forget_interrupts();
-  return used.and_then([&] { return forget_for_boots(socket, directory); }).map([code] { return code; });
+  return used.and_then([&] { return forget_for_boots(socket, directory); }).map([&] {
+    return std::max(code, take_out_of_fstab(directory));
+  });
 }
 
 }  // namespace kinfs::daemon

@@ -12,8 +12,8 @@ namespace kinfs::daemon {
 Result<void> check_mount_can_end(const std::string& directory);
 
 /// Hides the mount, and calls `last_use` once no other program has it. That function can still read through descriptors
-/// from before, and must close them. If it succeeds, no boot or login brings the mount back. Returns the exit code of
-/// the unmount, which has waited for the last changes.
+/// from before, and must close them. If it succeeds, no boot or login brings the mount back. Waits for the last
+/// changes, and returns an exit code: kExitAttention if a container keeps the mount, or fstab keeps its line.
 Result<int> end_mount(const std::string& directory, const std::function<Result<void>()>& last_use);
 
 }  // namespace kinfs::daemon

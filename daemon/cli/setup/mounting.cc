@@ -161,6 +161,11 @@ int mount(const MountOptions& options) {
     return give_up({Errc::kRefused, "volume kv is of kind kv and holds no files; mount volume home"});
   const auto directory = absolute_path(options.directory);
   const auto socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
+  // A unit has a path without links, and the owner of a folder above must not lead root elsewhere.
+  if (options.only_asks && directory != options.directory) {
+    return give_up({Errc::kRefused, fmt::format("{} now leads to {}; to mount there, run `kinfs mount --keep` again",
+                                                printable(options.directory), printable(directory))});
+  }
   if (options.only_asks) return is_due(socket, options.volume, directory) ? kExitDone : kExitAttention;
   const auto wanted = user_mounts(socket);
   const bool is_wanted =

@@ -69,7 +69,8 @@ int umount(const UmountOptions& options, const std::string& socket_option) {
   const auto kept = options.keeps ? UserMount() : user_mounts(socket)[directory];
   if (!kept.is_own && !kept.unit.empty() && !fstab_decides(socket, kept.volume, directory))
     complain(fmt::format("note: {} mounts it again at the next boot, unless you disable that unit", kept.unit));
-  if (!is_served || is_still_mounted(*there, places)) return kExitDone;
+  if (!is_served) return kExitDone;
+  if (is_still_mounted(*there, places)) return options.while_hidden ? kExitAttention : kExitDone;
   if (process == nullptr) {
     complain(fmt::format(
         "{} is unmounted; the process that served it was not found, and may still be saving the last changes",
