@@ -323,6 +323,18 @@ TEST_F(OpenedOnALaptop, AChownEndsTheWaitOfTheOwner) {
   EXPECT_EQ(did(server.files().setattr(folder, {.uid = kStranger}, 0, kRoot)).uid, kStranger);
 }
 
+TEST_F(OpenedOnALaptop, ALaterRemovalShowsInTheHistoryWhileItsWitnessAnswers) {
+  world.heal();
+  did(own.files().unlink(inner, "secret", kRoot));
+  did(own.chmod(kTop, "closed", 0755, kRoot));
+  wait(15);
+  did(own.files().unlink(inner, "shared", kRoot));
+  EXPECT_EQ(readable(kStranger), (Words{"old", "shared"}));
+  world.isolate(kLaptop);
+  wait(60);
+  EXPECT_EQ(readable(kStranger), Words{"old"});
+}
+
 TEST_F(OpenedOnALaptop, AHardLinkWaitsForItsFile) {
   world.heal();
   did(own.files().link(did(own.find(inner, "secret", kRoot)), inner, "second", kRoot));
