@@ -49,6 +49,7 @@ void AntiEntropy::members_changed() {
 }
 
 void AntiEntropy::compare_all() {
+  went_without_ms_ = core_.now.mono_ms;
   for (const auto node : core_.peers.ids()) missed_ms_[node] = core_.now.mono_ms;
   started_ = true;
   next_periodic_ms_ = core_.now.mono_ms;
@@ -395,6 +396,8 @@ void AntiEntropy::begin_pass(Aim aim) {
       if (!core_.peers.healthy(node)) continue;
       pass_->with.insert(node);
       pass_->with_empty |= may_have_last_copies(node);
+      // That peer may still think that this host goes without some blocks, and so offers none of them (left_out_).
+      pass_->with_empty |= !core_.roams() && !core_.placement.head().roams(node) && !has_taken(node, went_without_ms_);
     }
     // Not again for one of them that does not answer: the others' blocks would wait for it.
     pass_->rows_alone =

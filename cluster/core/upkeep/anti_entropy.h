@@ -229,6 +229,7 @@ class AntiEntropy {
   std::map<NodeId, std::int64_t> missed_ms_;       // until then the peer may have got blocks that this node did not
   std::optional<Obstacle> unlisted_;               // the last disk that could not list its items
   std::int64_t unlisted_ms_ = 0;
+  std::int64_t went_without_ms_ = INT64_MIN;  // the last compare_all()
   std::int64_t ended_ms_ = 0;  // of the last pass
   std::int64_t next_pass_ms_ = 0;
   std::int64_t next_periodic_ms_ = 0;
