@@ -172,6 +172,8 @@ void JournalSender::send_rows() {
     rows_after_ = 0;
     next_ms_ = core_.now.mono_ms + kPauseMs;
   }
+  // The disk may have refused to drop the entry of an opening, which the cursor has passed.
+  if (page->empty() && openings_.empty() && !keeps_entries()) row_cursor_ = {};
   if (held == 0) held_since_ms_ = 0;
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
   if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)

@@ -335,6 +335,17 @@ TEST_F(OpenedOnALaptop, ALaterRemovalShowsInTheHistoryWhileItsWitnessAnswers) {
   EXPECT_EQ(readable(kStranger), Words{"old"});
 }
 
+TEST_F(OpenedOnALaptop, TheJournalEmptiesThoughTheDiskWasFullWhenTheFolderWent) {
+  did(own.chmod(kTop, "closed", 0755, kRoot));
+  did(own.save(inner, "shared", "later", kRoot));
+  world.fill_disk(kLaptop, true);
+  world.heal();
+  wait(20);
+  ASSERT_TRUE(readable(kStranger).contains("later"));
+  world.fill_disk(kLaptop, false);
+  EXPECT_TRUE(world.run_until([&] { return world.store(kLaptop).hint_count(kJournal) == 0; }, 60'000'000));
+}
+
 TEST_F(OpenedOnALaptop, AHardLinkWaitsForItsFile) {
   world.heal();
   did(own.files().link(did(own.find(inner, "secret", kRoot)), inner, "second", kRoot));
