@@ -126,6 +126,18 @@ class Ejecting(howto.Reader):
         self.assertEqual(self.shell(f"cd {SHARED}; test a -ef l; grep -r . . ../*early-1 | LC_ALL=C sort").split(),
                          ["../shared.kinfs-early-1/late:late", "./a:new", "./e/b:old", "./l:new"])
 
+    def test_a_copy_stays_if_its_original_gets_out_of_reach(self):
+        self.join_the_server("--roaming", "--evict")
+        write(self.on(self.server, "a"), LARGE)
+        self.server.must("sh", "-ec", f"cd {SHARED}; cp a b; ln b c; cp a program; chmod 4755 program")
+        self.shell(f"kinfs sync; mkdir -m 700 {STAGING}")
+        subprocess.run(["cp", "-a", self.server.path(SHARED), self.desktop.path(STAGING + "/files")], check=True)
+        self.shell("kinfs pause")
+        said = self.shell(f"kinfs eject --force {SHARED}", ATTENTION)
+        self.assertEqual(sorted(os.listdir(self.desktop.path(SHARED))), ["a", "b", "c"])
+        self.assertEqual({read(self.on(self.desktop, name)) for name in "abc"}, {LARGE})
+        self.assertIn("is not verified", said)
+
     def test_without_root(self):
         self.desktop.must("sh", "-c", howto.FOR_A_USER)
         line = ("cd; kinfs init --user --mount S; mkdir S/d; echo text >S/d/f; chmod 400 S/d/f; chmod 500 S/d S; "

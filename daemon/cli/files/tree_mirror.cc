@@ -90,16 +90,20 @@ bool TreeMirror::excuses(const OpenPath& from, const std::string& name, const Er
   return names ? !std::ranges::binary_search(*names, name) : names.error().code == Errc::kNotFound;
 }
 
-bool TreeMirror::is_current(const CopyItem& item, const FileStatus& present) const {
+Result<bool> TreeMirror::is_current(const CopyItem& item, const FileStatus& present) const {
   if (S_ISDIR(item.st.st_mode) || S_ISDIR(present.st_mode)) return S_ISDIR(item.st.st_mode) && S_ISDIR(present.st_mode);
   if (const auto* first = first_copy(item)) {
     const auto linked = copies_.status(*first);
     return linked && linked->st_ino == present.st_ino;
   }
   if (earlier_.contains(version_hash(item.source(), item.st))) return true;
-  if (present.st_nlink > 1) return false;  // its other names may belong to another file by now
   const auto original = item.from.open(item.name, O_PATH), copy = item.to.open(item.new_name, O_PATH);
-  return original && copy && differing_attribute(*original, *copy) == "" && has_same_content(item).value_or(false);
+  if (!original || !copy || differing_attribute(*original, *copy) != "") return false;
+  auto is_same = has_same_content(item);
+  if (is_same) return *is_same && present.st_nlink == 1;  // other names may belong to another file by now
+  if (!item.to.open(item.new_name, O_RDONLY)) return false;
+  is_same.error().text += "; the copy from an earlier run stays, but is not verified";
+  return is_same;
 }
 
 Result<void> TreeMirror::remove_outdated(const CopyItem& item) {
@@ -107,14 +111,18 @@ Result<void> TreeMirror::remove_outdated(const CopyItem& item) {
   if (!present) return {};
   if (!std::ranges::binary_search(listed_, item.new_name))
     return stays(item.source(), "is left out: the other disk cannot tell its name from a similar one; rename it");
-  return is_current(item, *present) ? Result<void>() : remove_copy(item.to, item.new_name);
+  return is_current(item, *present).and_then([&](bool is_good) {
+    return is_good ? Result<void>() : remove_copy(item.to, item.new_name);
+  });
 }
 
 Result<void> TreeMirror::copy(const CopyItem& item) {
   counted_bytes_ = 0;
   const auto version = version_hash(item.source(), item.st);
   auto done = remove_outdated(item).and_then([&] { return TreeCopy::copy(item); });
-  if (done && !keeps_privileged_) done = remove_if_privileged(item);
+  if (!keeps_privileged_ && (done || item.to.status(item.new_name))) {
+    if (auto harmless = remove_if_privileged(item); !harmless) done = std::move(harmless);
+  }
   if (!done) {
     const auto now = item.from.status(item.name);
     if (now ? version_hash(item.source(), *now) == version : now.error().code != Errc::kNotFound) return done;

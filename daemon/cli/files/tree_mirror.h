@@ -30,7 +30,8 @@ class TreeMirror : public TreeCopy {
   bool excuses(const OpenPath& from, const std::string& name, const Error& error) const override;
   void copied(off_t offset) override { count_.add(0, offset - std::exchange(counted_bytes_, offset)); }
 
-  bool is_current(const CopyItem& item, const FileStatus& present) const;
+  /// Fails if only the bytes can tell, and cannot be read. The copy may then be the only one within reach.
+  Result<bool> is_current(const CopyItem& item, const FileStatus& present) const;
   Result<void> remove_outdated(const CopyItem& item);
 
   const OpenPath& copies_;
