@@ -61,6 +61,14 @@ class Checks(Moving):
         self.assertEqual(names_in(host.path(HOME)), {"Sync/good", "Sync/.gitignore"})
         self.says(self.as_user(host, command + " --share-ignored; cat ~/Sync/good"), DONE, "security.NTACL")
 
+    def test_keep_without_systemd(self):
+        host = self.server
+        host.must("sh", "-c", FOR_A_USER)
+        self.says(self.as_user(host, "kinfs init --user --mount ~/First && mkdir ~/Sync && touch ~/Sync/a"), DONE)
+        for option in ("", "--dry-run"):
+            self.says(self.as_user(host, f"kinfs mount --keep --import home ~/Sync {option}"), REFUSED, "--keep out")
+            self.assertEqual(os.listdir(host.path(HOME + "/Sync")), ["a"])
+
     def test_the_top_of_a_half_full_disk(self):
         host, top = self.server, "/mnt/new"
         host.must("mount", "-t", "tmpfs", "-o", "size=256m,mode=750,uid=7", "none", top)

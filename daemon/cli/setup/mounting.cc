@@ -94,13 +94,15 @@ std::string fstab_field(const std::string& text) {
   return out;
 }
 
+Result<std::pair<Launcher, Config>> host_with_user_units(const std::string& socket) {
+  auto host = Launcher::of_host("", socket);
+  if (!host || host->first.kind() == Launcher::Kind::kUser) return host;
+  return fail(Errc::kRefused, "systemd does not manage this login; leave --keep out, and mount after each restart");
+}
+
 int mount_at_each_login(const MountOptions& options) {
-  const auto host = Launcher::of_host("", options.socket);
+  const auto host = host_with_user_units(options.socket);
   if (!host) return give_up(host.error());
-  if (host->first.kind() != Launcher::Kind::kUser) {
-    return give_up(
-        {Errc::kRefused, "systemd does not manage this login; leave --keep out, and mount after each restart"});
-  }
   const auto kept = host->first.keep_mounted(host->second.socket, options.volume, options.directory, options.options);
   if (!kept) return give_up(kept.error());
   fmt::print("mounted at {}, now and at each login\n", printable(options.directory));
@@ -246,6 +248,9 @@ int mount_and_import(MountOptions options, Importer& importer) {
       std::ranges::count(mounted_through(options.socket), directory) != 0 && volume_at(directory) == options.volume;
   const bool is_begun = path_exists(originals) && (is_mounted || !has_early_files(directory));
   const auto data_dir = status->value("disk", Json::object()).value("path", "");
+  if (options.keeps && !is_mounted && has_user_host()) {
+    if (const auto host = host_with_user_units(options.socket); !host) return give_up(host.error());
+  }
   auto ready = check_has_files(*session, options.volume);
   if (ready && !is_begun) ready = check_import(directory, originals, data_dir);
   if (ready && (lies_in(data_dir, directory) || lies_in(options.socket, directory)))
