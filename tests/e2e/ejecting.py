@@ -138,6 +138,25 @@ class Ejecting(howto.Reader):
         self.assertEqual({read(self.on(self.desktop, name)) for name in "abc"}, {LARGE})
         self.assertIn("is not verified", said)
 
+    def test_the_return_with_siblings(self):
+        self.init(self.desktop, "--mount", SHARED)
+        back = f"kinfs mount --import home {SHARED}"
+        self.shell(f"cd {SHARED}; kinfs local own; echo old | tee m n own/a own/b; cd /; kinfs eject {SHARED}")
+        said = self.shell(f"cd {SHARED}; echo new | tee m n own/a own/b; cd /; {back}")
+        with self.subTest("in a local folder"):
+            self.assertIn("`mv` or `rm` (2):\n  own/a", said)
+            self.assertEqual(self.shell(f"cd {SHARED}/own; mv a.+* a; rm b.+*; cat *"), "old\nnew\n")
+        self.shell(f"kinfs eject {SHARED}; cd {SHARED}; mv m.+* m")
+        with self.subTest("chosen"):
+            self.shell(f"{back} --dry-run", DONE, "keeps the name (1):\n  m")
+        self.shell(f"echo edited | tee {SHARED}/n.+*; {back}", ATTENTION, "name of a sibling", "is as it was")
+
+    def test_the_return_to_a_folder_that_was_set_apart(self):
+        self.init(self.desktop, "--mount", SHARED)
+        self.shell(f"cd {SHARED}; mkdir d; kinfs local d.kinfs-local; touch d/a d.kinfs-local/b; echo /d >.stignore")
+        self.shell(f"kinfs eject {SHARED}; touch {SHARED}/d/c; kinfs mount --import --yes home {SHARED}", DONE,
+                   "d/ -> d.kinfs-local/ (exists; the two are merged)")
+
     def test_without_root(self):
         self.desktop.must("sh", "-c", howto.FOR_A_USER)
         line = ("cd; kinfs init --user --mount S; mkdir S/d; echo text >S/d/f; chmod 400 S/d/f; chmod 500 S/d S; "

@@ -230,9 +230,12 @@ int ImportCommand::run() {
   if (seed_) job.prepare = [&](const std::string& path) { seed_->seed(*from, path); };
   const int code = import_folder(*from, *to, job);
   if (code == kExitDone && seed_) seed_->finish();
-  if (code == kExitDone && plan_ && plan_->newer.size() + plan_->older.size() != 0)
+  if (code != kExitDone || !plan_) return code;
+  print_paths("These files in local folders now have siblings; keep one version of each with `mv` or `rm`",
+              plan_->local_siblings, SIZE_MAX);
+  if (plan_->newer.size() + plan_->older.size() + plan_->like_siblings.size() > plan_->local_siblings.size())
     fmt::print(
-        "`kinfs conflicts` lists the files that differ, and `kinfs resolve` keeps one version of each. Do that "
+        "`kinfs conflicts` lists shared files that differ, and `kinfs resolve` keeps one version of each. Do that "
         "before\n`git add`: git does not ignore the sibling of an ignored file.\n");
   return code;
 }

@@ -116,12 +116,15 @@ Result<void> ImportPlanner::compare_file(const OpenPath& from, const std::string
   auto original = from.open(name, O_PATH), present = to.open(twin->empty() ? name : *twin, O_PATH);
   if (!original || !present) return pass(std::move(original ? present : original));
   if (!twin->empty()) {
-    out_.equal.add(1, st.st_size);
+    *twin == name ? out_.equal.add(1, st.st_size) : out_.like_siblings.push_back(path);
     compare_rights(*original, *present, path);
     return {};
   }
+  if (fs::parse_sibling_name(name))
+    return stays(from.path_of(name), "has the name of a sibling, and differs from the cluster's; rename it");
   ++arrivals_;
   if (auto may = check_may_add_to(to); !may) return may;
+  if (check_is_local(to)) out_.local_siblings.push_back(path);
   return present->status().map([&](const FileStatus& other) {
     (fs::stored_time(other.st_mtim) < fs::stored_time(st.st_mtim) ? out_.newer : out_.older).push_back(path);
   });
@@ -187,6 +190,7 @@ Result<void> ImportPlanner::set_apart(const OpenPath& from, const OpenPath& pare
   auto there = parent.open_folder(name + kLocalSuffix);
   if (!there && there.error().code != Errc::kNotFound) return pass(std::move(there));
   if (!there) ++arrivals_;
+  if (there || originals_.status(path + kLocalSuffix)) out_.merged.insert(path + "/");
   return compare_folder(from, there ? &*there : nullptr, below);
 }
 
@@ -254,7 +258,7 @@ bool ImportPlan::differs(const std::string& path) const {
 bool ImportPlan::lists_the_same(const ImportPlan& other) const {
   const auto lists = [](const ImportPlan& plan) {
     return std::tie(plan.newer, plan.older, plan.removed, plan.other_rights, plan.obstacles, plan.set_apart,
-                    plan.local.patterns);
+                    plan.merged, plan.like_siblings, plan.local.patterns);
   };
   return lists(*this) == lists(other);
 }
@@ -263,12 +267,16 @@ void ImportPlan::print() const {
   fmt::print("Equal here and in the cluster: {}\nOnly here, and to be added: {}\n", equal.words(), added.words());
   print_paths("Newer here; the cluster's version becomes a sibling", newer);
   print_paths("Newer in the cluster; this version becomes a sibling", older);
+  print_paths("Equal to a sibling in the cluster; this version stays a sibling, and the other keeps the name",
+              like_siblings, SIZE_MAX);
   print_paths("Removed or moved in the cluster; the import brings them back", removed, SIZE_MAX);
   print_paths("With other attributes here; the cluster's stay", other_rights);
   std::vector<std::string> moves;
   moves.reserve(set_apart.size());
-  for (const auto& path : set_apart)
-    moves.push_back(fmt::format("{0}/ -> {0}{1}/", path.substr(0, path.size() - 1), kLocalSuffix));
+  for (const auto& path : set_apart) {
+    moves.push_back(fmt::format("{0}/ -> {0}{1}/{2}", path.substr(0, path.size() - 1), kLocalSuffix,
+                                merged.contains(path) ? " (exists; the two are merged)" : ""));
+  }
   print_paths("Ignored here, but shared by the cluster; this host's files go to a local folder beside it", moves,
               SIZE_MAX);
   print_paths("Ignored here, but the cluster has all of their files; they stay shared",

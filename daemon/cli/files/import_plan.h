@@ -36,6 +36,8 @@ using EqualPairs = std::set<std::pair<ChangeStamp, ChangeStamp>>;
 struct ImportPlan {
   FileCount equal{"comparing"}, added{"counting"};
   std::vector<std::string> newer, older;  // differ, by the time of the original
+  std::vector<std::string> local_siblings;  // those of both lists that lie in local folders
+  std::vector<std::string> like_siblings;   // equal a sibling, and not the file with their name
   std::vector<std::string> removed;       // are in the cluster's history, but no longer under their names
   std::vector<std::string> other_rights;  // the cluster's stay
   std::vector<std::string> obstacles;     // sentences with the way out
@@ -46,6 +48,7 @@ struct ImportPlan {
   /// Folders that this host ignores, and the cluster shares. One with files of its own is set apart, under its name
   /// with kLocalSuffix. The others must add nothing.
   std::set<std::string> set_apart, only_equal;
+  std::set<std::string> merged;  // those of `set_apart` whose new name is taken, here or in the mount
 
   bool differs(const std::string& path) const;
   /// Whether both name the same files and obstacles. The counts may differ.
