@@ -139,6 +139,20 @@ class Resuming(Moving):
             self.assertEqual(host.must("sh", "-c", f"cd {top}; cat edited; stat -c %a . closed"), "new\n700\n600\n")
             self.assertEqual(names_in(host.path(f"{SHARED}.kinfs-outdated-1/{host.name}")), changed)
 
+    def test_an_original_with_new_attributes_stays(self):
+        host, again = self.server, ("kinfs", "mount", "--import", "home", SHARED)
+        fill(host.path(SHARED), dict.fromkeys(("busy", "acl", "bare", "folder/a", "other"), ""))
+        host.must("sh", "-ec", f"cd {SHARED}; setfattr -n user.a bare other")
+        with open(self.on(host, "busy"), "ab"):
+            self.says(host.run(*INIT), ATTENTION)
+        change = "setfacl -m u:7:- acl; setfattr -x user.a bare; setfattr -n user.b folder"
+        host.must("sh", "-ec", f"cd {ASIDE}; {change}; setfattr -x user.a {SHARED}/other")
+        for command in (INIT, again):
+            self.says(host.run(*command), ATTENTION, "acl differs", "bare differs", "folder differs")
+        host.must("sh", "-ec", f"cd {SHARED}; {change}")
+        self.says(host.run(*again), DONE)
+        self.assertEqual(os.listdir(host.path("/srv")), ["shared"])
+
     def test_a_record_holds_for_one_volume(self):
         host = self.server
         fill(host.path(SHARED), {"busy": "", "copied": ""})

@@ -61,6 +61,9 @@ class FolderImport : public TreeCopy {
   Result<void> reach(const OpenPath& from, const OpenPath& to, const std::string& path, const Step& step);
   /// Whether the name is free because somebody has removed or moved its copy. The original is then outdated.
   Result<bool> is_gone(const CopyItem& item);
+  /// Records the original's attributes. Fails if they have changed since its arrival, and the copy has others. These
+  /// are not replaced, because they may have been set in the mount.
+  Result<void> track_attributes(const CopyItem& item, const ImportRecord::Key& key);
 
   // Step 1.
   Result<void> lay_out_top(const FileStatus& st);
@@ -132,6 +135,20 @@ Result<void> check_imported_attributes(const CopyItem& item) {
                fmt::format("differs from {} in its {}; give both the same", printable(copied->path()), *attribute));
 }
 
+/// See ImportRecord::attributes(). Most files have 0, and so need no line in the record.
+Result<std::int64_t> attributes_digest(const CopyItem& item) {
+  auto xattrs = item.from.open(item.name, O_PATH).and_then(read_xattrs);
+  if (!xattrs) return pass(std::move(xattrs));
+  const auto& st = item.st;
+  auto text = S_ISDIR(st.st_mode) ? fmt::format("{} {} {}", st.st_mode | S_IWUSR, st.st_uid, st.st_gid) : "";
+  for (const auto& [name, value] : *xattrs) {
+    if (!is_label(name)) text += fmt::format(" {}={}", name, to_hex(value));
+  }
+  std::int64_t digest = 0;
+  if (!text.empty()) std::memcpy(&digest, short_sha256(text).data(), sizeof digest);
+  return digest;
+}
+
 /// An interrupt may have left a read-only folder writable.
 void undo_writable(const OpenPath& folder, const ImportRecord::Folder* first) {
   if (first == nullptr || (first->mode & S_IWUSR) != 0) return;
@@ -192,6 +209,20 @@ Result<bool> FolderImport::is_gone(const CopyItem& item) {
   return true;
 }
 
+Result<void> FolderImport::track_attributes(const CopyItem& item, const ImportRecord::Key& key) {
+  auto digest = attributes_digest(item);
+  if (!digest) return pass(std::move(digest));
+  if (*digest == record_.attributes(key)) return {};
+  const bool is_folder = S_ISDIR(item.st.st_mode);
+  if (record_.has_arrived(key, !is_folder) && item.to.status(item.new_name)) {
+    auto twin = is_folder ? item.new_name : twins_.find(item.from, item.name, item.st, item.to);
+    if (!twin) return pass(std::move(twin));
+    if (twin->empty()) return {};  // the original is outdated, and stays
+    if (auto same = check_imported_attributes({item.from, item.name, item.st, item.to, *twin}); !same) return same;
+  }
+  return record_.mark_attributes(key, *digest);
+}
+
 Result<void> FolderImport::apply_rules(const OpenPath& to) const {
   const auto path = below(to, "");
   if (std::ranges::binary_search(local_.folders, path)) return check_is_local(to);
@@ -218,6 +249,7 @@ Result<void> FolderImport::lay_out_top(const FileStatus& st) {
     if (done) done = record_.sync();
     if (done) done = copy_attributes(from_, to_, keeping());
   }
+  if (done) done = track_attributes({from_, ".", st, to_, "."}, key);
   if (done) done = record_.mark(Mark::kMade, "", st);
   may_add_ = check_keeps_private(from_, to_);
   return done ? lay_out(from_, to_) : done;
@@ -243,6 +275,7 @@ Result<void> FolderImport::lay_out_folder(const CopyItem& item) {
   return enter(item, [&](const OpenPath& from, const OpenPath& to) {
     const bool adds = plan_ != nullptr && !is_new && !record_.has_arrived(key_of(item), false);
     auto ready = adds ? add_user_xattrs(from, to, may_add_) : Result<void>();
+    if (ready) ready = track_attributes(item, key_of(item));
     if (ready) ready = mark(Mark::kMade, item);
     return ready ? lay_out(from, to) : ready;
   });
@@ -334,6 +367,7 @@ Result<void> FolderImport::take_name(const CopyItem& item, Original& original) {
     if (auto file = open_unwritten(item.from, item.name); !file) return pass(std::move(file));
   }
   if (auto gone = is_gone(item); !gone || *gone) return gone.map([](bool) {});
+  if (auto tracked = track_attributes(item, key_of(item)); !tracked) return tracked;
   if (job_.prepare) job_.prepare(path_of(item));
   const Writable writable(item.to);
   batch_.folders.insert(below(item.to, ""));

@@ -16,6 +16,7 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr char kStoreLine = 'v', kMountLine = 'p', kCommitLine = 's';
+constexpr char kAttributesLine = 'x';  // has a digest in place of the time
 
 }  // namespace
 
@@ -64,6 +65,7 @@ Result<void> ImportRecord::open(const std::string& directory, const Key& store, 
 
 void ImportRecord::take(char kind, const Key& key, const Folder& folder) {
   if (kind == kCommitLine) return uncommitted_.clear();
+  if (kind == kAttributesLine) attributes_[key] = folder.mtime_ns;
   if (kind == kStoreLine && std::exchange(store_, key) != key) {
     begun_.clear();
     made_.clear();
@@ -113,6 +115,15 @@ Result<void> ImportRecord::mark(Mark mark, const std::string& path, const FileSt
   if (mark == Mark::kMade && made_.contains(key)) return {};
   return append(static_cast<char>(mark), key,
                 S_ISDIR(st.st_mode) ? Folder{fs::stored_time(st.st_mtim), st.st_mode} : Folder());
+}
+
+std::int64_t ImportRecord::attributes(const Key& key) const {
+  const auto found = attributes_.find(key);
+  return found == attributes_.end() ? 0 : found->second;
+}
+
+Result<void> ImportRecord::mark_attributes(const Key& key, std::int64_t digest) {
+  return append(kAttributesLine, key, {digest});
 }
 
 Result<void> ImportRecord::sync() {

@@ -48,6 +48,9 @@ class ImportRecord {
   const Folder* folder(const Key& key) const;
 
   Result<void> mark(Mark mark, const std::string& path, const FileStatus& st);
+  /// A digest of the original's attributes that its key does not cover, as last marked; else 0.
+  std::int64_t attributes(const Key& key) const;
+  Result<void> mark_attributes(const Key& key, std::int64_t digest);
   /// Returns when the marks are on disk.
   Result<void> sync();
   /// Does the same, and notes that all copies so far are on disk. Until then, kMade holds only while the mount's
@@ -63,6 +66,7 @@ class ImportRecord {
   Key store_{}, mount_{};
   std::set<Key> begun_, made_, apart_;
   std::map<Key, Folder> folders_;
+  std::map<Key, std::int64_t> attributes_;
   std::vector<Key> uncommitted_;  // of `made_`
 };
 
