@@ -157,6 +157,13 @@ class Ejecting(howto.Reader):
         self.shell(f"kinfs eject {SHARED}; touch {SHARED}/d/c; kinfs mount --import --yes home {SHARED}", DONE,
                    "d/ -> d.kinfs-local/ (exists; the two are merged)")
 
+    def test_restore_warns_of_privileged_files(self):
+        self.init(self.desktop, "--mount", SHARED)
+        self.shell(f"cd {SHARED}; mkdir d; touch d/plain d/user; chmod 4755 d/user; kinfs snapshot create then .")
+        restore = f"kinfs restore {SHARED}/d --at then --to"
+        said = self.shell(f"{restore} /srv/d; test -u /srv/d/user; {restore} {SHARED}/e", DONE, "warning: /srv/d/user")
+        self.assertEqual(said.count("further rights"), 1)
+
     def test_without_root(self):
         self.desktop.must("sh", "-c", howto.FOR_A_USER)
         line = ("cd; kinfs init --user --mount S; mkdir S/d; echo text >S/d/f; chmod 400 S/d/f; chmod 500 S/d S; "

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/restore_progress.h"
 #include "daemon/cli/files/tree_copy.h"
@@ -43,6 +44,11 @@ class HistoryCopy : public TreeCopy {
 
   Result<void> copy(const CopyItem& item) override {
     auto done = TreeCopy::copy(item);
+    if (done && is_privileged_copy(item).value_or(false) && !mount_above(absolute_path(item.to.path()))) {
+      ProgressLine::erase();
+      complain("warning: " + printable(item.target()) +
+               " gives its users further rights outside of kinfs; remove it unless you trust it");
+    }
     progress_.passed(item.st);
     return done;
   }

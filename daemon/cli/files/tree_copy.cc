@@ -1,12 +1,14 @@
 #include "daemon/cli/files/tree_copy.h"
 
 #include <fcntl.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
 
 #include "daemon/cli/common/progress_line.h"
 #include "daemon/cli/common/session.h"
+#include "fs/format/xattrs.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -34,6 +36,15 @@ Result<bool> has_same_content(const CopyItem& item) {
   if (!original || !copy) return pass(std::move(original ? copy : original));
   ::posix_fadvise(copy->fd(), 0, 0, POSIX_FADV_DONTNEED);
   return is_safe_copy(*original, *copy);
+}
+
+Result<bool> is_privileged_copy(const CopyItem& item) {
+  auto st = item.to.status(item.new_name);
+  if (!st) return pass(std::move(st));
+  const auto path = fmt::format("/proc/self/fd/{}/{}", item.to.fd(), item.new_name);
+  const bool gives_rights = S_ISREG(st->st_mode) && ((st->st_mode & (S_ISUID | S_ISGID)) != 0 ||
+                                                     ::lgetxattr(path.c_str(), fs::kCapability, nullptr, 0) > 0);
+  return gives_rights || S_ISBLK(st->st_mode) || S_ISCHR(st->st_mode);
 }
 
 void TreeCopy::note(const Result<void>& done) {

@@ -37,6 +37,9 @@ inline FileStamp stamp_of(const FileStatus& st) {
 /// Whether the copy has the type of the original, and its bytes, link target or device. The bytes come from the file
 /// system, and not from the kernel's cache; see also is_safe_copy(). Fails if one of the two cannot be read.
 Result<bool> has_same_content(const CopyItem& item);
+/// Whether the copy is a device, or a program with set-ID bits or capabilities. The original cannot tell, because
+/// another host can change it at any time.
+Result<bool> is_privileged_copy(const CopyItem& item);
 
 class TreeCopy {
  public:

@@ -6,8 +6,6 @@
 
 #include <algorithm>
 
-#include "fs/format/xattrs.h"
-
 namespace kinfs::daemon {
 namespace {
 
@@ -30,14 +28,8 @@ Result<void> remove_copy(const OpenPath& folder, const std::string& name) {
   return failure_at("remove", folder.path_of(name));
 }
 
-/// Looks at the copy, because another host can change the original at any time.
 Result<void> remove_if_privileged(const CopyItem& item) {
-  auto st = item.to.status(item.new_name);
-  if (!st) return pass(std::move(st));
-  const auto path = fmt::format("/proc/self/fd/{}/{}", item.to.fd(), item.new_name);
-  const bool gives_rights = S_ISREG(st->st_mode) && ((st->st_mode & (S_ISUID | S_ISGID)) != 0 ||
-                                                     ::lgetxattr(path.c_str(), fs::kCapability, nullptr, 0) > 0);
-  if (!gives_rights && !S_ISBLK(st->st_mode) && !S_ISCHR(st->st_mode)) return {};
+  if (auto found = is_privileged_copy(item); !found || !*found) return found.map([](bool) {});
   if (auto removed = remove_copy(item.to, item.new_name); !removed) return removed;
   return stays(item.source(), "would give its users further rights outside of kinfs; add --suid if you trust it");
 }
