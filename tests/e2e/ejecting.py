@@ -51,6 +51,7 @@ class Ejecting(howto.Reader):
         said = self.follow("LEAVE KINFS", lambda line: line + (" --suid; kinfs status" if "eject" in line else ""))
         for words in ("cache (the local files of server)", "now a plain folder"):
             self.assertIn(words, said)
+        self.follow("START OVER", lambda line: ":" if "umount" in line else line)
         self.assertFalse(self.is_mounted())
         self.assertEqual(described(desktop.path(SHARED)), here)
         self.assertEqual(self.shell(f"ls /srv; stat -c '%u %a' {SHARED}"), "shared\n7 750\n")
