@@ -165,6 +165,12 @@ class Ejecting(howto.Reader):
         said = self.shell(f"{restore} /srv/d; test -u /srv/d/user; {restore} {SHARED}/e", DONE, "warning: /srv/d/user")
         self.assertEqual(said.count("further rights"), 1)
 
+    def test_a_split_link_and_an_unfinished_import_are_explained(self):
+        self.shell(f"mkdir -p {SHARED}/cache; cd {SHARED}; echo cache >.stignore; touch a; ln a cache/l")
+        with self.subTest("link"):
+            self.shell(f"kinfs init --mount {SHARED} --import --yes", DONE, "left out the hard link between")
+        self.shell(f"mkdir {SHARED}.kinfs-import; kinfs eject --force {SHARED}", ATTENTION, "into the plain folder")
+
     def test_without_root(self):
         self.desktop.must("sh", "-c", howto.FOR_A_USER)
         line = ("cd; kinfs init --user --mount S; mkdir S/d; echo text >S/d/f; chmod 400 S/d/f; chmod 500 S/d S; "

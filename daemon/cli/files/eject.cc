@@ -113,8 +113,12 @@ std::vector<Error> gaps_of_mount(const std::string& directory, const Status& sta
     out.push_back({Errc::kRefused, "this host has not been given all files yet; `kinfs sync` waits for them"});
   auto outside = early_folders(directory);
   if (path_exists(directory + kImportSuffix)) outside.push_back(directory + kImportSuffix);
-  for (const auto& folder : outside)
-    out.push_back(stays(folder, "has files that are not in the mount yet; see `kinfs status`").value());
+  for (const auto& folder : outside) {
+    out.push_back(stays(folder,
+                        "has files that are not in the mount yet; finish their import first, or move them into the "
+                        "plain folder after an eject with --force")
+                      .value());
+  }
   return out;
 }
 

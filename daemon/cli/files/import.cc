@@ -350,9 +350,16 @@ Result<void> FolderImport::take_file(const CopyItem& item) {
     done = take_name(item, original);
   } else {
     auto here = std::exchange(may_add_, source_ == Source::kFolder ? check_keeps_private(from_, to_) : Result<void>());
+    std::set<int> groups;
+    const auto take = [&](const CopyItem& one) {
+      groups.insert(link_group(one));
+      return take_name(one, original);
+    };
     for (const auto& path : std::exchange(names->second, {})) {
-      if (done) done = reach(from_, to_, path, [&](const CopyItem& one) { return take_name(one, original); });
+      if (done) done = reach(from_, to_, path, take);
     }
+    if (done && groups.size() > 1)
+      keeping().leave_out("the hard link between the local and the shared names", item.source());
     may_add_ = std::move(here);
   }
   if (!done || original.paths.empty()) return done;
