@@ -190,7 +190,7 @@ Result<void> RawFiles::read_logs(const std::map<std::uint64_t, std::string>& pat
     manifest.logs.erase(log.first);
     has_lost_writes_ |= !parse_raw_log(
         *bytes,
-        [&](RawBatch batch) {
+        [&](RawBatch&& batch) {
           if (cut.drops(batch)) return;
           for (auto& [family, entry] : batch.entries) {
             if (log.first < manifest.first_logs[family]) continue;
