@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -71,17 +72,14 @@ Result<std::string> read_whole_file(const std::string& path, std::size_t limit) 
   const auto bad = [&](Errc code) { return fail(code, fmt::format("cannot read {}: {}", path, std::strerror(errno))); };
   const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   if (file.get() < 0) return bad(errno == ENOENT ? Errc::kNotFound : Errc::kIo);
-  std::string text(limit + 1, '\0');
-  std::size_t size = 0;
-  while (size < text.size()) {
-    const auto n = ::read(file.get(), text.data() + size, text.size() - size);
+  std::string text;  // grows with the file, which is mostly far below the limit
+  for (std::array<char, 16 << 10> piece{}; text.size() <= limit;) {
+    const auto n = ::read(file.get(), piece.data(), piece.size());
     if (n < 0) return bad(Errc::kIo);
-    if (n == 0) break;
-    size += static_cast<std::size_t>(n);
+    if (n == 0) return text;
+    text.append(piece.data(), static_cast<std::size_t>(n));
   }
-  if (size > limit) return fail(Errc::kTooLarge, fmt::format("{} has more than {} bytes", path, limit));
-  text.resize(size);
-  return text;
+  return fail(Errc::kTooLarge, fmt::format("{} has more than {} bytes", path, limit));
 }
 
 bool path_exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
