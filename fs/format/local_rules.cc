@@ -13,9 +13,10 @@ const LocalRule* LocalRules::deciding(std::string_view path, NodeId host) const 
   if (name.starts_with(kUnfinishedPrefix)) return nullptr;
   // As in git. Else the line logs/ or build/ would take a part of a repository, such as the branch build/fix.
   const bool is_of_git = ("/" + std::string(path) + "/").find("/.git/") != std::string::npos;
+  const bool is_of_trash = is_trash_name(path.substr(0, path.find('/')));
   const LocalRule* out = nullptr;
   for (const auto& [rule, state] : states_) {
-    if (!state.holds || rule.host != host) continue;
+    if (!state.holds || rule.host != host || (is_of_trash && (rule.is_pattern || rule.at_any_depth))) continue;
     if (!rule.is_pattern && rule.name == (rule.at_any_depth ? name : path)) return &rule;
     if (is_of_git && rule.name != ".git" && rule.name != ".git/") continue;
     if (rule.is_pattern && (out == nullptr || rule.is_exception()) && matches_pattern(rule.name, path)) out = &rule;

@@ -61,4 +61,10 @@ bool is_catch_all(std::string_view pattern) {
   return !pattern.starts_with('!') && ::fnmatch(pattern_parts(pattern).back().c_str(), kAnyFolderName, 0) == 0;
 }
 
+bool is_trash_name(std::string_view name) {
+  constexpr std::string_view kOfUser = ".Trash-";
+  return name == ".Trash" || (name.starts_with(kOfUser) && name.size() > kOfUser.size() &&
+                              name.find_first_not_of("0123456789", kOfUser.size()) == std::string_view::npos);
+}
+
 }  // namespace kinfs::fs

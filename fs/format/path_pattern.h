@@ -15,5 +15,9 @@ bool matches_pattern(std::string_view pattern, std::string_view path);
 bool is_valid_pattern(std::string_view pattern);
 /// Whether a valid pattern matches every name in some folder, as "*" and "/photos/**" do. False for an exception.
 bool is_catch_all(std::string_view pattern);
+/// Whether desktops keep their trash under this name at the top of a mount: .Trash, or .Trash-UID (The FreeDesktop.org
+/// Trash specification). They rename files into it, and no rename crosses the border of a local folder. So of a
+/// directory's rules, only one for just that folder holds for its trash.
+bool is_trash_name(std::string_view name);
 
 }  // namespace kinfs::fs
