@@ -11,6 +11,7 @@
 
 #include "fs/format/path_pattern.h"
 #include "fs/merge/siblings.h"
+#include "fs/settle/text_form.h"
 #include "storage/base/printable.h"
 #include "storage/base/whole_file.h"
 
@@ -19,6 +20,33 @@ namespace {
 
 constexpr std::size_t kMostIgnoreBytes = 1 << 20;
 constexpr std::size_t kMostAlternatives = 64;
+/// Counts troubles and included files too. It is far above the patterns that a folder can have, because an import may
+/// need only some of them.
+constexpr std::size_t kMostIgnoreLines = 4096;
+
+std::string in_small_letters(std::string_view text) {
+  std::string out(text);
+  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return out;
+}
+
+/// Returns the path that a line of Syncthing spells out; empty if the line has wildcards, or is for folders alone.
+std::string literal_path_of(std::string_view line) {
+  if (line.starts_with("**/") || line.starts_with('/')) line.remove_prefix(line.find('/') + 1);
+  std::string out;
+  for (std::size_t i = 0; i < line.size(); ++i) {
+    if (std::string_view("*?[{").find(line[i]) != std::string_view::npos) return "";
+    if (line[i] == '\\' && i + 1 < line.size()) ++i;
+    out += line[i];
+  }
+  return out.ends_with('/') ? "" : out;
+}
+
+/// The name of a folder's icon on macOS ends with CR, so `Icon<CR><CR>` and `Icon[<CR>]` are meant as they stand.
+bool has_lone_return(std::string_view line) {
+  const auto is_line_end = [](char a, char b) { return a == '\r' && b != '\r' && b != ']'; };
+  return std::ranges::adjacent_find(line, is_line_end) != line.end();
+}
 
 std::string in_both_cases(std::string_view pattern) {
   std::string out;
@@ -48,7 +76,9 @@ class IgnoreReader {
   void refuse(const std::string& source, std::string_view why) {
     out_.troubles.push_back(fmt::format("{} ({})", source, why));
   }
-  void add(const std::string& pattern, const std::string& source);
+  bool is_full() const { return out_.lines.size() + out_.troubles.size() + included_.size() > kMostIgnoreLines; }
+  void add(const std::string& pattern, const std::string& source, const std::string& literal = "");
+  void take_line(const std::filesystem::path& path, std::string line, const std::string& source);
   void take_git_line(std::string line, const std::string& source);
   void take_syncthing_line(std::string_view line, const std::string& source);
   void include(const std::filesystem::path& from, const std::string& name, const std::string& source);
@@ -57,15 +87,17 @@ class IgnoreReader {
   std::set<std::filesystem::path> included_;
 };
 
-void IgnoreReader::add(const std::string& pattern, const std::string& source) {
+void IgnoreReader::add(const std::string& pattern, const std::string& source, const std::string& literal) {
   if (pattern.size() > fs::kMaxNameBytes) return refuse(source, "it is too long");
   if (!fs::is_valid_pattern(pattern)) return refuse(source, "no path can match it");
-  out_.lines.push_back({pattern, source});
+  out_.lines.push_back({pattern, source, literal});
 }
 
 void IgnoreReader::take_git_line(std::string line, const std::string& source) {
-  while (line.ends_with(' ') && !line.ends_with("\\ ")) line.pop_back();
-  if (!line.empty() && !line.starts_with('#')) add(line, source);
+  const auto end = line.find_last_not_of(' ') + 1;
+  const auto backslashes = end == 0 ? 0 : end - (line.find_last_not_of('\\', end - 1) + 1);
+  line.resize(std::min(line.size(), end + backslashes % 2));
+  if (!line.empty()) add(line, source);
 }
 
 void IgnoreReader::take_syncthing_line(std::string_view line, const std::string& source) {
@@ -93,7 +125,7 @@ void IgnoreReader::take_syncthing_line(std::string_view line, const std::string&
     if (one.size() > 3 && one.ends_with("/**")) one.resize(one.size() - 2);  // a local folder keeps all its contents
     // Syncthing matches a path at any depth, unless it begins with a slash.
     if (!one.starts_with('/') && !one.starts_with("**/") && one.find('/') < one.size() - 1) one.insert(0, "**/");
-    add((is_exception ? "!" : "") + one, source);
+    add((is_exception ? "!" : "") + one, source, is_exception ? "" : literal_path_of(line));
     if (!is_exception) continue;
     // Unlike that of git, this exception holds for all that is below the folder.
     if (one.ends_with('/')) one.pop_back();
@@ -115,39 +147,49 @@ void IgnoreReader::include(const std::filesystem::path& from, const std::string&
   if (const auto done = read(path); !done) refuse(source, done.error().text);
 }
 
+void IgnoreReader::take_line(const std::filesystem::path& path, std::string line, const std::string& source) {
+  constexpr std::string_view kInclude = "#include ";
+  if (has_lone_return(line)) return refuse(source, "a lone CR ends no line; save the file with LF or CRLF");
+  if (out_.is_of_syncthing) line.erase(line.find_last_not_of(" \t") + 1).erase(0, line.find_first_not_of(" \t"));
+  if (line.empty() || line.starts_with(out_.is_of_syncthing ? "//" : "#")) return;
+  if (fs::plain_text(line).form.encoding == fs::TextForm::Encoding::kOther)
+    refuse(source, "it matches only names in its own encoding; save the file as UTF-8");
+  if (!out_.is_of_syncthing) return take_git_line(std::move(line), source);
+  if (line.starts_with(kInclude)) return include(path, line.substr(kInclude.size()), source);
+  take_syncthing_line(line, source);
+}
+
 Result<void> IgnoreReader::read(const std::filesystem::path& path) {
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF", kInclude = "#include ";
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
   std::error_code ignored;
   if (const auto status = std::filesystem::symlink_status(path, ignored); exists(status) && !is_regular_file(status))
     return fail(Errc::kRefused, printable(path.string()) + " is no regular file; name the ignore file itself");
   auto text = read_whole_file(path, kMostIgnoreBytes);
+  if (!text && text.error().code == Errc::kTooLarge) return fail(Errc::kRefused, text.error().text + "; shorten it");
   if (!text) return pass(std::move(text));
   if (text->find('\0') != std::string::npos)
     return fail(Errc::kRefused, printable(path.string()) + " is no text; save it as UTF-8");
   std::istringstream lines(text->substr(text->starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
   std::size_t number = 0;
-  for (std::string line; std::getline(lines, line);) {
+  for (std::string line; !is_full() && std::getline(lines, line);) {
     if (line.ends_with('\r')) line.pop_back();
-    const auto source = fmt::format("{}:{}: {}", path.string(), ++number, line);
-    if (!out_.is_of_syncthing) {
-      take_git_line(line, source);
-      continue;
-    }
-    line.erase(line.find_last_not_of(" \t") + 1).erase(0, line.find_first_not_of(" \t"));
-    if (line.starts_with(kInclude)) {
-      include(path, line.substr(kInclude.size()), source);
-    } else if (!line.empty() && !line.starts_with("//")) {
-      take_syncthing_line(line, source);
-    }
+    const auto shown = line.size() > fs::kMaxNameBytes ? line.substr(0, fs::kMaxNameBytes) + "..." : line;
+    take_line(path, line, fmt::format("{}:{}: {}", path.string(), ++number, shown));
   }
-  return {};
+  if (!is_full()) return {};
+  return fail(Errc::kTooLarge, fmt::format("{} has more than {} patterns up to line {}{}; shorten it",
+                                           printable(path.string()), kMostIgnoreLines, number,
+                                           out_.is_of_syncthing ? ", with those of braces and included files" : ""));
 }
 
 }  // namespace
 
-std::optional<bool> IgnoreFile::ignores(std::string_view path, bool is_folder) const {
+std::optional<bool> IgnoreFile::ignores(std::string_view path, bool is_folder, bool folds_case) const {
+  const auto folded = folds_case ? in_small_letters(path) : "";
   const auto last = std::find_if(lines.rbegin(), lines.rend(), [&](const Line& line) {
-    return (is_folder || !line.pattern.ends_with('/')) && fs::matches_pattern(line.pattern, path);
+    if (!is_folder && line.pattern.ends_with('/')) return false;
+    return folds_case ? fs::matches_pattern(in_small_letters(line.pattern), folded)
+                      : fs::matches_pattern(line.pattern, path);
   });
   return last == lines.rend() ? std::nullopt : std::optional(!last->pattern.starts_with('!'));
 }
@@ -164,6 +206,27 @@ std::vector<std::string> IgnoreFile::patterns() const {
   std::set<std::string> all;
   for (const auto& line : lines) all.insert(line.pattern);
   return {all.begin(), all.end()};
+}
+
+std::vector<std::string> IgnoreFile::literal_files() const {
+  std::set<std::string> out;
+  std::vector<std::string_view> exceptions;  // of earlier lines
+  for (auto line = lines.rbegin(); line != lines.rend(); ++line) {
+    if (line->pattern.starts_with('!') && !line->pattern.ends_with('/')) exceptions.push_back(line->pattern);
+    const auto overrides = [&line](std::string_view exception) {
+      return fs::matches_pattern(exception, line->literal) ||
+             fs::matches_pattern(line->pattern, exception.substr(exception.find_first_not_of('/', 1)));
+    };
+    if (!line->literal.empty() && std::ranges::none_of(exceptions, overrides)) out.insert(line->pattern);
+  }
+  return {out.begin(), out.end()};
+}
+
+Result<IgnoreFile> read_exclude_file(const std::string& path) {
+  std::error_code error;
+  const auto target = std::filesystem::canonical(path, error);
+  IgnoreFile out;
+  return IgnoreReader(out).read(error ? std::filesystem::path(path) : target).map([&] { return std::move(out); });
 }
 
 Result<IgnoreFile> read_ignore_file(const std::string& path) {
