@@ -140,10 +140,13 @@ void add_id_options(CLI::App* command, SetUpOptions& to) {
 CLI::Option* add_import(CLI::App* command, Words& w, std::function<void()> chosen) {
   auto* flag =
       command->add_flag_callback("--import", std::move(chosen), "take in the files that the mount's folder has");
-  command->add_flag("-y,--yes", w.importing.yes, "do not ask: keep ignored folders local, and share ignored files")
+  command->add_flag("-y,--yes", w.importing.yes, "do not ask: keep all ignored folders local, and share ignored files")
       ->needs(flag);
   command->add_flag("--share-ignored", w.importing.shares_ignored, "share all that .gitignore and .stignore name")
       ->needs(flag);
+  command->add_flag("--local-caches", w.importing.keeps_caches, "keep ignored caches local, and share all the rest")
+      ->needs(flag)
+      ->excludes("--share-ignored");
   command->add_flag("--move", w.importing.moves, "remove each original once its copy is safe; for a full disk")
       ->needs(flag);
   command->add_flag("--dry-run", w.importing.is_dry_run, "only check whether the import can work")->needs(flag);

@@ -94,7 +94,7 @@ class FromSyncthing(Moving):
         before = {host: digests(host.path(SHARED)) for host in self.hosts.all}
         self.assertTrue(glob.glob(self.on(self.laptop, "list.sync-conflict-*")))
         sent, began = sum(map(sent_by, self.hosts.all)), time.monotonic()
-        self.follow("MOVE FROM SYNCTHING")
+        self.follow("MOVE FROM SYNCTHING", lambda line: line.replace("--import", "--import --local-caches"))
         for host in self.hosts.all:
             host.must("kinfs", "sync")
         sent = sum(map(sent_by, self.hosts.all)) - sent
@@ -215,7 +215,7 @@ class Importing(Moving):
         for answers, code in (("yn", REFUSED), ("yyn", ATTENTION), ("yyy", DONE)):
             self.assertEqual(os.listdir(server.path(SHARED)), [])
             with Running([*laptop.enter, e2e.program("kinfs"), *command[1:]]) as running:
-                for question, answer in zip(("Keep ignored", "Share all other", "by this plan"), answers):
+                for question, answer in zip(("Keep all ignored", "Share all other", "by this plan"), answers):
                     running.expect(question)
                     running.type(answer + "\n")
                 self.assertEqual(running.end(), code)
@@ -259,8 +259,6 @@ class Importing(Moving):
         laptop.must("sh", "-ec", f"cd {SHARED}/folder; chmod 700 .; chgrp 7 .; setfattr -n user.origin -v secret equal")
         command = self.joining()
         with Running([*laptop.enter, *command]) as running:
-            running.expect("Keep ignored")
-            running.type("n\n")
             running.expect("by this plan")
             write(self.on(laptop, ".env"), "secret")
             running.type("y\n")

@@ -12,6 +12,7 @@
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/files/git_index.h"
 #include "daemon/cli/files/import_survey.h"
 #include "daemon/cli/files/local.h"
 #include "daemon/cli/files/local_calls.h"
@@ -173,7 +174,9 @@ std::string FolderImport::name_for(const OpenPath& from, const std::string& name
   // A name may have gone with another link of its file, since the folder was listed.
   const auto st = from.status(name);
   if (is_stopped_ || outdated_.contains(path_of(from, name)) || (!st && st.error().code == Errc::kNotFound)) return "";
-  return plan_ != nullptr && plan_->set_apart.contains(below(to, name + "/")) ? name + kLocalSuffix : name;
+  const auto path = below(to, name + "/");
+  const bool is_set_apart = local_.trashes.contains(path) || (plan_ != nullptr && plan_->set_apart.contains(path));
+  return is_set_apart ? name + kLocalSuffix : name;
 }
 
 Result<void> FolderImport::enter(const CopyItem& item, const FolderStep& step) {
@@ -299,7 +302,7 @@ Result<void> FolderImport::make_folder(const CopyItem& item) {
     done = announce(item.from, item.name).and_then([this] { return record_.sync(); });
   if (!done) return done;
   const bool is_in_place =
-      plan_ != nullptr || std::ranges::binary_search(local_.folders, below(item.to, item.name + "/"));
+      plan_ != nullptr || std::ranges::binary_search(local_.folders, below(item.to, item.new_name + "/"));
   done = item.from.open_folder(item.name).and_then([&](const OpenPath& like) {
     return (is_in_place ? make_folder_in_place : make_folder_like)(like, item.to, item.new_name, keeping());
   });
@@ -510,7 +513,7 @@ void FolderImport::remove(const Original& original) {
 bool FolderImport::goes_last(const std::string& path) const {
   const auto name = last_name_of(path);
   return name == ".gitignore" || name == ".stignore" || ignore_files_.contains(path) || name == ".git" ||
-         (name == "index" && path.find(".git/") != std::string::npos) || std::ranges::count(fs::kCacheMarks, name) != 0;
+         is_read_from_git(path) || std::ranges::count(fs::kCacheMarks, name) != 0;
 }
 
 Result<void> FolderImport::remove_folders(const OpenPath& from, const OpenPath& to) {

@@ -16,13 +16,45 @@ namespace {
 
 Error ignored_files_need_consent() {
   return {Errc::kRefused,
-          "the folder has ignored files; add --yes to keep the ignored folders local and share the rest, or "
-          "--share-ignored to share all"};
+          "the folder has ignored files; choose on a terminal, or add --local-caches to keep only caches local, --yes "
+          "to keep all ignored folders local, or --share-ignored to share all"};
 }
 
 std::set<std::string> paths_of(const IgnoredFiles& ignored) {
   std::set<std::string> out(ignored.others.begin(), ignored.others.end());
   out.insert(ignored.folders.begin(), ignored.folders.end());
+  return out;
+}
+
+void print_ignored(const IgnoredFiles& found, const LocalChoice& choice) {
+  std::vector<std::string> offered, shared;
+  for (const auto& path : found.others)
+    (!choice.all_lines && found.offered.contains(path) ? offered : shared).push_back(path);
+  print_paths("kinfs cannot honour these lines of ignore files", found.troubles, SIZE_MAX);
+  print_paths(fmt::format("These {} can stay local, with no copy on other hosts and no history",
+                          choice.all_lines ? "ignored folders" : "caches"),
+              found.folders, SIZE_MAX);
+  print_paths("These folders are ignored, but may have the only copy of their files; kinfs would share them", offered,
+              SIZE_MAX);
+  print_paths("These files are ignored, but kinfs would share them with all hosts", shared, SIZE_MAX);
+  (void)std::fflush(stdout);
+}
+
+LocalChoice ask_for_choice(const IgnoredFiles& proposal) {
+  const auto& offered = proposal.offered;
+  const bool has_caches = !proposal.patterns.empty();
+  LocalChoice out{.caches = !has_caches || is_confirmed("Keep ignored caches local, also new ones?")};
+  // A .stignore says what this device keeps back, also of the folders that it has not made yet.
+  const auto speaks_for_device = [](const auto& one) {
+    return one.second.is_of_syncthing && !one.second.lines.empty();
+  };
+  const bool asks_for_all = out.caches && (!offered.empty() || std::ranges::any_of(proposal.files, speaks_for_device));
+  if (asks_for_all && is_confirmed("Keep all ignored folders local, also new ones, with no copy and no history?"))
+    return {.all_lines = true, .caches = true, .folders = offered};
+  if (offered.empty() || (offered.size() > 1 && !is_confirmed("Choose single folders to keep local?"))) return out;
+  for (const auto& path : offered) {
+    if (is_confirmed(fmt::format("Keep just {} local?", printable(path)))) out.folders.insert(path);
+  }
   return out;
 }
 
@@ -87,29 +119,37 @@ Result<void> ImportCommand::confirm(const std::string& directory, const std::str
   return good && start == Start::kNewHost ? check_room(0) : good;
 }
 
+Result<void> ImportCommand::choose_local(const IgnoredFiles& proposal) {
+  const auto choice = ask_for_choice(proposal);
+  auto chosen = choice == listed_by_ ? proposal : find_ignored(*from_, choice);
+  std::vector<std::string> shared;
+  std::ranges::copy_if(chosen.others, std::back_inserter(shared), [](const auto& path) { return path.ends_with('/'); });
+  print_paths("These ignored folders would be shared", shared, SIZE_MAX);
+  (void)std::fflush(stdout);
+  if ((!chosen.others.empty() || !chosen.troubles.empty()) && !is_confirmed("Share all other ignored files?")) {
+    return fail(Errc::kCancelled, "nothing was imported; move the files that must not be shared out of " +
+                                      printable(from_->path()) + ", and run the command again");
+  }
+  local_ = std::move(chosen);
+  return {};
+}
+
 Result<void> ImportCommand::ask_about_ignored() {
   if (options_.shares_ignored) return {};
-  const auto& folder = from_->path();
-  auto found = find_ignored(*from_);
-  print_paths("kinfs cannot honour these lines of ignore files", found.troubles, SIZE_MAX);
-  print_paths("These ignored folders can stay local, with no copy on other hosts and no history", found.folders,
-              SIZE_MAX);
-  print_paths("These files are ignored, but kinfs would share them with all hosts", found.others, SIZE_MAX);
-  (void)std::fflush(stdout);
-  const bool needs_consent = !found.others.empty() || !found.troubles.empty();
+  listed_by_ = options_.yes && !options_.keeps_caches ? LocalChoice{.all_lines = true} : LocalChoice{.caches = true};
+  auto found = find_ignored(*from_, listed_by_);
+  // A script of an earlier release may send the messages of init elsewhere, so that nobody would see a question.
+  const bool chooses = asks() && !options_.keeps_caches && (!options_.is_first || ::isatty(STDERR_FILENO) != 0);
+  const bool is_chosen = options_.yes || options_.keeps_caches || options_.is_dry_run;
+  if (!found.oversized.empty() && (chooses || is_chosen))
+    return fail(Errc::kRefused, found.oversized + ", or add --share-ignored to share all");
+  print_ignored(found, listed_by_);
   listed_ = paths_of(found);
   if (!options_.becomes_near) ignore_files_ = found.files;
-  // A script of an earlier release may send the messages of init elsewhere, so that nobody would see a question.
-  if (asks() && (!options_.is_first || ::isatty(STDERR_FILENO) != 0)) {
-    const auto stop = fail(Errc::kCancelled, "nothing was imported; move the files that must not be shared out of " +
-                                                 printable(folder) + ", and run the command again");
-    const bool makes_local = !found.patterns.empty() && is_confirmed("Keep ignored folders local, also new ones?");
-    if ((needs_consent || (!makes_local && !found.folders.empty())) && !is_confirmed("Share all other ignored files?"))
-      return stop;
-    if (makes_local) local_ = std::move(found);
-  } else if (options_.yes || options_.is_dry_run) {
+  if (chooses) return choose_local(found);
+  if (is_chosen) {
     local_ = std::move(found);
-  } else if (needs_consent || !found.folders.empty()) {
+  } else if (!listed_.empty() || !found.troubles.empty()) {
     if (!options_.is_first) return tl::unexpected(ignored_files_need_consent());
     lacks_consent_ = true;
   }
@@ -222,7 +262,8 @@ int ImportCommand::run() {
   if (ready && seed_ && seed_->roams()) ready = offer_evictions(ignore_files_, *to, asks());
   if (!ready) return stop(give_up(ready.error()));
   if (!plan_) local_.print_patterns();
-  if (!options_.shares_ignored && !lacks_consent_ && !std::ranges::includes(listed_, paths_of(find_ignored(*from)))) {
+  if (!options_.shares_ignored && !lacks_consent_ &&
+      !std::ranges::includes(listed_, paths_of(find_ignored(*from, listed_by_)))) {
     complain("the folder has got more ignored files meanwhile; the next run lists them");
     return stop(kExitAttention);
   }

@@ -13,6 +13,7 @@ struct ImportOptions {
   bool is_first = false;        // the command is init
   bool yes = false;             // ask nothing; ignored folders become local
   bool shares_ignored = false;  // ask nothing about ignored files, and share all
+  bool keeps_caches = false;    // ask nothing about ignored files, and share all but caches
   bool becomes_near = false;    // the host roams only during the import
   bool moves = false;           // each original goes as soon as its copy is safe
   bool is_dry_run = false;
@@ -31,6 +32,8 @@ class ImportCommand : public Importer {
  private:
   bool asks() const;
   Result<void> ask_about_ignored();
+  /// Lets the user choose on the terminal. Fails with kCancelled unless the rest may be shared.
+  Result<void> choose_local(const IgnoredFiles& proposal);
   Result<void> check_room(std::uint64_t equal_bytes) const;
   Result<void> check_owners(Target& target) const;
   int agree_on_plan(Target& target);
@@ -49,6 +52,7 @@ class ImportCommand : public Importer {
   std::optional<ImportPlan> plan_;
   IgnoredFiles local_;  // empty if all is to be shared
   std::set<std::string> listed_;  // the ignored paths that confirm() has printed
+  LocalChoice listed_by_;
   bool lacks_consent_ = false;    // to share ignored files
   IgnoreFiles ignore_files_;
 };

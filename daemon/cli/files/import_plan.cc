@@ -137,6 +137,13 @@ Result<void> ImportPlanner::compare(const OpenPath& from, const std::string& nam
   if (!st || (!other && other.error().code != Errc::kNotFound)) return pass(std::move(st ? other : st));
   const bool is_folder = S_ISDIR(st->st_mode);
   const auto key = ImportRecord::key_of(original_path(from, name), *st);
+  if (out_.local.trashes.contains(path + "/")) {
+    auto there = to != nullptr ? to->open_folder(name + kLocalSuffix) : fail(Errc::kNotFound, name);
+    if (!there && there.error().code != Errc::kNotFound) return pass(std::move(there));
+    return from.open_folder(name).and_then([&](const OpenPath& inner) {
+      return compare_folder(inner, there ? &*there : nullptr, path + kLocalSuffix + "/");
+    });
+  }
   if (to != nullptr && record_.is_set_apart(key)) {
     std::erase(out_.local.folders, path + "/");
     return from.open_folder(name).and_then([&](const OpenPath& inner) { return set_apart(inner, *to, name, path); });

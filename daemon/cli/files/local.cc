@@ -11,11 +11,13 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/ignored_files.h"
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/tree_move.h"
+#include "fs/format/path_pattern.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -29,6 +31,15 @@ Result<std::string> path_in_mount(const std::string& given) {
   if (path.size() > 1 && path.back() == '/') path.pop_back();
   if (mount_above(path)) return path;
   return fail(Errc::kRefused, fmt::format("{} lies in no mount of kinfs; name a folder in one", printable(path)));
+}
+
+/// Call it for a local folder.
+void note_if_trash(const std::filesystem::path& path) {
+  if (!fs::is_trash_name(path.filename().native()) || !mount_at(path.parent_path())) return;
+  complain(
+      fmt::format("note: no shared file can be moved to the trash while it is local; to share it, run: kinfs "
+                  "local --undo {}",
+                  pasteable(path.native())));
 }
 
 // --- listing ---
@@ -81,6 +92,7 @@ int list_below(const Result<OpenPath>& folder, bool json) {
   const auto about = folder.and_then(full_description_of);
   if (!about) return give_up(about.error());
   print_description(*folder, *about, json);
+  if (about->is_local() && !json) note_if_trash(folder->path());
   if (about->is_local()) return kExitDone;
   const auto names = folder->names();
   const auto own = folder->status();
@@ -182,7 +194,7 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   const auto about = folder.and_then(description_of);
   if (!file || !about) return give_up(file ? about.error() : file.error());
   if (options.undo) return withdraw_ignore_file(*folder, *about, *file, *options.from);
-  auto found = find_ignored(*folder, &*file);
+  auto found = find_ignored(*folder, *file);
   found.adapt_to(*about);
   std::erase_if(found.folders, [&](const std::string& below) {
     return OpenPath::folder(folder->path_of(below)).and_then(description_of).value_or(settle::Folder()).is_local();
@@ -196,6 +208,10 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   fmt::print("Patterns for new local folders below {} from {}: {}\n", printable(path), printable(*options.from),
              file->patterns().size());
   found.print_patterns();
+  for (const auto& name : folder->names().value_or(std::vector<std::string>())) {
+    if (fs::is_trash_name(name) && folder->open_folder(name).and_then(check_is_local))
+      note_if_trash(folder->path_of(name));
+  }
   if (!found.catch_all.empty()) complain("note: " + found.catch_all + "; --undo withdraws the patterns");
   std::vector<std::string> of_files;
   for (const auto& line : file->lines) {
@@ -360,6 +376,7 @@ int change_side(const std::filesystem::path& path, bool to_local) {
   const auto shown = printable(path.native());
   if (to_local)
     fmt::print("{} is local: each host has its own files in it, and no other host has a copy of them.\n", shown);
+  if (to_local) note_if_trash(path);
   if (!to_local)
     fmt::print(
         "{0} is shared. If other hosts have local files in it, these stay there or in {0}.kinfs-local until you run "

@@ -56,6 +56,7 @@ void PatternCheck::judge(const std::string& path, const std::string& words, cons
     if (!path.starts_with(below) || (path.ends_with(fs::kAnyFolderName) && (can_confine_ || !file.is_of_syncthing)))
       continue;
     for (const auto& line : file.lines_against(path.substr(below.size()))) {
+      if (!ignored_.patterns.contains(below) || !ignored_.patterns[below].contains(line.pattern)) continue;
       if (can_confine_) ignored_.patterns[below][line.pattern] = Scope::kThisHost;
       if (can_confine_ || !reported_.insert(line.source).second) continue;
       out_.push_back(printable(
