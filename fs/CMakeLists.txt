@@ -60,3 +60,4 @@ target_link_libraries(mount.kinfs PRIVATE kinfs_watch kinfs_malloc)
 
 kinfs_precompile(core kinfs_fs kinfs_past kinfs_control kinfs_fuse mount.kinfs)
 target_sources(kinfs_fs PRIVATE files/use_reporter.cc)
+target_sources(kinfs_fs PRIVATE format/audience.cc)

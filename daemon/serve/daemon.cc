@@ -361,6 +361,7 @@ void Daemon::Impl::make_host(cluster::NodeConfig core) {
   ends.set_members = [this](const std::vector<Member>& all) {
     enforce_bans();
     transport->set_members(all);
+    if (local_holders != nullptr) local_holders->note_gone_holders(*store);
   };
   platform.emplace(loop, *store, std::move(ends));
   CanonicalWriter w;
@@ -420,6 +421,7 @@ void Daemon::Impl::start_local_holders() {
       host->client(), platform->env(),
       LocalHolders::Host{self, local_store, is_gone, std::bind_front(&LocalHealth::holds, &health)});
   for (const auto& key : health.note_loss(*store, self)) local_holders->note(key);
+  local_holders->note_gone_holders(*store);
   // A store that exists is opened before any request waits. If that fails, the shared files are still served.
   if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();
 }

@@ -9,6 +9,7 @@
 #include "daemon/base/disk_note.h"
 #include "daemon/base/status.h"
 #include "daemon/host/tree/local_holders.h"
+#include "fs/format/audience.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
 
@@ -24,7 +25,8 @@ std::vector<RowKey> LocalHealth::note_loss(const Store& shared, NodeId self) {
   auto held = indexed_holder_rows(shared);
   std::erase_if(held, [&](const RowKey& key) {
     const auto row = shared.get(key).value_or(Row());
-    return std::ranges::none_of(row.versions, [self](const Version& version) { return holder_in(version) == self; });
+    return std::ranges::none_of(row.versions,
+                                [self](const Version& version) { return fs::holder_in(version) == self; });
   });
   if (held.empty() && !has_noted_local_files(config_)) return held;
   has_unnoted_loss_ = !write_whole_file(local_loss_note(config_), "The store of local folders was missing.\n", 0600);

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "fs/files/local_folders.h"
 #include "fs/format/acl.h"
+#include "fs/format/audience.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 
@@ -123,16 +125,24 @@ Task<Unit> NameChanges::leave_to_menders(Made made, RowId at) {
   co_return Unit{};
 }
 
-/// Returns the name's last directory, if it was removed here, and gave the access that `directory` is to give.
+/// Returns the name's last directory, if it was removed here, and gave the access that `directory` is to give. A mender
+/// may have brought it back for other hosts since.
 Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory directory, std::uint64_t generation) {
   if (generation == 0) co_return std::nullopt;
-  const auto ids = ids_of_earlier(directory, generation);
+  auto ids = ids_of_earlier(directory, generation);
+  std::set<DirectoryId> kept;
+  if (const auto row = shared_.rows.known(RowId{directory.parent, std::string(directory.name)})) {
+    for (const auto& [dot, id] : kept_for_others(row->row, shared_.client.host_id())) {
+      if (is_local_top(id) == directory.is_local_top && kept.insert(id).second) ids.insert(ids.begin(), id);
+    }
+  }
   for (const auto& id : ids) {
     auto page = co_await shared_.rows.scan(id, Bytes(), Moment{});
     if (!page) break;  // a host that is cut off from the last one's owners makes another one
     const auto& place = page->place.place;
     const auto* own = shared_.rows.known(id);
-    if (!place.life.removed || !place.is_at(directory.parent, directory.name) || own == nullptr) continue;
+    const bool was_removed = place.life.removed || place.life.mended != 0 || kept.contains(id);
+    if (!was_removed || !place.is_at(directory.parent, directory.name) || own == nullptr) continue;
     if (!has_same_access(own->attributes, directory.attributes)) continue;
     const bool is_empty = page->complete && std::all_of(page->rows.begin(), page->rows.end(),
                                                         [](const auto& row) { return row.second->view.names.empty(); });
@@ -204,7 +214,10 @@ Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry e
   if (auto kept = check_keeps_cover(located, entry); !kept) co_return pass(std::move(kept));
   const RowId at = located.at;
   const auto& view = located.row->view;
-  const auto dots = superseded_by_write(view, nullptr);
+  auto dots = superseded_by_write(view, nullptr);
+  for (const auto& [dot, id] : kept_for_others(located.row->row, shared_.client.host_id())) {
+    if (id == entry.directory_id) dots.push_back(dot);
+  }
   entry = entry_on_top(std::move(entry), &view, nullptr);
   auto version = shared_.rows.version(located.row, dots, nullptr, entry, {.is_open = is_open});
   std::vector<RowChange> rows;

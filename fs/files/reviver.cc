@@ -150,7 +150,7 @@ Task<Result<Unit>> Reviver::put_directory(RowId at, DirectoryId id, DirectoryAtt
   auto place = known->place;
   const bool is_elsewhere = place.now() != nullptr && !place.is_at(at.directory, at.name);
   if (is_elsewhere && !place.life.removed) co_return changed_since_plan();
-  if (place.life.removed) {
+  if (place.life.removed || place.life.mended != 0) {
     const auto moved = place.moves.empty() ? Hlc{} : place.moves.back().clock;
     const auto latest = std::max({shared_.client.next_hlc(), place.life.changed, moved});
     if (is_elsewhere) place.add({Hlc{latest.value + 1}, at.directory, at.name});

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "fs/format/access.h"
+#include "fs/format/audience.h"
 #include "fs/format/format.pb.h"
 #include "fs/format/keys.h"
 #include "fs/format/openings.h"
@@ -188,7 +189,8 @@ Bytes encode(const Entry& entry) {
 bool may_be_directory(ByteView value) {
   constexpr std::size_t kMostBytes = 138;            // of a directory's entry; its branch may come on top
   constexpr std::string_view kBegin("\x08\x02", 2);  // field 1, the type: DIRECTORY
-  return value.size() <= kMostBytes + kMaxHostBytes && value.substr(0, kBegin.size()) == kBegin;
+  constexpr std::size_t kAudienceBytes = 4 + kLargestAudience * sizeof(NodeId);
+  return value.size() <= kMostBytes + kMaxHostBytes + kAudienceBytes && value.substr(0, kBegin.size()) == kBegin;
 }
 
 Result<Entry> decode_entry(ByteView bytes) {

@@ -30,6 +30,21 @@ const Shown* name_of(const RowState& row, const DirectoryId& id) {
   return it == names.end() ? nullptr : &*it;
 }
 
+/// Whether the row has a version of the directory's name with an audience that passes `test`.
+template <class Test>
+bool has_audience(const RowState& row, const DirectoryId& id, Test test) {
+  const auto* shown = name_of(row, id);
+  return shown != nullptr &&
+         std::ranges::any_of(shown->dots, [&](const Dot& dot) { return test(audience_of(*row.row.find(dot))); });
+}
+
+/// Returns the hosts for which `one`, a name of the row `name`, keeps a removed directory. A file keeps it for all.
+Audience hosts_behind(std::string_view name, const Shown& one) {
+  if (const auto holder = name == kHoldersName ? holder_in(one.version) : std::nullopt) return {*holder};
+  if (is_own_top(one.entry.directory_id) && one.entry.own_host != kAllHosts) return {one.entry.own_host};
+  return audience_of(one.version);
+}
+
 /// Returns when a program removed the row's name last; 0 if that is not known.
 Hlc removed_at(const RowState& row) {
   Hlc out;
@@ -260,10 +275,15 @@ bool Mender::Directory::is_right(const RowId& at) const {
   return !place.life.removed && place.is_at(at.directory, at.name);
 }
 
+bool Mender::Directory::is_wrong_at(const RowId& at, const DirectoryId& id) const {
+  const auto& row = *names.at(at);
+  return is_right(at) != (name_of(row, id) != nullptr) ||
+         has_audience(row, id, [this](const Audience& one) { return one != audience; });
+}
+
 bool Mender::Directory::is_wrong(const DirectoryId& id) const {
-  return loop || place != known.place || std::any_of(names.begin(), names.end(), [&](const auto& name) {
-           return is_right(name.first) != (name_of(*name.second, id) != nullptr);
-         });
+  return loop || place != known.place ||
+         std::ranges::any_of(names, [&](const auto& name) { return is_wrong_at(name.first, id); });
 }
 
 bool Mender::Directory::comes_back(const DirectoryId& id) const {
@@ -277,12 +297,13 @@ bool Mender::Directory::comes_back(const DirectoryId& id) const {
          });
 }
 
-/// mkdir(2) says that a directory is there again before it puts the name.
+/// mkdir(2) says that a directory is there again before it puts the name. Until then, there may be one for other hosts.
 bool Mender::is_being_made(const Directory& directory, const DirectoryId& id) {
   const auto& life = directory.place.life;
   const auto* now = directory.place.now();
   const auto at = now == nullptr ? directory.names.end() : directory.names.find({now->parent, now->name});
-  const bool has_no_name = at != directory.names.end() && name_of(*at->second, id) == nullptr;
+  const bool has_no_name = at != directory.names.end() && !directory.has_shared_names &&
+                           !has_audience(*at->second, id, [](const Audience& one) { return one.empty(); });
   if (life.removed || life.mended != 0 || !has_no_name || life.changed <= now->clock) return false;
   const auto it = making_.try_emplace(id, life.changed, env_.mono_ms()).first;
   if (it->second.first != life.changed) it->second = {life.changed, env_.mono_ms()};
@@ -298,10 +319,11 @@ Task<Result<Unit>> Mender::read_names(const DirectoryId& id, Directory* director
     if (!row) co_return pass(std::move(row));
     directory->names.emplace(at, std::move(*row));
   }
-  if (!is_local_top(id)) co_return Unit{};
-  auto own = co_await rows_.directory(id, Freshness::kNow);
-  if (!own) co_return pass(std::move(own));
-  directory->own_host = std::max(directory->own_host, own->attributes.own_host);
+  if (is_local_top(id)) {
+    auto own = co_await rows_.directory(id, Freshness::kNow);
+    if (!own) co_return pass(std::move(own));
+    directory->own_host = std::max(directory->own_host, own->attributes.own_host);
+  }
   for (const auto& [at, row] : directory->names) {  // an entry may arrive before the attributes
     for (const auto& one : row->view.unseen) {
       if (one.entry.directory_id == id) directory->own_host = one.entry.own_host;
@@ -312,6 +334,39 @@ Task<Result<Unit>> Mender::read_names(const DirectoryId& id, Directory* director
     state->view = view_of(state->row, at.name, {}, directory->own_host);
     row = std::move(state);
   }
+  co_return Unit{};
+}
+
+/// Decides whether a directory that was removed is there, and for which hosts.
+Task<Result<Unit>> Mender::look_inside(DirectoryId id, Directory* directory) {
+  auto& life = directory->place.life;
+  const bool was_removed = life.removed || life.mended != 0;
+  const auto is_for_some = [&](const auto& name) {
+    return has_audience(*name.second, id, [](const Audience& one) { return !one.empty(); });
+  };
+  if (!was_removed && std::ranges::none_of(directory->names, is_for_some)) co_return Unit{};
+  Audience hosts;
+  Bytes from;
+  for (bool more = true; more;) {
+    auto page = co_await rows_.scan(id, std::move(from), Moment{});
+    if (!page) co_return pass(std::move(page));
+    for (const auto& [name, row] : page->rows) {
+      if (directory->has_shared_names || !row->row.is_live()) continue;
+      for (const auto& one : view_of(row->row, name).names_of_all_hosts()) {
+        auto behind = hosts_behind(name, one);
+        directory->has_shared_names |= behind.empty();
+        hosts.merge(behind);
+      }
+    }
+    more = !page->complete && !directory->has_shared_names;
+    from = std::move(page->next);
+  }
+  if (!was_removed) co_return Unit{};
+  const bool is_needed = directory->has_shared_names || !hosts.empty();
+  if (is_needed == life.removed) life = {life.changed, life.mended + 1, !life.removed};
+  if (!directory->has_shared_names && !is_own_top(id) && hosts.size() <= kLargestAudience &&
+      client_.format_level() >= FormatLevel::kCopies)
+    directory->audience = std::move(hosts);
   co_return Unit{};
 }
 
@@ -342,12 +397,9 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
     if (*loop && (*loop)->moved == id) make_void((*loop)->latest, &out.place);
     if (*loop && (*loop)->moved != id) out.loop = std::move(*loop);
   }
-  auto& life = out.place.life;
-  if ((life.removed || life.mended != 0) && left_out_ != LeftOut::kBringBack) {
-    auto inside = co_await rows_.look_inside(id);
-    if (!inside) co_return pass(std::move(inside));
-    const bool is_needed = inside->has_names || !inside->unseen.empty();
-    if (is_needed == life.removed) life = {life.changed, life.mended + 1, !life.removed};
+  if (left_out_ != LeftOut::kBringBack) {
+    read = co_await look_inside(id, &out);
+    if (!read) co_return pass(std::move(read));
   }
   read = co_await read_names(id, &out);
   if (!read) co_return pass(std::move(read));
@@ -363,7 +415,7 @@ Task<bool> Mender::renew_name(DirectoryId id, const Directory* directory) {
   const auto name = directory->names.find({now->parent, now->name});
   if (name == directory->names.end() || name_of(*name->second, id) == nullptr) co_return true;
   std::vector<RowChange> rows;
-  rows.push_back(new_name(id, directory->own_host, name->first, name->second, now->clock));
+  rows.push_back(new_name(id, *directory));
   const auto done = co_await rows_.put_over_known(now->parent, std::move(rows));
   co_return done && !done->empty();
 }
@@ -377,7 +429,8 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
     auto done = co_await rows_.put_place(moved, std::move(state), std::move(place));
     if (!done) co_return false;
   }
-  if (directory.comes_back(id)) {
+  const bool comes_back = directory.comes_back(id);
+  if (comes_back) {
     const bool is_renewed = co_await renew_name(id, &directory);
     if (!is_renewed) co_return false;
   }
@@ -389,9 +442,9 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
   for (const auto& [at, row] : directory.names) {
     const auto* shown = name_of(*row, id);
     const bool is_right = directory.is_right(at);
-    if (is_right == (shown != nullptr)) continue;
+    if (!directory.is_wrong_at(at, id) || (is_right && shown != nullptr && comes_back)) continue;
     std::vector<RowChange> rows;
-    rows.push_back(is_right ? new_name(id, directory.own_host, at, row, now->clock)
+    rows.push_back(is_right ? new_name(id, directory)
                             : rows_.removal(row, at.name, *shown, RowId{now->parent, now->name}));
     auto done = co_await rows_.put_over_known(at.directory, std::move(rows));
     if (!done || done->empty()) co_return false;  // a program has just changed it
@@ -417,16 +470,19 @@ Task<Result<std::optional<Mender::Loop>>> Mender::find_loop(DirectoryId id, Move
   co_return loop;
 }
 
-RowChange Mender::new_name(const DirectoryId& id, NodeId own_host, const RowId& at, const RowPtr& row, Hlc moved) {
+RowChange Mender::new_name(const DirectoryId& id, const Directory& directory) {
+  const auto& now = *directory.place.now();
+  const auto& row = directory.names.at({now.parent, now.name});
   Entry entry;
   entry.type = FileType::kDirectory;
   entry.directory_id = id;
-  entry.own_host = own_host;
+  entry.own_host = directory.own_host;
   const auto* earlier = name_of(*row, id);
   entry = entry_on_top(std::move(entry), &row->view, earlier);
   const auto dots = superseded_by_write(row->view, earlier);
-  auto version = rows_.version(row, dots, nullptr, entry, {.kind = Step::Kind::kRenewal, .placed = moved});
-  return rows_.row_put(row, at.name, dots, std::move(version));
+  auto version = rows_.version(row, dots, nullptr, entry, {.kind = Step::Kind::kRenewal, .placed = now.clock});
+  set_audience(directory.audience, &version);
+  return rows_.row_put(row, now.name, dots, std::move(version));
 }
 
 }  // namespace kinfs::fs

@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "fs/format/audience.h"
 #include "fs/mend/late_files.h"
 #include "fs/mend/schedule.h"
 #include "fs/mend/unit_mender.h"
@@ -96,8 +97,12 @@ class Mender {
     Names names;               // that lead or led to it
     std::optional<Loop> loop;  // that ends if another directory goes back
     NodeId own_host = kAllHosts;  // `names` are as this host shows them
+    Audience audience;            // that its name is to have
+    bool has_shared_names = false;  // known only if it has come back, or a name of it has an audience
 
     bool is_right(const RowId& at) const;
+    /// Whether the row must get, lose or renew the directory's name.
+    bool is_wrong_at(const RowId& at, const DirectoryId& id) const;
     bool is_wrong(const DirectoryId& id) const;
     /// Whether it returns to a name that a program has left: from its removal, or from the name of a void move.
     bool comes_back(const DirectoryId& id) const;
@@ -106,11 +111,13 @@ class Mender {
   Task<bool> mend(DirectoryId id, std::set<RowId> names);
   Task<Result<Directory>> look(DirectoryId id, std::set<RowId> names);
   Task<Result<Unit>> read_names(const DirectoryId& id, Directory* directory);
+  Task<Result<Unit>> look_inside(DirectoryId id, Directory* directory);
   Task<bool> renew_name(DirectoryId id, const Directory* directory);
   Task<bool> correct(DirectoryId id, Directory directory);
   Task<Result<std::optional<Loop>>> find_loop(DirectoryId id, Move now);
   bool is_being_made(const Directory& directory, const DirectoryId& id);
-  RowChange new_name(const DirectoryId& id, NodeId own_host, const RowId& at, const RowPtr& row, Hlc moved);
+  /// Returns the entry for the directory's present place.
+  RowChange new_name(const DirectoryId& id, const Directory& directory);
 
   MenderHost& host_;
   Env& env_;

@@ -2,7 +2,7 @@
 //
 // Invariants:
 //  - every dot is in exactly one of the names, in `unseen`, in `links` or in `hidden`, but for markers that cannot be
-//    decoded, and for what other layers hide;
+//    decoded, for what other layers hide, and for directories that are kept for other hosts;
 //  - no two names are equal;
 //  - the order of a row's versions does not matter.
 #include "fs/merge/siblings.h"
@@ -17,6 +17,7 @@
 #include <tuple>
 
 #include <utility>
+#include "fs/format/audience.h"
 #include "fs/format/links.h"
 #include "fs/merge/lock_files.h"
 #include "fs/merge/parts.h"
@@ -409,6 +410,11 @@ void take_ended_pointers(std::vector<Part>& live, const Row& row, std::vector<Do
 
 /// Whether `a` has the better claim to the plain name.
 bool beats(const Group& a, const Group& b) {
+  // Hosts that do not show a removed directory must agree with the others on the plain name.
+  const auto is_for_all = [](const Group& g) {
+    return std::ranges::any_of(g.members, [](const Part* part) { return audience_of(*part->version).empty(); });
+  };
+  if (is_for_all(a) != is_for_all(b)) return is_for_all(a);
   if (a.is_directory() != b.is_directory()) return a.is_directory();
   if (a.is_directory() && a.latest().entry.directory_id != b.latest().entry.directory_id) {
     return a.latest().entry.directory_id < b.latest().entry.directory_id;
@@ -527,7 +533,7 @@ std::vector<Shown> View::names_of_all_hosts() && {
 namespace {
 
 /// Adds the row's other layers to `others`.
-View view_of_layer(const Row& row, std::string_view plain_name, std::string_view host, NodeId layer,
+View view_of_layer(const Row& row, std::string_view plain_name, std::string_view host, NodeId layer, NodeId reader,
                    std::set<NodeId>& others) {
   const auto is_other = [&](NodeId own_host) {
     if (own_host != layer) others.insert(own_host);
@@ -561,7 +567,7 @@ View view_of_layer(const Row& row, std::string_view plain_name, std::string_view
     auto entry = decode_entry(v.value);
     if (!entry) entry = unreadable_entry(v);
     view.generation = std::max(view.generation, entry->generation);
-    if (is_other(entry->own_host)) continue;
+    if (is_other(entry->own_host) || !is_shown_to(v, reader)) continue;
     const auto digest = content_digest(*entry);
     live.push_back({&v, std::move(*entry), digest, facts_of(v)});
   }
@@ -586,10 +592,10 @@ View view_of_layer(const Row& row, std::string_view plain_name, std::string_view
 
 View view_of(const Row& row, std::string_view plain_name, std::string_view host, NodeId reader) {
   std::set<NodeId> layers, known;
-  auto view = view_of_layer(row, plain_name, host, kAllHosts, layers);
+  auto view = view_of_layer(row, plain_name, host, kAllHosts, reader, layers);
   std::vector<Shown> unseen;
   for (const auto layer : layers) {
-    auto other = view_of_layer(row, plain_name, host, layer, known);
+    auto other = view_of_layer(row, plain_name, host, layer, reader, known);
     if (layer == reader) std::swap(view, other);
     std::ranges::move(other.names, std::back_inserter(unseen));
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/format/audience.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
 #include "fs/merge/units.h"
@@ -53,6 +54,8 @@ Task<Result<Things>> Archive::row(const NamePlace& place, const State& state) {
   if (!read) co_return pass(std::move(read));
   auto names = state.is_removed ? (*read)->removed(place.second)
                                 : (*read)->names_at(place.second, state.time_ns, /*with_gaps=*/true);
+  if (!state.is_removed)
+    std::erase_if(names, [this](const PastName& one) { return !is_shown_to(one.shown.version, host_); });
   // A restore must not change shared files that this host does not show.
   if (auto own =
           (*read)->own_folder(place.second, host_, state.is_removed ? std::nullopt : std::optional(state.time_ns))) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "fs/format/audience.h"
 #include "fs/format/keys.h"
 #include "fs/merge/forks.h"
 
@@ -24,7 +25,7 @@ Result<void> check_view(const RowState& state) {
     return own_host_of(one) == (first != nullptr ? own_host_of(*first) : kAllHosts);
   };
   for (const auto& version : state.row.versions) {
-    if (!version.tombstone && dots.count(version.dot) != 1 && is_in_layer(version))
+    if (!version.tombstone && dots.count(version.dot) != 1 && is_in_layer(version) && audience_of(version).empty())
       return fail(Errc::kInternal, "a version has no name, or two");
   }
   return {};

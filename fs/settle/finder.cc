@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 
+#include "fs/format/audience.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
@@ -121,6 +122,8 @@ bool Finder::merges_itself(const Folder& folder, const View& view) {
 Finder::Names Finder::names_at(const RowId& at) {
   Names out{view_of(rows_.row(at), at.name)};
   auto& names = out.view.names;
+  // A removed directory that is kept for local files has nothing to decide, and most hosts do not show it.
+  std::erase_if(names, [](const Shown& one) { return !audience_of(one.version).empty(); });
   const bool has_own_siblings = out.view.has_siblings();
   for (std::size_t i = 0, own = names.size(); i < own; ++i) {
     out.is_mixed |= names[i].entry.type == FileType::kDirectory || (has_own_siblings && names[i].entry.body);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "fs/format/audience.h"
 #include "fs/format/links.h"
 #include "fs/watch/feed.pb.h"
 
@@ -17,6 +18,7 @@ std::vector<Shown> names_in(const Row& row, const std::string& name) {
   if (row.versions.size() > 1) return view_of(row, name).names;
   auto entry = decode_entry(row.versions.front().value);
   if (!entry || entry->branch || entry->own_host != kAllHosts) return view_of(row, name).names;
+  if (!audience_of(row.versions.front()).empty()) return view_of(row, name).names;
   std::vector<Shown> out(1);
   out.front().name = name;
   out.front().plain = true;
@@ -38,6 +40,8 @@ const Shown* counterpart(const std::vector<Shown>& names, const Shown& one) {
   const auto it = std::ranges::find(names, one.name, &Shown::name);
   if (it == names.end() || it->entry.type != one.entry.type) return nullptr;
   if (one.entry.type == FileType::kSymlink && it->entry.content != one.entry.content) return nullptr;
+  // The directory comes or goes on some hosts. Each mount passes on only what is true for it.
+  if (audience_of(it->version) != audience_of(one.version)) return nullptr;
   return directory_behind(it->entry) == directory_behind(one.entry) ? &*it : nullptr;
 }
 

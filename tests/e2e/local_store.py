@@ -60,6 +60,18 @@ class LocalStore(room.Shortly):
         os.makedirs(self.on(self.one, "d"), exist_ok=True)
         wait_until(lambda: "d (empty)" in self.listed(), 10, "host2 is no holder")
 
+    def test_a_removed_folder_is_not_kept_for_a_lost_host(self):
+        def holders():
+            places = json.loads(self.one.run("kinfs", "copies", "--json").stdout)["not_counted"]
+            return [one["host"] for one in places]
+        write(self.on(self.two, "d/f"), "the only copy")
+        wait_until(lambda: "files on host2" in self.listed(), 10, "host2 is a holder")
+        os.rmdir(self.on(self.one, "d"))
+        wait_until(lambda: holders() == ["host2"], 10, holders)
+        self.two.kill("kinfsd")
+        self.one.must("kinfs", "leave", "--lost", "host2", "--force")
+        wait_until(lambda: not holders(), 20, holders)
+
 
 if __name__ == "__main__":
     e2e.main()

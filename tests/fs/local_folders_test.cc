@@ -250,8 +250,22 @@ TEST_F(OwnFolder, ComesBackForItsHostAlone) {
   EXPECT_EQ(b.ls(), Names());
   heal();
   mend();
+  EXPECT_EQ(b.ls(), Names());
+  MUST(b.mkdir("p"));
   fill(b, "p/d", "photo");
   expect_apart("p/d", "p/d");
+}
+
+TEST_F(OwnFolder, BringsItsParentBackForAllBelowLevel4AndIsNoObstacleAbove) {
+  MUST(a.mkdir("p/q"));
+  fill(a, "p/q/d", "secret");
+  cluster.level = FormatLevel::kWriters;
+  MUST(b.rmdir("p/q"));
+  mend();
+  EXPECT_EQ(b.ls("p"), Names{"q"});
+  MUST(b.rmdir("p"));
+  mend();
+  agree({"p"});
 }
 
 TEST_F(Local, AFolderOfAllHostsIsShownToAllBelowThePatternOfOne) {

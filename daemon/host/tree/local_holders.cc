@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "fs/format/audience.h"
 #include "fs/format/keys.h"
 #include "storage/model/record_codec.h"
 
@@ -24,10 +25,16 @@ fs::Entry holder_entry(NodeId host) {
 
 }  // namespace
 
-std::optional<NodeId> holder_in(const Version& version) {
-  const auto entry = fs::decode_entry(version.value);
-  if (!entry || entry->content.size() != sizeof(NodeId)) return std::nullopt;
-  return NodeId{read_be64(entry->content)};
+void LocalHolders::note_gone_holders(const Store& shared) {
+  const auto is_gone = [this](const Version& version) {
+    const auto holder = fs::holder_in(version);
+    return holder && host_.is_gone(*holder);
+  };
+  for (const auto& key : indexed_holder_rows(shared)) {
+    if (std::ranges::none_of(shared.get(key).value_or(Row{}).versions, is_gone)) continue;
+    const auto place = shared.get({key.volume, key.partition_key, fs::place_key()});
+    if (place && fs::merge_places(*place).life.mended != 0) note(key);
+  }
 }
 
 void LocalHolders::note(const RowKey& key) {
@@ -130,7 +137,7 @@ Task<bool> LocalHolders::report(fs::DirectoryId top) {
   std::vector<Dot> wrong;
   bool is_listed = false;
   for (const auto& version : (*known)->row.versions) {
-    const auto holder = holder_in(version);
+    const auto holder = fs::holder_in(version);
     if (!holder) continue;
     is_listed |= *holder == host_.self;
     if (*holder == host_.self ? !*holds : host_.is_gone(*holder)) wrong.push_back(version.dot);

@@ -2,8 +2,8 @@
 //
 // The top directory of a local folder has one shared row with the name kHoldersName, and each host with contents has a
 // version in it. Mounts never show the row, but to the mender it is a name like any other. So a folder that one host
-// has removed comes back, with the folders above it, while another host has files in it, and goes once none has. No
-// file is lost with its folder, and none takes up space where no path leads.
+// has removed comes back, with the folders above it, for the hosts that have files in it (fs/format/audience.h), and
+// goes once none has. No file is lost with its folder, and none takes up space where no path leads.
 //
 // Threading: the thread of the host.
 #pragma once
@@ -18,8 +18,6 @@
 
 namespace kinfs::daemon {
 
-/// Returns the host for which a version of that row stands.
-std::optional<NodeId> holder_in(const Version& version);
 /// Returns the keys of such rows from the stored index (row_index.cc). Some are missing while that is being built.
 std::vector<RowKey> indexed_holder_rows(const Store& store);
 
@@ -41,6 +39,8 @@ class LocalHolders : public Service {
   void saved(const Batch& batch) override;
   /// Has the holders of the folder of this row checked soon, if that is a local top.
   void note(const RowKey& key);
+  /// Does the same for the removed folders that are kept for a host that is gone. No program could remove them again.
+  void note_gone_holders(const Store& shared);
   /// Goes through the local store, a page at each tick(). Call it after a start: the last run may have ended between a
   /// save and its report.
   void look_through() { next_partition_ = 0; }

@@ -5,7 +5,7 @@
 
 #include "daemon/base/status.h"
 #include "daemon/host/tree/folder_trail.h"
-#include "daemon/host/tree/local_holders.h"
+#include "fs/format/audience.h"
 #include "fs/format/path_pattern.h"
 #include "fs/format/tops.h"
 #include "fs/settle/finder.h"
@@ -89,7 +89,7 @@ std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const 
   const auto path = plain_folder_path(folder.path);
   const auto cause = folder.above.cause_of(path, fs::kAllHosts);
   if (fs::is_local(folder.id)) {
-    const auto is_own = [this](const Version& version) { return holder_in(version) == self_; };
+    const auto is_own = [this](const Version& version) { return fs::holder_in(version) == self_; };
     if (std::ranges::none_of(row(folder.id, fs::kHoldersName).versions, is_own)) return out;
     if (cause) out.emplace(Effect::kKeeps, *cause);
     return out;
