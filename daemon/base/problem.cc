@@ -44,6 +44,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kMount: return "mount";
     case kFilesOutside: return "files_outside";
     case kGonePin: return "gone_pin";
+    case kTrackedLocalFile: return "tracked_local_file";
     case kOther: break;
   }
   // clang-format on

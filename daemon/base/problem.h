@@ -53,6 +53,7 @@ struct Problem {
     kMount,
     kFilesOutside,
     kGonePin,
+    kTrackedLocalFile,
     kOther,  // the daemon is of another release, and has named no kind that this one knows; it stays last
   };
 

@@ -20,6 +20,7 @@
 #include "daemon/cli/files/import.h"
 #include "daemon/cli/files/import_command.h"
 #include "daemon/cli/files/local.h"
+#include "daemon/cli/files/local_surprises.h"
 #include "daemon/cli/files/merge.h"
 #include "daemon/cli/files/not_here.h"
 #include "daemon/cli/files/pin.h"
@@ -376,7 +377,7 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   s->add_flag("--json", w.status.json, "print one JSON object");
   s->add_flag("-w,--watch", w.status.watch, "show it anew every two seconds, with rates, until Ctrl-C");
   s->add_flag("--dismiss-forks", w.status.dismisses_forks, "stop naming the forked files that you have checked");
-  s->callback([&] { run = [&] { return status(w.status); }; });
+  s->callback([&] { run = [&] { return status(w.status, LocalSurprises()); }; });
   auto* r = app.add_subcommand("ring", "show how the data is spread over the hosts");
   r->add_option("--key", w.ring.key, "also show the hosts that store this key");
   r->add_option("--volume", w.ring.volume, "the key's volume (default: kv)");

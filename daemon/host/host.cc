@@ -19,6 +19,7 @@
 #include "daemon/host/status/node_status.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
+#include "daemon/host/tree/local_surveyor.h"
 #include "daemon/host/tree/pattern_audit.h"
 #include "daemon/host/tree/tree_care.h"
 #include "daemon/host/tree/use_keeper.h"
@@ -111,6 +112,7 @@ void Host::add_services(const Checkpoint& last) {
   add<Seeding>(*this, node_);
   uses_ = &add<UseKeeper>(*this, node_, store_, env, config_.node.bug);
   add<PatternAudit>(store_, *index_, env, node_.self());
+  add<LocalSurveyor>(store_, *index_, node_.self());
 }
 
 Service& Host::adopt(std::unique_ptr<Service> service) {

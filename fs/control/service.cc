@@ -8,6 +8,7 @@
 #include "fs/format/keys.h"
 #include "fs/past/requests.h"
 #include "fs/settle/finder.h"
+#include "fs/settle/local_survey.h"
 #include "fs/settle/permission.h"
 
 namespace kinfs::fs {
@@ -77,6 +78,10 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     auto done = co_await move_beside(*directory, request.beside(), user);
     if (!done)
       co_return fail(done.error().code == Errc::kBusy ? Errc::kNotFound : done.error().code, done.error().text);
+  } else if (request.has_local_survey_pages()) {
+    auto survey = co_await survey_local_folders(daemon_, *directory, user, request.local_survey_pages());
+    if (!survey) co_return pass(std::move(survey));
+    out.set_text(survey->SerializeAsString());
   } else if (request.has_status() || request.has_catch_up_since()) {
     const std::vector<std::string> arguments(request.catch_up_since().empty() ? 0 : 1, request.catch_up_since());
     auto asking = daemon_(request.has_status() ? kPublicStatusCommand : "catch-up", arguments);

@@ -1,5 +1,5 @@
 # Finds and settles conflicts, for mounts, daemons and commands.
-add_library(kinfs_settle STATIC auto_merge.cc decision.cc finder.cc permission.cc ring_search.cc)
+add_library(kinfs_settle STATIC auto_merge.cc decision.cc finder.cc permission.cc ring_search.cc local_survey.cc)
 target_link_libraries(kinfs_settle PUBLIC kinfs_fs fmt::fmt protobuf::libprotobuf)
 kinfs_proto(kinfs_settle fs/settle settle)
 target_include_directories(kinfs_settle SYSTEM PUBLIC ${CMAKE_BINARY_DIR}/gen)

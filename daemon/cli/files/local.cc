@@ -16,6 +16,7 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/ignored_files.h"
 #include "daemon/cli/files/local_calls.h"
+#include "daemon/cli/files/local_surprises.h"
 #include "daemon/cli/files/tree_move.h"
 #include "fs/format/path_pattern.h"
 
@@ -107,12 +108,21 @@ int list_below(const Result<OpenPath>& folder, bool json) {
   return code;
 }
 
+int list_and_check(const std::string& path, bool json) {
+  const int code = list_below(OpenPath::folder(path), json);
+  if (json || code != kExitDone) return code;
+  const auto surprises = LocalSurprises::all_below(path);
+  if (!surprises) complain("note: the local folders were not checked: " + surprises.error().text);
+  for (const auto& words : surprises.value_or(std::vector<std::string>())) complain("note: " + words);
+  return code;
+}
+
 /// Lists the mount of the working directory, or else all mounts.
 int list_without_path(bool json) {
-  if (const auto here = mount_above(absolute_path("."))) return list_below(OpenPath::folder(here->directory), json);
+  if (const auto here = mount_above(absolute_path("."))) return list_and_check(here->directory, json);
   std::optional<int> code;
   for (const auto& one : mounts()) {
-    if (is_kinfs(one)) code = std::max(code.value_or(kExitDone), list_below(OpenPath::folder(one.directory), json));
+    if (is_kinfs(one)) code = std::max(code.value_or(kExitDone), list_and_check(one.directory, json));
   }
   return code ? *code : give_up({Errc::kRefused, "kinfs is not mounted on this host; mount it first"});
 }
@@ -402,7 +412,7 @@ int local(const LocalOptions& options) {
   }
   const auto path = path_in_mount(*options.path);
   if (!path) return give_up(path.error());
-  if (options.list) return list_below(OpenPath::folder(*path), options.json);
+  if (options.list) return list_and_check(*path, options.json);
   return options.names.empty() ? change_side(*path, !options.undo) : change_rules(*path, options);
 }
 

@@ -24,7 +24,7 @@ namespace kinfs::daemon {
 namespace {
 
 /// Returns the daemon's status with the parts that the command adds.
-Result<Status> whole_status(const StatusOptions& options) {
+Result<Status> whole_status(const StatusOptions& options, const StatusOfFiles& add_files) {
   auto session = Session::open_as_user(options.socket);
   if (!session) return pass(std::move(session));
   constexpr std::int64_t kCountPatienceMs = 1000;
@@ -37,6 +37,7 @@ Result<Status> whole_status(const StatusOptions& options) {
   add_pin_status(*s);
   add_history_notices(*s);
   add_pattern_notices(*s, socket);
+  add_files(*s, *session, socket);
   s->instances = socket == usual_socket() ? status_of_instances() : std::vector<Status::Instance>();
   for (auto& one : *s->instances) one.is_shown = one.socket == socket;
   return s;
@@ -44,14 +45,14 @@ Result<Status> whole_status(const StatusOptions& options) {
 
 }  // namespace
 
-int status(const StatusOptions& options) {
+int status(const StatusOptions& options, const StatusOfFiles& add_files) {
   if (options.dismisses_forks) {
     auto session = Session::open(socket_path_of(options.socket));
     if (!session) return give_up(session.error());
     if (const auto done = session->admin("dismiss-forks"); !done) return give_up(done.error());
   }
-  if (options.watch) return watch_status([&] { return whole_status(options); }, options.json);
-  const auto s = whole_status(options);
+  if (options.watch) return watch_status([&] { return whole_status(options, add_files); }, options.json);
+  const auto s = whole_status(options, add_files);
   if (!s && !options.json && socket_path_of(options.socket) == usual_socket())
     print_instances(stdout, status_of_instances());
   if (!s) return give_up(s.error());

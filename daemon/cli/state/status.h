@@ -17,9 +17,12 @@ struct StatusOptions {
   bool dismisses_forks = false;
 };
 
+/// Adds what the commands for files know to a status that has its mounts. `socket` is that of the session's daemon.
+using StatusOfFiles = std::function<void(Status& status, Session& session, const std::string& socket)>;
+
 /// Returns 1 when something needs attention: a host is down, hints are kept, a disk is nearly full, or writes
 /// failed.
-int status(const StatusOptions& options);
+int status(const StatusOptions& options, const StatusOfFiles& add_files);
 
 struct RingOptions {
   std::string socket;
