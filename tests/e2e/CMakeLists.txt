@@ -94,9 +94,10 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(calls 15 sanitize)
   kinfs_e2e(bad_input 10 sanitize)
   kinfs_e2e(fstab 10)
-  kinfs_e2e(local_folders 50 sanitize QUICK Near.test_a_rule_makes_new_folders_local
+  kinfs_e2e(local_folders 90 sanitize QUICK Near.test_a_rule_makes_new_folders_local
             Near.test_an_ignore_file_spares_the_folders_of_other_hosts
-            Roaming.test_a_folder_goes_there_and_back_unchanged)
+            Roaming.test_a_folder_goes_there_and_back_unchanged
+            Removed.test_it_stays_away_and_is_the_same_folder_when_it_is_made_again)
   kinfs_e2e(local_store 50 waits)
   kinfs_e2e(booting 40 QUICK Booting.test_a_missing_disk_is_no_new_disk
             Booting.test_damaged_local_folders_need_attention

@@ -10,12 +10,13 @@ import subprocess
 import lab as e2e
 from joining import ATTENTION, DONE, REFUSED, USAGE
 from lab import LabTest, read, run, wait_until, write
+from watchers import Watcher
 
 ANNA, BERT = 5001, 5002
 DESCRIBE = "find . -printf '%p %y %m %U %s %T@ %l\\n' -type f -exec cksum {} ';' | sort"
 
 
-class Near(LabTest):
+class WithLocalFolders(LabTest):
     hosts = 2
 
     @classmethod
@@ -40,7 +41,8 @@ class Near(LabTest):
         return text
 
     def lists(self, host, folder, *names):
-        wait_until(lambda: sorted(os.listdir(self.path(host, folder))) == list(names), 15,
+        path = self.path(host, folder)
+        wait_until(lambda: os.path.isdir(path) and sorted(os.listdir(path)) == list(names), 15,
                    lambda: f"{names} in {folder!r} on host {host}: {self.sh(host, 'find .')}")
 
     def is_held_by(self, folder, *hosts, seen_on=None):
@@ -55,6 +57,8 @@ class Near(LabTest):
         self.sh(2, f"echo 2 > {folder}/two")
         self.is_held_by(folder, "host1", "host2")
 
+
+class Near(WithLocalFolders):
     def test_links_and_attributes_are_moved_and_an_outer_conflict_stays(self):
         self.sh(1, "mkdir d; echo old > a.txt; ln a.txt d/a.txt; echo x > d/f; ln d/f d/g; setfattr -n user.a -v 1 d/f;"
                    "setfacl -m u:7:r d/f; chmod 444 d/f")
@@ -197,8 +201,9 @@ class Near(LabTest):
     def test_removals_above_an_ignored_folder_spare_unseen_files(self):
         self.fill_apart()
         self.sh(2, "rm -r p")
-        self.lists(2, "", ".stignore", "p")
-        self.sh(2, "mkdir p/d; touch p/d/photo")
+        self.lists(1, "", ".stignore", "p")
+        self.lists(2, "", ".stignore")
+        self.sh(2, "mkdir -p p/d; touch p/d/photo")
         wait_until(lambda: "p/d (other hosts share" in self.sh(1, "kinfs local --list ."), 10, "the covered name")
         self.sh(1, "cat p/d/secret; rm -r p")
         self.lists(1, "", ".stignore", "p")
@@ -242,10 +247,14 @@ class Near(LabTest):
         self.sh(1, "mkdir -p p/q")
         self.fill_on_both("p/q/d")
         self.sh(1, "rm -r p/q")
-        self.lists(1, "p/q", "d")
-        self.assertIn("not empty", self.sh(1, "touch p/q/d/new; rmdir p", ATTENTION))
-        self.sh(1, "rm p/q/d/new; rmdir p")
-        self.is_held_by("p/q/d", "host2")
+        self.is_held_by("p/q/d", "host2", seen_on=[2])
+        self.sh(2, "touch p/q/shared")
+        self.lists(1, "p/q", "shared")
+        self.assertIn("not empty", self.sh(1, "rmdir p", ATTENTION))
+        self.sh(1, "rm p/q/shared")
+        self.lists(1, "p")
+        self.sh(1, "rmdir p")
+        self.is_held_by("p/q/d", "host2", seen_on=[2])
         self.lists(2, "p/q/d", "two")
 
     def test_a_folder_goes_there_and_back_unchanged(self):
@@ -266,7 +275,7 @@ class Near(LabTest):
         self.sh(1, "rm -r p/d; mkdir -p p/d; touch p/d/new; mv p/d p/e")
         self.lists(2, "p/e", "two")
         self.sh(1, "rm -r p")
-        self.is_held_by("p/e", "host2")
+        self.is_held_by("p/e", "host2", seen_on=[2])
         self.sh(2, "grep 2 p/e/two; rm p/e/two")
         self.lab.agree([], self.folder, 15)
 
@@ -274,7 +283,7 @@ class Near(LabTest):
         self.fill_on_both("d")
         self.sh(2, "echo other > d/one")
         self.sh(1, "kinfs local --undo d")
-        self.is_held_by("d.kinfs-local", "host2")
+        self.is_held_by("d.kinfs-local", "host2", seen_on=[2])
         self.lists(2, "d", "one")
         self.assertIn("d.kinfs-local/one differs", self.sh(2, "kinfs local --undo d", ATTENTION))
         self.sh(2, "mv d.kinfs-local/one d.kinfs-local/mine; kinfs local --undo d")
@@ -322,6 +331,141 @@ class Near(LabTest):
 
 class Roaming(Near):
     options = ("--roaming",)  # host 1 is near
+
+
+class Removed(WithLocalFolders):
+    """Host 1 removes a project, and host 2 has a file in its local folder."""
+
+    def setUp(self):
+        super().setUp()
+        self.sh(1, "kinfs local --name cache .; mkdir -p app/lib/cache; echo 1 | tee app/lib/code app/lib/cache/one")
+        self.is_held_by("app/lib/cache", "host1")
+        self.sh(2, "echo 2 >app/lib/cache/two")
+        self.is_held_by("app/lib/cache", "host1", "host2")
+        self.remove()
+
+    def remove(self):
+        self.sh(1, "rm -r app")
+        self.lists(2, "app/lib", "cache")
+        self.is_held_by("app/lib/cache", "host2", seen_on=[2])
+        self.lab.kinfs(1, "sync").check_returncode()
+        self.lists(1, "")
+
+    def test_it_stays_away_and_is_the_same_folder_when_it_is_made_again(self):
+        self.sh(1, "mkdir app app/lib; touch app/lib/new")
+        self.lists(2, "app/lib", "cache", "new")
+        self.lists(1, "app/lib", "new")
+        self.sh(1, "mkdir app/lib/cache; touch app/lib/cache/one")
+        self.is_held_by("app/lib/cache", "host1", "host2")
+        self.lab.agree(["app"], self.folder)
+        self.lists(2, "app/lib/cache", "two")
+
+    def test_a_moved_folder_is_the_same_too(self):
+        self.sh(1, "mkdir -p app/lib; mv app/lib app/moved")
+        self.lists(2, "app", "moved")
+        self.sh(1, "touch app/moved/old")
+        self.lists(2, "app/moved", "cache", "old")
+        self.sh(1, "rm -r app/moved")
+        self.lists(2, "app/moved", "cache")
+        self.is_held_by("app/moved/cache", "host2", seen_on=[2])
+        self.lab.kinfs(1, "sync").check_returncode()
+        self.sh(1, "mkdir app/moved; touch app/moved/new")
+        self.lists(2, "app/moved", "cache", "new")
+        self.lists(2, "app", "moved")
+
+    def test_anything_else_takes_the_name_without_a_conflict(self):
+        for line in ("echo new >app", "mkdir -m 700 app", "mkdir other; mv other app", "ln -s x app"):
+            self.sh(1, line)
+            wait_until(lambda: len(os.listdir(self.path(2))) == 2, 15, line)
+            self.assertEqual(self.sh(2, "test ! -e app/lib; cat app.+*/lib/cache/two"), "2\n")
+            self.lists(1, "", "app")
+            for host in self.lab.each():
+                self.assertEqual(self.lab.conflicts(host, self.folder), (0, ""))
+            self.sh(1, "rm -r app")
+            self.lists(2, "", "app")
+            self.lists(1, "")
+
+    def test_a_shared_file_brings_it_back_for_all_and_watchers_hear_of_that(self):
+        watcher = Watcher(self, self.path(1))
+        self.sh(2, "touch app/lib/late")
+        watcher.expect("CREATE app/")
+        self.lists(1, "app/lib", "late")
+        self.sh(2, "rm app/lib/late")
+        watcher.expect("DELETE app/")
+        self.lists(1, "")
+        self.sh(2, "rm app/lib/cache/two")
+        self.lab.agree([], self.folder, 15)
+
+    def test_a_restore_brings_it_back_at_once(self):
+        self.assertEqual(self.sh(1, "kinfs restore app >/dev/null 2>&1; cat app/lib/code"), "1\n")
+        self.lists(2, "app/lib", "cache", "code")
+        self.lists(2, "app/lib/cache", "two")
+        self.remove()
+        self.sh(2, "kinfs restore app/lib/code")
+        self.lists(1, "app/lib", "code")
+
+
+class RemovedBesideALaptop(Removed):
+    options = ("--roaming",)
+
+
+class Surprises(WithLocalFolders):
+    def named(self, host, user=ANNA):
+        """Returns the words of the status about this test's folder, and whether they ask for attention."""
+        line = f"KINFS_SOCKET={self.lab.state(f'host{host}', 'kinfsd.sock')} " if user == 0 else ""
+        status = json.loads(self.sh(host, line + "kinfs status --json || :", user=user))
+        found = [(one["words"], True) for one in status["problems"]] + [(one, False) for one in status["notices"]]
+        return [one for one in found if self.path(host) in one[0]]
+
+    def names(self, host, count):
+        for user in (0, ANNA):
+            wait_until(lambda: len(self.named(host, user)) == count, 10, lambda: self.named(host, user))
+        return self.named(host)
+
+    def test_a_folder_that_has_left_its_rule_is_named_until_it_is_shared_or_meant(self):
+        self.sh(1, "mkdir -p paper/part 'old work'; kinfs local --name out paper; mkdir paper/out paper/part/out;"
+                   "touch paper/out/a paper/part/out/b")
+        self.is_held_by("paper/part/out", "host1")
+        self.names(1, 0)
+        self.sh(1, "mv paper/out 'old work/sent'; mv paper/part 'old work'")
+        (part, _), (sent, needs_attention) = self.names(1, 2)
+        self.assertFalse(needs_attention)
+        self.names(2, 0)
+        self.assertEqual(len(self.named(1, BERT)), 2)
+        self.sh(1, "chmod 711 'old work'")
+        self.assertEqual(self.named(1, BERT), [])
+        self.assertNotIn("sent", self.sh(1, "kinfs local --list .", user=BERT))
+        self.assertIn(sent, self.sh(1, "kinfs local --list 'old work'"))
+        self.sh(1, re.findall("`(.*?)`", sent)[0] + ";" + re.findall("`(.*?)`", part)[1])
+        self.names(1, 0)
+        self.lists(2, "old work/sent", "a")
+        self.lists(2, "old work/part/out")
+
+    def test_a_tracked_file_needs_attention_on_each_host(self):
+        self.sh(1, "kinfs local --name logs .; git init -q app; cd app; mkdir -p logs src/logs src/logs2;"
+                   "touch logs/a src/logs/view.js src/logs2/b; HOME=. git add src/logs2")
+        self.is_held_by("app/src/logs", "host1")
+        self.names(1, 0)
+        self.sh(1, "HOME=. git -C app add src")
+        [(words, needs_attention)] = self.names(1, 1)
+        self.assertTrue(needs_attention)
+        self.assertIn("src/logs/view.js", self.sh(1, "kinfs status", ATTENTION))
+        self.assertIn("` on host1;", self.names(2, 1)[0][0])
+        self.sh(1, "chmod 700 app/.git")
+        self.assertEqual(self.named(1, BERT), [])
+        self.sh(1, "cp app/.git/index index; echo damaged >app/.git/index")
+        self.assertIn("cannot be read", self.names(1, 1)[0][0])
+        self.sh(1, "mv index app/.git/index;" + re.findall("`(.*?)`", words)[0])
+        self.names(1, 0)
+        self.lists(2, "app/src/logs", "view.js")
+
+    def test_status_names_ten_and_the_list_names_all(self):
+        self.addCleanup(self.sh, 1, "rm -r moved")
+        self.sh(1, "mkdir p; kinfs local --name 'out*' p; mkdir p/in; cd p/in;"
+                   "for i in $(seq 300); do mkdir out$i; : >out$i/f; done; cd ../..; mv p/in moved")
+        wait_until(lambda: self.sh(1, "kinfs local --list .").count("is still local") == 300, 20, "all are named")
+        self.names(1, 10)
+        self.assertIn("`kinfs local --list` checks all", self.sh(1, "kinfs status || :"))
 
 
 if __name__ == "__main__":
