@@ -94,6 +94,23 @@ Bytes machine_boot_id() {
   return id;
 }
 
+/// Calls back after a start, and whenever a further host has ceased to be a member, unless none ever has.
+class LeaveWatch : public Service {
+ public:
+  LeaveWatch(const cluster::Node& node, std::function<void()> on_leave) : node_(node), on_leave_(std::move(on_leave)) {}
+  void tick() override {
+    if (!node_.knows_members()) return;
+    const auto has_left = [](const auto& role) { return role.second.part != Role::Part::kMember; };
+    const auto gone = std::ranges::count_if(node_.layouts().head().roles, has_left);
+    if (std::exchange(gone_, gone) != gone) on_leave_();
+  }
+
+ private:
+  const cluster::Node& node_;
+  const std::function<void()> on_leave_;
+  std::ptrdiff_t gone_ = 0;
+};
+
 }  // namespace
 
 /// The members are destroyed from last to first, so the loop outlives everything registered with it.
@@ -361,7 +378,6 @@ void Daemon::Impl::make_host(cluster::NodeConfig core) {
   ends.set_members = [this](const std::vector<Member>& all) {
     enforce_bans();
     transport->set_members(all);
-    if (local_holders != nullptr) local_holders->note_gone_holders(*store);
   };
   platform.emplace(loop, *store, std::move(ends));
   CanonicalWriter w;
@@ -421,7 +437,7 @@ void Daemon::Impl::start_local_holders() {
       host->client(), platform->env(),
       LocalHolders::Host{self, local_store, is_gone, std::bind_front(&LocalHealth::holds, &health)});
   for (const auto& key : health.note_loss(*store, self)) local_holders->note(key);
-  local_holders->note_gone_holders(*store);
+  host->add<LeaveWatch>(*node, [this] { local_holders->note_gone_holders(*store); });
   // A store that exists is opened before any request waits. If that fails, the shared files are still served.
   if (const auto opened = local_store(); !opened || *opened != nullptr) local_holders->look_through();
 }
