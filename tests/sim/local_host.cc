@@ -4,6 +4,39 @@
 #include "storage/model/local_volume.h"
 
 namespace kinfs::sim {
+namespace {
+
+/// Gives the holders a clock of their own, and a pointer that ends with their daemon.
+class SimHolders : private MountEnv, public daemon::LocalHolders {
+ public:
+  SimHolders(World& world, std::size_t host, Client& ring, Host about)
+      : MountEnv(world, host), LocalHolders(ring, *this, std::move(about)) {}
+  const std::shared_ptr<daemon::LocalHolders> pointer{this, [](daemon::LocalHolders*) {}};
+};
+
+class SaveListener : public daemon::Service {
+ public:
+  explicit SaveListener(const std::weak_ptr<daemon::LocalHolders>& holders) : holders_(holders) {}
+  void saved(const Batch& batch) override {
+    if (const auto holders = holders_.lock()) holders->saved(batch);
+  }
+
+ private:
+  const std::weak_ptr<daemon::LocalHolders>& holders_;
+};
+
+}  // namespace
+
+void LocalHost::report_through(daemon::Host& member) {
+  const auto store = [this, life = std::weak_ptr(life_)]() -> Result<const Reader*> {
+    if (life.expired()) return kinfs::fail(Errc::kIo, "simulated: the run has ended");
+    return &disk_;
+  };
+  const daemon::LocalHolders::Host about{member.node().self(), store, [](NodeId) { return false; }, [](bool) {}};
+  auto& holders = member.add<SimHolders>(world_, index_, member.client(), about);
+  holders.look_through();
+  holders_ = holders.pointer;
+}
 
 void LocalHost::start() {
   auto node = daemon::lone_member(12'000);
@@ -11,6 +44,7 @@ void LocalHost::start() {
   const daemon::HostConfig config{node, world_.random()(), daemon::HostConfig::Services::kMenders, ClientId{++starts_}};
   host_ = std::make_shared<daemon::Host>(config, disk_, static_cast<daemon::Platform&>(*this));
   if (const auto started = host_->start(); !started) fail(started.error());
+  host_->add<SaveListener>(holders_);
   tick();
 }
 

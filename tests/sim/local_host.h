@@ -4,6 +4,7 @@
 #pragma once
 
 #include "daemon/host/host.h"
+#include "daemon/host/tree/local_holders.h"
 #include "sim/mount.h"
 
 namespace kinfs::sim {
@@ -17,6 +18,8 @@ class LocalHost : private daemon::Platform {
   void end(bool loses_power);
   /// Takes a request for kVolumeLocal. Gives no answer if the daemon is down, or ends meanwhile.
   Task<std::optional<cluster::Answer>> ask(cluster::Request request);
+  /// Has `member`, a life of the host's daemon, tell the cluster in which local folders the host has something.
+  void report_through(daemon::Host& member);
 
  private:
   void start();
@@ -39,6 +42,8 @@ class LocalHost : private daemon::Platform {
   MountEnv env_{world_, index_};
   MemStore disk_;
   std::shared_ptr<daemon::Host> host_;
+  std::weak_ptr<daemon::LocalHolders> holders_;                  // a service of the daemon
+  const std::shared_ptr<Unit> life_ = std::make_shared<Unit>();  // the daemon outlives this object
   std::uint64_t starts_ = 0, power_cuts_ = 0;
 };
 

@@ -197,6 +197,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"trust-writers", kTrustWriters},
     {"import-over", kImportOver},
     {"empty-local-copies", kEmptyLocalCopies},
+    {"show-removed-folders", kShowRemovedFolders},
+    {"hide-local-files", kHideLocalFiles},
     {"reuse-events", PlantedBug::kReuseEvents},
 };
 

@@ -10,6 +10,7 @@
 
 #include "fs/watch/name_change.h"
 #include "sim/album.h"
+#include "sim/project.h"
 
 namespace kinfs::sim {
 
@@ -82,6 +83,9 @@ class Programs {
     return album_.browse(mount, habits_.needs_fsync ? nullptr : &promises_.confirmed);
   }
   Album& album() { return album_; }
+  /// Builds, edits or removes a part of the project.
+  Task<Unit> develop(SimMount& mount) { return project_.work(mount); }
+  Project& project() { return project_; }
   /// The mount of `host` was given `row`.
   void shows(std::size_t host, const RowKey& key, const Row& row);
   /// Closes the diary's folder for good.
@@ -107,6 +111,7 @@ class Programs {
   World& world_;
   const Habits habits_;
   Album album_{world_, habits_.links};
+  Project project_{world_, {kOwner, kOwner, 9}, habits_.needs_fsync};
   Promises promises_;
   std::vector<std::string> last_scans_ = std::vector<std::string>(world_.hosts());
   std::uint64_t steps_ = 0;

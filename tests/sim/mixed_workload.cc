@@ -88,7 +88,10 @@ bool is_in(const Texts& texts, const Bytes& line) {
 class MixedRun {
  public:
   MixedRun(World& world, Mix mix, const RunOptions& options)
-      : world_(world), mix_(mix), programs_(world, {mix[Mix::kLinks], mix[Mix::kLargeFiles], mix[Mix::kPowerCuts]}) {
+      : world_(world),
+        mix_(mix),
+        has_project_(mix[Mix::kLocalFolders] && !options.disks && options.seed >= kFirstSeedWithProject),
+        programs_(world, {mix[Mix::kLinks], mix[Mix::kLargeFiles], mix[Mix::kPowerCuts]}) {
     for (std::size_t host = 0; host < world.hosts(); ++host) locals_.emplace_back(world, host);
     if (options.disks) crowding_.emplace(world, options.seed);
   }
@@ -115,6 +118,7 @@ class MixedRun {
 
   World& world_;
   const Mix mix_;
+  const bool has_project_;
   const std::size_t keeper_ = Programs::keeper_among(world_.hosts());
   const std::int64_t most_clock_error_ms_ = mix_[Mix::kFarClocks] ? 400 * 86'400'000L : 25 * 60'000L;
   const std::int64_t clock_error_ms_ = mix_[Mix::kWrongClocks] || mix_[Mix::kClockJumps] ? most_clock_error_ms_ : 0;
@@ -165,6 +169,7 @@ bool MixedRun::set_up() {
   if (!programs_.set_up(*current_.front(), mix_[Mix::kMerges])) return false;
   if (mix_.has_rivals() && !programs_.set_up_rivals(*current_.front())) return false;
   if (mix_[Mix::kRestores] && !programs_.album().set_up(*current_.front())) return false;
+  if (has_project_ && !programs_.project().set_up(*current_.front())) return false;
   world_.run_until(world_.now_us() + 4'000'000);
   return true;
 }
@@ -193,6 +198,7 @@ void MixedRun::start_programs(SimMount& mount) {
   start(mix_[Mix::kRestores], &Programs::browse);
   start(mix_[Mix::kLocks], &Programs::tally);
   start(mix_[Mix::kLocalFolders], &Programs::build);
+  start(has_project_, &Programs::develop);
   start(mix_[Mix::kDatabase], is_keeper ? &Programs::keep_catalogue : &Programs::visit_catalogue);
   start(mix_[Mix::kModes], is_keeper ? &Programs::lock_away : &Programs::tidy_modes);
 }
@@ -230,6 +236,7 @@ void MixedRun::work() {
   for (std::size_t host = 0; host < world_.hosts(); ++host) {
     if (mix_[Mix::kWrongClocks]) world_.set_clock(host, world_.between(-most_clock_error_ms_, most_clock_error_ms_));
     if (world_.up(host)) watch(world_.daemon_of(host));
+    if (has_project_ && world_.up(host)) locals_[host].report_through(world_.daemon_of(host));
     if (current_[host] != nullptr) start_programs(*current_[host]);
     if (!world_.joined(host)) world_.after(world_.between(0, kWorkUs), [this, host] { admit(host); });
   }
@@ -237,7 +244,9 @@ void MixedRun::work() {
   world_.on_start = [this](daemon::Host& started) {
     watch(started);
     for (std::size_t host = 0; host < world_.hosts(); ++host) {
-      if (world_.member(host).node == started.node().self()) locals_[host].end(/*loses_power=*/false);
+      if (world_.member(host).node != started.node().self()) continue;
+      locals_[host].end(/*loses_power=*/false);
+      if (has_project_) locals_[host].report_through(started);
     }
   };
   world_.on_save = [this](std::size_t host, const Batch& batch) {
@@ -356,6 +365,7 @@ void MixedRun::run(RunResult* result) {
     hidden.insert(hidden.end(), promised.locked_away.begin(), promised.locked_away.end());
     judge_privacy(hidden, "with all hosts in reach");
     std::vector mounts(current_.begin(), std::ranges::find(current_, nullptr));
+    if (has_project_ && world_.complaints.empty()) programs_.project().judge(mounts, [this] { settle(); });
     if (crowding_ && world_.complaints.empty()) crowding_->judge_history(mounts);
     // After a close(2) that fails, the mount of a full laptop shows bytes that no history can have.
     std::erase_if(mounts, [this](SimMount* one) {

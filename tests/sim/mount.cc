@@ -38,6 +38,11 @@ std::size_t MountClient::host_to_ask(std::size_t attempt) const {
   return is_reached && world_.up(other) && !world_.roams(other) ? other : host_;
 }
 
+NodeId MountClient::host_id() const {
+  if (world_.bug() == kShowRemovedFolders) return fs::kAllHosts;
+  return world_.bug() == kHideLocalFiles ? NodeId{UINT64_MAX} : world_.member(host_).node;
+}
+
 void MountClient::meet(std::size_t host) { level_ = std::max(level_, world_.meet_client(host, reads_)); }
 
 Task<cluster::Answer> MountClient::ask(cluster::Request request) {

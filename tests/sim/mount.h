@@ -52,6 +52,7 @@ class MountClient : public cluster::RequestClient {
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   bool roams() const override { return world_.roams(host_); }
+  NodeId host_id() const override;
   std::uint64_t detours() const override { return detours_; }
   FormatLevel format_level() const override {
     return world_.bug() == PlantedBug::kShortMemory ? FormatLevel{} : level_;

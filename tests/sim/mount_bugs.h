@@ -38,6 +38,10 @@ inline constexpr auto kTrustWriters = cluster::PlantedBug{1009};
 inline constexpr auto kImportOver = cluster::PlantedBug{1010};
 /// A folder that becomes local by a rename gets its files without their bytes.
 inline constexpr auto kEmptyLocalCopies = cluster::PlantedBug{1011};
+/// A mount shows the removed folders that are kept for the local files of other hosts.
+inline constexpr auto kShowRemovedFolders = cluster::PlantedBug{1020};
+/// A mount shows none of them, although its host has files there.
+inline constexpr auto kHideLocalFiles = cluster::PlantedBug{1021};
 
 class MountBugs {
  public:
