@@ -149,6 +149,7 @@ enum class PlantedBug : std::uint32_t {
   kTrustAnyLimit,         // a host dates its puts once it has heard any one member
   kReuseIsRetry,          // a put with the event of a live version counts as its retry, whatever its bytes are
   kLeaveCollisions,       // menders do not give new numbers to versions that share theirs
+  kLeaveOwnFiles,         // menders do not share the own files whose rules have ended
   kLeastRoom,             // the near host with the least room limits each history
   kShedTogether,          // a host sheds blocks that it has confirmed to another one meanwhile
   // The simulator's mounts have these (tests/sim/mount_bugs.h).

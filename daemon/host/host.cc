@@ -108,7 +108,7 @@ void Host::add_services(const Checkpoint& last) {
   add<SnapshotCare>(*history_, store_, client(), env, [this] { return node_.keeps_all_files(); });
   add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);
-  feed_ = &add<NameFeed>(store_, env);
+  feed_ = &add<NameFeed>(store_, env, fs::ReadingHost{node_.self(), config_.name});
   add<Seeding>(*this, node_);
   uses_ = &add<UseKeeper>(*this, node_, store_, env, config_.node.bug);
   add<PatternAudit>(store_, *index_, env, node_.self());

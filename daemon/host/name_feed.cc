@@ -28,7 +28,7 @@ void NameFeed::changing(const RowKey& key, const Row& before, const Row& after) 
   if (name.starts_with('/') && name != fs::kBodyName) return;
   const auto author = fs::author_of(before, after);
   if (author && mounts_.size() == 1 && mounts_.begin()->second.client == author) return;
-  for (auto& change : fs::changes_of({*directory, std::string(name)}, before, after)) {
+  for (auto& change : fs::changes_of({*directory, std::string(name)}, before, after, self_)) {
     saving_.push_back({std::move(change), author, now_ms});
   }
 }

@@ -21,7 +21,8 @@ namespace kinfs::daemon {
 
 class NameFeed : public Service {
  public:
-  NameFeed(const Reader& store, fs::Env& env) : store_(store), env_(env) {}
+  NameFeed(const Reader& store, fs::Env& env, fs::ReadingHost self = {})
+      : store_(store), env_(env), self_(std::move(self)) {}
 
   /// Takes at most fs::kChangesOfPacket. Returns false if the mount has no room for them now; then call resume() later.
   using Send = std::function<bool(const std::vector<fs::NameChange>&)>;
@@ -55,6 +56,7 @@ class NameFeed : public Service {
 
   const Reader& store_;
   fs::Env& env_;
+  fs::ReadingHost self_;
   std::map<int, Mount> mounts_;
   std::int64_t left_ms_ = env_.mono_ms();  // when a mount went last
   std::vector<Noted> saving_;

@@ -73,8 +73,8 @@ Result<settle::Answer> call_in_pieces(int directory, const settle::Request& requ
 bool changes_anything(const settle::Request& request) {
   const auto& history = request.history();
   return request.has_decision() || request.has_rule() || request.has_patterns() || request.has_beside() ||
-         history.forgets() || limits_of(history).changes() || history.has_create_snapshot() ||
-         history.has_remove_snapshot() ||
+         request.has_file_rules() || request.has_ends_own_files() || history.forgets() ||
+         limits_of(history).changes() || history.has_create_snapshot() || history.has_remove_snapshot() ||
          (request.has_restore() && (!request.restore().only_plans() || request.restore().plan() != 0));
 }
 

@@ -18,8 +18,8 @@ namespace {
 auto as_refusal(const Error& error) { return fail(may_pass(error) ? Errc::kUnavailable : Errc::kRefused, error.text); }
 
 void tell_rule(const LocalRule& rule, settle::Folder& folder) {
-  if (rule.host != kAllHosts) {
-    auto& told = *folder.add_host_patterns();
+  if (rule.host != kAllHosts || rule.is_of_files) {
+    auto& told = rule.is_of_files ? *folder.add_file_rules() : *folder.add_host_patterns();
     told.set_pattern(rule.name);
     told.set_host(static_cast<std::uint64_t>(rule.host));
     told.set_host_name(rule.host_name);
@@ -33,6 +33,18 @@ void tell_rule(const LocalRule& rule, settle::Folder& folder) {
   }
 }
 
+void tell_own_file(const std::string& name, const View& view, settle::Folder& folder) {
+  settle::OwnFile told;
+  told.set_name(name);
+  told.set_is_own(view.own_file && !view.names.empty());
+  told.set_hides_shared(view.covered() != nullptr);
+  for (const auto& one : view.unseen) {
+    const auto& own = one.entry.own_file;
+    if (own && std::ranges::count(told.other_hosts(), own->host_name) == 0) told.add_other_hosts(own->host_name);
+  }
+  if (told.is_own() || told.hides_shared() || !told.other_hosts().empty()) *folder.add_own_files() = std::move(told);
+}
+
 bool is_file_name(const std::string& name) {
   return !name.empty() && name.size() <= kMaxNameBytes && name.find('/') == std::string::npos;
 }
@@ -44,7 +56,7 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
   if (is_read_only && changes_anything(request)) co_return fail(Errc::kRefused, kNoWriteProof);
   if ((request.has_history() || request.has_restore()) != ((node & kPastBit) != 0))
     co_return fail(Errc::kUnsupported, "this folder takes no such request");
-  if (request.has_describe() || request.has_rule() || request.has_patterns())
+  if (request.has_describe() || request.has_rule() || request.has_patterns() || request.has_file_rules())
     co_return co_await answer_local(node, request, user);
   settle::Answer out;
   if (request.has_history()) {
@@ -74,6 +86,9 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
   } else if (request.has_read()) {
     auto done = co_await read_siblings(*directory, request.read(), user);
     if (!done) co_return pass(std::move(done));
+  } else if (request.has_ends_own_files()) {
+    const auto done = co_await end_own_files_in(shared_, *directory);
+    if (!done) co_return as_refusal(done.error());
   } else if (request.has_beside()) {
     auto done = co_await move_beside(*directory, request.beside(), user);
     if (!done)
@@ -100,9 +115,11 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   if (!request.has_describe()) {
     std::vector<LocalRule> rules;
     if (request.has_rule()) rules.push_back({request.rule().name(), request.rule().at_any_depth()});
-    for (const auto& pattern : request.patterns().patterns())
-      rules.push_back({.name = pattern, .is_pattern = true, .host = NodeId{request.patterns().host()}});
-    const bool holds = !request.rule().is_withdrawn() && !request.patterns().are_withdrawn();
+    const bool of_files = request.has_file_rules();
+    const auto& patterns = of_files ? request.file_rules() : request.patterns();
+    for (const auto& pattern : patterns.patterns())
+      rules.push_back({.name = pattern, .is_pattern = true, .host = NodeId{patterns.host()}, .is_of_files = of_files});
+    const bool holds = !request.rule().is_withdrawn() && !patterns.are_withdrawn();
     const LocalFolders::ActsFor acts_for = std::bind_front(acts_as, user);
     const auto done = co_await files_.local_folders().set_rules(node, rules, holds, acts_for);
     if (!done) co_return as_refusal(done.error());
@@ -118,9 +135,11 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   folder.set_own_host(static_cast<std::uint64_t>(about->own_host));
   for (const auto& rule : about->rules) tell_rule(rule, folder);
   if (!request.wants_covered()) co_return out;
-  const auto covered = co_await files_.local_folders().covered_names(node);
-  if (!covered) co_return as_refusal(covered.error());
-  folder.mutable_covered()->Add(covered->begin(), covered->end());
+  const auto layered = co_await files_.local_folders().layered_names(node);
+  if (!layered) co_return as_refusal(layered.error());
+  folder.mutable_covered()->Add(layered->covered.begin(), layered->covered.end());
+  folder.mutable_linked()->Add(layered->linked.begin(), layered->linked.end());
+  for (const auto& [name, row] : layered->own_files) tell_own_file(name, row->view, folder);
   co_return out;
 }
 

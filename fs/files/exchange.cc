@@ -76,6 +76,8 @@ Task<Result<bool>> Renames::exchange(Ends ends) {
   }
   if (ends.from.row->view.covered() != nullptr || ends.to.row->view.covered() != nullptr)
     co_return fail(Errc::kInvalid, "a local folder that covers a shared name cannot be exchanged; rename it instead");
+  if (ends.from.row->view.own_file || ends.to.row->view.own_file)
+    co_return fail(Errc::kInvalid, "a file that each host has for itself cannot be exchanged; rename it instead");
   const Ends reverse{ends.to_directory, ends.from_directory, ends.new_name, ends.name, ends.to, ends.from};
   auto there = co_await half_of(ends);
   if (!there) co_return pass(std::move(there));

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "fs/files/own_files.h"
 #include "fs/files/patches.h"
 #include "fs/format/facts.h"
 #include "fs/merge/parts.h"
@@ -231,6 +232,21 @@ Task<Result<Unit>> FileLoader::know_base(FilePtr file) {
   auto row = co_await shared_.rows.row(file->at(), Freshness::kNow);
   if (!row) co_return pass(std::move(row));
   if (!file->base()) file->regain_base(*row);  // else an open() was faster
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileLoader::turn_to_own_file(FilePtr file) {
+  const OwnCopy how{.is_empty = !file->shown() && file->base()->view.names.empty()};
+  auto own = co_await take_own_copy(shared_, file->at(), how);
+  if (!own) co_return pass(std::move(own));
+  if (!*own || (file->base() && file->base()->view.layer == (*own)->view.layer)) co_return Unit{};
+  const auto& names = (*own)->view.names;
+  const auto is_copy = [&](const Shown& one) { return file->shown() && has_same_bytes(*file, one); };
+  if (const auto copy = std::ranges::find_if(names, is_copy); copy != names.end()) {
+    file->go_on_with(*own, *copy);
+  } else {
+    file->stand_beside(*own);
+  }
   co_return Unit{};
 }
 

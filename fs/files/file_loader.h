@@ -40,6 +40,9 @@ class FileLoader {
   void drop_other_pages(const OpenFile& file);
   /// Fetches OpenFile::base if the last put found versions that this mount does not know.
   Task<Result<Unit>> know_base(FilePtr file);
+  /// Makes `file` stand in this host's layer, if its name is that of an own file (own_files.h). It must have a base,
+  /// and the caller holds the lock of its row.
+  Task<Result<Unit>> turn_to_own_file(FilePtr file);
 
   /// Notes that `caller` reads the file from now on: see ReadHistory.
   void remember_read(const OpenFile& file, const Caller& caller);

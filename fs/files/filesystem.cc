@@ -193,6 +193,7 @@ Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Calle
   Result<Unit> good = Unit{};
   if (file->entry().type != FileType::kRegular) good = fail(Errc::kInvalid, file->name() + " is no regular file");
   if (good && known) good = co_await loader_.refresh(file, Freshness::kAtOpen, caller.thread);
+  if (good && file->entry().own_file) good = co_await hide_shared_logs(shared_, file->at(), file->entry());
   const bool is_copy = good && !flags.write && edits_other_version(*file, caller);
   if (is_copy) shared_.rows.history().claim_name(file->at(), file->name(), caller);
   // Some editors save without O_TRUNC. So an open for writing counts as a read only once the kernel asks for bytes.
@@ -527,10 +528,10 @@ Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name, Ca
   co_return co_await links_.unlink(std::move(at), caller);
 }
 
-Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name) {
+Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name, UnlinkCheck may_unlink) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
-  co_return co_await names_.remove(*directory, std::move(name), /*is_directory=*/true);
+  co_return co_await names_.remove(*directory, std::move(name), /*is_directory=*/true, std::move(may_unlink));
 }
 
 Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,

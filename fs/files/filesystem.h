@@ -10,6 +10,7 @@
 //   use_reporter                      tells a roaming host which files programs use
 //   inode_table, node_numbers         inode numbers
 //   follower                          changes that others make
+//   own_files                         files that each host has for itself
 //   reviver                           the puts of a restore
 //
 // Invariants:
@@ -96,7 +97,7 @@ class Filesystem {
   /// See Links for these four.
   Task<Result<Found>> link(std::uint64_t node, std::uint64_t parent, std::string name, Caller caller);
   Task<Result<Unit>> unlink(std::uint64_t parent, std::string name, Caller caller = {});
-  Task<Result<Unit>> rmdir(std::uint64_t parent, std::string name);
+  Task<Result<Unit>> rmdir(std::uint64_t parent, std::string name, UnlinkCheck may_unlink = {});
   Task<Result<Unit>> rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
                             RenameFlags flags, Caller caller);
   /// Makes a file and opens it, or opens the one that has the name by now. This mount sees a new file at once, other

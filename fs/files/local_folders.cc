@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 #include <utility>
@@ -17,6 +18,8 @@ namespace {
 
 Result<void> check_local_rule(const LocalRule& rule, FormatLevel level) {
   const auto& name = rule.name;
+  if (rule.is_of_files && (rule.is_exception() || name.ends_with('/')))
+    return fail(Errc::kInvalid, "a rule for files can neither begin with ! nor end with a slash");
   if (rule.is_pattern && (name.size() > kMaxNameBytes || !is_valid_pattern(name)))
     return fail(Errc::kInvalid, "a pattern has at most 255 bytes, and is written as in .gitignore, such as *.egg-info");
   if (!rule.is_pattern && (name.empty() || name == "." || name == ".." || name.size() > kMaxNameBytes ||
@@ -24,22 +27,24 @@ Result<void> check_local_rule(const LocalRule& rule, FormatLevel level) {
     return fail(
         Errc::kInvalid,
         "a rule needs the name of one folder, without a slash, such as node_modules; or a pattern, such as /doc/build");
-  const auto needed = rule.host != kAllHosts ? FormatLevel::kCopies
-                      : rule.is_pattern      ? FormatLevel::kWriters
-                                             : FormatLevel::kComplete;
+  const auto needed = rule.host != kAllHosts || rule.is_of_files ? FormatLevel::kCopies
+                      : rule.is_pattern                          ? FormatLevel::kWriters
+                                                                 : FormatLevel::kComplete;
   if (level >= needed) return {};
+  const char* feature = rule.is_of_files ? "files for each host" : rule.is_pattern ? "patterns" : "local folders";
   return fail(Errc::kRefused, fmt::format("{} need format level {}. Upgrade kinfs on all hosts and mount again; `kinfs "
                                           "status` names the hosts that are behind",
-                                          rule.is_pattern ? "patterns" : "local folders", number_of(needed)));
+                                          feature, number_of(needed)));
 }
 
 Result<void> check_rule_counts(const LocalRules& present, const std::vector<LocalRule>& added) {
   std::set<LocalRule> all(added.begin(), added.end());
-  for (auto& rule : present.all()) all.insert(std::move(rule));
+  for (const bool of_files : {false, true}) std::ranges::move(present.all(of_files), std::inserter(all, all.end()));
   const auto patterns = static_cast<std::size_t>(std::ranges::count_if(all, &LocalRule::is_pattern));
-  std::map<NodeId, std::size_t> by_host;
+  std::map<std::pair<NodeId, bool>, std::size_t> by_scope;
   bool fits = patterns <= LocalRules::kMostPatternsTogether && all.size() - patterns <= LocalRules::kMostNames;
-  for (const auto& rule : all) fits &= !rule.is_pattern || ++by_host[rule.host] <= LocalRules::kMostPatterns;
+  for (const auto& rule : all)
+    fits &= !rule.is_pattern || ++by_scope[{rule.host, rule.is_of_files}] <= LocalRules::kMostPatterns;
   if (fits) return {};
   return fail(Errc::kTooLarge,
               fmt::format("a folder can have {} local names and {} patterns, or {} with those of single hosts; "
@@ -49,31 +54,43 @@ Result<void> check_rule_counts(const LocalRules& present, const std::vector<Loca
 
 }  // namespace
 
-Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at) {
-  std::optional<LocalRule> out;
-  if (is_local(at.directory) || shared.client.format_level() < FormatLevel::kComplete) co_return out;
+Task<Result<Unit>> visit_rules_above(Shared& shared, RowId at, RulesVisit visit) {
+  Result<Unit> out;
   auto path = at.name;
-  // The two scopes decide apart, or an exception of another host would upload what this one keeps back.
-  std::vector<NodeId> undecided(1, kAllHosts);
-  undecided.push_back(shared.client.host_id());
   std::set<DirectoryId> seen;  // moves on two hosts may have made a loop
   for (auto above = at.directory; seen.insert(above).second;) {
     const auto* state = shared.rows.known(above);
     if (state == nullptr || !shared.rows.is_recent(*state)) {
-      (void)co_await shared.rows.directory(above, Freshness::kRecent);
+      const auto got = co_await shared.rows.directory(above, Freshness::kRecent);
       state = shared.rows.known(above);
+      if (!got && state == nullptr) out = tl::unexpected(got.error());
     }
-    for (auto scope = undecided.begin(); state != nullptr && scope != undecided.end();) {
-      const auto* rule = state->attributes.local_rules.deciding(path, *scope);
+    if (state != nullptr && !visit(state->attributes.local_rules, path)) break;
+    const auto* inode = shared.inodes.find(shared.inodes.node_of(above));
+    if (is_top(above) || (inode == nullptr && !shared.restored_folders.contains(above))) break;
+    const auto& name = inode != nullptr ? inode->at : shared.restored_folders.at(above);
+    above = name.directory;
+    path.insert(0, name.name + '/');
+  }
+  co_return out;
+}
+
+Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at) {
+  std::optional<LocalRule> out;
+  if (is_local(at.directory) || shared.client.format_level() < FormatLevel::kComplete) co_return out;
+  // The two scopes decide apart, or an exception of another host would upload what this one keeps back.
+  std::vector<NodeId> undecided(1, kAllHosts);
+  undecided.push_back(shared.client.host_id());
+  const RulesVisit decide = [&out, &undecided](const LocalRules& rules, const std::string& path) {
+    for (auto scope = undecided.begin(); scope != undecided.end();) {
+      const auto* rule = rules.deciding(path, *scope);
       if (rule != nullptr && !rule->is_exception()) out = *rule;
-      if (out && out->host == kAllHosts) co_return out;
+      if (out && out->host == kAllHosts) return false;
       scope = rule != nullptr ? undecided.erase(scope) : std::next(scope);
     }
-    const auto* inode = shared.inodes.find(shared.inodes.node_of(above));
-    if (is_top(above) || inode == nullptr) break;
-    above = inode->at.directory;
-    path.insert(0, inode->at.name + '/');
-  }
+    return true;
+  };
+  (void)co_await visit_rules_above(shared, std::move(at), decide);  // mkdir(2) succeeds also with a part of the rules
   co_return out;
 }
 
@@ -92,13 +109,18 @@ Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, 
 }
 
 Result<void> check_keeps_cover(const Located& target, const Entry& entry) {
-  if (!target.row || target.row->view.covered() == nullptr || entry.own_host != kAllHosts) return {};
+  if (!target.row) return {};
+  const auto& view = target.row->view;
+  const bool is_folder = entry.type == FileType::kDirectory;
+  if (view.own_file && entry.body) return fail(Errc::kNotPermitted, target.at.name + " cannot be a hard link");
+  const bool keeps_layer = view.covered() != nullptr || (view.own_file && !view.names.empty());
+  if (!keeps_layer || (is_folder ? entry.own_host != kAllHosts : view.own_file.has_value())) return {};
   return fail(Errc::kNotPermitted, target.at.name + " can only be a local folder here, until `kinfs local --undo`");
 }
 
 Task<Unit> release_own_folders(RowClient& rows, DirectoryId parent, RowClient::Inside inside) {
   for (const auto& one : inside.unseen) {
-    if (one.second.own_host == kAllHosts) continue;
+    if (one.second.own_host == kAllHosts || one.second.own_file) continue;
     // After a failure `parent` comes back, and its next removal tries again.
     auto known = co_await rows.place(one.second.directory_id);
     if (!known) continue;
@@ -133,22 +155,25 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
   } else {
     auto state = co_await shared_.rows.directory(*id, Freshness::kNow);
     if (!state) co_return pass(std::move(state));
-    out.rules = state->attributes.local_rules.all();
+    for (const bool of_files : {false, true})
+      std::ranges::move(state->attributes.local_rules.all(of_files), std::back_inserter(out.rules));
   }
   if (shared_.client.format_level() >= FormatLevel::kCopies) out.own_host = shared_.client.host_id();
   co_return out;
 }
 
-Task<Result<std::vector<std::string>>> LocalFolders::covered_names(std::uint64_t node) {
+Task<Result<LocalFolders::Layered>> LocalFolders::layered_names(std::uint64_t node) {
   auto id = shared_.directory_of(node);
   if (!id) co_return pass(std::move(id));
-  std::vector<std::string> out;
+  Layered out;
   Bytes from;
   for (bool more = !is_local(*id); more;) {
     auto page = co_await shared_.rows.list(*id, from, Moment{});
     if (!page) co_return pass(std::move(page));
     for (const auto& [name, row] : page->rows) {
-      if (row->view.covered() != nullptr) out.push_back(name);
+      if (row->view.covered() != nullptr && !row->view.own_file) out.covered.push_back(name);
+      if (has_own_files(row->row)) out.own_files.emplace_back(name, row);
+      if (const auto* plain = row->view.plain(); plain != nullptr && plain->entry.body) out.linked.push_back(name);
     }
     more = !page->complete;
     from = std::move(page->next);
@@ -161,7 +186,7 @@ Task<Result<Unit>> LocalFolders::uncover(RowId at) {
   auto row = co_await shared_.rows.row(at, Freshness::kNow);
   if (!row) co_return pass(std::move(row));
   const auto& view = (*row)->view;
-  if (view.covered() == nullptr) co_return Unit{};
+  if (view.covered() == nullptr || view.own_file) co_return Unit{};
   if (!view.names.empty()) {
     const auto& below = view.covered()->entry;
     const auto own = co_await shared_.rows.directory(view.names.front().entry.directory_id, Freshness::kNow);
@@ -210,7 +235,7 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
     const RowId at{*id, rule.name};
     const bool is_of_one_folder = !rule.at_any_depth && !rule.is_pattern;
     if (!is_allowed && is_of_one_folder) is_allowed = co_await owns_folder(at, acts_for);
-    if (!is_allowed) co_return fail(Errc::kAccess, "only the owner of the folder, or root, may change what is local");
+    if (!is_allowed) co_return fail(Errc::kAccess, "only the owner of the folder, or root, may change its rules");
     if (is_of_one_folder && !holds) {
       auto lifted = co_await uncover(at);
       if (!lifted) co_return lifted;
@@ -218,7 +243,8 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
     rule.is_deliberate =
         rule.is_pattern && rule.host == kAllHosts && shared_.client.format_level() >= FormatLevel::kCopies;
     const auto known = std::ranges::find(held, rule);
-    const bool changes = known == held.end() ? holds : !holds || (rule.is_deliberate && !known->is_deliberate);
+    bool changes = known == held.end() ? holds : !holds || (rule.is_deliberate && !known->is_deliberate);
+    if (rule.is_of_files) changes = !holds || !present.has(rule);
     if (changes) change.local_rules.emplace_back(rule, holds);
   }
   if (change.local_rules.empty()) co_return Unit{};

@@ -1,4 +1,4 @@
-// Reads and changes the rules for local folders (fs/format/local_rules.h).
+// Reads and changes the rules for local folders and own files (fs/format/local_rules.h).
 //
 // Threading: inside the strand.
 #pragma once
@@ -12,14 +12,19 @@
 
 namespace kinfs::fs {
 
-/// Returns the rule that makes a new directory at `at` the top of a local folder; one for all hosts if there is one. If
-/// the hosts of a directory above do not answer, its last known rules count.
+/// Gets the rules of a directory, and the path from there. Returns whether the walk is to go on.
+using RulesVisit = std::function<bool(const LocalRules& rules, const std::string& path)>;
+/// Visits the directories above `at` that the kernel or a restore knows, the nearest first. If the hosts of one do not
+/// answer, its last known rules count. If there are none, the walk goes on, and returns that error in the end.
+Task<Result<Unit>> visit_rules_above(Shared& shared, RowId at, RulesVisit visit);
+/// Returns the rule that makes a new directory at `at` the top of a local folder; one for all hosts if there is one.
 Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at);
 /// Whether the directory has only names that were removed, and have come back for the local files of other hosts. No
 /// program here could empty it for good. False after an error.
 Task<bool> has_only_returned_folders(RowClient& rows, RowClient::Inside inside, int depth = 0);
 /// Fails with kNotPermitted if `entry` would end this host's cover of `target`, as all but an own folder do. Programs
-/// would then write their private files into the shared folder, and remove those of other hosts.
+/// would then write their private files into the shared folder, and remove those of other hosts. The name of an own
+/// file also takes any file but a hard link.
 Result<void> check_keeps_cover(const Located& target, const Entry& entry);
 /// Call it before `parent` is removed. From now on, the own folders of other hosts in it last only while they have
 /// files, like folders that have come back. Else an empty one, or that of a lost host, would bring `parent` back for
@@ -31,7 +36,7 @@ class LocalFolders {
   enum class Kind : std::uint8_t { kShared = 0, kTop = 1, kInside = 2 };
   struct Description {
     Kind kind = Kind::kShared;
-    std::vector<LocalRule> rules;      // of a shared directory
+    std::vector<LocalRule> rules;      // of a shared directory, with its file rules
     std::vector<std::string> holders;  // of a top: the hosts that have something in it
     bool hides_owners = false;         // the mount shows all files as one user's or one group's
     NodeId own_host = kAllHosts;       // this host, if patterns can hold for it alone
@@ -48,13 +53,20 @@ class LocalFolders {
   void hide_owners() { hides_owners_ = true; }
   /// Fails with kNotDirectory for a file.
   Task<Result<Description>> describe(std::uint64_t node);
-  /// Lists a directory, and returns the shared names that this host does not show (View::covered()).
-  Task<Result<std::vector<std::string>>> covered_names(std::uint64_t node);
+  /// What a directory has, and this host may not show.
+  struct Layered {
+    std::vector<std::string> covered;  // shared names behind own folders (View::covered())
+    std::vector<std::pair<std::string, RowPtr>> own_files;
+    std::vector<std::string> linked;  // pointers (fs/format/links.h), which stay shared
+  };
+  /// Lists the directory for that.
+  Task<Result<Layered>> layered_names(std::uint64_t node);
   /// Sets or withdraws rules of a shared directory: all or none. Fails with kAccess unless the caller owns the
   /// directory, or the one folder that a rule is about; with kRefused below a rule's level; with kInvalid or kTooLarge.
   /// A pattern of another host can only be withdrawn. Withdrawing the rule for one folder also lifts this host's
   /// cover from its name, whether the rule was set or not. While the own folder is still there, it only checks
-  /// that the shared one could take its files, and else fails with kRefused.
+  /// that the shared one could take its files, and else fails with kRefused. A file rule can be withdrawn although it
+  /// was never set here: own files may have been moved away from theirs.
   Task<Result<Unit>> set_rules(std::uint64_t node, std::vector<LocalRule> rules, bool holds, ActsFor acts_for);
 
  private:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/files/own_files.h"
 #include "fs/format/keys.h"
 
 namespace kinfs::fs {
@@ -115,9 +116,17 @@ Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
   }
   if (std::exchange(locked->is_reserved, false)) co_await narrow(locked);
   const FilePtr file = locked->file;
+  // The own files of two hosts may have one id, and must not lock each other.
+  auto is_own = co_await is_own_file(shared_, file->at());
+  if (!is_own) co_return pass(std::move(is_own));
+  const auto lock_id = [&] {
+    const auto& id = file->entry().file_id;
+    const auto host = static_cast<std::uint64_t>(shared_.client.host_id());
+    return *is_own ? md5(CanonicalWriter().bytes(bytes_view(id)).u64(host).out()) : id;
+  };
   const bool is_first = locked->leased.empty();
   for (;;) {
-    if (is_first) locked->file_id = file->entry().file_id;
+    if (is_first) locked->file_id = lock_id();
     if (is_first) locked->renewed_ms = shared_.env.mono_ms();
     auto result = co_await call(locked, LockVerb::kTake, wish);
     if (!result) co_return pass(std::move(result));
@@ -128,7 +137,7 @@ Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
     if (++locked->takes == kTakesToReserve && is_sure(*locked)) co_await reserve(locked);
     auto read = co_await coherence_.after_locking(file);
     // Two hosts may have made equal files apart, which now show as one, under the id of the other.
-    const bool has_other_id = is_first && locked->file_id != file->entry().file_id;
+    const bool has_other_id = is_first && locked->file_id != lock_id();
     // A program that frees space may need a lock. The file stays on its version then.
     if (read ? !has_other_id : verdict == LockVerdict::kAlone || read.error().code == Errc::kNoSpace) co_return verdict;
     locked->leased.pop_back();

@@ -58,6 +58,11 @@ Task<Result<Found>> NameChanges::put_name(RowId at, Entry entry, Caller caller, 
     auto located = co_await lookup_.locate(at.directory, at.name, Freshness::kAtOpen, caller.thread);
     if (!located) co_return pass(std::move(located));
     if (located->exists()) co_return fail(Errc::kExists, at.name + " exists");
+    if (entry.type != FileType::kDirectory && !entry.body) {
+      auto own = co_await take_own_copy(shared_, at, OwnCopy{});
+      if (!own) co_return pass(std::move(own));
+      if (*own && (*own)->view.layer != located->row->view.layer) continue;
+    }
     auto making = entry.type == FileType::kDirectory ? make_directory(std::move(*located), entry, caller)
                                                      : put_new(std::move(*located), entry, is_open);
     auto made = co_await making;
@@ -232,7 +237,8 @@ Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry e
   co_return *found;
 }
 
-Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string name, bool may_return) {
+Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string name, bool may_return,
+                                                  UnlinkCheck may_unlink) {
   if (!files_.created_in(id).empty()) co_return fail(Errc::kNotEmpty, name + " is not empty");
   auto inside = co_await shared_.rows.look_inside(id);
   if (!inside) co_return pass(std::move(inside));
@@ -241,6 +247,10 @@ Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string na
   if (!is_empty) co_return fail(Errc::kNotEmpty, name + " is not empty");
   if (inside->place.place.of_later_release) {
     co_return fail(Errc::kFormat, name + " was moved or removed by a later version of kinfs: upgrade this host");
+  }
+  if (may_unlink && !inside->own_files.empty()) {
+    auto cleared = co_await clear_own_files(shared_, id, inside->own_files, may_unlink);
+    if (!cleared) co_return pass(std::move(cleared));
   }
   if (!inside->unseen.empty()) co_await release_own_folders(shared_.rows, id, *inside);
   co_return std::move(inside->place);
@@ -265,7 +275,8 @@ Task<Result<bool>> NameChanges::bury(DirectoryId id, RowId at, PlaceState before
   }
 }
 
-Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, bool is_directory) {
+Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, bool is_directory,
+                                       UnlinkCheck may_unlink) {
   auto first = co_await lookup_.locate_told(directory, name);
   if (!first) co_return pass(std::move(first));
   const auto lock = co_await shared_.rows.lock(first->at);
@@ -275,6 +286,12 @@ Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, 
   } else if (has_pending) {
     auto settled = co_await publisher_.put_pending(first->file, false);
     if (!settled) co_return pass(std::move(settled));
+  }
+  if (!is_directory && first->shown != nullptr) {
+    auto own = co_await take_own_copy(shared_, first->at, OwnCopy{});
+    if (!own && own.error().code == Errc::kNoSpace && !first->row->view.has_siblings())
+      co_return co_await cover_file(std::move(*first));
+    if (!own) co_return pass(std::move(own));
   }
   std::optional<Shown> meant;
   for (;;) {
@@ -294,7 +311,8 @@ Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, 
       co_return Unit{};
     }
     meant = *shown;
-    auto removing = is_directory ? remove_directory(std::move(*located), name) : remove_file(std::move(*located));
+    auto removing =
+        is_directory ? remove_directory(std::move(*located), name, may_unlink) : remove_file(std::move(*located));
     auto done = co_await removing;
     if (!done) co_return pass(std::move(done));
     if (*done) co_return Unit{};
@@ -337,10 +355,23 @@ Task<Result<bool>> NameChanges::remove_file(Located what) {
   co_return true;
 }
 
-Task<Result<bool>> NameChanges::remove_directory(Located located, std::string name) {
+/// Removes a shared file for this host alone. It needs no room for a copy, and leaves none in the history.
+Task<Result<Unit>> NameChanges::cover_file(Located what) {
+  const auto node = numbers_.node_for(what.at, *what.row, *what.shown);
+  const OwnCopy nothing{.is_empty = true};
+  auto own = co_await take_own_copy(shared_, what.at, nothing);
+  if (!own) co_return pass(std::move(own));
+  if (!*own || !(*own)->view.names.empty())
+    co_return fail(Errc::kNoSpace, "there is no room to remove " + what.at.name);
+  shared_.inodes.unbind(node);
+  if (const auto file = files_.find_at(node, what.at)) files_.detach(file);
+  co_return Unit{};
+}
+
+Task<Result<bool>> NameChanges::remove_directory(Located located, std::string name, UnlinkCheck may_unlink) {
   if (located.shown->entry.unreadable) co_return fail(Errc::kFormat, name + " cannot be read");
   const DirectoryId id = located.shown->entry.directory_id;
-  auto place = co_await check_empty(id, name, /*may_return=*/true);
+  auto place = co_await check_empty(id, name, /*may_return=*/true, may_unlink);
   if (!place) co_return pass(std::move(place));
   const auto node = shared_.inodes.node_of(id);
   std::vector<Task<Result<bool>>> puts;

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "fs/files/lookup.h"
+#include "fs/files/own_files.h"
 #include "fs/files/publisher.h"
 #include "fs/format/access.h"
 
@@ -32,12 +33,15 @@ class NameChanges {
   /// Does the same with an entry that is complete.
   Task<Result<Found>> put_name(RowId at, Entry entry, Caller caller, bool is_open = false);
   /// unlink(2) and, with `is_directory`, rmdir(2). Fails with kNotFound, kNotEmpty, kIsDirectory or kNotDirectory.
-  Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory);
+  /// With `may_unlink`, the own files of other hosts go with their directory.
+  Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory, UnlinkCheck may_unlink = {});
 
   /// Returns what is known of the place of a directory that is to be removed. Fails with kNotEmpty, and calls it
   /// `name`, if there are names in it. `may_return`: has_only_returned_folders() is as good as empty. Names that this
   /// host does not show are no obstacle: they stay, and a mender brings the directory back for them.
-  Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name, bool may_return = false);
+  /// With `may_unlink`, it removes those that are own files.
+  Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name, bool may_return = false,
+                                       UnlinkCheck may_unlink = {});
   /// Notes that the directory at row `at` is gone. Returns false if others have removed, made or moved it since.
   Task<Result<bool>> bury(DirectoryId id, RowId at, PlaceState before);
   /// Puts the removal of a name. Returns false if others have changed its row.
@@ -75,7 +79,8 @@ class NameChanges {
                                   std::uint32_t thread);
   /// Returns whether `what` was removed; if not, others have changed its row.
   Task<Result<bool>> remove_file(Located what);
-  Task<Result<bool>> remove_directory(Located located, std::string name);
+  Task<Result<bool>> remove_directory(Located located, std::string name, UnlinkCheck may_unlink);
+  Task<Result<Unit>> cover_file(Located what);
 
   Shared& shared_;
   OpenFiles& files_;

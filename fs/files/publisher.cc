@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fs/files/name_lease.h"
+#include "fs/files/own_files.h"
 #include "fs/format/keys.h"
 #include "fs/merge/plain_name.h"
 #include "fs/rows/orphan_rows.h"
@@ -211,6 +212,7 @@ Task<Result<Unit>> Publisher::sync_published(FilePtr file) {
 
 Task<Result<bool>> Publisher::put_file(FilePtr file, bool sync, bool exclusive) {
   auto known = co_await loader_.know_base(file);  // first, because it may bring attributes
+  if (known) known = co_await loader_.turn_to_own_file(file);
   if (!known) co_return pass(std::move(known));
   auto log = co_await state_of_log(shared_.rows, files_, file);
   if (!log) co_return pass(std::move(log));
@@ -311,7 +313,8 @@ Task<Result<bool>> Publisher::put_pending(FilePtr file, bool sync, bool exclusiv
 Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
   const RowId at = file->at();
   const auto lock = co_await shared_.rows.lock(at);
-  auto row = co_await shared_.rows.row(at, Freshness::kRecent);
+  auto row = co_await take_own_copy(shared_, at, OwnCopy{});
+  if (row) row = co_await shared_.rows.row(at, Freshness::kRecent);
   if (!row) co_return pass(std::move(row));
   if (!file->attached() || file->being_changed() || file->at() != at) co_return false;
   const auto* newer = loader_.newer_than(*file, **row);

@@ -46,6 +46,14 @@ Task<Result<Unit>> leave_name(RowClient& rows, const RowId& body, const Located&
   return rows.put_row(body.directory, rows.row_put(rows.known(body), body.name, {}, std::move(marker)));
 }
 
+/// Makes both ends of the move of a file this host's own, as far as rules ask for that.
+Task<Result<Unit>> take_own_copies(Shared& shared, const Located& source, const Located& target, RenameFlags flags) {
+  if (source.type() == FileType::kDirectory || (flags.no_replace && target.exists())) co_return Unit{};
+  auto own = co_await take_own_copy(shared, source.at, OwnCopy{});
+  if (own) own = co_await take_own_copy(shared, target.at, OwnCopy{});
+  co_return own.map([](const RowPtr&) { return Unit{}; });
+}
+
 }  // namespace
 
 Task<Result<Unit>> Renames::rename(RowId from, RowId to, RenameFlags flags, Caller caller) {
@@ -89,6 +97,8 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
       auto done = co_await publisher_.put_pending(target->file, false);
       if (!done) co_return pass(std::move(done));
     }
+    auto own = co_await take_own_copies(shared_, *source, *target, flags);
+    if (!own) co_return own;
     auto again = co_await lookup_.locate_told(ends.from_directory, name, ends.linking.has_value());
     if (!again) co_return pass(std::move(again));
     ends.from = std::move(*again);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/files/local_folders.h"
 #include "fs/format/keys.h"
 #include "fs/merge/plain_name.h"
 
@@ -60,6 +61,24 @@ void Reviver::tell_kernel(const RowId& row, const std::string& name) {
   if (!name.empty() && shared_.inodes.find(parent) != nullptr) shared_.stale_names.push_back({parent, name});
 }
 
+/// Returns `now` in this host's layer, if the name is that of an own file.
+Task<Result<Located>> Reviver::as_own_file(const Revival& one, Located now) {
+  const auto wanted = one.entry.value_or(Entry{});
+  if (wanted.type == FileType::kDirectory || wanted.body) {
+    const auto kept = now.row->view.own_file ? check_keeps_cover(now, wanted) : Result<void>();
+    if (!kept) co_return tl::unexpected(kept.error());
+    co_return now;
+  }
+  const OwnCopy how{.since = wanted.own_file.value_or(OwnFile{}).since};
+  auto own = co_await take_own_copy(shared_, now.at, how);
+  if (!own) co_return pass(std::move(own));
+  if (!*own || (*own)->view.layer == now.row->view.layer) co_return now;
+  const auto* copy = (*own)->view.find(one.at.name);
+  if (copy == nullptr ? now.shown != nullptr : now.shown == nullptr || !has_same_content(copy->entry, now.shown->entry))
+    co_return changed_since_plan();
+  co_return Located{now.at, *own, copy};
+}
+
 /// Returns false if others have changed the rows.
 Task<Result<bool>> Reviver::try_put(const std::vector<Revival>& all, const std::vector<RowId>& rows) {
   std::vector<Located> found;
@@ -68,6 +87,8 @@ Task<Result<bool>> Reviver::try_put(const std::vector<Revival>& all, const std::
     auto now = co_await locate(one, Freshness::kRecent);
     if (!now) co_return pass(std::move(now));
     if (!std::ranges::binary_search(rows, now->at)) co_return changed_since_plan();
+    now = co_await as_own_file(one, std::move(*now));
+    if (!now) co_return pass(std::move(now));
     changes.push_back(change_of(one, *now));
     found.push_back(std::move(*now));
   }
@@ -234,8 +255,12 @@ Task<Result<Unit>> Reviver::move_beside(Revival from, std::string name) {
   const auto first = co_await rows.lock(std::min(from.at, to));
   const auto second = co_await rows.lock(std::max(from.at, to));
   auto source = co_await locate(from, Freshness::kRecent);
-  auto target = co_await rows.row(to, Freshness::kNow);
-  if (!source || !target) co_return tl::unexpected(source ? target.error() : source.error());
+  // The shared version is no rival of a host's first own file.
+  const OwnCopy first_file{.is_empty = true};
+  if (!source) co_return pass(std::move(source));
+  auto target = co_await take_own_copy(shared_, to, first_file);
+  if (target) target = co_await rows.row(to, Freshness::kNow);
+  if (!target) co_return pass(std::move(target));
   const auto* file = source->shown;
   if (file == nullptr || !file->plain || file->entry.type == FileType::kDirectory || file->entry.body ||
       file->entry.unreadable)

@@ -59,6 +59,7 @@ class Reviver {
  private:
   Task<Result<Located>> locate(const Revival& one, Freshness fresh);
   RowChange change_of(const Revival& one, const Located& now);
+  Task<Result<Located>> as_own_file(const Revival& one, Located now);
   Task<Result<bool>> try_put(const std::vector<Revival>& all, const std::vector<RowId>& rows);
   Task<Result<Hlc>> rank_beside(RowPtr row, std::int64_t mtime_ns);
   void tell_kernel(const RowId& row, const std::string& name);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -56,6 +57,7 @@ struct Shared {
   std::vector<std::uint64_t> stale_pages;  // nodes whose pages the kernel must drop
   std::vector<StaleName> stale_names;      // names that the kernel must look up anew
   std::multiset<RowId> restored_names;     // that Reviver is moving or removing; see Facts::is_restored
+  std::map<DirectoryId, RowId> restored_folders;  // the names of those that restores work in, unknown to the kernel
   std::set<RowId> doubted_rows;  // with names that the kernel knows, and that may lead elsewhere; for Follower
   std::vector<std::pair<Unlinked, std::optional<Caller>>> unlinked;  // for Links; with the program that saves over them
   std::unordered_map<std::uint64_t, std::pair<RowId, Moment>> promised;  // by node: a name that Links has not put yet

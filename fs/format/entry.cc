@@ -106,9 +106,30 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
   return out;
 }
 
+template <class Stored>
+void write_own_file(const std::optional<OwnFile>& own, Stored& out) {
+  if (!own) return;
+  out.set_own_name(own->host_name);
+  out.set_own_since(own->since.value);
+}
+
+template <class Stored>
+std::optional<OwnFile> read_own_file(const Stored& in) {
+  if (in.own_since() == 0) return std::nullopt;
+  return OwnFile{in.own_name(), Hlc{in.own_since()}};
+}
+
+bool may_be_own_file(ByteView value) {
+  constexpr std::string_view kSinceTag = "\xf9\x01";  // field 31, of eight bytes
+  constexpr std::size_t kFieldBytes = kSinceTag.size() + sizeof(std::uint64_t);
+  return value.size() >= kFieldBytes && value.substr(value.size() - kFieldBytes).starts_with(kSinceTag);
+}
+
 Result<void> check_shape(const Entry& e) {
-  if (e.own_host != kAllHosts && !is_local_top(e.directory_id))
-    return corrupt("an entry of one host is no local folder");
+  if (e.own_file && (e.own_host == kAllHosts || e.type == FileType::kDirectory || e.body))
+    return corrupt("an own file has no host, or is a directory or a hard link");
+  if (e.own_host != kAllHosts && !e.own_file && !is_local_top(e.directory_id))
+    return corrupt("an entry of one host is neither an own file nor a local folder");
   if (e.blocks_synced && !e.root) return corrupt("an entry without blocks says that they are synced");
   const bool has_content = e.root.has_value() || !e.content.empty() || e.size != 0;
   if (e.body) {
@@ -181,6 +202,7 @@ Bytes encode(const Entry& entry) {
   if (entry.body) write_digest(*entry.body, out.mutable_body());
   write_digest(entry.directory_id, out.mutable_directory_id());
   out.set_own_host(static_cast<std::uint64_t>(entry.own_host));
+  write_own_file(entry.own_file, out);
   out.set_generation(entry.generation);
   if (entry.branch) write_branch(*entry.branch, *out.mutable_branch());
   return serialize(out);
@@ -231,6 +253,7 @@ Result<Entry> decode_entry(ByteView bytes) {
   if (!in.body().empty() && !read_digest(in.body(), e.body.emplace())) return corrupt("a hard link leads nowhere");
   e.blocks_synced = in.blocks_synced();
   e.own_host = NodeId{in.own_host()};
+  e.own_file = read_own_file(in);
   e.generation = in.generation();
   if (in.has_branch()) {
     if (in.branch().host().size() > kMaxHostBytes) return corrupt("a branch's host name is over 255 bytes");
@@ -358,6 +381,7 @@ Bytes encode(const Marker& marker) {
   }
   out.set_generation(marker.generation);
   out.set_own_host(static_cast<std::uint64_t>(marker.own_host));
+  write_own_file(marker.own_file, out);
   if (marker.link) {
     write_digest(marker.link->id, out.mutable_link_id());
     write_place(marker.link->place, *out.mutable_link_place());
@@ -386,6 +410,7 @@ Result<Marker> decode_marker(ByteView bytes) {
   }
   m.generation = in.generation();
   m.own_host = NodeId{in.own_host()};
+  m.own_file = read_own_file(in);
   if (in.has_link_place()) {
     auto place = read_place(in.link_place());
     if (!place || !read_digest(in.link_id(), m.link.emplace().id)) return corrupt("a hard link has no name, or no id");
@@ -400,7 +425,18 @@ Result<Marker> decode_marker(ByteView bytes) {
 
 NodeId own_host_of(const Version& version) {
   if (version.tombstone) return decode_marker(version.value).value_or(Marker{}).own_host;
-  return may_be_directory(version.value) ? decode_entry(version.value).value_or(Entry{}).own_host : kAllHosts;
+  if (!may_be_directory(version.value) && !may_be_own_file(version.value)) return kAllHosts;
+  return decode_entry(version.value).value_or(Entry{}).own_host;
+}
+
+std::optional<OwnFile> own_file_of(const Version& version) {
+  if (version.value.empty()) return std::nullopt;
+  if (version.tombstone) return decode_marker(version.value).value_or(Marker{}).own_file;
+  return may_be_own_file(version.value) ? decode_entry(version.value).value_or(Entry{}).own_file : std::nullopt;
+}
+
+bool has_own_files(const Row& row) {
+  return std::ranges::any_of(row.versions, [](const Version& one) { return own_file_of(one).has_value(); });
 }
 
 // --- digests ---

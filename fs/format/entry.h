@@ -78,6 +78,13 @@ struct Unreadable {
   bool operator==(const Unreadable&) const = default;
 };
 
+/// Marks a version or a marker as part of an *own file*: one that each host has for itself. From level 4 on.
+struct OwnFile {
+  std::string host_name;  // a later host of this name shows the file too, until it has one of its own
+  Hlc since;              // of the rule that has made it so, and never 0; only a later withdrawal ends it
+  bool operator==(const OwnFile&) const = default;
+};
+
 struct Entry {
   FileType type = FileType::kRegular;
   std::uint32_t mode = 0;  // permission bits, 07777
@@ -101,8 +108,9 @@ struct Entry {
   Xattrs xattrs;
   /// Set in a pointer (links.h). It has only a type besides, and `file_id` is the id of its link.
   std::optional<DirectoryId> body;
-  /// From level 4 on, the top of a local folder may be one host's own folder, which no other host shows.
+  /// From level 4 on, a file or the top of a local folder may be one host's own, which no other host shows.
   NodeId own_host = kAllHosts;
+  std::optional<OwnFile> own_file = {};  // set if that is no folder
   bool operator==(const Entry&) const = default;
 };
 
@@ -156,8 +164,9 @@ struct Marker {
   /// The branches of versions, by their events, as if these versions carried them. A marker with these removes nothing.
   std::map<EventId, Branch> kept;
   std::optional<Link> link;  // a marker with this says nothing else
-  /// Set in a cover: this host has removed its own folder, and still does not show the shared names of the row.
+  /// Set in a cover: this host has removed its own folder or file, and still does not show the shared names of the row.
   NodeId own_host = kAllHosts;
+  std::optional<OwnFile> own_file = {};
   bool operator==(const Marker&) const = default;
 };
 
@@ -172,8 +181,11 @@ bool may_be_directory(ByteView value);
 Result<Entry> decode_entry(ByteView bytes);
 Result<DirectoryAttributes> decode_attributes(ByteView bytes);
 Result<Marker> decode_marker(ByteView bytes);
-/// Returns the `own_host` of an entry or a marker, without decoding files.
+/// These two return that field of an entry or a marker, without decoding shared files.
 NodeId own_host_of(const Version& version);
+std::optional<OwnFile> own_file_of(const Version& version);
+/// Whether any host has an own file in the row, or the marker of one.
+bool has_own_files(const Row& row);
 
 /// Whether a reader gets the same from both.
 bool has_same_content(const Entry& a, const Entry& b);

@@ -3,23 +3,52 @@
 #include <algorithm>
 #include <utility>
 
+#include "fs/format/database_names.h"
 #include "fs/format/parse.h"
 #include "fs/format/path_pattern.h"
 
 namespace kinfs::fs {
+namespace {
+
+bool is_unfinished_copy(std::string_view path) {
+  return path.substr(path.rfind('/') + 1).starts_with(kUnfinishedPrefix);
+}
+bool lies_in_git(std::string_view path) { return ("/" + std::string(path) + "/").find("/.git/") != std::string::npos; }
+
+}  // namespace
 
 const LocalRule* LocalRules::deciding(std::string_view path, NodeId host) const {
   const auto name = path.substr(path.rfind('/') + 1);
-  if (name.starts_with(kUnfinishedPrefix)) return nullptr;
+  if (is_unfinished_copy(path)) return nullptr;
   // As in git. Else the line logs/ or build/ would take a part of a repository, such as the branch build/fix.
-  const bool is_of_git = ("/" + std::string(path) + "/").find("/.git/") != std::string::npos;
+  const bool is_of_git = lies_in_git(path);
   const bool is_of_trash = is_trash_name(path.substr(0, path.find('/')));
   const LocalRule* out = nullptr;
   for (const auto& [rule, state] : states_) {
-    if (!state.holds || rule.host != host || (is_of_trash && (rule.is_pattern || rule.at_any_depth))) continue;
+    if (!state.holds || rule.host != host || rule.is_of_files) continue;
+    if (is_of_trash && (rule.is_pattern || rule.at_any_depth)) continue;
     if (!rule.is_pattern && rule.name == (rule.at_any_depth ? name : path)) return &rule;
     if (is_of_git && rule.name != ".git" && rule.name != ".git/") continue;
     if (rule.is_pattern && (out == nullptr || rule.is_exception()) && matches_pattern(rule.name, path)) out = &rule;
+  }
+  return out;
+}
+
+void LocalRules::judge_file(std::string_view path, NodeId host, FileRuling* ruling) const {
+  const auto file = path.ends_with('~') ? path.substr(0, path.size() - 1) : database_of(path);
+  for (const auto& [rule, state] : states_) {
+    if (!rule.is_of_files || (rule.host != kAllHosts && rule.host != host)) continue;
+    if (!matches_pattern(rule.name, path) && (file == path || !matches_pattern(rule.name, file))) continue;
+    if (is_unfinished_copy(path) || lies_in_git(path)) return;
+    auto& latest = state.holds ? ruling->set : ruling->withdrawn;
+    latest = std::max(latest, state.clock);
+  }
+}
+
+Hlc LocalRules::last_end_of_files() const {
+  Hlc out;
+  for (const auto& [rule, state] : states_) {
+    if (rule.is_of_files && !state.holds) out = std::max(out, state.clock);
   }
   return out;
 }
@@ -29,10 +58,10 @@ bool LocalRules::has(const LocalRule& rule) const {
   return it != states_.end() && it->second.holds;
 }
 
-std::vector<LocalRule> LocalRules::all() const {
+std::vector<LocalRule> LocalRules::all(bool of_files) const {
   std::vector<LocalRule> out;
   for (const auto& [rule, state] : states_) {
-    if (state.holds) out.push_back(rule);
+    if (state.holds && rule.is_of_files == of_files) out.push_back(rule);
   }
   return out;
 }
@@ -60,6 +89,7 @@ void LocalRules::write(format::DirectoryAttributes& out) const {
     to.set_host(static_cast<std::uint64_t>(rule.host));
     to.set_host_name(rule.host_name);
     to.set_is_deliberate(rule.is_deliberate);
+    to.set_is_of_files(rule.is_of_files);
     to.set_holds(state.holds);
     to.set_clock(state.clock.value);
   }
@@ -69,7 +99,7 @@ bool LocalRules::read(const format::DirectoryAttributes& in) {
   bool knows_all = true;
   for (const auto& rule : in.local_rules()) {
     set({rule.name(), rule.at_any_depth(), rule.is_pattern(), NodeId{rule.host()}, rule.host_name(),
-         rule.is_deliberate()},
+         rule.is_deliberate(), rule.is_of_files()},
         rule.holds(), Hlc{rule.clock()});
     knows_all &= !has_unknown(rule);
   }

@@ -1,5 +1,5 @@
-// The rules by which new folders become local ones. They are attributes of a shared directory, from
-// FormatLevel::kComplete on. Pure functions.
+// The rules by which new folders become local ones, and files become each host's own. They are attributes of a shared
+// directory, from FormatLevel::kComplete on. Pure functions.
 #pragma once
 
 #include <compare>
@@ -36,11 +36,24 @@ struct LocalRule {
   /// A pattern for all hosts that was set from FormatLevel::kCopies on, and so by no ignore file of one device. No
   /// comparison counts it.
   bool is_deliberate = false;
+  /// From FormatLevel::kCopies on, a pattern may be a *file rule*: the hosts for which it holds have their own files
+  /// under the names that match (Entry::own_file). It says nothing about folders, and has no exceptions.
+  bool is_of_files = false;
 
   bool is_exception() const { return is_pattern && name.starts_with('!'); }
-  auto key() const { return std::tie(name, at_any_depth, is_pattern, host); }
+  auto key() const { return std::tie(name, at_any_depth, is_pattern, host, is_of_files); }
   auto operator<=>(const LocalRule& other) const { return key() <=> other.key(); }
   bool operator==(const LocalRule& other) const { return key() == other.key(); }
+};
+
+/// What the file rules of the directories above one file say about it. A clock of 0 stands for no rule.
+struct FileRuling {
+  Hlc set = {};        // the latest of the rules that hold
+  Hlc withdrawn = {};  // the latest of the others
+  bool holds() const { return set != Hlc{}; }
+  /// Whether an own file with this OwnFile::since is to be shared again. The lack of a rule does not suffice, because
+  /// the rule may be on its way.
+  bool ends(Hlc since) const { return !holds() && withdrawn > since; }
 };
 
 /// Each rule has its own clock, so changes of different rules on two hosts merge.
@@ -55,11 +68,16 @@ class LocalRules {
   /// Returns the rule that decides about a new folder at `path` below the directory; null if none speaks of it. Only
   /// the rules of exactly `host` count, so those for all hosts need a call with kAllHosts. Rules have no order, so a
   /// name wins over all patterns, and an exception over the others. Patterns leave .git alone, unless they are just
-  /// that name.
+  /// that name. Only a rule for just that folder holds in the desktop's trash (see is_trash_name).
   const LocalRule* deciding(std::string_view path, NodeId host) const;
+  /// Adds what the file rules for `host` and for all hosts say about the file at `path` below the directory. The log of
+  /// a database and a backup "NAME~" go with their file. No rule applies inside of .git.
+  void judge_file(std::string_view path, NodeId host, FileRuling* ruling) const;
+  /// Returns when a file rule was last withdrawn; 0 if none is.
+  Hlc last_end_of_files() const;
   bool has(const LocalRule& rule) const;
-  /// Returns the rules that hold, ascending.
-  std::vector<LocalRule> all() const;
+  /// Returns the rules for folders that hold, or else the file rules, ascending.
+  std::vector<LocalRule> all(bool of_files = false) const;
   /// Sets or withdraws a rule, unless a later change of it is known.
   void set(const LocalRule& rule, bool holds, Hlc clock);
   void merge(const LocalRules& other);

@@ -234,7 +234,9 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
   const bool was_replaced =
       last.is_dead() && marker.outlasts_name && here.size() < row->view.names.size() &&
       std::any_of(here.begin(), here.end(), [&](const Shown& file) { return is_unknown_in(last.row->row, file); });
-  if (last.at == at || was_replaced) {
+  // There it would be hidden from each host that has its own file.
+  const bool is_own_now = !last.file && has_own_files(last.row->row);
+  if (last.at == at || was_replaced || is_own_now) {
     if (!here.empty()) out.gone = dead_ends(*row, here.front(), moves, ends);
     co_return out;
   }

@@ -10,6 +10,7 @@
 #include "fs/merge/forks.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/orphan_rows.h"
+#include "fs/rows/own_rows.h"
 
 namespace kinfs::fs {
 namespace {
@@ -90,7 +91,9 @@ void make_void(const Move& latest, DirectoryPlace* place) {
   give_a_place(place);
 }
 
-bool may_need_mending(const Row& file) { return LateFiles::may_concern(file) || !collisions_in(file).empty(); }
+bool may_need_mending(const Row& file) {
+  return LateFiles::may_concern(file) || !collisions_in(file).empty() || has_own_files(file);
+}
 
 }  // namespace
 
@@ -194,12 +197,42 @@ Task<bool> Mender::retire(RowKey key) {
   co_return done.has_value();
 }
 
+/// Returns false if the row is to be looked at again. It does nothing unless this host has all directories above: any
+/// of them may have a rule that still holds.
+Task<bool> Mender::share_own_files(RowId at) {
+  std::vector<std::pair<LocalRules, std::string>> above;
+  for (RowId step = at;;) {
+    const auto own = host_.store().get({volume_, partition_key(step.directory), Bytes()});
+    if (!own || above.size() == static_cast<std::size_t>(kDeepest)) co_return true;
+    above.emplace_back(merge_attributes(*own).local_rules, step.name);
+    if (is_top(step.directory)) break;
+    const auto names = host_.names_of(step.directory);
+    if (names.empty()) co_return true;
+    step = {names.back().directory, names.back().name + '/' + step.name};
+  }
+  const auto has_ended_rule = [](const auto& one) { return one.first.last_end_of_files() != Hlc{}; };
+  if (std::ranges::none_of(above, has_ended_rule)) co_return true;
+  const RulingFor ruling_for = [&above](NodeId host) {
+    FileRuling out;
+    for (const auto& [rules, path] : above) rules.judge_file(path, host, &out);
+    return out;
+  };
+  const auto row = co_await rows_.row(at, Freshness::kNow);
+  if (!row) co_return false;
+  const auto is_done = co_await end_own_files(rows_, at, *row, ruling_for);
+  co_return is_done.value_or(false);
+}
+
 /// Versions that collide cannot be shown as siblings as they are: no put could remove one of them and keep the other.
 /// Returns false if the row is to be looked at again.
 Task<bool> Mender::mend_file(RowId at) {
   const auto stored = host_.store().get({volume_, partition_key(at.directory), sort_key(at.name)});
-  if (!stored || collisions_in(*stored).empty() || left_out_ == LeftOut::kCollisions)
-    co_return co_await late_files_.mend(std::move(at));
+  if (!stored || collisions_in(*stored).empty() || left_out_ == LeftOut::kCollisions) {
+    bool is_done = true;
+    if (stored && has_own_files(*stored) && left_out_ != LeftOut::kOwnFiles) is_done = co_await share_own_files(at);
+    if (is_done) is_done = co_await late_files_.mend(std::move(at));
+    co_return is_done;
+  }
   std::vector<RowChange> changes(1);
   auto& put = changes.front().put;
   std::vector<Dot> dots;

@@ -2,7 +2,7 @@
 // which is elsewhere by now, directories that are in themselves, files in a directory that another host has removed,
 // edits under the old name of a file (late_files.h), and units whose plain names mix two hosts (unit_mender.h).
 // It also hands what was written to files without a name on to the history (fs/format/orphans.h), and gives new
-// numbers to versions that share theirs (fs/merge/forks.h).
+// numbers to versions that share theirs (fs/merge/forks.h). It shares the own files whose rules have ended.
 //
 // The owners of a row look at it soon after it has changed, or the names that lead to its directory. The first owner
 // that answers does so at once. The others do some seconds later, and find nothing left to do. It does no harm if
@@ -45,7 +45,7 @@ class MenderHost {
 };
 
 /// A rule that a test leaves out, to see that it is missed.
-enum class LeftOut : std::uint8_t { kNothing, kBringBack, kLoops, kNames, kLateFiles, kCollisions };
+enum class LeftOut : std::uint8_t { kNothing, kBringBack, kLoops, kNames, kLateFiles, kCollisions, kOwnFiles };
 
 class Mender {
  public:
@@ -84,6 +84,7 @@ class Mender {
   void look_at_orphans(const RowKey& key);
   Task<bool> retire(RowKey key);
   Task<bool> mend_file(RowId at);
+  Task<bool> share_own_files(RowId at);
   bool is_of_interest(const DirectoryId& id);
   /// The latest move of a loop.
   struct Loop {

@@ -30,6 +30,7 @@ std::vector<Dot> leading_away(const View& view, const Facts& file) {
 
 std::vector<Dot> spent_markers(const View& view, const Facts* file, bool takes_name) {
   auto dots = view.hidden;
+  if (view.own_file) return dots;  // no mender follows these trails
   // Another host may remove all other names. The edit then needs one of these.
   for (const auto& dot : view.unlinks) std::erase(dots, dot);
   std::size_t kept = 0;
@@ -59,7 +60,11 @@ Entry entry_on_top(Entry entry, const View* view, const Shown* shown) {
     entry.branch = shown->branch;
     entry.branch->left = shown->left;
   }
-  if (view != nullptr) entry.generation = std::max(entry.generation, view->generation);
+  if (view == nullptr) return entry;
+  entry.generation = std::max(entry.generation, view->generation);
+  if (entry.type == FileType::kDirectory || entry.body) return entry;
+  entry.own_file = view->own_file;
+  entry.own_host = view->own_file ? view->layer : kAllHosts;
   return entry;
 }
 
@@ -110,13 +115,16 @@ std::vector<Dot> markers_of_names(const Row& row, const View& view) {
 }
 
 std::optional<Marker> marker_to_keep_names(const View& view, Row after, std::string_view plain_name) {
-  if (keeps_names(view, view_of(after, plain_name))) return std::nullopt;
+  const auto layer = view.own_file ? view.layer : kAllHosts;
+  if (keeps_names(view, view_of(after, plain_name, {}, layer))) return std::nullopt;
   auto marker = marker_of_names(view, {});
+  marker.own_host = layer;
+  marker.own_file = view.own_file;
   std::erase_if(after.versions, only_keeps_names);
   after.versions.emplace_back().tombstone = true;
   const auto is_enough = [&] {
     after.versions.back().value = encode(marker);
-    return keeps_names(view, view_of(after, plain_name));
+    return keeps_names(view, view_of(after, plain_name, {}, layer));
   };
   if (is_enough()) return marker;
   // A database with a log would take the name when the winner's log ends, although its own log is a sibling.

@@ -26,7 +26,8 @@ std::vector<Dot> spent_markers(const View& view, const Facts* file, bool takes_n
 std::vector<Dot> superseded_by_write(const View& view, const Shown* shown);
 
 /// Returns `entry` prepared for a put on top of `shown` in `view`: it keeps the branch if there are siblings, and
-/// carries the row's greatest directory generation on. `view` and `shown` may be null.
+/// carries the row's greatest directory generation on. A file goes into the layer of the view. `view` and `shown` may
+/// be null.
 Entry entry_on_top(Entry entry, const View* view, const Shown* shown);
 
 /// Returns the marker for the removal of `removed`. It lists the siblings that stay.

@@ -13,7 +13,6 @@
 #include <iterator>
 #include <map>
 #include <numeric>
-#include <set>
 #include <tuple>
 
 #include <utility>
@@ -532,14 +531,17 @@ std::vector<Shown> View::names_of_all_hosts() && {
 
 namespace {
 
+using Layers = std::map<NodeId, Row>;  // with their versions alone
+
 /// Adds the row's other layers to `others`.
 View view_of_layer(const Row& row, std::string_view plain_name, std::string_view host, NodeId layer, NodeId reader,
-                   std::set<NodeId>& others) {
-  const auto is_other = [&](NodeId own_host) {
-    if (own_host != layer) others.insert(own_host);
-    return own_host != layer;
+                   Layers& others) {
+  View view{.layer = layer};
+  const auto is_other = [&](const Version& version, const auto& decoded) {
+    if (decoded.own_host != layer) others[decoded.own_host].versions.push_back(version);
+    if (decoded.own_host == layer && decoded.own_file) view.own_file = decoded.own_file;
+    return decoded.own_host != layer;
   };
-  View view;
   std::vector<Part> live;
   std::vector<Removal> removals;
   Marks marks;
@@ -550,7 +552,7 @@ View view_of_layer(const Row& row, std::string_view plain_name, std::string_view
       auto marker = decode_marker(v.value);
       if (!marker) continue;
       view.generation = std::max(view.generation, marker->generation);
-      if (is_other(marker->own_host)) continue;
+      if (is_other(v, *marker)) continue;
       if (is_linked) view.linked_ns = std::max(view.linked_ns, v.time_ns);
       if (marker->link) {
         view.links.emplace_back(v.dot, std::move(*marker->link));
@@ -567,7 +569,7 @@ View view_of_layer(const Row& row, std::string_view plain_name, std::string_view
     auto entry = decode_entry(v.value);
     if (!entry) entry = unreadable_entry(v);
     view.generation = std::max(view.generation, entry->generation);
-    if (is_other(entry->own_host) || !is_shown_to(v, reader)) continue;
+    if (is_other(v, *entry) || !is_shown_to(v, reader)) continue;
     const auto digest = content_digest(*entry);
     live.push_back({&v, std::move(*entry), digest, facts_of(v)});
   }
@@ -591,16 +593,40 @@ View view_of_layer(const Row& row, std::string_view plain_name, std::string_view
 }  // namespace
 
 View view_of(const Row& row, std::string_view plain_name, std::string_view host, NodeId reader) {
-  std::set<NodeId> layers, known;
+  Layers layers, none;
   auto view = view_of_layer(row, plain_name, host, kAllHosts, reader, layers);
   std::vector<Shown> unseen;
-  for (const auto layer : layers) {
-    auto other = view_of_layer(row, plain_name, host, layer, reader, known);
-    if (layer == reader) std::swap(view, other);
+  for (const auto& [layer, versions] : layers) {
+    auto other = view_of_layer(versions, plain_name, host, layer, reader, none);
+    other.generation = view.generation;
+    const bool is_inherited = reader != kAllHosts && !layers.contains(reader) && other.own_file &&
+                              other.own_file->host_name == host &&
+                              (!view.own_file || layers.at(view.layer).latest() < versions.latest());
+    if (layer == reader && other.own_file && !host.empty()) other.own_file->host_name = host;
+    if (layer == reader || is_inherited) std::swap(view, other);
     std::ranges::move(other.names, std::back_inserter(unseen));
   }
   view.unseen = std::move(unseen);
   return view;
+}
+
+View view_with_own_files(const Row& row, std::string_view plain_name, const ReadingHost& host) {
+  if (has_own_files(row)) {
+    if (auto own = view_of(row, plain_name, host.name, host.id); own.own_file) return own;
+  }
+  return view_of(row, plain_name);
+}
+
+std::vector<View> views_of_own_files(const Row& row, std::string_view plain_name) {
+  std::vector<View> out;
+  if (!has_own_files(row)) return out;
+  Layers layers, none;
+  view_of_layer(row, plain_name, {}, kAllHosts, kAllHosts, layers);
+  for (const auto& [layer, versions] : layers) {
+    auto view = view_of_layer(versions, plain_name, {}, layer, kAllHosts, none);
+    if (view.own_file) out.push_back(std::move(view));
+  }
+  return out;
 }
 
 bool is_same_thing(const Shown& now, const Shown& before) {

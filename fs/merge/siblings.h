@@ -3,8 +3,8 @@
 // `report.txt` shows the winning version; each other version is `report.+HOST-TAG.txt`. A name depends neither on
 // the time nor on the host that reads it, except for the lock files of office programs.
 //
-// A host's own folders and covers (Entry::own_host) are no siblings of the other versions. They are a layer of the row
-// that only this host shows, in place of the shared one. Pure functions.
+// A host's own folders, own files and covers (Entry::own_host) are no siblings of the other versions. They are a layer
+// of the row that only this host shows, in place of the shared one. Pure functions.
 #pragma once
 
 #include <optional>
@@ -54,6 +54,8 @@ struct View {
   std::vector<Dot> unlinks;                 // among `hidden`: the markers of its names that were removed last
   std::int64_t linked_ns = 0;               // when a linked file last got or lost a name
   std::vector<Shown> unseen;                // the names of the other layers, which no write on this view supersedes
+  NodeId layer = kAllHosts;
+  std::optional<OwnFile> own_file;  // set in a layer of own files; each version that is put on the view gets it
   /// Returns the first shared name that the reader's own layer hides; null if there is none.
   const Shown* covered() const;
   /// Returns `names`, and then `unseen`.
@@ -68,9 +70,19 @@ struct View {
 
 /// Returns the names that `row` shows. `plain_name` is the name in the row's key. A version whose value cannot be
 /// decoded has a name too (Entry::unreadable). A marker that cannot be decoded stays, whatever is written.
-/// `host` reads the row; it counts only for is_owner_note() in lock_files.h.
-/// The view is that of the layer of `reader`, if the row has one; else that of the shared layer.
+/// `host` is the name of the `reader`; it also counts for is_owner_note() in lock_files.h.
+/// The view is that of the layer of `reader`, if the row has one. Else it is that of the own files of an earlier host
+/// with the same name, and else that of the shared layer.
 View view_of(const Row& row, std::string_view plain_name, std::string_view host = {}, NodeId reader = kAllHosts);
+
+struct ReadingHost {
+  NodeId id = kAllHosts;
+  std::string name = {};
+};
+/// Returns the view of the own files that `host` shows; the shared one if there are none.
+View view_with_own_files(const Row& row, std::string_view plain_name, const ReadingHost& host);
+/// Returns a view for each layer of own files, without `unseen`.
+std::vector<View> views_of_own_files(const Row& row, std::string_view plain_name);
 
 /// Returns the name of a sibling: `report.txt`, `host1`, `ab3d` -> `report.+host1-ab3d.txt`. The last extension is
 /// kept (`.tar.*` as one; a leading dot begins no extension). The stem is cut so that the name fits kMaxNameBytes.

@@ -3,27 +3,15 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 
+#include "fs/format/database_names.h"
 #include "fs/format/entry.h"
 
 namespace kinfs::fs {
-
-inline constexpr std::array<const char*, 3> kDatabaseEndings{"-journal", "-wal", "-shm"};
-
-/// Returns the database beside which SQLite keeps a file of this name or path; `name` itself if it is no such file.
-inline std::string_view database_of(std::string_view name) {
-  for (const std::string_view ending : kDatabaseEndings) {
-    if (!name.ends_with(ending)) continue;
-    const auto stem = name.substr(0, name.size() - ending.size());
-    if (!stem.empty() && !stem.ends_with('/')) return stem;
-  }
-  return name;
-}
 
 /// Whether a file of this size can be a database, which consists of whole pages. A name alone proves nothing: people
 /// keep a diary `work-journal` beside `work`.

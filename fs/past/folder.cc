@@ -13,12 +13,17 @@ bool was_there(const PastVersion& record, std::int64_t time_ns) {
   return record.fate == Fate::kLive || time_ns < record.went_ns;
 }
 
+/// Whether the version is shared, for kAllHosts, or else an own file of that host.
+bool is_in_layer(const PastVersion& record, NodeId layer) {
+  return own_host_of(record.version) == layer && (layer == kAllHosts || own_file_of(record.version));
+}
+
 /// Returns the last version that had gone by that time, if its file went on in this row; else null.
-const PastVersion* stand_in(const PastFolder::Versions& versions, std::int64_t time_ns, bool with_gaps) {
+const PastVersion* stand_in(const PastFolder::Versions& versions, NodeId layer, std::int64_t time_ns, bool with_gaps) {
   const PastVersion* last = nullptr;
   for (const auto& [event, record] : versions) {
     if (!record.was_in_row() || record.went_ns > time_ns || (record.is_gap() && !with_gaps)) continue;
-    if (last == nullptr || last->went_ns < record.went_ns) last = &record;
+    if ((last == nullptr || last->went_ns < record.went_ns) && is_in_layer(record, layer)) last = &record;
   }
   if (last == nullptr || last->fate != Fate::kReplaced) return nullptr;
   const auto facts = facts_of(last->version);
@@ -177,6 +182,36 @@ void PastFolder::label(std::int64_t now_ns) {
   }
   arrivals_.clear();
   departures_.clear();
+  for (const auto& [name, all] : rows_) {
+    for (const auto& [event, record] : all) {
+      const auto went_ns = record.fate == Fate::kLive ? kNeverNs : record.went_ns;
+      if (record.was_in_row() && !name.empty()) note_own_file(name, record.version, record.from_ns, went_ns);
+    }
+  }
+  for (const auto& [name, all] : markers_) {
+    for (const auto& marker : all) note_own_file(name, marker, std::min(came_ns(marker), now_ns), kNeverNs);
+  }
+}
+
+void PastFolder::note_own_file(const std::string& name, const Version& version, std::int64_t from_ns,
+                               std::int64_t went_ns) {
+  const auto own = own_file_of(version);
+  if (!own) return;
+  const auto layer = own_host_of(version);
+  if (layer != reader_.id && own->host_name != reader_.name) return;
+  auto& span = own_spans_[name][{layer, own->since}];
+  span = {std::min(span.from_ns, from_ns), std::max(span.went_ns, went_ns)};
+}
+
+NodeId PastFolder::layer_at(const std::string& name, std::int64_t time_ns) const {
+  const auto spans = own_spans_.find(name);
+  if (spans == own_spans_.end()) return kAllHosts;
+  std::tuple<bool, std::int64_t, NodeId> best{false, 0, kAllHosts};  // the own layer, else the latest inherited one
+  for (const auto& [key, span] : spans->second) {
+    if (span.from_ns <= time_ns && (time_ns < span.went_ns || span.went_ns == kNeverNs))
+      best = std::max(best, {key.first == reader_.id, span.from_ns, key.first});
+  }
+  return std::get<NodeId>(best);
 }
 
 void PastFolder::add_past(PastVersion version) {
@@ -227,9 +262,9 @@ const PastFolder::Versions& PastFolder::versions(const std::string& name) const 
   return row == rows_.end() ? none : row->second;
 }
 
-std::vector<PastName> PastFolder::names_of(const std::string& name, const Row& row) const {
+std::vector<PastName> PastFolder::names_of(const std::string& name, const Row& row, NodeId layer) const {
   std::vector<PastName> out;
-  auto view = view_of(row, name);
+  auto view = view_of(row, name, {}, layer);
   for (auto& shown : view.names) {
     const auto [first, last] = versions(name).equal_range(shown.version.event);
     const auto own = std::find_if(first, last, [&](const auto& one) { return one.second.version == shown.version; });
@@ -241,12 +276,13 @@ std::vector<PastName> PastFolder::names_of(const std::string& name, const Row& r
 std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t time_ns, bool with_gaps) const {
   std::vector<Version> there;
   bool is_as_now = true;
+  const auto layer = layer_at(name, time_ns);
   for (const auto& [event, record] : versions(name)) {
-    if (own_host_of(record.version) != kAllHosts) continue;
+    if (!is_in_layer(record, layer)) continue;
     if (was_there(record, time_ns) && (with_gaps || !record.is_gap())) there.push_back(record.version);
     is_as_now &= was_there(record, time_ns) == (record.fate == Fate::kLive);
   }
-  if (const auto* earlier = there.empty() ? stand_in(versions(name), time_ns, with_gaps) : nullptr) {
+  if (const auto* earlier = there.empty() ? stand_in(versions(name), layer, time_ns, with_gaps) : nullptr) {
     there.push_back(earlier->version);
   } else if (is_as_now && !there.empty() && markers_.contains(name)) {
     // Without its later links, a body would count as removed.
@@ -269,18 +305,19 @@ std::vector<PastName> PastFolder::names_at(const std::string& name, std::int64_t
     std::ranges::copy_if(markers_.at(name), std::back_inserter(there),
                          [&](const Version& one) { return had_left_siblings(versions(name), one, time_ns); });
   }
-  return names_of(name, row_of_versions(std::move(there)));
+  return names_of(name, row_of_versions(std::move(there)), layer);
 }
 
 std::optional<PastName> PastFolder::own_folder(const std::string& name, NodeId host,
                                                std::optional<std::int64_t> time_ns) const {
   if (host == kAllHosts) return std::nullopt;
+  const auto is_cover = [host](const Version& marker) { return own_host_of(marker) == host && !own_file_of(marker); };
   const bool is_covered =
-      time_ns == kNeverNs && markers_.contains(name) && std::ranges::count(markers_.at(name), host, own_host_of) != 0;
+      time_ns == kNeverNs && markers_.contains(name) && std::ranges::any_of(markers_.at(name), is_cover);
   const PastVersion* last = nullptr;
   for (const auto& [event, record] : versions(name)) {
     const auto layer = own_host_of(record.version);
-    if (layer != host && (layer != kAllHosts || !is_covered)) continue;
+    if ((layer != host && (layer != kAllHosts || !is_covered)) || own_file_of(record.version)) continue;
     const bool counts = time_ns ? was_there(record, *time_ns) : record.fate == Fate::kRemoved;
     if (counts && (last == nullptr || last->went_ns < record.went_ns)) last = &record;
   }
@@ -291,8 +328,9 @@ std::optional<PastName> PastFolder::own_folder(const std::string& name, NodeId h
 
 bool PastFolder::lacks_version(const std::string& name, std::int64_t time_ns) const {
   const PastVersion* next = nullptr;
+  const auto layer = layer_at(name, time_ns);
   for (const auto& [event, record] : versions(name)) {
-    if (own_host_of(record.version) != kAllHosts) continue;
+    if (!is_in_layer(record, layer)) continue;
     if (record.was_in_row() && record.from_ns > time_ns && (next == nullptr || record.from_ns < next->from_ns))
       next = &record;
   }
@@ -309,11 +347,27 @@ bool PastFolder::lacks_version(const std::string& name, std::int64_t time_ns) co
   return (next->version.hlc.physical_ms() - named.physical_ms() - 1) * kMillisecondNs >= next->from_ns - time_ns;
 }
 
-std::vector<PastName> PastFolder::removed(const std::string& name) const {
+const PastVersion* PastFolder::last_removed(const std::string& name, NodeId layer) const {
   const PastVersion* last = nullptr;
   for (const auto& [event, record] : versions(name)) {
-    if (own_host_of(record.version) != kAllHosts) continue;
-    if (record.fate == Fate::kRemoved && (last == nullptr || last->went_ns < record.went_ns)) last = &record;
+    if (record.fate != Fate::kRemoved || !is_in_layer(record, layer)) continue;
+    if (last == nullptr || last->went_ns < record.went_ns) last = &record;
+  }
+  return last;
+}
+
+std::vector<PastName> PastFolder::removed(const std::string& name) const {
+  const auto* last = last_removed(name, kAllHosts);
+  auto layer = kAllHosts;
+  if (const auto spans = own_spans_.find(name); spans != own_spans_.end()) {
+    for (const auto& [key, span] : spans->second) {
+      const auto* own = last_removed(name, key.first);
+      // An own file has hidden each shared version that was there before its end.
+      if (own == nullptr || (last != nullptr && own->went_ns < (layer == kAllHosts ? last->from_ns : last->went_ns)))
+        continue;
+      last = own;
+      layer = key.first;
+    }
   }
   if (last == nullptr) return {};
   const auto after_ns = std::max(last->from_ns, last->went_ns - kRemovalPauseNs);
@@ -324,7 +378,7 @@ std::vector<PastName> PastFolder::removed(const std::string& name) const {
       there.push_back(record.version);
     }
   }
-  return names_of(name, row_of_versions(std::move(there)));
+  return names_of(name, row_of_versions(std::move(there)), layer);
 }
 
 PastRights PastFolder::rights_at(std::int64_t time_ns) const {

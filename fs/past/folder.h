@@ -42,6 +42,9 @@ class PastFolder {
   /// Only a replayed machine gives one event to several versions of a file (fs/merge/forks.h).
   using Versions = std::multimap<EventId, PastVersion>;
 
+  /// `reader` sees its own files in the place of the shared ones.
+  explicit PastFolder(ReadingHost reader = {}) : reader_(std::move(reader)) {}
+
   /// Call it for all live rows before any add_past().
   void add_live(const std::string& name, Row row);
   /// Hosts may differ in when a version went, since one may have missed the next. The earliest time counts.
@@ -95,8 +98,18 @@ class PastFolder {
   };
   /// Bounds a time by the arrival of `event` in a row, or else of the next one of its writer there.
   std::int64_t by_arrival(const std::string& name, const EventId& event, std::int64_t time_ns) const;
-  std::vector<PastName> names_of(const std::string& name, const Row& row) const;
+  std::vector<PastName> names_of(const std::string& name, const Row& row, NodeId layer) const;
+  void note_own_file(const std::string& name, const Version& version, std::int64_t from_ns, std::int64_t went_ns);
+  /// Returns the layer of own files that the reader showed in a row at that time; else kAllHosts.
+  NodeId layer_at(const std::string& name, std::int64_t time_ns) const;
+  const PastVersion* last_removed(const std::string& name, NodeId layer) const;
 
+  /// From when to when a layer was there, with a file or with a cover.
+  struct OwnSpan {
+    std::int64_t from_ns = kNeverNs, went_ns = 0;
+  };
+  ReadingHost reader_;
+  std::map<std::string, std::map<std::pair<NodeId, Hlc>, OwnSpan>> own_spans_;  // by row, layer and OwnFile::since
   std::map<std::string, Versions> rows_;
   std::map<std::string, std::vector<Version>> markers_;
   std::set<std::string> keepers_;

@@ -117,7 +117,9 @@ Task<Result<Sight>> PresentRights::of_directory(DirectoryId id) {
 }
 
 bool PresentRights::Traits::matches(const Facts& other_facts, const Entry& other) const {
-  return facts.is_same_file(other_facts) || (entry.file_id != FileId{} && entry.file_id == other.file_id);
+  // The own files of two hosts may have one id.
+  return facts.is_same_file(other_facts) ||
+         (entry.file_id != FileId{} && entry.file_id == other.file_id && entry.own_host == other.own_host);
 }
 
 const PresentRights::Traits& PresentRights::traits_of(const PastVersion& record) {
@@ -239,8 +241,8 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
     folder = co_await reader_.folder(at.directory, asked_ns_);
   }
   if (!row || !folder) co_return tl::unexpected(row ? folder.error() : row.error());
-  const auto& view = (*row)->view;
   const auto& file = search->file;
+  const auto view = view_of((*row)->row, at.name, {}, file.entry.own_host);
   const auto own = std::ranges::find(view.names, file.facts.self.event, [](const Shown& s) { return s.version.event; });
   const bool is_live = own != view.names.end();
   if (!is_live) folder = co_await reader_.snapshots().with_ends(search->snapshot, search->row, *folder);
@@ -259,6 +261,11 @@ Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   if (!next.second.empty()) {
     search->row = next;
     co_return Unit{};
+  }
+  // The owner can close only the own file of this host, and no longer the shared version behind it.
+  if (const auto& shown_here = (*row)->view; shown_here.own_file && !view.own_file) {
+    for (const auto& shown : shown_here.names) limit(search, shown.entry);
+    if (shown_here.names.empty()) limit(search, {.mode = file.entry.mode & 0700, .uid = file.entry.uid});
   }
   std::vector<DirectoryId> places;
   for (const auto& shown : view.names) {

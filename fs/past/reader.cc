@@ -227,7 +227,7 @@ Task<Result<FolderPtr>> PastReader::read_folder(DirectoryId id) {
   const auto began_ms = env_.mono_ms();
   const auto read_ns = env_.wall_ns();
   const auto refreshes = refreshes_;
-  auto out = std::make_shared<PastFolder>();
+  auto out = std::make_shared<PastFolder>(ReadingHost{client_.host_id(), client_.host()});
   // The live rows come first: a version that goes meanwhile is then seen twice, and not missed.
   auto live = co_await read_live(id, out.get());
   if (!live) co_return pass(std::move(live));

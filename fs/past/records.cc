@@ -23,7 +23,9 @@ bool PastVersion::drop_content() {
                       .gid = old->gid,
                       .mtime_ns = old->mtime_ns,
                       .file_id = old->file_id,
-                      .acl = old->acl});
+                      .acl = old->acl,
+                      .own_host = old->own_host,
+                      .own_file = old->own_file});
   version.value.clear();
   version.tree.reset();
   return true;

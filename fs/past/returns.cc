@@ -45,10 +45,10 @@ bool is_straight(const Row& before, const Row& after, Hlc reaped) {
 }
 
 void add_parties(const Row& row, const std::string& name, bool Party::*side, Parties* all) {
-  const auto view = view_of(row, name);
+  const auto names = view_of(row, name).names_of_all_hosts();
   for (const auto& version : row.versions) {
-    const auto shown = std::ranges::find(view.names, version.event, [](const Shown& s) { return s.version.event; });
-    if (version.tombstone ? only_keeps_names(version) : shown == view.names.end()) continue;
+    const auto shown = std::ranges::find(names, version.event, [](const Shown& s) { return s.version.event; });
+    if (version.tombstone ? only_keeps_names(version) : shown == names.end()) continue;
     auto own = std::ranges::find(*all, version.event, [](const Party& one) { return one.version->event; });
     if (own == all->end()) own = all->insert(own, Party{&version, facts_of(version)});
     (*own).*side = true;

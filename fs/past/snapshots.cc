@@ -160,7 +160,9 @@ void Snapshots::take_row(Walk& walk, const NamePlace& place, const Row& row, con
       walk.closed.insert(*below);
     }
     // The row's markers are left out, so each sibling must say itself which name it has.
-    entry.branch = view.has_siblings() ? std::optional(shown.branch) : std::nullopt;
+    const auto is_own_sibling = [&](const Shown& one) { return one.entry.own_host == entry.own_host && !one.plain; };
+    const bool has_siblings = entry.own_file ? std::ranges::any_of(view.unseen, is_own_sibling) : view.has_siblings();
+    entry.branch = has_siblings ? std::optional(shown.branch) : std::nullopt;
     if (entry.branch) entry.branch->left = !shown.plain;
     shown.version.value = encode(entry);
     add({place.second, std::move(shown.version), Fate::kLive, kNeverNs, entry.size, entry.uid});
@@ -353,7 +355,7 @@ Task<Result<FolderPtr>> Snapshots::folder(Bytes key, DirectoryId id) {
   auto count = co_await client_.get(kVolumeHome, key, prefix);
   if (!count) co_return pass(std::move(count));
   if (value_in(count->row).size() != sizeof(std::uint64_t)) co_return is_partial;
-  auto out = std::make_shared<PastFolder>();
+  auto out = std::make_shared<PastFolder>(ReadingHost{client_.host_id(), client_.host()});
   auto from = prefix + '\0';
   for (auto left = read_be64(value_in(count->row)); left > 0;) {
     const ScanLimit limit{.rows = std::min(left, ScanLimit().rows)};

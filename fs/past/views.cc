@@ -100,8 +100,10 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
   }
   std::vector<const PastVersion*> earlier;
   for (const auto& [event, record] : folder.versions(row)) {
-    if (own_host_of(record.version) != kAllHosts) continue;
-    if (record.fate != Fate::kLive && record.fate != Fate::kTrace && !record.is_gap()) earlier.push_back(&record);
+    // The versions of a name include the own files of all hosts, also their present ones.
+    const bool is_own_file = own_file_of(record.version).has_value();
+    if (!is_own_file && (own_host_of(record.version) != kAllHosts || record.fate == Fate::kLive)) continue;
+    if (record.fate != Fate::kTrace && !record.is_gap()) earlier.push_back(&record);
   }
   std::ranges::sort(earlier, std::greater(),
                     [](const PastVersion* one) { return std::pair(one->was_in_row(), one->went_ns); });

@@ -48,6 +48,7 @@ class Restores::Run {
   Task<Result<Revival>> revival_of(const RestoreStep& step);
   Task<Result<Unit>> check_folder(const RestoreStep& step, DirectoryId id);
   Task<Result<Unit>> check_unit();
+  Task<Result<Unit>> note_folders_above(const RestoreStep& step);
   Task<Result<Unit>> take(Steps steps);
   Task<Result<Unit>> put(Steps steps, std::vector<Revival> all);
   Steps next_batch() const;
@@ -69,6 +70,7 @@ class Restores::Run {
   std::set<DirectoryId> unsynced_;
   std::map<std::string, std::size_t> unit_ends_;
   std::set<std::string> checked_units_;
+  std::optional<DirectoryId> noted_folder_;  // by the last note_folders_above()
   std::size_t next_ = 0;
   bool is_exact_ = false;
   settle::Restoring state_;
@@ -231,6 +233,7 @@ Task<Result<Revival>> Restores::Run::revival_of(const RestoreStep& step) {
   Result<Entry> entry = step.wanted->entry;
   entry->size = record.size;
   drop_privileges(user_, &*entry);
+  if (step.at.name != record.name) entry->own_file.reset();  // only a rule can make that name a host's own
   if (contents_.contains(&record)) {
     entry->content = contents_.at(&record);
   } else if (record.is_abridged) {
@@ -283,10 +286,32 @@ Task<Result<Unit>> Restores::Run::check_unit() {
   co_return Unit{};
 }
 
+/// The rules for own files lie in the folders above, which the kernel may never have looked up.
+Task<Result<Unit>> Restores::Run::note_folders_above(const RestoreStep& step) {
+  constexpr std::size_t kMostFoldersNoted = 4096;
+  auto& noted = shared_.restored_folders;
+  if (noted_folder_ == step.at.directory && noted.contains(step.at.directory)) co_return Unit{};
+  if (noted.size() > kMostFoldersNoted) noted.clear();
+  const auto names = names_in_path(step.path);
+  auto folder = past_.views().top_directory();
+  for (std::size_t i = 0; i + 1 < names.size(); ++i) {
+    const RowId at{folder, parse_sibling_name(names[i]).value_or(ParsedSibling{names[i]}).plain_name};
+    auto row = co_await shared_.rows.row(at, Freshness::kRecent);
+    if (!row) co_return pass(std::move(row));
+    const auto* shown = (*row)->view.find(names[i]);
+    if (shown == nullptr) break;
+    folder = shown->entry.directory_id;
+    noted[folder] = at;
+  }
+  noted_folder_ = step.at.directory;
+  co_return Unit{};
+}
+
 Task<Result<Unit>> Restores::Run::take(Steps steps) {
   if (steps.front().kind == StepKind::kKeep) co_return co_await reviver_.keep_directory(steps.front().id);
   auto allowed = co_await check_folder(steps.front(), steps.front().at.directory);
   if (allowed) allowed = co_await check_folder(steps.front(), steps.front().from.directory);
+  if (allowed) allowed = co_await note_folders_above(steps.front());
   if (!allowed) co_return allowed;
   const auto connections = shared_.client.connections();
   std::vector<Revival> all;

@@ -160,6 +160,7 @@ Task<Result<RowClient::Inside>> RowClient::look_inside(DirectoryId id) {
     if (!page) co_return pass(std::move(page));
     if (is_first) inside.place = std::move(page->place);
     for (const auto& [name, row] : page->rows) {
+      if (has_own_files(row->row)) inside.own_files.push_back(name);
       for (const auto& shown : row->view.unseen) inside.unseen.emplace_back(name, shown.entry);
       for (const auto& shown : row->view.names) {
         inside.has_names = true;
@@ -220,6 +221,12 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
   v.host = client_.host();
   v.tombstone = tombstone;
   v.value = std::move(value);
+  if (tombstone && shown && shown->view.own_file) {
+    auto marker = decode_marker(v.value).value_or(Marker{});
+    marker.own_host = shown->view.layer;
+    marker.own_file = shown->view.own_file;
+    v.value = encode(marker);
+  }
   if (parent != nullptr) {
     step.parent = &parent->version;
     step.before = &parent->entry;
@@ -257,7 +264,8 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
   const auto& view = shown->view;
   auto dots = what.dots;
   if (!what.plain) {
-    if (!to) return keeping_names(row_put(shown, name, dots, std::nullopt));
+    const bool would_end_layer = view.own_file && view.hidden.empty() && view.names.size() == 1;
+    if (!to && !would_end_layer) return keeping_names(row_put(shown, name, dots, std::nullopt));
     // The marker says nothing of the row's other files. But another host that moves this one too is refused by it.
     Marker marker;
     marker.generation = view.generation;

@@ -56,6 +56,7 @@ class RowClient {
     bool has_names = false;
     std::vector<DirectoryId> only_directories;  // empty unless all names are directories
     std::vector<std::pair<std::string, Entry>> unseen;  // see View::unseen, with their rows; whole only without files
+    std::vector<std::string> own_files;                 // the rows that has_own_files(); likewise
     PlaceState place;
   };
   Task<Result<Inside>> look_inside(DirectoryId id);
@@ -98,7 +99,8 @@ class RowClient {
   /// Returns `change`, with a marker as its last version if siblings would get other names without one.
   RowChange keeping_names(RowChange change);
   /// A version with a new event and a clock beyond all of `dots` of `shown`. `parent`: what it was made from; may be
-  /// null. The pointers of `step` are filled in here, but for Step::merged.
+  /// null. The pointers of `step` are filled in here, but for Step::merged. A marker stays in the layer of own files
+  /// that `shown` shows.
   Version version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, Bytes value, bool tombstone,
                   Step step = {});
   Version version(const RowPtr& shown, const std::vector<Dot>& dots, const Shown* parent, const Entry& entry,

@@ -106,6 +106,7 @@ void Finder::visit(Folder& folder) {
 }
 
 bool Finder::merges_itself(const Folder& folder, const View& view) {
+  if (view.own_file) return false;  // daemons merge only shared files
   const auto could_merge = [&](const settle::User& user) {
     for (const auto* above = folder.above; above != nullptr; above = above->above) {
       if (!Permission(user, above->id, above->attributes).allows(X_OK)) return false;
@@ -120,7 +121,7 @@ bool Finder::merges_itself(const Folder& folder, const View& view) {
 }
 
 Finder::Names Finder::names_at(const RowId& at) {
-  Names out{view_of(rows_.row(at), at.name)};
+  Names out{view_with_own_files(rows_.row(at), at.name, rows_.reader)};
   auto& names = out.view.names;
   // A removed directory that is kept for local files has nothing to decide, and most hosts do not show it.
   std::erase_if(names, [](const Shown& one) { return !audience_of(one.version).empty(); });
@@ -150,7 +151,7 @@ bool Finder::exists(const Folder* folder, const std::string& path) {
   if (folder == nullptr) return false;
   const RowId at{folder->id, path.substr(slash + 1)};
   const auto [known, is_new] = exists_.try_emplace(at, false);
-  if (is_new) known->second = !view_of(rows_.row(at), at.name).names.empty();
+  if (is_new) known->second = !view_with_own_files(rows_.row(at), at.name, rows_.reader).names.empty();
   return known->second;
 }
 
@@ -231,7 +232,10 @@ settle::Findings find_conflicts(SearchedRows& rows, const settle::Search& search
 bool is_contested(const Row& row, std::string_view name) {
   // A single version is a sibling only beside the marker that has left it.
   const auto counts = [](const Version& version) { return !version.tombstone || !version.value.empty(); };
-  return std::ranges::count_if(row.versions, counts) > 1 && view_of(row, name).has_siblings();
+  if (std::ranges::count_if(row.versions, counts) <= 1) return false;
+  const auto view = view_of(row, name);
+  return view.has_siblings() ||
+         std::ranges::any_of(view.unseen, [](const Shown& one) { return one.entry.own_file && !one.plain; });
 }
 
 std::vector<DirectoryId> subdirectories_in(const Row& row) {

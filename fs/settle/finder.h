@@ -22,6 +22,8 @@ class SearchedRows {
   /// Returns at least the rows of `directory` that have a conflict or lead to one.
   virtual std::set<std::string> leads(const DirectoryId& directory) = 0;
   virtual Row row(const RowId& id) = 0;
+
+  ReadingHost reader;  // the search sees its own files, and those of no other host
 };
 
 /// The files of a unit (fs/merge/units.h) are one conflict. A file with several names is listed under one of them,
@@ -34,7 +36,7 @@ inline bool is_lone_version(const View& body) {
 }
 /// Whether one file can take the place of all siblings.
 inline bool may_merge(const settle::File& file) { return !file.is_mixed() || file.may_merge(); }
-/// Whether the row shows siblings. Decodes nothing for most rows.
+/// Whether the row shows siblings to any host. Decodes nothing for most rows.
 bool is_contested(const Row& row, std::string_view name);
 /// Returns the directories to which the versions of a row point.
 std::vector<DirectoryId> subdirectories_in(const Row& row);

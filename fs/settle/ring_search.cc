@@ -12,7 +12,7 @@ namespace {
 /// The rows of a tree that may matter. A search cannot wait, so it is repeated until it has missed no row.
 class FetchedRows : public SearchedRows {
  public:
-  explicit FetchedRows(Client& client) : client_(client) {}
+  explicit FetchedRows(Client& client) : client_(client) { reader = {client.host_id(), client.host()}; }
 
   std::set<std::string> leads(const DirectoryId& directory) override {
     const auto [known, is_new] = leads_.try_emplace(directory);

@@ -13,11 +13,11 @@ namespace {
 constexpr std::size_t kMostBetweenHalves = 256;  // changes between the two halves of a move
 
 /// Returns the names of a row with their entries. This runs for each save, and view_of() hashes the content.
-std::vector<Shown> names_in(const Row& row, const std::string& name) {
+std::vector<Shown> names_in(const Row& row, const std::string& name, const ReadingHost& host) {
   if (!row.is_live()) return {};
-  if (row.versions.size() > 1) return view_of(row, name).names;
+  if (row.versions.size() > 1) return view_with_own_files(row, name, host).names;
   auto entry = decode_entry(row.versions.front().value);
-  if (!entry || entry->branch || entry->own_host != kAllHosts) return view_of(row, name).names;
+  if (!entry || entry->branch || entry->own_host != kAllHosts) return view_with_own_files(row, name, host).names;
   if (!audience_of(row.versions.front()).empty()) return view_of(row, name).names;
   std::vector<Shown> out(1);
   out.front().name = name;
@@ -98,7 +98,7 @@ bool is_component(std::string_view name) {
 
 }  // namespace
 
-std::vector<NameChange> changes_of(const RowId& at, const Row& before, const Row& after) {
+std::vector<NameChange> changes_of(const RowId& at, const Row& before, const Row& after, const ReadingHost& host) {
   if (at.name == kBodyName) return changes_of_body(before, after);
   if (at.name.empty()) {
     if (!before.is_live() || !after.is_live()) return {};
@@ -106,7 +106,7 @@ std::vector<NameChange> changes_of(const RowId& at, const Row& before, const Row
     if (has_same_rights(old, now) && old.mtime_set == now.mtime_set) return {};
     return {{NameChange::Kind::kAttributes, at, ""}};
   }
-  auto out = differences(at, names_in(before, at.name), names_in(after, at.name));
+  auto out = differences(at, names_in(before, at.name, host), names_in(after, at.name, host));
   if (out.empty() || out.front().kind != NameChange::Kind::kRemoved || out.front().name != at.name) return out;
   for (const auto& version : after.versions) {
     const auto place = before.has_event(version.event) ? std::nullopt : moved_to(version);

@@ -27,7 +27,7 @@ struct NameChange {
 };
 
 /// Returns the changes of names when row `at` goes from `before` to `after`. None of them is kMoved.
-std::vector<NameChange> changes_of(const RowId& at, const Row& before, const Row& after);
+std::vector<NameChange> changes_of(const RowId& at, const Row& before, const Row& after, const ReadingHost& host = {});
 /// Returns the client whose programs have caused all of these changes, and whose kernel has therefore told of them.
 /// Returns nullopt if there is no such client. No program causes a new sibling.
 std::optional<ClientId> author_of(const Row& before, const Row& after);

@@ -40,7 +40,8 @@ gtest_discover_tests(watch_test PROPERTIES TIMEOUT 120)
 add_executable(local_test fake_client.cc id_map_test.cc local_folders_test.cc)
 target_link_libraries(local_test PRIVATE kinfs_control GTest::gtest GTest::gtest_main)
 gtest_discover_tests(local_test PROPERTIES TIMEOUT 120)
-target_sources(local_test PRIVATE far_clocks_test.cc linked_databases_test.cc undone_versions_test.cc)
+target_sources(local_test PRIVATE far_clocks_test.cc linked_databases_test.cc undone_versions_test.cc
+               own_files_test.cc)
 
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.
 add_executable(mount_fake EXCLUDE_FROM_ALL fake_client.cc mount_fake.cc)

@@ -596,7 +596,7 @@ TEST_F(Costs, FillingANewDirectoryIsOneTripAFile) {
 TEST_F(Costs, ACreateInADirectoryOfOthersIsOneLookMore) {
   MUST(a.mkdir("d"));
   later();
-  (void)b.stat("d");
+  for (const auto* folder : {"", "d"}) (void)b.stat(folder);  // the kernel checks the rights along the path
   cluster.calls = {};
   EXPECT_FALSE(b.exists("d/f"));
   MUST(b.create("d/f"));
@@ -604,6 +604,19 @@ TEST_F(Costs, ACreateInADirectoryOfOthersIsOneLookMore) {
   EXPECT_FALSE(b.exists("d/g"));
   MUST(b.create("d/g", true));
   EXPECT_EQ(cluster.calls.round_trips(), 3u) << "the name is put at once";
+}
+
+// The kernel does not look above a working directory, but a rule for own files may lie there.
+TEST_F(Costs, AFolderAboveThatNobodyHasLookedAtIsOneLookForAllCreates) {
+  MUST(a.mkdir("d"));
+  later();
+  (void)b.stat("d");
+  cluster.calls = {};
+  for (const auto* path : {"d/f", "d/g", "d/h"}) {
+    EXPECT_FALSE(b.exists(path));
+    MUST(b.create(path, true));
+  }
+  EXPECT_EQ(cluster.calls.round_trips(), 3U * 2 + 1);
 }
 
 // As git does for each object. Another host may make the name right after that.

@@ -205,7 +205,7 @@ TEST_F(OwnFolder, LeavesACoverUntilThatIsLifted) {
   expect_apart("p/d", "p/d");
   MUST(a.remove_all("p/d"));
   REFUSED(set(a, "p", {"d"}, false, 77), Errc::kAccess);
-  EXPECT_EQ(cluster.wait(a.fs.local_folders().covered_names(a.node_of("p").value())).value(), Names{"d"});
+  EXPECT_EQ(cluster.wait(a.fs.local_folders().layered_names(a.node_of("p").value())).value().covered, Names{"d"});
   MUST(set(a, "p", {"d"}, false));
   mend();
   agree({"photo"}, "p/d");

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "daemon/host/copies/file_paths.h"
+
 namespace kinfs::daemon {
 namespace {
 
@@ -103,7 +105,8 @@ void CopyCount::judge(CountedFile file, const Copies& copies, const std::vector<
   file.is_at_risk = !has_enough && !is_uncounted;
   file.is_at_stake = copies.is_at_stake;
   add_to_report(file, report_);
-  const bool is_named = file.is_at_risk || file.is_at_stake || request_.names_all || file.path == request_.path;
+  const bool is_meant = file.path == request_.path || file.path.starts_with(request_.path + kOwnHostWords);
+  const bool is_named = file.is_at_risk || file.is_at_stake || request_.names_all || is_meant;
   if (!is_named || file.kind == CountedFile::Kind::kKey) return;
   for (std::size_t i = 0; i < witnesses.size(); ++i) {
     const auto& [has_some, lacks_some] = copies.shares[i];

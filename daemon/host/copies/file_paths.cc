@@ -11,18 +11,25 @@
 
 namespace kinfs::daemon {
 
+std::string with_own_host(std::string name, const fs::Entry& entry) {
+  return entry.own_file ? name + kOwnHostWords + entry.own_file->host_name + ")" : std::move(name);
+}
+
 std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row) {
   std::vector<RowFile> out;
   if (key.volume != kVolumeHome || !row.has_blocks()) return out;
   if (key.partition_key.starts_with(fs::kSnapshotPrefix)) {
     const auto found = fs::record_in_snapshot(key.sort_key, row);
-    if (found && row.versions.front().tree)
-      out.push_back({{found->first, found->second.name}, row.versions.front(), found->second.size, key.partition_key});
+    if (!found || !row.versions.front().tree) return out;
+    const auto& record = found->second;
+    const auto name = with_own_host(record.name, fs::decode_entry(record.version.value).value_or(fs::Entry{}));
+    out.push_back({{found->first, name}, row.versions.front(), record.size, key.partition_key});
   } else if (const auto directory = fs::directory_of(key.partition_key)) {
     const auto view = fs::view_of(row, fs::name_of(key.sort_key));
-    for (const auto& shown : view.names) {
+    for (const auto& shown : fs::View(view).names_of_all_hosts()) {
       if (!shown.version.tree) continue;
-      auto& file = out.emplace_back(RowFile{{*directory, shown.name}, shown.version, shown.entry.size});
+      auto& file = out.emplace_back(
+          RowFile{{*directory, with_own_host(shown.name, shown.entry)}, shown.version, shown.entry.size});
       if (view.links.empty()) continue;
       file.body = std::exchange(file.place, view.links.front().second.place);
       file.place.second = fs::linked_name(shown, file.place.second);

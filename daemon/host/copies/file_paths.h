@@ -17,6 +17,9 @@ struct RowFile {
   Bytes snapshot = {};  // its partition key
   std::optional<fs::NamePlace> body = {};  // of a linked file: its name in its own row (fs/format/links.h)
 };
+inline constexpr const char* kOwnHostWords = " (of ";
+/// Returns `name`, followed by its host for an own file: people must not take its loss for that of theirs.
+std::string with_own_host(std::string name, const fs::Entry& entry);
 /// Returns the files with blocks that a row shows.
 std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row);
 /// Returns the folder in which a mount shows a snapshot. `top` is the path of its volume, without a slash at the end.

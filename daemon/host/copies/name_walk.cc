@@ -85,7 +85,7 @@ void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row,
   const auto take = [&](const std::string& name, const fs::Entry& entry, const Version& version) {
     auto path = folder.path + "/" + name;
     if (!enter(folder, name, entry) && is_wanted(path))
-      visit_({std::move(path), entry.size, kind}, key, version, origin);
+      visit_({with_own_host(std::move(path), entry), entry.size, kind}, key, version, origin);
   };
   if (kind == kSnapshot) {
     const auto found = fs::record_in_snapshot(key.sort_key, row);

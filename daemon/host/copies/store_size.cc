@@ -12,7 +12,8 @@ CopyAmount files_of_item(const Reader& store, const Item& item) {
   CopyAmount out;
   const auto key = parse_row_key(item.key);
   if (!key || item.grave != Hlc{} || fs::name_of(key->sort_key).empty()) return out;
-  for (const auto& shown : fs::view_of(store.get(*key).value_or(Row{}), fs::name_of(key->sort_key)).names) {
+  const auto row = store.get(*key).value_or(Row{});
+  for (const auto& shown : fs::view_of(row, fs::name_of(key->sort_key)).names_of_all_hosts()) {
     if (shown.entry.type != fs::FileType::kDirectory && !shown.entry.body) out = out + CopyAmount{1, shown.entry.size};
   }
   return out;

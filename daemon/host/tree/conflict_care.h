@@ -15,7 +15,7 @@ class ConflictCare : public Service {
                AutoMerger::Compute compute)
       : access_(access),
         env_(env),
-        index_(access.store(), rows),
+        index_(access.store(), rows, {access.node().self(), client.host()}),
         merger_(client, env, std::move(ancestor), std::move(compute)) {}
 
   /// fs::kConflictsCommand fails with kUnsupported if the asker must read the tree instead.

@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kMostContested = 20'000;
 
 struct IndexedRows : fs::SearchedRows {
-  explicit IndexedRows(const Reader& reader) : store(reader) {}
+  explicit IndexedRows(const Reader& own) : store(own) {}
   std::set<std::string> leads(const fs::DirectoryId& directory) override { return names[directory]; }
   Row row(const fs::RowId& id) override {
     auto stored = store.get({kVolumeHome, fs::partition_key(id.directory), fs::sort_key(id.name)});
@@ -71,6 +71,7 @@ Result<settle::Findings> ConflictIndex::find(const settle::Search& search) const
   if (!is_built()) return fail(Errc::kUnsupported, "the daemon has just started");
   if (contested_.size() > kMostContested) return fail(Errc::kUnsupported, "there are too many conflicts");
   IndexedRows rows(store_);
+  rows.reader = self_;
   std::vector<fs::RowId> left;
   for (const auto& at : contested_) {
     if (at.name != fs::kBodyName) {

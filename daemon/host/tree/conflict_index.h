@@ -15,7 +15,8 @@ namespace kinfs::daemon {
 
 class ConflictIndex {
  public:
-  ConflictIndex(const Reader& store, RowIndex& rows) : store_(store), rows_(rows) {}
+  ConflictIndex(const Reader& store, RowIndex& rows, fs::ReadingHost self)
+      : store_(store), rows_(rows), self_(std::move(self)) {}
 
   /// The store has taken `batch`.
   void saved(const Batch& batch);
@@ -36,6 +37,7 @@ class ConflictIndex {
 
   const Reader& store_;
   RowIndex& rows_;
+  fs::ReadingHost self_;
   RowIndex::Cursor cursor_{RowIndex::List::kContested};
   std::set<fs::RowId> contested_;
   std::set<fs::DirectoryId> merging_;

@@ -58,7 +58,7 @@ bool FolderChoices::is_found(const std::string& path) const {
   const auto& [folder, name] = *target;
   if (name.empty()) return true;
   const auto row = store_.get({kVolumeHome, fs::partition_key(folder), fs::sort_key(name)});
-  return !fs::view_of(row.value_or(Row{}), name).names.empty();
+  return !fs::view_of(row.value_or(Row{}), name).names_of_all_hosts().empty();
 }
 
 /// Goes by the ids of folders, since their paths are wrong until all rows of a move have arrived.

@@ -143,7 +143,7 @@ bool PinKeeper::find(const std::string& path) {
       for (const auto& plain : rows) {
         const auto row = access_.store().get({kVolumeHome, key, fs::sort_key(plain)});
         if (!row) pass_->obstacle = row.error();
-        for (auto& shown : fs::view_of(row.value_or(Row{}), plain).names) {
+        for (auto& shown : fs::view_of(row.value_or(Row{}), plain).names_of_all_hosts()) {
           if (plain == name || shown.name == name) found.push_back(std::move(shown));
         }
       }
@@ -180,7 +180,7 @@ void PinKeeper::walk() {
     for (const auto& [sort_key, row] : page->rows) {
       const auto name = fs::name_of(sort_key);
       if (name.empty() || pass_->evicted.contains({id, std::string(name)})) continue;
-      for (const auto& shown : fs::view_of(row, name).names) take(shown);
+      for (const auto& shown : fs::view_of(row, name).names_of_all_hosts()) take(shown);
     }
   }
   if (pages.empty()) end_walk();

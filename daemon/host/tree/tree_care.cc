@@ -14,6 +14,7 @@ fs::LeftOut left_out_by(cluster::PlantedBug bug) {
   using enum cluster::PlantedBug;
   if (bug == kLeaveLateFiles) return fs::LeftOut::kBringBack;
   if (bug == kLeaveCollisions) return fs::LeftOut::kCollisions;
+  if (bug == kLeaveOwnFiles) return fs::LeftOut::kOwnFiles;
   if (bug == kLeaveLoops) return fs::LeftOut::kLoops;
   if (bug == kLeaveLateEdits) return fs::LeftOut::kLateFiles;
   return bug == kLeaveOldNames ? fs::LeftOut::kNames : fs::LeftOut::kNothing;
@@ -32,6 +33,15 @@ TreeCare::TreeCare(NodeAccess& access, RowIndex& index, fs::Env& env, ClientId i
 void TreeCare::look_through() {
   contested_ = {RowIndex::List::kContested};
   to_mend_ = {RowIndex::List::kToMend};
+}
+
+void TreeCare::changing(const RowKey& key, const Row& before, const Row& after) {
+  mender_.changing(key, before, after);
+  if (key.volume != kVolumeHome || !key.sort_key.empty()) return;
+  // No index tells which own files lie below the directory.
+  const auto rules = fs::merge_attributes(after).local_rules;
+  if (rules.last_end_of_files() != Hlc{} && rules != fs::merge_attributes(before).local_rules)
+    to_mend_ = {RowIndex::List::kToMend};
 }
 
 void TreeCare::look_at_peers() {

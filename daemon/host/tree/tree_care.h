@@ -26,9 +26,7 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
 
   /// Looks at all rows that may need mending. Call it after a start, unless the last run ended with is_done().
   void look_through();
-  void changing(const RowKey& key, const Row& before, const Row& after) override {
-    mender_.changing(key, before, after);
-  }
+  void changing(const RowKey& key, const Row& before, const Row& after) override;
   void saved(const Batch& batch) override { mender_.saved(batch); }
   void tick() override;
   bool idle() const override { return is_done() || access_.node().carries_stolen_rows(); }

@@ -27,10 +27,12 @@ bool needs_new_plan(const cluster::RoomView& was, const cluster::RoomView& is) {
 
 std::vector<LargeFile> large_files_in(const fs::View& view) {
   std::vector<LargeFile> out;
-  for (const auto& shown : view.names) {
-    const auto& entry = shown.entry;
-    if (auto tree = fs::tree_of(entry); tree && tree->root != cluster::kHole)
-      out.push_back({std::move(*tree), entry.size, fs::used_bytes(entry.size, entry.holes)});
+  for (const auto* names : {&view.names, &view.unseen}) {
+    for (const auto& shown : *names) {
+      const auto& entry = shown.entry;
+      if (auto tree = fs::tree_of(entry); tree && tree->root != cluster::kHole)
+        out.push_back({std::move(*tree), entry.size, fs::used_bytes(entry.size, entry.holes)});
+    }
   }
   return out;
 }
@@ -112,7 +114,7 @@ void UseKeeper::look_at(const fs::RowTag& tag) {
   constexpr std::size_t kMostNames = 16;
   if (!log_.has(tag)) return;
   const auto [key, row] = row_of(tag).value_or(std::pair<RowKey, Row>());
-  const auto view = fs::view_of(row, fs::name_of(key.sort_key));
+  const auto view = fs::view_with_own_files(row, fs::name_of(key.sort_key), {node_.self()});
   const auto chosen = hooks_.chosen && !view.names.empty() ? hooks_.chosen(key, view) : Chosen{};
   auto& known = known_[tag];
   if (known.choice != chosen.choice) make_due();
