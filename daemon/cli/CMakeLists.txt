@@ -34,6 +34,7 @@ target_sources(kinfs_cli PRIVATE files/eject.cc files/eject_survey.cc files/tree
 target_sources(kinfs_cli PRIVATE files/import_owners.cc files/import_record.cc files/import_survey.cc
                files/originals.cc setup/importing.cc)
 target_sources(kinfs_cli PRIVATE files/local_surprises.cc)
+target_sources(kinfs_cli PRIVATE files/per_host.cc)
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
 target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2)
 

@@ -23,6 +23,7 @@
 #include "daemon/cli/files/local_surprises.h"
 #include "daemon/cli/files/merge.h"
 #include "daemon/cli/files/not_here.h"
+#include "daemon/cli/files/per_host.h"
 #include "daemon/cli/files/pin.h"
 #include "daemon/cli/files/resolve.h"
 #include "daemon/cli/files/restore.h"
@@ -66,6 +67,7 @@ struct Words {
   SyncOptions sync;
   PinOptions pin;
   LocalOptions local;
+  PerHostOptions per_host;
   RingOptions ring;
   WalkOptions walk;
   CopiesOptions copies;
@@ -562,6 +564,17 @@ void add_local(CLI::App& app, Words& w, Run& run) {
   l->callback([&] { run = [&] { return local(w.local); }; });
 }
 
+void add_per_host(CLI::App& app, Words& w, Run& run) {
+  auto* c = app.add_subcommand("per-host", "let each host have its own version of a file, such as .env");
+  c->add_option("PATH", w.per_host.path, "a file in a mount; with --name or --list, a folder")->check(is_word);
+  c->add_option("--name", w.per_host.names, "each file with this name or pattern below PATH; may be repeated")
+      ->allow_extra_args(false);
+  c->add_flag("--undo", w.per_host.undo, "end the rule; versions that differ become siblings");
+  auto* list = c->add_flag("--list", w.per_host.list, "print the rules and the files")->excludes("--name", "--undo");
+  c->add_flag("--json", w.per_host.json, "one object a line: path, kind, and pattern or hosts")->needs(list);
+  c->callback([&] { run = [&] { return per_host(w.per_host); }; });
+}
+
 void add_web(CLI::App& app, Words& w, Run& run) {
   auto* c = app.add_subcommand("web", "show hosts, conflicts and history in a browser; prints a link");
   c->add_option("PATH", w.web.path, "a folder in a mount (the whole mount)")->check(is_word);
@@ -694,6 +707,7 @@ int main_of(int argc, char** argv) {
   add_pins(app, words, run);
   add_traffic(app, words, run);
   add_local(app, words, run);
+  add_per_host(app, words, run);
   add_mounts(app, words, run);
   add_watch(app, words, run);
   add_web(app, words, run);

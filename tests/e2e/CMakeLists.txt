@@ -98,6 +98,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
             Near.test_an_ignore_file_spares_the_folders_of_other_hosts
             Roaming.test_a_folder_goes_there_and_back_unchanged
             Removed.test_it_stays_away_and_is_the_same_folder_when_it_is_made_again)
+  kinfs_e2e(per_host 60 QUICK Mounted.test_hosts_that_are_apart_make_no_conflict_until_the_rule_ends)
   kinfs_e2e(local_store 50 waits)
   kinfs_e2e(booting 40 QUICK Booting.test_a_missing_disk_is_no_new_disk
             Booting.test_damaged_local_folders_need_attention

@@ -50,6 +50,11 @@ struct TreeSurvey {
     if (!about) return complain("note: " + about.error().text);
     for (const auto& name : about->covered())
       elsewhere.push_back(folder.path_of(name) + " (the shared files that this host's own folder covers)");
+    for (const auto& file : about->own_files()) {
+      for (const auto& other : file.other_hosts())
+        elsewhere.push_back(fmt::format("{} (the own file of {})", folder.path_of(file.name()), other));
+      if (file.hides_shared()) elsewhere.push_back(folder.path_of(file.name()) + " (the shared version)");
+    }
     for (const auto& holder : about->holders()) {
       if (about->is_top() && holder != host)
         elsewhere.push_back(fmt::format("{} (the local files of {})", folder.path(), holder));

@@ -93,6 +93,8 @@ class IgnoredSearch {
   /// Gives an ignored folder a pattern for just its path, if it is chosen and can have one. Else returns nullopt.
   std::optional<Scope> keep_single(const OpenPath& folder, const std::string& below, const std::string& name,
                                    bool is_listed);
+  /// Notes which file rules match an ignored name.
+  void meet_file_rules(const std::string& path, bool is_folder);
   /// Whether the trash is ignored, or one of the folders that it needs.
   bool names_trash(const std::string& whole_path, Ignored own) const;
   void meet_trash(const std::string& below, const std::string& name);
@@ -106,6 +108,7 @@ class IgnoredSearch {
   IgnoredFiles out_;
   std::vector<Level> levels_;
   std::map<std::string, IgnoreFile> excludes_;  // by their paths; many repositories read the same one
+  std::map<std::pair<std::string, std::string>, bool> has_met_file_;  // by the folder and pattern of a file rule
 };
 
 IgnoredSearch::IgnoredSearch(const OpenPath& top, const LocalChoice& choice, const IgnoreFile* only)
@@ -203,6 +206,8 @@ void IgnoredSearch::take_lines(const OpenPath& folder, const std::string& below)
       }
     }
     out_.files.emplace(below, file);
+    if (auto literal = file.literal_files(); !literal.empty() && (choice_.all_lines || choice_.caches))
+      out_.file_rules[below] = std::move(literal);
   }
   level.chosen = level.chosen.with(below, level.own);
   level.all = level.all.with(below, std::move(all));
@@ -273,6 +278,17 @@ std::optional<Scope> IgnoredSearch::keep_single(const OpenPath& folder, const st
   return std::nullopt;
 }
 
+void IgnoredSearch::meet_file_rules(const std::string& path, bool is_folder) {
+  for (const auto& [below, patterns] : out_.file_rules) {
+    if (!path.starts_with(below)) continue;
+    for (const auto& pattern : patterns) {
+      if (!fs::matches_pattern(pattern, path.substr(below.size()))) continue;
+      has_met_file_[{below, pattern}] |= !is_folder;
+      if (!is_folder) out_.own_files.insert(path);
+    }
+  }
+}
+
 bool IgnoredSearch::names_trash(const std::string& whole_path, Ignored own) const {
   for (const auto* part : {"/files", "/info"}) own = judge(whole_path + part, /*is_folder=*/true, own);
   return own.by_git || own.by_syncthing;
@@ -297,6 +313,7 @@ void IgnoredSearch::visit(const OpenPath& folder, const std::string& below, cons
   auto scope = is_folder ? scope_by(levels_.back().chosen, path) : std::nullopt;
   const bool is_named_by_git = ignored.by_git && name != ".git" && !is_tracked(whole_path, 0);
   const bool is_named = ignored.by_syncthing || is_named_by_git || (is_folder && scope_by(levels_.back().all, path));
+  if (ignored.by_syncthing) meet_file_rules(path, is_folder);
   // The repository is shared. A commit on another host would undo each change to a tracked file that is local.
   if (is_folder && is_tracked(whole_path, only_ != nullptr ? 0 : top_path_.size())) {
     if (scope) add_pattern(below, "!" + pattern_for(name), *scope);
@@ -331,6 +348,10 @@ void IgnoredSearch::search(const OpenPath& folder, const std::string& below, Ign
 IgnoredFiles IgnoredSearch::run() && {
   enter_folders_above();
   search(top_, "", {});
+  // A line that matches only folders is meant for these.
+  for (const auto& [rule, has_file] : has_met_file_) {
+    if (!has_file) std::erase(out_.file_rules.at(rule.first), rule.second);
+  }
   const auto prefix = top_.path_of("");
   for (auto& [below, file] : out_.files) {
     for (auto& line : file.lines) {
@@ -355,6 +376,8 @@ IgnoredFiles find_ignored(const OpenPath& top, const IgnoreFile& only) {
 void IgnoredFiles::adapt_to(const settle::Folder& mount) {
   if (mount.own_host() != 0) return catch_all.clear();
   own_folders.clear();
+  file_rules.clear();
+  own_files.clear();
   for (auto& [below, of_folder] : patterns) {
     for (auto& [pattern, scope] : of_folder) scope = Scope::kAllHosts;
   }

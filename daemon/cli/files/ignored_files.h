@@ -16,6 +16,9 @@ struct IgnoredFiles {
   std::set<std::string> own_folders;                         // those that no pattern for all hosts makes local
   std::vector<std::string> others;                           // are ignored, but no pattern keeps them
   std::set<std::string> offered;                             // those of `others` that a LocalChoice can keep
+  /// The names of single files in a .stignore, as file rules, by the folder of that file.
+  std::map<std::string, std::vector<std::string>> file_rules;
+  std::set<std::string> own_files;  // those of `others` that these rules match; other hosts still store them
   std::vector<std::string> troubles;                         // lines and files that do not count, each with the reason
   /// Names an ignore file with too many patterns, and the way out; empty if there is none. It is a trouble too.
   std::string oversized;

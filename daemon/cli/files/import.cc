@@ -16,6 +16,7 @@
 #include "daemon/cli/files/import_survey.h"
 #include "daemon/cli/files/local.h"
 #include "daemon/cli/files/local_calls.h"
+#include "daemon/cli/files/per_host.h"
 #include "fs/control/channel.h"
 #include "fs/format/file_time.h"
 #include "storage/base/whole_file.h"
@@ -229,12 +230,16 @@ Result<void> FolderImport::track_attributes(const CopyItem& item, const ImportRe
 Result<void> FolderImport::apply_rules(const OpenPath& to) const {
   const auto path = below(to, "");
   if (std::ranges::binary_search(local_.folders, path)) return check_is_local(to);
-  if (plan_ == nullptr && !local_.patterns.contains(path)) return {};
+  const bool has_rules = local_.patterns.contains(path) || local_.file_rules.contains(path);
+  if (plan_ == nullptr && !has_rules) return {};
   auto about = description_of(to);
   if (!about) return pass(std::move(about));
   if (about->is_top()) complain("note: the cluster keeps " + printable(to.path()) + " local, so no other host gets it");
-  if (about->is_local() || !local_.patterns.contains(path)) return {};
-  auto set = set_local_patterns(to, local_.patterns.at(path));
+  if (about->is_local() || !has_rules) return {};
+  auto set = local_.patterns.contains(path) ? set_local_patterns(to, local_.patterns.at(path)) : Result<void>();
+  // Other hosts may share such a file already, and the ignore file of one device must not end that.
+  if (set && local_.file_rules.contains(path))
+    set = set_file_rules(to, local_.file_rules.at(path), plan_ == nullptr ? Scope::kAllHosts : Scope::kThisHost);
   if (!set) set.error().text += "; or import with --share-ignored";
   return set;
 }

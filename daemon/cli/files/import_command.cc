@@ -27,15 +27,18 @@ std::set<std::string> paths_of(const IgnoredFiles& ignored) {
 }
 
 void print_ignored(const IgnoredFiles& found, const LocalChoice& choice) {
-  std::vector<std::string> offered, shared;
-  for (const auto& path : found.others)
-    (!choice.all_lines && found.offered.contains(path) ? offered : shared).push_back(path);
+  std::vector<std::string> offered, own, shared;
+  for (const auto& path : found.others) {
+    const bool is_offered = !choice.all_lines && found.offered.contains(path);
+    (is_offered ? offered : found.own_files.contains(path) ? own : shared).push_back(path);
+  }
   print_paths("kinfs cannot honour these lines of ignore files", found.troubles, SIZE_MAX);
   print_paths(fmt::format("These {} can stay local, with no copy on other hosts and no history",
                           choice.all_lines ? "ignored folders" : "caches"),
               found.folders, SIZE_MAX);
   print_paths("These folders are ignored, but may have the only copy of their files; kinfs would share them", offered,
               SIZE_MAX);
+  print_paths("These files can stay this host's own; other hosts would store them, and could read them", own, SIZE_MAX);
   print_paths("These files are ignored, but kinfs would share them with all hosts", shared, SIZE_MAX);
   (void)std::fflush(stdout);
 }
@@ -157,7 +160,7 @@ Result<void> ImportCommand::ask_about_ignored() {
 }
 
 Result<void> ImportCommand::adapt_patterns(const OpenPath& mount) {
-  if (local_.patterns.empty()) return {};
+  if (local_.patterns.empty() && local_.file_rules.empty()) return {};
   auto about = description_of(mount);
   if (!about) return pass(std::move(about));
   local_.adapt_to(*about);

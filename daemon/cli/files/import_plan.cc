@@ -12,6 +12,7 @@
 #include "daemon/cli/files/local.h"
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/pattern_check.h"
+#include "daemon/cli/files/per_host.h"
 #include "fs/format/file_time.h"
 #include "fs/merge/siblings.h"
 #include "fs/merge/units.h"
@@ -124,6 +125,10 @@ Result<void> ImportPlanner::compare_file(const OpenPath& from, const std::string
     return stays(from.path_of(name), "has the name of a sibling, and differs from the cluster's; rename it");
   ++arrivals_;
   if (auto may = check_may_add_to(to); !may) return may;
+  if (plain->st_nlink == 1 && (out_.local.own_files.contains(path) || file_rule_above(to.path_of(name)))) {
+    out_.own.push_back(path);
+    return {};
+  }
   if (check_is_local(to)) out_.local_siblings.push_back(path);
   return present->status().map([&](const FileStatus& other) {
     (fs::stored_time(other.st_mtim) < fs::stored_time(st.st_mtim) ? out_.newer : out_.older).push_back(path);
@@ -156,7 +161,8 @@ Result<void> ImportPlanner::compare(const OpenPath& from, const std::string& nam
   if (!other) {
     ++arrivals_;
     if (auto may = to != nullptr ? check_may_add_to(*to) : Result<void>(); !may) return may;
-    if (to != nullptr && ::access((history_ / path).c_str(), F_OK) == 0)
+    // The history also has the own files of other hosts.
+    if (to != nullptr && !out_.local.own_files.contains(path) && ::access((history_ / path).c_str(), F_OK) == 0)
       out_.removed.push_back(path + (is_folder ? "/" : ""));
     if (!is_folder) out_.added.add(1, st->st_size);
   }
@@ -259,13 +265,14 @@ Result<std::string> TwinSearch::find(const OpenPath& from, const std::string& na
 }
 
 bool ImportPlan::differs(const std::string& path) const {
-  return std::ranges::binary_search(newer, path) || std::ranges::binary_search(older, path);
+  return std::ranges::binary_search(newer, path) || std::ranges::binary_search(older, path) ||
+         std::ranges::binary_search(own, path);
 }
 
 bool ImportPlan::lists_the_same(const ImportPlan& other) const {
   const auto lists = [](const ImportPlan& plan) {
     return std::tie(plan.newer, plan.older, plan.removed, plan.other_rights, plan.obstacles, plan.set_apart,
-                    plan.merged, plan.like_siblings, plan.local.patterns);
+                    plan.merged, plan.like_siblings, plan.local.patterns, plan.own);
   };
   return lists(*this) == lists(other);
 }
@@ -274,6 +281,7 @@ void ImportPlan::print() const {
   fmt::print("Equal here and in the cluster: {}\nOnly here, and to be added: {}\n", equal.words(), added.words());
   print_paths("Newer here; the cluster's version becomes a sibling", newer);
   print_paths("Newer in the cluster; this version becomes a sibling", older);
+  print_paths("Different, and this host's own; other hosts keep their version", own);
   print_paths("Equal to a sibling in the cluster; this version stays a sibling, and the other keeps the name",
               like_siblings, SIZE_MAX);
   print_paths("Removed or moved in the cluster; the import brings them back", removed, SIZE_MAX);
@@ -303,6 +311,7 @@ ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const I
     out.obstacles.emplace_back("files that differ need all hosts upgraded; `kinfs status` names those that are not");
   std::ranges::sort(out.newer);
   std::ranges::sort(out.older);
+  std::ranges::sort(out.own);
   return out;
 }
 

@@ -36,6 +36,7 @@ using EqualPairs = std::set<std::pair<ChangeStamp, ChangeStamp>>;
 struct ImportPlan {
   FileCount equal{"comparing"}, added{"counting"};
   std::vector<std::string> newer, older;  // differ, by the time of the original
+  std::vector<std::string> own;           // differ too, but are this host's own files (per_host.h)
   std::vector<std::string> local_siblings;  // those of both lists that lie in local folders
   std::vector<std::string> like_siblings;   // equal a sibling, and not the file with their name
   std::vector<std::string> removed;       // are in the cluster's history, but no longer under their names

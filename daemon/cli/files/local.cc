@@ -17,22 +17,12 @@
 #include "daemon/cli/files/ignored_files.h"
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/local_surprises.h"
+#include "daemon/cli/files/per_host.h"
 #include "daemon/cli/files/tree_move.h"
 #include "fs/format/path_pattern.h"
 
 namespace kinfs::daemon {
 namespace {
-
-/// Follows symbolic links. The path need not be there.
-Result<std::string> path_in_mount(const std::string& given) {
-  std::error_code error;
-  auto path = std::filesystem::absolute(given, error).string();
-  if (!error) path = std::filesystem::weakly_canonical(path, error).string();
-  if (error) return fail(Errc::kRefused, fmt::format("'{}': {}", printable(given), error.message()));
-  if (path.size() > 1 && path.back() == '/') path.pop_back();
-  if (mount_above(path)) return path;
-  return fail(Errc::kRefused, fmt::format("{} lies in no mount of kinfs; name a folder in one", printable(path)));
-}
 
 /// Call it for a local folder.
 void note_if_trash(const std::filesystem::path& path) {
@@ -88,43 +78,22 @@ void print_description(const OpenPath& folder, const settle::Folder& about, bool
   }
 }
 
-/// Passes over folders that the user may not read, and goes on after errors. Returns the exit code.
-int list_below(const Result<OpenPath>& folder, bool json) {
-  const auto about = folder.and_then(full_description_of);
-  if (!about) return give_up(about.error());
-  print_description(*folder, *about, json);
-  if (about->is_local() && !json) note_if_trash(folder->path());
-  if (about->is_local()) return kExitDone;
-  const auto names = folder->names();
-  const auto own = folder->status();
-  if (!names || !own) return give_up(names ? own.error() : names.error());
-  int code = kExitDone;
-  for (const auto& name : *names) {
-    const auto st = folder->status(name);
-    if (st ? !S_ISDIR(st->st_mode) || st->st_dev != own->st_dev : st.error().code == Errc::kNotFound) continue;
-    if (::faccessat(folder->fd(), name.c_str(), R_OK | X_OK, 0) != 0 && errno == EACCES) continue;
-    code = std::max(code, list_below(folder->open_folder(name), json));
-  }
-  return code;
+Result<void> print_folder(const OpenPath& folder, bool json) {
+  return full_description_of(folder).map([&](const settle::Folder& about) {
+    print_description(folder, about, json);
+    print_file_rules(folder, about, json);
+    if (about.is_local() && !json) note_if_trash(folder.path());
+  });
 }
 
 int list_and_check(const std::string& path, bool json) {
-  const int code = list_below(OpenPath::folder(path), json);
+  const auto print = [json](const OpenPath& folder) { return print_folder(folder, json); };
+  const int code = visit_shared_folders(OpenPath::folder(path), print);
   if (json || code != kExitDone) return code;
   const auto surprises = LocalSurprises::all_below(path);
   if (!surprises) complain("note: the local folders were not checked: " + surprises.error().text);
   for (const auto& words : surprises.value_or(std::vector<std::string>())) complain("note: " + words);
   return code;
-}
-
-/// Lists the mount of the working directory, or else all mounts.
-int list_without_path(bool json) {
-  if (const auto here = mount_above(absolute_path("."))) return list_and_check(here->directory, json);
-  std::optional<int> code;
-  for (const auto& one : mounts()) {
-    if (is_kinfs(one)) code = std::max(code.value_or(kExitDone), list_and_check(one.directory, json));
-  }
-  return code ? *code : give_up({Errc::kRefused, "kinfs is not mounted on this host; mount it first"});
 }
 
 // --- changing ---
@@ -195,7 +164,11 @@ int withdraw_ignore_file(const OpenPath& folder, const settle::Folder& about, co
   });
   if (!done) return give_up(done.error());
   fmt::print("Patterns withdrawn below {} from {}: {}\n", printable(folder.path()), printable(name), patterns.size());
-  return kExitDone;
+  auto of_files = file.literal_files();
+  std::erase_if(of_files, [&](const std::string& one) {
+    return std::ranges::count(about.file_rules(), one, &settle::HostPattern::pattern) == 0;
+  });
+  return end_file_rules(folder, of_files);
 }
 
 int take_ignore_file(const std::string& path, const LocalOptions& options) {
@@ -225,7 +198,8 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   if (!found.catch_all.empty()) complain("note: " + found.catch_all + "; --undo withdraws the patterns");
   std::vector<std::string> of_files;
   for (const auto& line : file->lines) {
-    if (!line.pattern.ends_with('/') && !line.pattern.starts_with('!')) of_files.push_back(line.source);
+    const bool has_rule = std::ranges::count(found.file_rules[""], line.pattern) != 0;
+    if (!line.pattern.ends_with('/') && !line.pattern.starts_with('!') && !has_rule) of_files.push_back(line.source);
   }
   of_files.erase(std::unique(of_files.begin(), of_files.end()), of_files.end());
   for (const auto& [below, wanted] : found.patterns) {
@@ -233,11 +207,20 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
     const auto set = inner ? set_local_patterns(*inner, wanted) : tl::unexpected(inner.error());
     if (!set) found.troubles.push_back(set.error().text);
   }
-  print_paths("These lines hold only for folders; a single file that matches is shared", of_files, SIZE_MAX);
+  if (const auto set = set_file_rules(*folder, found.file_rules[""], Scope::kAllHosts); !set)
+    found.troubles.push_back(set.error().text);
+  std::erase_if(found.others, [&](const std::string& one) { return found.own_files.contains(one); });
+  print_paths(
+      "These lines hold only for folders, as they have a wildcard or an exception, or match no file; a single file "
+      "that matches is shared",
+      of_files, SIZE_MAX);
   print_paths("kinfs cannot honour these", found.troubles, SIZE_MAX);
   print_paths("These folders exist, and stay shared; `kinfs local FOLDER` would take one from all other hosts",
               found.folders);
-  print_paths("These are ignored, but stay shared; move each secret out, or into a local folder", found.others);
+  print_paths(
+      "These are ignored, but stay shared; `kinfs per-host FILE` gives each host its own. Move each secret out, or "
+      "into a local folder",
+      found.others);
   return found.troubles.empty() && found.folders.empty() && found.others.empty() ? kExitDone : kExitAttention;
 }
 
@@ -349,6 +332,10 @@ Result<int> SideChange::run() const {
                                             "lose them; use a mount without it, or remove the folder first",
                                             printable(path_)));
   }
+  if (to_local_ && (*now == State::kOldSide || *old != State::kAbsent)) {
+    auto whole = parent_.open_folder(*now == State::kOldSide ? name_ : old_name_).and_then(check_shows_all_files);
+    if (!whole) return pass(std::move(whole));
+  }
   if (*now == State::kOldSide) {
     if (auto done = set_aside(had_rule); !done) return pass(std::move(done));
     if (auto shown = uncovers ? set_rule(false) : Result<void>(); !shown) {
@@ -380,6 +367,9 @@ int change_side(const std::filesystem::path& path, bool to_local) {
         {Errc::kRefused, fmt::format("{} is the top of a mount; name a folder in it", printable(path.native()))});
   const auto parent = OpenPath::folder(path.parent_path());
   if (!parent) return give_up(parent.error());
+  if (const auto st = parent->status(path.filename()); st && !S_ISDIR(st->st_mode)) {
+    return give_up({Errc::kRefused, printable(path.native()) + ": Not a directory; for a file, use `kinfs per-host`"});
+  }
   const auto code = SideChange(*parent, path.filename(), to_local).run();
   if (!code) return give_up(code.error());
   if (*code != kExitDone) return *code;
@@ -402,17 +392,18 @@ int change_side(const std::filesystem::path& path, bool to_local) {
 
 int local(const LocalOptions& options) {
   if (options.from) {
-    const auto path = path_in_mount(options.path.value_or(std::filesystem::path(*options.from).parent_path() / "."));
+    const auto path =
+        resolved_in_mount(options.path.value_or(std::filesystem::path(*options.from).parent_path() / "."));
     return path ? take_ignore_file(*path, options) : give_up(path.error());
   }
+  if (options.list)
+    return at_path_or_mounts(options.path, [&](const std::string& top) { return list_and_check(top, options.json); });
   if (!options.path) {
-    if (options.list) return list_without_path(options.json);
     complain("local needs a folder in a mount, or --list");
     return kExitUsage;
   }
-  const auto path = path_in_mount(*options.path);
+  const auto path = resolved_in_mount(*options.path);
   if (!path) return give_up(path.error());
-  if (options.list) return list_and_check(*path, options.json);
   return options.names.empty() ? change_side(*path, !options.undo) : change_rules(*path, options);
 }
 

@@ -1,22 +1,63 @@
 #include "daemon/cli/files/local_calls.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/session.h"
 #include "fs/control/channel.h"
 #include "storage/base/printable.h"
 
 namespace kinfs::daemon {
-namespace {
+
+Result<std::string> resolved_in_mount(const std::string& given) {
+  std::error_code error;
+  auto path = std::filesystem::absolute(given, error).string();
+  if (!error) path = std::filesystem::weakly_canonical(path, error).string();
+  if (error) return fail(Errc::kRefused, fmt::format("'{}': {}", printable(given), error.message()));
+  if (path.size() > 1 && path.back() == '/') path.pop_back();
+  if (mount_above(path)) return path;
+  return fail(Errc::kRefused, fmt::format("{} lies in no mount of kinfs; name a folder in one", printable(path)));
+}
+
+int visit_shared_folders(const Result<OpenPath>& top, const FolderVisit& visit) {
+  const auto about = top.and_then(visit).and_then([&] { return description_of(*top); });
+  if (!about) return give_up(about.error());
+  if (about->is_local()) return kExitDone;
+  const auto names = top->names();
+  const auto own = top->status();
+  if (!names || !own) return give_up(names ? own.error() : names.error());
+  int code = kExitDone;
+  for (const auto& name : *names) {
+    const auto st = top->status(name);
+    if (st ? !S_ISDIR(st->st_mode) || st->st_dev != own->st_dev : st.error().code == Errc::kNotFound) continue;
+    if (::faccessat(top->fd(), name.c_str(), R_OK | X_OK, 0) != 0 && errno == EACCES) continue;
+    code = std::max(code, visit_shared_folders(top->open_folder(name), visit));
+  }
+  return code;
+}
+
+int at_path_or_mounts(const std::optional<std::string>& path, const std::function<int(const std::string&)>& run) {
+  if (path) {
+    const auto found = resolved_in_mount(*path);
+    return found ? run(*found) : give_up(found.error());
+  }
+  if (const auto here = mount_above(absolute_path("."))) return run(here->directory);
+  std::optional<int> code;
+  for (const auto& one : mounts()) {
+    if (is_kinfs(one)) code = std::max(code.value_or(kExitDone), run(one.directory));
+  }
+  return code ? *code : give_up({Errc::kRefused, "kinfs is not mounted on this host; mount it first"});
+}
 
 Result<settle::Folder> ask_about(const OpenPath& folder, const std::string& path, const settle::Request& request) {
   const auto answer = fs::call_mount(folder.fd(), request);
   if (!answer) return fail(answer.error().code, fmt::format("{}: {}", printable(path), answer.error().text));
   return answer->folder();
 }
-
-}  // namespace
 
 Result<settle::Folder> description_of(const OpenPath& folder) {
   settle::Request request;

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <filesystem>
+#include <functional>
 #include <map>
+#include <optional>
 
 #include "daemon/cli/files/open_path.h"
 #include "fs/format/local_rules.h"
@@ -14,8 +16,20 @@ namespace kinfs::daemon {
 enum class Scope : std::uint8_t { kThisHost, kAllHosts };
 using ScopedPatterns = std::map<std::string, Scope>;
 
+/// Returns an absolute path without symbolic links; it need not be there. Fails with kRefused outside of a mount.
+Result<std::string> resolved_in_mount(const std::string& given);
+using FolderVisit = std::function<Result<void>(const OpenPath& folder)>;
+/// Visits `top` and the folders below it, but none inside of a local one. Passes over folders that the user may not
+/// read, and goes on after errors, which it prints. Returns the exit code.
+int visit_shared_folders(const Result<OpenPath>& top, const FolderVisit& visit);
+/// Calls `run` for a path in a mount; without one, for the mount of the working directory, or else for all mounts.
+/// Returns the worst exit code.
+int at_path_or_mounts(const std::optional<std::string>& path, const std::function<int(const std::string&)>& run);
+
+/// Sends `request` to the mount of `folder`. Errors name `path`.
+Result<settle::Folder> ask_about(const OpenPath& folder, const std::string& path, const settle::Request& request);
 Result<settle::Folder> description_of(const OpenPath& folder);
-/// Does the same with the covered names, for which the mount lists the folder.
+/// Does the same with the covered names and own files, for which the mount lists the folder.
 Result<settle::Folder> full_description_of(const OpenPath& folder);
 /// Fails with kRefused if the folder is shared, with advice for an import.
 Result<void> check_is_local(const OpenPath& folder);

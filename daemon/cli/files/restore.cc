@@ -55,7 +55,7 @@ Error nothing_to_restore(const RestoreOptions& options, const PastPath& path) {
                                  " is not in the history; if it was moved, add --at with a time before that. `kinfs "
                                  "history` shows how far the history reaches"};
   std::error_code ignored;
-  const auto* why = !is_there(path.live())                                ? "was renamed, not removed"
+  const auto* why = !is_there(path.live()) ? "was renamed, not removed, or only other hosts had it"
                     : std::filesystem::is_directory(path.live(), ignored) ? "has no removed names"
                                                                           : "exists";
   return {Errc::kNotFound,

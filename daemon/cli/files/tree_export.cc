@@ -53,6 +53,20 @@ std::string unused_name(const OpenPath& folder, const std::string& stem, std::st
   }
 }
 
+/// Gives a version that the host of this store does not show a name of its own beside `others`, and says so.
+fs::Shown named_by_host(fs::Shown version, const std::vector<fs::Shown>& others, const OpenPath& to) {
+  const auto& own = version.entry.own_file;
+  const auto plain = std::exchange(version.name, {});
+  auto suffix = own ? ".kinfs-of-" + fs::host_label(own->host_name) : std::string(".kinfs-of-all");
+  // A host and its successor have one name.
+  for (; version.name.empty() || std::ranges::count(others, version.name, &fs::Shown::name) != 0; suffix += '_')
+    version.name = unused_name(to, plain, suffix);
+  version.plain = true;
+  fmt::print("the {} {} is in {}\n", printable(plain), own ? "of " + printable(own->host_name) : "that hosts share",
+             printable(to.path_of(version.name)));
+  return version;
+}
+
 Result<void> write_exported(const OpenPath& file, ByteView bytes, std::uint64_t offset) {
   errno = ENOSPC;  // the reason for a short write
   if (::pwrite(file.fd(), bytes.data(), bytes.size(), static_cast<off_t>(offset)) == std::ssize(bytes)) return {};
@@ -100,12 +114,17 @@ TreeExport::Folders TreeExport::files(const fs::DirectoryId& directory, const Op
   seen_.insert(directory);
   Folders below;
   Remains::Names damaged;
+  const auto self = sources_.shared->meta().value_or(NodeMeta{}).node;
   const bool is_whole = tree_->each_row(directory, [&](const std::string& name, const Row& row, Trust trust) {
     if (trust == Trust::kDamaged) damaged.try_emplace(name);
     if (!is_exported_name(name)) return;
-    auto view = fs::view_of(row, name);
+    auto view = fs::view_with_own_files(row, name, {self});
     for (const bool is_taken = !view.names.empty(); auto& own : view.unseen) {
-      if (tree_->has_local_folders() && own.entry.own_host != sources_.shared->meta().value_or(NodeMeta{}).node) {
+      if (own.entry.own_file || own.entry.own_host == fs::kAllHosts) {
+        view.names.push_back(named_by_host(std::move(own), view.names, to));
+        continue;
+      }
+      if (tree_->has_local_folders() && own.entry.own_host != self) {
         name_other_holders(own.entry.directory_id, to.path_of(own.name));
         continue;
       }
@@ -346,7 +365,8 @@ TreeExport::Rest TreeExport::survey() {
     const auto id = fs::directory_of(key.partition_key);
     const auto name = fs::name_of(key.sort_key);
     if (!id || seen_.contains(*id) || !is_exported_name(name)) return;
-    for (const auto view = fs::view_of(row, name); const auto& shown : view.names) {
+    for (const auto& shown : fs::view_of(row, name).names_of_all_hosts()) {
+      if (shown.entry.own_host != fs::kAllHosts && !shown.entry.own_file) continue;
       if (!shown.entry.unreadable) out.folders.insert(*id);
       out.named.insert(shown.entry.directory_id);
     }
