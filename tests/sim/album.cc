@@ -138,6 +138,13 @@ Task<Result<Unit>> Album::change(SimMount& mount, std::vector<Bytes>* confirmed)
   co_return Unit{};
 }
 
+Task<Unit> Album::restore_blindly(SimMount& mount, std::string path, std::int64_t time_ns) {
+  constexpr std::int64_t kEnoughCalls = 100;
+  const auto call = call_for(path, time_ns);
+  (void)co_await restore(mount, call, kEnoughCalls);
+  co_return Unit{};
+}
+
 Task<Result<Album::Outcome>> Album::restore(SimMount& mount, settle::RestoreCall call, std::int64_t most_calls) {
   world_.trace(fmt::format("a program on {} restores {}", mount.client().host(), call.ShortDebugString()));
   const auto user = user_with(kCollector.uid);

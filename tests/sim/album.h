@@ -22,6 +22,9 @@ class Album {
   /// Makes one change, or a restore. Adds the line of a save to `confirmed`.
   Task<Unit> browse(SimMount& mount, std::vector<Bytes>* confirmed);
 
+  /// Restores any path of that mount to a time, whatever comes of it.
+  Task<Unit> restore_blindly(SimMount& mount, std::string path, std::int64_t time_ns);
+
   /// Returns .kinfs of that mount.
   fs::PastTree& past_of(SimMount& mount) { return commands_of(mount).past; }
 

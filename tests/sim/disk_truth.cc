@@ -54,7 +54,7 @@ class DiskWalk {
           {key, {found->second.name, /*plain=*/true, entry, row.versions.front()}});
     } else if (const auto id = fs::directory_of(key.partition_key); id && !fs::is_local(*id)) {
       if (fs::name_of(key.sort_key).empty()) return;
-      for (const auto& shown : fs::view_of(row, fs::name_of(key.sort_key)).names)
+      for (const auto& shown : fs::view_of(row, fs::name_of(key.sort_key)).names_of_all_hosts())
         folders_[{Bytes(), *id}].push_back({key, shown});
     }
   }
@@ -68,7 +68,8 @@ class DiskWalk {
       } else if (shown.entry.type == fs::FileType::kDirectory) {
         walk({folder.first, shown.entry.directory_id}, path + "/" + shown.name);
       } else {
-        paths.insert(path + "/" + shown.name);
+        const auto& own = shown.entry.own_file;
+        paths.insert(path + "/" + shown.name + (own ? " (of " + own->host_name + ")" : ""));
       }
     }
     way_.erase(folder);

@@ -173,6 +173,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"reap-without-absent", PlantedBug::kReapWithoutAbsent},
     {"give-graves-back", PlantedBug::kGiveGravesBack},
     {"usual-quorums", PlantedBug::kUsualQuorums},
+    {"leave-own-files", PlantedBug::kLeaveOwnFiles},
+    {"mix-own-files", kMixOwnFiles},
     {"least-room", PlantedBug::kLeastRoom},
     {"skip-renewals", PlantedBug::kSkipRenewals},
     {"drop-siblings", PlantedBug::kDropSiblings},

@@ -11,6 +11,7 @@
 #include "fs/watch/name_change.h"
 #include "sim/album.h"
 #include "sim/project.h"
+#include "sim/settings.h"
 
 namespace kinfs::sim {
 
@@ -86,6 +87,9 @@ class Programs {
   /// Builds, edits or removes a part of the project.
   Task<Unit> develop(SimMount& mount) { return project_.work(mount); }
   Project& project() { return project_; }
+  /// Saves, removes or restores a file that each host has for itself, or changes its rule.
+  Task<Unit> tinker(SimMount& mount) { return settings_.work(mount, &promises_.confirmed); }
+  Settings& settings() { return settings_; }
   /// The mount of `host` was given `row`.
   void shows(std::size_t host, const RowKey& key, const Row& row);
   /// Closes the diary's folder for good.
@@ -112,6 +116,7 @@ class Programs {
   const Habits habits_;
   Album album_{world_, habits_.links};
   Project project_{world_, {kOwner, kOwner, 9}, habits_.needs_fsync};
+  Settings settings_{world_, album_, habits_.needs_fsync};
   Promises promises_;
   std::vector<std::string> last_scans_ = std::vector<std::string>(world_.hosts());
   std::uint64_t steps_ = 0;

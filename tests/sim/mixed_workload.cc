@@ -54,11 +54,13 @@ class Mix {
     kRot,
     kNewDisks,
     kLeaves,
+    kOwnFiles,
     kParts
   };
   explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
     if (!parts_[kEdits] && !parts_[kDiary]) parts_.set(kScans);
     if (seed < kFirstWithRivals) parts_ &= (1U << kLocks) - 1;
+    if (seed < kFirstSeedWithOwnFiles) parts_.reset(kOwnFiles);
     if (!parts_[kJoins]) parts_.reset(kLeaves);  // a fixed list of hosts cannot change
     if (seed < kFirstSeedOfAll) parts_ &= (1U << kRestores) - 1;
   }
@@ -70,7 +72,7 @@ class Mix {
         "large files", "leases",        "roaming",    "upkeep",       "joins",         "cuts",        "crashes",
         "power cuts",  "pauses",        "full disks", "wrong clocks", "clock jumps",   "bad network", "locks",
         "database",    "local folders", "modes",      "restores",     "short history", "far clocks",  "forgets",
-        "rot",         "new disks",     "leaves"};
+        "rot",         "new disks",     "leaves",     "own files"};
     std::string out = "this run has";
     for (std::size_t part = 0; part < kParts; ++part) out += parts_[part] ? fmt::format(" [{}]", kNames[part]) : "";
     return out;
@@ -169,6 +171,7 @@ bool MixedRun::set_up() {
   if (!programs_.set_up(*current_.front(), mix_[Mix::kMerges])) return false;
   if (mix_.has_rivals() && !programs_.set_up_rivals(*current_.front())) return false;
   if (mix_[Mix::kRestores] && !programs_.album().set_up(*current_.front())) return false;
+  if (mix_[Mix::kOwnFiles] && !programs_.settings().set_up(*current_.front())) return false;
   if (has_project_ && !programs_.project().set_up(*current_.front())) return false;
   world_.run_until(world_.now_us() + 4'000'000);
   return true;
@@ -198,6 +201,7 @@ void MixedRun::start_programs(SimMount& mount) {
   start(mix_[Mix::kRestores], &Programs::browse);
   start(mix_[Mix::kLocks], &Programs::tally);
   start(mix_[Mix::kLocalFolders], &Programs::build);
+  start(mix_[Mix::kOwnFiles], &Programs::tinker);
   start(has_project_, &Programs::develop);
   start(mix_[Mix::kDatabase], is_keeper ? &Programs::keep_catalogue : &Programs::visit_catalogue);
   start(mix_[Mix::kModes], is_keeper ? &Programs::lock_away : &Programs::tidy_modes);
@@ -372,6 +376,7 @@ void MixedRun::run(RunResult* result) {
       const auto host = one->client().home();
       return crowding_ && world_.roams(host) && world_.node(host).room().is_short;
     });
+    if (mix_[Mix::kOwnFiles] && world_.complaints.empty()) programs_.settings().judge(mounts, [this] { settle(); });
     if (mix_[Mix::kRestores] && world_.complaints.empty()) {
       programs_.album().judge({mounts, clock_error_ms_, mix_[Mix::kShortHistory]});
     }

@@ -8,6 +8,7 @@
 //  - a log lies beside the version of its database on which it was begun;
 //  - a line in a local folder is on its own host, and reaches no other;
 //  - a removed folder comes back only on the hosts that have local files in it (project.h);
+//  - each host keeps its own files, which are siblings once their rule has ended (settings.h);
 //  - no watcher hears of the close of a scan that its program still writes, and each whole scan that has kept its name
 //    has had a version that says that it is closed;
 //  - a line that `kinfs forget` has taken is in no history;
@@ -25,6 +26,8 @@ inline constexpr std::uint64_t kFirstSeedOfAll = 20'000;
 inline constexpr std::uint64_t kFirstSeedWithDisks = 453'500;
 /// From this seed on, the runs with local folders and equal disks have a project (project.h).
 inline constexpr std::uint64_t kFirstSeedWithProject = 600'000;
+/// From this seed on, half of the runs have files for each host (settings.h).
+inline constexpr std::uint64_t kFirstSeedWithOwnFiles = 600'000;
 
 /// The same options give the same run.
 RunResult run_mixed(RunOptions options);

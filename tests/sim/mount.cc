@@ -39,6 +39,7 @@ std::size_t MountClient::host_to_ask(std::size_t attempt) const {
 }
 
 NodeId MountClient::host_id() const {
+  if (world_.bug() == kMixOwnFiles) return world_.member(0).node;
   if (world_.bug() == kShowRemovedFolders) return fs::kAllHosts;
   return world_.bug() == kHideLocalFiles ? NodeId{UINT64_MAX} : world_.member(host_).node;
 }

@@ -42,6 +42,8 @@ inline constexpr auto kEmptyLocalCopies = cluster::PlantedBug{1011};
 inline constexpr auto kShowRemovedFolders = cluster::PlantedBug{1020};
 /// A mount shows none of them, although its host has files there.
 inline constexpr auto kHideLocalFiles = cluster::PlantedBug{1021};
+/// All mounts take the own files of the first host for theirs.
+inline constexpr auto kMixOwnFiles = cluster::PlantedBug{1030};
 
 class MountBugs {
  public:

@@ -1,0 +1,137 @@
+#include "sim/settings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "fs/files/own_files.h"
+
+namespace kinfs::sim {
+namespace {
+
+constexpr fs::Caller kTinkerer{1000, 1000, 12};
+const std::string kSteady = "steady", kChanging = "changing", kSettingsFile = "settings", kFirstSettings = "<unset>";
+
+}  // namespace
+
+Task<Result<Unit>> Settings::set_rule(SimMount& mount, std::string folder, bool holds) {
+  const auto node = co_await mount.find(fs::kRootNode, folder, kTinkerer);
+  if (node.value_or(0) == 0) co_return fail(Errc::kNotFound, folder);
+  const std::vector rules(1, fs::LocalRule{.name = kSettingsFile, .is_pattern = true, .is_of_files = true});
+  const fs::LocalFolders::ActsFor anybody = [](std::uint32_t) { return true; };
+  co_return co_await mount.files().local_folders().set_rules(*node, rules, holds, anybody);
+}
+
+Result<Unit> Settings::set_up(SimMount& mount) {
+  Result<Unit> done;
+  const auto run = [&](auto task) {
+    if (done) done = run_to_end(world_, std::move(task)).map([](const auto&) { return Unit{}; });
+  };
+  for (const auto& folder : {kSteady, kChanging}) {
+    run(mount.mkdir(fs::kRootNode, folder, kTinkerer));
+    const auto node = run_to_end(world_, mount.find(fs::kRootNode, folder, kTinkerer)).value_or(0);
+    if (world_.chance() < 0.5) run(mount.save(node, kSettingsFile, kFirstSettings, kTinkerer));
+    if (folder == kSteady || world_.chance() < 0.5) run(set_rule(mount, folder, true));
+    run(mount.files().fsync_directory(node));
+  }
+  return done;
+}
+
+Task<bool> Settings::save(SimMount& mount, std::uint64_t folder, Bytes line) {
+  auto& files = mount.files();
+  const auto way = world_.between(0, 2);
+  const auto other = way == 1 ? fmt::format("settings{}.tmp", lines_) : kSettingsFile + "~";
+  const fs::RenameFlags flags;
+  if (world_.chance() < 0.2) line.resize(17 << 10, '.');
+  if (way == 2) (void)co_await files.rename(folder, kSettingsFile, folder, other, flags, kTinkerer);
+  const auto first_name = way == 1 ? other : kSettingsFile;
+  const auto has_name = co_await mount.save(folder, first_name, line, kTinkerer);
+  if (!has_name.value_or(false)) co_return false;
+  if (way == 2) (void)co_await files.unlink(folder, other, kTinkerer);
+  if (way != 1) co_return true;
+  const auto moved = co_await files.rename(folder, other, folder, kSettingsFile, flags, kTinkerer);
+  co_return moved.has_value();
+}
+
+void Settings::check_is_own(SimMount& mount, const Bytes& text) {
+  if (text.empty() || text == kFirstSettings || text.starts_with(fmt::format("<set on {}:", mount.client().host())))
+    return;
+  world_.complaints.insert(fmt::format("{} reads {} as its own", mount.client().host(), text.substr(0, 30)));
+}
+
+Task<Unit> Settings::work(SimMount& mount, std::vector<Bytes>* confirmed) {
+  const bool is_steady = world_.chance() < 0.5;
+  const auto name = is_steady ? kSteady : kChanging;
+  const auto folder = co_await mount.find(fs::kRootNode, name, kTinkerer);
+  if (folder.value_or(0) == 0) co_return Unit{};
+  const auto text = co_await mount.read(*folder, kSettingsFile, kTinkerer);
+  if (text && is_steady) check_is_own(mount, *text);
+  constexpr std::array kDeeds{"saves",
+                              "saves",
+                              "saves",
+                              "saves",
+                              "removes",
+                              "restores",
+                              "sets the rule of",
+                              "withdraws the rule of",
+                              "removes the files of all hosts at"};
+  const auto dice = world_.between(0, is_steady ? 5 : 8);
+  const auto host = mount.client().home();
+  const auto line = fmt::format("<set on {}:{}>", mount.client().host(), ++lines_);
+  world_.trace(fmt::format("a program on {} {} {}/settings ({})", mount.client().host(), kDeeds.at(dice), name, line));
+  if (is_steady) last_saves_.erase(host);
+  if (dice <= 3) {
+    const bool is_saved = co_await save(mount, *folder, line);
+    if (is_saved && !has_power_cuts_) confirmed->push_back(line);
+    if (is_saved && !has_power_cuts_ && is_steady && !mount.client().is_dead()) last_saves_[host] = line;
+  }
+  if (dice == 4 || dice == 8) (void)co_await mount.files().unlink(*folder, kSettingsFile, kTinkerer);
+  if (dice == 5) {
+    const auto then_ns = (world_.wall_ms(host) - world_.between(0, 4000)) * 1'000'000;
+    const auto path = name + "/" + kSettingsFile;
+    co_await album_.restore_blindly(mount, path, then_ns);
+  }
+  if (dice == 6 || dice == 7) (void)co_await set_rule(mount, name, dice == 6);
+  if (const auto id = mount.files().shared().directory_of(*folder); id && dice == 8) {
+    // This is the first step of an rmdir.
+    const std::vector names(1, kSettingsFile);
+    const fs::UnlinkCheck anybody = [](const auto&...) { return true; };
+    (void)co_await fs::clear_own_files(mount.files().shared(), *id, names, anybody);
+  }
+  co_return Unit{};
+}
+
+Texts Settings::shown_by(SimMount& mount, const std::string& folder) {
+  auto all = read_files(world_, mount, 0);
+  if (!all) world_.complaints.insert("in the end, the judge cannot read " + all.error().text);
+  auto out = std::move(all).value_or(Texts());
+  const auto plain = fmt::format("/{}/{}", folder, kSettingsFile);
+  std::erase_if(out, [&](const auto& one) { return one.first != plain && !one.first.starts_with(plain + ".+"); });
+  return out;
+}
+
+void Settings::judge(const std::vector<SimMount*>& mounts, const std::function<void()>& settle) {
+  std::set<Bytes> before;
+  for (auto* mount : mounts) {
+    const auto own = shown_by(*mount, kSteady);
+    for (const auto& [path, text] : own) check_is_own(*mount, text);
+    const auto last = last_saves_.find(mount->client().home());
+    const auto has_last = [&](const auto& one) { return one.second.starts_with(last->second); };
+    if (last != last_saves_.end() && std::ranges::none_of(own, has_last))
+      world_.complaints.insert(last->second + " was saved last, and its host does not show it");
+    for (const auto& [path, text] : shown_by(*mount, kChanging)) before.insert(text);
+  }
+  before.erase(Bytes());  // a new and empty file gives way to any other
+  if (!run_to_end(world_, set_rule(*mounts.front(), kChanging, false)))
+    world_.complaints.insert("a file rule cannot be withdrawn");
+  settle();
+  const auto after = shown_by(*mounts.front(), kChanging);
+  for (auto* mount : mounts) {
+    if (shown_by(*mount, kChanging) != after) world_.complaints.insert("hosts show different files without a rule");
+  }
+  for (const auto& [path, text] : after) before.erase(text);
+  for (const auto& text : before) world_.complaints.insert(text.substr(0, 30) + " has gone with the end of its rule");
+}
+
+}  // namespace kinfs::sim
