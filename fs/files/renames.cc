@@ -109,6 +109,9 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
       co_return fail(Errc::kNotFound, name + " is no longer there");
     }
     if (ends.to.at != target->at) continue;
+    // A new file keeps the row that it was made in. Each put over that fails once another host has written there.
+    const auto newest = ends.to.file && ends.to.file->created() ? shared_.rows.known(ends.to.at) : nullptr;
+    if (newest) ends.to.row = newest;
     if (!meant) ends.was_free = !ends.to.exists();
     meant = *ends.from.shown;
     auto done = co_await rename_locked(ends, flags, caller);
