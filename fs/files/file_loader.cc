@@ -239,7 +239,10 @@ Task<Result<Unit>> FileLoader::turn_to_own_file(FilePtr file) {
   const OwnCopy how{.is_empty = !file->shown() && file->base()->view.names.empty()};
   auto own = co_await take_own_copy(shared_, file->at(), how);
   if (!own) co_return pass(std::move(own));
-  if (!*own || (file->base() && file->base()->view.layer == (*own)->view.layer)) co_return Unit{};
+  if (!*own) co_return Unit{};
+  // A file that has lost its row gets the present one, whichever layer its version is of.
+  const bool stands_on_shared = file->shown() && !file->shown()->entry.own_file;
+  if (!stands_on_shared && file->base() && file->base()->view.layer == (*own)->view.layer) co_return Unit{};
   const auto& names = (*own)->view.names;
   const auto is_copy = [&](const Shown& one) { return file->shown() && has_same_bytes(*file, one); };
   if (const auto copy = std::ranges::find_if(names, is_copy); copy != names.end()) {

@@ -97,6 +97,39 @@ TEST_F(OwnFiles, AnOpenFileFollowsANewRule) {
   agree({".env"}, "p");
 }
 
+TEST_F(OwnFiles, AnOpenFileThatHasLostItsRowGoesOnWithTheOwnCopy) {
+  MUST(rule(a, false));
+  const auto file = a.open("p/.env", {.read = true, .write = true}).value();
+  MUST(a.write_at(file, 0, "F"));
+  cluster.lose_put_answers(1);
+  (void)cluster.wait(a.fs.fsync(file.handle));
+  MUST(rule(a, true));
+  const RowId at{a.fs.shared().directory_of(*a.node_of("p")).value(), ".env"};
+  MUST(cluster.wait(take_own_copy(a.fs.shared(), at, {})));
+  MUST(a.write_at(file, 1, "I"));
+  MUST(a.close(file));
+  expect("FIrst", "First", "First");
+  agree({".env"}, "p");
+}
+
+TEST_F(OwnFiles, ARenameOverANewFileEndsAfterAnotherHostHasWritten) {
+  MUST(a.write("p/new", "of a"));
+  MUST(a.rm("p/.env"));
+  MUST(cluster.wait(a.fs.create(a.node_of("p").value(), ".env", 0644, {.write = true}, {})));
+  MUST(b.write("p/.env", "of b"));
+  MUST(a.mv("p/new", "p/.env"));
+  expect("of a", "of b", "first");
+}
+
+TEST_F(OwnFiles, ARenameOverANewFileLeavesTheSharedFileOfAnotherHost) {
+  MUST(a.write("p/new", "of a"));
+  MUST(cluster.wait(a.fs.create(a.node_of("p").value(), "f", 0644, {.write = true}, {})));
+  MUST(b.write("p/f", "of b"));
+  MUST(a.mv("p/new", "p/f"));
+  later();
+  EXPECT_EQ(texts(c), (std::multiset<std::string>{"first", "of a", "of b"}));
+}
+
 TEST_F(OwnFiles, ARemovalAndAModeStayOnTheirHost) {
   MUST(a.rm("p/.env"));
   MUST(cluster.wait(b.fs.setattr(b.node_of("p/.env").value(), {.mode = 0600}, 0, {})));
