@@ -54,9 +54,12 @@ Task<bool> Settings::save(SimMount& mount, std::uint64_t folder, Bytes line) {
   co_return moved.has_value();
 }
 
+bool Settings::is_set_on(const std::string& host, const Bytes& text) {
+  return text.starts_with(fmt::format("<set on {}:", host));
+}
+
 void Settings::check_is_own(SimMount& mount, const Bytes& text) {
-  if (text.empty() || text == kFirstSettings || text.starts_with(fmt::format("<set on {}:", mount.client().host())))
-    return;
+  if (text.empty() || text == kFirstSettings || is_set_on(mount.client().host(), text)) return;
   world_.complaints.insert(fmt::format("{} reads {} as its own", mount.client().host(), text.substr(0, 30)));
 }
 

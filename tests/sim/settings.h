@@ -29,6 +29,8 @@ class Settings {
   Task<Unit> work(SimMount& mount, std::vector<Bytes>* confirmed);
   /// Call it when all is calm, with a mount of each host that has worked. `settle` runs the world until it rests.
   void judge(const std::vector<SimMount*>& mounts, const std::function<void()>& settle);
+  /// Whether a program on `host` has saved `text` as its settings.
+  static bool is_set_on(const std::string& host, const Bytes& text);
 
  private:
   /// Returns whether `line` has the name afterwards.
