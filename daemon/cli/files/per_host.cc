@@ -115,8 +115,10 @@ Result<int> share_one_file(const OpenPath& folder, const std::filesystem::path& 
   const auto pattern = pattern_for_file(path.filename());
   const bool was_own = std::ranges::count(about->file_rules(), pattern, &settle::HostPattern::pattern) != 0 ||
                        std::ranges::count(about->own_files(), path.filename().native(), &settle::OwnFile::name) != 0;
-  auto done = withdraw_file_rules(folder, {pattern}).and_then([&] { return share_ended_files(folder); });
-  if (!done) return pass(std::move(done));
+  if (was_own) {
+    auto done = withdraw_file_rules(folder, {pattern}).and_then([&] { return share_ended_files(folder); });
+    if (!done) return pass(std::move(done));
+  }
   const auto shown = printable(path.native());
   if (const auto rule = nearest_file_rule(path, Scope::kAllHosts)) {
     return fail(Errc::kRefused,
