@@ -53,7 +53,7 @@ class LocalFolders {
   void hide_owners() { hides_owners_ = true; }
   /// Fails with kNotDirectory for a file.
   Task<Result<Description>> describe(std::uint64_t node);
-  /// What a directory has, and this host may not show.
+  /// The names of a directory that matter for own folders and own files.
   struct Layered {
     std::vector<std::string> covered;  // shared names behind own folders (View::covered())
     std::vector<std::pair<std::string, RowPtr>> own_files;

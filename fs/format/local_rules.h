@@ -46,7 +46,7 @@ struct LocalRule {
   bool operator==(const LocalRule& other) const { return key() == other.key(); }
 };
 
-/// What the file rules of the directories above one file say about it. A clock of 0 stands for no rule.
+/// The verdict on one file by the file rules of the directories above it. A clock of 0 stands for no rule.
 struct FileRuling {
   Hlc set = {};        // the latest of the rules that hold
   Hlc withdrawn = {};  // the latest of the others

@@ -291,7 +291,7 @@ void MixedRun::judge_lines(RunResult* result) {
   const auto files = must(read_files(world_, mount, 0)), history = must(read_history(world_, mount, 0, {"versions"}));
   if (!world_.complaints.empty()) return;
   result->lines = promised.confirmed.size();
-  // What a laptop saves and replaces while it is away is in its own history alone, and that gives way to a shortage.
+  // A laptop alone has the versions that it saves and replaces while away, and its history gives way to a shortage.
   const auto is_of_short_laptop = [this](const Bytes& line) {
     return crowding_ && std::ranges::any_of(members_of(world_), [&](std::size_t host) {
              return world_.roams(host) && world_.node(host).room().is_short &&
