@@ -616,7 +616,8 @@ TEST_F(Costs, AFolderAboveThatNobodyHasLookedAtIsOneLookForAllCreates) {
     EXPECT_FALSE(b.exists(path));
     MUST(b.create(path, true));
   }
-  EXPECT_EQ(cluster.calls.round_trips(), 3U * 2 + 1);
+  const auto looks_above = cluster.level >= FormatLevel::kCopies ? 1U : 0U;  // lower levels have no such rules
+  EXPECT_EQ(cluster.calls.round_trips(), 3U * 2 + looks_above);
 }
 
 // As git does for each object. Another host may make the name right after that.
