@@ -73,6 +73,7 @@ void RocksShrinker::tend() {
     if (!noted_damage(parts_.path).empty()) return;  // RocksDB would take no more writes once it has met the damage
     flush();
     began_at_ = Clock::now();
+    began_with_room_ = parts_.ballast.room();
     descent_ = std::async(std::launch::async, [this, family = one.family] {
       return descend(parts_.db, family, parts_.ballast, stops_, parts_.changed);
     });
@@ -95,7 +96,9 @@ void RocksShrinker::finish() {
   parts_.guard.take_refusal(one.family->GetName());  // from before the descent
   one.rests_until = Clock::now() + 9 * (Clock::now() - began_at_);
   one.may_have_more = status.IsAborted();
-  if (status.IsNoSpace() || RocksGuard::is_refusal(status)) one.retry_at_room = parts_.ballast.room() + kSomeBytes;
+  // Room that has come since the descent began may have come too late for it.
+  if (status.IsNoSpace() || RocksGuard::is_refusal(status))
+    one.retry_at_room = std::min(began_with_room_, parts_.ballast.room()) + kSomeBytes;
 }
 
 void RocksShrinker::charge(std::uint64_t bytes) {

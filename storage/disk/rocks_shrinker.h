@@ -69,7 +69,8 @@ class RocksShrinker : private rocksdb::WriteBatch::Handler {
   std::minstd_rand random_;
   std::uint64_t logged_bytes_ = 0;  // since the last flush()
   Clock::time_point busy_at_, tended_at_, began_at_, charged_until_;
-  std::size_t turn_ = 0;  // the family of the last descent
+  std::size_t turn_ = 0;               // the family of the last descent
+  std::uint64_t began_with_room_ = 0;  // Ballast::room() at its beginning
   std::atomic<bool> stops_ = false;
   std::future<rocksdb::Status> descent_;
 };

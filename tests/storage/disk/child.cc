@@ -239,8 +239,15 @@ int wait_for_room_to_shrink(const std::string& tmp) {
     least_seen = std::min(least_seen, free_bytes);
     return free_bytes;
   };
+  const auto give_back = [&](std::uint64_t bytes) {
+    std::filesystem::resize_file(tmp + "/hog", std::filesystem::file_size(tmp + "/hog") - bytes);
+  };
   tend_until(**store, [&] { return look() == 0 || ++looks >= 2000; });
-  std::filesystem::resize_file(tmp + "/hog", std::filesystem::file_size(tmp + "/hog") - (30 << 20));
+  // This room begins a descent and is too little for it. The rest comes before the store has heard of the failure.
+  give_back(9 << 20);
+  (*store)->tend();
+  std::this_thread::sleep_for(std::chrono::seconds(2));  // tidy: allow sleep, a look would collect the descent
+  give_back(21 << 20);
   if (!tend_until(**store, [&] { return look() >= 120U << 20; })) return 4;
   return least_seen >= 60U << 20 ? 0 : 5;
 }
