@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "storage/disk/disk_room.h"
 #include "storage/disk/rocks_guard.h"
 #include "storage/disk/rocks_options.h"
 
@@ -10,6 +11,7 @@ namespace kinfs {
 namespace {
 
 constexpr std::uint64_t kStepBytes = 16 << 20;
+constexpr std::chrono::milliseconds kPause(10);
 
 // The keys after which this thread's compaction ends a table, ascending.
 thread_local std::vector<std::string> table_ends;
@@ -39,7 +41,6 @@ class Descent {
       : db_(db), family_(family), ballast_(ballast), stops_(stops), changed_(changed) {}
 
   rocksdb::Status run() {
-    constexpr std::chrono::milliseconds kPause(10);
     while (!stops_ && is_busy()) std::this_thread::sleep_for(kPause);
     look();
     if (shape_.size > kStepBytes) {
@@ -117,6 +118,18 @@ class Descent {
     return status_.ok();
   }
 
+  /// RocksDB deletes no table that is younger than a running compaction, and a refused one runs for another second.
+  /// Steps in that time would keep their inputs.
+  void wait_for_other_compactions() const {
+    constexpr int kMostLooks = 200;
+    for (int looks = 0; looks < kMostLooks && !stops_ && usage_of_disk(db_.GetName()).full; ++looks) {
+      std::uint64_t running = 0;
+      db_.GetIntProperty(rocksdb::DB::Properties::kNumRunningCompactions, &running);
+      if (running == 0) return;
+      std::this_thread::sleep_for(kPause);
+    }
+  }
+
   /// RocksDB adds the tables that overlap with `tables`, down to `level`.
   void merge(const Tables& tables, int level) {
     std::vector<std::string> names;
@@ -125,6 +138,7 @@ class Descent {
     rocksdb::CompactionOptions options;
     options.compression = db_.GetOptions(family_).compression;
     options.output_file_size_limit = kStepBytes / 2;
+    wait_for_other_compactions();
     RocksGuard::allow(&stops_);
     if (!stops_) ballast_.lend([&] { status_ = db_.CompactFiles(options, family_, names, level); });
     RocksGuard::allow(nullptr);
