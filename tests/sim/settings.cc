@@ -114,6 +114,23 @@ Texts Settings::shown_by(SimMount& mount, const std::string& folder) {
   return out;
 }
 
+void Settings::drop_outdated_copies(SimMount& mount, Texts& shown) {
+  auto& files = mount.files();
+  const auto node = run_to_end(world_, mount.find(fs::kRootNode, kChanging, kTinkerer)).value_or(0);
+  const auto id = files.shared().directory_of(node);
+  if (!id) return;
+  const auto row = run_to_end(world_, files.shared().rows.row({*id, kSettingsFile}, fs::Freshness::kNow));
+  if (!row) return;
+  for (const auto& copy : (*row)->view.names) {
+    const auto is_successor = [&](const fs::Shown& own) {
+      return own.entry.own_file && own.facts.has_seen(copy.facts.recent.front()) &&
+             !own.facts.has_seen(copy.facts.self);
+    };
+    if (!copy.entry.own_file && !copy.facts.recent.empty() && std::ranges::any_of((*row)->view.unseen, is_successor))
+      shown.erase(fmt::format("/{}/{}", kChanging, copy.name));
+  }
+}
+
 void Settings::judge(const std::vector<SimMount*>& mounts, const std::function<void()>& settle) {
   std::set<Bytes> before;
   for (auto* mount : mounts) {
@@ -123,7 +140,9 @@ void Settings::judge(const std::vector<SimMount*>& mounts, const std::function<v
     const auto has_last = [&](const auto& one) { return one.second.starts_with(last->second); };
     if (last != last_saves_.end() && std::ranges::none_of(own, has_last))
       world_.complaints.insert(last->second + " was saved last, and its host does not show it");
-    for (const auto& [path, text] : shown_by(*mount, kChanging)) before.insert(text);
+    auto changing = shown_by(*mount, kChanging);
+    drop_outdated_copies(*mount, changing);
+    for (const auto& [path, text] : changing) before.insert(text);
   }
   before.erase(Bytes());  // a new and empty file gives way to any other
   if (!run_to_end(world_, set_rule(*mounts.front(), kChanging, false)))
