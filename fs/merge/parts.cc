@@ -35,8 +35,14 @@ void honour_closings(const std::vector<const Part*>& parts, Part* merged) {
   const auto* last = last_to_change(parts, kMode);
   for (const auto* part : parts) {
     const auto& change = part->facts.changed[kMode];
-    if (!change || change == last->facts.changed[kMode] || last->facts.has_seen(*change)) continue;
-    if (part->digest != merged->digest && !part->facts.is_same_file(merged->facts)) continue;
+    if (!change || (part->digest != merged->digest && !part->facts.is_same_file(merged->facts))) continue;
+    if (change == last->facts.changed[kMode]) {
+      // One of the two may stem from an earlier merge, and lack rights that a later chmod has taken.
+      keep_closed(&merged->entry, part->entry);
+      merged->entry.mode &= part->entry.mode | ~0777U;
+      continue;
+    }
+    if (last->facts.has_seen(*change)) continue;
     // A further chmod on the side of `last` must meet this change again.
     if (keep_closed(&merged->entry, part->entry)) merged->facts.changed[kMode] = change;
   }

@@ -36,6 +36,24 @@ TEST_F(LateEdits, AreMovedWhileAMenderCopiesThem) {
   all_have({{"g", "one,two,"}});
 }
 
+TEST_F(LateEdits, GiveNoRightsBackWhenAMenderCopiesThemTwice) {
+  MUST(a.mkdir("to"));
+  MUST(a.write("f", "one,"));
+  later();
+  cut(c);
+  const auto chmod = [this](Mount& host, const std::string& path, std::uint32_t mode) {
+    return cluster.wait(host.fs.setattr(host.stat(path).value().node, Change{.mode = mode}, 0, host.caller));
+  };
+  MUST(chmod(c, "f", 0660));
+  later();
+  MUST(a.mv("f", "to/f"));
+  MUST(chmod(a, "to/f", 0645));
+  heal();
+  before_put(1, [this] { append(b, "f", "two,"); });
+  all_have({{"to/f", "one,two,"}});
+  EXPECT_EQ(b.stat("to/f")->mode, 0640U);
+}
+
 TEST_F(LateEdits, AreRemovedWhileAMenderCopiesThem) {
   move_and_edit();
   before_put(1, [this] { MUST(b.rm("f")); });
