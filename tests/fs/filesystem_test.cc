@@ -606,7 +606,7 @@ TEST_F(Costs, ACreateInADirectoryOfOthersIsOneLookMore) {
   EXPECT_EQ(cluster.calls.round_trips(), 3u) << "the name is put at once";
 }
 
-// The kernel does not look above a working directory, but a rule for own files may lie there.
+// The kernel does not look above a working directory, but from level 4 on a rule for own files may lie there.
 TEST_F(Costs, AFolderAboveThatNobodyHasLookedAtIsOneLookForAllCreates) {
   MUST(a.mkdir("d"));
   later();
@@ -616,8 +616,7 @@ TEST_F(Costs, AFolderAboveThatNobodyHasLookedAtIsOneLookForAllCreates) {
     EXPECT_FALSE(b.exists(path));
     MUST(b.create(path, true));
   }
-  const auto looks_above = cluster.level >= FormatLevel::kCopies ? 1U : 0U;  // lower levels have no such rules
-  EXPECT_EQ(cluster.calls.round_trips(), 3U * 2 + looks_above);
+  EXPECT_EQ(cluster.calls.round_trips(), 3U * 2 + (cluster.level >= FormatLevel::kCopies ? 1 : 0));
 }
 
 // As git does for each object. Another host may make the name right after that.
