@@ -275,6 +275,9 @@ class Near(WithLocalFolders):
         self.sh(1, "rm -r p/d; mkdir -p p/d; touch p/d/new; mv p/d p/e")
         self.lists(2, "p/e", "two")
         self.sh(1, "rm -r p")
+        for host in 1, 2:  # a laptop gets the removal later, and then takes a moment to bring its folder back
+            self.lab.kinfs(host, "sync").check_returncode()
+        self.lists(2, "p/e", "two")
         self.is_held_by("p/e", "host2", seen_on=[2])
         self.sh(2, "grep 2 p/e/two; rm p/e/two")
         self.lab.agree([], self.folder, 15)
