@@ -11,10 +11,10 @@
 
 namespace kinfs::cluster {
 
-Lane::Lane(Descriptor fd, const Bytes& key, bool has_dialled)
+Lane::Lane(Descriptor fd, const Bytes& key, LaneCipher::Kind kind, bool has_dialled)
     : fd_(std::move(fd)),
-      sealer_(key, has_dialled ? LaneCipher::Direction::kFromDialler : LaneCipher::Direction::kToDialler),
-      opener_(key, has_dialled ? LaneCipher::Direction::kToDialler : LaneCipher::Direction::kFromDialler) {
+      sealer_(key, has_dialled ? LaneCipher::Direction::kFromDialler : LaneCipher::Direction::kToDialler, kind),
+      opener_(key, has_dialled ? LaneCipher::Direction::kToDialler : LaneCipher::Direction::kFromDialler, kind) {
   seal({}, {});
 }
 

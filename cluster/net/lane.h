@@ -20,7 +20,7 @@ class Lane {
   static constexpr std::size_t kMostHeaderBytes = 64 << 10;
 
   /// Takes over `fd`, which may still be connecting. The first flush() sends the proof.
-  Lane(Descriptor fd, const Bytes& key, bool has_dialled);
+  Lane(Descriptor fd, const Bytes& key, LaneCipher::Kind kind, bool has_dialled);
 
   int descriptor() const { return fd_.get(); }
   /// Whether the other end has proven itself, and nothing has gone wrong since.

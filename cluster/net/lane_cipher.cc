@@ -3,14 +3,40 @@
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "cluster/net/pause_watch.h"
 
 namespace kinfs::cluster {
 namespace {
+
 unsigned char* octets(char* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
+
+/// Returns the shortest time in which `kind` has sealed a frame; nullopt if it fails. Asking the processor would miss
+/// what OpenSSL was built or told to leave out.
+std::optional<std::chrono::nanoseconds> time_of(LaneCipher::Kind kind) {
+  constexpr int kTries = 8;
+  LaneCipher cipher(Bytes(LaneCipher::kSecretBytes, '\0'), LaneCipher::Direction::kFromDialler, kind);
+  const Bytes payload(32 << 10, '\0');
+  auto least = std::chrono::nanoseconds::max();
+  Bytes out;
+  for (int i = 0; i < kTries; ++i, out.clear()) {
+    const auto began = std::chrono::steady_clock::now();
+    if (!cipher.seal({}, {}, payload, out)) return std::nullopt;
+    least = std::min<std::chrono::nanoseconds>(least, std::chrono::steady_clock::now() - began);
+  }
+  return least;
+}
+
 }  // namespace
+
+std::optional<LaneCipher::Kind> LaneCipher::fastest() {
+  static const auto aes = time_of(Kind::kAes), chacha = time_of(Kind::kChaCha);
+  if (!chacha) return std::nullopt;
+  return aes && *aes < *chacha * 3 / 2 ? Kind::kAes : Kind::kChaCha;
+}
 
 std::optional<Bytes> LaneCipher::make_key() {
   const auto fresh = fresh_random();  // a snapshot of the machine holds the state of OpenSSL's generator
@@ -20,8 +46,8 @@ std::optional<Bytes> LaneCipher::make_key() {
   return key;
 }
 
-LaneCipher::LaneCipher(Bytes key, Direction direction)
-    : context_(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free), key_(std::move(key)), direction_(direction) {}
+LaneCipher::LaneCipher(Bytes key, Direction direction, Kind kind)
+    : context_(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free), key_(std::move(key)), direction_(direction), kind_(kind) {}
 
 bool LaneCipher::begin(ByteView lengths, bool encrypts) {
   if (!context_ || key_.size() != kSecretBytes) return false;
@@ -29,7 +55,8 @@ bool LaneCipher::begin(ByteView lengths, bool encrypts) {
   append_be32(nonce, static_cast<std::uint32_t>(direction_));
   append_be64(nonce, frames_);
   const bool is_first = frames_++ == 0;  // the context keeps the cipher and the key
-  return EVP_CipherInit_ex(context_.get(), is_first ? EVP_aes_256_gcm() : nullptr, nullptr,
+  const auto* cipher = kind_ == Kind::kAes ? EVP_aes_256_gcm() : EVP_chacha20_poly1305();
+  return EVP_CipherInit_ex(context_.get(), is_first ? cipher : nullptr, nullptr,
                            is_first ? octets(key_.data()) : nullptr, octets(nonce.data()), encrypts ? 1 : 0) == 1 &&
          update(lengths, nullptr);
 }

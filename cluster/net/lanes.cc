@@ -1,5 +1,7 @@
 // A word is a wish (the source port, in 8 bytes), an offer (that port, and a key), or an offer and then a wish. The
 // wish of release 0.3.0 is one letter, and asks for a further port; each release ignores the wish of the other.
+//
+// Two bits above the port choose the cipher. Releases before 0.5.0 neither read nor repeat them, and so keep to AES.
 #include "cluster/net/lanes.h"
 
 #include <linux/sockios.h>
@@ -19,6 +21,8 @@ namespace {
 
 constexpr std::size_t kLaneWishBytes = 8;
 constexpr std::size_t kLaneOfferBytes = kLaneWishBytes + LaneCipher::kSecretBytes;
+constexpr std::uint64_t kLaneHasChaCha = 1 << 16;    // in a wish
+constexpr std::uint64_t kLaneWantsChaCha = 1 << 17;  // in a wish or an offer
 constexpr std::int64_t kLaneCountMs = 1000;
 constexpr std::size_t kLaneBusyBytes = 12 << 20;      // in kLaneCountMs; more than the buffers before a thin line take
 constexpr std::size_t kLaneMessageBytes = 64 << 10;   // a message counts as much at least: 200 a second are busy too
@@ -38,10 +42,11 @@ bool has_backlog(const Lane& lane) {
 
 void Lanes::heard(ByteView word) {
   if (word.size() >= kLaneOfferBytes) {
-    dial(Bytes(word.substr(kLaneWishBytes, LaneCipher::kSecretBytes)));
+    const auto kind = (read_be64(word) & kLaneWantsChaCha) != 0 ? LaneCipher::Kind::kChaCha : LaneCipher::Kind::kAes;
+    dial(Bytes(word.substr(kLaneWishBytes, LaneCipher::kSecretBytes)), kind);
     word.remove_prefix(kLaneOfferBytes);
   }
-  if (word.size() == kLaneWishBytes) offer(static_cast<std::uint16_t>(read_be64(word)));
+  if (word.size() == kLaneWishBytes) offer(read_be64(word));
 }
 
 void Lanes::drop(std::unique_ptr<Lane>& lane) {
@@ -117,13 +122,15 @@ void Lanes::wish(int own_fd) {
   if (!bound || ::bind(bound.get(), own.get(), own.size) != 0 || ::getsockname(bound.get(), own.get(), &own.size) != 0)
     return;
   wished_ = std::move(bound);
-  append_be64(word_, ntohs(own.port()));
+  const auto fastest = LaneCipher::fastest();
+  append_be64(word_, ntohs(own.port()) | (fastest ? kLaneHasChaCha : 0) |
+                         (fastest == LaneCipher::Kind::kChaCha ? kLaneWantsChaCha : 0));
 }
 
-void Lanes::dial(const Bytes& key) {
+void Lanes::dial(const Bytes& key, LaneCipher::Kind kind) {
   if (outgoing_ || !wished_) return;
   const int fd = wished_.get(), on = 1;
-  auto lane = std::make_unique<Lane>(std::move(wished_), key, /*has_dialled=*/true);
+  auto lane = std::make_unique<Lane>(std::move(wished_), key, kind, /*has_dialled=*/true);
   (void)::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   const unsigned patience_ms = kLaneSilentMs;
   (void)::setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof patience_ms);
@@ -173,15 +180,20 @@ void Lanes::end_round() {
 
 // --- Receiving ---
 
-void Lanes::offer(std::uint16_t source_port) {
+void Lanes::offer(std::uint64_t wish) {
+  const auto source_port = static_cast<std::uint16_t>(wish);
   stop_listening();
   auto key = LaneCipher::make_key();
   if (!key || source_port == 0 || !port_.expect(source_port, std::bind_front(&Lanes::accept, this))) return;
   offered_to_ = source_port;
   offered_key_ = std::move(*key);
   offered_until_ms_ = EventLoop::mono_ms() + kLaneStaysMs;
+  const auto fastest = LaneCipher::fastest();
+  const bool takes_chacha = fastest && (wish & kLaneHasChaCha) != 0 &&
+                            (*fastest == LaneCipher::Kind::kChaCha || (wish & kLaneWantsChaCha) != 0);
+  offered_kind_ = takes_chacha ? LaneCipher::Kind::kChaCha : LaneCipher::Kind::kAes;
   Bytes port;
-  append_be64(port, source_port);
+  append_be64(port, source_port | (takes_chacha ? kLaneWantsChaCha : 0));
   word_.insert(0, port + offered_key_);
 }
 
@@ -193,7 +205,7 @@ void Lanes::stop_listening() {
 }
 
 void Lanes::accept(Descriptor connection) {
-  auto lane = std::make_unique<Lane>(std::move(connection), offered_key_, /*has_dialled=*/false);
+  auto lane = std::make_unique<Lane>(std::move(connection), offered_key_, offered_kind_, /*has_dialled=*/false);
   stop_listening();
   if (!loop_.add(lane->descriptor(), EPOLLIN, [this](std::uint32_t) { read(); })) return;
   drop(incoming_);

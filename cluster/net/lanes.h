@@ -3,7 +3,7 @@
 // CURVE takes five times as long as AES-GCM, and ZeroMQ copies each block twice and wakes a thread for each message.
 // So a busy sender wishes for a lane, in a word that goes with one of its messages, and names the port that it will
 // dial from. The peer expects that at its usual port (shared_port.h), and offers a new random key in the same way. The
-// sender dials, and both prove the key.
+// sender dials, and both prove the key. The cipher is ChaCha20 if both have it, and either is slow at AES.
 //
 // Invariants:
 //  - words travel only on connections that are encrypted and authenticated, so a lane's frames are the peer's;
@@ -61,8 +61,8 @@ class Lanes {
 
  private:
   void wish(int own_fd);
-  void offer(std::uint16_t source_port);
-  void dial(const Bytes& key);
+  void offer(std::uint64_t wish);
+  void dial(const Bytes& key, LaneCipher::Kind kind);
   void accept(Descriptor connection);
   void read();
   void serve_outgoing();
@@ -91,6 +91,7 @@ class Lanes {
   std::unique_ptr<Lane> incoming_;
   std::uint16_t offered_to_ = 0;  // a source port; 0: there is no offer
   Bytes offered_key_;
+  LaneCipher::Kind offered_kind_ = LaneCipher::Kind::kAes;
   std::int64_t offered_until_ms_ = 0, incoming_until_ms_ = 0;
 };
 

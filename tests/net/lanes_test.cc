@@ -9,10 +9,10 @@ namespace {
 
 /// A lane whose bytes the test carries.
 struct CarriedLane {
-  CarriedLane(char key, bool has_dialled) {
+  CarriedLane(char key, bool has_dialled, LaneCipher::Kind kind = LaneCipher::Kind::kAes) {
     int fds[2];
     EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
-    lane.emplace(Descriptor(fds[0]), Bytes(LaneCipher::kSecretBytes, key), has_dialled);
+    lane.emplace(Descriptor(fds[0]), Bytes(LaneCipher::kSecretBytes, key), kind, has_dialled);
     fd = fds[1];
     lane->flush();
     proof = take();
@@ -32,8 +32,8 @@ struct CarriedLane {
   Bytes proof;
 };
 
-TEST(Lane, OnlyTheNextFrameOpens) {
-  CarriedLane a('k', true), b('k', false);
+void expect_only_the_next_frame_to_open(LaneCipher::Kind kind) {
+  CarriedLane a('k', true, kind), b('k', false, kind);
   EXPECT_FALSE(a.lane->send("before", "the proof"));
   a.give(b.proof);
   ASSERT_TRUE(a.lane->send("header", "payload"));
@@ -50,8 +50,24 @@ TEST(Lane, OnlyTheNextFrameOpens) {
   for (std::size_t i = 0; i < frame.size(); ++i) {
     auto changed = frame;
     changed[i] ^= 1;
-    EXPECT_FALSE(CarriedLane('k', false).give(a.proof + changed)) << i;
+    EXPECT_FALSE(CarriedLane('k', false, kind).give(a.proof + changed)) << i;
   }
+}
+
+TEST(Lane, OnlyTheNextFrameOpens) { expect_only_the_next_frame_to_open(LaneCipher::Kind::kAes); }
+
+TEST(Lane, OnlyTheNextFrameOpensWithChaCha) { expect_only_the_next_frame_to_open(LaneCipher::Kind::kChaCha); }
+
+TEST(Lane, TheProofOfAnotherCipherBreaksIt) {
+  CarriedLane b('k', false, LaneCipher::Kind::kChaCha);
+  b.give(CarriedLane('k', true).proof);
+  EXPECT_TRUE(b.lane->is_broken());
+}
+
+/// tests/net/CMakeLists.txt runs this and the lanes below once more, with the processor's AES hidden from OpenSSL.
+TEST(Lane, AProcessorWithoutAesTakesChaCha) {
+  if (std::getenv("OPENSSL_ia32cap") == nullptr) GTEST_SKIP();
+  EXPECT_EQ(LaneCipher::fastest(), LaneCipher::Kind::kChaCha);
 }
 
 TEST(Lane, FramesThatLeaveTogetherComeOneByOne) {
