@@ -27,7 +27,7 @@ class Disk : public MemStore {
   bool full = false;
   bool is_short = false;  // usage() says that it takes no blocks
   mutable int looks = 0;
-  mutable std::size_t blocks_listed = 0, refs_listed = 0;
+  mutable std::size_t blocks_listed = 0, refs_listed = 0, blocks_read = 0;
   std::uint64_t size_bytes = 0;  // only blocks fill it; 0: not bounded
 
   StoreUsage usage() const override {
@@ -38,6 +38,7 @@ class Disk : public MemStore {
     return out;
   }
   Result<SharedBytes> get_block(const BlockKey& key) const override {
+    ++blocks_read;
     if (block_error) return fail(*block_error, "as the test says");
     return MemStore::get_block(key);
   }

@@ -59,7 +59,9 @@ class ReclaimerTest : public CoreTest {
       if (m.to == silent) return;
       ListTreesReply reply;
       const auto& known = trees[m.to];
-      const auto at = list->after.empty() ? 0 : std::stoul(list->after);
+      const auto at = list->after.empty() ? 0 : list->after.ends_with('\xff') ? known.size() : std::stoul(list->after);
+      EXPECT_LE(list->blocks.hashes.size(), kMaxBlocksOfSet);
+      if (m.to == NodeId{2}) std::ranges::copy_if(list->blocks.hashes, std::back_inserter(reply.kept), is_to_come);
       if (at < known.size()) reply.trees.push_back(known[at]);
       if (at + 1 < known.size()) reply.after = std::to_string(at + 1);
       receive(m.to, m.id, reply);
@@ -72,6 +74,7 @@ class ReclaimerTest : public CoreTest {
   }
   std::map<NodeId, std::vector<BlockTree>> trees;
   std::map<BlockKey, SharedBytes> elsewhere;  // at host 2
+  std::function<bool(const Digest256&)> is_to_come = [](const auto&) { return false; };  // as host 2 says
   NodeId silent{};
   std::set<NodeId> asked;
   std::vector<std::pair<NodeId, BlockSet>> told;
@@ -90,6 +93,27 @@ TEST_F(ReclaimerTest, WhatNobodyNeedsGoesFromAllOwners) {
     EXPECT_EQ(blocks.hashes, std::vector{block.hash});
   }
   EXPECT_EQ(node->counters().blocks_reclaimed, 1u);
+}
+
+TEST_F(ReclaimerTest, EachNodeIsReadOnceForThousandsOfReplacedBlocks) {
+  const auto file = file_of_ours();
+  std::vector<BlockKey> replaced, needed;
+  replaced.reserve(3000);
+  for (int i = 0; i < 3000; ++i) replaced.push_back(put(file, "replaced " + std::to_string(i)));
+  for (int i = 0; i < 100; ++i) {
+    needed.push_back(put(file, "leaf " + std::to_string(i)));
+    needed.push_back(put(file, node_over(needed.back().hash)));
+    write(file, 1, needed.back().hash);
+  }
+  const auto last = *std::ranges::max_element(replaced);
+  is_to_come = [&](const Digest256& hash) { return hash == last.hash; };
+  disk.blocks_read = 0;
+  for (int i = 0; i < 300 && node->counters().blocks_reclaimed < replaced.size() - 1; ++i) play(1);
+  EXPECT_EQ(node->counters().blocks_reclaimed, replaced.size() - 1);
+  EXPECT_LE(disk.blocks_read, 100U);
+  EXPECT_TRUE(is_here(last));
+  for (const auto& block : needed) EXPECT_TRUE(is_here(block));
+  for (const auto& [to, blocks] : told) EXPECT_LE(blocks.hashes.size(), kMaxBlocksOfSet);
 }
 
 /// Else two owners, of which one is told at a time, would give it to each other for ever.

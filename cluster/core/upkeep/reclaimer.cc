@@ -14,6 +14,8 @@ constexpr std::size_t kStepsPerRound = 16;  // each reads a block that is a node
 constexpr std::size_t kBlocksPerStep = 32;  // that are erased
 constexpr std::size_t kItemsOfGlance = 8;   // where the blocks may be those of files that have not changed
 constexpr std::size_t kRefsPerAnswer = 512;
+constexpr std::size_t kMostBlocksOfWork = 128 << 10;  // 10 MiB
+constexpr std::size_t kMostUpperNodeBytes = 16 << 20;
 constexpr std::int64_t kHurriedPauseMs = 250;
 constexpr std::int64_t kPassesPerTime = 2;
 constexpr std::int64_t kMostPauseTimes = 4;  // between two looks at unsettled files
@@ -142,7 +144,7 @@ void Reclaimer::go_on() {
 
 /// False: there is nothing to do now.
 bool Reclaimer::next_work() {
-  while (queue_.empty()) {
+  while (queue_.size() <= (may_grow_ ? 1 : 0)) {
     if (core_.now.mono_ms < next_ms_ || steps_ == 0) return false;
     if (!files_ && !begin_pass()) return false;
     if (partition_ == kPartitions) {
@@ -155,10 +157,13 @@ bool Reclaimer::next_work() {
     const auto limit = files_->is_all() || is_in_changed_file_ ? kPageItems : kItemsOfGlance;
     const auto page = looks ? core_.store.items(ItemKind::kBlock, partition, after_, limit) : ItemPage{};
     is_in_changed_file_ = false;
+    may_grow_ = false;
     if (page) take(page->items);
     if (!page) changed_files_.add_all();
     if (page && !page->complete) {
       go_on_after(page->items.back().key);
+      const auto last = parse_block_key(page->items.back().key);
+      may_grow_ = last && fits_last_work(*last);
     } else {
       ++partition_;
       after_.clear();
@@ -199,11 +204,16 @@ void Reclaimer::end_pass() {
   std::erase_if(kept_, [this](const auto& entry) { return files_->contains(entry.first); });
   kept_.merge(std::exchange(kept_in_pass_, {}));
   files_.reset();
+  upper_nodes_ = {};
   partition_ = 0;
   const std::int64_t after_ms = core_.config.reclaim_after_ms;
   const auto rest_ms = std::min((core_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
   next_ms_ = core_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
   if (core_.now.mono_ms < hurries_until_ms_) next_ms_ = unsettled_ms_ = core_.now.mono_ms + kHurriedPauseMs;
+}
+
+bool Reclaimer::fits_last_work(const BlockKey& key) const {
+  return !queue_.empty() && queue_.back().of.key(key.hash) == key && queue_.back().unmet.size() < kMostBlocksOfWork;
 }
 
 void Reclaimer::take(const std::vector<Item>& items) {
@@ -214,10 +224,7 @@ void Reclaimer::take(const std::vector<Item>& items) {
       changed_files_.add(key->file_id);
       continue;
     }
-    const auto* last = queue_.empty() ? nullptr : &queue_.back();
-    const bool fits = last != nullptr && last->of.volume == key->volume && last->of.span == key->span &&
-                      last->of.file_id == key->file_id && last->unmet.size() < kMaxBlocksOfSet;
-    if (!fits) queue_.push_back({.of = {key->volume, std::move(key->file_id), key->span, {}}});
+    if (!fits_last_work(*key)) queue_.push_back({.of = {key->volume, std::move(key->file_id), key->span, {}}});
     queue_.back().unmet.emplace(key->hash, item.bytes);
   }
 }
@@ -226,6 +233,7 @@ void Reclaimer::take(const std::vector<Item>& items) {
 
 void Reclaimer::begin(Work work) {
   work_ = std::move(work);
+  work_->began_ms = core_.now.mono_ms;
   work_->sheds = shedding_.sheds(partition_of(work_->of.volume, block_partition_key(work_->of.key({}))));
   // This host's own references are enough for most files that exist. Those for members that are away come last: only
   // the blocks that nothing else needs count as kept for them.
@@ -262,8 +270,7 @@ void Reclaimer::give_up() {
 }
 
 void Reclaimer::add(const BlockTree& tree, std::vector<NodeId> kept_for) {
-  if (tree.root == kHole || !work_->trees.insert(tree).second) return;
-  work_->paths.push_back({tree.level, 0, tree.root, std::move(kept_for)});
+  if (tree.root != kHole) work_->paths.push_back({tree.level, 0, tree.root, std::move(kept_for)});
 }
 
 /// The block is needed.
@@ -273,9 +280,10 @@ void Reclaimer::meet(const Digest256& hash, const std::vector<NodeId>& kept_for)
   for (const auto node : kept_for) kept_in_pass_[work_->of.file_id][node] += block.mapped();
 }
 
-BlockSet Reclaimer::unmet_blocks() const {
+BlockSet Reclaimer::unmet_blocks(const Digest256& from, std::size_t limit) const {
   auto out = work_->of;
-  for (const auto& [hash, bytes] : work_->unmet) out.hashes.push_back(hash);
+  for (auto it = work_->unmet.lower_bound(from); it != work_->unmet.end() && out.hashes.size() < limit; ++it)
+    out.hashes.push_back(it->first);
   return out;
 }
 
@@ -289,24 +297,31 @@ void Reclaimer::ask_all() {
   for (const auto node : core_.placement.hosts()) {
     if (node == core_.config.self || !core_.peers.healthy(node) || work_->unmet.empty()) continue;
     work_->asked->push_back(node);
-    if (core_.placement.owns(node, partition) || !core_.bug(PlantedBug::kReclaimAsksOwners)) ask_for_trees(node, {});
+    if (core_.placement.owns(node, partition) || !core_.bug(PlantedBug::kReclaimAsksOwners))
+      ask_for_trees(node, {}, Digest256{});
   }
 }
 
-void Reclaimer::ask_for_trees(NodeId node, Bytes after) {
+void Reclaimer::ask_for_trees(NodeId node, Bytes after, const std::optional<Digest256>& from) {
   ListTrees list{work_->of.volume, work_->of.file_id, std::move(after), core_.config.reclaim_after_ms};
-  if (list.after.empty()) list.blocks = unmet_blocks();
-  core_.calls.ask(work_->lists, node, std::move(list), {}, std::bind_front(&Reclaimer::listed, this));
+  std::optional<Digest256> next;
+  if (from) list.blocks = unmet_blocks(*from, kMaxBlocksOfSet + 1);
+  if (list.blocks.hashes.size() > kMaxBlocksOfSet) {
+    next = list.blocks.hashes.back();
+    list.blocks.hashes.pop_back();
+  }
+  core_.calls.ask(work_->lists, node, std::move(list), {}, std::bind_front(&Reclaimer::listed, this, next));
 }
 
-void Reclaimer::listed(const Response<ListTreesReply>& got) {
+void Reclaimer::listed(const std::optional<Digest256>& from, const Response<ListTreesReply>& got) {
   if (!got) return give_up();
   for (std::size_t i = 0; i < got->trees.size(); ++i) {
     const BlockTree tree{work_->of.file_id, got->trees[i].level, got->trees[i].root};
     work_->sheds&& i < got->past_trees ? work_->beyond_room.push_back(tree) : add(tree);
   }
   for (const auto& hash : got->kept) meet(hash, {});
-  if (!got->after.empty()) ask_for_trees(got.from, got->after);
+  const auto beyond_all = tree_ref_prefix(work_->of.volume, work_->of.file_id).append(sizeof(Digest128), '\xff');
+  if (!got->after.empty() || from) ask_for_trees(got.from, got->after.empty() ? beyond_all : got->after, from);
   go_on();
 }
 
@@ -315,10 +330,12 @@ void Reclaimer::follow_path() {
   const auto path = work_->paths.front();
   const auto span = span_of(path.level, path.index);
   if (span == work_->of.span) meet(path.hash, path.kept_for);
-  if (path.level == 0 || work_->unmet.empty()) return work_->paths.pop_front();
+  if (path.level == 0 || work_->unmet.empty() || !work_->followed.emplace(path.level, path.index, path.hash).second)
+    return work_->paths.pop_front();
   --steps_;
+  if (const auto* node = upper_nodes_.use(Bytes(bytes_view(path.hash)))) return follow(*node);
   const BlockKey key{work_->of.volume, work_->of.file_id, span, path.hash};
-  if (const auto node = core_.store.get_block(key)) return follow(**node);
+  if (const auto node = core_.store.get_block(key)) return follow(*node);
   work_->left.clear();
   for (const auto owner : core_.placement.owners(partition_of(key.volume, block_partition_key(key)))) {
     if (owner != core_.config.self && core_.peers.healthy(owner)) work_->left.push_back(owner);
@@ -326,19 +343,22 @@ void Reclaimer::follow_path() {
   fetch_next();
 }
 
-void Reclaimer::follow(const Bytes& node) {
+void Reclaimer::follow(const SharedBytes& node) {
   const auto path = work_->paths.front();
   work_->paths.pop_front();
   const auto span = work_->of.span;
   if (path.level == 1) {
     if (path.index != span) return;
-    for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) meet(child(node, i), path.kept_for);
+    for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) meet(child(*node, i), path.kept_for);
     return;
   }
   const auto index = span / spans_below(static_cast<std::uint8_t>(path.level - 1));
   if (index / BlockTree::kFanOut != path.index) return;
-  const auto hash = child(node, index % BlockTree::kFanOut);
+  const auto hash = child(*node, index % BlockTree::kFanOut);
   if (hash != kHole) work_->paths.push_front({static_cast<std::uint8_t>(path.level - 1), index, hash, path.kept_for});
+  constexpr std::size_t kEntryBytes = 256;
+  upper_nodes_.put(Bytes(bytes_view(path.hash)), node, kEntryBytes + node->size());
+  while (upper_nodes_.bytes() > kMostUpperNodeBytes) upper_nodes_.erase(upper_nodes_.oldest().key);
 }
 
 /// The node of the first path, from who may have it. What is nowhere may lead to all that there is.
@@ -350,22 +370,27 @@ void Reclaimer::fetch_next() {
   const BlockKey key{work_->of.volume, work_->of.file_id, span_of(path.level, path.index), path.hash};
   core_.block_sender.fetch(work_->fetch, node, {key}, {}, [this](const BlockSender::Fetched& got) {
     if (!got || !got->bytes) return fetch_next();
-    follow(*got->bytes);
+    follow(got->bytes);
     go_on();
   });
 }
 
 void Reclaimer::shed() {
   std::erase_if(work_->to_shed.hashes, [this](const Digest256& hash) { return work_->unmet.contains(hash); });
-  shedding_.shed(std::move(work_->to_shed));
+  shedding_.shed(std::exchange(work_->to_shed, {}));
 }
 
 // --- Nobody ---
 
+/// Erases one set of the unmet blocks.
 void Reclaimer::finish() {
-  const auto set = unmet_blocks();
+  // A block that was put again since the references were read must still be young when its turn comes.
+  const bool is_late = core_.now.mono_ms - work_->began_ms > core_.config.reclaim_after_ms / 2;
+  if (std::exchange(work_->has_erased, true) && is_late) return give_up();
+  const auto set = unmet_blocks({}, kMaxBlocksOfSet);
   const auto asked = *work_->asked;
-  give_up();  // the next pass looks at the blocks that are left
+  for (const auto& hash : set.hashes) work_->unmet.erase(hash);
+  if (work_->unmet.empty()) give_up();  // the next pass looks at the blocks that are left
   steps_ -= std::min(steps_, 1 + set.hashes.size() / kBlocksPerStep);
   const auto partition = partition_of(set.volume, block_partition_key(set.key({})));
   for (const auto keeper : core_.placement.keepers(ItemKind::kBlock, partition)) {

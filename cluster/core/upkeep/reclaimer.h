@@ -45,12 +45,14 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <vector>
 
 #include "cluster/core/core.h"
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/shedding.h"
 #include "cluster/core/upkeep/tree_refs.h"
+#include "storage/base/lru_map.h"
 
 namespace kinfs::cluster {
 
@@ -79,16 +81,18 @@ class Reclaimer {
     Digest256 hash{};
     std::vector<NodeId> kept_for = {};  // the members that are away, if the tree is kept for these alone
   };
-  /// Old blocks of one file and one span.
+  /// Old blocks of one file and one span. It takes all of them, up to a limit, so that each tree is followed once.
   struct Work {
     BlockSet of;                // without hashes
     std::map<Digest256, std::uint32_t> unmet;  // blocks to which no tree has led yet, with their sizes
-    std::set<BlockTree> trees;  // already looked at
+    std::int64_t began_ms = 0;
+    std::set<std::tuple<std::uint8_t, std::uint64_t, Digest256>> followed;  // the places and hashes of paths
     std::deque<Path> paths;     // to follow
     OpenCalls lists;            // members that have not sent all their references
     std::optional<std::vector<NodeId>> asked;  // the members in reach, once they are asked
     OpenCalls fetch;                           // the question for the node of the first path
     std::vector<NodeId> left;                  // owners to ask for that node next
+    bool has_erased = false;
     bool sheds = false;
     std::vector<BlockTree> beyond_room;  // trees of histories that are still to be followed
     BlockSet to_shed;                    // the blocks that were unmet before those
@@ -107,16 +111,19 @@ class Reclaimer {
   void go_on_after(const Bytes& last);
   bool begin_pass();
   void end_pass();
+  bool fits_last_work(const BlockKey& key) const;
   void take(const std::vector<Item>& items);
   void begin(Work work);
   void add(const BlockTree& tree, std::vector<NodeId> kept_for = {});
   void meet(const Digest256& hash, const std::vector<NodeId>& kept_for);
-  BlockSet unmet_blocks() const;
+  /// Returns at most `limit` of them, from the hash `from` on.
+  BlockSet unmet_blocks(const Digest256& from = {}, std::size_t limit = SIZE_MAX) const;
   void ask_all();
-  void ask_for_trees(NodeId node, Bytes after);
-  void listed(const Response<ListTreesReply>& got);
+  /// `from`: the unmet blocks from this hash on are still to be named to that member.
+  void ask_for_trees(NodeId node, Bytes after, const std::optional<Digest256>& from);
+  void listed(const std::optional<Digest256>& from, const Response<ListTreesReply>& got);
   void follow_path();
-  void follow(const Bytes& node);
+  void follow(const SharedBytes& node);
   void fetch_next();
   void give_up();
   void finish();
@@ -139,7 +146,9 @@ class Reclaimer {
   Bytes after_;                  // blocks up to this key of the partition are done
   bool is_in_changed_file_ = false;  // that key is of a file of the pass
   std::deque<Work> queue_;       // old blocks that wait for their turn
+  bool may_grow_ = false;        // the next page may have more blocks for the last one
   std::optional<Work> work_;
+  LruMap<Bytes, SharedBytes> upper_nodes_;  // of this pass, by their hashes: each span needs them again
   std::int64_t next_ms_ = 0;
   std::int64_t hurries_until_ms_ = 0;
   std::int64_t began_ms_ = 0;  // the present pass
