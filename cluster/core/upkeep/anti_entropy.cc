@@ -8,6 +8,7 @@ namespace kinfs::cluster {
 namespace {
 
 constexpr std::size_t kSumsPerMessage = 128;
+constexpr std::size_t kMostWalks = 32;  // with one peer
 constexpr std::int64_t kAfterStartMs = 1000;
 constexpr std::int64_t kAfterReturnMs = 3000;     // hints go first, and may be all that there is
 constexpr std::int64_t kAgainMs = 5000;           // after a pass that left something over
@@ -117,7 +118,7 @@ double AntiEntropy::compared_share() const {
   // Counts the places with data here, once all of them are known.
   auto least = 1.0;
   for (const auto& [node, peer] : peers_) {
-    const auto open = peer.sums.size() + peer.compared.size() + peer.differing.size() + (peer.walk ? 1 : 0);
+    const auto open = peer.sums.size() + peer.compared.size() + peer.differing.size() + peer.walks.size();
     if (open > 0) least = std::min(least, 1 - static_cast<double>(open) / static_cast<double>(peer.places));
   }
   return before + (1 - before) * least * static_cast<double>(pass_->next) / static_cast<double>(pass_->places.size());
@@ -527,9 +528,11 @@ void AntiEntropy::advance_pass() {
 /// A peer that does not answer gets its turn when it is back.
 void AntiEntropy::drop_absent() {
   for (const auto& [node, peer] : peers_) {
-    if (core_.peers.healthy(node) || !peer.walk || peer.exchanges.empty()) continue;
-    pacer_of(node, peer.walk->place.first).lost();
-    lacks(node, peer.walk->place);
+    for (const auto& [place, walk] : peer.walks) {
+      if (core_.peers.healthy(node) || walk.exchanges == 0) continue;
+      pacer_of(node, place.first).lost();
+      lacks(node, place);
+    }
   }
   std::erase_if(peers_, [this](const auto& entry) {
     const auto& since_ms = entry.second.syncs_from_ms;
@@ -555,16 +558,29 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
   while (!peer.differing.empty() && !concerns(peer.differing.front(), node)) peer.differing.pop_front();
   // Two walks through the same blocks would fetch each of them twice.
   const auto is_free = [this](const Place& place) {
-    const auto is_there = [&](const auto& other) { return other.second.walk && other.second.walk->place == place; };
+    const auto is_there = [&](const auto& other) { return other.second.walks.contains(place); };
     return place.first == ItemKind::kRow || pass_->only_gives() || std::ranges::none_of(peers_, is_there);
   };
-  const auto next = peer.walk ? peer.differing.end() : std::ranges::find_if(peer.differing, is_free);
-  if (next != peer.differing.end() && concerns(*next, node)) {
-    peer.walk.emplace();
-    peer.walk->place = *next;
+  const bool had_walks = !peer.walks.empty();
+  for (auto it = peer.walks.begin(); it != peer.walks.end();)
+    it = !it->second.asked.empty() || go_on(node, it->second) ? std::next(it) : peer.walks.erase(it);
+  if (had_walks && !core_.is_far(node)) return;
+  while (has_room_for_walk(node, peer)) {
+    const auto next = std::ranges::find_if(peer.differing, is_free);
+    if (next == peer.differing.end() || !concerns(*next, node)) return;
+    const auto place = *next;
     peer.differing.erase(next);
+    auto& walk = peer.walks[place];
+    walk.place = place;
+    if (!go_on(node, walk)) peer.walks.erase(place);
   }
-  if (peer.walk && peer.walk->asked.empty()) go_on(node, peer);
+}
+
+bool AntiEntropy::has_room_for_walk(NodeId node, const Peer& peer) const {
+  if (peer.walks.empty()) return true;
+  const auto has_backlog = [](const auto& entry) { return entry.second.has_backlog(); };
+  return core_.is_far(node) && !core_.lags(node) && peer.walks.size() < kMostWalks &&
+         peer.row_window.is_open(peer.listing_bytes) && std::ranges::none_of(peer.walks, has_backlog);
 }
 
 void AntiEntropy::compared(const Response<ComparePartitionsReply>& got) {

@@ -23,7 +23,9 @@
 // (copy_check.h).
 //
 // Pace: for each peer, a tick looks at one page of items at most, one question is under way, and only as many gifts as
-// do not delay the peer (pacer.h, window.h). The next pass repeats what was lost on the way or refused.
+// do not delay the peer (pacer.h, window.h). With a far peer, that would cost two round trips for each partition. So
+// further walks begin there while the window has room, and the others have sent all that they have found. The next pass
+// repeats what was lost on the way or refused.
 #pragma once
 
 #include <deque>
@@ -90,6 +92,8 @@ class AntiEntropy {
     OpenCalls asked;
     std::deque<Bytes> fetch, give;  // keys of items
     ItemSum left_out;               // see `left_out_`
+    std::size_t exchanges = 0;      // under way
+    bool has_backlog() const { return !fetch.empty() || !give.empty(); }
   };
   struct Peer {
     std::size_t places = 0;              // to compare with this peer
@@ -97,8 +101,10 @@ class AntiEntropy {
     std::vector<PartitionSum> compared;  // sent, and not answered
     OpenCalls asked;
     std::deque<Place> differing;
-    std::optional<Walk> walk;
+    std::map<Place, Walk> walks;
     OpenCalls exchanges;
+    std::map<ItemKind, std::size_t> exchanges_of;              // counts them
+    std::size_t listing_bytes = Window::kForRows.least_bytes;  // the largest question and answer for items of late
     std::set<BlockKey> fetching;
     Window row_window{Window::kForRows};  // counts only if the peer is far
     // A pass that only gives asks the peer to sync, at its beginning and at its end. Both answers must name one start.
@@ -106,7 +112,7 @@ class AntiEntropy {
     std::uint64_t syncs_as = 0;                 // the id of the question
     std::optional<std::int64_t> syncs_from_ms;  // none: no such answer is awaited
     std::optional<Bytes> run, synced_in;  // the start in the first answer, and in the second
-    bool done() const { return sums.empty() && asked.empty() && differing.empty() && !walk; }
+    bool done() const { return sums.empty() && asked.empty() && differing.empty() && walks.empty(); }
   };
   enum class Aim {
     kEqual,      // this node and the other owners of its partitions have the same
@@ -193,9 +199,12 @@ class AntiEntropy {
   void drop_absent();
   void step(NodeId node, Peer& peer, bool all_sums);
   bool blocks_fill_line(NodeId node, bool with_own_pass) const;
-  void go_on(NodeId node, Peer& peer);
+  bool has_room_for_walk(NodeId node, const Peer& peer) const;
+  /// Returns false once the walk has ended.
+  bool go_on(NodeId node, Walk& walk);
   void ask_for_items(NodeId node, Walk& walk);
-  void listed(const Response<CompareItemsReply>& got);
+  /// `bytes`: its part of Peer::row_window.
+  void listed(const Place& place, std::size_t bytes, const Response<CompareItemsReply>& got);
   Result<void> compare_page(Walk& walk);
   void sort_out(Walk& walk, const std::vector<Item>& here, const std::optional<Bytes>& last);
   bool leave_shed(Walk& walk, const Item& item, bool is_here);
@@ -204,6 +213,8 @@ class AntiEntropy {
   void forget(const Reap& reap);
   void leave_reclaimed(NodeId node, Walk& walk);
   void exchange(NodeId node, Walk& walk);
+  /// An exchange has ended, and made room for the next ones.
+  void exchange_more(NodeId node);
   void fetch(NodeId node, Walk& walk, const Bytes& key);
   void give_rows(NodeId node, Walk& walk);
   void give_block(NodeId node, Walk& walk, const Bytes& key);

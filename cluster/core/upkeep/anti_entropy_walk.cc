@@ -57,34 +57,36 @@ bool AntiEntropy::blocks_fill_line(NodeId node, bool with_own_pass) const {
   return (journal && !journal->empty()) || core_.peers.owed() != 0 || (with_own_pass && pass_);
 }
 
-/// When nothing is under way of what was found before.
-void AntiEntropy::go_on(NodeId node, Peer& peer) {
-  auto& walk = *peer.walk;
+bool AntiEntropy::go_on(NodeId node, Walk& walk) {
   const bool is_equal_pass = !pass_->only_gives();
   if (is_equal_pass && walk.place.first == ItemKind::kBlock && blocks_fill_line(node, /*with_own_pass=*/false)) {
     leave_over(node);
-    return peer.walk.reset();
+    return false;
   }
   exchange(node, walk);
-  if (!peer.exchanges.empty() || !walk.fetch.empty() || !walk.give.empty()) return;
+  if (walk.exchanges != 0 || walk.has_backlog()) return true;
   if (walk.to_end) {
     // The sums said that something differs, here or there. Or it was changing just then.
     if (!walk.found) sums_.doubt(walk.place.first, walk.place.second);
     if (is_equal_pass && walk.place.first == ItemKind::kBlock) left_out_[walk.place.second][node] = walk.left_out;
-    return peer.walk.reset();
+    return false;
   }
-  if (!walk.theirs) return ask_for_items(node, walk);
+  if (!walk.theirs) {
+    ask_for_items(node, walk);
+    return true;
+  }
   const auto compared = compare_page(walk);
   if (compared) {
     leave_reclaimed(node, walk);
     put_off_past(walk);
-    return exchange(node, walk);
+    exchange(node, walk);
+    return true;
   }
   cannot_list(core_.config.self, compared.error());
   leave_over(node);
   lacks(node, walk.place);
   if (pass_->aim == Aim::kGiveAll) obstacle_ = Obstacle{core_.config.self, compared.error()};
-  peer.walk.reset();
+  return false;
 }
 
 void AntiEntropy::ask_for_items(NodeId node, Walk& walk) {
@@ -92,17 +94,29 @@ void AntiEntropy::ask_for_items(NodeId node, Walk& walk) {
   CompareItems compare{kind, partition, walk.after, {}};
   const auto here = core_.store.leaf_sums(kind, partition);
   for (const auto& leaf : here) compare.leaves.push_back(short_of(leaf));
-  core_.calls.ask(walk.asked, node, std::move(compare), terms(), std::bind_front(&AntiEntropy::listed, this));
+  auto& peer = peers_.at(node);
+  const auto bytes = core_.is_far(node) ? peer.listing_bytes : 0;
+  peer.row_window.sent(bytes);
+  core_.calls.ask(walk.asked, node, std::move(compare), terms(),
+                  std::bind_front(&AntiEntropy::listed, this, walk.place, bytes));
 }
 
-void AntiEntropy::listed(const Response<CompareItemsReply>& got) {
+void AntiEntropy::listed(const Place& place, std::size_t bytes, const Response<CompareItemsReply>& got) {
   auto& peer = peers_.at(got.from);
-  auto& walk = *peer.walk;
+  auto& walk = peer.walks.at(place);
+  if (got && bytes != 0) {
+    peer.row_window.answered(bytes, got.took_ms);
+    auto used = kLeaves * sizeof(std::uint64_t);
+    for (const auto& item : got->items) used += item.key.size() + 2 * sizeof(item.digest);
+    peer.listing_bytes = std::max(used, peer.listing_bytes * 3 / 4);
+  }
+  if (got.is_silent) peer.row_window.lost();
+  peer.row_window.ended(bytes);
   if (!got) cannot_list(got.from, *got.error);
   if (!got || (!got->all && got->last <= walk.after)) {  // such a walk would never end
     got ? leave_over(got.from) : leave_over(got);
-    lacks(got.from, walk.place);
-    return peer.walk.reset();
+    lacks(got.from, place);
+    return void(peer.walks.erase(place));
   }
   walk.to_end = got->differing.empty();
   walk.found |= walk.to_end;
@@ -186,7 +200,7 @@ PartitionSum AntiEntropy::expected_of(NodeId node, PartitionSum own) const {
 void AntiEntropy::fetch_left_out() {
   left_out_.clear();
   for (auto& [node, peer] : peers_) {
-    if (peer.walk) peer.walk->left_out = {};
+    for (auto& [place, walk] : peer.walks) walk.left_out = {};
   }
   compare_all();
 }
@@ -197,7 +211,8 @@ void AntiEntropy::fetch_left_out(const Bytes& file_id, std::uint64_t size) {
     left_out_.erase(partition);
     // A walk may have passed these blocks by already, and would note at its end that they need not come.
     for (auto& [node, peer] : peers_) {
-      if (peer.walk && peer.walk->place.second == partition) peer.walk->left_out = {};
+      const auto walk = peer.walks.find({ItemKind::kBlock, partition});
+      if (walk != peer.walks.end()) walk->second.left_out = {};
     }
     if (!core_.store.usage().full) compare_all();
   }
@@ -288,8 +303,10 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
   if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
   if (!core_.wants_all(node, walk.place.first, walk.place.second)) spare(node, walk);
   const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
-  const auto& peer = peers_.at(node);
-  const auto may_send = [&](std::size_t most) { return peer.exchanges.size() < most && peer.row_window.is_open(); };
+  auto& peer = peers_.at(node);
+  const auto may_send = [&](std::size_t most) {
+    return peer.exchanges_of[walk.place.first] < most && peer.row_window.is_open();
+  };
   while (!walk.fetch.empty() && may_send(rows ? kFetches : most_blocks)) {
     const Bytes key = std::move(walk.fetch.front());
     walk.fetch.pop_front();
@@ -306,15 +323,28 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
   }
 }
 
+void AntiEntropy::exchange_more(NodeId node) {
+  for (auto& [place, walk] : peers_.at(node).walks) {
+    if (walk.has_backlog()) exchange(node, walk);
+  }
+}
+
 AntiEntropy::Exchange AntiEntropy::begin_exchange(NodeId node, Exchange exchange) {
+  auto& peer = peers_.at(node);
   if (!core_.is_far(node)) exchange.row_bytes = 0;
-  peers_.at(node).row_window.sent(exchange.row_bytes);
+  peer.row_window.sent(exchange.row_bytes);
+  ++peer.exchanges_of[exchange.place.first];
+  if (const auto walk = peer.walks.find(exchange.place); walk != peer.walks.end()) ++walk->second.exchanges;
   return exchange;
 }
 
 bool AntiEntropy::end_exchange(const Exchange& exchange, const Outcome& got) {
+  auto& peer = peers_.at(got.from);
+  --peer.exchanges_of[exchange.place.first];
+  // A pass walks through a place only once.
+  if (const auto walk = peer.walks.find(exchange.place); walk != peer.walks.end()) --walk->second.exchanges;
   if (exchange.row_bytes != 0) {
-    auto& window = peers_.at(got.from).row_window;
+    auto& window = peer.row_window;
     got ? window.answered(exchange.row_bytes, got.took_ms) : window.lost();
     window.ended(exchange.row_bytes);
   }
@@ -343,7 +373,7 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
     const auto is_asked_for = [&](const auto& other) { return other.second.fetching.contains(*block_key); };
     if (core_.lags(node) && std::ranges::any_of(peers_, is_asked_for)) return leave_over(node, false);
     peer.fetching.insert(*block_key);
-    const Exchange exchange{.place = walk.place, .only_theirs = true};
+    const auto exchange = begin_exchange(node, {.place = walk.place, .only_theirs = true});
     core_.block_sender.fetch(peer.exchanges, node, {*block_key, /*with_age=*/true}, terms(),
                              std::bind_front(&AntiEntropy::block_fetched, this, exchange, *block_key));
   }
@@ -396,7 +426,7 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   if (!write) return cannot_give(node, walk.place, write.error());
   core_.count(&Counters::blocks_exchanged);
   write->age_ms = core_.age_of(*block_key);
-  const Exchange gift{.place = walk.place, .gift = true};
+  const auto gift = begin_exchange(node, {.place = walk.place, .gift = true});
   core_.block_sender.send(peers_.at(node).exchanges, node, std::move(*write), terms(),
                           std::bind_front(&AntiEntropy::gift_answered, this, gift));
 }
@@ -446,7 +476,7 @@ void AntiEntropy::gift_answered(const Exchange& gift, const Outcome& got) {
   if (got.is_silent) pacer.lost();
   if (!end_exchange(gift, got)) return;
   pacer.confirmed(got.took_ms, core_.now.mono_ms);
-  if (auto& walk = peers_.at(got.from).walk) exchange(got.from, *walk);
+  exchange_more(got.from);
 }
 
 Pacer& AntiEntropy::pacer_of(NodeId node, ItemKind kind) {
