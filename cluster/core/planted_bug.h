@@ -77,6 +77,7 @@ enum class PlantedBug : std::uint32_t {
   kForgetBans,            // a start forgets which hosts were stolen
   kTrustAccomplices,      // a host that a stolen one lets in stays a member
   kFloodThinLine,         // the line of a roaming host is taken for a fast one
+  kRememberRowsAlone,     // a journal sends remembered rows before their blocks
   kRemoveFirst,           // a removal leaves a roaming host before the large file that takes its place
   kTrustHints,            // a host takes itself for up to date as soon as the hosts in reach have no hints for it
   kTrustRestingPeers,     // a host at rest never probes its peers

@@ -1,4 +1,5 @@
 // Tests the journal of a roaming host, for what the simulator meets too seldom: refusals, and large files.
+#include "cluster/core/planted_bug.h"
 #include "cluster/core/rows/save_watch.h"
 #include "core_fixture.h"
 
@@ -153,6 +154,64 @@ TEST_F(JournalTest, ALargeFileHoldsUpSmallOnesForTenSeconds) {
   EXPECT_FALSE(part(900));
   const auto rows = part(300);
   EXPECT_EQ(keys_of(rows), std::vector<Bytes>{"small"});
+}
+
+/// Two files change with each new block, and each block is confirmed only when the next one waits.
+class BusyJournalTest : public JournalTest {
+ protected:
+  void write_next() {
+    auto large = version(std::to_string(++writes));
+    large.tree = BlockTree{"file", 0, store_block(large.value).hash};
+    put("data", superseding_all("data"), {large});
+    put("index", superseding_all("index"), {version(large.value)});
+  }
+  Row superseding_all(const Bytes& key) {
+    auto row = disk.get({VolumeId{2}, "p", key}).value();
+    row.versions.clear();
+    return row;
+  }
+  /// Returns the values that the gate gets in some seconds, each with the number of blocks that it had confirmed.
+  std::vector<std::pair<int, int>> play() {
+    std::vector<std::pair<int, int>> out;
+    std::deque<Message> blocks;
+    write_next();
+    for (int confirmed = 0; writes < 100;) {
+      write_next();
+      for (int i = 0; i < 3; ++i) tick();
+      hear_peers();
+      for (const auto& message : std::exchange(sent, {})) {
+        if (std::holds_alternative<WriteBlock>(message.body)) blocks.push_back(message);
+        const auto* rows = std::get_if<HandOver>(&message.body);
+        if (rows == nullptr) continue;
+        EXPECT_EQ(keys_of(message), (std::vector<Bytes>{"data", "index"}));
+        for (const auto& write : rows->writes)
+          out.emplace_back(std::stoi(write.rows.at(0).second.versions.at(0).value), confirmed);
+        receive(message.to, message.id, WriteRowsReply{});
+      }
+      if (blocks.empty()) continue;
+      receive(blocks.front().to, blocks.front().id, WriteBlockReply{});
+      blocks.pop_front();
+      ++confirmed;
+    }
+    return out;
+  }
+  int writes = 0;
+};
+
+TEST_F(BusyJournalTest, FilesThatNeverRestGoAsTheyWereAtOneMoment) {
+  const auto got = play();
+  ASSERT_GE(got.size(), 8U);
+  EXPECT_GE(got.back().first, writes - 25);
+  for (std::size_t i = 0; i < got.size(); ++i) {
+    EXPECT_LE(got[i].first, got[i].second);
+    EXPECT_EQ(got[i].first, got[i ^ 1].first);
+  }
+}
+
+TEST_F(BusyJournalTest, ThePlantedBugSendsARowBeforeItsBlock) {
+  config.bug = PlantedBug::kRememberRowsAlone;
+  start();
+  EXPECT_TRUE(std::ranges::any_of(play(), [](const auto& got) { return got.first > got.second; }));
 }
 
 TEST_F(JournalTest, ASmallFilePassesThousandsOfRemovals) {

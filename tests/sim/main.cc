@@ -123,6 +123,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"forget-bans", PlantedBug::kForgetBans},
     {"trust-accomplices", PlantedBug::kTrustAccomplices},
     {"flood-thin-line", PlantedBug::kFloodThinLine},
+    {"remember-rows-alone", PlantedBug::kRememberRowsAlone},
     {"remove-first", PlantedBug::kRemoveFirst},
     {"trust-hints", PlantedBug::kTrustHints},
     {"trust-resting-peers", PlantedBug::kTrustRestingPeers},

@@ -16,6 +16,8 @@ constexpr std::size_t kMostBlocks = 64;  // under way, if they are small
 constexpr std::int64_t kPauseMs = 500;   // after a refusal
 constexpr std::int64_t kOfferAgainMs = 10'000;
 constexpr std::int64_t kMostHoldMs = 10'000;
+constexpr std::int64_t kMostRememberMs = 60'000;
+constexpr std::size_t kMostAwaited = 512;       // blocks
 constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
 constexpr std::size_t kManyBlocks = 32;         // that wait
 constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
@@ -38,6 +40,7 @@ bool JournalSender::lacks_room(NodeId gate) const {
 void JournalSender::rewind() {
   row_cursor_ = {};
   openings_.clear();
+  remembered_.reset();
   rows_after_ = passing_after_ = 0;
 }
 
@@ -101,6 +104,7 @@ void JournalSender::tick() {
     std::erase_if(blocks_, [](const auto& entry) { return entry.second.call.empty(); });
   if (core_.now.mono_ms < next_ms_) return;
   if (rows_.empty() && blocks_.empty()) gate_ = choose_gate();
+  if (!gate_) remembered_.reset();
   // The next gate gets its turn only when nothing is under way.
   if (!gate_ || (refused_by_.contains(*gate_) && choose_gate() != gate_)) return;
   if (!lacks_room(*gate_)) send_blocks();
@@ -141,8 +145,9 @@ void JournalSender::offer_block(const BlockHint& hint) {
 void JournalSender::send_block(const BlockHint& hint) {
   auto block = core_.block_sender.stored(hint.key, gate_.value());
   if (!block) {
-    if (is_lost(block.error())) core_.save(core_.new_id(), {.drop_block_hints = {hint}});
-    return;
+    if (!is_lost(block.error())) return;
+    remembered_.reset();
+    return core_.save(core_.new_id(), {.drop_block_hints = {hint}});
   }
   const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
   if (!carrier_) block->hint_for = core_.placement.keepers(ItemKind::kBlock, partition);
@@ -166,8 +171,10 @@ void JournalSender::send_rows() {
   if (!page || !blocks) return;
   Part part;
   unopened_.clear();
-  const auto held = take_in_order(*page, *blocks, part);
-  take_openings(limit, part);
+  if (blocks->empty()) remembered_.reset();  // the newest states can go
+  const bool is_remembered = take_remembered(part);
+  const auto held = is_remembered ? 0 : take_in_order(*page, *blocks, part);
+  if (!is_remembered) take_openings(limit, part);
   if (page->empty() && rows_after_ != 0) {  // those that were refused have their turn again
     rows_after_ = 0;
     next_ms_ = core_.now.mono_ms + kPauseMs;
@@ -178,6 +185,8 @@ void JournalSender::send_rows() {
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
   if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
     take_passing(held, limit, part);
+  if (held != 0 && !remembered_ && rows_after_ == 0 && page->size() < limit) remember(*page, held);
+  hand_entries_to(part);
   if (!part.waiting.empty()) {
     Batch moved;
     for (const auto& hint : part.waiting) {
@@ -312,6 +321,51 @@ std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const 
   return 0;
 }
 
+void JournalSender::remember(const std::vector<Hint>& page, std::uint64_t held) {
+  if (core_.now.mono_ms - remembered_ms_ < kGatherMs) return;
+  remembered_ms_ = core_.now.mono_ms;
+  const auto blocks = unsent_blocks(0, kMostAwaited);
+  if (!blocks || blocks->size() == kMostAwaited) return;
+  Remembered now;
+  for (const auto& hint : *blocks) now.awaited.insert(hint.key);
+  if (core_.bug(PlantedBug::kRememberRowsAlone)) now.awaited.clear();
+  // Nothing is sent yet, so take() must leave no notes.
+  auto sent_guards = std::exchange(sent_guards_, {});
+  unopened_.swap(now.unopened);
+  auto at = static_cast<std::size_t>(std::ranges::find(page, held, &Hint::sequence) - page.begin());
+  now.part.front = held;
+  while (at < page.size() && !is_full(now.part)) take(read_put(page, at), now.part);
+  unopened_.swap(now.unopened);
+  sent_guards_ = std::move(sent_guards);
+  if (!is_full(now.part) && now.part.waiting.empty() && !now.part.hints.empty()) remembered_ = std::move(now);
+}
+
+bool JournalSender::take_remembered(Part& part) {
+  // The blocks of a replaced version are kept only for some time.
+  const std::int64_t kept_ms = core_.config.reclaim_after_ms;
+  if (core_.now.mono_ms - remembered_ms_ > (kept_ms == 0 ? kMostRememberMs : std::min(kept_ms / 4, kMostRememberMs)))
+    remembered_.reset();
+  if (!remembered_ || !remembered_->awaited.empty()) return false;
+  auto then = std::move(*remembered_);
+  remembered_.reset();
+  const auto is_entry = [](const Hint& hint) { return hint.sequence != kAhead; };
+  if (core_.withholding.is_active() || std::ranges::none_of(then.part.hints, is_entry)) return false;
+  part = std::move(then.part);
+  unopened_ = std::move(then.unopened);
+  return true;
+}
+
+void JournalSender::hand_entries_to(const Part& sent) {
+  if (!remembered_) return;
+  std::set<RowKey> keys;
+  for (const auto& hint : sent.hints) {
+    if (hint.sequence != kAhead) keys.insert(hint.key);
+  }
+  for (auto& hint : remembered_->part.hints) {
+    if (keys.contains(hint.key)) hint.sequence = kAhead;
+  }
+}
+
 void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& part) {
   passing_after_ = std::max(passing_after_, held - 1);
   const auto page = unsent_rows(passing_after_, limit).value_or(std::vector<Hint>());
@@ -330,6 +384,7 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
                                   const Response<WriteRowsReply>& got) {
   if (!got) {
     sent_guards_.clear();
+    remembered_.reset();
     if (!not_delivered(got)) return;
     // Fewer rows next time, down to one. If that one can never go, others get their turn.
     most_rows_ = std::max<std::size_t>(1, hints.size() / 8);
@@ -361,6 +416,7 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
   blocks_.erase(hint.sequence);
   if (got) {
     window_.answered(bytes, got.took_ms);
+    if (remembered_) remembered_->awaited.erase(hint.key);
     Batch batch;
     keeps_entries() ? block_cursor_.done(hint.sequence) : batch.drop_block_hints.push_back(hint);
     delivered(std::move(batch));

@@ -22,6 +22,10 @@
 // also sent *ahead* of its entry, before the first row that it guards. No row passes a guard.
 // The rights that such a row gives, in turn, wait for all rows below it (opening_queue.h).
 //
+// A file that is written without a pause always stands behind a new block. So the rows that wait are *remembered* as
+// they are, all together, and go in that state when the blocks of that moment have gone. The receiver gets what it
+// would have got if nothing had been written since.
+//
 // A large file must not hold up all else: after kMostHoldMs puts without blocks go first. Removals never do, or the
 // near hosts would have neither the old data nor its new form, as after `gzip` or `git gc`. Only the memory knows which
 // rows had blocks, so nothing passes a row from before this start.
@@ -88,6 +92,12 @@ class JournalSender {
     std::uint64_t front = 1;              // all entries before this number were sent, or are in it
     void add(Put put);
   };
+  /// The waiting rows of one moment, with the guards that they had then.
+  struct Remembered {
+    Part part;
+    std::set<RowKey> unopened;
+    std::set<BlockKey> awaited;  // the blocks of that moment that the receiver has not confirmed yet
+  };
   /// These return the entries that are still to be sent, as Reader::hints does.
   Result<std::vector<Hint>> unsent_rows(std::uint64_t after, std::size_t limit) const;
   Result<std::vector<BlockHint>> unsent_blocks(std::uint64_t after, std::size_t limit) const;
@@ -110,6 +120,12 @@ class JournalSender {
   /// Adds the puts of `page` to `part`, up to the first one that waits for `blocks`, the first blocks of the journal.
   /// Returns the number of that put; 0 if none waits.
   std::uint64_t take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks, Part& part);
+  /// Remembers the puts of `page` from the number `held` on, if they fit into one part. No entry may follow `page`.
+  void remember(const std::vector<Hint>& page, std::uint64_t held);
+  /// Makes `part` the remembered one once its blocks have gone. Returns whether it has done so.
+  bool take_remembered(Part& part);
+  /// The remembered part no longer stands for the entries of the rows that `sent` has.
+  void hand_entries_to(const Part& sent);
   /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
   void take_passing(std::uint64_t held, std::size_t limit, Part& part);
   bool is_full(const Part& part) const;
@@ -133,6 +149,8 @@ class JournalSender {
   std::optional<Obstacle> obstacle_;
   OpenCalls rows_;
   OpeningQueue openings_{core_};
+  std::optional<Remembered> remembered_;
+  std::int64_t remembered_ms_ = 0;
   std::set<RowKey> unopened_;                  // the rows of the last message that lack their openings
   std::map<RowKey, Row> sent_guards_;          // under way or taken in that state
   std::map<std::uint64_t, SentBlock> blocks_;  // by the numbers of their entries
