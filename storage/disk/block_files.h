@@ -69,6 +69,8 @@ class BlockFiles {
   /// Whether the block lies behind the last sync that SYNCED records. If its bytes are wrong then, a power cut has
   /// taken them. False if SYNCED does not say where that sync ended: the block may have been freed.
   bool may_be_lost(const BlockLocation& at) const;
+  /// Whether the block is sure to have outlasted each power cut so far.
+  bool has_outlasted_cuts(const BlockLocation& at) const { return !in_doubt(at) || (lost_from_ && !may_be_lost(at)); }
   /// Returns the end of the newest segment.
   Position end() const;
   /// Whether the last sync before open() reached end(), as SYNCED records it.

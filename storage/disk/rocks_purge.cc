@@ -5,6 +5,7 @@
 #include "storage/disk/disk_room.h"
 #include "storage/disk/rocks_errors.h"
 #include "storage/disk/rocks_options.h"
+#include "storage/disk/rocks_page_sums.h"
 
 namespace kinfs {
 
@@ -122,9 +123,13 @@ Result<void> RocksPurge::compact() const {
     for (auto* family : {parts_.families[kRows], parts_.families.back()}) {
       if (status.ok()) status = db.CompactRange(options, family, nullptr, nullptr);
     }
-  } else if (status.ok()) {
-    const auto from = slice(RocksPatches::kFirstKey), to = slice(RocksPatches::kEndKey);
-    status = db.CompactRange(options, parts_.families.back(), &from, &to);
+  } else {
+    // The sum of a page would confirm a guess at its bytes.
+    for (const auto& [first, end] : {std::pair(RocksPatches::kFirstKey, RocksPatches::kEndKey),
+                                     std::pair(RocksPageSums::kPrefix, RocksPageSums::kEndKey)}) {
+      const auto from = slice(first), to = slice(end);
+      if (status.ok()) status = db.CompactRange(options, parts_.families.back(), &from, &to);
+    }
   }
   return status.ok() ? Result<void>() : rocks_fail(status, parts_.path);
 }

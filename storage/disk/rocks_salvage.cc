@@ -15,6 +15,7 @@
 #include "storage/disk/rocks_index.h"
 #include "storage/disk/rocks_marks.h"
 #include "storage/disk/rocks_options.h"
+#include "storage/disk/rocks_page_sums.h"
 #include "storage/disk/rocks_patches.h"
 #include "storage/model/record_codec.h"
 
@@ -104,12 +105,12 @@ class Salvage {
     });
   }
 
-  /// Marks and spares are made anew from the index of blocks, so damage to them is no loss to the history.
+  /// Marks, spares and the sums of pages are made anew, so damage to them is no loss to the history.
   bool copy_past() {
     bool is_whole = true;
     for (int first = 0; first <= UINT8_MAX; ++first) {
       const Bytes prefix(1, static_cast<char>(first));
-      if (!RocksMarks::is_mark(prefix) && prefix != RocksIndex::kSparePrefix)
+      if (!RocksMarks::is_mark(prefix) && prefix != RocksIndex::kSparePrefix && prefix != RocksPageSums::kPrefix)
         is_whole &= copy(RawFamily::kPast, families_.back(), prefix);
     }
     return is_whole;

@@ -21,7 +21,7 @@
 #include "storage/disk/disk_room.h"
 #include "storage/disk/log_mark.h"
 #include "storage/disk/manifest_mark.h"
-#include "storage/disk/page_sums.h"
+#include "storage/disk/rocks_block_reader.h"
 #include "storage/disk/rocks_errors.h"
 #include "storage/disk/rocks_hints.h"
 #include "storage/disk/rocks_hooks.h"
@@ -75,6 +75,7 @@ class Rocks : public Store {
   Result<SharedBytes> get_block(const BlockKey& key) const override;
   Result<SharedBytes> read_block(const BlockKey& key, BlockRange range) const override;
   SharedBytes patch_of(const BlockKey& key) const override;
+  bool takes_patch(const BlockKey& key, ByteView patch, Checksum sum) const override;
   std::vector<MarkedBlock> marked(BlockMark mark, std::uint64_t before_at) const override {
     return marks_->marked(mark, before_at);
   }
@@ -112,8 +113,7 @@ class Rocks : public Store {
   ReadMetaKey meta_reader() const { return std::bind_front(&Rocks::read, this, kMeta); }
   Result<std::optional<BlockLocation>> location_of(const BlockKey& key) const;
   Result<BlockLocation> find_block(const BlockKey& key) const;
-  Result<Bytes> read_unchecked(const BlockLocation& at, const Digest256& hash, BlockRange range) const;
-  Result<SharedBytes> read_checked(const BlockLocation& at, const Digest256& hash) const;
+  void note_level(FormatLevel level);
   void write_failed(const rocksdb::Status& status);
   void flush();
   void shrink();
@@ -154,7 +154,8 @@ class Rocks : public Store {
   std::unique_ptr<RocksPast> past_table_;
   bool keeps_marks_ = false;  // the format level allows it
   bool lacks_holes_ = false;
-  mutable PageSums page_sums_;
+  std::unique_ptr<RocksPageSums> page_sums_;
+  std::unique_ptr<RocksBlockReader> reader_;
   // Held while RocksDB writes, and guards these fields.
   std::mutex log_mutex_;
   bool must_resume_ = false;  // after a failed write, RocksDB refuses writes until Resume()
@@ -231,17 +232,24 @@ Result<void> Rocks::start(bool cuts_synced_writes) {
   hints_ = std::make_unique<RocksHints>(*db_, families_[kHints], path());
   const auto index = [this](const BlockKey& key) { return location_of(key); };
   patches_ = std::make_unique<RocksPatches>(*db_, past_, path(), index);
+  page_sums_ = std::make_unique<RocksPageSums>(*db_, past_);
+  reader_ = std::make_unique<RocksBlockReader>(*blocks_, *patches_, *page_sums_);
   marks_ = std::make_unique<RocksMarks>(*db_, past_, index);
   past_table_ = std::make_unique<RocksPast>(*db_, past_, *blocks_, path());
   const auto record = meta().value_or(std::nullopt).value_or(NodeMeta{});
   index_ = std::make_unique<RocksIndex>(*db_, opened.families, record.boot);
   lacks_holes_ = lacks_holes(blocks_path);
-  keeps_marks_ = record.level >= FormatLevel::kWriters;
+  note_level(record.level);
   shrinker_.emplace(RocksShrinker::Parts{*db_, opened.families, *guard_, ballast_, path(), [this] { flush(); },
                                          [mark] { mark->renew(); }});
   mark->renew();
   if (auto ok = mark_what_was_cut(); !ok) return ok;
   return directory_.commit().map([this] { ballast_.refill(); });
+}
+
+void Rocks::note_level(FormatLevel level) {
+  keeps_marks_ = level >= FormatLevel::kWriters;
+  page_sums_->allow_records(level >= FormatLevel::kCopies);
 }
 
 /// Updates the node's record after a log was cut: other hosts may rely on the lost batches.
@@ -311,6 +319,9 @@ void Rocks::tend() {
   log_mark_.save(path());
   if (const std::lock_guard lock(log_mutex_); !must_resume_) ballast_.refill();
   if (index_->lacks_spares() && !usage().full) index_->retry(std::bind_front(&Rocks::write_aside, this));
+  rocksdb::WriteBatch sums;
+  page_sums_->put_learned(sums, [this](const BlockKey& key) { return find_block(key).has_value(); });
+  if (sums.Count() != 0 && !usage().full) (void)write_aside(sums);
   shrink();
 }
 
@@ -320,7 +331,7 @@ void Rocks::shrink() {
 
 void Rocks::release_memory() {
   forget_cached();
-  page_sums_.forget();
+  page_sums_->forget();
   if (!usage().full) flush();
 }
 
@@ -407,37 +418,20 @@ Result<BlockLocation> Rocks::find_block(const BlockKey& key) const {
   return **at;
 }
 
-Result<Bytes> Rocks::read_unchecked(const BlockLocation& at, const Digest256& hash, BlockRange range) const {
-  auto bytes = blocks_->read_unchecked(at, hash, range);
-  if (!bytes) return bytes;
-  if (auto ok = patches_->apply(at, hash, range, *bytes); !ok) return pass(std::move(ok));
-  return bytes;
-}
-
-Result<SharedBytes> Rocks::read_checked(const BlockLocation& at, const Digest256& hash) const {
-  auto bytes = read_unchecked(at, hash, {});
-  if (!bytes) return pass(std::move(bytes));
-  if (sha256(*bytes) != hash) return blocks_->mismatch(at, hash);
-  return share(std::move(*bytes));
-}
-
 Result<SharedBytes> Rocks::get_block(const BlockKey& key) const {
-  auto at = find_block(key);
-  return at ? read_checked(*at, key.hash) : pass(std::move(at));
+  return find_block(key).and_then([&](const BlockLocation& at) { return reader_->whole(at, key); });
 }
 
 Result<SharedBytes> Rocks::read_block(const BlockKey& key, BlockRange range) const {
-  auto at = find_block(key);
-  if (!at) return pass(std::move(at));
-  const auto known = page_sums_.find(key.hash);
-  const bool is_first = known.sums.empty();
-  const auto pages = is_first ? BlockRange{} : known.pages_of(range);
-  auto bytes = read_unchecked(*at, key.hash, pages);
-  if (!bytes) return pass(std::move(bytes));
-  if (is_first ? sha256(*bytes) != key.hash : !known.match(pages, *bytes)) return blocks_->mismatch(*at, key.hash);
-  if (is_first) page_sums_.remember(key.hash, *bytes);
-  range = BlockRange{range.offset - pages.offset, range.length}.within(bytes->size());
-  return share(range.length == bytes->size() ? std::move(*bytes) : bytes->substr(range.offset, range.length));
+  return find_block(key).and_then([&](const BlockLocation& at) { return reader_->part(at, key, range); });
+}
+
+bool Rocks::takes_patch(const BlockKey& key, ByteView patch, Checksum sum) const {
+  const auto parsed = BlockPatch::parse(patch);
+  const auto base = parsed.and_then([&](const BlockPatch& one) { return find_block(one.base_of(key)); });
+  rocksdb::WriteBatch unused;  // a block that cannot stay a patch needs all of its base
+  const bool stays_patch = base && !find_block(key) && patches_->add(unused, *base, key.hash, patch);
+  return (stays_patch && reader_->sums_after(*base, key, *parsed, sum)) || Reader::takes_patch(key, patch, sum);
 }
 
 SharedBytes Rocks::patch_of(const BlockKey& key) const {
@@ -450,7 +444,7 @@ Result<bool> Rocks::has_block(const BlockKey& key) const {
   if (!at) return pass(std::move(at));
   if (!*at) return false;
   if (blocks_->appended(**at)) return true;
-  const auto bytes = read_checked(**at, key.hash);
+  const auto bytes = reader_->whole(**at, key);
   if (!bytes && bytes.error().code != Errc::kCorrupt) return tl::unexpected<Error>(bytes.error());
   return bytes.has_value();
 }
@@ -586,7 +580,7 @@ Result<void> Rocks::apply(const Batch& batch) {
   if (auto ok = write(out, frees, sums, ends_checkpoint(batch)); !ok) return ok;
   if (is_in_reserve) shrinker_->charge(out.GetDataSize());
   hints_->note_hints(batch, changes);
-  if (batch.meta) keeps_marks_ = batch.meta->level >= FormatLevel::kWriters;
+  if (batch.meta) note_level(batch.meta->level);
   to_free(freed);
   return {};
 }
@@ -599,6 +593,7 @@ Result<void> Rocks::erase_blocks(rocksdb::WriteBatch& out, const std::vector<Blo
     if (!at) return pass(std::move(at));
     if (!*at) continue;
     index_->erase(out, key);
+    page_sums_->erase(out, key);
     RocksItems::note_block(sums, block_key_bytes(key), true, false);
     gone.emplace(key, **at);
   }
@@ -634,7 +629,7 @@ Result<void> Rocks::put_block(const BlockKey& key, const SharedBytes& bytes, std
   // A block that is already here is read first: if it is damaged, this put repairs it.
   auto known = location_of(key);
   if (!known) return pass(std::move(known));
-  if (*known && read_checked(**known, key.hash)) return renew_block(key, **known, put_at);
+  if (*known && reader_->whole(**known, key)) return renew_block(key, **known, put_at);
   return append_block(key, *bytes, *known, put_at);
 }
 
@@ -644,26 +639,30 @@ Result<void> Rocks::put_patch(const BlockKey& key, const SharedBytes& patch, std
   if (!parsed) return fail(Errc::kInvalid, parsed.error().text);
   auto known = location_of(key);
   if (!known) return pass(std::move(known));
-  if (*known && read_checked(**known, key.hash)) return renew_block(key, **known, put_at);
+  if (*known && reader_->whole(**known, key)) return renew_block(key, **known, put_at);
   const auto base = find_block(parsed->base_of(key));
-  auto bytes = base.and_then([&](const BlockLocation& at) { return read_unchecked(at, parsed->base(), {}); });
-  if (bytes) parsed->apply(*bytes);
-  // This one comparison checks the patch, and all that the block takes from its base.
-  if (!bytes || !has_hash(*bytes, key.hash, sum)) {
-    const auto name = to_hex(bytes_view(key.hash));
-    if (get_block(parsed->base_of(key))) return fail(Errc::kInvalid, "a patch does not lead to block " + name);
-    return fail(Errc::kNotFound, "the base of block " + name + " is missing or damaged: the whole block is needed");
+  auto pages = base ? reader_->sums_after(*base, key, *parsed, sum) : std::nullopt;
+  rocksdb::WriteBatch out;
+  auto at = *known || !base ? std::nullopt : patches_->add(out, *base, key.hash, *patch);
+  if (!pages || !at) {
+    auto bytes = base.and_then([&](const BlockLocation& of) { return reader_->unchecked(of, parsed->base(), {}); });
+    if (bytes) parsed->apply(*bytes);
+    // This one comparison checks the patch, and all that the block takes from its base.
+    if (!bytes || !has_hash(*bytes, key.hash, sum)) {
+      const auto name = to_hex(bytes_view(key.hash));
+      if (get_block(parsed->base_of(key))) return fail(Errc::kInvalid, "a patch does not lead to block " + name);
+      return fail(Errc::kNotFound, "the base of block " + name + " is missing or damaged: the whole block is needed");
+    }
+    if (!at) return append_block(key, *bytes, *known, put_at);
+    pages = PageSums::of(*bytes);
   }
   if (auto ok = room_.take(path(), patch->size(), kBlockReserves); !ok) return ok;
-  rocksdb::WriteBatch out;
-  auto at = *known ? std::nullopt : patches_->add(out, *base, key.hash, *patch);
-  if (!at) return append_block(key, *bytes, *known, put_at);
   if (auto ok = directory_.raise_format(RocksStore::kPatchFormat); !ok) return ok;
   at->put_at = put_at;
-  if (auto ok = enter_block(out, key, *at, {}, is_marked_as_patch(bytes->size()) ? put_at : 0); !ok) return ok;
+  if (auto ok = enter_block(out, key, *at, {}, is_marked_as_patch(parsed->size()) ? put_at : 0); !ok) return ok;
   SumChanges sums;
   RocksItems::note_block(sums, block_key_bytes(key), false, true);
-  page_sums_.remember(key.hash, *bytes);
+  page_sums_->patched(parsed->base_of(key), key, std::move(*pages));
   return write(out, false, sums);
 }
 
@@ -696,7 +695,6 @@ Result<void> Rocks::enter_block(rocksdb::WriteBatch& out, const BlockKey& key, B
 /// Stores `bytes`, which match the key, in a segment. `damaged`: the entry that the block has so far.
 Result<void> Rocks::append_block(const BlockKey& key, ByteView bytes, const std::optional<BlockLocation>& damaged,
                                  std::uint64_t put_at) {
-  page_sums_.remember(key.hash, bytes);
   if (auto ok = room_.take(path(), bytes.size(), kBlockReserves); !ok) return ok;
   {
     // Do not append a block whose entry cannot be written: repeated attempts would fill the disk.
@@ -713,6 +711,7 @@ Result<void> Rocks::append_block(const BlockKey& key, ByteView bytes, const std:
   std::erase_if(freed,
                 [&at](const BlockLocation& place) { return place.has_place_of(*at); });  // a read has failed once
   if (auto ok = enter_block(out, key, *at, bytes, put_at); !ok) return ok;
+  page_sums_->put(out, key, PageSums::of(bytes));
   SumChanges sums;
   RocksItems::note_block(sums, block_key_bytes(key), damaged.has_value(), true);
   if (auto ok = write(out, false, sums); !ok) return ok;
@@ -771,12 +770,13 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
         continue;
       }
     }
-    const auto bytes = read_checked(*at, key->hash);
+    const auto bytes = reader_->whole(*at, *key);
     if (bytes || bytes.error().code != Errc::kCorrupt) {
       there.emplace_back(*at);
       continue;
     }
     index_->erase(lost, *key);
+    page_sums_->erase(lost, *key);
     RocksItems::note_block(sums, Bytes(view(it->key())), true, false);
     gone.emplace(*key, *at);
   }

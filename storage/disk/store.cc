@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "storage/model/block_patch.h"
+#include "storage/model/page_sums.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs {
@@ -13,6 +13,20 @@ Result<SharedBytes> Reader::read_block(const BlockKey& key, BlockRange range) co
   if (!block) return block;
   range = range.within((*block)->size());
   return range.length == (*block)->size() ? *block : share((*block)->substr(range.offset, range.length));
+}
+
+bool Reader::takes_patch(const BlockKey& key, ByteView patch, Checksum sum) const {
+  const auto bytes = read_patched(*this, key, patch);
+  return bytes && has_hash(*bytes, key.hash, sum);
+}
+
+SharedBytes read_patched(const Reader& store, const BlockKey& key, ByteView patch) {
+  const auto parsed = BlockPatch::parse(patch);
+  const auto base = parsed ? store.read_block(parsed->base_of(key), {}).value_or(nullptr) : nullptr;
+  if (!base) return nullptr;
+  Bytes bytes = *base;
+  parsed->apply(bytes);
+  return share(std::move(bytes));
 }
 
 Result<void> Store::check_block(const BlockKey& key, const SharedBytes& bytes, Checksum sum) {

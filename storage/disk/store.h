@@ -60,6 +60,8 @@ class Reader {
   virtual Result<SharedBytes> read_block(const BlockKey& key, BlockRange range) const;
   /// Returns the patch as which the block is kept (model/block_patch.h); null if there is none. Checks no hash.
   virtual SharedBytes patch_of(const BlockKey& /*key*/) const { return nullptr; }
+  /// Whether Store::put_patch() would find that `patch` leads to the block `key`.
+  virtual bool takes_patch(const BlockKey& key, ByteView patch, Checksum sum) const;
   /// Returns blocks that have `mark` and were first put before `before_at`: the latest first, at most kMostMarked.
   /// Blocks have marks only if they came with an age, at format level 3 or later. See also is_marked_as_patch().
   virtual std::vector<MarkedBlock> marked(BlockMark /*mark*/, std::uint64_t /*before_at*/) const { return {}; }
@@ -89,6 +91,9 @@ class Reader {
   virtual void forget_cached() const {}
 };
 
+/// Returns what `patch` makes of its base, unchecked; null if `store` cannot read the base of the block `key`.
+SharedBytes read_patched(const Reader& store, const BlockKey& key, ByteView patch);
+
 class Store : public Reader {
  public:
   virtual Result<void> apply(const Batch& batch) = 0;
@@ -101,7 +106,8 @@ class Store : public Reader {
     return put_block(key, bytes, put_at, {});
   }
   /// As put_block(), for the block that `patch` describes. Fails with kNotFound if its base is not here, or damaged.
-  /// The block stays when its base is erased.
+  /// With PageSums::checksum(), damage may go unnoticed in pages that the patch leaves alone. The block stays when its
+  /// base is erased.
   virtual Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum);
   /// Puts the patch, or else the bytes. One of the two may be null.
   Result<void> put_either(const BlockKey& key, const SharedBytes& bytes, const SharedBytes& patch, std::uint64_t put_at,

@@ -61,6 +61,13 @@ Result<BlockPatch> BlockPatch::parse(ByteView bytes) {
   return out;
 }
 
+std::vector<BlockRange> BlockPatch::edits() const {
+  std::vector<BlockRange> out;
+  for (auto rest = edits_; !rest.empty(); rest.remove_prefix(kEditHeadBytes + out.back().length))
+    out.push_back({patch_number(rest, 0), patch_number(rest, 4)});
+  return out;
+}
+
 void BlockPatch::apply(Bytes& bytes, BlockRange range) const {
   range = range.within(size_);
   bytes.resize(range.length);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "storage/base/result.h"
 #include "storage/model/key.h"
@@ -26,6 +27,8 @@ class BlockPatch {
   const Digest256& base() const { return base_; }
   BlockKey base_of(const BlockKey& key) const { return {key.volume, key.file_id, key.span, base_}; }
   std::uint32_t size() const { return size_; }
+  /// Returns the ranges that the patch has bytes for.
+  std::vector<BlockRange> edits() const;
   /// Turns the bytes that the base has in `range` into those that the block has there.
   void apply(Bytes& bytes, BlockRange range = {}) const;
 

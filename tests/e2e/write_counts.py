@@ -1,6 +1,7 @@
 """Counts the calls, bytes and hashes of writes on one of three near hosts. commit_test.cc counts the syncs."""
 import collections
 import contextlib
+import json
 import os
 import random
 import sys
@@ -20,6 +21,8 @@ class Counts(e2e.LabTest):
             daemon = counters(self.lab.state(f"host{host}", "kinfsd.sock"))
             out["line"] += daemon["transport"]["bytes_sent"] + FRAMING_BYTES * daemon["transport"]["sent"]
             out["hashed_by_daemons"] += daemon["daemon"]["hashed_bytes"]
+        for host in json.loads(e2e.kinfs("lab", "status", "--json", self.lab.directory).stdout)["hosts"]:
+            out["read_by_daemons"] += int(e2e.read(f"/proc/{host['daemon']}/io").split()[1])
         return out
 
     @contextlib.contextmanager
@@ -37,7 +40,7 @@ class Counts(e2e.LabTest):
             with self.each_of(len(content), hashed_by_daemons=0.5):
                 file.write(content)
                 os.fsync(file.fileno())
-            with self.each_of(600, calls=1.4, hashed_by_daemons=32 << 10):
+            with self.each_of(600, calls=1.4, hashed_by_daemons=32 << 10, read_by_daemons=160 << 10):
                 for offset in random.Random(1).choices(range(0, len(content), 4096), k=600):
                     content[offset:offset + 4096] = data = os.urandom(4096)
                     os.pwrite(file.fileno(), data, offset)

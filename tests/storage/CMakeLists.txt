@@ -16,7 +16,8 @@ gtest_discover_tests(version-test PROPERTIES TIMEOUT 300 ENVIRONMENT "RC_PARAMS=
 # The stores.
 add_executable(store-test disk/store_contract_test.cc disk/store_fixture.cc disk/mem_store_test.cc
                disk/rocks_store_test.cc disk/damage_test.cc disk/older_format_test.cc disk/raw_database.cc disk/child.cc
-               disk/power_cut_test.cc disk/patches_test.cc disk/shared_blocks_test.cc disk/lost_files_test.cc)
+               disk/power_cut_test.cc disk/patches_test.cc disk/shared_blocks_test.cc disk/lost_files_test.cc
+               disk/page_sums_test.cc)
 target_link_libraries(store-test PRIVATE kinfs_rocks_store GTest::gtest Threads::Threads)
 if(CMAKE_CROSSCOMPILING)  # it starts itself
   target_compile_definitions(store-test PRIVATE KINFS_EMULATOR="${CMAKE_CROSSCOMPILING_EMULATOR}")

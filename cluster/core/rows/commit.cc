@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "storage/model/block_patch.h"
+#include "storage/model/page_sums.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -13,18 +13,9 @@ bool goes_to(const Replication::Plan& plan, const std::vector<NodeId>& owners) {
          std::ranges::is_permutation(plan.quorums.front().owners, owners);
 }
 
-/// Gives `block` its bytes, which an owner needs if it lacks the base. Returns false if they cannot be had.
-bool restore_bytes(const Reader& store, NewBlock& block) {
-  if (block.patch) {
-    const auto patch = BlockPatch::parse(*block.patch);
-    if (!patch) return false;
-    const auto base = store.read_block(patch->base_of(block.key), {});
-    if (!base) return false;
-    Bytes bytes = **base;
-    patch->apply(bytes);
-    block.bytes = share(std::move(bytes));
-  }
-  return has_hash(*block.bytes, block.key.hash, block.checksum);
+bool is_sound(const Reader& store, const NewBlock& block) {
+  return block.patch ? store.takes_patch(block.key, *block.patch, block.checksum)
+                     : has_hash(*block.bytes, block.key.hash, block.checksum);
 }
 
 }  // namespace
@@ -47,7 +38,8 @@ std::optional<Commit> Commit::of(const Core& core, const Replication& replicatio
   for (auto& block : out.blocks_) {
     const auto partition = partition_of(block.key.volume, block_partition_key(block.key));
     const auto own = replication.plan(plan.id, ItemKind::kBlock, partition, plan.sync);
-    if (!goes_to(own, out.owners_) || !restore_bytes(core.store, block)) return std::nullopt;
+    if (!goes_to(own, out.owners_) || !is_sound(core.store, block)) return std::nullopt;
+    if (block.patch) block.bytes = nullptr;
     for (const auto keeper : own.preference) {
       if (!contains(out.owners_, keeper)) out.hints_.emplace_back(keeper, block.key);
     }
@@ -66,17 +58,19 @@ void Commit::hint_owner(Core& core, NodeId keeper, Batch& batch) const {
   for (const auto& block : blocks_) core.keep_hint(batch, keeper, block.key);
 }
 
-std::vector<NewBlock> Commit::to_send(bool are_whole) const {
+std::vector<NewBlock> Commit::to_send(const Reader& store, bool are_whole) const {
   auto out = blocks_;
   for (auto& block : out) {
-    if (block.patch) (are_whole ? block.patch : block.bytes) = nullptr;
+    if (!are_whole || !block.patch) continue;
+    block.bytes = read_patched(store, block.key, *block.patch);
+    if (block.bytes) block.patch = nullptr;
   }
   return out;
 }
 
 std::size_t Commit::bytes() const {
   std::size_t out = 0;
-  for (const auto& block : blocks_) out += block.bytes->size();
+  for (const auto& block : blocks_) out += block.payload()->size();
   return out;
 }
 

@@ -29,14 +29,14 @@ class Commit {
   void save(Core& core, std::uint64_t origin, Batch& batch) const;
   /// Adds hints for the blocks to `batch`, if `keeper` is an owner.
   void hint_owner(Core& core, NodeId keeper, Batch& batch) const;
-  /// Returns the blocks for an owner. `are_whole`: without their patches.
-  std::vector<NewBlock> to_send(bool are_whole) const;
+  /// Returns the blocks for an owner. `are_whole`: without their patches, as far as `store` can read the bases.
+  std::vector<NewBlock> to_send(const Reader& store, bool are_whole) const;
   bool empty() const { return blocks_.empty(); }
   /// The memory that the blocks take.
   std::size_t bytes() const;
 
  private:
-  std::vector<NewBlock> blocks_;  // each has its bytes
+  std::vector<NewBlock> blocks_;  // each has its patch or its bytes
   std::vector<NodeId> owners_;
   std::vector<std::pair<NodeId, BlockKey>> hints_;  // for the other keepers
 };

@@ -198,9 +198,9 @@ void PutCoordinator::describe(const Target& target, const std::vector<Row>& befo
   const bool may_patch = core_.dots.level() >= FormatLevel::kWriters && !core_.roams();
   auto values = may_patch ? make_value_patches(before, *target.rows) : std::vector<ValuePatch>();
   if (!values.empty() || !target.commit.empty()) {
-    plan.body_for_owner = [target, values = std::move(values)](bool is_whole) -> Body {
+    plan.body_for_owner = [this, target, values = std::move(values)](bool is_whole) -> Body {
       WriteRows out{target.volume, target.partition_key, *target.rows, target.sync};
-      out.blocks = target.commit.to_send(is_whole);
+      out.blocks = target.commit.to_send(core_.store, is_whole);
       if (!is_whole) pack_values(out, values);
       return out;
     };

@@ -53,6 +53,9 @@ class DamageLog final : public Reader {
   Result<std::uint64_t> last_hint_sequence() const override { return store_.last_hint_sequence(); }
   Result<std::optional<NodeMeta>> meta() const override { return store_.meta(); }
   SharedBytes patch_of(const BlockKey& key) const override { return store_.patch_of(key); }
+  bool takes_patch(const BlockKey& key, ByteView patch, Checksum sum) const override {
+    return store_.takes_patch(key, patch, sum);
+  }
   std::vector<MarkedBlock> marked(BlockMark mark, std::uint64_t before_at) const override {
     return store_.marked(mark, before_at);
   }
