@@ -17,7 +17,7 @@ target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc loc
                mount/id_map.cc mount/kept_ids.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
 target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
-target_sources(kinfs_fs PRIVATE format/openings.cc)
+target_sources(kinfs_fs PRIVATE format/openings.cc content/block_edits.cc)
 kinfs_proto(kinfs_fs fs/format format)
 
 # The history, as a mount shows it below .kinfs/.

@@ -10,6 +10,7 @@
 //  - the newest bytes of a block are in `buffers`, else in `sending`, else in the cache or the ring, under the hash
 //    in its parent. Likewise a node is in `nodes`, else under the hash in its parent. A dirty node is never
 //    dropped;
+//  - a block with `edits` has no buffer, and its parent names a block that a write has fetched: the edits lie over it;
 //  - nothing is awaited between taking a buffer away and entering its block into `sending`.
 #pragma once
 
@@ -17,7 +18,9 @@
 #include <set>
 #include <span>
 
+#include "fs/content/block_edits.h"
 #include "fs/content/file_content.h"
+#include "storage/base/interval_set.h"
 
 namespace kinfs::fs {
 
@@ -28,6 +31,8 @@ struct FileContent::Impl {
   static constexpr std::size_t kMaxBuffers = 64;     // blocks written to and not sent
   static constexpr std::size_t kMaxNodes = 64;       // tree nodes kept, 16 KiB each
   static constexpr std::size_t kMaxDirtyNodes = 32;  // of these, not sent
+  static constexpr std::size_t kMaxEditBytes = 32 << 20;            // of all blocks
+  static constexpr std::size_t kMaxEditsOfBlock = kBlockBytes / 2;  // in bytes too
   static constexpr std::size_t kMaxUnsynced =
       4096;  // blocks remembered for a later fsync, which otherwise walks the tree
   static constexpr std::uint64_t kReadAheadBlocks = 8;
@@ -53,6 +58,9 @@ struct FileContent::Impl {
     std::uint64_t used = 0;
     bool loaded = false;  // read to change a part of the block: more changes are likely
     std::uint32_t writes = 0;
+    /// The bytes that differ from the stored block, as offsets plus one; nullopt: any may, or none is stored.
+    std::optional<IntervalSet<bool>> changed = std::nullopt;
+    void write(std::size_t offset, ByteView data);
   };
 
   struct Sending {
@@ -78,6 +86,7 @@ struct FileContent::Impl {
   std::optional<TreeRoot> sealed_root, stored_root;  // they differ while blocks for a row are not confirmed
   std::map<NodeName, Node> nodes;
   std::map<std::uint64_t, Buffer> buffers;
+  BlockEdits edits;
   std::map<BlockName, Sending> sending;  // under way, or waiting for a put or the next seal
   std::map<BlockName, FetchWaiters> fetching;
   std::set<BlockName> ranged;    // a range is asked for; further readers share one fetch
@@ -110,6 +119,8 @@ struct FileContent::Impl {
   static Task<Result<Unit>> ensure_node(Self self, NodeName name);
   static Task<Result<Digest256>> hash_of(Self self, NodeName name);
   SharedBytes in_memory(const BlockName& name);
+  static Task<Result<Unit>> read_stored(Self self, BlockName name, std::size_t from, std::span<char> out,
+                                        bool as_range);
   static Task<Result<Unit>> read_piece(Self self, std::uint64_t offset, std::span<char> out, bool as_range);
   static Task<Result<Bytes>> read(Self self, std::uint64_t offset, std::size_t length);
   static Task<Unit> read_ahead(Self self, std::uint64_t from, std::uint64_t to);
@@ -121,6 +132,7 @@ struct FileContent::Impl {
   static Task<Result<Unit>> prepare_write(Self self, std::uint64_t offset, std::uint64_t end);
   static Task<Unit> write_piece(Self self, std::uint64_t offset, ByteView data);
   static Task<Result<Unit>> load_buffer(Self self, std::uint64_t block);
+  bool shrink_to_edits(std::uint64_t block);
   static Task<Result<Unit>> relieve(Self self);
   static Task<Result<Unit>> truncate(Self self, std::uint64_t to);
   static Task<Result<Unit>> ensure_path(Self self, std::uint64_t last_block);
@@ -133,11 +145,13 @@ struct FileContent::Impl {
   static Task<std::uint64_t> stored_before(Self self, std::uint64_t block);
 
   // Sending
+  Checksum checksum(const Digest256& hash, ByteView block) const;
   static Task<Unit> send(Self self, BlockName name, Sending block);
   static Task<Unit> put_one(Self self, NewBlock block, bool sync);
   void confirm(const NewBlock& block, bool is_synced);
   static Task<Result<Unit>> send_buffer(Self self, std::uint64_t block);
   static Task<Result<Unit>> send_buffers(Self self);
+  bool has_many_dirty_nodes() const;
   static Task<Result<Unit>> send_nodes(Self self);
   static Task<Unit> send_waiting(Self self);
   static Task<Result<Unit>> send_changes(Self self, bool may_keep_for_row);

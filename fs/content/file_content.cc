@@ -111,16 +111,27 @@ void FileContent::Impl::drop_clean_nodes(const NodeName& keep) {
 Task<Result<Unit>> FileContent::Impl::read_piece(Self self, std::uint64_t offset, std::span<char> out, bool as_range) {
   const auto block = offset / kBlockBytes;
   const std::size_t from = offset % kBlockBytes;
-  Digest256 hash = kHole;
-  if (!self->buffers.contains(block)) {
-    auto found = co_await hash_of(self, NodeName{0, block});
-    if (!found) co_return pass(std::move(found));
-    hash = *found;
+  // While the stored bytes are awaited, the edits may go into a buffer, or on into a new block.
+  for (auto hash = kHole;;) {
+    if (const auto buffer = self->buffers.find(block); buffer != self->buffers.end()) {
+      if (hash != kHole) std::ranges::fill(out, '\0');
+      co_return copy_piece(buffer->second.bytes, from, out);
+    }
+    auto now = co_await hash_of(self, NodeName{0, block});
+    if (!now) co_return pass(std::move(now));
+    if (self->buffers.contains(block)) continue;
+    if (*now == hash) break;
+    if (std::exchange(hash, *now) != kHole) std::ranges::fill(out, '\0');
+    if (hash == kHole) continue;
+    auto got = co_await read_stored(self, BlockName{span_of(0, block), hash}, from, out, as_range);
+    if (!got) co_return got;
   }
-  const auto buffer = self->buffers.find(block);  // again: a write may have come while the tree was read
-  if (buffer != self->buffers.end()) co_return copy_piece(buffer->second.bytes, from, out);
-  if (hash == kHole) co_return Unit{};
-  const BlockName name{span_of(0, block), hash};
+  self->edits.overlay(block, from, out);
+  co_return Unit{};
+}
+
+Task<Result<Unit>> FileContent::Impl::read_stored(Self self, BlockName name, std::size_t from, std::span<char> out,
+                                                  bool as_range) {
   if (as_range && !self->in_memory(name) && !self->fetching.contains(name) && self->ranged.insert(name).second) {
     const BlockRange range{static_cast<std::uint32_t>(from), static_cast<std::uint32_t>(out.size())};
     auto part = co_await self->client.get_range(self->key_of(name), range);
@@ -129,7 +140,7 @@ Task<Result<Unit>> FileContent::Impl::read_piece(Self self, std::uint64_t offset
     if (!part && part.error().code != Errc::kTimeout) co_return pass(std::move(part));
     if (part && part->is_range) co_return copy_piece(*part->bytes, 0, out);
     if (part && part->bytes && part->bytes->size() <= kBlockBytes) {
-      self->cache.insert(hash, part->bytes, BlockUse::kKept);
+      self->cache.insert(name.second, part->bytes, BlockUse::kKept);
       co_return copy_piece(*part->bytes, from, out);
     }
   }
@@ -215,8 +226,29 @@ Task<Result<Unit>> FileContent::Impl::load_buffer(Self self, std::uint64_t block
     if (!stored) co_return pass(std::move(stored));
     bytes = **stored;
   }
-  self->buffers[block] = Buffer{std::move(bytes), ++self->clock, true};
+  auto& buffer = self->buffers[block] = Buffer{std::move(bytes), ++self->clock, true};
+  if (*hash != kHole) buffer.changed.emplace();
+  for (const auto& edit : self->edits.take(block)) buffer.write(edit.offset, edit.bytes);
   co_return Unit{};
+}
+
+void FileContent::Impl::Buffer::write(std::size_t offset, ByteView data) {
+  if (bytes.size() < offset) bytes.resize(offset);
+  bytes.replace(offset, data.size(), data);
+  if (changed) changed->add({.after = offset, .last = offset + data.size()});
+}
+
+/// Keeps only the written bytes of a buffer, if these are few. Returns whether the buffer has gone.
+bool FileContent::Impl::shrink_to_edits(std::uint64_t block) {
+  const auto& buffer = buffers.at(block);
+  if (!buffer.changed) return false;
+  std::size_t bytes = 0;
+  for (const auto& range : buffer.changed->entries()) bytes += range.last - range.after + BlockEdits::kOverheadBytes;
+  if (bytes > kMaxEditsOfBlock / 2) return false;
+  for (const auto& range : buffer.changed->entries())
+    edits.add(block, range.after, ByteView(buffer.bytes).substr(range.after, range.last - range.after));
+  buffers.erase(block);
+  return true;
 }
 
 /// Fetches what a write from `offset` up to `end` needs. Changes no byte.
@@ -225,6 +257,8 @@ Task<Result<Unit>> FileContent::Impl::prepare_write(Self self, std::uint64_t off
     if (self->buffers.contains(block)) continue;
     const auto start = block * kBlockBytes;
     const bool replaces_all = offset <= start && end >= std::min(start + kBlockBytes, self->size);
+    const auto edited = self->edits.bytes_of(block);
+    if (edited != 0 && edited + (end - offset) <= kMaxEditsOfBlock) continue;
     if (start < self->size && !replaces_all) {
       auto loaded = co_await load_buffer(self, block);
       if (!loaded) co_return loaded;
@@ -241,15 +275,20 @@ Task<Unit> FileContent::Impl::write_piece(Self self, std::uint64_t offset, ByteV
   const auto block = offset / kBlockBytes;
   const std::size_t from = offset % kBlockBytes;
   const auto end = offset + data.size();
-  auto& buffer = self->buffers[block];
-  if (buffer.bytes.size() < from) buffer.bytes.resize(from);
-  buffer.bytes.replace(from, data.size(), data);
-  buffer.used = ++self->clock;
+  const bool replaces_all = from == 0 && end >= std::min(offset + kBlockBytes, self->size);
+  if (replaces_all) self->edits.take(block);
   self->dirty = true;
   if (end > self->size) {
     self->grow_tree(end);
     self->size = end;
   }
+  if (self->edits.bytes_of(block) != 0) {
+    self->edits.add(block, from, data);
+    co_return Unit{};
+  }
+  auto& buffer = self->buffers[block];
+  buffer.write(from, data);
+  buffer.used = ++self->clock;
   // A sequential writer has left this block; a single write may end there by chance. After an error it stays a buffer.
   const bool is_single = ++buffer.writes == 1 && buffer.loaded;
   if (from + data.size() == kBlockBytes && !is_single) (void)co_await send_buffer(self, block);
@@ -280,14 +319,18 @@ Task<Result<Unit>> FileContent::Impl::relieve(Self self) {
   while (self->buffers.size() > kMaxBuffers) {
     const auto oldest = std::min_element(self->buffers.begin(), self->buffers.end(),
                                          [](const auto& a, const auto& b) { return a.second.used < b.second.used; });
+    if (self->shrink_to_edits(oldest->first)) continue;
     auto sent = co_await send_buffer(self, oldest->first);
     if (sent) continue;
     if (self->buffers.size() > 2 * kMaxBuffers) co_return sent;
     break;  // the block's parent cannot be read now: seal() tries again
   }
-  const auto dirty_nodes =
-      std::count_if(self->nodes.begin(), self->nodes.end(), [](const auto& n) { return n.second.dirty; });
-  if (static_cast<std::size_t>(dirty_nodes) > kMaxDirtyNodes) {
+  while (self->edits.bytes() > kMaxEditBytes) {
+    const auto size_of = [](const auto& entry) { return entry.second.bytes; };
+    auto sent = co_await send_buffer(self, std::ranges::max_element(self->edits.blocks(), {}, size_of)->first);
+    if (!sent) co_return sent;
+  }
+  if (self->has_many_dirty_nodes()) {
     auto sent = co_await send_nodes(self);
     if (!sent) co_return sent;
   }
@@ -319,6 +362,7 @@ Task<Result<Unit>> FileContent::Impl::truncate(Self self, std::uint64_t to) {
   } else if (to == 0) {
     self->nodes.clear();
     self->buffers.clear();
+    self->edits = {};
     self->unsynced.clear();  // no tree names these blocks any more
     std::erase_if(self->sending, [](const auto& s) { return s.second.state != Sending::kUnderWay; });
     self->root = kHole;
@@ -335,7 +379,10 @@ Task<Result<Unit>> FileContent::Impl::truncate(Self self, std::uint64_t to) {
     auto path = co_await ensure_path(self, last);
     if (!path) co_return path;
     const auto buffer = self->buffers.find(last);
-    if (rest != 0 && buffer->second.bytes.size() > rest) buffer->second.bytes.resize(rest);
+    if (rest != 0 && buffer->second.bytes.size() > rest) {
+      buffer->second.bytes.resize(rest);
+      buffer->second.changed.reset();
+    }
     self->cut_tree(to);
     self->stored = stored;
   }
@@ -348,6 +395,7 @@ Task<Result<Unit>> FileContent::Impl::truncate(Self self, std::uint64_t to) {
 void FileContent::Impl::cut_tree(std::uint64_t to) {
   std::uint64_t index = (to - 1) / kBlockBytes;
   buffers.erase(buffers.upper_bound(index), buffers.end());
+  edits.erase_from(index + 1);
   for (std::uint8_t level = 1; level <= height; ++level) {
     const auto last_child = index % kFanOut;
     index /= kFanOut;
@@ -413,7 +461,7 @@ Task<Result<Unit>> FileContent::send_written() {
 }
 
 std::size_t FileContent::written_bytes() const {
-  std::size_t written = 0;
+  std::size_t written = impl_->edits.bytes();
   for (const auto& buffer : impl_->buffers) written += buffer.second.bytes.capacity();
   return written;
 }

@@ -3,7 +3,7 @@
 #include <iterator>
 
 #include "fs/content/content_tree.h"
-#include "storage/model/block_patch.h"
+#include "storage/model/page_sums.h"
 
 namespace kinfs::fs {
 namespace {
@@ -19,6 +19,10 @@ Bytes FileContent::Impl::encode_node(const Node& node) {
   out.reserve(count * kHashBytes);
   for (std::size_t i = 0; i < count; ++i) out.append(bytes_view(node.children[i]));
   return out;
+}
+
+Checksum FileContent::Impl::checksum(const Digest256& hash, ByteView block) const {
+  return client.format_level() >= FormatLevel::kCopies ? PageSums::of(block).checksum(hash) : checksum_of(hash, block);
 }
 
 std::size_t FileContent::Impl::count(Sending::State state) const {
@@ -74,6 +78,12 @@ Task<Unit> FileContent::Impl::send(Self self, BlockName name, Sending block) {
 
 Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block) {
   const NodeName parent{1, block / kFanOut};
+  if (self->edits.bytes_of(block) != 0) {
+    // Failed blocks stay in memory, and take far more of it than their edits.
+    if (self->failed() >= kBlocksInFlight && self->send_error) co_return tl::unexpected<Error>(*self->send_error);
+    auto loaded = co_await load_buffer(self, block);
+    if (!loaded) co_return loaded;
+  }
   if (self->height > 0) {
     auto ok = co_await ensure_node(self, parent);
     if (!ok) co_return ok;
@@ -87,7 +97,7 @@ Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block
   trim_zeros(bytes);
   if (bytes.size() < bytes.capacity() / 2) bytes.shrink_to_fit();  // the cache counts the size, not the capacity
   const Digest256 hash = bytes.empty() ? kHole : sha256(bytes);
-  const auto checksum = checksum_of(hash, bytes);
+  const auto checksum = self->checksum(hash, bytes);
   const auto& old = self->height == 0 ? self->root : self->nodes.at(parent).children[block % kFanOut];
   const BlockName replaced{span_of(0, block), old};
   const auto base = self->in_memory(replaced);
@@ -110,11 +120,19 @@ Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block
 Task<Result<Unit>> FileContent::Impl::send_buffers(Self self) {
   std::vector<std::uint64_t> blocks;
   for (const auto& buffer : self->buffers) blocks.push_back(buffer.first);
+  for (const auto& edited : self->edits.blocks()) blocks.push_back(edited.first);
   for (const auto block : blocks) {
     auto sent = co_await send_buffer(self, block);
+    if (sent && self->has_many_dirty_nodes()) sent = co_await send_nodes(self);
     if (!sent) co_return sent;
   }
   co_return Unit{};
+}
+
+/// Dirty nodes are never dropped, so they must leave room for the path to any block.
+bool FileContent::Impl::has_many_dirty_nodes() const {
+  const auto count = std::ranges::count_if(nodes, [](const auto& node) { return node.second.dirty; });
+  return static_cast<std::size_t>(count) > kMaxDirtyNodes;
 }
 
 /// Sends dirty nodes from the bottom up: each node's hash goes into its parent, the top's into `root`.
@@ -146,7 +164,7 @@ Task<Result<Unit>> FileContent::Impl::send_nodes(Self self) {
         above.dirty = above.dirty || above.children[index % kFanOut] != hash;
         above.children[index % kFanOut] = hash;
       }
-      const Sending made{bytes, BlockUse::kKept, patch, checksum_of(hash, *bytes)};
+      const Sending made{bytes, BlockUse::kKept, patch, self->checksum(hash, *bytes)};
       if (hash != kHole) co_await send(self, BlockName{span_of(level, index), hash}, made);
     }
   }
@@ -165,7 +183,7 @@ Task<Unit> FileContent::Impl::send_waiting(Self self) {
 
 /// Sends all buffers and dirty nodes, or keeps all of them for the row if they are small.
 Task<Result<Unit>> FileContent::Impl::send_changes(Self self, bool may_keep_for_row) {
-  self->keeps_for_row = may_keep_for_row && self->buffers.size() < kMaxBlocksOfCommit;
+  self->keeps_for_row = may_keep_for_row && self->buffers.size() + self->edits.blocks().size() < kMaxBlocksOfCommit;
   auto sent = co_await send_buffers(self);
   if (sent) sent = co_await send_nodes(self);
   if (!std::exchange(self->keeps_for_row, false) || !sent) co_return sent;

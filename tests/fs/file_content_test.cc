@@ -246,6 +246,108 @@ TEST_F(FileContentTest, RandomWriterHoldsLittle) {
   EXPECT_LE(again.held_bytes(), 128u * 8192u);
 }
 
+TEST_F(FileContentTest, ScatteredWritesSendEachBlockOnce) {
+  constexpr std::size_t kBlocks = 150;
+  std::mt19937_64 random(4);
+  Bytes twin = noise(random, kBlocks * kBlockBytes);
+  Entry e = fresh();
+  auto f = open(e);
+  write(f, 0, twin);
+  seal(f, e);
+  cluster.calls = {};
+  for (int i = 0; i < 1500; ++i) {
+    const auto data = noise(random, 1 + random() % 4096);
+    const auto at = random() % (twin.size() - data.size());
+    write(f, at, data);
+    twin.replace(at, data.size(), data);
+  }
+  EXPECT_LE(f.written_bytes(), 70 * kBlockBytes + 1500 * 4096);
+  seal(f, e);
+  EXPECT_LE(cluster.calls.blocks_put, kBlocks + 10);  // a write may end with its block
+  EXPECT_TRUE(read_all(e) == twin);
+}
+
+/// Most blocks are kept as edits here. Reads are under way while these change their form.
+TEST_F(FileContentTest, EditsOfManyBlocksMeetAllOtherCalls) {
+  std::mt19937_64 random(5);
+  Bytes twin = noise(random, 100 * kBlockBytes);
+  Entry e = fresh();
+  auto f = open(e);
+  write(f, 0, twin);
+  seal(f, e);
+  for (int i = 0; i < 2500; ++i) {
+    const auto what = random() % 500;
+    const auto aligned = random() % twin.size() / kBlockBytes * kBlockBytes;
+    const auto at = what % 7 == 0 ? aligned : random() % twin.size();
+    const auto length = what % 20 == 0 ? random() % (2 * kBlockBytes) : 1 + random() % 3000;
+    if (what < 3) {
+      twin.resize(twin.size() - (what == 0 ? twin.size() % kBlockBytes + kBlockBytes : length));
+      ASSERT_TRUE(cluster.wait(f.truncate(twin.size())));
+      twin.resize(100 * kBlockBytes - random() % 5000);
+      ASSERT_TRUE(cluster.wait(f.truncate(twin.size())));
+    } else if (what < 10) {
+      ASSERT_TRUE(cluster.wait(f.punch(at, at + kBlockBytes)));
+      std::fill_n(&twin[at], std::min<std::size_t>(kBlockBytes, twin.size() - at), '\0');
+    } else if (what < 12) {
+      const auto check = [](const Bytes& wanted, const Result<Bytes>& got) { EXPECT_TRUE(got == wanted); };
+      spawn(f.read(0, twin.size()), std::bind_front(check, twin));
+      seal(f, e);
+      cluster.run();
+    } else if (what < 150) {
+      ASSERT_TRUE(cluster.wait(f.read(at, 20 * length)) == twin.substr(at, 20 * length)) << i;
+    } else {
+      const auto data = noise(random, length);
+      write(f, at, data);
+      twin.replace(at, length, data);
+    }
+  }
+  seal(f, e);
+  EXPECT_TRUE(read_all(e) == twin);
+}
+
+TEST_F(FileContentTest, EditsOutlastABaseThatIsOutOfReach) {
+  std::mt19937_64 random(6);
+  Bytes twin = noise(random, 100 * kBlockBytes);
+  Entry e = fresh();
+  auto f = open(e);
+  write(f, 0, twin);
+  seal(f, e);
+  for (std::size_t at = 5; at < twin.size(); at += kBlockBytes) {
+    write(f, at, "edit");
+    twin.replace(at, 4, "edit");
+  }
+  cache.keep_only({});
+  cluster.fail_block_gets(Errc::kUnavailable, 1);
+  EXPECT_EQ(cluster.wait(f.seal(e, true)).error().code, Errc::kUnavailable);
+  EXPECT_TRUE(f.dirty());
+  seal(f, e);
+  EXPECT_TRUE(read_all(e) == twin);
+}
+
+TEST_F(FileContentTest, EditsStayEditsWhileNoBlockGetsThrough) {
+  constexpr std::size_t kBlocks = 300;
+  Entry e = fresh();
+  auto f = open(e);
+  for (std::size_t block = 1; block <= kBlocks; ++block) write(f, block * kBlockBytes - 10, std::to_string(block));
+  seal(f, e);
+  for (std::size_t block = 0; block < kBlocks; ++block) write(f, block * kBlockBytes, "edit");
+  cluster.fail_block_puts(Errc::kNoSpace, 100);
+  EXPECT_EQ(cluster.wait(f.seal(e, true)).error().code, Errc::kNoSpace);
+  EXPECT_LE(f.held_bytes(), (66 + 2 * kBlocksInFlight) * kBlockBytes);
+}
+
+TEST_F(FileContentTest, ATruncationFindsRoomForItsPathAfterWritesToManySpans) {
+  Entry e = fresh();
+  auto f = open(e);
+  for (std::uint64_t span = 0; span < 100; ++span) write(f, span * kSpanBytes, "old");
+  seal(f, e);
+  for (std::uint64_t span = 0; span < 80; ++span) write(f, span * kSpanBytes, "new");
+  ASSERT_TRUE(cluster.wait(f.send_written()));
+  ASSERT_TRUE(cluster.wait(f.truncate(90 * kSpanBytes + 2)));
+  seal(f, e);
+  EXPECT_EQ(*cluster.wait(open(e).read(79 * kSpanBytes, 3)), "new");
+}
+
 TEST_F(FileContentTest, FailedBlocksAreKeptAndSealedAgain) {
   std::mt19937_64 random(5);
   const Bytes data = noise(random, 3 * kBlockBytes + 100);
