@@ -55,7 +55,8 @@ Hlc removed_at(const RowState& row) {
   return out;
 }
 
-/// Takes over what the names say: a mount may have died before it noted a move, and releases before this one note none.
+/// Takes over what the names say: a mount may have died before it noted a move or a removal, and the first release
+/// notes none.
 void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, DirectoryPlace& place) {
   for (const auto& [at, row] : names) {
     const auto* shown = name_of(*row, id);
@@ -68,6 +69,11 @@ void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, Director
     if (clock == Hlc{} || (now != nullptr && clock <= now->clock)) continue;
     if (const auto& from = shown->facts.place; from && now == nullptr) place.add({Hlc{}, from->first, from->second});
     place.add({clock, at.directory, at.name});
+  }
+  if (place.moves.empty() && names.size() == 1) {
+    const auto& [at, row] = *names.begin();
+    if (!row->row.is_live() && removed_at(*row) != Hlc{} && row->view.trails.empty())
+      place.add({Hlc{}, at.directory, at.name});
   }
   const auto* now = place.now();
   if (now == nullptr || place.life.removed) return;
@@ -142,6 +148,7 @@ std::vector<Mender::Named> Mender::directories_in(const Row& row) {
 }
 
 /// A move may be taken back after the directory's own row has learned of it, and then no row says whose name has gone.
+/// The same holds after a removal that a power cut or a full disk has kept out of that row.
 void Mender::changing(const RowKey& key, const Row& before, const Row& after) {
   const auto parent = key.volume == volume_ ? directory_of(key.partition_key) : std::nullopt;
   const auto name = name_of(key.sort_key);
@@ -151,7 +158,12 @@ void Mender::changing(const RowKey& key, const Row& before, const Row& after) {
       const auto facts = facts_of(version);
       return version.event == save.event || (facts.origin == Facts::Origin::kContinued && facts.has_seen(save));
     };
-    if (one.was_moved && std::ranges::none_of(after.versions, is_trace))
+    const auto removes_it = [&save = one.save](const Version& version) {
+      const auto facts = version.tombstone ? facts_of(version) : Facts();
+      return facts.is_removal && facts.has_seen(save);
+    };
+    if ((one.was_moved && std::ranges::none_of(after.versions, is_trace)) ||
+        std::ranges::any_of(after.versions, removes_it))
       look_at_name(one.id, {*parent, std::string(name)});
   }
 }

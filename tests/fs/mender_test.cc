@@ -255,6 +255,22 @@ TEST_F(Mending, TheLoserOfALockLeavesNoDirectoryBesideThatOfAnotherUser) {
 }
 
 // The directory that was replaced is removed like any other.
+/// A power cut or a full disk may keep rmdir(2) from saying so in the directory's own row.
+TEST_F(Mending, LateFilesBringBackADirectoryThatHasOnlyLostItsName) {
+  MUST(a.mkdir("moved"));
+  MUST(a.mv("moved", "d"));
+  MUST(a.mkdir("e"));
+  later();
+  for (const std::string name : {"d", "e"}) {
+    MUST(b.write(name + "/late", "text"));
+    mend();
+    const auto known = row(root_directory(), name);
+    MUST(cluster.wait(rows.put_row(root_directory(), rows.removal(known, name, known->view.names.front(), {}))));
+    mend();
+    everywhere(name + "/late", "text");
+  }
+}
+
 TEST_F(Mending, LateFilesBringBackADirectoryThatItsSiblingHasReplaced) {
   cut(a);
   b.caller.uid = 1001;
