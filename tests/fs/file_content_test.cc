@@ -261,7 +261,7 @@ TEST_F(FileContentTest, ScatteredWritesSendEachBlockOnce) {
     write(f, at, data);
     twin.replace(at, data.size(), data);
   }
-  EXPECT_LE(f.written_bytes(), 70 * kBlockBytes + 1500 * 4096);
+  EXPECT_LE(f.written_bytes(), 70 * kBlockBytes + std::size_t{1500} * 4096);
   seal(f, e);
   EXPECT_LE(cluster.calls.blocks_put, kBlocks + 10);  // a write may end with its block
   EXPECT_TRUE(read_all(e) == twin);
