@@ -21,7 +21,7 @@ class Counts(e2e.LabTest):
             daemon = counters(self.lab.state(f"host{host}", "kinfsd.sock"))
             out["line"] += daemon["transport"]["bytes_sent"] + FRAMING_BYTES * daemon["transport"]["sent"]
             out["hashed_by_daemons"] += daemon["daemon"]["hashed_bytes"]
-        for host in json.loads(e2e.kinfs("lab", "status", "--json", self.lab.directory).stdout)["hosts"]:
+        for host in json.loads(e2e.kinfs("lab", "status", "--json", self.lab.root).stdout)["hosts"]:
             out["read_by_daemons"] += int(e2e.read(f"/proc/{host['daemon']}/io").split()[1])
         return out
 
