@@ -31,11 +31,11 @@ class FarLaptop(WithLaptop):
         for name, content in files.items():
             os.makedirs(on(self.server, os.path.dirname(name)), exist_ok=True)
             write(on(self.server, name), content)
-        self.join_laptop()
         began = time.monotonic()
+        self.join_laptop()
         self.laptop.must("kinfs", "sync", timeout=300)
         round_trips = (time.monotonic() - began) / ROUND_TRIP_SECONDS
-        print(f"the first copy took {round_trips:.0f} round-trip times")
+        print(f"the join and the first copy took {round_trips:.0f} round-trip times")
         self.hosts.cut(self.laptop)
         self.assertEqual([name for name, content in files.items() if read(on(self.laptop, name)) != content], [])
         self.assertLess(round_trips, 400 * SLACK)
