@@ -54,7 +54,8 @@ bool is_nearly_full(const StoreUsage& usage) {
 
 void Room::tick() {
   if (syncs_) return;
-  if (!recall_.noted_from || !core_.roams()) recall_ = {core_.age_ms(), 0, {}};
+  if (!core_.roams()) recall_ = {};
+  if (core_.roams() && !recall_.noted_from) begin_recall();
   if (core_.now.mono_ms >= measure_ms_) {
     measure_ms_ = core_.now.mono_ms + kMeasureMs;
     measure();
@@ -348,13 +349,20 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
   }
 }
 
+void Room::begin_recall() {
+  recall_.noted_from = core_.age_ms();
+  for (std::uint16_t partition = 0; partition < kPartitions; ++partition) {
+    if (core_.store.sum(ItemKind::kBlock, partition).items != 0) recall_.partitions.push_back(partition);
+  }
+}
+
 /// The disk does not say which blocks clients have put, so this enters all young ones into unnamed_, a page at a time.
 /// Returns whether unnamed_ is complete.
 bool Room::recall_unnamed() {
   const auto is_young = [this](std::uint64_t at) { return at + core_.config.reclaim_after_ms > core_.age_ms(); };
   if (!is_young(recall_.noted_from.value_or(0))) return true;
-  for (std::size_t items = 0; recall_.partition < kPartitions && items < kPageItems;) {
-    const auto page = core_.store.items(ItemKind::kBlock, recall_.partition, recall_.after, kPageItems);
+  for (std::size_t items = 0; !recall_.partitions.empty() && items < kPageItems;) {
+    const auto page = core_.store.items(ItemKind::kBlock, recall_.partitions.back(), recall_.after, kPageItems);
     if (!page) return false;
     core_.tick_soon();
     items += page->items.size();
@@ -363,9 +371,9 @@ bool Room::recall_unnamed() {
       if (key && is_young(item.put_at)) unnamed_.try_emplace(*key, item.put_at);
     }
     recall_.after = page->complete ? Bytes() : page->last;
-    if (page->complete) ++recall_.partition;
+    if (page->complete) recall_.partitions.pop_back();
   }
-  return recall_.partition == kPartitions;
+  return recall_.partitions.empty();
 }
 
 /// Whether the near hosts have all versions of the block's file. They count copies from the names down, so they would

@@ -83,6 +83,7 @@ class Room {
   bool awaits_journal() const;
   void ask_for_room();
   void ask_owners(std::deque<EvictedSpan>& spans, std::size_t most);
+  void begin_recall();
   bool recall_unnamed();
   bool has_sent_rows(const BlockKey& block);
   void evict();
@@ -116,7 +117,7 @@ class Room {
   /// The search for the blocks that were put before a restart, or before this host roamed.
   struct {
     std::optional<std::uint64_t> noted_from;  // the age since which admit() has seen all puts
-    std::uint16_t partition = 0;
+    std::vector<std::uint16_t> partitions;    // that had blocks then, and are still to be read; the next one is last
     Bytes after;
   } recall_;
 
