@@ -38,7 +38,7 @@ class FarLaptop(WithLaptop):
         print(f"the join and the first copy took {round_trips:.0f} round-trip times")
         self.hosts.cut(self.laptop)
         self.assertEqual([name for name, content in files.items() if read(on(self.laptop, name)) != content], [])
-        self.assertLess(round_trips, 600 * SLACK)  # about 450, and 2000 with one walk at a time
+        self.assertLess(round_trips, 400 * SLACK)
 
     def test_a_file_that_is_synced_without_a_pause_reaches_the_server(self) -> None:
         self.join_laptop()
