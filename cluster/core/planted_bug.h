@@ -153,6 +153,12 @@ enum class PlantedBug : std::uint32_t {
   kLeaveOwnFiles,         // menders do not share the own files whose rules have ended
   kLeastRoom,             // the near host with the least room limits each history
   kShedTogether,          // a host sheds blocks that it has confirmed to another one meanwhile
+  kSendUnguarded,         // rows travel without the rights of the folders above them
+  kOpenUnchecked,         // a host shows an opening as soon as it has it
+  kOpenByQuorum,          // a read by quorum shows the openings of a host that was cut off
+  kForgetLostNames,       // a start forgets the directories that have lost their names without a word
+  kForgetSpared,          // a journal sends a row although it has spared some of its blocks
+  kSendCarriedToo,        // a carrier sends the entries that their writer is sending too
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

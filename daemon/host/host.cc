@@ -92,7 +92,7 @@ void Host::add_services(const Checkpoint& last) {
   // notes its id among those of forwarded puts, and would take all lower ones for repeats.
   peers_ = &add<PeerCalls>(node_.hlc().value >> 12, now_ms, send);
   if (config_.services == HostConfig::Services::kNone) return;
-  menders_ = &add<TreeCare>(*this, *index_, env, config_.client, config_.name, config_.node.bug);
+  menders_ = &add<TreeCare>(*this, store_, *index_, env, config_.client, config_.name, config_.node.bug);
   copies_ = &add<CopyService>(
       CopyService::Parts{node_, store_, *damage_, *index_, *peers_, client(), env, config_.node.bug}, last.copies);
   if (config_.services == HostConfig::Services::kMenders) return;

@@ -55,6 +55,17 @@ Hlc removed_at(const RowState& row) {
   return out;
 }
 
+/// Whether a row that has led to the directory neither does so now, nor says where it went.
+bool has_lost(const Row& row, const DirectoryId& id) {
+  const auto digest = content_digest({.type = FileType::kDirectory, .directory_id = id});
+  return !row.empty() && std::ranges::none_of(row.versions, [&](const Version& version) {
+    if (version.tombstone) return moved_to(version) && facts_of(version).last_content == digest;
+    if (!may_be_directory(version.value)) return false;
+    const auto entry = decode_entry(version.value);
+    return !entry || entry->directory_id == id;
+  });
+}
+
 /// Takes over what the names say: a mount may have died before it noted a move or a removal, and the first release
 /// notes none.
 void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, DirectoryPlace& place) {
@@ -70,10 +81,11 @@ void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, Director
     if (const auto& from = shown->facts.place; from && now == nullptr) place.add({Hlc{}, from->first, from->second});
     place.add({clock, at.directory, at.name});
   }
-  if (place.moves.empty() && names.size() == 1) {
+  if (place.moves.empty() && names.size() == 1 && has_lost(names.begin()->second->row, id)) {
     const auto& [at, row] = *names.begin();
-    if (!row->row.is_live() && removed_at(*row) != Hlc{} && row->view.trails.empty())
-      place.add({Hlc{}, at.directory, at.name});
+    place.add({Hlc{}, at.directory, at.name});
+    // Without a marker it may have moved as well. Any name that turns up overrules such a removal.
+    if (row->row.is_live() || removed_at(*row) == Hlc{}) place.life = {kNeverNamed, 0, true};
   }
   const auto* now = place.now();
   if (now == nullptr || place.life.removed) return;
@@ -158,14 +170,22 @@ void Mender::changing(const RowKey& key, const Row& before, const Row& after) {
       const auto facts = facts_of(version);
       return version.event == save.event || (facts.origin == Facts::Origin::kContinued && facts.has_seen(save));
     };
-    const auto removes_it = [&save = one.save](const Version& version) {
-      const auto facts = version.tombstone ? facts_of(version) : Facts();
-      return facts.is_removal && facts.has_seen(save);
-    };
-    if ((one.was_moved && std::ranges::none_of(after.versions, is_trace)) ||
-        std::ranges::any_of(after.versions, removes_it))
-      look_at_name(one.id, {*parent, std::string(name)});
+    const RowId at{*parent, std::string(name)};
+    const bool is_lost = has_lost(after, one.id);
+    if (is_lost || (one.was_moved && std::ranges::none_of(after.versions, is_trace))) look_at_name(one.id, at);
+    if (!is_lost || host_.store().get({volume_, partition_key(one.id), place_key()}).value_or(Row()).is_live())
+      continue;
+    // The owners may never see the name, if it was made and removed while they were out of reach.
+    const auto is_own = [this](const Version& version) { return host_.has_made(version); };
+    if (!names_.contains(one.id) && std::ranges::none_of(after.versions, is_own)) continue;
+    host_.remember_lost_name(one.id, at);
+    found_lost_name(one.id, at);
   }
+}
+
+void Mender::found_lost_name(const DirectoryId& id, const RowId& at) {
+  names_[id].insert(at);
+  look_at(id, host_.turn(partition_of(volume_, partition_key(at.directory))).value_or(1));
 }
 
 void Mender::tell_units(const RowId& at, const Row& row, const std::vector<Named>& names) {
@@ -288,6 +308,7 @@ void Mender::tick() {
     const auto known = names ? std::move(names.mapped()) : std::set<RowId>();
     spawn(mend(id, known), [this, id, known](bool done) {
       if (!done) names_[id].insert(known.begin(), known.end());
+      if (!names_.contains(id)) host_.forget_lost_name(id);
       directories_.ended(id, done, env_.mono_ms());
     });
   }

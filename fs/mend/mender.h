@@ -42,6 +42,11 @@ class MenderHost {
   virtual void ask_others(bool on) = 0;
   /// Whether this host may put a version that collides (fs/merge/forks.h) anew, as a write of its own.
   virtual bool may_renumber(const Version& /*version*/) { return true; }
+  virtual bool has_made(const Version& /*version*/) { return false; }
+  /// The batch of Mender::changing() takes a name from a directory, and no row tells where that was. The host stores
+  /// this in the same batch, and gives it to Mender::found_lost_name() after each start, until it may forget it.
+  virtual void remember_lost_name(const DirectoryId& /*id*/, const RowId& /*at*/) {}
+  virtual void forget_lost_name(const DirectoryId& /*id*/) {}
 };
 
 /// A rule that a test leaves out, to see that it is missed.
@@ -61,6 +66,8 @@ class Mender {
   /// The store has `row` from earlier. After a start, call it for the rows of UnitMender::may_concern(), and for those
   /// of may_concern() unless the last mender ended idle().
   void found(const RowKey& key, const Row& row);
+  /// See MenderHost::remember_lost_name().
+  void found_lost_name(const DirectoryId& id, const RowId& at);
   /// Looks at the directories whose time has come. Call it several times a second.
   void tick();
   /// Whether nothing waits to be looked at.

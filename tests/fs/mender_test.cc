@@ -254,7 +254,6 @@ TEST_F(Mending, TheLoserOfALockLeavesNoDirectoryBesideThatOfAnotherUser) {
   agree({"lock"});
 }
 
-// The directory that was replaced is removed like any other.
 /// A power cut or a full disk may keep rmdir(2) from saying so in the directory's own row.
 TEST_F(Mending, LateFilesBringBackADirectoryThatHasOnlyLostItsName) {
   MUST(a.mkdir("moved"));
@@ -271,6 +270,7 @@ TEST_F(Mending, LateFilesBringBackADirectoryThatHasOnlyLostItsName) {
   }
 }
 
+// The directory that was replaced is removed like any other.
 TEST_F(Mending, LateFilesBringBackADirectoryThatItsSiblingHasReplaced) {
   cut(a);
   b.caller.uid = 1001;

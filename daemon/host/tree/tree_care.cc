@@ -22,13 +22,17 @@ fs::LeftOut left_out_by(cluster::PlantedBug bug) {
 
 }  // namespace
 
-TreeCare::TreeCare(NodeAccess& access, RowIndex& index, fs::Env& env, ClientId id, std::string host,
+TreeCare::TreeCare(NodeAccess& access, const Store& store, RowIndex& index, fs::Env& env, ClientId id, std::string host,
                    cluster::PlantedBug bug)
     : RequestClient(id, std::move(host)),
       access_(access),
       index_(index),
       env_(env),
-      mender_(*this, env, kVolumeHome, *this, left_out_by(bug)) {}
+      lost_names_(store),
+      mender_(*this, env, kVolumeHome, *this, left_out_by(bug)) {
+  if (bug == cluster::PlantedBug::kForgetLostNames) return;
+  for (const auto& [directory, at] : lost_names_.all()) mender_.found_lost_name(directory, at);
+}
 
 void TreeCare::look_through() {
   contested_ = {RowIndex::List::kContested};

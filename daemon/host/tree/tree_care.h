@@ -14,6 +14,7 @@
 
 #include "cluster/core/request_client.h"
 #include "daemon/host/service.h"
+#include "daemon/host/tree/lost_names.h"
 #include "daemon/host/tree/row_index.h"
 #include "fs/mend/mender.h"
 
@@ -22,11 +23,13 @@ namespace kinfs::daemon {
 class TreeCare : public Service, public cluster::RequestClient, private fs::MenderHost {
  public:
   /// `id`: see RequestClient. `bug` may break a rule of the mender.
-  TreeCare(NodeAccess& access, RowIndex& index, fs::Env& env, ClientId id, std::string host, cluster::PlantedBug bug);
+  TreeCare(NodeAccess& access, const Store& store, RowIndex& index, fs::Env& env, ClientId id, std::string host,
+           cluster::PlantedBug bug);
 
   /// Looks at all rows that may need mending. Call it after a start, unless the last run ended with is_done().
   void look_through();
   void changing(const RowKey& key, const Row& before, const Row& after) override;
+  void add_to(Batch& batch) override { lost_names_.add_to(batch); }
   void saved(const Batch& batch) override { mender_.saved(batch); }
   void tick() override;
   bool idle() const override { return is_done() || access_.node().carries_stolen_rows(); }
@@ -44,6 +47,9 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   std::optional<std::size_t> turn(std::uint16_t partition) override;
   void ask_others(bool on) override { asking_others_ += on ? 1 : -1; }
   bool may_renumber(const Version& version) override;
+  bool has_made(const Version& version) override { return version.dot.node == access_.node().self(); }
+  void remember_lost_name(const fs::DirectoryId& id, const fs::RowId& at) override { lost_names_.remember(id, at); }
+  void forget_lost_name(const fs::DirectoryId& id) override { lost_names_.forget(id); }
   void look_at_peers();
   /// Whether this host has the rows of the partition.
   bool has(std::uint16_t partition);
@@ -57,6 +63,7 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   std::optional<std::size_t> turn_on_trip_;  // among the roaming hosts in reach
   std::int64_t looked_ms_ = 0;
   int asking_others_ = 0;
+  LostNames lost_names_;
   fs::Mender mender_;
 };
 
