@@ -18,7 +18,8 @@ Membership::Serving Admission::serving(const Message& message) const {
   if (is_one_of<WriteRows, HandOver, WriteBlock, SyncBlocks, SyncStore>(body)) {
     return membership_.serves_write(message.layout);
   }
-  const bool shows_data = is_one_of<ReadBlock, ComparePartitions, CompareItems, ListTrees, ListNeeds, LockCall>(body);
+  const bool shows_data =
+      is_one_of<ReadBlock, ComparePartitions, CompareItems, ListTrees, ListNeeds, LockCall, CheckOpenings>(body);
   return shows_data && !membership_.shows_to(message.from) ? Membership::Serving::kRefuse : Membership::Serving::kServe;
 }
 

@@ -28,6 +28,8 @@ struct CommitBarrier::Search {
   bool in(const WriteRows& write) const { return Search{barrier, write.blocks}.in(write.rows); }
   bool in(const WriteRowsReply& reply) const { return in(reply.unseen); }
   bool in(const HandOver& batch) const { return in(batch.writes); }
+  bool in(const GuardRow& guard) const { return in(guard.row); }
+  bool in(const Message& message) const { return in(message.body) || in(message.guards.rows); }
   bool in(const Forward& forward) const { return in(forward.request); }
   bool in(const ForwardReply& reply) const { return in(reply.answer); }
   template <class T>
@@ -48,7 +50,7 @@ void CommitBarrier::synced(std::uint64_t token) {
   std::erase_if(unsynced_, [token](const auto& entry) { return entry.second < token; });
 }
 
-bool CommitBarrier::holds(const Body& body) const { return !unsynced_.empty() && Search{*this}.in(body); }
+bool CommitBarrier::holds(const Message& message) const { return !unsynced_.empty() && Search{*this}.in(message); }
 bool CommitBarrier::holds(const Answer& answer) const { return !unsynced_.empty() && Search{*this}.in(answer); }
 
 }  // namespace kinfs::cluster

@@ -20,7 +20,7 @@ class CommitBarrier {
   void saved(const Digest256& hash, std::uint64_t last_id) { unsynced_[hash] = last_id; }
   void synced(std::uint64_t token);
   /// Whether this has a version whose root is not synced, and does not bring that root along.
-  bool holds(const Body& body) const;
+  bool holds(const Message& message) const;
   bool holds(const Answer& answer) const;
 
  private:

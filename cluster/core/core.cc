@@ -184,8 +184,12 @@ void Core::refuse_save(std::uint64_t origin, Error error) {
 void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer) {
   if (batch.empty() || refused_.contains(origin)) return;
   if (auto checked = check_save(*this, batch); !checked) return refuse_save(origin, std::move(checked).error());
+  if (auto unguarded = guards.obstacle(); unguarded && !batch.rows.empty() && !batch.makes_room())
+    return void(refused_.emplace(origin, std::move(*unguarded)));
   tick_soon();
+  if (!writer) openings.list(batch);
   for (const auto& [key, row] : batch.rows) {
+    guards.changes(key);
     tree_saves_ += row.has_blocks();
     note_stored_trees(key);
     note_change(key, writer);
@@ -200,6 +204,7 @@ void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> write
     }
   }
   for (const auto& key : batch.erase_rows) {
+    guards.changes(key);
     note_stored_trees(key);
     note_change(key, writer);
     saved_now_.insert_or_assign(key, Row{});
@@ -270,7 +275,8 @@ void Core::met_damage(const RowKey& key) const {
   if (damaged_.size() < kMost) damaged_.insert(key);
 }
 
-void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout) {
+void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout,
+                const Body* asked) {
   if (bans.has(to)) return;
   count(&Counters::messages_out);
   note_traffic(to, body);
@@ -280,15 +286,16 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
     peers_.loaded(to, now);
     ttl_ms = std::max(ttl_ms, patience_ms(to));
   }
-  add_output(origin, Send{stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)})},
-             now.mono_ms + ttl_ms);
+  auto message = stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)});
+  guards.add_to(message, asked);
+  openings.add_to(message);
+  add_output(origin, Send{std::move(message)}, now.mono_ms + ttl_ms);
 }
 
 /// Adds a Send or a Reply, for which nobody waits after `until_ms`.
 void Core::add_output(std::uint64_t origin, decltype(Effect::what) what, std::int64_t until_ms) {
   const auto* sent = std::get_if<Send>(&what);
-  const bool waits =
-      sent != nullptr ? barrier_.holds(sent->message.body) : barrier_.holds(std::get<Reply>(what).answer);
+  const bool waits = sent != nullptr ? barrier_.holds(sent->message) : barrier_.holds(std::get<Reply>(what).answer);
   if (!waits) return add_effect(origin, std::move(what));
   auto release = [this, what = std::move(what), until_ms]() mutable {
     if (now.mono_ms >= until_ms) return count(&Counters::dropped_late);

@@ -20,6 +20,7 @@
 #include "cluster/core/changed_files.h"
 #include "cluster/core/commit_barrier.h"
 #include "cluster/core/dot_source.h"
+#include "cluster/core/guard_rows.h"
 #include "cluster/core/hlc_clock.h"
 #include "cluster/core/members/ban_list.h"
 #include "cluster/core/members/peers.h"
@@ -28,6 +29,7 @@
 #include "cluster/core/only.h"
 #include "cluster/core/planted_bug.h"
 #include "cluster/core/rest.h"
+#include "cluster/core/unchecked_openings.h"
 #include "cluster/core/withholding.h"
 
 namespace kinfs::cluster {
@@ -120,6 +122,8 @@ class Core {
   Calls calls{*this};
   BlockSender block_sender{*this};
   Withholding withholding{*this};
+  GuardRows guards{*this};
+  UncheckedOpenings openings{*this};
 
   Peers& own_peers(Only<Heartbeat, Membership>) { return peers_; }
   std::vector<Peers::Probe> due_probes(Only<Heartbeat>) { return peers_.tick(now, rest, random_); }
@@ -279,6 +283,8 @@ class Core {
   Result<Row> row(const RowKey& key) const;
   /// The same, for a row that this round needs again: the store is read once.
   Result<Row> row_for_round(const RowKey& key);
+  /// Whether this round may have saved the row, which the store does not show yet.
+  bool may_change(const RowKey& key) const { return saved_now_.contains(key); }
   /// Notes that the row is damaged here, so that it is restored soon (row_restorer.h).
   void met_damage(const RowKey& key) const;
   /// The rows that were noted since the last call.
@@ -305,7 +311,9 @@ class Core {
   void send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) {
     send(origin, to, id, ttl_ms, std::move(body), placement.head().id());
   }
-  void send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout);
+  /// `asked`: see GuardRows::add_to().
+  void send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout,
+            const Body* asked = nullptr);
   /// Adds the bans and the format levels, which each message tells. Notes that a question awaits its answer.
   Message stamped(Message message);
   /// Answers a client, or the node that forwarded its request. Drops the answer when its deadline has passed.

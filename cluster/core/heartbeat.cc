@@ -69,6 +69,7 @@ void Heartbeat::heard(const Message& message, const Ping& ping) {
   if (!ping.rests) core_.rest.help(core_.now.mono_ms);
   if (ping.from && ping.from->node == message.from) {
     peers_.started(message.from);
+    core_.guards.forget(message.from);
     membership_.heard(message.from, Gossip{{*ping.from}, true});
   }
   core_.send(core_.new_id(), message.from, message.id,

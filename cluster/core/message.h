@@ -431,11 +431,29 @@ struct LeaseGrant {
   std::optional<Digest128> sum = {};  // over all rows of the sender
 };
 
+/// An event in the own row of a directory (unchecked_openings.h).
+struct OpeningId {
+  Bytes partition_key;
+  EventId event;
+  auto operator<=>(const OpeningId&) const = default;
+};
+inline constexpr std::size_t kMostAskedOpenings = 512;
+/// Asks which of these openings the receiver has, together with all rows that they rely on. From format level 4 on.
+struct CheckOpenings {
+  std::vector<OpeningId> openings;
+};
+struct CheckOpeningsReply {
+  std::vector<std::uint32_t> checked;  // indexes, ascending
+  Digest128 sum{};                     // over all rows that each host keeps
+  bool has_checked_all = false;        // also the openings that the question does not name
+};
+
 using Body = std::variant<Ping, Pong, Gossip, ReadRow, ReadRowReply, ReadPage, ReadPageReply, WriteRows, WriteRowsReply,
                           WriteBlock, WriteBlockReply, ReadBlock, ReadBlockReply, Forward, ForwardReply, Refusal,
                           ComparePartitions, ComparePartitionsReply, CompareItems, CompareItemsReply, SyncBlocks,
                           SyncBlocksReply, HandOver, SyncStore, SyncStoreReply, Reap, ListTrees, ListTreesReply,
-                          Reclaim, ListNeeds, ListNeedsReply, LockCall, LockVote, AskLease, LeaseGrant>;
+                          Reclaim, ListNeeds, ListNeedsReply, LockCall, LockVote, AskLease, LeaseGrant, CheckOpenings,
+                          CheckOpeningsReply>;
 
 // The reply to each kind of question (calls.h). These are only declared.
 ReadRowReply reply_to(const ReadRow&);
@@ -453,6 +471,7 @@ ListTreesReply reply_to(const ListTrees&);
 ListNeedsReply reply_to(const ListNeeds&);
 LockVote reply_to(const LockCall&);
 LeaseGrant reply_to(const AskLease&);
+CheckOpeningsReply reply_to(const CheckOpenings&);
 template <class Q>
 using ReplyTo = decltype(reply_to(std::declval<Q>()));
 template <class Q>
@@ -470,8 +489,24 @@ inline bool is_answer(const Body& body) {
   if (const auto* gossip = std::get_if<Gossip>(&body)) return gossip->reply;
   return is_one_of<Pong, ReadRowReply, ReadPageReply, WriteRowsReply, WriteBlockReply, ReadBlockReply, ForwardReply,
                    Refusal, ComparePartitionsReply, CompareItemsReply, SyncBlocksReply, SyncStoreReply, ListTreesReply,
-                   ListNeedsReply, LockVote, LeaseGrant>(body);
+                   ListNeedsReply, LockVote, LeaseGrant, CheckOpeningsReply>(body);
 }
+
+/// A row that keeps users from the rows of a message (guard_rows.h).
+struct GuardRow {
+  RowKey key;
+  Row row;
+  std::uint64_t tag = 0;  // names this state of the row
+  bool is_news = false;   // it is in the sender's journal, and enters that of the receiver
+};
+struct GuardNote {
+  std::vector<GuardRow> rows = {};
+  std::uint64_t assumed_run = 0;  // unless this is 0, guards are left out that the receiver has taken in that run
+  std::vector<std::uint64_t> taken = {};  // tags of the receiver's guards that the sender has
+  std::uint64_t run = 0;                  // of the sender; 0: not told
+  bool is_ahead = false;                  // the sender has rows that a read quorum may lack
+  bool empty() const { return rows.empty() && assumed_run == 0 && run == 0 && !is_ahead; }
+};
 
 struct Message {
   NodeId from{};
@@ -488,6 +523,7 @@ struct Message {
   Bytes lane_word = {};  // from one transport to the other (net/lanes.h)
   bool lacks_rows = false;  // the sender's disk is new, older or damaged, and not filled yet
   bool is_compressed = false;  // on the line, as far as that pays
+  GuardNote guards = {};
 };
 
 /// Turns the error of a repeated attempt into one that leaves the outcome open, since an earlier attempt may have been

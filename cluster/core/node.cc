@@ -174,6 +174,7 @@ void Node::tick(Time now) {
   parts_->reclaimer.tick();
   parts_->room.tick();
   parts_->scrub.tick();
+  parts_->opening_check.tick();
   parts_->heartbeat.tick();
   parts_->contacts.tick();
   parts_->gate.tick();
@@ -220,6 +221,13 @@ std::vector<Effect> Node::take_effects() {
   };
   auto effects = take();
   while (effects.empty()) {
+    if (core.guards.has_message()) {
+      core.begin_round(this, core.now);
+      auto guarded = core.guards.release();
+      serve(*parts_, guarded);
+      effects = take();
+      continue;
+    }
     auto message = parts_->deferred.take();
     if (!message) break;
     // Each gets a round of its own: what one message saves must not fail with what another saves.
@@ -334,6 +342,7 @@ CatchUp Node::catch_up(std::int64_t since_ms) {
   auto out = parts_->anti_entropy.catch_up(since_ms);
   parts_->journal.add_to(out);
   parts_->carrier.add_to(out, since_ms);
+  parts_->opening_check.add_to(out, since_ms);
   return out;
 }
 
@@ -386,7 +395,10 @@ std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWit
 bool Node::is_stolen(const RowKey& key) const { return parts_->core.withholding.is_stolen(key); }
 bool Node::carries_stolen_rows() const { return parts_->core.withholding.is_active(); }
 bool Node::would_wait(const RowKey& key) const { return parts_->core.withholding.would_wait(key); }
-void Node::set_waiting_rule(WaitingRule& rule) { parts_->core.withholding.set_rule(rule); }
+void Node::set_waiting_rule(WaitingRule& rule) {
+  parts_->core.withholding.set_rule(rule);
+  parts_->core.openings.start();
+}
 void Node::set_sealed(bool is_sealed) { parts_->admission.set_sealed(is_sealed); }
 bool Node::is_sealed() const { return parts_->admission.is_sealed(); }
 void Node::scrub() { parts_->scrub.hurry(); }

@@ -23,6 +23,7 @@
 #include "cluster/core/rows/forward.h"
 #include "cluster/core/rows/hints.h"
 #include "cluster/core/rows/journal.h"
+#include "cluster/core/rows/opening_check.h"
 #include "cluster/core/rows/outbox.h"
 #include "cluster/core/rows/put.h"
 #include "cluster/core/rows/read.h"
@@ -73,6 +74,7 @@ struct NodeParts {
                           {[this](const BlockKey& key) { return room.may_keep(key); },
                            [this](const BlockKey& key) { room.was_read(key); }}};
   HintReplay hints{core};
+  OpeningCheck opening_check{core, anti_entropy};
   Relay relay{core, outbox, gate};
   Reaper reaper{core, sums, horizon};
   Scrub scrub{core, horizon, sums};

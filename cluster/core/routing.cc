@@ -75,6 +75,11 @@ void take(NodeParts& node, const Message& message, WriteBlock& block) {
 void route(NodeParts& node, Message& message) {
   if (auto error = node.admission.refusal(message))
     return node.replica.refuse(node.core.new_id(), {message.from, message.id}, std::move(*error));
+  node.core.openings.heard(message);
+  if (node.core.guards.take(message)) serve(node, message);
+}
+
+void serve(NodeParts& node, Message& message) {
   std::visit(Overloaded{
                  [&](Ping& b) { node.heartbeat.heard(message, b); },
                  [&](Pong& b) { node.heartbeat.heard(message, std::move(b)); },
@@ -105,6 +110,7 @@ void route(NodeParts& node, Message& message) {
                  [&](Reclaim& b) { node.reclaimer.reclaim(message, b); },
                  [&](ListNeeds& b) { node.inventory.list_needs(message, b); },
                  [&](AskLease& b) { node.gate.grant(message, b); },
+                 [&](CheckOpenings& b) { node.opening_check.answer(message, b); },
                  [&](LockCall& b) { node.locks.vote(message.from, message.id, b); },
                  [&](WriteRowsReply& b) {
                    if (b.is_taken()) node.gate.confirmed(message.id, message.from);

@@ -26,8 +26,9 @@ class WaitingRule {
   virtual ~WaitingRule() = default;
   /// Whether the row is a guard in that state. True in doubt.
   virtual bool guards(const RowKey& key, const Row& row) = 0;
-  /// Returns the guards whose rights keep users from that row, or from the rows that it leads to.
-  virtual std::vector<RowKey> guards_of(const RowKey& key, const Row& row) = 0;
+  /// Returns the guards whose rights keep users from that row, or from the rows that it leads to, in the order
+  /// in which they should arrive. `with_names`: also the rows by which their receiver can find these guards.
+  virtual std::vector<RowKey> guards_of(const RowKey& key, const Row& row, bool with_names) = 0;
   /// Returns the events of the row that let further users at the rows below it (rows/opening_queue.h).
   virtual std::vector<EventId> openings_in(const RowKey& key, const Row& row) const = 0;
   /// Returns the other rows that can have openings for this one; nullopt if any row can.
@@ -36,6 +37,8 @@ class WaitingRule {
   virtual std::uint64_t stamp() const = 0;
   /// Whether the row waits while some row is stolen.
   virtual bool waits(const RowKey& key, bool is_guard_stolen) const = 0;
+  /// Returns the keys with that prefix that Batch::put_past has stored, as far as they can be read.
+  virtual std::vector<Bytes> stored_keys(ByteView prefix) const = 0;
 };
 
 class Withholding {
@@ -50,7 +53,7 @@ class Withholding {
   bool is_stolen(const RowKey& key) const;
   bool guards(const RowKey& key, const Row& row) const { return rule_ != nullptr && rule_->guards(key, row); }
   std::vector<RowKey> guards_of(const RowKey& key, const Row& row) const {
-    return rule_ != nullptr ? rule_->guards_of(key, row) : std::vector<RowKey>();
+    return rule_ != nullptr ? rule_->guards_of(key, row, /*with_names=*/false) : std::vector<RowKey>();
   }
   /// Whether that row, which is about to be sent, must wait.
   bool waits(const RowKey& key, const Row& row) const;

@@ -100,6 +100,7 @@ Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   m.lacks_rows = in.lacks_rows();
   m.reads = {FormatLevel{in.daemon_reads()}, FormatLevel{in.all_read()}};
   m.lane_word = in.lane_word();
+  if (in.has_guards()) m.guards = decoder.guards(*in.mutable_guards());
   if (in.has_ban_sum()) m.ban_sum = in.ban_sum();
   auto bans = decode_bans(in.bans());
   if (!bans) return pass(std::move(bans));

@@ -561,6 +561,22 @@ struct BodyWriter {
     out->mutable_lease_grant()->set_term(in.term);
     if (in.sum) out->mutable_lease_grant()->set_sum(Bytes(bytes_view(*in.sum)));
   }
+  void operator()(wire::NodeHeader* out, const CheckOpenings& in) {
+    auto* check = out->mutable_check_openings();
+    for (const auto& opening : in.openings) {
+      auto* one = check->add_openings();
+      one->set_partition_key(opening.partition_key);
+      one->set_client(static_cast<std::uint64_t>(opening.event.client));
+      one->set_boot(opening.event.boot);
+      one->set_sequence(opening.event.sequence);
+    }
+  }
+  void operator()(wire::NodeHeader* out, const CheckOpeningsReply& in) {
+    auto* reply = out->mutable_check_openings_reply();
+    for (const auto index : in.checked) reply->add_checked(index);
+    reply->set_sum(Bytes(bytes_view(in.sum)));
+    reply->set_has_checked_all(in.has_checked_all);
+  }
   void operator()(wire::NodeHeader* out, const LockVote& in) {
     auto* vote = out->mutable_lock_vote();
     if (in.obstacle) put(vote->mutable_obstacle(), *in.obstacle);
@@ -590,6 +606,21 @@ Encoded encode_with(F fill) {
   return out;
 }
 
+void put_guards(wire::GuardNote* out, const GuardNote& in) {
+  for (const auto& guard : in.rows) {
+    auto* one = out->add_rows();
+    one->set_partition_key(guard.key.partition_key);
+    one->set_sort_key(guard.key.sort_key);
+    one->set_row(encode_row(guard.row));
+    one->set_tag(guard.tag);
+    one->set_is_news(guard.is_news);
+  }
+  out->set_assumed_run(in.assumed_run);
+  for (const auto tag : in.taken) out->add_taken(tag);
+  out->set_run(in.run);
+  out->set_is_ahead(in.is_ahead);
+}
+
 /// Returns nullopt unless it pays.
 std::optional<Bytes> compress_for(const Message& message, ByteView bytes) {
   constexpr std::size_t kLeastBytes = 1024;
@@ -614,6 +645,7 @@ Encoded encode(const Message& message) {
     if (!message.lane_word.empty()) header.set_lane_word(message.lane_word);
     if (message.ban_sum) header.set_ban_sum(*message.ban_sum);
     if (!message.bans.empty()) header.set_bans(encode_bans(message.bans));
+    if (!message.guards.empty()) put_guards(header.mutable_guards(), message.guards);
     std::visit([&](const auto& body) { writer(&header, body); }, message.body);
     if (auto packed = compress_for(message, writer.payload ? ByteView(*writer.payload) : ByteView())) {
       writer.payload = share(std::move(*packed));

@@ -72,6 +72,19 @@ class NodeDecoder : public ClientDecoder {
     }
   }
 
+  GuardNote guards(wire::GuardNote& in) {
+    length(in.rows_size(), kMaxRows, "guards");
+    length(in.taken_size(), kMaxRows, "tags");
+    GuardNote out{{}, in.assumed_run(), {in.taken().begin(), in.taken().end()}, in.run(), in.is_ahead()};
+    for (auto& one : *in.mutable_rows()) {
+      if (error()) break;
+      RowKey at{kVolumeHome, key(one.mutable_partition_key()), key(one.mutable_sort_key())};
+      require(out.rows.empty() || out.rows.back().key < at, "guards that are not ascending");
+      out.rows.push_back({std::move(at), row(one.row()), one.tag(), one.is_news()});
+    }
+    return out;
+  }
+
  private:
   /// The messages of leases, and those by which removed rows and unused blocks are erased.
   Body upkeep_body(wire::NodeHeader& in) {
@@ -80,6 +93,10 @@ class NodeDecoder : public ClientDecoder {
         return AskLease{nodes(in.ask_lease().circle()), in.ask_lease().with_sum()};
       case wire::NodeHeader::kLeaseGrant:
         return LeaseGrant{in.lease_grant().term(), known(in.lease_grant().sum())};
+      case wire::NodeHeader::kCheckOpenings:
+        return check_openings(*in.mutable_check_openings());
+      case wire::NodeHeader::kCheckOpeningsReply:
+        return check_openings_reply(in.check_openings_reply());
       case wire::NodeHeader::kSyncStore:
         return sync_store(*in.mutable_sync_store());
       case wire::NodeHeader::kSyncStoreReply:
@@ -101,6 +118,22 @@ class NodeDecoder : public ClientDecoder {
     }
     unknown("message");
     return Ping{};
+  }
+
+  CheckOpenings check_openings(wire::CheckOpenings& in) {
+    CheckOpenings out;
+    length(in.openings_size(), kMostAskedOpenings, "openings");
+    for (auto& one : *in.mutable_openings()) {
+      if (error()) break;
+      out.openings.push_back({key(one.mutable_partition_key()), {ClientId{one.client()}, one.boot(), one.sequence()}});
+    }
+    return out;
+  }
+
+  CheckOpeningsReply check_openings_reply(const wire::CheckOpeningsReply& in) {
+    const auto sum = known(in.sum());
+    require(sum.has_value(), "an answer without a sum");
+    return {indexes(in.checked(), kMostAskedOpenings), sum.value_or(Digest128{}), in.has_checked_all()};
   }
 
   ReadRow read_row(wire::ReadRow& in) {

@@ -125,7 +125,7 @@ Task<bool> Attributes::is_removed(std::uint64_t node) {
 }
 
 bool Attributes::lists_openings(const DirectoryId& id) const {
-  return shared_.client.roams() && shared_.client.format_level() >= FormatLevel::kCopies && !is_local(id);
+  return shared_.client.format_level() >= FormatLevel::kCopies && !is_local(id);
 }
 
 Task<Result<Attributes::Way>> Attributes::way_to(DirectoryId id) {
@@ -217,7 +217,14 @@ Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Ch
   auto base = superseding(shown->row, dots);
   // A new mode or owner holds at once, also if the host of a pending opening never comes back.
   if (change.mode) {
-    for (const auto& earlier : attributes.openings) base.context.add(earlier.event);
+    const auto is_pending = [&](const Opening& earlier) { return !shown->row.context.covers(earlier.event); };
+    for (const auto& earlier : attributes.openings) {
+      if (!is_pending(earlier)) continue;
+      base.context.add(earlier.event);
+      opening.bits |= earlier.bits;
+      opening.has_new_owner |= earlier.has_new_owner;
+    }
+    std::erase_if(attributes.openings, is_pending);  // the daemon may go on hiding their events
   }
   for (auto& earlier : attributes.openings) earlier.has_new_owner &= !change.uid || base.context.covers(earlier.event);
   add_gains(before, attributes, &opening);

@@ -120,7 +120,7 @@ std::optional<BlockTree> tree_of(const Entry& entry);
 /// Returns how many bytes of a file of `size` lie outside of its `holes`.
 std::uint64_t used_bytes(std::uint64_t size, std::uint64_t holes);
 
-/// A change by a roaming host that has let further users into a directory: see openings.h.
+/// A change that has let further users into a directory: see openings.h.
 struct Opening {
   EventId event;           // of no version
   std::uint32_t bits = 0;  // of the mode: those that let them in

@@ -6,6 +6,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
+#include "storage/model/without_event.h"
 
 namespace kinfs::fs {
 namespace {
@@ -99,6 +100,12 @@ void RowCache::store_directory(const DirectoryId& id, std::optional<Row> row, co
   auto& d = directories_[id];
   d.stat = std::max(d.stat, stat);
   if (!row) return;
+  // A host that is cut off takes back the openings that only a quorum has shown.
+  if (!d.attributes.openings.empty() && d.as_of < as_of) {
+    for (const auto& opening : merge_attributes(*row).openings) {
+      if (!row->context.covers(opening.event)) d.row.context = without_event(d.row.context, opening.event);
+    }
+  }
   d.row = is_new ? std::move(*row) : merge(d.row, *row);
   d.attributes = attributes_of_folder(id, d.row);
   d.as_of = std::max(d.as_of, as_of);

@@ -156,6 +156,8 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.push_back(AskLease{{NodeId{1}, NodeId{2}}, true});
   bodies.push_back(LeaseGrant{7});
   bodies.push_back(LeaseGrant{1ull << 60, Digest128{1, 2, 3}});
+  bodies.push_back(CheckOpenings{{{"folder", {ClientId{5}, 6, 7}}}});
+  bodies.push_back(CheckOpeningsReply{{0, 3}, Digest128{1, 2, 3}, true});
   bodies.push_back(HandOver{.is_copy = true});
   bodies.push_back(Pong{.grants_leases = true});
   bodies.emplace_back(HandOver{.sync = true, .carry = true});
@@ -343,6 +345,15 @@ struct Dump {
                v.awaited);
   }
   std::string operator()(const LockResult& v) const { return all(static_cast<std::uint64_t>(v.verdict), v.obstacle); }
+  std::string operator()(const OpeningId& v) const {
+    return all(v.partition_key, static_cast<std::uint64_t>(v.event.client), v.event.boot, v.event.sequence);
+  }
+  std::string operator()(const CheckOpenings& v) const { return all(v.openings); }
+  std::string operator()(const CheckOpeningsReply& v) const {
+    return all(v.checked, Bytes(bytes_view(v.sum)), v.has_checked_all);
+  }
+  std::string operator()(const GuardRow& v) const { return all(v.key, v.row, v.tag, v.is_news); }
+  std::string operator()(const GuardNote& v) const { return all(v.rows, v.assumed_run, v.taken, v.run, v.is_ahead); }
   std::string operator()(const AskLease& v) const { return all(v.circle, v.with_sum); }
   std::string operator()(const LeaseGrant& v) const { return all(v.term, v.sum ? Bytes(bytes_view(*v.sum)) : Bytes()); }
   std::string operator()(const LockVote& v) const {
@@ -428,7 +439,7 @@ struct Dump {
   }
 
   std::string operator()(const Message& v) const {
-    return all(v.from, v.to, v.body) +
+    return all(v.from, v.to, v.body, v.guards) +
            fmt::format("{} {} {} {} {} {}", v.id, v.layout.number, v.layout.hash, v.ttl_ms, v.hlc.value, v.lacks_rows);
   }
   std::string operator()(const ClientFrame& v) const {

@@ -103,6 +103,12 @@ struct Describe {
     return fmt::format("lock call {} of {:x}: {}, with {} held and {} awaited", c.sequence, c.holder,
                        kVerbs.at(static_cast<std::size_t>(c.verb)), c.held.size(), c.awaited.size());
   }
+  std::string operator()(const cluster::CheckOpenings& v) const {
+    return fmt::format("check {} openings", v.openings.size());
+  }
+  std::string operator()(const cluster::CheckOpeningsReply& v) const {
+    return fmt::format("{} openings are checked", v.checked.size());
+  }
   std::string operator()(const cluster::AskLease& v) const {
     return fmt::format("asks {} hosts for a lease{}", v.circle.size(), v.with_sum ? " and the sum" : "");
   }

@@ -245,6 +245,8 @@ void JournalSender::take(Put put, Part& part) {
       if (guard.hints.empty()) continue;
       auto state = guard.write.rows.front().second;
       if (sent_guards_[key] == state) continue;
+      // The old name of a folder may be that of a large file now.
+      part.is_cut |= guard.has_blocks && !unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty();
       if (!is_among(part.hints)) add_to(part, std::move(guard));
       if (!part.is_cut) sent_guards_[key] = std::move(state);
     }

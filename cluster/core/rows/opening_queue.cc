@@ -1,23 +1,8 @@
 #include "cluster/core/rows/opening_queue.h"
 
+#include "storage/model/without_event.h"
+
 namespace kinfs::cluster {
-namespace {
-
-CausalContext without_event(const CausalContext& context, const EventId& event) {
-  CausalContext out;
-  for (const auto& dots : context.nodes()) out.add(dots);
-  for (auto events : context.clients()) {
-    const auto number = event.sequence;
-    if (events.key == ClientBoot{event.client, event.boot} && events.after < number && number <= events.last) {
-      if (events.after < number - 1) out.add(Interval<ClientBoot>{events.key, events.after, number - 1});
-      events.after = number;
-    }
-    if (events.after < events.last) out.add(events);
-  }
-  return out;
-}
-
-}  // namespace
 
 bool OpeningQueue::read_journal() {
   constexpr std::size_t kEntriesAtOnce = 4096;

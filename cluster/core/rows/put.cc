@@ -9,6 +9,7 @@
 #include "cluster/core/rows/replica.h"
 #include "cluster/core/rows/value_patches.h"
 #include "storage/model/record_codec.h"
+#include "storage/model/without_event.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -253,6 +254,9 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     Row row = *stored;
     auto result = make_row(request.volume, shard_of(request.volume, request.partition_key), put, row);
     if (!result) return pass(std::move(result));
+    for (const auto& event : core_.openings.hidden_in(key, row, /*is_by_quorum=*/false)) {
+      if (!put.base.context.covers(event)) result->context = without_event(result->context, event);
+    }
     if (stored->has_blocks() && !row.has_blocks()) journal_.loses_blocks(key);
     if (!core_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), core_.now.mono_ms);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);

@@ -2,6 +2,7 @@
 
 #include "cluster/core/rows/replica.h"
 #include "storage/model/record_codec.h"
+#include "storage/model/without_event.h"
 
 #include <algorithm>
 #include <map>
@@ -282,6 +283,13 @@ void ReadCoordinator::answer(std::uint64_t id, UnderWay& op, bool degraded) {
   const bool last = pages.size() == 1 && op.pending.empty();
   auto page = last ? std::move(op.found.front().page) : reconcile(pages, core_.dots.dates());
   for (const auto& [sort_key, row] : page.rows) core_.observe(row);
+  if (!page.rows.empty() && !core_.openings.all().empty()) {  // the own row of a directory comes first
+    auto& [sort_key, row] = page.rows.front();
+    const RowKey key{volume_of(op.request), partition_key_of(op.request), sort_key};
+    const bool is_by_quorum = !degraded && !core_.works_alone(shard_of(key.volume, key.partition_key));
+    for (const auto& event : core_.openings.hidden_in(key, row, is_by_quorum))
+      row.context = without_event(row.context, event);
+  }
   const bool may_conclude_absence = !degraded || has_replica(op) || core_.bug(PlantedBug::kConcludeAbsence);
   if (std::holds_alternative<GetRequest>(op.request)) {
     auto row = merged_row(page);

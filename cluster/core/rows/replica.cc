@@ -187,7 +187,7 @@ void Replica::read_row(const Message& message, const ReadRow& read) {
     if (!stat) return refuse(origin, to, std::move(stat).error());
     out.stat = *stat;
   }
-  reply(origin, to, std::move(out));
+  reply(origin, to, std::move(out), &message.body);
 }
 
 void Replica::read_page(const Message& message, const ReadPage& read) {
@@ -208,7 +208,7 @@ void Replica::read_page(const Message& message, const ReadPage& read) {
   const bool same = read.known && (digest_of(*page) == *read.known || core_.bug(PlantedBug::kSameUnseen));
   ReadPageReply out{{}, *stat, same, core_.floor(partition), core_.lacks(partition)};
   if (!same) out.page = std::move(*page);
-  reply(origin, to, std::move(out));
+  reply(origin, to, std::move(out), &message.body);
 }
 
 bool Replica::unpack(const Message& message, WriteBlock& write) {
@@ -282,8 +282,9 @@ void Replica::confirm(std::uint64_t origin, ReturnTo to, bool sync, Body body) {
       core_.now.mono_ms + core_.patience_ms(to.node));
 }
 
-void Replica::reply(std::uint64_t origin, ReturnTo to, Body body) {
-  core_.send(origin, to.node, to.id, core_.probe_ttl_ms(to.node, core_.config.request_timeout_ms), std::move(body));
+void Replica::reply(std::uint64_t origin, ReturnTo to, Body body, const Body* asked) {
+  core_.send(origin, to.node, to.id, core_.probe_ttl_ms(to.node, core_.config.request_timeout_ms), std::move(body),
+             core_.placement.head().id(), asked);
 }
 
 void Replica::refuse(std::uint64_t origin, ReturnTo to, Error error) {

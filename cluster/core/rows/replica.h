@@ -48,7 +48,7 @@ class Replica {
   /// Whether an exclusive write is not taken now: it was refused, or waits for the end of another one.
   bool is_kept_out(std::uint64_t origin, const Message& message, const WriteRows& write);
   void hint_block(Batch& batch, const BlockKey& key, const std::vector<NodeId>& owners);
-  void reply(std::uint64_t origin, ReturnTo to, Body body);
+  void reply(std::uint64_t origin, ReturnTo to, Body body, const Body* asked = nullptr);
 
   Core& core_;
   Claims& claims_;

@@ -76,10 +76,14 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
     (has_taken(node, since_ms) ? out.carriers : wanted).push_back(node);
   }
   if (wanted.empty() || (pass_ && pass_->with_empty && pass_->began_ms >= since_ms)) return out;
-  wanted_.insert(wanted.begin(), wanted.end());
+  take_all_of({wanted.begin(), wanted.end()});
+  return out;
+}
+
+void AntiEntropy::take_all_of(const std::set<NodeId>& nodes) {
+  wanted_.insert(nodes.begin(), nodes.end());
   started_ = true;
   next_pass_ms_ = std::min(next_pass_ms_, ended_ms_ + kCatchUpRestMs);
-  return out;
 }
 
 void AntiEntropy::cannot_list(NodeId node, const Error& error) {

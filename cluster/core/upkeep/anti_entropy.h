@@ -63,6 +63,8 @@ class AntiEntropy {
   void fetch_left_out(const Bytes& file_id, std::uint64_t size);
   /// See Node::catch_up.
   CatchUp catch_up(std::int64_t since_ms);
+  /// A pass begins soon after which has_taken() holds for these peers, if all goes well.
+  void take_all_of(const std::set<NodeId>& nodes);
   /// Whether a pass that began at `since_ms` or later has taken all that `node` had.
   bool has_taken(NodeId node, std::int64_t since_ms) const {
     return taken_since_ms_.contains(node) && taken_since_ms_.at(node) >= since_ms;

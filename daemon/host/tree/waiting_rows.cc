@@ -21,9 +21,13 @@ bool closes_folder(const Row& attributes) {
   return (rights.mode & kOpenToAll) != kOpenToAll || !rights.acl.empty();
 }
 
+RowKey key_of_name(const fs::RowId& at) {
+  return {kVolumeHome, fs::partition_key(at.directory), fs::sort_key(at.name)};
+}
+
 }  // namespace
 
-WaitingRows::WaitingRows(cluster::Node& node, const Reader& store, const RowIndex& index)
+WaitingRows::WaitingRows(cluster::Node& node, const Store& store, const RowIndex& index)
     : node_(node), store_(store), index_(index) {
   node.set_waiting_rule(*this);
 }
@@ -57,11 +61,15 @@ const WaitingRows::Folder& WaitingRows::folder(const fs::DirectoryId& id) {
   if (!is_new) return out;
   const auto partition = fs::partition_key(id);
   out.is_closed = store_.get({kVolumeHome, partition, ""}).map(closes_folder).value_or(true);
-  for (const auto& at : index_.names_of(id)) out.parents.push_back(at.directory);
+  out.names = index_.names_of(id);
+  for (const auto& at : out.names) out.parents.push_back(at.directory);
   // A removed folder has no name, but still a place.
   const auto place = fs::merge_places(store_.get({kVolumeHome, partition, fs::place_key()}).value_or(Row()));
   if (const auto* last = place.now()) out.parents.push_back(last->parent);
   out.was_moved = place.moves.size() > 1;
+  for (const auto& move : place.moves) {
+    if (std::ranges::count(out.parents, move.parent) == 0) out.left.insert({move.parent, move.name});
+  }
   return out;
 }
 
@@ -100,13 +108,54 @@ std::set<fs::DirectoryId> WaitingRows::folders_around(const RowKey& key, const R
   return with_all_above(std::move(folders));
 }
 
-std::vector<RowKey> WaitingRows::guards_of(const RowKey& key, const Row& row) {
+std::vector<RowKey> WaitingRows::moves_into_closed(std::set<fs::DirectoryId>& way,
+                                                   const std::vector<fs::DirectoryId>& spared) {
   std::vector<RowKey> out;
-  for (const auto& id : folders_around(key, row)) {
+  for (std::vector next(way.begin(), way.end()); !next.empty();) {
+    const auto id = next.back();
+    next.pop_back();
+    if (std::ranges::count(spared, id) != 0) continue;
+    for (const auto& at : folder(id).left) {
+      const auto old_way = with_all_above({at.directory});
+      const auto is_new_guard = [&](const auto& above) { return folder(above).is_closed && !old_way.contains(above); };
+      if (std::ranges::any_of(with_all_above(folder(id).parents), is_new_guard)) {
+        out.push_back({kVolumeHome, fs::partition_key(id), fs::place_key()});
+        out.push_back(key_of_name(at));
+      }
+      // The earlier parent may have followed it.
+      std::ranges::copy_if(old_way, std::back_inserter(next), [&](const auto& one) { return way.insert(one).second; });
+    }
+  }
+  return out;
+}
+
+std::vector<RowKey> WaitingRows::guards_of(const RowKey& key, const Row& row, bool with_names) {
+  auto way = folders_around(key, row);
+  const bool is_private = std::ranges::any_of(way, [this](const auto& id) { return folder(id).is_closed; });
+  std::vector<RowKey> moves, out;
+  if (is_private) {
+    // The rows of a move keep their own order: the new name comes first.
+    const auto own = fs::name_of(key.sort_key).empty() ? fs::directory_of(key.partition_key) : std::nullopt;
+    moves = moves_into_closed(way, own ? std::vector{*own} : fs::subdirectories_in(row));
+  }
+  for (const auto& id : way) {
     // The own row of a moved folder may have the opening that keeps it closed at its new place.
     if (folder(id).is_closed || folder(id).was_moved) out.push_back({kVolumeHome, fs::partition_key(id), ""});
   }
+  // A folder must not lose its old name before the new one can be reached.
+  if (!is_private || (!with_names && moves.empty())) return out;
+  for (const auto& id : way) std::ranges::transform(folder(id).names, std::back_inserter(out), key_of_name);
+  out.insert(out.end(), moves.begin(), moves.end());
   return out;
+}
+
+std::vector<Bytes> WaitingRows::stored_keys(ByteView prefix) const {
+  std::vector<Bytes> out;
+  for (;;) {
+    auto page = store_.past(prefix, out.empty() ? Bytes() : out.back() + '\0', {}).value_or(PastEntries());
+    if (page.empty()) return out;
+    for (auto& [key, value] : page) out.push_back(std::move(key));
+  }
 }
 
 std::vector<EventId> WaitingRows::openings_in(const RowKey& key, const Row& row) const {

@@ -19,20 +19,23 @@ namespace kinfs::daemon {
 class WaitingRows : public Service, public cluster::WaitingRule {
  public:
   /// Gives `node` its rule.
-  WaitingRows(cluster::Node& node, const Reader& store, const RowIndex& index);
+  WaitingRows(cluster::Node& node, const Store& store, const RowIndex& index);
   void changing(const RowKey& key, const Row& before, const Row& after) override;
   bool guards(const RowKey& key, const Row& row) override;
-  std::vector<RowKey> guards_of(const RowKey& key, const Row& row) override;
+  std::vector<RowKey> guards_of(const RowKey& key, const Row& row, bool with_names) override;
   std::vector<EventId> openings_in(const RowKey& key, const Row& row) const override;
   std::optional<std::vector<RowKey>> rows_above(const RowKey& key) override;
   std::uint64_t stamp() const override { return knows_all_folders() ? changes_ + 1 : 0; }
   bool waits(const RowKey& key, bool is_guard_stolen) const override;
+  std::vector<Bytes> stored_keys(ByteView prefix) const override;
 
  private:
   struct Folder {
     bool is_closed = false;  // to some user
     std::vector<fs::DirectoryId> parents;
     bool was_moved = false;
+    std::vector<fs::RowId> names = {};
+    std::set<fs::RowId> left = {};  // its earlier names in other parents
   };
   bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps() && node_.keeps_all_files(); }
   const Folder& folder(const fs::DirectoryId& id);
@@ -41,12 +44,15 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   std::set<fs::DirectoryId> with_all_above(std::vector<fs::DirectoryId> next);
   /// Returns the folders that have the row or its names, those to which it leads, and all known ones above.
   std::set<fs::DirectoryId> folders_around(const RowKey& key, const Row& row);
+  /// Returns the rows without which an earlier name of one of `way` would lead around a closed folder. Adds the
+  /// folders above the earlier names to `way`. The names of `spared` are left out.
+  std::vector<RowKey> moves_into_closed(std::set<fs::DirectoryId>& way, const std::vector<fs::DirectoryId>& spared);
   /// Leaves the rights of the folder itself out.
   bool lies_in_public(const fs::DirectoryId& id);
   bool is_public(const fs::DirectoryId& id) { return !folder(id).is_closed && lies_in_public(id); }
 
   const cluster::Node& node_;
-  const Reader& store_;
+  const Store& store_;
   const RowIndex& index_;
   std::map<fs::DirectoryId, Folder> folders_;  // on which the answers since the last change of stamp() depend
   std::uint64_t changes_ = 0;
