@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/core/core.h"
+#include "storage/model/block_patch.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -16,16 +17,19 @@ constexpr std::uint32_t kMissesBeforePause = 4, kBlocksOfPause = 16;
 
 bool BlockSender::uses_patches() const { return core_.dots.level() >= FormatLevel::kComplete; }
 
-Result<WriteBlock> BlockSender::stored(const BlockKey& key, NodeId to, Order order) {
+Result<WriteBlock> BlockSender::stored(const BlockKey& key, NodeId to, Order order, const BlockFilter& is_unsent) {
   WriteBlock out{key};
   const bool is_in_order = order == Order::kAsPut;
   if (unreadable_.erase(key) == 0 && is_in_order) out.patch = core_.store.patch_of(key);
+  if (out.patch && is_unsent) {
+    if (const auto patch = BlockPatch::parse(*out.patch); patch && is_unsent(patch->base_of(key))) out.patch = nullptr;
+  }
   if (out.patch) return out;
   auto bytes = is_in_order ? core_.store.read_block(key, {}) : core_.store.get_block(key);
   if (!bytes) return pass(std::move(bytes));
   if ((is_in_order || core_.is_far(to)) && tries_delta(to)) {
-    out.patch =
-        delta_of(key, **bytes, {core_.put_at(key), /*finds_shifted=*/core_.is_far(to), /*may_repeat=*/is_in_order});
+    out.patch = delta_of(
+        key, **bytes, {core_.put_at(key), /*finds_shifted=*/core_.is_far(to), /*may_repeat=*/is_in_order, is_unsent});
   }
   out.is_delta = out.patch != nullptr;
   if (!out.is_delta) out.bytes = std::move(*bytes);
@@ -37,7 +41,7 @@ SharedBytes BlockSender::delta_of_new(const BlockKey& key, ByteView bytes) {
   return delta_of(key, bytes, {core_.age_ms() + 1, /*finds_shifted=*/false, /*may_repeat=*/true});
 }
 
-SharedBytes BlockSender::delta_of(const BlockKey& key, ByteView bytes, DeltaSearch search) {
+SharedBytes BlockSender::delta_of(const BlockKey& key, ByteView bytes, const DeltaSearch& search) {
   auto delta = make_delta(core_.store, key, bytes, search);
   if (std::exchange(round_, core_.round()) != core_.round()) deltas_of_round_ = 0;
   deltas_of_round_ += delta && !is_plain_reference(*delta);
@@ -121,7 +125,7 @@ bool BlockSender::is_left_to_hints(const BlockKey& key) const {
 
 void BlockSender::tick() {
   auto queued = core_.peers.owed_to_near_hosts();
-  for (const auto target : core_.store.hint_targets()) queued += core_.store.hint_count(target);
+  for (const auto target : core_.store.hint_targets()) queued += target == kSpared ? 0 : core_.store.hint_count(target);
   if (queued < std::exchange(queued_, queued) && queued >= kLongQueueHints) {
     if (core_.now.mono_ms >= moves_until_ms_) moves_since_ms_ = core_.now.mono_ms;
     moves_until_ms_ = core_.now.mono_ms + (core_.roams() ? kFarQueueMovesMs : kQueueMovesMs);

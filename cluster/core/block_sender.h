@@ -27,7 +27,9 @@ class BlockSender {
     kAny,    // anti-entropy: the receiver lacks this block, and perhaps its bases
   };
   /// Returns a write of a stored block for `to`, with its patch, a delta or its bytes. Fails as Reader::get_block.
-  Result<WriteBlock> stored(const BlockKey& key, NodeId to, Order order = Order::kAsPut);
+  /// `is_unsent` names the older blocks that the receiver has not got.
+  Result<WriteBlock> stored(const BlockKey& key, NodeId to, Order order = Order::kAsPut,
+                            const BlockFilter& is_unsent = {});
   /// Returns the delta of a block that a client is putting, for near hosts; null if there is none.
   SharedBytes delta_of_new(const BlockKey& key, ByteView bytes);
   /// Whether this round has spent enough time on deltas. Further blocks should wait for the next one.
@@ -59,7 +61,7 @@ class BlockSender {
                const std::function<void(const Fetched&)>& receiver);
   bool tries_delta(NodeId receiver);
   void missed(NodeId receiver);
-  SharedBytes delta_of(const BlockKey& key, ByteView bytes, DeltaSearch search);
+  SharedBytes delta_of(const BlockKey& key, ByteView bytes, const DeltaSearch& search);
 
   Core& core_;
   std::map<NodeId, Misses> misses_;  // this node is the receiver of the blocks that it asks for

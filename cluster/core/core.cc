@@ -136,6 +136,14 @@ std::optional<NodeId> Core::way_to(NodeId target) const {
   return std::nullopt;
 }
 
+/// The shortest round trip tells a long line, and the lag a thin one.
+bool Core::is_neighbour(NodeId node, NodeId near) const {
+  constexpr std::int64_t kTimes = 4, kMarginMs = 10;
+  if (!roams() || !placement.head().roams(node) || !peers.healthy(node) || lags(node)) return false;
+  const auto length_ms = peers.round_trip_ms(node) != 0 ? peers.round_trip_ms(node) : peers.lag(node).ms();
+  return std::max(peers.round_trip_ms(near), lags(near) ? peers.lag(near).ms() : 0) >= kTimes * length_ms + kMarginMs;
+}
+
 void Core::has_older_disk() {
   // Without anti-entropy nothing would ever say that all is here again.
   if (config.compare_interval_ms != 0) dots.lacks_all();

@@ -86,6 +86,8 @@ inline bool is_lost(const Error& error) { return error.code == Errc::kNotFound |
 
 /// Hints for this target name the rows that go nowhere because of a theft (withholding.h).
 inline constexpr NodeId kWithheld{~0ULL};
+/// And those for this one name the blocks that a journal has not sent (rows/spared_blocks.h).
+inline constexpr NodeId kSpared{~1ULL};
 
 inline constexpr std::int64_t kSaveAgainMs = 1000;    // pause after a save that the disk did not take
 inline constexpr std::size_t kOperationBytes = 1024;  // that an operation under way takes, without its rows or block
@@ -224,6 +226,8 @@ class Core {
     return roams() && dots.level() >= FormatLevel::kWriters &&
            std::ranges::none_of(placement.head().preference(0), is_gate);
   }
+  /// Whether both this node and `node` roam, and the line between them is much better than that to `near`.
+  bool is_neighbour(NodeId node, NodeId near) const;
   /// The journal has brought something to the others, or has nothing for them.
   void journal_moves() { journal_moved_ms_ = now.mono_ms; }
   /// Whether the journal has waited for some time.

@@ -102,7 +102,7 @@ Pong Heartbeat::pong(NodeId to) const {
   const bool passes_on = core_.placement.head().roams(to) && !core_.roams();
   out.owes_you = passes_on && !(out.full && has_other_ways(core_, to)) ? peers_.owed() : 0;
   for (const auto target : core_.store.hint_targets()) {
-    if (target == kWithheld) continue;
+    if (target == kWithheld || target == kSpared) continue;
     // A journal that moves is no reason to worry, nor is a roaming host that is away.
     const bool counts = target == kJournal ? core_.journal_waits() : !core_.placement.head().roams(target);
     if (counts) out.owes += core_.store.hint_count(target);

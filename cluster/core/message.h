@@ -345,6 +345,7 @@ struct CompareItemsReply {
   Bytes last = {};
   Hlc reaped = {};  // the owners have forgotten the rows that were removed up to this clock (reaper.h)
   bool is_lean = false;  // the sender takes no blocks that only histories need (upkeep/shedding.h)
+  std::vector<std::uint32_t> superseded = {};  // indexes of items, ascending (upkeep/superseded.h)
 };
 
 /// Asks the receiver to sync its store. The answer names the receiver's present start (NodeConfig::run): two answers

@@ -80,7 +80,7 @@ Result<void> Node::start(Time now) {
   parts_->lock_voter.start(/*is_new=*/!*stored);
   parts_->leases.start();
   parts_->gate.start();
-  parts_->journal.start();
+  if (auto started = parts_->journal.start(); !started) return started;
   parts_->sums.start();
   parts_->anti_entropy.start();
   parts_->horizon.start();
@@ -374,6 +374,10 @@ bool Node::needs_force(NodeId host) const { return parts_->membership.objection_
 bool Node::roams(NodeId host) const { return parts_->core.placement.head().roams(host); }
 std::uint64_t Node::only_here() const {
   return parts_->core.store.hint_count(kJournal) + (parts_->core.withholding.is_returning() ? withheld() : 0);
+}
+std::uint64_t Node::send_spared_blocks() {
+  parts_->journal.spared().recall_all();
+  return parts_->core.store.hint_count(kSpared);
 }
 bool Node::journal_waits() const { return parts_->core.journal_waits(); }
 FormatLevel Node::format_level() const { return parts_->core.dots.level(); }

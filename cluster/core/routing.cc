@@ -49,6 +49,7 @@ void take(NodeParts& node, const Message& message, HandOver& rows) {
   if (rows.relay) return node.relay.take(message, std::move(rows));
   if (rows.carry) return node.carrier.take(message, std::move(rows));
   node.replica.take_over(message, rows);
+  if (!node.core.placement.head().roams(message.from)) node.journal.left().arrived(rows.writes);
 }
 
 /// A laptop may be stolen, and its thief must not get other bytes stored under the hash of a block.

@@ -485,6 +485,7 @@ struct BodyWriter {
     reply->set_last(in.last);
     reply->set_reaped(in.reaped.value);
     reply->set_is_lean(in.is_lean);
+    for (const auto index : in.superseded) reply->add_superseded(index);
   }
   void operator()(wire::NodeHeader* out, const Reap& in) {
     auto* reap = out->mutable_reap();

@@ -382,6 +382,7 @@ class NodeDecoder : public ClientDecoder {
   CompareItemsReply compare_items_reply(wire::CompareItemsReply& in) {
     CompareItemsReply out{indexes(in.differing(), kLeaves), items(*in.mutable_items()), in.all(),
                           item_key(in.mutable_last()),      Hlc{in.reaped()},           in.is_lean()};
+    out.superseded = indexes(in.superseded(), kMaxItems);
     require(out.differing.empty() || out.differing.back() < kLeaves, "a leaf that there is not");
     require(out.all == out.last.empty(), "an answer that does not say how far it goes");
     return out;

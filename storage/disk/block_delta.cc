@@ -13,8 +13,14 @@ constexpr std::size_t kMostAnchorsFound = 16;  // each costs a search
 // Some programs write the same pattern again and again. Deltas within one such stream would only slow it down.
 constexpr std::uint64_t kSameStreamMs = 250;
 
+std::vector<MarkedBlock> bases_with(const Reader& store, BlockMark mark, const DeltaSearch& search) {
+  auto out = store.marked(mark, search.put_at);
+  if (search.is_unsent) std::erase_if(out, [&](const MarkedBlock& one) { return search.is_unsent(one.key); });
+  return out;
+}
+
 bool has_earlier_twin(const Reader& store, const BlockKey& key, const DeltaSearch& search) {
-  return std::ranges::any_of(store.marked(mark_of(key.hash), search.put_at), [&](const MarkedBlock& found) {
+  return std::ranges::any_of(bases_with(store, mark_of(key.hash), search), [&](const MarkedBlock& found) {
     return found.key.hash == key.hash && (search.may_repeat || found.key != key);
   });
 }
@@ -24,7 +30,7 @@ std::vector<BlockKey> similar_blocks(const Reader& store, const BlockKey& key, B
   std::vector<BlockKey> out;
   std::size_t anchors_found = 0;
   for (const auto anchor : search.finds_shifted ? all_anchors(bytes) : outer_anchors(bytes)) {
-    auto found = store.marked(anchor, search.put_at);
+    auto found = bases_with(store, anchor, search);
     std::erase_if(found, [&](const MarkedBlock& one) { return one.key.hash == key.hash; });
     if (found.empty()) continue;
     auto& [base, first_put_at] = found.front();
@@ -46,7 +52,7 @@ SharedBytes read_any_twin(const Reader& store, const BlockKey& like) {
   return nullptr;
 }
 
-SharedBytes make_delta(const Reader& store, const BlockKey& key, ByteView bytes, DeltaSearch search) {
+SharedBytes make_delta(const Reader& store, const BlockKey& key, ByteView bytes, const DeltaSearch& search) {
   if (bytes.size() <= 1 + sizeof(Digest256)) return nullptr;
   if (has_earlier_twin(store, key, search)) return share(Bytes(1, '\1').append(bytes_view(key.hash)));
   Bytes out(1, '\0'), known;

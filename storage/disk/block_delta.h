@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "storage/disk/store.h"
 
@@ -16,16 +17,19 @@ namespace kinfs {
 /// Returns the bytes of `like`, or of an equal block under another key; null if none can be read.
 SharedBytes read_any_twin(const Reader& store, const BlockKey& like);
 
+using BlockFilter = std::function<bool(const BlockKey&)>;
+
 /// Where make_delta() looks for bases.
 struct DeltaSearch {
   std::uint64_t put_at = 0;    // of the block, see Store::put_block; the bases were first put before that
   bool finds_shifted = false;  // this reads the whole block; else only bytes that have hardly moved are found
   bool may_repeat = false;     // the receiver may have the block under that very key, if it was put before
+  BlockFilter is_unsent = {};  // such blocks are no bases
 };
 
 /// Returns the delta of the block `key`, which has `bytes`; null if `store` has nothing like it. Takes some
 /// milliseconds if it has a similar block but no equal one.
-SharedBytes make_delta(const Reader& store, const BlockKey& key, ByteView bytes, DeltaSearch search);
+SharedBytes make_delta(const Reader& store, const BlockKey& key, ByteView bytes, const DeltaSearch& search);
 /// Whether `delta` only names an equal block.
 bool is_plain_reference(ByteView delta);
 /// Returns the bytes of the block `key`, which the caller must check against its hash. Fails with kNotFound if a base

@@ -156,6 +156,7 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.push_back(AskLease{{NodeId{1}, NodeId{2}}, true});
   bodies.push_back(LeaseGrant{7});
   bodies.push_back(LeaseGrant{1ull << 60, Digest128{1, 2, 3}});
+  bodies.push_back(CompareItemsReply{.superseded = {1, 4}});
   bodies.push_back(CheckOpenings{{{"folder", {ClientId{5}, 6, 7}}}});
   bodies.push_back(CheckOpeningsReply{{0, 3}, Digest128{1, 2, 3}, true});
   bodies.push_back(HandOver{.is_copy = true});
@@ -435,7 +436,7 @@ struct Dump {
     return fmt::format("{}/{} ", static_cast<int>(v.kind), v.partition) + all(v.after, v.leaves);
   }
   std::string operator()(const CompareItemsReply& v) const {
-    return all(v.differing, v.items, v.all, v.last, v.reaped, v.is_lean);
+    return all(v.differing, v.items, v.all, v.last, v.reaped, v.is_lean, v.superseded);
   }
 
   std::string operator()(const Message& v) const {

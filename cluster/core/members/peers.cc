@@ -80,6 +80,11 @@ const LineLag& Peers::lag(NodeId node) const {
   return it == peers_.end() ? none : it->second.lag;
 }
 
+std::int64_t Peers::round_trip_ms(NodeId node) const {
+  const auto it = peers_.find(node);
+  return it == peers_.end() ? 0 : it->second.round_trip.ms();
+}
+
 void Peers::measure(NodeId node, std::uint64_t id, Time now) {
   const auto it = peers_.find(node);
   // A ping to a host that is away waits for its return.

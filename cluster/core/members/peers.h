@@ -61,6 +61,8 @@ class Peers {
 
   /// It is 0 unless measure() was called for that peer.
   const LineLag& lag(NodeId node) const;
+  /// See RoundTrip::ms().
+  std::int64_t round_trip_ms(NodeId node) const;
 
   /// Two round trips to a peer that is so far away that the usual time limits are too short; else 0.
   std::uint32_t distance_ms(NodeId node) const;

@@ -160,6 +160,10 @@ void BlockCoordinator::begin(const Asker& asker, const BlockKey& key, bool is_la
       if (may_answer && core_.peers.healthy(*it) == healthy) op.left.push_back(*it);
     }
   }
+  if (core_.roams() && !op.left.empty()) {  // the last ones are asked first
+    std::ranges::stable_partition(
+        op.left, [this, near = op.left.back()](NodeId node) { return !core_.is_neighbour(node, near); });
+  }
   under_way_.emplace(id, std::move(op));
   ask_next(id);
 }

@@ -64,6 +64,7 @@ void Carrier::take(const Message& message, HandOver part) {
       const auto& [key, row] = batch.rows[next];
       if (!row.has_blocks() && core_.row(key)->has_blocks()) journal_.loses_blocks(key);
       core_.keep_hint(batch, kJournal, key);
+      if (!journal_.left().has_own_entry(key)) journal_.left().add(message.from, batch.add_hints.back());
     }
   }
   replica_.save_rows(origin, to, /*sync=*/true, std::move(batch), nullptr);
@@ -73,7 +74,10 @@ void Carrier::take(const Message& message, WriteBlock write) {
   if (refuses(message)) return;
   const bool needs_entry = !core_.store.has_hint(kJournal, write.key) && !core_.bug(PlantedBug::kCarryRowsAlone);
   write.hint_for.assign(needs_entry ? 1 : 0, kJournal);
+  const auto before = core_.last_hint_sequence();
   replica_.write_block(message, write);
+  if (needs_entry && core_.last_hint_sequence() != before)
+    journal_.left().add(message.from, BlockHint{kJournal, core_.last_hint_sequence(), write.key});
 }
 
 void Carrier::take(const Message& message, const SyncBlocks& offer) {
@@ -91,6 +95,7 @@ void Carrier::take(const Message& message, const SyncBlocks& offer) {
     const auto key = offer.blocks.key(hash);
     if (is_here && !core_.store.has_hint(kJournal, key)) core_.keep_hint(batch, kJournal, key);
   }
+  for (const auto& entry : batch.add_block_hints) journal_.left().add(message.from, entry);
   core_.on_save_failure(origin, [this, origin, to](const Error& error) { replica_.refuse(origin, to, error); });
   core_.save(origin, std::move(batch));
   replica_.confirm(origin, to, /*sync=*/is_here, SyncBlocksReply{is_here});

@@ -18,10 +18,12 @@ class HintCursor {
   void done(std::uint64_t sequence) {
     if (sequence > until_) later_.insert(sequence);
   }
+  bool is_done(std::uint64_t sequence) const { return sequence <= until_ || later_.contains(sequence); }
 
   /// Returns at most `limit` of the other hints after the number `after`. `read(after, limit)` returns stored ones.
-  template <class Entry, class Read>
-  Result<std::vector<Entry>> next(std::uint64_t after, std::size_t limit, Read read) {
+  /// Those for whose numbers `is_left` holds count as done with.
+  template <class Entry, class Read, class IsLeft>
+  Result<std::vector<Entry>> next(std::uint64_t after, std::size_t limit, Read read, IsLeft is_left) {
     std::vector<Entry> out;
     const bool is_at_front = after <= until_;
     after = std::max(after, until_);
@@ -32,7 +34,7 @@ class HintCursor {
       has_more = page->size() == wanted;
       for (auto& hint : *page) {
         after = hint.sequence;
-        if (!later_.contains(after)) out.push_back(std::move(hint));
+        if (!later_.contains(after) && !is_left(after)) out.push_back(std::move(hint));
         if (is_at_front && out.empty()) until_ = after;
       }
     }

@@ -84,7 +84,9 @@ class HintReplay {
   std::vector<NodeId> targets() const;
   /// Whether these hints are none of this class (journal.h). If this node does not roam any more, the rest of its
   /// journal goes to the owners, like hints for a host that is gone.
-  bool is_journal(NodeId target) const { return target == kWithheld || (target == kJournal && core_.roams()); }
+  bool is_journal(NodeId target) const {
+    return target == kWithheld || ((target == kJournal || target == kSpared) && core_.roams());
+  }
   /// Whether hints may go without the target's answer, since it or this host is no member any more. Then W owners must
   /// have the state.
   bool is_gone(NodeId target) const {

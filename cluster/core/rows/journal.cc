@@ -8,6 +8,14 @@ namespace {
 constexpr std::int64_t kCarrierAwayMs = 10'000;
 }  // namespace
 
+Result<void> Journal::start() {
+  notes_.earlier_until = core_.last_hint_sequence();
+  notes_.has_carried = [this](NodeId node, std::uint64_t sequence) {
+    return carriers_.contains(node) && carriers_.at(node).has_sent_block(sequence);
+  };
+  return notes_.spared.start();
+}
+
 /// Looks at some withheld rows. Those that need not stay any more return to their places in the journal.
 void Journal::release_withheld() {
   constexpr std::size_t kAtOnce = 32, kReturningAtOnce = 1024;
@@ -43,23 +51,41 @@ void Journal::tick() {
   if (core_.store.hint_count(kJournal) + core_.store.hint_count(kWithheld) == 0 && core_.is_carried_out())
     notes_.replaced_large.clear();
   release_withheld();
+  notes_.spared.tick();
+  if (notes_.left.tick()) {
+    home_.rewind();
+    home_.rewind_blocks();
+    carriers_.clear();
+  }
   home_.tick();
-  if (!core_.needs_carriers()) return carriers_.clear();
+  choose_carriers();
+  for (auto& [node, sender] : carriers_) sender.tick();
+}
+
+void Journal::choose_carriers() {
   const auto& layout = core_.placement.head();
+  const bool is_on_trip = core_.needs_carriers();
+  if (std::exchange(was_on_trip_, is_on_trip) && !is_on_trip) carriers_.clear();
+  // A carrier of an earlier release would send each block to the near hosts too.
+  const auto gate = core_.dots.level() >= FormatLevel::kCopies ? home_.slow_gate() : std::nullopt;
+  if (gate) was_slow_ms_ = core_.now.mono_ms;
+  if (!is_on_trip && (!was_slow_ms_ || core_.now.mono_ms - *was_slow_ms_ > kCarrierAwayMs)) return carriers_.clear();
+  // A carrier cannot evict the blocks of its journal.
   std::erase_if(carriers_, [&](const auto& entry) {
-    return !layout.roams(entry.first) || core_.peers.is_away_for(entry.first, kCarrierAwayMs);
+    return !layout.roams(entry.first) || core_.peers.is_away_for(entry.first, kCarrierAwayMs) ||
+           (!is_on_trip && (core_.is_short_of_room(entry.first) || core_.lags(entry.first)));
   });
   for (const auto node : core_.peers.reached()) {
-    if (layout.roams(node)) carriers_.try_emplace(node, core_, saves_, notes_, node);
+    if (is_on_trip ? layout.roams(node) : gate && core_.is_neighbour(node, *gate) && !core_.is_short_of_room(node))
+      carriers_.try_emplace(node, core_, saves_, notes_, node);
   }
-  for (auto& [node, sender] : carriers_) sender.tick();
 }
 
 void Journal::add_to(CatchUp& state) const {
   std::erase_if(state.carriers,
                 [this](NodeId node) { return !carriers_.contains(node) || !carriers_.at(node).has_sent_all(); });
   for (const auto& [node, sender] : carriers_) {
-    if (sender.obstacle()) state.obstacle = sender.obstacle();
+    if (sender.obstacle() && was_on_trip_) state.obstacle = sender.obstacle();
   }
 }
 

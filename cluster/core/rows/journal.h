@@ -2,7 +2,8 @@
 // which they were written here, or came from other roaming hosts (carrier.h).
 //
 // It is the list of hints for kJournal, so a row stands in it once, where it changed last. It goes to the near hosts
-// (journal_sender.h). While none is in reach, it goes to each roaming host that is.
+// (journal_sender.h). While none is in reach, it goes to each roaming host that is. While blocks wait for a slow line,
+// it also goes to each *neighbour* with room: a roaming host to which the line is much better.
 //
 // Threading: none.
 #pragma once
@@ -18,7 +19,9 @@ class Journal {
  public:
   Journal(Core& core, const SaveWatch& saves) : core_(core), saves_(saves) {}
   /// Call it after HintReplay::start.
-  void start() { notes_.earlier_until = core_.last_hint_sequence(); }
+  Result<void> start();
+  SparedBlocks& spared() { return notes_.spared; }
+  LeftEntries& left() { return notes_.left; }
   /// A write takes the blocks from that row.
   void loses_blocks(const RowKey& key) {
     if (core_.roams()) notes_.replaced_large.insert(key);
@@ -31,12 +34,15 @@ class Journal {
 
  private:
   void release_withheld();
+  void choose_carriers();
 
   Core& core_;
   const SaveWatch& saves_;
-  JournalNotes notes_;
+  JournalNotes notes_{core_};
   JournalSender home_{core_, saves_, notes_, std::nullopt};
   std::map<NodeId, JournalSender> carriers_;
+  bool was_on_trip_ = false;  // see Core::needs_carriers()
+  std::optional<std::int64_t> was_slow_ms_;
   std::uint64_t withheld_after_ = 0;  // the next look begins after this hint
   bool is_whole_pass_ = false;        // no entry up to that one is left to return
   std::int64_t release_ms_ = 0;       // after a save that failed

@@ -11,6 +11,7 @@ namespace {
 constexpr std::size_t kMostRows = 4096;            // of a batch
 constexpr std::size_t kLeastRowBytes = 256 << 10;  // that a batch may have; twice the last one if the line is fast
 constexpr std::size_t kMostRowBytes = 1 << 20;
+constexpr std::size_t kSmallPatchBytes = 32 << 10;
 constexpr std::int64_t kGatherMs = 300;
 constexpr std::size_t kMostBlocks = 64;  // under way, if they are small
 constexpr std::int64_t kPauseMs = 500;   // after a refusal
@@ -37,6 +38,11 @@ bool JournalSender::lacks_room(NodeId gate) const {
   return carrier_ ? core_.is_short_of_room(gate) && core_.now.mono_ms < next_offer_ms_ : core_.is_full(gate);
 }
 
+std::optional<NodeId> JournalSender::slow_gate() const {
+  if (blocks_.empty() || core_.age_of(blocks_.begin()->second.hint.key) < kSlowBlockMs / 2) return std::nullopt;
+  return gate_;
+}
+
 void JournalSender::rewind() {
   row_cursor_ = {};
   openings_.clear();
@@ -51,11 +57,13 @@ bool JournalSender::has_sent_all() const {
 }
 
 Result<std::vector<Hint>> JournalSender::unsent_rows(std::uint64_t after, std::size_t limit) const {
-  return row_cursor_.next<Hint>(after, limit, std::bind_front(&Reader::hints, &core_.store, kJournal));
+  return row_cursor_.next<Hint>(after, limit, std::bind_front(&Reader::hints, &core_.store, kJournal),
+                                std::bind_front(&LeftEntries::has, &notes_.left));
 }
 
 Result<std::vector<BlockHint>> JournalSender::unsent_blocks(std::uint64_t after, std::size_t limit) const {
-  return block_cursor_.next<BlockHint>(after, limit, std::bind_front(&Reader::block_hints, &core_.store, kJournal));
+  return block_cursor_.next<BlockHint>(after, limit, std::bind_front(&Reader::block_hints, &core_.store, kJournal),
+                                       std::bind_front(&LeftEntries::has, &notes_.left));
 }
 
 /// Those that can be reached.
@@ -143,7 +151,13 @@ void JournalSender::offer_block(const BlockHint& hint) {
 }
 
 void JournalSender::send_block(const BlockHint& hint) {
-  auto block = core_.block_sender.stored(hint.key, gate_.value());
+  auto& spared = notes_.spared;
+  const bool may_spare = !carrier_ && !(remembered_ && remembered_->awaited.contains(hint.key));
+  if (may_spare && spared.has_base_of(hint.key) && spared.spare(hint)) return;
+  auto block = core_.block_sender.stored(hint.key, gate_.value(), BlockSender::Order::kAsPut,
+                                         std::bind_front(&SparedBlocks::has, &spared));
+  // A small patch goes in any case: the next one may build on it, and would have to go whole.
+  if (may_spare && block && (!block->patch || block->patch->size() > kSmallPatchBytes) && spared.spare(hint)) return;
   if (!block) {
     if (!is_lost(block.error())) return;
     remembered_.reset();
@@ -152,7 +166,8 @@ void JournalSender::send_block(const BlockHint& hint) {
   const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
   if (!carrier_) block->hint_for = core_.placement.keepers(ItemKind::kBlock, partition);
   std::erase_if(block->hint_for, [&](NodeId node) {
-    return node == core_.config.self || node == *gate_ || !core_.wants_all(node, ItemKind::kBlock, partition);
+    return node == core_.config.self || node == *gate_ || !core_.wants_all(node, ItemKind::kBlock, partition) ||
+           notes_.has_carried(node, hint.sequence);
   });
   block->sync = true;
   block->age_ms = core_.age_of(hint.key);
@@ -180,7 +195,7 @@ void JournalSender::send_rows() {
     next_ms_ = core_.now.mono_ms + kPauseMs;
   }
   // The disk may have refused to drop the entry of an opening, which the cursor has passed.
-  if (page->empty() && openings_.empty() && !keeps_entries()) row_cursor_ = {};
+  if (page->empty() && openings_.empty() && !keeps_entries() && notes_.left.empty()) row_cursor_ = {};
   if (held == 0) held_since_ms_ = 0;
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
   if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
@@ -207,6 +222,13 @@ void JournalSender::send_rows() {
   HandOver rows{.writes = std::move(part.writes), .sync = true, .relay = !carrier_, .carry = carrier_.has_value()};
   core_.calls.ask(rows_, gate_.value(), std::move(rows), terms(),
                   std::bind_front(&JournalSender::rows_answered, this, std::move(part.hints), std::move(writes)));
+}
+
+bool JournalSender::lacks_blocks(const Put& put, bool awaits_journal) {
+  const auto least = awaits_journal ? SparedBlocks::Lack::kInJournal : SparedBlocks::Lack::kRecalled;
+  return put.has_blocks && std::ranges::any_of(put.write.rows, [&](const auto& row) {
+           return notes_.spared.recall(row.second) >= least || notes_.left.has_blocks_of(row.second);
+         });
 }
 
 bool JournalSender::is_full(const Part& part) const {
@@ -246,7 +268,8 @@ void JournalSender::take(Put put, Part& part) {
       auto state = guard.write.rows.front().second;
       if (sent_guards_[key] == state) continue;
       // The old name of a folder may be that of a large file now.
-      part.is_cut |= guard.has_blocks && !unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty();
+      part.is_cut |= guard.has_blocks && (!unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty() ||
+                                          lacks_blocks(guard, /*awaits_journal=*/false));
       if (!is_among(part.hints)) add_to(part, std::move(guard));
       if (!part.is_cut) sent_guards_[key] = std::move(state);
     }
@@ -309,14 +332,15 @@ std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const 
       !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || core_.lags(gate_.value()) ||
                           core_.age_of(blocks.front().key) > kSlowBlockMs);
   const auto reach = [&](std::uint64_t sequence) {
-    if (rows_after_ == 0) part.front = sequence;  // else refused entries lie before the page
+    // Otherwise refused entries lie before the page.
+    if (rows_after_ == 0) part.front = std::min(sequence, notes_.left.first_row());
   };
   for (std::size_t at = 0; at < page.size() && !is_full(part);) {
     const auto sequence = page[at].sequence;
     reach(sequence);
     if (!blocks.empty() && sequence > blocks.front().sequence) return sequence;
     auto put = read_put(page, at);
-    if (put.is_removal && blocks_are_slow) return sequence;
+    if ((put.is_removal && blocks_are_slow) || lacks_blocks(put, !blocks.empty())) return sequence;
     take(std::move(put), part);
   }
   if (!is_full(part)) reach(page.empty() ? UINT64_MAX : page.back().sequence + 1);
@@ -324,7 +348,7 @@ std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const 
 }
 
 void JournalSender::remember(const std::vector<Hint>& page, std::uint64_t held) {
-  if (core_.now.mono_ms - remembered_ms_ < kGatherMs) return;
+  if (core_.now.mono_ms - remembered_ms_ < kGatherMs || notes_.spared.has_just_spared()) return;
   remembered_ms_ = core_.now.mono_ms;
   const auto blocks = unsent_blocks(0, kMostAwaited);
   if (!blocks || blocks->size() == kMostAwaited) return;
@@ -335,8 +359,12 @@ void JournalSender::remember(const std::vector<Hint>& page, std::uint64_t held) 
   auto sent_guards = std::exchange(sent_guards_, {});
   unopened_.swap(now.unopened);
   auto at = static_cast<std::size_t>(std::ranges::find(page, held, &Hint::sequence) - page.begin());
-  now.part.front = held;
-  while (at < page.size() && !is_full(now.part)) take(read_put(page, at), now.part);
+  now.part.front = std::min(held, notes_.left.first_row());
+  while (at < page.size() && !is_full(now.part)) {
+    auto put = read_put(page, at);
+    now.part.is_cut = lacks_blocks(put, /*awaits_journal=*/false);
+    take(std::move(put), now.part);
+  }
   unopened_.swap(now.unopened);
   sent_guards_ = std::move(sent_guards);
   if (!is_full(now.part) && now.part.waiting.empty() && !now.part.hints.empty()) remembered_ = std::move(now);
@@ -421,6 +449,7 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
     if (remembered_) remembered_->awaited.erase(hint.key);
     Batch batch;
     keeps_entries() ? block_cursor_.done(hint.sequence) : batch.drop_block_hints.push_back(hint);
+    if (!carrier_) notes_.spared.delivered(hint, batch);
     delivered(std::move(batch));
   } else {
     if (got.error->code == Errc::kNoSpace) next_offer_ms_ = core_.now.mono_ms + kOfferAgainMs;

@@ -32,6 +32,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -39,14 +40,20 @@
 
 #include "cluster/core/core.h"
 #include "cluster/core/rows/hint_cursor.h"
+#include "cluster/core/rows/left_entries.h"
 #include "cluster/core/rows/opening_queue.h"
 #include "cluster/core/rows/save_watch.h"
 #include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 
-/// The facts about the entries of a journal that only the memory has.
+/// The facts about the entries of a journal that all of its senders share.
 struct JournalNotes {
+  explicit JournalNotes(Core& core) : spared(core), left(core, spared) {}
+  SparedBlocks spared;
+  LeftEntries left;
+  /// Whether that carrier has taken the block with that number.
+  std::function<bool(NodeId, std::uint64_t)> has_carried;
   std::uint64_t earlier_until = 0;  // entries up to this one are from before this start
   std::set<RowKey> replaced_large;  // rows that had blocks before
 };
@@ -54,15 +61,19 @@ struct JournalNotes {
 class JournalSender {
  public:
   /// `carrier`: the receiver; nullopt: the near hosts.
-  JournalSender(Core& core, const SaveWatch& saves, const JournalNotes& notes, std::optional<NodeId> carrier)
+  JournalSender(Core& core, const SaveWatch& saves, JournalNotes& notes, std::optional<NodeId> carrier)
       : core_(core), saves_(saves), notes_(notes), carrier_(carrier), patience_ms_(core.config.request_timeout_ms) {}
   void tick();
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;
   /// Whether the receiver has answered for all entries.
   bool has_sent_all() const;
-  /// Entries have returned to places that this sender may have passed (withholding.h).
+  bool has_sent_block(std::uint64_t sequence) const { return block_cursor_.is_done(sequence); }
+  /// Returns the gate if blocks have been waiting for it for some time.
+  std::optional<NodeId> slow_gate() const;
+  /// Entries have returned to places that this sender may have passed (withholding.h, left_entries.h).
   void rewind();
+  void rewind_blocks() { block_cursor_ = {}; }
   /// The last refusal, unless something was taken since.
   const std::optional<Obstacle>& obstacle() const { return obstacle_; }
 
@@ -128,6 +139,9 @@ class JournalSender {
   void hand_entries_to(const Part& sent);
   /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
   void take_passing(std::uint64_t held, std::size_t limit, Part& part);
+  /// Whether the put waits for blocks that do not stand before it: spared ones, or those that are left to another host.
+  /// `awaits_journal`: the blocks in the journal count too.
+  bool lacks_blocks(const Put& put, bool awaits_journal);
   bool is_full(const Part& part) const;
   CallTerms terms() const;
   bool keeps_entries() const { return carrier_ && !core_.bug(PlantedBug::kTrustCarrier); }
@@ -141,7 +155,7 @@ class JournalSender {
 
   Core& core_;
   const SaveWatch& saves_;
-  const JournalNotes& notes_;
+  JournalNotes& notes_;
   const std::optional<NodeId> carrier_;
   mutable HintCursor row_cursor_, block_cursor_;
   std::optional<NodeId> gate_;

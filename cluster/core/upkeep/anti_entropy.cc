@@ -384,6 +384,7 @@ void AntiEntropy::end_pass() {
 void AntiEntropy::begin_pass(Aim aim) {
   pass_.emplace();
   pass_->aim = aim;
+  for (const auto partition : superseded_.take_outdated()) left_out_.erase(partition);
   pass_->places = Places(core_.placement);
   pass_->began_ms = core_.now.mono_ms;
   pass_->head = core_.placement.head().id();

@@ -40,6 +40,7 @@
 #include "cluster/core/upkeep/pacer.h"
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/shedding.h"
+#include "cluster/core/upkeep/superseded.h"
 #include "cluster/core/upkeep/surrender.h"
 #include "cluster/core/window.h"
 
@@ -235,6 +236,7 @@ class AntiEntropy {
   Horizon& horizon_;
   Shedding& shedding_;
   Surrender surrender_;
+  SupersededBlocks superseded_{core_};
   std::map<NodeId, Peer> peers_;  // of the pass
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;                        // peers for the next pass
@@ -260,8 +262,8 @@ class AntiEntropy {
   std::optional<Obstacle> obstacle_;
   std::int64_t give_from_ms_ = 0;
   std::map<std::pair<NodeId, ItemKind>, Pacer> pacers_;  // of gifts
-  /// By partition and peer: how the sum of the blocks here exceeds the peer's, since one of the two is lean. Without
-  /// it, each pass would list all of their blocks again.
+  /// By partition and peer: how the sum of the blocks here exceeds the peer's, since one of the two is lean, or has
+  /// superseded blocks. Without it, each pass would list all of their blocks again.
   std::map<std::uint16_t, std::map<NodeId, ItemSum>> left_out_;
   /// Pass::spared of earlier passes, each with its Core::changes(). A full owner gets no blocks, so it lacks them
   /// still.

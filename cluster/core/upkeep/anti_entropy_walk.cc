@@ -180,9 +180,16 @@ bool AntiEntropy::leave_shed(Walk& walk, const Item& item, bool is_here) {
   if (walk.place.first == ItemKind::kRow) return false;
   const bool gives_up = pass_->aim == Aim::kSurrender || leaves();
   const bool is_lean = is_here ? walk.theirs->is_lean && !gives_up : shedding_.is_lean(walk.place.second);
-  if (!is_lean) return false;
   const auto key = parse_block_key(item.key);
-  if (!key || (is_here ? shedding_.gives(*key) : shedding_.takes(*key))) return false;
+  if (!key) return false;
+  if (!is_lean || (is_here ? shedding_.gives(*key) : shedding_.takes(*key))) {
+    const auto& theirs = *walk.theirs;
+    const bool is_superseded = is_here ? !gives_up && superseded_.has(*key, item.put_at)
+                                       : std::ranges::binary_search(theirs.superseded, &item - theirs.items.data()) &&
+                                             !superseded_.wants(*key);
+    if (!is_superseded) return false;
+    superseded_.leave_out(*key);
+  }
   walk.left_out.add(item.digest);
   is_here ? ++walk.left_out.items : --walk.left_out.items;
   return true;
@@ -207,7 +214,7 @@ void AntiEntropy::fetch_left_out() {
 
 void AntiEntropy::fetch_left_out(const Bytes& file_id, std::uint64_t size) {
   for (const auto partition : partitions_of_file(file_id, size)) {
-    if (!shedding_.is_lean(partition)) continue;
+    if (!shedding_.is_lean(partition) && !superseded_.has_left_out(file_id)) continue;
     left_out_.erase(partition);
     // A walk may have passed these blocks by already, and would note at its end that they need not come.
     for (auto& [node, peer] : peers_) {
@@ -569,6 +576,10 @@ void AntiEntropy::compare_items(const Message& message, const CompareItems& thei
     reply.items = std::move(page->items);
     reply.all = page->complete;
     if (!reply.all) reply.last = std::move(page->last);
+  }
+  for (std::uint32_t i = 0; theirs.kind == ItemKind::kBlock && i < reply.items.size(); ++i) {
+    const auto key = parse_block_key(reply.items[i].key);
+    if (key && superseded_.has(*key, reply.items[i].put_at)) reply.superseded.push_back(i);
   }
   core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), std::move(reply));
 }

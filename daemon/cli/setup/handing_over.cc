@@ -3,6 +3,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <chrono>
+#include <thread>
+
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/history_handover.h"
 #include "daemon/cli/common/copy_counts.h"
@@ -18,13 +21,21 @@ namespace {
 Result<HandoverReport> run_handover(const std::string& socket, HandoverRequest request, FileList* left) {
   constexpr std::uint32_t kStepTimeoutMs = 180'000;  // a step may wait for silent hosts several times
   constexpr std::int64_t kQuietMs = 1000;
+  constexpr std::chrono::milliseconds kAskAgain{200};
   auto session = Session::open(socket, kStepTimeoutMs);
   if (!session) return pass(std::move(session));
   const auto mounted = mounted_volumes(socket);
   ProgressLine progress(kQuietMs);
-  for (double offered = 0;;) {
+  for (double offered = 0, blocks = 0;;) {
     auto report = session->ask<HandoverCall>(request);
     if (!report) return report;
+    if (const auto unsent = static_cast<double>(report->unsent_blocks); unsent != 0) {
+      blocks = std::max(blocks, unsent);
+      progress.show(
+          {"sending old versions", {.left = unsent, .total = blocks, .moved = blocks - unsent, .unit = "blocks"}});
+      std::this_thread::sleep_for(kAskAgain);
+      continue;
+    }
     for (const auto& one : report->left_behind) {
       left->add(fmt::format("{}, until {}", path_in_mount(one.path, mounted), kinfs::fs::local_time(one.went_ns)),
                 one.size);

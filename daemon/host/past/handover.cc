@@ -173,7 +173,7 @@ Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request)
   if (request.giver != NodeId{}) {
     auto asking = ask_peer<HandBackCall>(host_.peers(), host_.node(), request.giver, request, 2 * kAdoptTimeoutMs);
     auto got = co_await asking;
-    if (got && got->heirs.empty() && !request.is_to_roam)
+    if (got && got->heirs.empty() && got->unsent_blocks == 0 && !request.is_to_roam)
       co_return fail(Errc::kUnavailable, "it has stopped; its log says why");
     co_return got;
   }
@@ -187,6 +187,12 @@ Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request
   if (host_.node().carries_stolen_rows()) {  // an heir would show versions by the wider rights that it knows
     co_return fail(Errc::kRefused, host_.node().name_of(host_.node().self()) +
                                        " keeps changes of a stolen host; see `kinfs status` there");
+  }
+  // If they cannot go, the count below names their versions.
+  if (auto& node = host_.node(); request.next == 0 && !request.moves_blocks && node.roams(node.self())) {
+    const auto unsent = node.send_spared_blocks();
+    if (unsent != 0 && !node.journal_waits() && !node.is_full())
+      co_return HandoverReport{.rest = std::move(request), .unsent_blocks = unsent};
   }
   auto offers = host_.history().offer(host_.node().self(), &request.next, env_.wall_ns());
   if (!offers) co_return pass(std::move(offers));

@@ -1,0 +1,67 @@
+// Finds the blocks that need not travel: only replaced versions of their file have had them.
+//
+// A block is *superseded* on a host if a version of its file has ended there, the block is older than the present ones,
+// and no row, open file or absent member needs it. On a near host, the history must not need it either, and it must be
+// young: the reclaimer has kept an old one for some other host.
+//
+// That is an opinion, on which nothing is erased. A comparison does not give such a block, and the other side fetches
+// it if one of its own references leads to it. A journal spares it (rows/spared_blocks.h).
+//
+// Threading: none.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "cluster/core/core.h"
+
+namespace kinfs::cluster {
+
+class SupersededBlocks {
+ public:
+  explicit SupersededBlocks(const Core& core) : core_(core) {}
+  /// `put_at`: see Core::put_at(). False in doubt. For a file with many versions, the answer may be some seconds old.
+  bool has(const BlockKey& key, std::uint64_t put_at);
+  /// Whether this host fetches a block that is superseded on another one. True in doubt.
+  bool wants(const BlockKey& key);
+
+  /// A comparison has left that block out, and will not look at it again.
+  void leave_out(const BlockKey& key);
+  bool has_left_out(const Bytes& file_id) const { return left_out_.contains(file_id); }
+  /// Returns the partitions with such blocks that may be needed by now, and forgets these blocks.
+  std::set<std::uint16_t> take_outdated();
+
+ private:
+  struct Trees {
+    std::set<BlockTree> live, kept, ended;
+  };
+  struct Verdict {
+    std::uint64_t until_at = 0;  // the blocks that were put up to this age are superseded, but for
+    std::set<Digest256> needed;
+    std::uint64_t saves = 0;  // Core::tree_saves()
+    std::int64_t holds_until_ms = 0;
+  };
+  struct LeftOut {
+    Digest128 trees{};
+    std::set<std::uint16_t> partitions;
+  };
+  /// Returns no trees if the references are too many, or cannot be read.
+  Trees trees_of(const Bytes& file_id) const;
+  Digest128 digest_of_needs(const Bytes& file_id) const;
+  Verdict judge(const BlockKey& span) const;
+
+  const Core& core_;
+  std::map<BlockKey, Verdict> verdicts_;  // by span
+  struct {
+    std::uint64_t round = 0;
+    BlockKey span;
+    std::optional<std::set<Digest256>> hashes;
+  } referenced_;                       // as found last
+  std::map<Bytes, LeftOut> left_out_;  // by file id
+  std::uint64_t saves_ = 0;            // Core::tree_saves() at the last take_outdated()
+  std::int64_t forget_ms_ = 0;
+};
+
+}  // namespace kinfs::cluster
