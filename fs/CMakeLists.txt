@@ -26,7 +26,8 @@ add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc pas
             past/returns.cc past/rights_chain.cc)
 target_link_libraries(kinfs_past PUBLIC kinfs_settle)
 
-add_library(kinfs_restore STATIC restore/archive.cc restore/last_removal.cc restore/wanted.cc restore/rights.cc
+add_library(kinfs_restore STATIC restore/archive.cc
+            restore/packed_files.cc restore/last_removal.cc restore/wanted.cc restore/rights.cc
             restore/plan.cc restore/plan_files.cc restore/plan_removals.cc restore/restore.cc)
 target_link_libraries(kinfs_restore PUBLIC kinfs_past)
 target_compile_options(kinfs_restore PRIVATE ${KINFS_RUN_ONCE})  # so g++ 14 refuses the precompiled header

@@ -43,8 +43,19 @@ Task<Result<FolderPtr>> Archive::folder(const DirectoryId& id, const State& stat
     auto read = co_await reader_.folder(state.snapshot, id, 0);
     if (!read) co_return read;
     folders_.emplace(key, *read);
+    names_read_ += 1 + (*read)->rows().size() + (*read)->markers().size();
   }
   co_return folders_.at(key);
+}
+
+bool Archive::trim() {
+  constexpr std::size_t kMostNames = 10'000;
+  if (names_read_ < kMostNames) return false;
+  names_read_ = 0;
+  make_room_();
+  std::erase_if(folders_, [](const auto& one) { return one.second.use_count() == 1; });
+  std::erase_if(live_files_, [this](const auto& one) { return !folders_.contains({one.first, Bytes()}); });
+  return true;
 }
 
 Task<Result<Things>> Archive::row(const NamePlace& place, const State& state) {
@@ -65,10 +76,11 @@ Task<Result<Things>> Archive::row(const NamePlace& place, const State& state) {
   }
   for (auto& name : names) {
     const auto id = name.shown.entry.body;
+    const auto named = std::make_shared<const PastVersion>(*name.record);
     Thing thing{{place.first, name.shown.name},
                 std::move(name.shown.entry),
-                name.record,
-                id ? nullptr : name.record,
+                named,
+                id ? nullptr : named,
                 id,
                 !name.shown.plain};
     if (id) {
@@ -82,7 +94,7 @@ Task<Result<Things>> Archive::row(const NamePlace& place, const State& state) {
         auto& one = file.shown.plain ? thing : out.emplace_back(thing);
         one.place.second = linked_name(file.shown, name.shown.name);
         one.entry = std::move(file.shown.entry);
-        one.record = file.record;
+        one.record = std::make_shared<const PastVersion>(*file.record);
         one.is_sibling |= !file.shown.plain;
       }
     }
@@ -99,7 +111,10 @@ Task<Result<std::map<std::string, Thing>>> Archive::all(const DirectoryId& id, c
     const NamePlace place{id, named.first};
     auto things = co_await row(place, state);
     if (!things) co_return pass(std::move(things));
-    for (const auto& one : *things) out.emplace(one.place.second, one);
+    for (auto& one : *things) {
+      auto name = one.place.second;
+      out.emplace(std::move(name), std::move(one));
+    }
   }
   co_return out;
 }
@@ -148,8 +163,8 @@ Task<Result<std::optional<Thing>>> Archive::before_moves(const Thing& thing, std
     for (const auto& move : (*own)->place().moves) left.emplace_back(NamePlace(move.parent, move.name), nullptr);
   } else {
     if (thing.body && thing.record != nullptr)
-      left.emplace_back(NamePlace(thing.place.first, thing.named->name), thing.record);
-    left.emplace_back(NamePlace(thing.place.first, thing.named->name), thing.named);
+      left.emplace_back(NamePlace(thing.place.first, thing.named->name), thing.record.get());
+    left.emplace_back(NamePlace(thing.place.first, thing.named->name), thing.named.get());
   }
   for (std::set<std::pair<NamePlace, const PastVersion*>> seen; !left.empty();) {
     const auto step = left.back();

@@ -1,4 +1,4 @@
-// The directories that one restore reads, each once, and the ways that files have taken through them. It checks no
+// The directories that one restore reads, and the ways that files have taken through them. It checks no
 // permissions. Calls fail as those of PastReader do.
 //
 // Threading: inside the strand.
@@ -8,12 +8,14 @@
 
 namespace kinfs::fs {
 
-/// A name, of now or of the past, and the file or directory behind it. Its records live as long as the Archive.
+using RecordPtr = std::shared_ptr<const PastVersion>;
+
+/// A name, of now or of the past, and the file or directory behind it.
 struct Thing {
   NamePlace place;                      // the name may be that of a sibling
   Entry entry;                          // perhaps abridged; of a linked file, that of its body
-  const PastVersion* named = nullptr;   // the version of the name
-  const PastVersion* record = nullptr;  // that of `entry`; null if a linked file has none
+  RecordPtr named = nullptr;            // the version of the name
+  RecordPtr record = nullptr;           // that of `entry`; null if a linked file has none
   std::optional<DirectoryId> body;
   bool is_sibling = false;
   bool shares_pointer = false;  // with the other versions of a linked file that has a conflict
@@ -33,8 +35,9 @@ class Archive {
     Bytes snapshot;           // its partition key
     bool is_removed = false;  // each row as it was before its last removal
   };
-  /// It has the own folders of `host` alone.
-  Archive(PastReader& reader, NodeId host) : reader_(reader), host_(host) {}
+  /// It has the own folders of `host` alone. trim() calls `make_room` when it is due.
+  Archive(PastReader& reader, NodeId host, std::function<void()> make_room)
+      : reader_(reader), host_(host), make_room_(std::move(make_room)) {}
 
   // The caller keeps all arguments until a call ends.
   Task<Result<FolderPtr>> folder(const DirectoryId& id, const State& state);
@@ -47,6 +50,9 @@ class Archive {
   Task<Result<std::optional<Thing>>> before_moves(const Thing& thing, std::int64_t time_ns);
   /// Whether a live file has the file id of `old`. It may also lie in the directory `near`.
   Task<Result<bool>> is_alive(const Thing& old, const DirectoryId& near);
+  /// Forgets the directories that nobody holds, if many were read. They are read again when they are needed.
+  /// Returns whether that was due.
+  bool trim();
 
  private:
   /// Returns the rows that `file` has left after that time, to come to `place`.
@@ -57,8 +63,10 @@ class Archive {
 
   PastReader& reader_;
   const NodeId host_;
+  const std::function<void()> make_room_;
   std::map<std::pair<DirectoryId, Bytes>, FolderPtr> folders_;
   std::map<DirectoryId, std::set<FileId>> live_files_;
+  std::size_t names_read_ = 0;  // since trim() has last forgotten some
 };
 
 inline const Archive::State kPresent;

@@ -24,7 +24,11 @@ bool is_litter(const Wanted& one) {
 /// Returns whether the folders below may have litter too.
 bool drop_litter(Wanted& folder) {
   if (removed_ns(folder) != 0) return false;
-  if (!folder.only) std::erase_if(folder.children, [](const auto& child) { return is_litter(child.second); });
+  if (folder.only) return true;
+  const bool was_packed = !folder.files.empty();
+  folder.unpack_files();
+  std::erase_if(folder.children, [](const auto& child) { return is_litter(child.second); });
+  if (was_packed) folder.pack_files();
   return true;
 }
 
@@ -38,17 +42,18 @@ struct LastRemoval {
   std::int64_t latest_ns() const {
     const auto counts = [this](const Wanted& one) { return !removals.repositories.contains(one.id()); };
     std::pair<bool, std::int64_t> out;
-    for (const auto* one : names_from(tree.top, counts)) {
-      const auto time_ns = counts(*one) ? removed_ns(*one) : 0;
-      out = std::max(out, {time_ns != 0 && !one->is_refused && time_ns <= removals.now_ns + kMostLagNs, time_ns});
-    }
+    for_all_names(tree.top, counts, [&](const Wanted& one) {
+      const auto time_ns = counts(one) ? removed_ns(one) : 0;
+      out = std::max(out, {time_ns != 0 && !one.is_refused && time_ns <= removals.now_ns + kMostLagNs, time_ns});
+    });
     return out.second;
   }
 
-  /// Returns whether `one` stays. Its children must have been pruned.
+  /// Returns whether `one` stays. The directories in it must have been pruned, and its files unpacked.
   bool prune(Wanted& one) {
     std::map<std::string, bool> stays;
-    for (auto& [name, child] : one.children) stays[name] = staying.erase(&child) != 0;
+    for (auto& [name, child] : one.children)
+      stays[name] = child.is_directory() ? staying.erase(&child) != 0 : is_in(child);
     for (const auto& [name, child] : one.children) {
       auto& database = stays[std::string(database_of(name))];
       database |= child.is_log && one.only;  // it was asked for by its name
@@ -61,9 +66,13 @@ struct LastRemoval {
           "files have left this repository too, and stay removed; if it is damaged, restore it with --at"));
       return false;
     }
-    const bool is_in = removed_ns(one) >= began_ns && removed_ns(one) <= std::max(end_ns, removals.now_ns + kMostLagNs);
-    if (is_in) oldest_ns = std::min(oldest_ns, one.named->from_ns);
-    return is_in || !one.children.empty();
+    return is_in(one) || !one.children.empty();
+  }
+
+  bool is_in(const Wanted& one) {
+    if (removed_ns(one) < began_ns || removed_ns(one) > std::max(end_ns, removals.now_ns + kMostLagNs)) return false;
+    oldest_ns = std::min(oldest_ns, one.named->from_ns);
+    return true;
   }
 };
 
@@ -77,7 +86,12 @@ bool keep_last_removal(const Removals& removals, WantedTree* tree) {
   std::ranges::copy_if(removals.times_ns, std::back_inserter(times_ns), [&](auto time_ns) { return time_ns < end_ns; });
   last.began_ns = end_ns == 0 ? kNeverNs : last_removal_began(std::move(times_ns));
   for (auto left = names_from(tree->top); !left.empty(); left.pop_back()) {
-    if (last.prune(*left.back())) last.staying.insert(left.back());
+    auto& one = *left.back();
+    if (!one.is_directory()) continue;
+    const bool was_packed = !one.files.empty();
+    one.unpack_files();
+    if (last.prune(one)) last.staying.insert(&one);
+    if (was_packed) one.pack_files();
   }
   const bool has_names = !tree->top.children.empty();
   for (const auto& [path, went_ns] : removals.local_folders) {

@@ -7,13 +7,22 @@
 
 namespace kinfs::fs {
 
+std::vector<settle::RestoreLine> RestoreStep::all_lines() const {
+  auto out = lines;
+  if (!line) return out;
+  auto& first = *out.insert(out.begin(), restore_line(*line, path));
+  first.set_size(size);
+  first.set_mtime_ns(mtime_ns);
+  return out;
+}
+
 void RestorePlan::give_up(const RestoreStep& step) {
-  if (step.wanted != nullptr) failed.insert(step.wanted->id());
+  if (step.wanted) failed.insert(step.wanted_id);
   if (step.kind == RestoreStep::Kind::kDirectory) failed.insert(step.id);
 }
 
 bool RestorePlan::is_blocked(const RestoreStep& step) const {
-  return broken_units.contains(step.unit) || (step.wanted == nullptr && torn_units.contains(step.unit)) ||
+  return broken_units.contains(step.unit) || (!step.wanted && torn_units.contains(step.unit)) ||
          failed.contains(step.at.directory) || (step.needs && failed.contains(*step.needs));
 }
 
@@ -37,16 +46,17 @@ RestoreStep& Planner::add(RestoreStep::Kind kind, const Spot& spot, const Wanted
   auto& step = out_.steps.emplace_back(RestoreStep{.kind = kind,
                                                    .path = spot.path,
                                                    .at = spot.at(),
-                                                   .wanted = one,
+                                                   .wanted = WantedRef(one),
+                                                   .wanted_id = one != nullptr ? one->id() : Digest128{},
                                                    .unit = spot.unit,
                                                    .is_of_database = spot.is_of_database});
   if (is_meant(spot, one)) meant_units_.insert(spot.unit);
-  if (line) step.lines.push_back(restore_line(*line, spot.path));
+  step.line = line;
   if (!spot.now) return step;
   step.expected = spot.now->named->version.event;
   step.keeps_blocks = one != nullptr && tree_of(one->entry) == tree_of(spot.now->entry);
-  if (line && spot.now->record != nullptr) step.lines.back().set_size(spot.now->record->size);
-  if (line) step.lines.back().set_mtime_ns(spot.now->entry.mtime_ns);
+  if (spot.now->record != nullptr) step.size = spot.now->record->size;
+  step.mtime_ns = spot.now->entry.mtime_ns;
   return step;
 }
 
@@ -61,26 +71,28 @@ bool Planner::leave(const Spot& spot, const Wanted* one, const std::string& why,
     out_.lines.push_back(std::move(line));
   if (!spot.unit.empty()) out_.broken_units.insert(spot.unit);
   if (one == nullptr) return false;
-  for (const auto* next : names_from(*one)) {
-    if (next->named != nullptr) out_.failed.insert(next->id());
-  }
+  for_all_names(*one, [this](const Wanted& next) {
+    if (next.named != nullptr) out_.failed.insert(next.id());
+  });
   return false;
 }
 
 void Planner::list_for_copy() {
-  for (std::vector left{std::pair(&wanted.top, std::string())}; !left.empty();) {
+  for (std::vector left{std::pair(WantedRef(&wanted.top).get(), std::string())}; !left.empty();) {
     const auto [one, path] = std::move(left.back());
     left.pop_back();
     if (!one->obstacle.empty()) {
-      leave({.path = path}, one, one->obstacle, one->is_refused ? Line::REFUSED : Line::MISSING);
+      leave({.path = path}, one.get(), one->obstacle, one->is_refused ? Line::REFUSED : Line::MISSING);
       continue;
     }
     if (!one->only) out_.lines.push_back(restore_line(Line::BACK, path));
-    for (auto it = one->children.rbegin(); it != one->children.rend(); ++it) {
-      const auto& [name, child] = *it;
+    const auto names = one->names();
+    for (auto it = names.rbegin(); it != names.rend(); ++it) {
+      const auto& name = it->first;
+      const auto& child = *it->second;
       const auto below = joined_path(path, name);
       if (!one->only || child.only || below == call.path()) {
-        left.emplace_back(&child, below);
+        left.emplace_back(it->second, below);
       } else if (child.record != nullptr && child.record->size > 0 && !name.ends_with("-shm")) {
         out_.lines.push_back(restore_line(Line::NOTE, below, "if this belongs to the same database, copy it too"));
       }
@@ -91,7 +103,7 @@ void Planner::list_for_copy() {
 bool Planner::is_meant(const Spot& spot, const Wanted* one) const {
   const auto until_ns = call.has_until_ns() ? call.until_ns() : kNeverNs;
   if (!spot.now) return one == nullptr || one->named == nullptr || one->named->went_ns <= until_ns;
-  const auto* last = spot.now->record != nullptr && spot.now->record->from_ns > spot.now->named->from_ns
+  const auto& last = spot.now->record != nullptr && spot.now->record->from_ns > spot.now->named->from_ns
                          ? spot.now->record
                          : spot.now->named;
   return last->from_ns <= until_ns && (call.host().empty() || call.host() == last->version.host);
@@ -129,7 +141,7 @@ Task<Result<std::shared_ptr<Planner::Folder>>> Planner::open(const DirectoryId& 
 
 Task<Result<Unit>> Planner::bring(Spot spot, const Wanted& one) {
   if (moved_.contains(spot.at())) spot.now.reset();
-  taken_.insert(spot.at());
+  if (spot.now) taken_.insert(spot.at());
   const bool is_done = spot.now && !one.is_directory() &&
                        (!wanted.time_ns || (!one.is_near && !one.obstacle.empty() && is_in_same_state(one, *spot.now)));
   const bool is_entered = spot.now && spot.now->is_directory() && one.is_directory();
@@ -170,7 +182,8 @@ Task<Result<Unit>> Planner::bring_directory(Spot spot, const Wanted& one) {
     leave(spot, &one, "another folder was moved here since; move that away, or use --to");
     co_return Unit{};
   }
-  const auto had = [&](const std::string& name) { return one.children.contains(name); };
+  const auto children = one.names();
+  const auto had = [&](const std::string& name) { return children.contains(name); };
   const bool begins_unit = !one.only && spot.unit.empty() && is_repository(spot.name, had);
   if (begins_unit) spot.unit = spot.path;
   if (begins_unit && wanted.time_ns && !one.is_complete)
@@ -179,7 +192,9 @@ Task<Result<Unit>> Planner::bring_directory(Spot spot, const Wanted& one) {
     auto found = co_await find_movable(spot);
     if (!found) co_return found;
   }
-  const bool is_new = !spot.now && !move_back(&spot, one);
+  auto moved = co_await move_back(&spot, one);
+  if (!moved) co_return moved;
+  const bool is_new = !spot.now;
   if (is_new && !may_bring(spot, one)) co_return Unit{};
   const auto id = is_new ? one.id() : spot.now->id();
   auto read = co_await archive.folder(id, kPresent);
@@ -243,25 +258,27 @@ Task<Result<Unit>> Planner::bring_names(Spot spot, const Wanted& one, std::share
   if (!live) co_return pass(std::move(live));
   std::map<std::string, std::vector<Spot>> groups;  // a database comes first in its own
   std::set<std::string> names;
-  for (const auto& [name, child] : one.children) names.insert(name);
+  const auto children = one.names();
+  for (const auto& [name, child] : children) names.insert(name);
   for (const auto& [name, thing] : *live) {
     if (wanted.time_ns && (!one.only || one.only->contains(name))) names.insert(name);
   }
   for (const auto& name : names) {
     auto& below = groups[std::string(database_of(name))].emplace_back(spot.below(folder, name));
-    if (live->contains(name)) below.now = live->at(name);
+    if (live->contains(name)) below.now = std::make_shared<const Thing>(std::move(live->at(name)));
   }
   for (auto& group : groups) {
-    auto done = co_await bring_group(std::move(group.second), one);
+    auto done = co_await bring_group(std::move(group.second), one, children);
     if (!done) co_return done;
   }
+  archive.trim();
   co_return Unit{};
 }
 
 /// The names differ only in the endings of a database's logs.
-Task<Result<Unit>> Planner::bring_group(std::vector<Spot> spots, const Wanted& parent) {
+Task<Result<Unit>> Planner::bring_group(std::vector<Spot> spots, const Wanted& parent, const Wanted::Names& children) {
   const auto wanted_at = [&](const Spot& spot) {
-    return parent.children.contains(spot.name) ? &parent.children.at(spot.name) : nullptr;
+    return children.contains(spot.name) ? children.at(spot.name).get() : nullptr;
   };
   const auto thing_at = [&](const Spot& spot) -> const Thing& {
     if (wanted_at(spot) != nullptr) return *wanted_at(spot);
@@ -292,7 +309,7 @@ Task<Result<Unit>> Planner::bring_group(std::vector<Spot> spots, const Wanted& p
     } else if (one != nullptr) {
       done = co_await bring(spot, *one);
     } else if (must_fit || (spot.removes && parent.is_complete && !is_local(spot.now->id()))) {
-      later_.push_back(spot);
+      later_.emplace_back(spot).now.reset();
       if (spot.is_of_database) done = co_await remove_later(later_.size() - 1);
     } else if (!is_local(spot.now->id())) {
       ++out_.later;
@@ -312,8 +329,8 @@ Task<Result<RestorePlan>> Planner::run() {
     list_for_copy();
     co_return std::move(out_);
   }
-  for (const auto* one : names_from(wanted.top)) wanted_ids_.insert(one->id());
-  const Spot top{.removes = call.is_exact(), .now = static_cast<const Thing&>(wanted.top)};
+  for_all_names(wanted.top, [this](const Wanted& one) { wanted_ids_.insert(one.id()); });
+  const Spot top{.removes = call.is_exact(), .now = WantedRef(&wanted.top).get()};
   auto done = co_await bring_directory(top, wanted.top);
   for (const auto& file : linked_) {
     if (done) done = co_await bring_linked(file.first, file.second);

@@ -20,7 +20,8 @@ struct RestoreStep {
   std::string path;
   RowId at;
   std::optional<EventId> expected;  // see Revival
-  const Wanted* wanted = nullptr;
+  WantedRef wanted;
+  Digest128 wanted_id{};
   DirectoryId id{};      // of the directory that it makes, keeps, moves or changes; of the body of a link
   bool is_copy = false;  // the file is to be a new one
   RowId from;            // of kMove; `expected` is of this name, and a kFile for `at` may follow
@@ -30,8 +31,13 @@ struct RestoreStep {
   bool is_of_database = false;
   bool keeps_blocks = false;  // the present file has the same ones
   bool is_checked = false;    // a ContentCheck of the wanted blocks has ended
-  std::vector<settle::RestoreLine> lines;
+  /// Most steps have only this line, with the size and the time of the present file.
+  std::optional<settle::RestoreLine::Kind> line;
+  std::uint64_t size = 0;
+  std::int64_t mtime_ns = 0;
+  std::vector<settle::RestoreLine> lines;  // further ones
 
+  std::vector<settle::RestoreLine> all_lines() const;
   bool has_content() const { return kind == Kind::kFile || kind == Kind::kLink; }
 };
 

@@ -55,7 +55,8 @@ void Planner::describe(const Spot& spot, const Wanted& one, RestoreStep* step) c
 }
 
 Task<Result<Unit>> Planner::bring_file(Spot spot, const Wanted& one) {
-  if (!spot.now) move_back(&spot, one);
+  auto moved = co_await move_back(&spot, one);
+  if (!moved) co_return moved;
   if (spot.now && is_in_same_state(one, *spot.now)) co_return Unit{};
   if (!may_bring(spot, one) || (spot.now && !may_end(spot, &one))) co_return Unit{};
   Result<bool> is_copy = one.is_sibling && !spot.now;
@@ -87,7 +88,8 @@ Task<Result<Unit>> Planner::bring_linked(const DirectoryId& body, const Linked& 
   if (live.empty()) {
     is_copy = co_await archive.is_alive(first, first.place.first);
     if (!is_copy) co_return pass(std::move(is_copy));
-  } else if (is_in_same_state(first, {.entry = live.front().shown.entry, .record = live.front().record})) {
+  } else if (is_in_same_state(first,
+                              {.entry = live.front().shown.entry, .record = RecordPtr(*read, live.front().record)})) {
     const Permission file(user, first.entry);  // as link(2) with protected_hardlinks
     is_copy = !file.acts_as_owner() && (!file.allows(R_OK | W_OK) || (first.entry.mode & 06000) != 0);
   } else if (kept == names.end()) {

@@ -21,7 +21,6 @@ Task<Result<Unit>> Planner::find_movable(const Spot& spot) {
   for (const auto& named : *live) {
     const auto& thing = named.second;
     auto below = spot.below(*folder, named.first);
-    below.now = thing;
     if (thing.body || thing.is_sibling || is_local(thing.id()) ||
         std::count(call.spared().begin(), call.spared().end(), below.path) != 0)
       continue;
@@ -29,28 +28,43 @@ Task<Result<Unit>> Planner::find_movable(const Spot& spot) {
         may_change_name(user, id, (*folder)->attributes, thing.is_directory() ? user.uid() : thing.entry.uid))
       movable_.emplace(thing.id(), below);
     if (!thing.is_directory() || is_too_deep(below.path) || !searched_.insert(thing.id()).second) continue;
+    below.now = std::make_shared<const Thing>(thing);
     auto done = co_await find_movable(below);
     if (!done) co_return done;
+    archive.trim();
   }
   co_return Unit{};
 }
 
-/// Returns whether the file of `one` comes to the free name from another one.
-bool Planner::move_back(Spot* spot, const Wanted& one) {
+Task<Result<Planner::Spot>> Planner::with_file(Spot spot) {
+  const NamePlace name{spot.folder->id, spot.name};
+  auto found = co_await archive.find(name, kPresent);
+  if (!found) co_return pass(std::move(found));
+  if (*found) spot.now = std::make_shared<const Thing>(std::move(**found));
+  co_return spot;
+}
+
+/// Lets the file of `one` come to the name from another one, if the name is free. Sets Spot::now then.
+Task<Result<Unit>> Planner::move_back(Spot* spot, const Wanted& one) {
   const auto found = movable_.find(one.id());
-  if (found == movable_.end() || one.is_sibling || spot->is_of_database || taken_.contains(found->second.at()))
-    return false;
-  const auto& source = found->second;
-  if (!is_meant(source, nullptr)) return false;
-  if (!may_change_name(user, spot->folder->id, spot->folder->attributes, user.uid()) || reviver.is_written(source.at()))
-    return false;
-  taken_.insert(source.at());
-  moved_.insert(source.at());
-  spot->now = source.now;
+  if (spot->now || found == movable_.end() || one.is_sibling || spot->is_of_database ||
+      taken_.contains(found->second.at()))
+    co_return Unit{};
+  auto source = co_await with_file(found->second);
+  if (!source) co_return pass(std::move(source));
+  if (!source->now || source->now->id() != one.id() || !is_meant(*source, nullptr)) co_return Unit{};
+  if (!may_change_name(user, spot->folder->id, spot->folder->attributes, user.uid()) ||
+      reviver.is_written(source->at()))
+    co_return Unit{};
+  taken_.insert(source->at());
+  moved_.insert(source->at());
+  spot->now = source->now;
   auto& step = add(RestoreStep::Kind::kMove, *spot, &one, Line::MOVED);
-  step.from = source.at();
-  step.lines.back().set_words(source.path);
-  return true;
+  step.from = source->at();
+  step.lines = step.all_lines();
+  step.lines.back().set_words(source->path);
+  step.line.reset();
+  co_return Unit{};
 }
 
 Task<Result<bool>> Planner::remove(const Spot& spot) {
@@ -84,7 +98,7 @@ Task<Result<bool>> Planner::remove(const Spot& spot) {
         spot.unit.empty() && is_repository(spot.name, [&](const auto& name) { return live->contains(name); });
     for (const auto& named : *live) {
       auto below = spot.below(*folder, named.first);
-      below.now = named.second;
+      below.now = std::make_shared<const Thing>(named.second);
       if (begins_unit) below.unit = spot.path;
       const std::string stem(database_of(named.first));
       below.is_of_database =
@@ -98,6 +112,7 @@ Task<Result<bool>> Planner::remove(const Spot& spot) {
       if (!done) co_return done;
       goes &= *done;
     }
+    archive.trim();
   }
   if (!goes || (!now.is_directory() && !may_end(spot, nullptr))) co_return false;
   add(now.is_directory() ? RestoreStep::Kind::kRemoveDirectory : RestoreStep::Kind::kRemove, spot, nullptr,
@@ -109,7 +124,11 @@ Task<Result<bool>> Planner::remove(const Spot& spot) {
 /// Removes the later names from the one with this number on.
 Task<Result<Unit>> Planner::remove_later(std::size_t first) {
   for (auto i = first; i < later_.size(); ++i) {
-    auto done = co_await remove(later_[i]);
+    if (i > first && later_[i].folder != later_[i - 1].folder) archive.trim();
+    auto spot = co_await with_file(later_[i]);
+    if (!spot) co_return pass(std::move(spot));
+    if (!spot->now) continue;
+    auto done = co_await remove(*spot);
     if (!done) co_return pass(std::move(done));
   }
   later_.resize(first);

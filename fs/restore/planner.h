@@ -26,7 +26,7 @@ class Planner : PlanInput {
     std::string name, path, unit;
     bool removes = false;  // later names go
     bool is_of_database = false;
-    std::optional<Thing> now;
+    std::shared_ptr<const Thing> now;
 
     RowId at() const { return {folder->id, name}; }
     Spot below(std::shared_ptr<const Folder> inner, const std::string& child) const {
@@ -49,7 +49,7 @@ class Planner : PlanInput {
   Task<Result<Unit>> bring_directory(Spot spot, const Wanted& one);
   void change_attributes(const Spot& spot, const Wanted& one, const Folder& folder, bool is_new);
   Task<Result<Unit>> bring_names(Spot spot, const Wanted& one, std::shared_ptr<Folder> folder);
-  Task<Result<Unit>> bring_group(std::vector<Spot> spots, const Wanted& parent);
+  Task<Result<Unit>> bring_group(std::vector<Spot> spots, const Wanted& parent, const Wanted::Names& children);
 
   // plan_files.cc
   bool may_end(const Spot& spot, const Wanted* one);
@@ -59,7 +59,9 @@ class Planner : PlanInput {
 
   // plan_removals.cc
   Task<Result<Unit>> find_movable(const Spot& spot);
-  bool move_back(Spot* spot, const Wanted& one);
+  /// Returns a spot of `movable_` or `later_` with its present file, which these do not keep.
+  Task<Result<Spot>> with_file(Spot spot);
+  Task<Result<Unit>> move_back(Spot* spot, const Wanted& one);
   /// Returns whether the name goes.
   Task<Result<bool>> remove(const Spot& spot);
   Task<Result<Unit>> remove_later(std::size_t first);

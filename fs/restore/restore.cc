@@ -14,6 +14,7 @@ constexpr std::size_t kStepsAtOnce = 32;
 constexpr std::int64_t kRestoreCallMs = 200;
 constexpr std::int64_t kPlanKeptMs = 600'000;
 constexpr std::size_t kMostPlansOfUser = 64;
+constexpr std::size_t kMostStampBytes = 1 << 20;
 constexpr std::size_t kMostFetchedBytes = 256 << 20;
 constexpr std::uint64_t kBytesCheckedForPlan = 64 << 20;  // a dry run must not take as long as reading all files
 
@@ -26,11 +27,7 @@ bool is_silence(const Error& error) { return error.code == Errc::kTimeout; }
 class Restores::Run {
  public:
   Run(Filesystem& files, PastTree& past, Viewer user)
-      : shared_(files.shared()),
-        reviver_(files.reviver()),
-        past_(past),
-        user_(std::move(user)),
-        archive_(past.reader(), shared_.client.host_id()) {}
+      : files_(files), shared_(files.shared()), reviver_(files.reviver()), past_(past), user_(std::move(user)) {}
   Task<Result<settle::Restoring>> plan(settle::RestoreCall call);
   Task<Result<settle::Restoring>> go_on();
   bool is_of(const Viewer& user) const { return user.uid() == user_.uid() && user.is_root() == user_.is_root(); }
@@ -38,8 +35,11 @@ class Restores::Run {
 
  private:
   using Steps = std::span<const RestoreStep>;
+  void make_room();
   Task<Result<Unit>> hold_trees();
-  Task<Result<Unit>> fetch(const Wanted& one);
+  /// Keeps the neighbours of the result unpacked, for the next steps.
+  std::shared_ptr<const Wanted> wanted_of(const RestoreStep& step) { return last_wanted_ = step.wanted.get(); }
+  Task<Result<Unit>> fetch(const RestoreStep& step);
   Task<Result<Unit>> fetch_all();
   void note_missing(RestoreStep& step, const Error& why);
   void list_unchecked();
@@ -51,18 +51,19 @@ class Restores::Run {
   Task<Result<Unit>> note_folders_above(const RestoreStep& step);
   Task<Result<Unit>> take(Steps steps);
   Task<Result<Unit>> put(Steps steps, std::vector<Revival> all);
-  Steps next_batch() const;
+  Steps next_batch();
   Task<Result<Unit>> take_and_count(Steps steps);
 
+  Filesystem& files_;
   Shared& shared_;
   Reviver& reviver_;
   PastTree& past_;
   const Viewer user_;
-  Archive archive_;
   WantedTree wanted_;
   RestorePlan plan_;
-  std::map<const PastVersion*, Bytes> contents_;  // that lie in rows
-  std::size_t fetched_bytes_ = 0;
+  std::shared_ptr<const Wanted> last_wanted_;
+  std::map<WantedRef, SmallBytes> contents_;                  // that lie in rows
+  std::size_t room_for_contents_ = 0;                         // in bytes before compression
   std::map<BlockTree, std::vector<RestoreStep*>> unchecked_;  // no step is taken before this is empty
   std::optional<ContentCheck> check_;                         // of its first tree
   std::map<RowId, EventId> moved_;
@@ -72,10 +73,15 @@ class Restores::Run {
   std::set<std::string> checked_units_;
   std::optional<DirectoryId> noted_folder_;  // by the last note_folders_above()
   std::size_t next_ = 0;
-  bool is_exact_ = false;
+  bool is_exact_ = false, is_large_ = false;
   settle::Restoring state_;
   std::int64_t asked_ms_ = 0, hold_ms_ = 0;
 };
+
+/// A large plan takes the memory of the mount's caches, which its files would only flush.
+void Restores::Run::make_room() {
+  if (is_large_) files_.shrink_caches();
+}
 
 /// The files that this restore replaces may push its own versions out of the history.
 Task<Result<Unit>> Restores::Run::hold_trees() {
@@ -85,7 +91,8 @@ Task<Result<Unit>> Restores::Run::hold_trees() {
     std::vector<BlockTree> trees;
     for (; i < plan_.steps.size() && trees.size() < kMaxTreesHeld; ++i) {
       const auto& step = plan_.steps[i];
-      if (step.has_content() && step.wanted->record->version.tree) trees.push_back(*step.wanted->record->version.tree);
+      if (auto tree = step.has_content() ? wanted_of(step)->record->version.tree : std::nullopt)
+        trees.push_back(std::move(*tree));
     }
     if (trees.empty()) break;
     auto for_ms = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));
@@ -96,19 +103,21 @@ Task<Result<Unit>> Restores::Run::hold_trees() {
 }
 
 /// Makes sure that the content is still there, now that its blocks are held.
-Task<Result<Unit>> Restores::Run::fetch(const Wanted& one) {
-  auto record = *one.record;
+Task<Result<Unit>> Restores::Run::fetch(const RestoreStep& step) {
+  const auto one = wanted_of(step);
+  auto record = *one->record;
   const auto tree = record.version.tree;
   if (!record.is_abridged && !tree) co_return Unit{};
   record.is_abridged = true;
-  auto entry = co_await past_.reader().whole(one.keeper(), std::move(record));
+  auto entry = co_await past_.reader().whole(one->keeper(), std::move(record));
   if (!entry) co_return pass(std::move(entry));
   if (tree && tree->root != Digest256{}) {
     const BlockKey root{shared_.volume, tree->file_id, 0, tree->root};
     auto read = co_await shared_.blocks.get_block(shared_.client, root);
     if (!read) co_return unreadable_content(read.error());
-  } else if (!tree && (fetched_bytes_ += entry->content.size()) < kMostFetchedBytes) {
-    contents_[one.record] = std::move(entry->content);
+  } else if (!tree && entry->content.size() < room_for_contents_) {
+    room_for_contents_ -= entry->content.size();
+    contents_.emplace(step.wanted, std::move(entry->content));
   }
   co_return Unit{};
 }
@@ -118,9 +127,10 @@ Task<Result<Unit>> Restores::Run::fetch_all() {
     std::vector<RestoreStep*> steps;
     std::vector<Task<Result<Unit>>> fetches;
     for (; i < plan_.steps.size() && steps.size() < kStepsAtOnce; ++i) {
-      if (plan_.steps[i].has_content()) fetches.push_back(fetch(*steps.emplace_back(&plan_.steps[i])->wanted));
+      if (plan_.steps[i].has_content()) fetches.push_back(fetch(*steps.emplace_back(&plan_.steps[i])));
     }
     auto results = co_await when_all(std::move(fetches));
+    make_room();
     for (std::size_t k = 0; k < steps.size(); ++k) {
       if (results[k]) continue;
       if (is_silence(results[k].error())) co_return results[k];
@@ -133,7 +143,7 @@ Task<Result<Unit>> Restores::Run::fetch_all() {
 
 void Restores::Run::note_missing(RestoreStep& step, const Error& why) {
   plan_.lines.push_back(restore_line(settle::RestoreLine::MISSING, step.path, why.text));
-  step.needs = step.wanted->id();
+  step.needs = step.wanted_id;
   plan_.give_up(step);
 }
 
@@ -144,10 +154,11 @@ void Restores::Run::list_unchecked() {
   std::uint64_t bytes = state_.bytes_checked();
   for (auto& step : plan_.steps) {
     if (!step.has_content() || step.keeps_blocks || step.is_checked) continue;
-    const auto& record = *step.wanted->record;
+    const auto one = wanted_of(step);
+    const auto& record = *one->record;
     const auto& tree = record.version.tree;
     if (!tree || tree->level == 0 || tree->root == Digest256{}) continue;
-    if (!unchecked_.contains(*tree)) bytes += used_bytes(record.size, step.wanted->entry.holes);
+    if (!unchecked_.contains(*tree)) bytes += used_bytes(record.size, one->entry.holes);
     unchecked_[*tree].push_back(&step);
   }
   state_.set_bytes_to_check(bytes);
@@ -188,18 +199,24 @@ void Restores::Run::settle_steps() {
 
 Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
   past_.reader().refresh();
-  auto wanted = co_await find_wanted(past_, archive_, call, user_);
+  Archive archive(past_.reader(), shared_.client.host_id(), [this] {
+    is_large_ = true;
+    make_room();
+  });
+  auto wanted = co_await find_wanted(past_, archive, call, user_);
   if (!wanted) co_return pass(std::move(wanted));
   wanted_ = std::move(*wanted);
   const HistoryLimits unchanged;
   auto history = co_await past_.reader().state(unchanged, shared_.env.wall_ns());
   if (!history) co_return pass(std::move(history));
-  const PlanInput input{archive_, wanted_, call, user_, reviver_, shared_.client, *history, shared_.env.wall_ns()};
+  const PlanInput input{archive, wanted_, call, user_, reviver_, shared_.client, *history, shared_.env.wall_ns()};
   auto planned = co_await plan_restore(input);
   if (!planned) co_return pass(std::move(planned));
   plan_ = std::move(*planned);
   Result<Unit> done;
   if (!call.only_plans()) done = co_await hold_trees();
+  // The restore may push its own versions out of the history, but not out of a snapshot.
+  if (!call.only_plans() && !call.has_snapshot()) room_for_contents_ = kMostFetchedBytes;
   if (done) done = co_await fetch_all();
   is_exact_ = call.is_exact();
   list_unchecked();
@@ -215,10 +232,11 @@ Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
   auto out = state_;
   CanonicalWriter stamp;
   for (const auto& step : plan_.steps) {
-    for (const auto& line : step.lines) {
+    for (const auto& line : step.all_lines()) {
       *out.add_lines() = line;
       stamp.bytes(line.SerializeAsString()).bytes(bytes_view(file_id(step.expected.value_or(EventId{}))));
     }
+    if (stamp.out().size() > kMostStampBytes) stamp = CanonicalWriter().bytes(bytes_view(sha256(stamp.out())));
   }
   for (auto& line : std::exchange(plan_.lines, {})) *out.add_lines() = std::move(line);
   out.set_stamp(to_hex(bytes_view(short_sha256(stamp.out()))));
@@ -229,15 +247,16 @@ Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
 Task<Result<Revival>> Restores::Run::revival_of(const RestoreStep& step) {
   Revival out{step.at, moved_.contains(step.at) ? moved_.at(step.at) : step.expected};
   if (!step.has_content()) co_return out;
-  const auto& record = *step.wanted->record;
-  Result<Entry> entry = step.wanted->entry;
+  const auto one = wanted_of(step);
+  const auto& record = *one->record;
+  Result<Entry> entry = one->entry;
   entry->size = record.size;
   drop_privileges(user_, &*entry);
   if (step.at.name != record.name) entry->own_file.reset();  // only a rule can make that name a host's own
-  if (contents_.contains(&record)) {
-    entry->content = contents_.at(&record);
+  if (contents_.contains(step.wanted)) {
+    entry->content = contents_.at(step.wanted).get();
   } else if (record.is_abridged) {
-    auto whole = co_await past_.reader().whole(step.wanted->keeper(), record);
+    auto whole = co_await past_.reader().whole(one->keeper(), record);
     if (!whole) co_return pass(std::move(whole));
     entry->content = std::move(whole->content);
   }
@@ -322,8 +341,8 @@ Task<Result<Unit>> Restores::Run::take(Steps steps) {
   }
   auto done = co_await put(steps, all);
   for (std::size_t i = 0; done && i < steps.size(); ++i) {
-    if (steps[i].is_copy && all[i].entry)
-      done = co_await reviver_.confirm_copy(steps[i].wanted->entry, *all[i].entry, connections);
+    const auto one = wanted_of(steps[i]);
+    if (steps[i].is_copy && all[i].entry) done = co_await reviver_.confirm_copy(one->entry, *all[i].entry, connections);
   }
   co_return done;
 }
@@ -332,8 +351,8 @@ Task<Result<Unit>> Restores::Run::put(Steps steps, std::vector<Revival> all) {
   const auto& step = steps.front();
   if (step.kind == StepKind::kFile || step.kind == StepKind::kRemove) co_return co_await reviver_.put(std::move(all));
   unsynced_.insert({step.at.directory, step.from.directory, step.id});
-  if (step.kind == StepKind::kDirectory)
-    co_return co_await reviver_.put_directory(step.at, step.id, step.wanted->rights.attributes);
+  if (const auto one = wanted_of(step); step.kind == StepKind::kDirectory)
+    co_return co_await reviver_.put_directory(step.at, step.id, one->rights.attributes);
   if (step.kind == StepKind::kRemoveDirectory) co_return co_await reviver_.remove_directory(all.front());
   if (step.kind == StepKind::kAttributes) co_return co_await reviver_.change_directory(step.id, *step.change);
   auto other = all.front();
@@ -346,13 +365,13 @@ Task<Result<Unit>> Restores::Run::put(Steps steps, std::vector<Revival> all) {
 }
 
 /// Returns the steps for the next put: files of one directory, or one database with its logs.
-Restores::Run::Steps Restores::Run::next_batch() const {
+Restores::Run::Steps Restores::Run::next_batch() {
   const auto& first = plan_.steps[next_];
   const auto fits = [&](const RestoreStep& step) {
     return (step.kind == StepKind::kFile || step.kind == StepKind::kRemove) && !plan_.is_blocked(step) &&
            step.at.directory == first.at.directory && step.unit == first.unit &&
            step.is_of_database == first.is_of_database &&
-           (step.is_of_database || !(step.is_copy && step.wanted->entry.root));
+           (step.is_of_database || !(step.is_copy && wanted_of(step)->entry.root));
   };
   auto end = next_;
   while (end < plan_.steps.size() && end - next_ < kStepsAtOnce && fits(plan_.steps[end])) ++end;
@@ -379,7 +398,7 @@ Task<Result<Unit>> Restores::Run::take_and_count(Steps steps) {
                                            "it is restored only in part; run the command again, or undo it");
     } else if (step.kind == StepKind::kRemove || step.kind == StepKind::kRemoveDirectory) {
       state_.set_removed(state_.removed() + 1);
-    } else if (!step.lines.empty() && (step.kind == StepKind::kMove || !moved_.contains(step.at))) {
+    } else if ((step.line || !step.lines.empty()) && (step.kind == StepKind::kMove || !moved_.contains(step.at))) {
       state_.set_restored(state_.restored() + 1);
     }
   }
@@ -412,6 +431,7 @@ Task<Result<settle::Restoring>> Restores::Run::go_on() {
     if (!done) co_return pass(std::move(done));
   }
   past_.reader().refresh();
+  make_room();
   state_.set_steps_done(next_);
   asked_ms_ = shared_.env.real_ms();
   co_return state_;

@@ -18,11 +18,7 @@ constexpr const char* kNoVersion = "the history lacks its version of that time";
 class WantedFinder {
  public:
   WantedFinder(PastTree& past, Archive& archive, const settle::RestoreCall& call, const Viewer& user)
-      : past_(past),
-        archive_(archive),
-        call_(call),
-        user_(user),
-        check_(past.reader(), past.rows(), user, past.env().wall_ns()) {}
+      : past_(past), archive_(archive), call_(call), user_(user) {}
   Task<Result<WantedTree>> run();
 
  private:
@@ -48,13 +44,17 @@ class WantedFinder {
   Task<Result<Unit>> take_removed(Wanted& folder, DirectoryId id);
   Task<Result<Unit>> drop_stale_logs(Wanted& folder, const std::map<std::string, Thing>& live);
   void keep_only(const std::string& name, Wanted* parent);
+  std::unique_ptr<PastAccessCheck> new_check() const {
+    return std::make_unique<PastAccessCheck>(past_.reader(), past_.rows(), user_, asked_ns_);
+  }
   bool knows_all_of(const PastFolder& folder) const { return snapshot_ || folder.known_since_ns() <= state_.time_ns; }
 
   PastTree& past_;
   Archive& archive_;
   const settle::RestoreCall& call_;
   const Viewer& user_;
-  PastAccessCheck check_;
+  const std::int64_t asked_ns_ = past_.env().wall_ns();
+  std::unique_ptr<PastAccessCheck> check_ = new_check();
   Archive::State state_;
   std::optional<Snapshot> snapshot_;
   WantedTree out_;
@@ -83,6 +83,8 @@ void join(const std::string& name, Wanted one, Wanted* folder) {
     if (!parent->children.contains(own_name)) {
       parent->children.emplace(own_name, std::move(next));
     } else if (auto& first = parent->children.at(own_name); first.is_directory()) {
+      next.unpack_files();
+      if (!next.children.empty()) first.unpack_files();
       for (auto& [below, child] : next.children) left.emplace_back(below, std::move(child), &first);
       // No name is empty, so the obstacle of a removed directory is told without stopping the live one.
       next.children.clear();
@@ -159,7 +161,7 @@ Task<Result<bool>> WantedFinder::may_enter(const Thing& folder) {
   const auto attributes = rights_in(**read, folder.id(), kNeverNs).attributes;
   PastNode node{.kind = PastNode::Kind::kAt, .entry = {.uid = attributes.uid}, .layers = {{folder.id()}}};
   node.way = std::make_shared<PastWay>(PastWay{folder.id(), folder.place, above_});
-  auto sight = co_await check_.sight_of(node);
+  auto sight = co_await check_->sight_of(node);
   if (!sight) co_return pass(std::move(sight));
   co_return *sight != Sight::kNothing&& Permission(user_, folder.id(), attributes).allows(X_OK);
 }
@@ -255,13 +257,13 @@ Task<Result<bool>> WantedFinder::has_later_rights(const Wanted& one) {
   const NamePlace row{one.keeper(), one.record->name};
   if (read) read = co_await past_.reader().snapshots().with_ends(state_.snapshot, row, *read);
   if (!read) co_return pass(std::move(read));
-  const auto* last = one.record;
+  const auto* last = one.record.get();
   for (const auto& [event, record] : (*read)->versions(one.record->name)) {
     if (record.was_in_row() && record.uid == one.entry.uid && record.version.hlc > last->version.hlc) last = &record;
   }
   auto entry = decode_entry(last->version.value).value_or(one.entry);
   entry.mode = (entry.mode & ~06000U) | (one.entry.mode & 06000U);
-  co_return last != one.record && !entry.body && !rights_words(entry, one.entry).empty();
+  co_return last != one.record.get() && !entry.body && !rights_words(entry, one.entry).empty();
 }
 
 /// Applies the checks of the folder .kinfs, and fills a directory.
@@ -289,8 +291,8 @@ Task<Result<Unit>> WantedFinder::judge(Wanted& one, bool is_listed) {
     node.entry.uid = one.rights.attributes.uid;
     node.way = std::make_shared<PastWay>(PastWay{home, one.place, above_});
   }
-  auto may_find = co_await check_.may_find(node, is_listed);
-  auto sight = co_await check_.sight_of(node);
+  auto may_find = co_await check_->may_find(node, is_listed);
+  auto sight = co_await check_->sight_of(node);
   if (!may_find || !sight) co_return tl::unexpected(sight ? may_find.error() : sight.error());
   auto is_changed = co_await has_later_rights(one);
   if (!is_changed) co_return pass(std::move(is_changed));
@@ -310,6 +312,8 @@ Task<Result<Unit>> WantedFinder::judge(Wanted& one, bool is_listed) {
     const auto before = std::exchange(above_, node.way);
     auto done = co_await fill(one);
     above_ = before;
+    one.pack_files();
+    if (archive_.trim()) check_ = new_check();  // it holds each folder that it has seen
     co_return done;
   } else if (one.is_near && state_.time_ns - went_ns > kNearNs) {
     one.obstacle = kNoVersion;
@@ -326,7 +330,7 @@ Task<Result<Unit>> WantedFinder::pass_over_local(const Wanted& parent, const Thi
   PastNode node{.kind = PastNode::Kind::kAt, .entry = {.uid = parent.rights.attributes.uid}, .way = above_};
   node.layers.push_back({local.place.first});
   node.source = {local.place.first, last_moment(*local.named, *local.named)};
-  auto may_find = co_await check_.may_find(node, !parent.only);
+  auto may_find = co_await check_->may_find(node, !parent.only);
   if (!may_find) co_return pass(std::move(may_find));
   if (!*may_find) co_return Unit{};
   const auto path = joined_path(parent.path, local.place.second);
@@ -506,7 +510,7 @@ settle::RestoreLine restore_line(settle::RestoreLine::Kind kind, const std::stri
   settle::RestoreLine out;
   out.set_kind(kind);
   out.set_path(path);
-  out.set_words(words);
+  if (!words.empty()) out.set_words(words);
   return out;
 }
 

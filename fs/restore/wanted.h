@@ -5,10 +5,9 @@
 
 #include "fs/past/tree.h"
 #include "fs/restore/archive.h"
+#include "fs/restore/packed_files.h"
 
 namespace kinfs::fs {
-
-struct Wanted;
 
 /// The names in a directory. The destructor frees a tree of any depth without recursion.
 struct WantedNames : std::map<std::string, Wanted> {
@@ -26,15 +25,24 @@ struct Wanted : Thing {
   bool is_near = false;     // a version of the second before stands in
   bool is_log = false;      // of a database that was removed too
   bool is_stale = false;    // it does not fit the last version of that database
+  WantedRef packed;         // set in a file that PackedFiles has given out
 
   // Only directories have these.
   WantedNames children;
+  std::vector<PackedFiles> files;  // further children; the top and the directories above the path have none
   std::string path;  // at which it is to be
   PastRights rights;
   std::int64_t mtime_ns = 0;
-  bool is_complete = false;  // names that `children` lacks were not there
+  bool is_complete = false;  // other names were not there
   /// Set if the directory lies above the path that was asked for: the names in it that may change.
   std::optional<std::set<std::string>> only;
+
+  /// These move files from `children` to `files`, and back. No result of names() may be in use.
+  void pack_files();
+  void unpack_files();
+  using Names = std::map<std::string, std::shared_ptr<const Wanted>>;
+  /// Returns all children, packed or not.
+  Names names() const;
 };
 
 struct WantedTree {
@@ -45,7 +53,7 @@ struct WantedTree {
 };
 
 /// Returns `top` and all names below it in the order of their paths, but none below a directory that `enters` refuses.
-/// `enters` may change the children of its argument. `Name` is Wanted or const Wanted.
+/// Packed files are left out. `enters` may change the children of its argument. `Name` is Wanted or const Wanted.
 template <class Name, class Test>
 std::vector<Name*> names_from(Name& top, const Test& enters) {
   std::vector<Name*> out;
@@ -60,6 +68,23 @@ std::vector<Name*> names_from(Name& top, const Test& enters) {
 template <class Name>
 std::vector<Name*> names_from(Name& top) {
   return names_from(top, [](const Wanted&) { return true; });
+}
+
+/// Calls `take` with each name of names_from(), and with the packed files too.
+template <class Test, class Take>
+void for_all_names(const Wanted& top, const Test& enters, const Take& take) {
+  for (const auto* one : names_from(top, enters)) {
+    take(*one);
+    for (std::size_t i = 0; i < one->files.size() && enters(*one); ++i) {
+      const auto files = one->files[i].unpacked();
+      for (const auto& [name, file] : *files) take(file);
+    }
+  }
+}
+template <class Take>
+void for_all_names(const Wanted& top, const Take& take) {
+  for_all_names(
+      top, [](const Wanted&) { return true; }, take);
 }
 
 /// Whether a restore stays out of the directory at `path`. A plan has the path of each directory above it, so its size
