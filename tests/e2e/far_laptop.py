@@ -3,14 +3,31 @@ import os
 import random
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import lab as e2e
-from hosts import SHARED
+from hosts import SHARED, Host
 from lab import SLACK, read, write
 from laptop import WithLaptop, on
 from long_line import long_line
 
 ROUND_TRIP_SECONDS = 0.02
+
+
+def plant_first_copy(host: Host) -> dict[str, bytes]:
+    """Writes 3000 files with 28 MiB, of which one in ten has blocks."""
+    dice = random.Random(1)
+    files = {f"{n % 300}/{n}": dice.randbytes(dice.randrange(20_000, 100_000) if n % 11 == 0 else dice.randrange(9500))
+             for n in range(3000)}
+    for name, content in files.items():
+        os.makedirs(on(host, os.path.dirname(name)), exist_ok=True)
+        write(on(host, name), content)
+    return files
+
+
+def received_by(host: Host) -> int:
+    lines = read(f"/proc/{host.pid}/net/dev").splitlines()
+    return next(int(line.split()[1]) for line in lines if line.split()[0] == b"eth0:")
 
 
 class FarLaptop(WithLaptop):
@@ -24,21 +41,23 @@ class FarLaptop(WithLaptop):
         self.laptop.must("kinfs", "join", self.server.must("kinfs", "invite").strip(), "--mount", SHARED, "--roaming")
 
     def test_the_first_copy_takes_few_round_trips(self) -> None:
-        """The files have 28 MiB, and one in ten has blocks."""
-        dice = random.Random(1)
-        files = {f"{n % 300}/{n}": dice.randbytes(dice.randrange(20_000, 100_000) if n % 11 == 0 else
-                                                  dice.randrange(9500)) for n in range(3000)}
-        for name, content in files.items():
-            os.makedirs(on(self.server, os.path.dirname(name)), exist_ok=True)
-            write(on(self.server, name), content)
+        files = plant_first_copy(self.server)
         began = time.monotonic()
         self.join_laptop()
-        self.laptop.must("kinfs", "sync", timeout=300)
+        with ThreadPoolExecutor() as pool:
+            sync = pool.submit(self.laptop.must, "kinfs", "sync", timeout=300)
+            seen = [(time.monotonic(), received_by(self.laptop))]
+            while not wait([sync], 0.05).done:
+                seen.append((time.monotonic(), received_by(self.laptop)))
+            sync.result()
         round_trips = (time.monotonic() - began) / ROUND_TRIP_SECONDS
-        print(f"the join and the first copy took {round_trips:.0f} round-trip times")
+        # The last comparison takes some bytes too.
+        tail = time.monotonic() - min(when for when, count in seen if count > seen[-1][1] - 100_000)
+        print(f"the join and the first copy took {round_trips:.0f} round-trip times, {tail:.1f} s after the last file")
         self.hosts.cut(self.laptop)
         self.assertEqual([name for name, content in files.items() if read(on(self.laptop, name)) != content], [])
         self.assertLess(round_trips, 400 * SLACK)
+        self.assertLess(tail, 2 * SLACK)
 
     def test_a_file_that_is_synced_without_a_pause_reaches_the_server(self) -> None:
         self.join_laptop()

@@ -109,7 +109,7 @@ class AntiEntropy {
     std::map<ItemKind, std::size_t> exchanges_of;              // counts them
     std::size_t listing_bytes = Window::kForRows.least_bytes;  // the largest question and answer for items of late
     std::set<BlockKey> fetching;
-    Window row_window{Window::kForRows};  // counts only if the peer is far
+    Window row_window{Window::kForRows};  // counts only if the peer is far; also for gifts of blocks
     // A pass that only gives asks the peer to sync, at its beginning and at its end. Both answers must name one start.
     OpenCalls syncs;
     std::uint64_t syncs_as = 0;                 // the id of the question

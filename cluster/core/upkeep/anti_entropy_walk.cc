@@ -319,7 +319,8 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
     walk.fetch.pop_front();
     fetch(node, walk, key);
   }
-  while (!walk.give.empty() && may_send(pacer_of(node, walk.place.first).window())) {
+  const auto& pacer = pacer_of(node, walk.place.first);
+  while (!walk.give.empty() && may_send(core_.is_far(node) ? pacer.far_window() : pacer.window())) {
     if (rows) {
       give_rows(node, walk);
       continue;
@@ -433,7 +434,7 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   if (!write) return cannot_give(node, walk.place, write.error());
   core_.count(&Counters::blocks_exchanged);
   write->age_ms = core_.age_of(*block_key);
-  const auto gift = begin_exchange(node, {.place = walk.place, .gift = true});
+  const auto gift = begin_exchange(node, {.place = walk.place, .gift = true, .row_bytes = write->payload()->size()});
   core_.block_sender.send(peers_.at(node).exchanges, node, std::move(*write), terms(),
                           std::bind_front(&AntiEntropy::gift_answered, this, gift));
 }

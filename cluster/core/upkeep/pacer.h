@@ -20,10 +20,17 @@ class Pacer {
  public:
   static constexpr std::int64_t kTargetMs = 3;
   static constexpr double kMost = 16;
+  static constexpr std::int64_t kMostFar = 32;
   /// The window is never smaller than `least`. Use one Pacer for items that take about equally long, else the small
   /// ones make the large ones look delayed.
   explicit Pacer(double least = 1) : least_(least), window_(least) {}
   std::size_t window() const { return static_cast<std::size_t>(window_); }
+  /// The same for a line that may be long, and whose bytes a Window limits. Its delay varies by more than kTargetMs,
+  /// and one item a millisecond holds up neither host.
+  std::size_t far_window() const {
+    const auto least_ms = std::min(least_ms_, last_least_ms_);
+    return std::max(window(), least_ms == kUnknown ? 0 : static_cast<std::size_t>(std::min(least_ms, kMostFar)));
+  }
   /// An item was confirmed `took_ms` after it was sent.
   void confirmed(std::int64_t took_ms, std::int64_t now_ms) {
     if (now_ms - minute_ms_ >= 60'000) {
