@@ -10,7 +10,8 @@ compared with the one that was written. Figures of other runs, and of other mach
 
 A peer is a program (peers/NAME; kinfs: peer-script): up, down, mountpoint, version, and where there are more hosts
 than one, mountpoint_other (the same directory as another host sees it), settle (returns when all replicas have what
-was written) and round_trips (how many requests the mount has sent so far, a number).
+was written) and round_trips (how many requests the mount has sent so far, a number). A peer with the word restart
+is restarted before each read of the large file, so that it remembers nothing of having written it.
 """
 import argparse
 import contextlib
@@ -36,6 +37,7 @@ PEERS = {"kinfs": os.path.join(HERE, "peer-script"), "roaming": os.path.join(HER
 SETTINGS = {"roaming": {"KINFS_BENCH_ROAMING": "1"}}  # for the program of a peer
 READS = {"ls-lR-cold", "ls-lR-warm", "cat-all-cold", "cat-all-warm", "git-status", "read-1M-cold",
          "read-4k-random-cold", "stat"}
+AFTER_RESTART = {"read-1M-cold", "read-4k-random-cold"}
 
 
 class Peer:
@@ -149,6 +151,8 @@ def measure(peer, source, scratch, options):
             result["wrong"] = f"needs {missing[0]}"
             continue
         place.latencies, place.seconds = [], None
+        if name in AFTER_RESTART and peer.can("restart"):
+            peer.ask("restart")
         os.sync()  # what an earlier one has left to be written is not this one's to pay
         if cold and not drop_caches():
             result["wrong"] = "caches cannot be dropped: be root"
