@@ -8,6 +8,7 @@
 namespace kinfs::cluster {
 namespace {
 constexpr std::uint64_t kLongQueueHints = 128;
+constexpr std::uint64_t kQueuedMs = 1000;
 constexpr std::int64_t kQueueMovesMs = 3000;  // after it has become shorter
 constexpr std::int64_t kFarQueueMovesMs = 30'000;  // a roaming host hears of the queues at home only now and then
 constexpr std::int64_t kMostLeftToHintsMs = 600'000;
@@ -118,6 +119,10 @@ std::optional<Body> BlockSender::whole_of(WriteBlock write, NodeId to) {
 }
 
 bool BlockSender::is_left_to_hints(const BlockKey& key) const {
+  // The youngest blocks do not count, or no comparison would end beside a busy file.
+  if (core_.has_news() && !core_.journal_waits() && !core_.placement.history().changing() &&
+      core_.store.has_hint(kJournal, key) && core_.age_of(key) >= kQueuedMs)
+    return true;
   const auto now_ms = core_.now.mono_ms;
   return now_ms < moves_until_ms_ && now_ms - moves_since_ms_ < kMostLeftToHintsMs &&
          !core_.placement.history().changing() && (core_.roams() || core_.store.patch_of(key) != nullptr);

@@ -192,10 +192,10 @@ void Core::refuse_save(std::uint64_t origin, Error error) {
 void Core::save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer) {
   if (batch.empty() || refused_.contains(origin)) return;
   if (auto checked = check_save(*this, batch); !checked) return refuse_save(origin, std::move(checked).error());
+  openings.list(batch, writer.has_value());
   if (auto unguarded = guards.obstacle(); unguarded && !batch.rows.empty() && !batch.makes_room())
     return void(refused_.emplace(origin, std::move(*unguarded)));
   tick_soon();
-  if (!writer) openings.list(batch);
   for (const auto& [key, row] : batch.rows) {
     guards.changes(key);
     tree_saves_ += row.has_blocks();
@@ -296,7 +296,6 @@ void Core::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t
   }
   auto message = stamped({config.self, to, id, layout, ttl_ms, clock.last(), std::move(body)});
   guards.add_to(message, asked);
-  openings.add_to(message);
   add_output(origin, Send{std::move(message)}, now.mono_ms + ttl_ms);
 }
 

@@ -59,10 +59,11 @@ void GuardRows::add_to(Message& message, const Body* asked) {
     message.guards.run = own_run();
   }
   auto* rule = core_.withholding.rule();
-  if (rule == nullptr || core_.bug(PlantedBug::kSendUnguarded)) return;
+  if (rule == nullptr) return;
   std::map<RowKey, std::optional<CausalContext>> guards;  // with the context that they have in the body
   for_each_row(message.body, asked, [&](const RowKey& key, const Row& row) {
-    if (row.versions.empty()) return;
+    core_.openings.add_to(message, key, row);
+    if (row.versions.empty() || core_.bug(PlantedBug::kSendUnguarded)) return;
     for (auto& guard : rule->guards_of(key, row, /*with_names=*/true)) guards.try_emplace(std::move(guard));
   });
   if (guards.empty()) return;
@@ -89,12 +90,13 @@ void GuardRows::add_guard(const RowKey& key, const CausalContext* in_body, Messa
   auto row = core_.store.get(key);
   const auto is_in_body = [in_body](const Version& one) { return in_body != nullptr && in_body->has_seen(one); };
   if (!row || std::ranges::all_of(row->versions, is_in_body)) return;
-  if (bytes > kMostGuardBytes || (is_news && row->has_blocks())) {
+  if (bytes > kMostGuardBytes) {
     note.assumed_run = kNoRun;  // the receiver takes the other guards, and refuses the rows
     return;
   }
   for (const auto& event : is_news ? core_.withholding.rule()->openings_in(key, *row) : std::vector<EventId>())
     row->context = without_event(row->context, event);
+  core_.openings.add_to(message, key, *row);
   bytes += scan_weight(key.sort_key, *row);
   note.rows.push_back({key, std::move(*row), tag, is_news});
 }
@@ -119,6 +121,11 @@ bool GuardRows::take(Message& message) {
     core_.observe(guard.row);
     auto merged = merge(FlooredRow{*stored, core_.floor(shard)}, FlooredRow{guard.row, {}}, core_.dots.dates());
     if (merged == *stored) continue;
+    if (guard.is_news && guard.row.has_blocks()) {  // the journal brings it, after its blocks
+      guard.tag = 0;
+      note.assumed_run = kNoRun;
+      continue;
+    }
     batch.rows.emplace_back(guard.key, std::move(merged));
     if (!guard.is_news) continue;
     core_.begin_hints_of_put();

@@ -505,8 +505,8 @@ struct GuardNote {
   std::uint64_t assumed_run = 0;  // unless this is 0, guards are left out that the receiver has taken in that run
   std::vector<std::uint64_t> taken = {};  // tags of the receiver's guards that the sender has
   std::uint64_t run = 0;                  // of the sender; 0: not told
-  bool is_ahead = false;                  // the sender has rows that a read quorum may lack
-  bool empty() const { return rows.empty() && assumed_run == 0 && run == 0 && !is_ahead; }
+  std::vector<EventId> early = {};        // openings of this message that rely on rows which a read quorum may lack
+  bool empty() const { return rows.empty() && assumed_run == 0 && run == 0 && early.empty(); }
 };
 
 struct Message {

@@ -74,7 +74,7 @@ struct NodeParts {
                           {[this](const BlockKey& key) { return room.may_keep(key); },
                            [this](const BlockKey& key) { room.was_read(key); }}};
   HintReplay hints{core};
-  OpeningCheck opening_check{core, anti_entropy};
+  OpeningCheck opening_check{core, anti_entropy, leases};
   Relay relay{core, outbox, gate};
   Reaper reaper{core, sums, horizon};
   Scrub scrub{core, horizon, sums};

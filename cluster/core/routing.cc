@@ -45,7 +45,17 @@ bool coordinates(const Core& core, const PutRequest& put) {
   return needs_owner ? core.placement.owns(core.config.self, shard) : core.keeps(ItemKind::kRow, shard);
 }
 
+/// Refuses live rows whose guards are missing, since a later round might save them. Returns whether it has done so.
+bool refuses_unguarded(NodeParts& node, const Message& message, const std::vector<std::pair<Bytes, Row>>& rows) {
+  auto obstacle = node.core.guards.obstacle();
+  if (!obstacle || std::ranges::none_of(rows, [](const auto& row) { return row.second.is_live(); })) return false;
+  node.replica.refuse(node.core.new_id(), {message.from, message.id}, std::move(*obstacle));
+  return true;
+}
+
 void take(NodeParts& node, const Message& message, HandOver& rows) {
+  if (std::ranges::any_of(rows.writes, [&](const auto& one) { return refuses_unguarded(node, message, one.rows); }))
+    return;
   if (rows.relay) return node.relay.take(message, std::move(rows));
   if (rows.carry) return node.carrier.take(message, std::move(rows));
   node.replica.take_over(message, rows);
@@ -58,6 +68,7 @@ void distrust_far(const Core& core, const Message& message, Checksum& checksum) 
 }
 
 void take(NodeParts& node, const Message& message, WriteRows& write) {
+  if (refuses_unguarded(node, message, write.rows)) return;
   for (auto& block : write.blocks) distrust_far(node.core, message, block.checksum);
   if (!write.blocks.empty()) node.contacts.sent_block(message.from, 0);
   if (node.replica.unpack(message, write)) node.replica.write_rows(message, write);

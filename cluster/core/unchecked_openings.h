@@ -6,8 +6,8 @@
 // its event until rows/opening_check.h takes it off that list.
 //
 // A read by quorum or lease does show it, since it shows those other writes too. That fails if the writer was cut off.
-// Such a host says that it is *ahead* until it has handed its writes over. An opening that arrives meanwhile is
-// *early*: no answer shows it, and this host says that it is ahead too.
+// Until such a host has handed its writes over, it calls the openings that it sends *early*. No answer shows these, and
+// they stay early when they are passed on.
 //
 // The keys in the table of the past are "!open", the event, and the partition key. Threading: none.
 #pragma once
@@ -29,6 +29,7 @@ class UncheckedOpenings {
   struct Entry {
     std::int64_t listed_ms = 0;
     bool is_early = false;
+    bool is_own = false;                       // this near host has coordinated it: it is neither hidden nor stored
     NodeId source{};                           // the last host that had sent rows then; none after a start
     std::map<NodeId, std::int64_t> witnesses;  // hosts that have checked it, and when they said so
   };
@@ -37,11 +38,11 @@ class UncheckedOpenings {
   explicit UncheckedOpenings(Core& core) : core_(core) {}
   /// Reads the list. Call it once the node has its WaitingRule.
   void start();
-  /// Sets GuardNote::is_ahead.
-  void add_to(Message& message) const;
+  /// Adds to GuardNote::early, for a row that the message has.
+  void add_to(Message& message, const RowKey& key, const Row& row) const;
   void heard(const Message& message);
-  /// Lists the openings that `batch` brings from other hosts.
-  void list(Batch& batch);
+  /// Lists the new openings of `batch`. `is_put`: this host coordinates it.
+  void list(Batch& batch, bool is_put);
   /// Returns the openings of the row that an answer must not show. `is_by_quorum`: also true under a lease.
   std::vector<EventId> hidden_in(const RowKey& key, const Row& row, bool is_by_quorum) const;
 
@@ -53,14 +54,16 @@ class UncheckedOpenings {
   void drop(const std::vector<OpeningId>& checked);
 
  private:
-  void add(OpeningId opening, bool is_early);
+  void add(OpeningId opening, Entry entry);
+  bool is_ahead_of(NodeId node) const;
 
   Core& core_;
   Entries entries_;
   std::uint64_t listed_ = 0;
   std::size_t early_ = 0;
   NodeId source_{};
-  std::map<NodeId, std::int64_t> ahead_until_ms_;
+  std::set<EventId> called_early_;  // by messages of late
+  std::int64_t forget_ms_ = 0;
 };
 
 }  // namespace kinfs::cluster

@@ -9,6 +9,13 @@
 namespace kinfs::cluster {
 namespace {
 
+void put_opening(wire::Opening* out, const OpeningId& in) {
+  out->set_partition_key(in.partition_key);
+  out->set_client(static_cast<std::uint64_t>(in.event.client));
+  out->set_boot(in.event.boot);
+  out->set_sequence(in.event.sequence);
+}
+
 std::uint64_t raw(NodeId id) { return static_cast<std::uint64_t>(id); }
 std::uint64_t raw(Checksum sum) { return static_cast<std::uint64_t>(sum); }
 wire::ItemKind kind_of(ItemKind kind) { return kind == ItemKind::kRow ? wire::ITEM_ROW : wire::ITEM_BLOCK; }
@@ -564,13 +571,7 @@ struct BodyWriter {
   }
   void operator()(wire::NodeHeader* out, const CheckOpenings& in) {
     auto* check = out->mutable_check_openings();
-    for (const auto& opening : in.openings) {
-      auto* one = check->add_openings();
-      one->set_partition_key(opening.partition_key);
-      one->set_client(static_cast<std::uint64_t>(opening.event.client));
-      one->set_boot(opening.event.boot);
-      one->set_sequence(opening.event.sequence);
-    }
+    for (const auto& opening : in.openings) put_opening(check->add_openings(), opening);
   }
   void operator()(wire::NodeHeader* out, const CheckOpeningsReply& in) {
     auto* reply = out->mutable_check_openings_reply();
@@ -619,7 +620,7 @@ void put_guards(wire::GuardNote* out, const GuardNote& in) {
   out->set_assumed_run(in.assumed_run);
   for (const auto tag : in.taken) out->add_taken(tag);
   out->set_run(in.run);
-  out->set_is_ahead(in.is_ahead);
+  for (const auto& event : in.early) put_opening(out->add_early(), {{}, event});
 }
 
 /// Returns nullopt unless it pays.

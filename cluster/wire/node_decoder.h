@@ -75,7 +75,9 @@ class NodeDecoder : public ClientDecoder {
   GuardNote guards(wire::GuardNote& in) {
     length(in.rows_size(), kMaxRows, "guards");
     length(in.taken_size(), kMaxRows, "tags");
-    GuardNote out{{}, in.assumed_run(), {in.taken().begin(), in.taken().end()}, in.run(), in.is_ahead()};
+    GuardNote out{{}, in.assumed_run(), {in.taken().begin(), in.taken().end()}, in.run()};
+    length(in.early_size(), kMaxRows, "openings");
+    for (int i = 0; i < in.early_size() && !error(); ++i) out.early.push_back(event_of(in.early(i)));
     for (auto& one : *in.mutable_rows()) {
       if (error()) break;
       RowKey at{kVolumeHome, key(one.mutable_partition_key()), key(one.mutable_sort_key())};
@@ -120,12 +122,14 @@ class NodeDecoder : public ClientDecoder {
     return Ping{};
   }
 
+  static EventId event_of(const wire::Opening& in) { return {ClientId{in.client()}, in.boot(), in.sequence()}; }
+
   CheckOpenings check_openings(wire::CheckOpenings& in) {
     CheckOpenings out;
     length(in.openings_size(), kMostAskedOpenings, "openings");
     for (auto& one : *in.mutable_openings()) {
       if (error()) break;
-      out.openings.push_back({key(one.mutable_partition_key()), {ClientId{one.client()}, one.boot(), one.sequence()}});
+      out.openings.push_back({key(one.mutable_partition_key()), event_of(one)});
     }
     return out;
   }

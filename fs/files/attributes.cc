@@ -216,16 +216,7 @@ Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Ch
   for (const auto& [rule, holds] : change.local_rules) attributes.local_rules.set(rule, holds, version.hlc);
   auto base = superseding(shown->row, dots);
   // A new mode or owner holds at once, also if the host of a pending opening never comes back.
-  if (change.mode) {
-    const auto is_pending = [&](const Opening& earlier) { return !shown->row.context.covers(earlier.event); };
-    for (const auto& earlier : attributes.openings) {
-      if (!is_pending(earlier)) continue;
-      base.context.add(earlier.event);
-      opening.bits |= earlier.bits;
-      opening.has_new_owner |= earlier.has_new_owner;
-    }
-    std::erase_if(attributes.openings, is_pending);  // the daemon may go on hiding their events
-  }
+  if (change.mode) take_over_pending_openings(&attributes, &base.context, &opening);
   for (auto& earlier : attributes.openings) earlier.has_new_owner &= !change.uid || base.context.covers(earlier.event);
   add_gains(before, attributes, &opening);
   if (has_gains(opening) && opening.event != EventId{}) {

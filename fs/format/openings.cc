@@ -1,5 +1,7 @@
 #include "fs/format/openings.h"
 
+#include <utility>
+
 #include "fs/format/acl.h"
 
 namespace kinfs::fs {
@@ -19,6 +21,18 @@ void add_opening(const Opening& opening, DirectoryAttributes* attributes) {
   for (; all.size() > kMostOpenings; all.erase(all.begin())) {
     all.back().bits |= all.front().bits;
     all.back().has_new_owner |= all.front().has_new_owner;
+  }
+}
+
+void take_over_pending_openings(DirectoryAttributes* attributes, CausalContext* context, Opening* heir) {
+  for (const auto& opening : std::exchange(attributes->openings, {})) {
+    if (context->covers(opening.event)) {
+      attributes->openings.push_back(opening);
+      continue;
+    }
+    context->add(opening.event);
+    heir->bits |= opening.bits;
+    heir->has_new_owner |= opening.has_new_owner;
   }
 }
 

@@ -19,6 +19,9 @@ void add_gains(const DirectoryAttributes& before, const DirectoryAttributes& aft
 inline bool has_gains(const Opening& opening) { return opening.bits != 0 || opening.has_new_owner; }
 /// Lists `opening` last. If the list grows too long, the oldest ones become part of it.
 void add_opening(const Opening& opening, DirectoryAttributes* attributes);
+/// Makes the pending openings part of `heir`, since a daemon may go on hiding their events. Adds these to `context`,
+/// for concurrent versions that still list them.
+void take_over_pending_openings(DirectoryAttributes* attributes, CausalContext* context, Opening* heir);
 /// Takes away the gains of the openings that `context` has not seen. Root takes the place of a new owner.
 void undo_pending_openings(const CausalContext& context, DirectoryAttributes* attributes);
 

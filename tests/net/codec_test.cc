@@ -34,7 +34,8 @@ Error refused(Body body) {
 TEST(Codec, EveryMessageComesBackWhole) {
   for (auto& message : sample_messages()) {
     message.lacks_rows = message.id % 2 == 0;
-    if (message.lacks_rows) message.guards = {{{{kVolumeHome, "folder", "name"}, Row{}, 9, true}}, 3, {4, 5}, 7, true};
+    if (message.lacks_rows)
+      message.guards = {{{{kVolumeHome, "folder", "name"}, Row{}, 9, true}}, 3, {4, 5}, 7, {{ClientId{1}, 2, 3}}};
     const auto encoded = encode(message);
     const auto decoded = decode_message(encoded.header, encoded.payload);
     ASSERT_TRUE(decoded) << why(decoded);

@@ -346,15 +346,16 @@ struct Dump {
                v.awaited);
   }
   std::string operator()(const LockResult& v) const { return all(static_cast<std::uint64_t>(v.verdict), v.obstacle); }
-  std::string operator()(const OpeningId& v) const {
-    return all(v.partition_key, static_cast<std::uint64_t>(v.event.client), v.event.boot, v.event.sequence);
+  std::string operator()(const EventId& v) const {
+    return all(static_cast<std::uint64_t>(v.client), v.boot, v.sequence);
   }
+  std::string operator()(const OpeningId& v) const { return all(v.partition_key, v.event); }
   std::string operator()(const CheckOpenings& v) const { return all(v.openings); }
   std::string operator()(const CheckOpeningsReply& v) const {
     return all(v.checked, Bytes(bytes_view(v.sum)), v.has_checked_all);
   }
   std::string operator()(const GuardRow& v) const { return all(v.key, v.row, v.tag, v.is_news); }
-  std::string operator()(const GuardNote& v) const { return all(v.rows, v.assumed_run, v.taken, v.run, v.is_ahead); }
+  std::string operator()(const GuardNote& v) const { return all(v.rows, v.assumed_run, v.taken, v.run, v.early); }
   std::string operator()(const AskLease& v) const { return all(v.circle, v.with_sum); }
   std::string operator()(const LeaseGrant& v) const { return all(v.term, v.sum ? Bytes(bytes_view(*v.sum)) : Bytes()); }
   std::string operator()(const LockVote& v) const {

@@ -12,6 +12,7 @@ constexpr std::size_t kMostRows = 4096;            // of a batch
 constexpr std::size_t kLeastRowBytes = 256 << 10;  // that a batch may have; twice the last one if the line is fast
 constexpr std::size_t kMostRowBytes = 1 << 20;
 constexpr std::size_t kSmallPatchBytes = 32 << 10;
+constexpr std::size_t kLargestNodeBytes = BlockTree::kFanOut * sizeof(Digest256);
 constexpr std::int64_t kGatherMs = 300;
 constexpr std::size_t kMostBlocks = 64;  // under way, if they are small
 constexpr std::int64_t kPauseMs = 500;   // after a refusal
@@ -156,8 +157,9 @@ void JournalSender::send_block(const BlockHint& hint) {
   if (may_spare && spared.has_base_of(hint.key) && spared.spare(hint)) return;
   auto block = core_.block_sender.stored(hint.key, gate_.value(), BlockSender::Order::kAsPut,
                                          std::bind_front(&SparedBlocks::has, &spared));
-  // A small patch goes in any case: the next one may build on it, and would have to go whole.
-  if (may_spare && block && (!block->patch || block->patch->size() > kSmallPatchBytes) && spared.spare(hint)) return;
+  // The next patch may build on a small one. And a host reclaims no block of a file while it lacks a node of a tree.
+  const bool is_large = block && block->payload()->size() > (block->patch ? kSmallPatchBytes : kLargestNodeBytes);
+  if (may_spare && is_large && spared.spare(hint)) return;
   if (!block) {
     if (!is_lost(block.error())) return;
     remembered_.reset();
@@ -200,7 +202,9 @@ void JournalSender::send_rows() {
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
   if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
     take_passing(held, limit, part);
-  if (held != 0 && !remembered_ && rows_after_ == 0 && page->size() < limit) remember(*page, held);
+  if (held != 0 && !remembered_ && rows_after_ == 0 && page->size() < limit &&
+      page->back().sequence < notes_.left.first())
+    remember(*page, held);
   hand_entries_to(part);
   if (!part.waiting.empty()) {
     Batch moved;
@@ -333,12 +337,13 @@ std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const 
                           core_.age_of(blocks.front().key) > kSlowBlockMs);
   const auto reach = [&](std::uint64_t sequence) {
     // Otherwise refused entries lie before the page.
-    if (rows_after_ == 0) part.front = std::min(sequence, notes_.left.first_row());
+    if (rows_after_ == 0) part.front = std::min(sequence, notes_.left.first());
   };
   for (std::size_t at = 0; at < page.size() && !is_full(part);) {
     const auto sequence = page[at].sequence;
     reach(sequence);
     if (!blocks.empty() && sequence > blocks.front().sequence) return sequence;
+    if (!carrier_ && sequence > notes_.left.first()) return sequence;
     auto put = read_put(page, at);
     if ((put.is_removal && blocks_are_slow) || lacks_blocks(put, !blocks.empty())) return sequence;
     take(std::move(put), part);
@@ -359,7 +364,7 @@ void JournalSender::remember(const std::vector<Hint>& page, std::uint64_t held) 
   auto sent_guards = std::exchange(sent_guards_, {});
   unopened_.swap(now.unopened);
   auto at = static_cast<std::size_t>(std::ranges::find(page, held, &Hint::sequence) - page.begin());
-  now.part.front = std::min(held, notes_.left.first_row());
+  now.part.front = held;
   while (at < page.size() && !is_full(now.part)) {
     auto put = read_put(page, at);
     now.part.is_cut = lacks_blocks(put, /*awaits_journal=*/false);
@@ -398,6 +403,7 @@ void JournalSender::hand_entries_to(const Part& sent) {
 
 void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& part) {
   passing_after_ = std::max(passing_after_, held - 1);
+  const bool has_sent_blocks = !notes_.left.empty() && unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty();
   const auto page = unsent_rows(passing_after_, limit).value_or(std::vector<Hint>());
   for (std::size_t at = 0; at < page.size() && !is_full(part);) {
     auto put = read_put(page, at);
@@ -405,7 +411,8 @@ void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& pa
       return core_.withholding.guards({put.write.volume, put.write.partition_key, row.first}, row.second);
     };
     if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard)) return;
-    if (!put.has_blocks && !put.is_removal) take(std::move(put), part);
+    const bool is_light = !put.has_blocks || (has_sent_blocks && !lacks_blocks(put, /*awaits_journal=*/true));
+    if (is_light && !put.is_removal) take(std::move(put), part);
     if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
   }
 }
@@ -447,6 +454,7 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
   if (got) {
     window_.answered(bytes, got.took_ms);
     if (remembered_) remembered_->awaited.erase(hint.key);
+    if (!notes_.left.empty()) passing_after_ = 0;  // its file may pass now
     Batch batch;
     keeps_entries() ? block_cursor_.done(hint.sequence) : batch.drop_block_hints.push_back(hint);
     if (!carrier_) notes_.spared.delivered(hint, batch);

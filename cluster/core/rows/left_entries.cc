@@ -42,18 +42,28 @@ void LeftEntries::forget(const RowKey& key) {
   if (const auto known = numbers_.extract(key)) rows_.erase(known.mapped());
 }
 
+std::uint64_t LeftEntries::first() const {
+  auto out = rows_.empty() ? UINT64_MAX : rows_.begin()->first;
+  for (const auto& [node, sender] : senders_) {
+    if (!sender.blocks.empty()) out = std::min(out, sender.blocks.begin()->first);
+  }
+  return out;
+}
+
 bool LeftEntries::has(std::uint64_t sequence) const {
   return rows_.contains(sequence) ||
          std::ranges::any_of(senders_, [sequence](const auto& one) { return one.second.blocks.contains(sequence); });
 }
 
-/// A put of this host gives the entry a new number.
+/// A put of this host gives the entry of a row a new number.
+bool LeftEntries::is_stored(std::uint64_t sequence) const {
+  const auto stored = core_.store.hints(kJournal, sequence - 1, 1);
+  return stored && !stored->empty() && stored->front().sequence == sequence;
+}
+
 bool LeftEntries::has_own_entry(const RowKey& key) const {
-  if (!core_.store.has_hint(kJournal, key)) return false;
   const auto known = numbers_.find(key);
-  if (known == numbers_.end()) return true;
-  const auto stored = core_.store.hints(kJournal, known->second - 1, 1);
-  return !stored || stored->empty() || stored->front().sequence != known->second;
+  return core_.store.has_hint(kJournal, key) && (known == numbers_.end() || !is_stored(known->second));
 }
 
 bool LeftEntries::has_blocks_of(const Row& row) const {
@@ -115,6 +125,7 @@ void LeftEntries::ask_owners(Sender& sender) {
 }
 
 bool LeftEntries::tick() {
+  while (!rows_.empty() && !is_stored(rows_.begin()->first)) forget(RowKey(rows_.begin()->second.key));
   const auto ended = std::erase_if(senders_, [this](const auto& one) {
     return !core_.roams() || core_.needs_carriers() || !core_.peers.healthy(one.first) ||
            core_.now.mono_ms - one.second.moved_ms > kLeftPatienceMs;

@@ -1,8 +1,8 @@
 // The entries that a carrier (carrier.h) leaves to their sender, since both reach a near host over a slow line.
 //
-// Such an entry is in the journal like any other, but no JournalSender sees it. It goes when a near host has shown that
-// it has the block or the row. So each crosses the line once, none comes back to its sender, and this host's own
-// changes need not wait for it. A row that names a file with left blocks does wait.
+// Such an entry is in the journal like any other, but no JournalSender sends it. It goes when a near host has shown
+// that it has the block or the row. So each crosses the line once, and none comes back to its sender. This host's own
+// changes wait behind it as behind a large file; but here its large files pass too, unless they have left blocks.
 //
 // The entries become ordinary ones if their sender is away or makes no progress, if no near host is in reach any more,
 // and at a restart: only the memory knows them.
@@ -35,8 +35,8 @@ class LeftEntries {
   /// Whether the row has an entry that is not left.
   bool has_own_entry(const RowKey& key) const;
   bool has_blocks_of(const Row& row) const;
-  /// Returns the number of the first left row; UINT64_MAX if there is none.
-  std::uint64_t first_row() const { return rows_.empty() ? UINT64_MAX : rows_.begin()->first; }
+  /// Returns the number of the first left entry; UINT64_MAX if there is none.
+  std::uint64_t first() const;
 
  private:
   struct Sender {
@@ -49,6 +49,7 @@ class LeftEntries {
     RowKey key;
     NodeId sender{};
   };
+  bool is_stored(std::uint64_t sequence) const;
   bool can_deliver(NodeId node) const;
   Sender* sender_for(NodeId node);
   void forget(const RowKey& key);

@@ -1,6 +1,7 @@
 #include "cluster/core/rows/opening_check.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <utility>
 
@@ -23,7 +24,10 @@ std::vector<NodeId> OpeningCheck::near_peers() const {
 
 void OpeningCheck::tick() {
   const auto& all = core_.openings.all();
-  if (all.empty()) return peers_.clear();
+  if (all.empty()) {
+    anti_entropy_.take_rows_of({});
+    return peers_.clear();
+  }
   const auto now_ms = core_.now.mono_ms;
   const bool has_new = listed_ != core_.openings.listed();
   if (has_new) pause_ms_ = kLeastCheckPauseMs;
@@ -97,17 +101,20 @@ bool OpeningCheck::is_checked(const Entry& entry, const std::vector<NodeId>& nea
     if (peer.reached.has_checked_all && had_same_rows(node)) return true;
   }
   for (const auto& [node, said_ms] : entry.witnesses) {
-    if (peers_[node].reached.answered_ms >= said_ms || anti_entropy_.has_taken(node, said_ms)) return true;
+    if (peers_[node].reached.answered_ms >= said_ms || anti_entropy_.has_rows_of(node, said_ms)) return true;
   }
-  return std::ranges::all_of(
-      near, [&](NodeId node) { return had_same_rows(node) || anti_entropy_.has_taken(node, entry.listed_ms + 1); });
+  return std::ranges::all_of(near, [&](NodeId node) {
+    return (entry.is_own && !core_.peers.healthy(node)) || had_same_rows(node) ||
+           anti_entropy_.has_rows_of(node, entry.listed_ms + 1);
+  });
 }
 
 void OpeningCheck::drop_checked() {
   const auto near = near_peers();
+  const bool is_current = leases_.current_for_ms() > 0;
   std::vector<OpeningId> checked;
   for (const auto& [opening, entry] : core_.openings.all()) {
-    if (is_checked(entry, near)) checked.push_back(opening);
+    if ((is_current && !entry.is_early) || is_checked(entry, near)) checked.push_back(opening);
   }
   if (checked.empty()) return;
   core_.openings.drop(checked);
@@ -122,16 +129,19 @@ void OpeningCheck::compare_by_pass() {
   std::set<NodeId> with;
   for (const auto& [opening, entry] : core_.openings.all()) {
     if (core_.now.mono_ms - entry.listed_ms < kBeforePassMs) continue;
-    if (reaches_all) {
+    const auto witness =
+        std::ranges::find_if(near, [&](NodeId node) { return is_healthy(node) && entry.witnesses.contains(node); });
+    if (witness != near.end()) {
+      with.insert(*witness);
+    } else if (reaches_all || entry.is_own) {
       with.insert(near.begin(), near.end());
-      break;
-    }
-    for (const auto& [node, said_ms] : entry.witnesses) {
-      if (is_healthy(node)) with.insert(node);
+    } else {
+      for (const auto& [node, said_ms] : entry.witnesses) with.insert(node);
     }
   }
+  std::erase_if(with, std::not_fn(is_healthy));
   if (with.empty()) return;
-  anti_entropy_.take_all_of(with);
+  anti_entropy_.take_rows_of(std::move(with));
   // A full disk may never take everything.
   pass_pause_ms_ = std::min<std::int64_t>(2 * pass_pause_ms_ + kBeforePassMs, core_.config.compare_interval_ms);
   next_pass_ms_ = core_.now.mono_ms + pass_pause_ms_;
@@ -150,7 +160,8 @@ void OpeningCheck::add_to(CatchUp& state, std::int64_t since_ms) {
   for (const auto node : near_peers()) {
     const auto awaits_node = [&, until_ms = compared->second](const auto& listed) {
       const Entry& entry = listed.second;
-      return entry.listed_ms <= until_ms && (entry.witnesses.contains(node) || peers_[node].heard_until_ms < until_ms);
+      return entry.listed_ms <= until_ms &&
+             (entry.is_own || entry.witnesses.contains(node) || peers_[node].heard_until_ms < until_ms);
     };
     if (core_.peers.healthy(node) && std::ranges::any_of(core_.openings.all(), awaits_node)) state.left.push_back(node);
   }

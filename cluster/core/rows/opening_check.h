@@ -1,10 +1,12 @@
 // Ends the wait of unchecked openings (unchecked_openings.h).
 //
-// The host that coordinates an opening has checked it. Another host has checked it once it has all rows
+// A host has checked an opening once it has all rows
+//  - of each near host in reach, if it has coordinated the opening: it may have missed a removal; or
 //  - of a *witness*: a host that has said before that it has checked the opening; or
 //  - of each near member, as they were after the opening had arrived. So none waits for a host that is gone for good.
 //
-// Equal sums show that in one round trip. If writes keep them different, a pass of anti-entropy does.
+// Equal sums show that in one round trip. If writes keep them different, a pass of anti-entropy does. A read lease
+// checks all but early openings.
 //
 // Threading: none.
 #pragma once
@@ -15,13 +17,15 @@
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/leases/lease_holder.h"
 #include "cluster/core/upkeep/anti_entropy.h"
 
 namespace kinfs::cluster {
 
 class OpeningCheck {
  public:
-  OpeningCheck(Core& core, AntiEntropy& anti_entropy) : core_(core), anti_entropy_(anti_entropy) {}
+  OpeningCheck(Core& core, AntiEntropy& anti_entropy, const LeaseHolder& leases)
+      : core_(core), anti_entropy_(anti_entropy), leases_(leases) {}
   void tick();
   void answer(const Message& message, const CheckOpenings& question);
   /// Adds the near hosts by which the openings that the comparison since `since_ms` has brought will be checked.
@@ -52,6 +56,7 @@ class OpeningCheck {
 
   Core& core_;
   AntiEntropy& anti_entropy_;
+  const LeaseHolder& leases_;
   std::map<NodeId, Peer> peers_;
   std::uint64_t listed_ = 0;  // UncheckedOpenings::listed() at the last question
   std::int64_t asked_ms_ = 0, pause_ms_ = 0;

@@ -181,7 +181,9 @@ bool ReadCoordinator::read_here(UnderWay& op, bool owner, bool alone) {
 template <class T>
 void ReadCoordinator::answered(std::uint64_t id, const Response<T>& got) {
   auto& op = under_way_.at(id);
-  if (!got || (got->same && !op.told)) return go_on_without(id);
+  // A later round could save these rows. A full disk saves none, and its host must still be able to read.
+  const auto unguarded = core_.guards.obstacle();
+  if (!got || (got->same && !op.told) || (unguarded && unguarded->code == Errc::kBusy)) return go_on_without(id);
   took(got.from, got.took_ms);
   Found found{got.from, false, got->same, {}, got->stat, horizon_.believed(got->floor), got->lacks};
   if constexpr (std::is_same_v<T, ReadPageReply>) {

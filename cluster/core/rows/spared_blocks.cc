@@ -79,6 +79,7 @@ void SparedBlocks::recall_all() {
 }
 
 void SparedBlocks::tick() {
+  if (has_just_spared()) return;
   if (core_.store.hint_count(kSpared) == 0) return keys_.clear();
   const std::int64_t pause_ms = sends_all() ? kSaveAgainMs + std::ssize(keys_) : core_.config.reclaim_after_ms / 2;
   if (!core_.roams() || (swept_until_ == 0 && core_.now.mono_ms - swept_ms_ < pause_ms)) return;

@@ -17,6 +17,7 @@ constexpr std::int64_t kCatchUpRestMs = 200;      // the same, while somebody wa
 constexpr std::int64_t kAwaitRoomMs = 60'000;     // the same, while last copies find no room
 constexpr std::int64_t kSyncMs = 5000;            // a disk that has much to write; asked again after that
 constexpr std::int64_t kSyncPatienceMs = 60'000;  // of a pass for which nobody waits
+constexpr std::int64_t kLongPassMs = 10'000;      // then it makes way for take_rows_of()
 constexpr std::int64_t kLongRestMs = 600'000;     // nothing has changed for so long: passes come more seldom,
 constexpr std::int64_t kIntervalsAtRest = 6;      // by this factor
 
@@ -76,14 +77,10 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
     (has_taken(node, since_ms) ? out.carriers : wanted).push_back(node);
   }
   if (wanted.empty() || (pass_ && pass_->with_empty && pass_->began_ms >= since_ms)) return out;
-  take_all_of({wanted.begin(), wanted.end()});
-  return out;
-}
-
-void AntiEntropy::take_all_of(const std::set<NodeId>& nodes) {
-  wanted_.insert(nodes.begin(), nodes.end());
+  wanted_.insert(wanted.begin(), wanted.end());
   started_ = true;
   next_pass_ms_ = std::min(next_pass_ms_, ended_ms_ + kCatchUpRestMs);
+  return out;
 }
 
 void AntiEntropy::cannot_list(NodeId node, const Error& error) {
@@ -233,6 +230,11 @@ AntiEntropy::Peer* AntiEntropy::peer_of(NodeId node) {
 void AntiEntropy::tick() {
   surrender_.tick();
   if (pass_ && pass_->places.size() != Places(core_.placement).size()) abandon_pass();  // the rule has changed
+  if (pass_ && pass_->aim == Aim::kEqual && !pass_->rows_alone && !rows_wanted_.empty() &&
+      core_.now.mono_ms - pass_->began_ms > kLongPassMs + interrupted_ms_) {
+    interrupted_ms_ += kLongPassMs;  // so each pass comes to its end some day
+    abandon_pass();
+  }
   if (!pass_) {
     const auto aim = next_aim();
     if (!aim) return;
@@ -256,6 +258,7 @@ std::optional<AntiEntropy::Aim> AntiEntropy::next_aim() {
   if (lacks && !lacked_) next_periodic_ms_ = std::min(next_periodic_ms_, now_ms + kAfterStartMs);
   lacked_ = lacks;
   if (may_give()) return Aim::kGiveAll;
+  if (!std::exchange(was_for_rows_, false) && !rows_wanted_.empty() && !joins()) return Aim::kRows;
   if (surrender_is_next_ && may_surrender()) return Aim::kSurrender;
   // A host that joins is given what it will own: it need not ask for it as well.
   const bool asks = core_.config.compare_interval_ms != 0 && !joins();
@@ -347,7 +350,14 @@ void AntiEntropy::end_giving() {
 void AntiEntropy::end_pass() {
   const auto now_ms = ended_ms_ = core_.now.mono_ms;
   switch (pass_->aim) {
+    case Aim::kRows:
+      was_for_rows_ = true;
+      for (const auto& [node, peer] : peers_) {
+        if (!pass_->not_taken.contains(node)) rows_since_ms_[node] = pass_->began_ms;
+      }
+      break;
     case Aim::kEqual:
+      interrupted_ms_ = 0;
       if (!pass_->rows_alone) core_.count(&Counters::compare_passes);
       surrender_is_next_ = true;
       std::erase_if(pass_->with, [&](NodeId n) { return !peers_.contains(n) || pass_->not_taken.contains(n); });
@@ -395,6 +405,9 @@ void AntiEntropy::begin_pass(Aim aim) {
       const bool has_all = aim == Aim::kGiveAll && needs_no_gift(node);
       if (node != core_.config.self && !has_all && core_.peers.healthy(node)) pass_->with.insert(node);
     }
+  } else if (aim == Aim::kRows) {
+    pass_->with = std::exchange(rows_wanted_, {});
+    pass_->with_empty = pass_->rows_alone = true;
   } else {
     pass_->with_empty = std::exchange(started_, false) || core_.dots.lacks_any() || core_.dots.lacks_blocks();
     // A peer that cannot be reached now is wanted again when it is back.
@@ -467,6 +480,7 @@ bool AntiEntropy::sync_all() {
 bool AntiEntropy::concerns(const Place& place) const {
   switch (pass_->aim) {
     case Aim::kEqual:
+    case Aim::kRows:
       return core_.keeps(place.first, place.second);
     case Aim::kSurrender:
       return !core_.keeps(place.first, place.second);
@@ -488,7 +502,7 @@ bool AntiEntropy::is_left_to_owners(Shard shard, NodeId peer) const {
 /// the last copies: when that host gives all, and when another one may have lost blocks, or is about to give them up.
 bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
   const auto [kind, partition] = place;
-  if (!pass_->only_gives() && is_left_to_owners(partition, peer)) return false;
+  if (pass_->aim == Aim::kEqual && is_left_to_owners(partition, peer)) return false;
   if (kind == ItemKind::kRow) return true;
   const bool peer_wants = core_.wants_all(peer, kind, partition);
   if (pass_->only_gives()) {

@@ -64,8 +64,12 @@ class AntiEntropy {
   void fetch_left_out(const Bytes& file_id, std::uint64_t size);
   /// See Node::catch_up.
   CatchUp catch_up(std::int64_t since_ms);
-  /// A pass begins soon after which has_taken() holds for these peers, if all goes well.
-  void take_all_of(const std::set<NodeId>& nodes);
+  /// A pass over the rows of these peers begins soon. It interrupts a long pass, which may take hours for its blocks.
+  void take_rows_of(std::set<NodeId> nodes) { rows_wanted_ = std::move(nodes); }
+  /// Whether such a pass that began at `since_ms` or later has taken all rows of `node`.
+  bool has_rows_of(NodeId node, std::int64_t since_ms) const {
+    return rows_since_ms_.contains(node) && rows_since_ms_.at(node) >= since_ms;
+  }
   /// Whether a pass that began at `since_ms` or later has taken all that `node` had.
   bool has_taken(NodeId node, std::int64_t since_ms) const {
     return taken_since_ms_.contains(node) && taken_since_ms_.at(node) >= since_ms;
@@ -119,6 +123,7 @@ class AntiEntropy {
   };
   enum class Aim {
     kEqual,      // this node and the other owners of its partitions have the same
+    kRows,       // the same for the rows, with the peers of take_rows_of()
     kGiveAll,    // the owners in the head have everything that is here
     kSurrender,  // the owners have the data that this node does not own, and this node gives it up
   };
@@ -139,7 +144,7 @@ class AntiEntropy {
     std::set<Place> unreadable;                     // places with a damaged item here
     std::set<std::pair<NodeId, Place>> not_had_by;  // places in which that node may lack something
     std::map<NodeId, std::set<Shard>> spared;       // partitions with blocks that a node lacks, and has no room for
-    bool only_gives() const { return aim != Aim::kEqual; }
+    bool only_gives() const { return aim > Aim::kRows; }
   };
   /// How far the owners have read the data of this host, which leaves: first all rows, then all blocks.
   struct Checked {
@@ -241,6 +246,10 @@ class AntiEntropy {
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;                        // peers for the next pass
   std::map<NodeId, std::int64_t> taken_since_ms_;  // all rows and blocks that the peer had at that time are here
+  std::set<NodeId> rows_wanted_;
+  std::map<NodeId, std::int64_t> rows_since_ms_;
+  bool was_for_rows_ = false;                      // the last pass; any other one that is due comes next
+  std::int64_t interrupted_ms_ = 0;                // grows each time that a pass is interrupted
   std::map<NodeId, std::int64_t> missed_ms_;       // until then the peer may have got blocks that this node did not
   std::optional<Obstacle> unlisted_;               // the last disk that could not list its items
   std::int64_t unlisted_ms_ = 0;

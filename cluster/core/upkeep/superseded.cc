@@ -8,13 +8,14 @@
 
 namespace kinfs::cluster {
 
-SupersededBlocks::Trees SupersededBlocks::trees_of(const Bytes& file_id) const {
+std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& file_id) const {
   constexpr std::size_t kMostRefs = 1 << 16;  // it runs on the daemon's loop
   const auto page = core_.store.tree_refs(tree_ref_prefix(kVolumeHome, file_id), {}, kMostRefs);
-  if (!page || !page->complete) return {};
+  if (!page || !page->complete) return std::nullopt;
   Trees out;
   std::map<RowKey, Result<Row>> rows;
   for (const auto& ref : page->refs) {
+    if (ref.holder == kMemberHolder) continue;
     if (!ref.holder.empty()) {
       const bool is_over = is_of_past(ref) && (core_.roams() || ref.unused_since != 0);
       (is_over ? out.ended : out.kept).insert(ref.tree);
@@ -30,7 +31,7 @@ SupersededBlocks::Trees SupersededBlocks::trees_of(const Bytes& file_id) const {
 
 SupersededBlocks::Verdict SupersededBlocks::judge(const BlockKey& span) const {
   constexpr std::int64_t kTreesPerMs = 16;
-  auto trees = trees_of(span.file_id);
+  auto trees = trees_of(span.file_id).value_or(Trees());
   Verdict out{.saves = core_.tree_saves(),
               .holds_until_ms = core_.now.mono_ms + std::ssize(trees.ended) / kTreesPerMs + std::ssize(trees.kept)};
   if (std::ranges::includes(trees.live, trees.ended)) return out;
@@ -64,13 +65,20 @@ bool SupersededBlocks::has(const BlockKey& key, std::uint64_t put_at) {
 bool SupersededBlocks::wants(const BlockKey& key) {
   if (core_.dots.lacks_any()) return true;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
-  if (referenced_.round != core_.round() || referenced_.span != span)
-    referenced_ = {core_.round(), span, referenced_blocks(core_.store, span)};
+  if (referenced_.round != core_.round() || referenced_.span != span) {
+    constexpr std::size_t kMostTrees = 4096;
+    referenced_ = {core_.round(), span, std::nullopt};
+    if (auto trees = trees_of(key.file_id); trees && trees->ended.size() < kMostTrees) {
+      trees->live.merge(trees->kept);
+      trees->live.merge(trees->ended);
+      referenced_.hashes = blocks_of_trees(core_.store, trees->live, span);
+    }
+  }
   return !referenced_.hashes || referenced_.hashes->contains(key.hash);
 }
 
 Digest128 SupersededBlocks::digest_of_needs(const Bytes& file_id) const {
-  const auto trees = trees_of(file_id);
+  const auto trees = trees_of(file_id).value_or(Trees());
   Bytes roots;
   for (const auto* some : {&trees.live, &trees.kept}) {
     for (const auto& tree : *some) roots.append(bytes_view(tree.root));

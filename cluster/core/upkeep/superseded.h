@@ -1,11 +1,11 @@
 // Finds the blocks that need not travel: only replaced versions of their file have had them.
 //
 // A block is *superseded* on a host if a version of its file has ended there, the block is older than the present ones,
-// and no row, open file or absent member needs it. On a near host, the history must not need it either, and it must be
+// and no row or open file needs it. On a near host, the history must not need it either, and it must be
 // young: the reclaimer has kept an old one for some other host.
 //
 // That is an opinion, on which nothing is erased. A comparison does not give such a block, and the other side fetches
-// it if one of its own references leads to it. A journal spares it (rows/spared_blocks.h).
+// it if a version that it has had itself leads to it. A journal spares it (rows/spared_blocks.h).
 //
 // Threading: none.
 #pragma once
@@ -47,8 +47,9 @@ class SupersededBlocks {
     Digest128 trees{};
     std::set<std::uint16_t> partitions;
   };
-  /// Returns no trees if the references are too many, or cannot be read.
-  Trees trees_of(const Bytes& file_id) const;
+  /// Returns nullopt if the references are too many, or cannot be read. Those for other members only keep blocks from
+  /// being erased, and are left out.
+  std::optional<Trees> trees_of(const Bytes& file_id) const;
   Digest128 digest_of_needs(const Bytes& file_id) const;
   Verdict judge(const BlockKey& span) const;
 

@@ -115,6 +115,26 @@ TEST_F(AnOpening, ShowsAtOnceOnANearHost) {
   EXPECT_TRUE(shows(kDesktop, "shared"));
 }
 
+TEST_F(AnOpening, ByAHostThatHasMissedARemovalWaitsForIt) {
+  const auto folder = make_folder(kTop, "folder", 0700);
+  for (const auto* name : {"secret", "shared"}) did(mounts[kServer].save(folder, name, name, kRoot));
+  wait(5);
+  for (const auto host : {kDesktop, kLaptop}) world.isolate(host);
+  wait(8);
+  did(mounts[kServer].files().unlink(folder, "secret", kRoot));
+  wait(2);
+  world.heal();
+  for (const auto host : {kServer, kOtherLaptop, kLaptop}) world.isolate(host);  // the server has the hints
+  world.link(kLaptop, kDesktop) = world.link(kDesktop, kLaptop) = {};
+  wait(1);
+  did(mounts[kDesktop].chmod(kTop, "folder", 0755, kRoot));
+  for (int i = 0; i < 100; ++i) {
+    ASSERT_FALSE(shows(kLaptop, "secret"));
+    world.run_until(world.now_us() + 100'000);
+  }
+  EXPECT_TRUE(shows(kLaptop, "shared"));
+}
+
 TEST_F(AnOpening, NeedsNotItsWriterAndNoPauseOfTheWrites) {
   send_a_part();
   world.heal();

@@ -32,7 +32,9 @@ class CountedLines : public FiveHosts {
     return run_to_end(world, mounts[host].read(kTop, name, kRoot)).value_or("") == text;
   }
   void await_journals() {
-    const auto are_empty = [this] { return world.node(kLaptop).only_here() + world.node(kOtherLaptop).only_here() == 0; };
+    const auto are_empty = [this] {
+      return world.node(kLaptop).only_here() + world.node(kOtherLaptop).only_here() == 0;
+    };
     EXPECT_TRUE(world.run_until(are_empty, 300'000'000));
   }
   /// The laptop saves a picture ten times while it is away, and comes home. Returns the row of the first save.
@@ -51,7 +53,9 @@ class CountedLines : public FiveHosts {
     return first;
   }
   Row picture_on(std::size_t host) const {
-    return world.store(host).get({kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("picture")}).value();
+    return world.store(host)
+        .get({kVolumeHome, fs::partition_key(fs::root_directory()), fs::sort_key("picture")})
+        .value();
   }
   /// Puts the version again, and none of its blocks.
   void restore(std::size_t host, const Row& old) {
@@ -106,6 +110,33 @@ TEST_F(FarLine, OnlyTheLastOfflineSaveTravelsAndComparisonsComeToRest) {
   EXPECT_EQ(versions.size(), pictures.size());
   take_laptop_away();
   EXPECT_TRUE(reads(kServer, "picture", pictures.back()));
+}
+
+TEST(ANewHost, GetsNoBlocksOfReplacedVersions) {
+  World world({.hosts = 2,
+               .compare_interval_ms = 600'000,
+               .reclaim_after_ms = 3'600'000,
+               .joins = true,
+               .rule = kLatestRule,
+               .reads = kLatestLevel,
+               .has_files = true});
+  const auto wait = [&](std::int64_t seconds) { world.run_until(world.now_us() + seconds * 1'000'000); };
+  SimMount mount(world, 0, [](const RowKey&, const Row&) {});
+  wait(5);
+  for (char letter = 'a'; letter <= 'j'; ++letter) {
+    ASSERT_TRUE(run_to_end(world, mount.save(fs::kRootNode, "file", Bytes(100'000, letter), {})));
+    wait(2);
+  }
+  std::optional<cluster::Answer> answer;
+  world.request(0, cluster::AdmitRequest{world.member(1)}, 5000, [&](auto given) { answer = std::move(given); });
+  wait(6);
+  world.join(1, std::get<cluster::Admitted>(answer.value()).members);
+  wait(1500);
+  EXPECT_EQ(world.store(0).block_keys().size(), 10U);
+  ASSERT_EQ(world.store(1).block_keys().size(), 1U);
+  EXPECT_EQ(world.store(1).block_keys().front().hash, sha256(Bytes(100'000, 'j')));
+  mount.unmount();
+  wait(15);
 }
 
 TEST(SparedBlocks, GoBeforeARestoredVersionAlsoAfterARestart) {
@@ -172,13 +203,17 @@ TEST_F(FarLine, ANeighbourSendsTheRestIfTheWriterLeaves) {
   EXPECT_TRUE(reads_films(kServer));
 }
 
-TEST_F(FarLine, ANeighboursOwnFilesDoNotWaitButItsMoveOfACarriedOneDoes) {
+TEST_F(FarLine, ANeighboursOwnFilesPassButNotItsRemovalsNorItsMoveOfACarriedFile) {
+  save(kServer, "old", "old");
+  wait(2);
   save_in_the_lan();
   const auto own = noise(kPictureBytes);
+  did(mounts[kOtherLaptop].files().unlink(kTop, "old", kRoot));
   save(kOtherLaptop, "own", own);
   did(mounts[kOtherLaptop].files().rename(kTop, film(kFilms - 1), kTop, "picture", {}, kRoot));
-  wait(6);
+  wait(13);
   EXPECT_TRUE(reads(kServer, "own", own));
+  EXPECT_TRUE(reads(kServer, "old", "old"));
   EXPECT_TRUE(picture_on(kServer).empty());
   ASSERT_TRUE(world.run_until([this] { return !picture_on(kServer).empty(); }, 120'000'000));
   world.begin_trip();
