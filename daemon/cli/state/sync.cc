@@ -180,6 +180,10 @@ Left left_to_give(const Status& status, Session& /*session*/) {
 /// `answers`: how many each host had given when the command began. The next one may have been on its way then, and
 /// the one after it may pass on an old answer of a third host.
 Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& answers) {
+  const auto up = others_up(status);
+  for (const auto& h : up) {
+    if (h.answers) answers.try_emplace(h.name, *h.answers);
+  }
   if (auto stage = first_copy_stage(status); !stage.is_over()) return under_way(std::move(stage));
   const auto received = line_bytes(status, &Status::Line::bytes_received);
   const auto& database = status.database;
@@ -187,7 +191,6 @@ Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& ans
     return waiting_for("fetching missing small files", partitions, refusing_self(status), received);
   }
   if (database.lacks_blocks) return under_way({"fetching missing large files", {.moved = received}});
-  const auto up = others_up(status);
   Left left;
   for (const auto& h : up) {
     const auto& name = h.name;
@@ -197,9 +200,7 @@ Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& ans
       return waiting_for("receiving changes from " + name, kept, full_among(status, {status.node.name, name}),
                          received);
     }
-    if (!h.answers) continue;
-    const auto now = *h.answers;
-    if (now - answers.try_emplace(name, now).first->second < 3) left.words = "asking the other hosts for changes";
+    if (h.answers && *h.answers - answers.at(name) < 3) left.words = "asking the other hosts for changes";
   }
   return left;
 }
