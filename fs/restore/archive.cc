@@ -49,8 +49,7 @@ Task<Result<FolderPtr>> Archive::folder(const DirectoryId& id, const State& stat
 }
 
 bool Archive::trim() {
-  constexpr std::size_t kMostNames = 10'000;
-  if (names_read_ < kMostNames) return false;
+  if (names_read_ < most_names_) return false;
   names_read_ = 0;
   make_room_();
   std::erase_if(folders_, [](const auto& one) { return one.second.use_count() == 1; });

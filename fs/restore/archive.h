@@ -35,9 +35,9 @@ class Archive {
     Bytes snapshot;           // its partition key
     bool is_removed = false;  // each row as it was before its last removal
   };
-  /// It has the own folders of `host` alone. trim() calls `make_room` when it is due.
-  Archive(PastReader& reader, NodeId host, std::function<void()> make_room)
-      : reader_(reader), host_(host), make_room_(std::move(make_room)) {}
+  /// It has the own folders of `host` alone. trim() is due after `most_names`, and calls `make_room` then.
+  Archive(PastReader& reader, NodeId host, std::function<void()> make_room, std::size_t most_names = 10'000)
+      : reader_(reader), host_(host), make_room_(std::move(make_room)), most_names_(most_names) {}
 
   // The caller keeps all arguments until a call ends.
   Task<Result<FolderPtr>> folder(const DirectoryId& id, const State& state);
@@ -64,6 +64,7 @@ class Archive {
   PastReader& reader_;
   const NodeId host_;
   const std::function<void()> make_room_;
+  const std::size_t most_names_;
   std::map<std::pair<DirectoryId, Bytes>, FolderPtr> folders_;
   std::map<DirectoryId, std::set<FileId>> live_files_;
   std::size_t names_read_ = 0;  // since trim() has last forgotten some

@@ -88,10 +88,9 @@ bool keep_last_removal(const Removals& removals, WantedTree* tree) {
   for (auto left = names_from(tree->top); !left.empty(); left.pop_back()) {
     auto& one = *left.back();
     if (!one.is_directory()) continue;
-    const bool was_packed = !one.files.empty();
     one.unpack_files();
     if (last.prune(one)) last.staying.insert(&one);
-    if (was_packed) one.pack_files();
+    if (&one != &tree->top && !one.only) one.pack_files();
   }
   const bool has_names = !tree->top.children.empty();
   for (const auto& [path, went_ns] : removals.local_folders) {

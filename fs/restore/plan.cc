@@ -144,6 +144,8 @@ Task<Result<Unit>> Planner::bring(Spot spot, const Wanted& one) {
   if (spot.now) taken_.insert(spot.at());
   const bool is_done = spot.now && !one.is_directory() &&
                        (!wanted.time_ns || (!one.is_near && !one.obstacle.empty() && is_in_same_state(one, *spot.now)));
+  // A program has made the database or the repository anew while the plan was made.
+  if (is_done && !spot.unit.empty() && !is_in_same_state(one, *spot.now)) leave(spot, &one, kChangedMeanwhile);
   const bool is_entered = spot.now && spot.now->is_directory() && one.is_directory();
   if (is_done || (!is_entered && spot.unit.empty() && !is_meant(spot, &one))) co_return Unit{};
   if (!one.obstacle.empty()) {
@@ -309,7 +311,8 @@ Task<Result<Unit>> Planner::bring_group(std::vector<Spot> spots, const Wanted& p
     } else if (one != nullptr) {
       done = co_await bring(spot, *one);
     } else if (must_fit || (spot.removes && parent.is_complete && !is_local(spot.now->id()))) {
-      later_.emplace_back(spot).now.reset();
+      later_.emplace_back(spot, spot.now->named->version.event);
+      if (!spot.now->is_sibling) later_.back().first.now.reset();  // a sibling may take a search
       if (spot.is_of_database) done = co_await remove_later(later_.size() - 1);
     } else if (!is_local(spot.now->id())) {
       ++out_.later;
@@ -334,6 +337,7 @@ Task<Result<RestorePlan>> Planner::run() {
   auto done = co_await bring_directory(top, wanted.top);
   for (const auto& file : linked_) {
     if (done) done = co_await bring_linked(file.first, file.second);
+    archive.trim();
   }
   if (done) done = co_await remove_later(0);
   if (!done) co_return pass(std::move(done));

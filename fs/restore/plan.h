@@ -14,6 +14,8 @@
 
 namespace kinfs::fs {
 
+inline constexpr const char* kChangedMeanwhile = "it has changed meanwhile; run the command again";
+
 struct RestoreStep {
   enum class Kind : std::uint8_t { kFile, kLink, kRemove, kMove, kDirectory, kKeep, kRemoveDirectory, kAttributes };
   Kind kind = Kind::kFile;

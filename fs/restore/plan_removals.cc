@@ -37,6 +37,7 @@ Task<Result<Unit>> Planner::find_movable(const Spot& spot) {
 }
 
 Task<Result<Planner::Spot>> Planner::with_file(Spot spot) {
+  if (spot.now) co_return spot;
   const NamePlace name{spot.folder->id, spot.name};
   auto found = co_await archive.find(name, kPresent);
   if (!found) co_return pass(std::move(found));
@@ -124,10 +125,14 @@ Task<Result<bool>> Planner::remove(const Spot& spot) {
 /// Removes the later names from the one with this number on.
 Task<Result<Unit>> Planner::remove_later(std::size_t first) {
   for (auto i = first; i < later_.size(); ++i) {
-    if (i > first && later_[i].folder != later_[i - 1].folder) archive.trim();
-    auto spot = co_await with_file(later_[i]);
+    if (i > first && later_[i].first.folder != later_[i - 1].first.folder) archive.trim();
+    auto spot = co_await with_file(later_[i].first);
     if (!spot) co_return pass(std::move(spot));
     if (!spot->now) continue;
+    if (spot->now->named->version.event != later_[i].second) {
+      leave(*spot, nullptr, kChangedMeanwhile);
+      continue;
+    }
     auto done = co_await remove(*spot);
     if (!done) co_return pass(std::move(done));
   }

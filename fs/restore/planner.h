@@ -74,7 +74,7 @@ class Planner : PlanInput {
   std::set<Digest128> wanted_ids_, used_ids_, searched_;
   std::map<Digest128, Spot> movable_;  // by id: the present names below the path
   std::set<RowId> taken_, moved_;      // present names that the plan has dealt with, and those that it moves away
-  std::vector<Spot> later_;
+  std::vector<std::pair<Spot, EventId>> later_;  // with the version that the name had
   std::set<std::string> meant_units_;
   std::set<std::string> told_paths_;      // of WantedTree::lines
   std::map<DirectoryId, Linked> linked_;  // by body

@@ -108,6 +108,8 @@ Task<Result<Unit>> Restores::Run::fetch(const RestoreStep& step) {
   auto record = *one->record;
   const auto tree = record.version.tree;
   if (!record.is_abridged && !tree) co_return Unit{};
+  // A restore pushes nothing out of a snapshot. But a person may remove that, which must not tear a repository.
+  const bool may_go = record.snapshot.empty() || !step.unit.empty();
   record.is_abridged = true;
   auto entry = co_await past_.reader().whole(one->keeper(), std::move(record));
   if (!entry) co_return pass(std::move(entry));
@@ -115,7 +117,7 @@ Task<Result<Unit>> Restores::Run::fetch(const RestoreStep& step) {
     const BlockKey root{shared_.volume, tree->file_id, 0, tree->root};
     auto read = co_await shared_.blocks.get_block(shared_.client, root);
     if (!read) co_return unreadable_content(read.error());
-  } else if (!tree && entry->content.size() < room_for_contents_) {
+  } else if (!tree && may_go && entry->content.size() < room_for_contents_) {
     room_for_contents_ -= entry->content.size();
     contents_.emplace(step.wanted, std::move(entry->content));
   }
@@ -215,8 +217,7 @@ Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
   plan_ = std::move(*planned);
   Result<Unit> done;
   if (!call.only_plans()) done = co_await hold_trees();
-  // The restore may push its own versions out of the history, but not out of a snapshot.
-  if (!call.only_plans() && !call.has_snapshot()) room_for_contents_ = kMostFetchedBytes;
+  if (!call.only_plans()) room_for_contents_ = kMostFetchedBytes;
   if (done) done = co_await fetch_all();
   is_exact_ = call.is_exact();
   list_unchecked();
@@ -297,8 +298,7 @@ Task<Result<Unit>> Restores::Run::check_unit() {
     if (row && !(*row)->row.has_event(*step.expected)) row = co_await shared_.rows.row(step.at, Freshness::kNow);
     if (!row) co_return pass(std::move(row));
     if ((*row)->row.has_event(*step.expected) && !reviver_.is_written(step.at)) continue;
-    *state_.add_lines() =
-        restore_line(settle::RestoreLine::REFUSED, unit, "it has changed meanwhile; run the command again");
+    *state_.add_lines() = restore_line(settle::RestoreLine::REFUSED, unit, kChangedMeanwhile);
     plan_.broken_units.insert(unit);
     break;
   }
