@@ -59,6 +59,7 @@ void take(NodeParts& node, const Message& message, HandOver& rows) {
   if (rows.relay) return node.relay.take(message, std::move(rows));
   if (rows.carry) return node.carrier.take(message, std::move(rows));
   node.replica.take_over(message, rows);
+  node.journal.spared().arrived(rows.writes);
   if (!node.core.placement.head().roams(message.from)) node.journal.left().arrived(rows.writes);
 }
 
@@ -105,7 +106,10 @@ void serve(NodeParts& node, Message& message) {
                  [&](WriteRows& b) { take(node, message, b); },
                  [&](HandOver& b) { take(node, message, b); },
                  [&](WriteBlock& b) { take(node, message, b); },
-                 [&](ReadBlock& b) { node.replica.read_block(message, b); },
+                 [&](ReadBlock& b) {
+                   if (!b.with_age) node.journal.spared().was_read(b.key);
+                   node.replica.read_block(message, b);
+                 },
                  [&](SyncBlocks& b) {
                    node.shedding.vouch_for(b.blocks);
                    b.carry ? node.carrier.take(message, b) : node.replica.sync_blocks(message, b);

@@ -204,6 +204,14 @@ void BlockCoordinator::fetched(std::uint64_t id, const BlockSender::Fetched& got
     const auto repair = core_.new_id();
     core_.count(&Counters::repairs);
     core_.save_block(repair, op.key, reply.bytes);
+    // Another laptop has spared it. If this is a restore, its row must not reach the near hosts alone.
+    const auto lacks_it = [&](NodeId owner) { return contains(op.without, owner) && !core_.is_full(owner); };
+    if (core_.roams() && core_.placement.head().roams(got.from) && core_.dots.level() >= FormatLevel::kCopies &&
+        std::ranges::any_of(core_.placement.head().owners(partition), lacks_it)) {
+      Batch entry;
+      core_.keep_hint(entry, kJournal, op.key);
+      core_.save(repair, std::move(entry));
+    }
   }
   fetched_ms_ = core_.now.mono_ms;
   // A delta does not show how long a whole block would take.

@@ -26,7 +26,7 @@ LeftEntries::Sender* LeftEntries::sender_for(NodeId node) {
 void LeftEntries::add(NodeId sender, const BlockHint& entry) {
   auto* known = sender_for(sender);
   if (known == nullptr) return;
-  if (known->blocks.empty()) known->moved_ms = core_.now.mono_ms;
+  if (known->blocks.empty()) known->moved_ms = known->front_ms = core_.now.mono_ms;
   known->blocks.emplace(entry.sequence, entry.key);
   ++known->blocks_of_files[entry.key.file_id];
 }
@@ -81,7 +81,8 @@ void LeftEntries::arrived(const std::vector<RowsOfKey>& writes) {
       const RowKey key{write.volume, write.partition_key, sort_key};
       const auto known = numbers_.find(key);
       if (known == numbers_.end()) continue;
-      senders_.at(rows_.at(known->second).sender).moved_ms = core_.now.mono_ms;
+      auto& sender = senders_.at(rows_.at(known->second).sender);
+      if (sender.blocks.empty() && known->second == rows_.begin()->first) sender.moved_ms = core_.now.mono_ms;
       core_.journal_moves();
       const auto stored = core_.row(key);
       if (!stored || merge(*stored, row) != row) continue;
@@ -95,6 +96,8 @@ void LeftEntries::arrived(const std::vector<RowsOfKey>& writes) {
 void LeftEntries::end(Sender& sender, const BlockHint& entry) {
   sender.moved_ms = core_.now.mono_ms;
   core_.journal_moves();
+  if (sender.blocks.begin()->first == entry.sequence) sender.front_ms = core_.now.mono_ms;
+  sender.last_ended = std::max(sender.last_ended, entry.sequence);
   sender.blocks.erase(entry.sequence);
   if (--sender.blocks_of_files.at(entry.key.file_id) == 0) sender.blocks_of_files.erase(entry.key.file_id);
 }
@@ -126,12 +129,17 @@ void LeftEntries::ask_owners(Sender& sender) {
 
 bool LeftEntries::tick() {
   while (!rows_.empty() && !is_stored(rows_.begin()->first)) forget(RowKey(rows_.begin()->second.key));
-  const auto ended = std::erase_if(senders_, [this](const auto& one) {
+  auto ended = std::erase_if(senders_, [this](const auto& one) {
     return !core_.roams() || core_.needs_carriers() || !core_.peers.healthy(one.first) ||
            core_.now.mono_ms - one.second.moved_ms > kLeftPatienceMs;
   });
   for (auto& [node, sender] : senders_) {
-    if (sender.asked.empty() && core_.now.mono_ms >= sender.next_ms) ask_owners(sender);
+    if (!sender.asked.empty()) continue;
+    // The sender has spared the blocks that later ones have passed long ago.
+    const auto until = core_.now.mono_ms - sender.front_ms > kLeftPatienceMs ? sender.last_ended : 0;
+    for (; !sender.blocks.empty() && sender.blocks.begin()->first < until; ++ended)
+      end(sender, {kJournal, sender.blocks.begin()->first, sender.blocks.begin()->second});
+    if (core_.now.mono_ms >= sender.next_ms) ask_owners(sender);
   }
   if (ended == 0) return false;
   std::erase_if(rows_, [this](const auto& one) { return !senders_.contains(one.second.sender); });

@@ -43,6 +43,8 @@ class LeftEntries {
     std::map<std::uint64_t, BlockKey> blocks;
     std::map<Bytes, std::size_t> blocks_of_files;
     std::int64_t moved_ms = 0, next_ms = 0;
+    std::int64_t front_ms = 0;     // since when the first block is the first
+    std::uint64_t last_ended = 0;  // the greatest number of a block that has gone
     OpenCalls asked;
   };
   struct LeftRow {

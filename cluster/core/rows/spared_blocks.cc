@@ -63,7 +63,7 @@ SparedBlocks::Lack SparedBlocks::recall(const Row& row) {
     for (auto key = keys_.lower_bound({kVolumeHome, version.tree->file_id, 0, {}});
          key != keys_.end() && key->file_id == version.tree->file_id; ++key) {
       if (std::exchange(span, key->span) != key->span) named = blocks_of_trees(core_.store, {*version.tree}, *key);
-      if ((named && !named->contains(key->hash)) || !core_.has_block(*key)) continue;
+      if ((named && !named->contains(key->hash)) || !may_be_here(*key)) continue;
       const bool has_entry = core_.store.has_hint(kJournal, *key);
       if (!has_entry) add_recall(*key, batch);
       out = std::max(out, has_entry && !has_just_spared() ? Lack::kInJournal : Lack::kRecalled);
@@ -71,6 +71,26 @@ SparedBlocks::Lack SparedBlocks::recall(const Row& row) {
   }
   core_.save(core_.new_id(), std::move(batch));
   return out;
+}
+
+void SparedBlocks::was_read(const BlockKey& key) {
+  if (!has(key) || !core_.roams() || core_.store.has_hint(kJournal, key)) return;
+  Batch batch;
+  add_recall(key, batch);
+  core_.save(core_.new_id(), std::move(batch));
+}
+
+void SparedBlocks::arrived(const std::vector<RowsOfKey>& writes) {
+  if (keys_.empty() || !core_.roams()) return;
+  for (const auto& write : writes) {
+    for (const auto& [sort_key, row] : write.rows) {
+      for (const auto& version : row.versions) {
+        // A new tree of another host comes after its row, and has no spared blocks.
+        if (version.tree && core_.has_block({write.volume, version.tree->file_id, 0, version.tree->root}))
+          recall(Row{.versions = {version}});
+      }
+    }
+  }
 }
 
 void SparedBlocks::recall_all() {
@@ -89,7 +109,7 @@ void SparedBlocks::tick() {
   Batch batch;
   for (const auto& hint : page) {
     // A block that was put again has reached the gate under another number.
-    if (!has(hint.key) || !core_.has_block(hint.key)) {
+    if (!has(hint.key) || !may_be_here(hint.key)) {
       keys_.erase(hint.key);
       batch.drop_block_hints.push_back(hint);
     } else if (sends_all() && !core_.store.has_hint(kJournal, hint.key)) {

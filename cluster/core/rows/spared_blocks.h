@@ -42,11 +42,18 @@ class SparedBlocks {
   enum class Lack : std::uint8_t { kNone, kInJournal, kRecalled };
   /// Recalls the blocks of the row. Returns kRecalled if the store will show one in the journal only in a later round.
   Lack recall(const Row& row);
+  /// Another host may restore a version from this host's history. So blocks are also recalled if it reads one, or
+  /// sends a row that names some.
+  void was_read(const BlockKey& key);
+  void arrived(const std::vector<RowsOfKey>& writes);
   /// Recalls all blocks, and spares none for some minutes.
   void recall_all();
 
  private:
   bool sends_all() const { return core_.is_short_of_room() || core_.now.mono_ms < sends_all_until_ms_; }
+  bool may_be_here(const BlockKey& key) const {
+    return core_.put_at(key) != 0 || core_.store.has_block(key).value_or(true);
+  }
   void add_recall(const BlockKey& key, Batch& batch);
 
   Core& core_;

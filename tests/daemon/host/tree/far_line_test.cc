@@ -161,6 +161,17 @@ TEST_F(FarLine, SparedBlocksFollowAVersionThatTheServerRestores) {
   EXPECT_TRUE(reads(kServer, "picture", pictures.front()));
 }
 
+TEST_F(FarLine, SparedBlocksGoBeforeAVersionThatAnotherLaptopRestores) {
+  const auto first = save_offline();
+  ASSERT_EQ(read_history(world, mounts[kOtherLaptop], 0, {"versions"}).value().size(), pictures.size());
+  take_laptop_away();
+  restore(kOtherLaptop, first);
+  ASSERT_TRUE(world.run_until([this] { return picture_on(kServer) == picture_on(kOtherLaptop); }, 30'000'000));
+  world.begin_trip();
+  wait(15);
+  EXPECT_TRUE(reads(kServer, "picture", pictures.front()));
+}
+
 TEST_F(FarLine, SparedBlocksGoWithTheHistory) {
   using daemon::HandoverCall;
   save_offline();
