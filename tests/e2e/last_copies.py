@@ -243,6 +243,7 @@ class OneServer(howto.Reader):
         for words in (["nodes", "server", "--roaming", "yes"], ["leave"]):
             self.says(self.server.run("kinfs", *words), REFUSED, "/film", "desktop has a full disk")
         os.unlink(small.path("/var/lib/kinfs/lost+found/other"))
+        wait_until(lambda: not any(host["full"] for host in self.server.status()["hosts"]), 30, self.server.status)
         self.desktop = self.server
         self.follow("A DESKTOP THAT IS OFF AT NIGHT", lambda line: line.replace("desktop", "server"))
         self.stop(self.server)
