@@ -12,6 +12,7 @@ add_library(kinfs_fs STATIC format/entry.cc format/file_time.cc format/keys.cc f
             files/open_file.cc files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
             mount/directory_log.cc mount/mount_table.cc mount/system_env.cc files/coherence.cc locks/kept_locks.cc
             locks/lock_table.cc files/locks.cc files/patches.cc files/writers.cc format/access.cc mount/mount_note.cc
+            files/path_check.cc
             format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc format/tops.cc)
 target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/routing_client.cc
                mount/id_map.cc mount/kept_ids.cc)

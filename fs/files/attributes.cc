@@ -76,6 +76,8 @@ Attr Attributes::of(std::uint64_t node, const DirectoryState& directory) const {
   const bool is_nobodys = node == kRootNode && directory.attributes.owner_set == Hlc{};
   attr.uid = is_nobodys ? top_uid_ : directory.attributes.uid;
   attr.gid = is_nobodys ? top_gid_ : directory.attributes.gid;
+  attr.rights = std::hash<Bytes>()(directory.attributes.acl);
+  for (const auto number : {attr.mode, attr.uid, attr.gid}) attr.rights = (attr.rights ^ number) * 0x100000001b3;
   const auto* inode = shared_.inodes.find(node);
   const auto links = inode == nullptr
                          ? std::nullopt

@@ -21,6 +21,7 @@ struct Attr {
   std::uint32_t valid_ms = 0;  // how long the kernel may keep these attributes
   EventId version{};           // of a file: the version with this size; zero: none yet
   std::uint64_t holes = 0, device = 0;  // see Entry
+  std::uint64_t rights = 0;             // of a directory: a hash of its mode, owner, group and ACL
 };
 
 /// The answer to a lookup. If attr.node is 0, the name does not exist now; the kernel must not remember that

@@ -67,6 +67,8 @@ void Filesystem::told(const Attr& attr) {
   if (inode == nullptr) return;
   inode->sized = attr.version;
   inode->attributes = told_of(attr);
+  if (const auto before = std::exchange(inode->rights, attr.rights); before != 0 && before != attr.rights)
+    inode->rights_changed_ms = shared_.env.mono_ms();
   shared_.kernel_keeps(*inode, attr.valid_ms);
 }
 

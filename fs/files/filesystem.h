@@ -48,6 +48,7 @@
 #include "fs/files/name_changes.h"
 #include "fs/files/node_numbers.h"
 #include "fs/files/open_files.h"
+#include "fs/files/path_check.h"
 #include "fs/files/publisher.h"
 #include "fs/files/renames.h"
 #include "fs/files/reviver.h"
@@ -117,6 +118,8 @@ class Filesystem {
   /// For others, a write that follows takes the bits itself; if none can follow, this fails with kNotPermitted.
   Task<Result<Attr>> drop_set_id(std::uint64_t node, Caller caller, std::function<bool(std::uint32_t uid)> acts_for);
   Task<Result<std::string>> readlink(std::uint64_t node);
+  /// See PathCheck::before_open. Only a kernel needs it.
+  Task<Result<Unit>> check_path(std::uint64_t node, Caller caller) { return path_check_.before_open(node, caller); }
   Task<Result<Opened>> open(std::uint64_t node, OpenFlags flags, Caller caller);
   Task<Result<Bytes>> read(std::uint64_t handle, std::uint64_t offset, std::size_t size);
   /// With `append`, writes at the end and ignores `offset`. Returns the number of bytes written: always all.
@@ -239,6 +242,7 @@ class Filesystem {
   Listings listings_{shared_, files_, numbers_, lookup_};
   LocalFolders local_folders_{shared_, lookup_, attributes_};
   Follower follower_{shared_, files_, numbers_};
+  PathCheck path_check_{shared_, attributes_, follower_};
   const Reviver::Parts parts_{files_, lookup_, names_, links_, attributes_, holder_, follower_};
   Reviver reviver_{shared_, parts_};
   LocalRename local_rename_{shared_, reviver_, parts_};

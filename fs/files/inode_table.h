@@ -59,6 +59,12 @@ struct Inode : Place {
   Moment listed;  // of a directory: the kernel's listing is no older; Moment{}: it must drop the listing
   std::int64_t kept_until_ms = 0;  // by the kernel: its name or its attributes
   bool is_kept_long = false;  // by the kernel, perhaps: its row was followed. That time stands still in a sleep
+
+  // Of a directory, for PathCheck. 0: unknown, or never.
+  std::uint64_t rights = 0;            // Attr::rights, as the kernel got them last
+  std::int64_t rights_changed_ms = 0;  // when it got other ones than before
+  std::int64_t named_ms = 0;           // when it got the name last
+
   bool directory() const { return type == FileType::kDirectory; }
 };
 

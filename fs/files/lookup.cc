@@ -208,6 +208,7 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
     // The kernel cannot be told to ask for this name again: it would unmount what is mounted below.
     out.valid_ms = std::min<std::uint32_t>(out.valid_ms, FreshnessRules::kKernelMs);
     out.attr = attributes_.of(node, *state);
+    inode.named_ms = shared_.env.mono_ms();
   } else if (const auto open = files_.find(node)) {
     out.attr = attributes_.of(*open);
   } else {

@@ -7,8 +7,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include "fs/files/calls.h"
 #include "fs/rows/link_rows.h"
@@ -30,6 +32,16 @@ class SecondTries {
 
   /// A call of `thread` for the file `name` has failed with ESTALE.
   void begin(std::uint32_t thread, const std::string& name) { tries_[thread] = {name, env_.mono_ms() + kTryMs}; }
+  /// The same, since the path to the row `at` may have changed (path_check.h).
+  void walk_again(std::uint32_t thread, const std::string& name, const RowId& at) {
+    begin(thread, name);
+    tries_[thread].walks_to = at;
+  }
+  /// Returns true once after walk_again().
+  bool has_walked_again(std::uint32_t thread, const RowId& at) {
+    const auto it = tries_.find(thread);
+    return it != tries_.end() && std::exchange(it->second.walks_to, std::nullopt) == at;
+  }
   /// The thread has opened a file.
   void end(std::uint32_t thread) { tries_.erase(thread); }
   /// Whether a call for `name` may be a second try. No table knows the names of a linked file.
@@ -59,6 +71,7 @@ class SecondTries {
     std::string name;
     std::int64_t until_ms = 0;
     Sighting sighting = {};
+    std::optional<RowId> walks_to = {};
   };
 
   Env& env_;

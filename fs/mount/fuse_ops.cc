@@ -230,10 +230,17 @@ void note_open(Server& server, std::uint64_t node, const fuse_file_info& info) {
   if ((info.flags & O_ACCMODE) == O_RDWR) server.mappable.emplace(info.fh, node);
 }
 
+Task<Result<Opened>> open_by_path(Filesystem& fs, std::uint64_t node, OpenFlags flags, Caller caller) {
+  auto checked = co_await fs.check_path(node, caller);
+  if (!checked) co_return pass(std::move(checked));
+  co_return co_await fs.open(node, flags, caller);
+}
+
 void op_open(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   const auto info = *fi;
-  run(req, kOpen, About::kNode,
-      [&](Filesystem& fs) { return fs.open(node, flags_of(info.flags), caller_of(req)); },
+  run(
+      req, kOpen, About::kNode,
+      [&](Filesystem& fs) { return open_by_path(fs, node, flags_of(info.flags), caller_of(req)); },
       [info, node](Server& server, fuse_req_t r, Opened opened) {
         auto out = info;
         out.fh = opened.handle;
@@ -326,10 +333,7 @@ void op_release(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   fuse_reply_err(req, 0);
 }
 
-void op_opendir(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
-  auto& server = server_of(req);
-  const std::lock_guard lock(server.strand);
-  ++server.counts[kOpendir];
+void reply_opendir(Server& server, fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   const auto handle = server.filesystem.opendir(node);
   if (!handle) {
     fuse_reply_err(req, errno_of(handle.error().code, About::kNode));
@@ -341,6 +345,15 @@ void op_opendir(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
   fi->cache_readdir = copy != Listings::KernelCopy::kUnused;
   fi->keep_cache = copy == Listings::KernelCopy::kKept;
   if (fuse_reply_open(req, fi) != 0) server.filesystem.releasedir(*handle);
+}
+
+void op_opendir(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
+  const auto reply = [node, info = *fi](Server& server, fuse_req_t r, Unit) {
+    auto out = info;
+    reply_opendir(server, r, node, &out);
+  };
+  run_interruptible(
+      req, kOpendir, About::kNode, [&](Filesystem& fs) { return fs.check_path(node, caller_of(req)); }, reply);
 }
 
 void reply_names(Server& server, fuse_req_t req, const std::vector<Listed>& names, std::size_t size, bool plus) {

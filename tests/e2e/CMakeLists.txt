@@ -83,7 +83,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
             Near.test_each_way_to_save_keeps_what_the_editor_has_not_seen
             Roaming.test_an_idle_database_keeps_the_commit_of_another_host)
   kinfs_e2e(complete_files 40 sanitize QUICK Near)
-  kinfs_e2e(private 15 sanitize)
+  kinfs_e2e(private 20 sanitize)
   kinfs_e2e(apart 50 PROCESSORS 2 sanitize)
   kinfs_e2e(growing 25 waits PROCESSORS 4 ARGS --mib 16)
   kinfs_e2e(untar 25 waits PROCESSORS 4 ARGS --files 500)
