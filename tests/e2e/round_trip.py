@@ -38,6 +38,11 @@ class RoundTrip(Joining):
         tree, names = TREE or self.hosts.directory + "/tree", self.hosts.directory + "/names"
         if not TREE:
             plant(tree)
+            for folder, line in (("by-name", "/build/"), ("by-pattern", "/*")):
+                os.makedirs(f"{tree}/{folder}/build")
+                write(f"{tree}/{folder}/.gitignore", line + "\n")
+                write(f"{tree}/{folder}/build/program", "each host imports its own")
+                must("touch", "-d", "2001-01-01", f"{tree}/{folder}", f"{tree}/{folder}/build")
         leaves = sorted(must("find", tree, "(", "!", "-type", "d", "-o", "-empty", ")", "-printf", r"%P\0")
                         .split(b"\0")[:-1])[::EVERY]
         write(names, b"\0".join(leaves))

@@ -108,6 +108,7 @@ class FolderImport : public TreeCopy {
   std::map<ino_t, std::vector<std::string>> links_;  // paths of files with several; empty after their turn
   std::set<std::string> ignore_files_;               // paths, with those of included files
   std::set<std::string> outdated_;                   // paths of originals whose copies were changed or removed
+  std::map<std::string, std::int64_t> kept_times_;   // by the path of a folder that the mount had before
   struct Batch {
     std::vector<Original> originals;
     std::vector<std::string> siblings;  // paths of originals
@@ -124,6 +125,11 @@ class FolderImport : public TreeCopy {
 bool is_empty_folder(const OpenPath& folder) {
   const auto names = folder.names();
   return names && names->empty();
+}
+
+std::optional<std::int64_t> time_of_folder(const OpenPath& folder) {
+  const auto st = folder.status();
+  return st ? std::optional(fs::stored_time(st->st_mtim)) : std::nullopt;
 }
 
 /// The time of a folder does not count.
@@ -264,6 +270,10 @@ Result<void> FolderImport::lay_out_top(const FileStatus& st) {
 }
 
 Result<void> FolderImport::lay_out(const OpenPath& from, const OpenPath& to) {
+  // Each host adds its own local files. That is no change of a folder that was equal, or is an empty local one.
+  const auto time_ns = plan_ != nullptr ? time_of_folder(from) : std::nullopt;
+  if (time_ns && (time_ns == time_of_folder(to) || (is_empty_folder(to) && check_is_local(to))))
+    kept_times_[path_of(from, "")] = *time_ns;
   const Writable writable(to);
   remove_unfinished(to);
   if (auto applied = apply_rules(to); !applied) return applied;
@@ -345,8 +355,12 @@ Result<void> FolderImport::copy(const CopyItem& item) {
 
 Result<void> FolderImport::take_folder(const OpenPath& from, const OpenPath& to, const ImportRecord::Key& key) {
   auto done = fill(from, to, /*sets_times=*/false);
-  if (const auto* first = record_.folder(key))
-    ::futimens(to.fd(), std::array{timespec{0, UTIME_OMIT}, fs::file_time(first->mtime_ns)}.data());
+  const auto* first = record_.folder(key);
+  const auto kept = kept_times_.extract(path_of(from, ""));
+  if (first != nullptr || (kept && kept.mapped() != time_of_folder(to))) {
+    const auto time = fs::file_time(first != nullptr ? first->mtime_ns : kept.mapped());
+    ::futimens(to.fd(), std::array{timespec{0, UTIME_OMIT}, time}.data());
+  }
   batch_.folders.insert(below(to, ""));
   return done;
 }
