@@ -163,7 +163,9 @@ void JournalSender::send_block(const BlockHint& hint) {
   if (!block) {
     if (!is_lost(block.error())) return;
     remembered_.reset();
-    return core_.save(core_.new_id(), {.drop_block_hints = {hint}});
+    Batch batch{.drop_block_hints = {hint}};
+    spared.delivered(hint, batch);  // or it would be recalled for ever
+    return core_.save(core_.new_id(), std::move(batch));
   }
   const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
   if (!carrier_) block->hint_for = core_.placement.keepers(ItemKind::kBlock, partition);

@@ -66,6 +66,13 @@ class CountedLines : public FiveHosts {
     all[0].entry = fs::decode_entry(old.versions.front().value).value();
     did(mounts[host].files().reviver().put(std::move(all)));
   }
+  /// Damages the only copy of a block of the first picture.
+  void damage_a_spared_block() {
+    for (const auto& key : world.store(kLaptop).block_keys()) {
+      if (key.hash == sha256(pictures.front().substr(0, kPictureBytes / 2))) world.damage_block(kLaptop, key);
+    }
+    ASSERT_EQ(world.faults.bit_flips, 1U);
+  }
   void take_laptop_away() {
     world.isolate(kLaptop);
     wait(15);
@@ -184,6 +191,31 @@ TEST_F(FarLine, SparedBlocksGoWithTheHistory) {
   } while (report.unsent_blocks != 0 || report.rest.next != 0);
   take_laptop_away();
   EXPECT_EQ(read_history(world, mounts[kServer], 0, {"versions"}).value().size(), pictures.size());
+}
+
+TEST_F(FarLine, ADamagedSparedBlockDoesNotStopTheJournal) {
+  const auto first = save_offline();
+  damage_a_spared_block();
+  restore(kLaptop, first);
+  const auto later = noise(kPictureBytes);
+  save(kLaptop, "later", later);
+  wait(60);
+  EXPECT_EQ(world.node(kLaptop).only_here(), 0U);
+  take_laptop_away();
+  EXPECT_TRUE(reads(kServer, "later", later));
+}
+
+TEST_F(FarLine, ADamagedSparedBlockDoesNotStopAHandover) {
+  save_offline();
+  damage_a_spared_block();
+  const auto unsent = [this] {
+    using daemon::HandoverCall;
+    const auto answer = did(ask_daemon(world, kLaptop, HandoverCall::kName, HandoverCall::encode_request({})));
+    return HandoverCall::decode_response(answer).value().unsent_blocks;
+  };
+  ASSERT_NE(unsent(), 0U);
+  wait(60);
+  EXPECT_EQ(unsent(), 0U);
 }
 
 TEST_F(FarLine, ANeighbourHasTheFilesAtOnceAndEachBlockCrossesOnce) {
