@@ -447,7 +447,7 @@ Result<void> Daemon::Impl::open_local() {
   const auto now_ms = EventLoop::mono_ms();
   if (local_failure && now_ms - local_failure->second < kReopenAgainMs) return tl::unexpected(local_failure->first);
   LocalNode::Hooks hooks;
-  hooks.saved = [this](const Batch& batch) { local_holders->saved(batch); };
+  hooks.saved = [this](const Batch& batch) { local_holders->saved_locally(batch); };
   hooks.fatal = [this](const Error& error) {
     fatal = error;
     loop.stop();

@@ -176,6 +176,7 @@ class Booting(Joining):
         self.init(host, "--mount", SHARED)
         wait_until(lambda: host.run("kinfs", "local", f"{SHARED}/d").returncode == DONE, 30, "level 2")
         write(self.on(host, "d/f"), "the only copy")
+        self.assertTrue(os.path.exists(host.path("/etc/kinfs/node.key.disk.local")), "a stop may come at once")
         write(host.path(f"{DATA}/local/DAMAGED"), "a table cannot be read")
         self.says(host.run("kinfs", "status"), ATTENTION, "damaged database of local folders", "kinfsd --salvage")
         self.stop(host)

@@ -23,6 +23,17 @@ fs::Entry holder_entry(NodeId host) {
   return entry;
 }
 
+std::optional<fs::DirectoryId> local_top_of(const RowKey& key) {
+  const auto id = key.volume == kVolumeHome ? fs::directory_of(key.partition_key) : std::nullopt;
+  return id && fs::is_local_top(*id) ? id : std::nullopt;
+}
+
+bool shows_a_name(ByteView sort_key, const Row& row) {
+  const auto is_live = [](const Version& version) { return !version.tombstone; };
+  if (std::ranges::none_of(row.versions, is_live)) return false;  // spares most views in rm -r
+  return !fs::view_of(row, fs::name_of(sort_key)).names.empty();
+}
+
 }  // namespace
 
 void LocalHolders::note_gone_holders(const Store& shared) {
@@ -38,14 +49,22 @@ void LocalHolders::note_gone_holders(const Store& shared) {
 }
 
 void LocalHolders::note(const RowKey& key) {
-  const auto id = key.volume == kVolumeHome ? fs::directory_of(key.partition_key) : std::nullopt;
-  if (!id || !fs::is_local_top(*id)) return;
+  const auto id = local_top_of(key);
+  if (!id) return;
   known_tops_.insert(*id);
   due_ms_.try_emplace(*id, env_.mono_ms() + kReportAfterMs);
 }
 
 void LocalHolders::saved(const Batch& batch) {
   for (const auto& [key, row] : batch.rows) note(key);
+}
+
+void LocalHolders::saved_locally(const Batch& batch) {
+  saved(batch);
+  const auto is_content = [](const auto& one) {
+    return local_top_of(one.first) && shows_a_name(one.first.sort_key, one.second);
+  };
+  if (std::ranges::any_of(batch.rows, is_content)) host_.holds(true);
 }
 
 bool LocalHolders::idle() const {
@@ -114,13 +133,11 @@ Result<bool> LocalHolders::has_contents(const fs::DirectoryId& top) const {
   auto store = host_.store();
   if (!store) return pass(std::move(store));
   if (*store == nullptr) return false;
-  const auto is_live = [](const Version& version) { return !version.tombstone; };
   for (Bytes from;;) {
     auto page = (*store)->scan(kVolumeHome, fs::partition_key(top), from, {});
     if (!page) return pass(std::move(page));
     for (const auto& [key, row] : page->rows) {
-      if (std::none_of(row.versions.begin(), row.versions.end(), is_live)) continue;  // spares most views in rm -r
-      if (!fs::view_of(row, fs::name_of(key)).names.empty()) return true;
+      if (shows_a_name(key, row)) return true;
     }
     if (page->complete) return false;
     from = page->rows.back().first + '\0';

@@ -35,8 +35,10 @@ class LocalHolders : public Service {
   LocalHolders(Client& ring, fs::Env& env, Host host)
       : env_(env), host_(std::move(host)), rows_(ring, env, kVolumeHome) {}
 
-  /// One of the two stores has taken `batch`.
+  /// The shared store has taken `batch`.
   void saved(const Batch& batch) override;
+  /// The store of local folders has taken `batch`. Host::holds hears of a first file at once, before its writer does.
+  void saved_locally(const Batch& batch);
   /// Has the holders of the folder of this row checked soon, if that is a local top.
   void note(const RowKey& key);
   /// Does the same for the removed folders that are kept for a host that is gone. No program could remove them again.
