@@ -22,6 +22,7 @@ struct Attr {
   EventId version{};           // of a file: the version with this size; zero: none yet
   std::uint64_t holes = 0, device = 0;  // see Entry
   std::uint64_t rights = 0;             // of a directory: a hash of its mode, owner, group and ACL
+  std::uint64_t inode = 0;              // st_ino; 0: the same as `node`
 };
 
 /// The answer to a lookup. If attr.node is 0, the name does not exist now; the kernel must not remember that

@@ -50,6 +50,8 @@ void Filesystem::resume(const std::map<std::uint64_t, Place>& directories, std::
 
 Task<Result<Found>> Filesystem::lookup(std::uint64_t parent, std::string name, Caller caller) {
   follower_.use();
+  if (name == ".") co_return co_await by_handle_.find(parent);
+  if (name == "..") co_return co_await by_handle_.find_parent(parent);
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   if (!shared_.promised.empty()) {
@@ -60,7 +62,11 @@ Task<Result<Found>> Filesystem::lookup(std::uint64_t parent, std::string name, C
   co_return co_await lookup_.lookup(*directory, std::move(name), caller);
 }
 
-void Filesystem::forget(std::uint64_t node, std::uint64_t lookups) { shared_.inodes.forget(node, lookups); }
+void Filesystem::forget(std::uint64_t node, std::uint64_t lookups) {
+  if (const auto* inode = shared_.inodes.find(node); inode != nullptr && inode->lookups <= lookups)
+    by_handle_.forgetting(*inode);
+  shared_.inodes.forget(node, lookups);
+}
 
 void Filesystem::told(const Attr& attr) {
   auto* inode = shared_.inodes.find(attr.node);

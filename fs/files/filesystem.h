@@ -9,6 +9,7 @@
 //   closer                            tells other hosts that a writer has closed its file
 //   use_reporter                      tells a roaming host which files programs use
 //   inode_table, node_numbers         inode numbers
+//   file_handles                      files that an NFS server asks for by their numbers
 //   follower                          changes that others make
 //   own_files                         files that each host has for itself
 //   reviver                           the puts of a restore
@@ -37,6 +38,7 @@
 #include "fs/files/attributes.h"
 #include "fs/files/block_holder.h"
 #include "fs/files/calls.h"
+#include "fs/files/file_handles.h"
 #include "fs/files/file_loader.h"
 #include "fs/files/follower.h"
 #include "fs/files/links.h"
@@ -86,6 +88,7 @@ class Filesystem {
   // --- names ---
   /// Whether the kernel may know `node`. It looks a path up anew if the answer is no.
   bool knows(std::uint64_t node) const { return shared_.inodes.find(node) != nullptr; }
+  /// The names "." and ".." need no `parent` that the kernel knows; see FileHandles.
   Task<Result<Found>> lookup(std::uint64_t parent, std::string name, Caller caller);
   void forget(std::uint64_t node, std::uint64_t lookups);
   /// Notes that the kernel has `attr`. Call it once the answer is out, before anything else.
@@ -236,6 +239,7 @@ class Filesystem {
   Publisher publisher_{shared_, files_, loader_, holder_, closer_};
   Attributes attributes_{shared_, loader_};
   Lookup lookup_{shared_, files_, numbers_, loader_, attributes_};
+  FileHandles by_handle_{shared_, files_, numbers_, lookup_, attributes_};
   NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_};
   Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_, attributes_};
   Links links_{shared_, files_, lookup_, names_, renames_};

@@ -19,7 +19,7 @@
 namespace kinfs::fs {
 
 /// The kind of request, on which the errno for an error depends.
-enum class About { kName, kNode, kChange, kNodeChange, kLink };
+enum class About { kName, kNode, kHandle, kChange, kNodeChange, kLink };
 
 int errno_of(Errc code, About about);
 

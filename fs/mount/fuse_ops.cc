@@ -41,7 +41,7 @@ mode_t format_of(FileType type) {
 
 struct stat stat_of(const Attr& attr, const IdMap& ids) {
   struct stat st {};
-  st.st_ino = attr.node;
+  st.st_ino = attr.inode != 0 ? attr.inode : attr.node;
   st.st_mode = format_of(attr.type) | attr.mode;
   st.st_nlink = attr.links;
   st.st_uid = ids.users().shown(attr.uid);
@@ -92,6 +92,9 @@ constexpr auto kReplyAttr = [](Server& server, fuse_req_t req, Attr attr) {
 };
 
 void op_lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
+  const auto call = [&](Filesystem& fs) { return fs.lookup(parent, name, caller_of(req)); };
+  if (const std::string_view word = name; word == "." || word == "..")
+    return run(req, kLookup, About::kHandle, call, kReplyEntry);
   auto& server = server_of(req);
   bool knows = false;
   {
@@ -102,7 +105,7 @@ void op_lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     fuse_reply_err(req, ESTALE);
     return;
   }
-  run(req, kLookup, About::kName, [&](Filesystem& fs) { return fs.lookup(parent, name, caller_of(req)); }, kReplyEntry);
+  run(req, kLookup, About::kName, call, kReplyEntry);
 }
 
 void op_forget(fuse_req_t req, fuse_ino_t node, std::uint64_t lookups) {
@@ -487,6 +490,9 @@ void reply_listing(Server& server, fuse_req_t req, const std::vector<Listed>& na
 }
 
 int errno_of(Errc code, About about) {
+  // An NFS server has its client try again after ETIMEDOUT, and calls the handle stale after most other errors.
+  if (about == About::kHandle)
+    return code == Errc::kUnavailable || code == Errc::kTimeout || code == Errc::kBusy ? ETIMEDOUT : ESTALE;
   const bool change = about != About::kName && about != About::kNode;
   const bool by_node = about != About::kName && about != About::kChange;
   switch (code) {

@@ -83,8 +83,10 @@ Result<std::unique_ptr<FuseServer>> FuseServer::mount(Filesystem& filesystem, st
   const auto& directory = impl->options.directory;
   if (fuse_session_mount(impl->session, directory.c_str()) != 0) {
     fuse_session_destroy(impl->session);
-    return fail(Errc::kIo,
-                "cannot mount at " + directory + ": the kernel refused (is /dev/fuse there, and may this user mount?)");
+    const bool needs_permit = impl->options.allow_other && ::geteuid() != 0;
+    return fail(Errc::kIo, "cannot mount at " + directory +
+                               ": the kernel refused (is /dev/fuse there, and may this user mount?)" +
+                               (needs_permit ? "; allow_other needs the line user_allow_other in /etc/fuse.conf" : ""));
   }
   impl->mounted = true;
   impl->options.device = mounted_at(directory).value_or(Mounted{}).device;

@@ -301,7 +301,7 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   fuse.directory = options.directory;
   fuse.device = shift.device;
   fuse.kernel_options = options.kernel;
-  fuse.allow_other = ::geteuid() == 0;
+  fuse.allow_other = options.allows_others || ::geteuid() == 0;
   fuse.ids = options.ids;
   fuse.past = &*mount.past;
   fuse.debug = options.debug;

@@ -28,6 +28,7 @@ constexpr const char* kUsageText =
     "  uid=N, gid=N  show all files as those of this user or group\n"
     "  watch=auto|all|off\n"
     "                raise inotify events for changes of other hosts: where /proc shows a watcher, always, or never\n"
+    "  allow_other   let root and other users into a user's mount; needs user_allow_other in /etc/fuse.conf\n"
     "  fuse_debug    log every request of the kernel\n"
     "  and what mount(8) has for all file systems: ro, nosuid, nodev, noexec, noatime, _netdev, ...\n"
     "-f: stay in the foreground\n";
@@ -79,8 +80,8 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
     return Refusal{kUsage, fmt::format("wait={}: a number of seconds is expected, such as wait=30", value)};
   }
   out.is_for_fstab |= one_of(name, {"nofail", "_netdev"}) || name.starts_with("x-systemd.");
-  if (name == "fuse_debug") {
-    out.debug = true;
+  if (one_of(name, {"fuse_debug", "allow_other"})) {
+    (name == "fuse_debug" ? out.debug : out.allows_others) = true;
     return std::nullopt;
   }
   if (one_of(word, {"ro", "rw", "nosuid", "suid", "nodev", "dev", "noexec", "exec", "noatime", "atime", "sync", "async",
@@ -97,8 +98,7 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
   if (one_of(name, {"defaults",    "_netdev",       "auto",     "noauto",     "user",     "nouser",
                     "users",       "owner",         "group",    "nofail",     "relatime", "norelatime",
                     "strictatime", "nostrictatime", "lazytime", "nolazytime", "diratime", "nodiratime",
-                    "silent",      "loud",          "nomand",   "comment",    "uhelper",  "default_permissions",
-                    "allow_other"}) ||
+                    "silent",      "loud",          "nomand",   "comment",    "uhelper",  "default_permissions"}) ||
       name.starts_with("x-") || name.starts_with("X-")) {
     return std::nullopt;
   }

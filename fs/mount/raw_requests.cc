@@ -18,7 +18,8 @@ constexpr std::uint16_t kMaxBackground = 64;
 //  - ASYNC_DIO: at the end of a file, each part of a large direct write begins where the one before has ended.
 constexpr std::uint32_t kWanted = FUSE_ASYNC_READ | FUSE_BIG_WRITES | FUSE_MAX_PAGES | FUSE_PARALLEL_DIROPS |
                                   FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO | FUSE_ATOMIC_O_TRUNC | FUSE_POSIX_ACL |
-                                  FUSE_DONT_MASK | FUSE_HANDLE_KILLPRIV_V2 | FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS;
+                                  FUSE_DONT_MASK | FUSE_HANDLE_KILLPRIV_V2 | FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS |
+                                  FUSE_EXPORT_SUPPORT;
 
 template <class Header, class Body>
 struct Message {

@@ -14,15 +14,21 @@ constexpr std::size_t kChecksAtOnce = 64;
 
 /// The names of a linked file get one number. A folder that a program holds open must not come to show another
 /// directory, which its user may not be allowed to reach.
-std::uint64_t past_number(std::uint64_t parent, const PastNode& node) {
+std::uint64_t past_number(std::uint64_t parent, ByteView snapshot, const PastNode& node) {
   CanonicalWriter w;
   const auto& event = node.record.version.event;
   w.u64(static_cast<std::uint64_t>(event.client)).u64(event.boot).u64(event.sequence).i64(node.time_ns);
-  w.bytes(node.snapshot);
+  w.bytes(snapshot);
   w.i64(node.record.version.time_ns);  // a replayed machine uses its events twice
   if (!node.layers.empty()) w.bytes(bytes_view(node.layers.front().id)).i64(node.layers.front().since_ns);
   if (node.record.name != kBodyName) w.u64(parent).bytes(node.name).u64(static_cast<std::uint64_t>(node.kind));
   return read_be64(bytes_view(sha256(w.out()))) | kPastBit;
+}
+
+/// A version of a file has one inode number in all snapshots, so that a backup program need not read it again. Its
+/// node ids differ, since the rights to it depend on the snapshot.
+std::uint64_t past_inode(std::uint64_t number, const PastNode& node) {
+  return node.snapshot.empty() || node.kind != PastNode::Kind::kFile ? number : past_number(0, {}, node);
 }
 
 }  // namespace
@@ -56,6 +62,7 @@ Result<Attr> PastTree::getattr(std::uint64_t number) const {
     out.mtime_ns = entry.mtime_ns;
     out.ctime_ns = known->ctime_ns;
     out.atime_ns = entry.atime_ns != 0 ? entry.atime_ns : entry.mtime_ns;
+    out.inode = past_inode(number, *known);
     out.holes = entry.holes;
     out.device = entry.device;
     return out;
@@ -101,7 +108,7 @@ Task<Result<Found>> PastTree::lookup(std::uint64_t parent, std::string name, Vie
   if (found && found->empty()) found = co_await visible(parent, name, viewer, asked_ns);
   if (!found) co_return pass(std::move(found));
   if (found->empty()) co_return Found{};
-  const auto number = past_number(parent, found->front());
+  const auto number = past_number(parent, found->front().snapshot, found->front());
   nodes_[number].node = std::move(found->front());
   nodes_[number].node.found_ns = asked_ns;
   ++nodes_[number].lookups;
@@ -171,7 +178,8 @@ Task<Result<std::vector<Listed>>> PastTree::list(std::uint64_t handle, std::uint
     names.push_back({".", 1, number, FileType::kDirectory});
     names.push_back({"..", 2, kPastBit, FileType::kDirectory});
     for (const auto& one : *nodes)
-      names.push_back({one.name, names.size() + 1, past_number(number, one), one.entry.type});
+      names.push_back(
+          {one.name, names.size() + 1, past_inode(past_number(number, one.snapshot, one), one), one.entry.type});
   }
   const auto from = std::min<std::size_t>(cookie, names.size());
   co_return std::vector<Listed>(names.begin() + from, names.begin() + std::min(from + kPastNamesAtOnce, names.size()));
