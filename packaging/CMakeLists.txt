@@ -12,9 +12,11 @@ foreach(section 1 5 7 8)
   install(FILES ${pages} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})
 endforeach()
 # The Markdown files keep their relative places, so that the links between them work.
-set(guides README.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md)
+set(guides README.md GUIDE.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md)
 list(TRANSFORM guides PREPEND ${CMAKE_SOURCE_DIR}/)
 install(FILES ${guides} ${CMAKE_SOURCE_DIR}/LICENSE debian/copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs)
+file(GLOB pictures CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/daemon/web/*.png)
+install(FILES ${pictures} DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/daemon/web)
 file(GLOB chapters CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/man/internals/*.md)
 install(FILES ${chapters} DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/man/internals)
 install(FILES prometheus/alerts.yml ${CMAKE_SOURCE_DIR}/daemon/serve/http/openapi.yaml
@@ -22,6 +24,11 @@ install(FILES prometheus/alerts.yml ${CMAKE_SOURCE_DIR}/daemon/serve/http/openap
 # Installed as an example, since kinfs init and kinfs join write /etc/kinfs/kinfs.toml.
 install(FILES kinfs.toml ${CMAKE_SOURCE_DIR}/examples/cart/cart.py
         DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/examples)
+install(FILES desktop/kinfs.desktop DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/applications)
+install(FILES ${CMAKE_SOURCE_DIR}/daemon/web/page/icon.svg RENAME kinfs.svg
+        DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/icons/hicolor/scalable/apps)
+# debian/finish.cmake moves this one to /etc, which no other prefix may touch.
+install(FILES desktop/kinfs-notify.desktop DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kinfs)
 install(CODE "set(packaging [[${CMAKE_CURRENT_SOURCE_DIR}]])\nset(sbin [[${CMAKE_INSTALL_SBINDIR}]])")
 install(SCRIPT install.cmake)
 install(CODE "set(kinfs ${CMAKE_CROSSCOMPILING_EMULATOR} [[$<TARGET_FILE:kinfs>]])")
@@ -69,10 +76,11 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_DEPENDS "adduser, fuse3")
+set(CPACK_DEBIAN_PROGRAMS_PACKAGE_SUGGESTS "restic, xdg-utils")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
-    ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
+    ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm ${CMAKE_CURRENT_SOURCE_DIR}/debian/conffiles)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
     OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)

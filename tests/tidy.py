@@ -67,7 +67,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "microhttpd.h": {"daemon/serve/http/server.cc"},
     "curl/": {"cluster/client/library/transport.cc"},
     "git2": {"fs/settle/text.cc", "daemon/cli/files/git_index.cc"},
-    "systemd/": {"daemon/serve/notify.cc"},
+    "systemd/": {"daemon/serve/notify.cc", "daemon/cli/desktop/notices.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
 }
 
@@ -94,7 +94,10 @@ PARTS = {
     "daemon/serve": {"daemon/serve", "daemon/find", "daemon/host", "daemon/join", "daemon/base"},
     **{f"daemon/cli/{subject}": {f"daemon/cli/{subject}", "daemon/cli/common", "daemon/join", "daemon/base"}
        for subject in ("common", "setup", "state", "files", "kv", "lab", "help")},
-    "daemon/web": {"daemon/web", "daemon/cli/common", "daemon/cli/files", "daemon/base"},
+    "daemon/cli/backup": {f"daemon/cli/{part}" for part in ("backup", "common", "setup", "files", "kv")} |
+    {"daemon/base"},
+    "daemon/cli/desktop": {f"daemon/cli/{part}" for part in ("desktop", "common", "setup", "files")} | {"daemon/base"},
+    "daemon/web": {"daemon/web", "daemon/cli/common", "daemon/cli/files", "daemon/cli/desktop", "daemon/base"},
     "cluster/client": set(),
     "cluster/core": {"cluster/core"},
     "cluster/wire": {"cluster/wire", "cluster/core"},

@@ -17,6 +17,7 @@ void Status::hide_paths() {
   if (copies) copies->unreachable_files.clear();
   if (forks) std::ranges::for_each(*forks, [](Fork& fork) { fork.path = "(hidden)"; });
   patterns.reset();
+  if (backups) std::ranges::for_each(*backups, [](Backup& one) { one.repository = one.failure = std::nullopt; });
   withheld_paths.clear();
   for (auto& pin : own_copy.pins) pin.path = "(hidden)";
   for (auto& eviction : own_copy.evictions) eviction.path = "(hidden)";

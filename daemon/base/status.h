@@ -191,6 +191,16 @@ struct Status {
     std::optional<std::string> covers;  // a shared folder
     std::vector<std::string> local;     // some of its folders in which this host has files
   };
+  struct Backup {
+    std::string host;
+    std::optional<std::string> repository;  // nullopt: hidden from this user
+    bool daily = false, overdue = false;
+    std::optional<Time> last_good;
+    std::int64_t age_s = 0;  // these three are of the last good one
+    std::uint64_t files = 0, bytes = 0;
+    std::optional<Time> last_failed;  // since then
+    std::optional<std::string> failure;
+  };
   struct Mount {
     enum class State : std::uint8_t { kUp, kOnDemand, kFailed, kDead, kSilent, kMissing };
     std::string directory;
@@ -244,6 +254,7 @@ struct Status {
   std::optional<std::vector<Stolen>> stolen;
   std::optional<Line> line;
   std::optional<std::vector<Pattern>> patterns;
+  std::optional<std::vector<Backup>> backups;  // the latest good one first
 
   // These are nullopt until a command has looked, with the rights of its user.
   std::optional<std::uint64_t> conflicts;

@@ -334,6 +334,19 @@ void list_fields(JsonFields& f, Status::Clocks& v) {
   f("wrong", v.wrong);
 }
 
+void list_fields(JsonFields& f, Status::Backup& v) {
+  f("host", v.host);
+  f("repository", v.repository);
+  f("daily", v.daily);
+  f("overdue", v.overdue);
+  f("last_good", v.last_good);
+  f("age_s", v.age_s);
+  f("files", v.files);
+  f("bytes", v.bytes);
+  f("last_failed", v.last_failed);
+  f("failure", v.failure);
+}
+
 void list_fields(JsonFields& f, Status::Mount& v) {
   f("directory", v.directory);
   f.named("state", v.state, Status::Mount::State::kMissing);
@@ -391,6 +404,7 @@ void list_fields(JsonFields& f, Status& v) {
   f("uptime_s", v.uptime_s);
   f.if_set("copies", v.copies);
   f.if_set("lost_files", v.lost_files);
+  f.if_set("backups", v.backups);
   f.if_set("mounts", v.mounts);
   f.if_set("gone_pins", v.gone_pins);
   f.if_set("notices", v.notices);

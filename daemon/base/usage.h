@@ -70,6 +70,14 @@ inline std::string wrong_word(const CLI::App& app, const std::string& word) {
   }
   const auto commands = commands_of(app);
   if (commands.empty()) return fmt::format("{}: unexpected argument {}", path_of(app), word);
+  Words owners;
+  for (const auto* sub : app.get_subcommands([](const CLI::App*) { return true; })) {
+    if (sub->get_option_no_throw("--" + word) != nullptr) owners.push_back(sub->get_name());
+  }
+  if (!owners.empty()) {
+    return fmt::format("{0}: there is no command {1}; --{1} is an option of: {2}", path_of(app), word,
+                       fmt::join(owners, ", "));
+  }
   const auto near = nearest_name(word, commands);
   return fmt::format("{}: there is no command {}{}", path_of(app), word,
                      near.empty() ? fmt::format("; commands: {}", fmt::join(commands, ", ")) : meant(near));

@@ -35,8 +35,10 @@ target_sources(kinfs_cli PRIVATE files/import_owners.cc files/import_record.cc f
                files/originals.cc setup/importing.cc)
 target_sources(kinfs_cli PRIVATE files/local_surprises.cc)
 target_sources(kinfs_cli PRIVATE files/per_host.cc)
+target_sources(kinfs_cli PRIVATE backup/backup.cc backup/backup_files.cc backup/backup_log.cc backup/backup_sources.cc
+               backup/restic.cc desktop/notices.cc desktop/notify.cc desktop/troubles.cc)
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
-target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2)
+target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2 PkgConfig::SYSTEMD)
 
 add_executable(kinfs main.cc)
 set_target_properties(kinfs PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

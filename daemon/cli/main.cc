@@ -9,8 +9,10 @@
 #include <string>
 
 #include "daemon/base/usage.h"
+#include "daemon/cli/backup/backup.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/desktop/notify.h"
 #include "daemon/cli/files/accept.h"
 #include "daemon/cli/files/conflicts.h"
 #include "daemon/cli/files/diff.h"
@@ -99,6 +101,8 @@ struct Words {
   SnapshotOptions snapshot;
   WatchOptions watch;
   WebOptions web;
+  BackupOptions backup;
+  NotifyOptions notify;
   std::string lab;
   std::string lab_host;
   std::vector<std::string> lab_hosts;
@@ -579,7 +583,28 @@ void add_web(CLI::App& app, Words& w, Run& run) {
   auto* c = app.add_subcommand("web", "show hosts, conflicts and history in a browser; prints a link");
   c->add_option("PATH", w.web.path, "a folder in a mount (the whole mount)")->check(is_word);
   c->add_option("--port", w.web.port, "the port on 127.0.0.1 (any free one)")->transform(whole_number(1, UINT16_MAX));
+  c->add_flag("--open", w.web.opens, "open the link in the browser, and end an hour after the page was last seen");
   c->callback([&] { run = [&] { return web(w.web, w.socket); }; });
+  auto* n = app.add_subcommand("notify", "show a notice on the desktop for each new conflict or other trouble");
+  n->add_option("--every", w.notify.every_s, "look after so many seconds (default: 60)")
+      ->transform(whole_number(1, 86'400));
+  n->callback([&] { run = [&] { return notify_desktop(w.notify); }; });
+}
+
+void add_backup(CLI::App& app, Words& w, Run& run) {
+  auto* b = app.add_subcommand("backup", "save all shared directories with restic; exit 1 when a file is missing");
+  b->add_option("REPOSITORY", w.backup.repository, "a folder, sftp:USER@HOST:/PATH or s3:URL (default: the daily one)")
+      ->check(is_word);
+  b->add_flag("--daily", w.backup.is_daily,
+              "repeat it each day, and let the status ask for attention if it is overdue");
+  b->add_option("--password-file", w.backup.password_file, "the repository's password (default: one that kinfs makes)")
+      ->check(is_word);
+  b->add_flag("--new", w.backup.is_new, "make the repository anew, since the earlier one is gone for good");
+  b->add_flag(kScheduledOption, w.backup.is_scheduled)->group("");
+  b->add_flag("--stop", w.backup.stops, "end the daily backup")
+      ->excludes("REPOSITORY", "--daily", "--password-file", "--new");
+  b->add_option("--host", w.backup.host, "that of this other host")->check(is_word)->needs("--stop");
+  b->callback([&] { run = [&] { return backup(w.backup, w.socket); }; });
 }
 
 void add_watch(CLI::App& app, Words& w, Run& run) {
@@ -674,7 +699,8 @@ int use_instance(const std::string& command, const Words& w) {
     complain(chosen.error().text);
     return kExitUsage;
   }
-  if (w.instance.empty() && is_among({"invite", "token", "sync", "pause", "resume", "limit"}))
+  // A path chooses its instance by itself.
+  if (w.instance.empty() && !w.sync.path && is_among({"invite", "token", "sync", "pause", "resume", "limit", "backup"}))
     say_which_instance(w.socket);
   return kExitDone;
 }
@@ -704,6 +730,7 @@ int main_of(int argc, char** argv) {
   add_conflicts(app, words, run);
   add_history(app, words, run);
   add_snapshots(app, words, run);
+  add_backup(app, words, run);
   add_pins(app, words, run);
   add_traffic(app, words, run);
   add_local(app, words, run);

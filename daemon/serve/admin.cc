@@ -119,6 +119,8 @@ std::vector<Command> Admin::commands() {
   return {
       {"status", kUsers, plain([this] { return shown_status(/*with_paths=*/true); })},
       {fs::kPublicStatusCommand, kUsers, plain([this] { return shown_status(/*with_paths=*/false); })},
+      {fs::kQuietStatusCommand, kUsers, plain([this] { return shown_status(/*with_paths=*/false); }),
+       Command::When::kAtOnce},
       {"ring", kUsers, by(&Admin::ring)},
       {"counters", kUsers, plain([this] { return counters(); })},
       {"scrub", kUsers, plain([this] { return scrub(); })},

@@ -29,6 +29,7 @@
 #include "daemon/find/peer_finder.h"
 #include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
+#include "daemon/host/status/backups.h"
 #include "daemon/host/status/levels.h"
 #include "daemon/host/tree/choice_keeper.h"
 #include "daemon/host/tree/conflict_care.h"
@@ -403,6 +404,7 @@ void Daemon::Impl::add_services() {
   host->add<KeyService>(loop, *host, config, run_file->name(), count);
   host->add<ChoiceKeeper>(*host, platform->env(), *pins, *evictions);
   host->add<ScrubPlace>(*node, *platform, config.data_dir);
+  host->add<BackupWatch>(*host, host->client(), platform->env());
 }
 
 void Daemon::Impl::start_metrics() {

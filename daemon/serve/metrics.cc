@@ -11,6 +11,7 @@
 #include <array>
 #include <atomic>
 #include <future>
+#include <set>
 #include <thread>
 
 #include "cluster/wire/hop.h"
@@ -73,6 +74,14 @@ void add_status(const Status& status, Families& out) {
   out.push_back(family_of("host_up", "1 if this host reaches that one."));
   for (const auto& host : status.hosts) {
     add_sample(out.back(), host.is_up() ? 1 : 0, {{"host", host.name}, {"kind", host.roaming ? "roaming" : "near"}});
+  }
+  const auto backups = items_of(status.backups);
+  add("backups_overdue", std::ranges::count_if(backups, &Status::Backup::overdue), "Daily backups that are overdue.");
+  out.push_back(family_of("backup_age_seconds", "The time since the last good backup that a host has made."));
+  std::set<std::string> makers;
+  for (const auto& one : backups) {
+    if (one.last_good && makers.insert(one.host).second)
+      add_sample(out.back(), static_cast<double>(one.age_s), {{"host", one.host}});
   }
   out.push_back(family_of("kept_bytes", "The space that stays in use until an absent host is back."));
   for (const auto& kept : status.space.kept) {

@@ -49,6 +49,22 @@ bool is_file_name(const std::string& name) {
   return !name.empty() && name.size() <= kMaxNameBytes && name.find('/') == std::string::npos;
 }
 
+/// Returns the command and its arguments, if the daemon answers `request` by itself.
+std::optional<std::pair<std::string, std::vector<std::string>>> command_of_daemon(const settle::Request& request,
+                                                                                  const DirectoryId& directory,
+                                                                                  const settle::User& user) {
+  using Words = std::vector<std::string>;
+  if (request.has_status()) return std::pair(kPublicStatusCommand, Words());
+  if (request.has_quiet_status()) return std::pair(kQuietStatusCommand, Words());
+  if (request.has_catch_up_since())
+    return std::pair("catch-up", Words(request.catch_up_since().empty() ? 0 : 1, request.catch_up_since()));
+  auto count = request.count();
+  count.set_directory(partition_key(directory));
+  *count.mutable_user() = user;
+  if (!request.has_count() || count.ByteSizeLong() > kMaxKeyBytes) return std::nullopt;
+  return std::pair(kUserCountCommand, Words(1, count.SerializeAsString()));
+}
+
 }  // namespace
 
 Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::Request request, settle::User user,
@@ -97,14 +113,13 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     auto survey = co_await survey_local_folders(daemon_, *directory, user, request.local_survey_pages());
     if (!survey) co_return pass(std::move(survey));
     out.set_text(survey->SerializeAsString());
-  } else if (request.has_status() || request.has_catch_up_since()) {
-    const std::vector<std::string> arguments(request.catch_up_since().empty() ? 0 : 1, request.catch_up_since());
-    auto asking = daemon_(request.has_status() ? kPublicStatusCommand : "catch-up", arguments);
+  } else {
+    const auto command = command_of_daemon(request, *directory, user);
+    if (!command) co_return fail(Errc::kUnsupported, kOlderMount);
+    auto asking = daemon_(command->first, command->second);
     auto text = co_await asking;
     if (!text) co_return pass(std::move(text));
     out.set_text(std::move(*text));
-  } else {
-    co_return fail(Errc::kUnsupported, kOlderMount);
   }
   co_return out;
 }

@@ -43,5 +43,6 @@ using PastForgetCall = PastCall<PastQuestion::Verb::kForget, std::vector<std::st
 using PastNamesCall = PastCall<PastQuestion::Verb::kNames, std::vector<DirectoryName>>;
 using PastReturnsCall = PastCall<PastQuestion::Verb::kReturns, Returns>;
 using PastMassChangesCall = PastCall<PastQuestion::Verb::kMassChanges, std::vector<MassChange>>;
+using PastRemovalsCall = PastCall<PastQuestion::Verb::kRemovals, std::vector<std::vector<DirectoryName>>>;
 
 }  // namespace kinfs::fs

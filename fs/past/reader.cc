@@ -345,6 +345,8 @@ Task<Result<HistoryState>> PastReader::state(HistoryLimits limits, std::int64_t 
 
 Task<Result<std::vector<MassChange>>> PastReader::mass_changes() { return call<PastMassChangesCall>({}); }
 
+Task<Result<std::vector<std::vector<DirectoryName>>>> PastReader::removals() { return call<PastRemovalsCall>({}); }
+
 Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
   PastQuestion question{.place = {id, ""}};
   auto names = co_await call<PastNamesCall>(question);

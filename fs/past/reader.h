@@ -52,6 +52,8 @@ class PastReader {
   Task<Result<Entry>> whole(DirectoryId directory, PastVersion record);
   Task<Result<HistoryState>> state(HistoryLimits limits, std::int64_t since_ns);
   Task<Result<std::vector<MassChange>>> mass_changes();
+  /// See PastQuestion::Verb::kRemovals. Asks only the own daemon.
+  Task<Result<std::vector<std::vector<DirectoryName>>>> removals();
   /// Returns the names that may lead to a live directory; none if no host in reach can tell.
   Task<std::vector<NamePlace>> names_of(DirectoryId id);
   /// Returns those of one Return::file. Fails with kUnavailable if too few hosts answer to know all of them.

@@ -174,6 +174,7 @@ struct PastQuestion {
     kNames = 7,        // with the live names of the directory, each a DirectoryName, if the host knows them
     kMassChanges = 8,  // with the recent ones, each a MassChange
     kReturns = 9,      // with the Returns of `file` that the host has not put yet
+    kRemovals = 10,    // with the ways (MassChange::way) to the live directories that have lost a name lately
   };
   Verb verb = Verb::kHosts;
   std::string host;  // that is to answer; empty: the receiver

@@ -101,6 +101,25 @@ Task<Result<Unit>> list_mass_changes(PastTree& tree, const Viewer& viewer, settl
   co_return Unit{};
 }
 
+Task<Result<Unit>> list_removals(PastTree& tree, const Viewer& viewer, settle::History* out) {
+  auto all = co_await tree.reader().removals();
+  if (!all) co_return pass(std::move(all));
+  for (const auto& way : *all) {
+    // The user needs the names of all these folders, so the right to pass through one is not enough.
+    bool may = true;
+    std::string path;
+    for (std::vector<DirectoryName> part; may && part.size() < way.size();) {
+      part.push_back(way[part.size()]);
+      path = joined_path(path, part.back().place.second);
+      auto allowed = co_await may_walk(tree, part, viewer, R_OK);
+      if (!allowed) co_return pass(std::move(allowed));
+      may = *allowed;
+    }
+    if (may && !way.empty()) out->add_removal_folders(path);
+  }
+  co_return Unit{};
+}
+
 }  // namespace
 
 Result<void> check_snapshot_name(const std::string& name) {
@@ -139,6 +158,7 @@ Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t 
   }
   auto listed = co_await answer_snapshots(tree, call, viewer, &out);
   if (listed && call.lists_mass_changes()) listed = co_await list_mass_changes(tree, viewer, &out);
+  if (listed && call.lists_removals()) listed = co_await list_removals(tree, viewer, &out);
   if (!listed) co_return pass(std::move(listed));
   if (call.calls_hosts()) {
     auto called = co_await tree.reader().call_hosts();

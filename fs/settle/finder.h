@@ -14,6 +14,10 @@ namespace kinfs::fs {
 inline constexpr const char* kConflictsCommand = "conflicts";
 /// The AdminRequest for the part of the status that all users may see.
 inline constexpr const char* kPublicStatusCommand = "public-status";
+/// The same without asking the other hosts first, so that a host at rest goes on resting.
+inline constexpr const char* kQuietStatusCommand = "quiet-status";
+/// The AdminRequest that takes the bytes of a settle::UserCount, and answers as CountCall does.
+inline constexpr const char* kUserCountCommand = "count-for-user";
 
 /// The rows that a search reads.
 class SearchedRows {

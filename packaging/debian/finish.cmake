@@ -15,3 +15,7 @@ file(REMOVE "${root}/doc/kinfs/LICENSE") # the copyright file names the copy tha
 foreach(name mount.fuse.kinfs umount.fuse.kinfs)
   file(CREATE_LINK mount.kinfs.8.gz "${root}/man/man8/${name}.8.gz" SYMBOLIC)
 endforeach()
+
+set(autostart "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/programs/etc/xdg/autostart")
+execute_process(COMMAND install -D -m 644 -t ${autostart} ${root}/kinfs/kinfs-notify.desktop COMMAND_ERROR_IS_FATAL ANY)
+file(REMOVE "${root}/kinfs/kinfs-notify.desktop")

@@ -58,6 +58,13 @@ groups:
         annotations:
           summary: "Writes on {{ $labels.instance }} take over a second."
           description: "Check the disks and the network. Let hosts on slow lines roam."
+      - alert: KinfsBackupOverdue
+        expr: kinfs_backups_overdue > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows of no good daily backup in the last two days."
+          description: "`kinfs status` names the host that makes it, and the last failure."
       - alert: KinfsConflicts
         expr: kinfs_conflicts > 0
         for: 1h

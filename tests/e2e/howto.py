@@ -68,7 +68,8 @@ class Reader(joining.Joining):
                 wait_until(host.is_whole, 30, host.log)
                 continue
             line = adapt(line).replace("CODE", self.code)
-            done = host.run("sh", "-c", line) if prompt == "#" else self.as_user(host, line)
+            as_root = ("env", "XDG_CACHE_HOME=/srv/cache", "sh", "-c", line)
+            done = host.run(*as_root) if prompt == "#" else self.as_user(host, line)
             said.append(self.says(done, DONE))
             print(said[-1], end="", flush=True)
             if line == "kinfs invite":

@@ -47,6 +47,7 @@ class Instances(joining.Joining):
         self.says(self.shell("mkdir /mnt/m; KINFS_INSTANCE=work mount.kinfs home /mnt/m; ls /mnt/m"), DONE, "diary")
         self.says(self.shell("kinfs init --instance x --data-dir /var/lib/kinfs-work/x"), REFUSED, "instance work")
         self.says(self.shell("kinfs invite"), DONE, 'the instance "default"')
+        self.assertNotIn("default", self.says(self.shell(f"kinfs sync {WORK}"), DONE))
         self.says(self.shell("kinfs init --instance work"), REFUSED, "kinfs --instance work reset")
         self.says(self.shell("kinfs reset --instance wrok --yes --force"), USAGE, "no instance here is called wrok")
         self.says(self.shell("kinfs reset --instance work --yes --force"), DONE, "kept /var/lib/kinfs-work.old-1")

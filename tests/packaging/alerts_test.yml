@@ -120,3 +120,15 @@ tests:
             exp_annotations:
               summary: "a has conflicts that wait for a decision."
               description: "`kinfs conflicts` lists them."
+  - interval: 1m
+    input_series:
+      - {series: 'kinfs_backups_overdue{instance="a"}', values: 0 1x99}
+    alert_rule_test:
+      - {alertname: KinfsBackupOverdue, eval_time: 10m, exp_alerts: []}
+      - alertname: KinfsBackupOverdue
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations:
+              summary: "a knows of no good daily backup in the last two days."
+              description: "`kinfs status` names the host that makes it, and the last failure."

@@ -20,9 +20,10 @@ BUILD, VERSION = sys.argv[1:3]
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PROGRAMS = ["usr/bin/kinfs", "usr/sbin/kinfsd", "usr/sbin/mount.kinfs", "usr/sbin/umount.fuse.kinfs"]
 PAGES = [f"man{page[-1]}/{page}" for page in glob.glob("*.[1578]", root_dir=os.path.join(SOURCE, "man"))]
-GUIDES = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md",
-          *glob.glob("man/internals/*.md", root_dir=SOURCE)]
+GUIDES = ["README.md", "GUIDE.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md",
+          *glob.glob("man/internals/*.md", root_dir=SOURCE), *glob.glob("daemon/web/*.png", root_dir=SOURCE)]
 EXAMPLE = "usr/share/doc/kinfs/examples/kinfs.toml"
+AUTOSTART = "etc/xdg/autostart/kinfs-notify.desktop"
 UNIT = "usr/lib/systemd/system/kinfsd.service"
 TEMPLATE = "usr/lib/systemd/system/kinfsd@.service"
 
@@ -69,13 +70,15 @@ class DebTest(unittest.TestCase):
             self.assertIn(name, depends)
         self.assertNotRegex(depends, "httplib|civetweb|prometheus-cpp-pull")  # libmicrohttpd serves all HTTP
         # What kinfs init writes is the host's own: an upgrade never asks about it.
-        self.assertFalse(os.path.exists(os.path.join(self.control, "conffiles")))
+        self.assertEqual(self.must("cat", os.path.join(self.control, "conffiles")), f"/{AUTOSTART}\n")
 
     def test_contents(self):
         expected = set(PROGRAMS) | {UNIT, TEMPLATE, EXAMPLE} | {f"usr/share/man/{p}.gz" for p in PAGES} | {
             f"usr/share/doc/kinfs/{name}" for name in (*GUIDES, "copyright", "changelog.gz")}
         expected |= {"usr/share/kinfs/alerts.yml", "usr/share/kinfs/openapi.yaml"}
         expected.add("usr/share/doc/kinfs/examples/cart.py")
+        expected |= {AUTOSTART, "usr/share/applications/kinfs.desktop",
+                     "usr/share/icons/hicolor/scalable/apps/kinfs.svg"}
         for shell, script in (("bash", "bash-completion/completions/kinfs"), ("zsh", "zsh/vendor-completions/_kinfs"),
                               ("fish", "fish/vendor_completions.d/kinfs.fish")):
             expected.add(f"usr/share/{script}")

@@ -7,8 +7,28 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "fs/format/tops.h"
+#include "fs/settle/settle.pb.h"
 
 namespace kinfs::daemon {
+namespace {
+
+/// `step` gets the id of the report before.
+Result<CountReport> count_in_steps(const std::function<Result<CountReport>(std::uint64_t id)>& step,
+                                   const std::function<void(const CountedFile&)>& each) {
+  std::vector<UncountedPlace> uncounted;
+  for (std::uint64_t id = 0;;) {
+    auto report = step(id);
+    if (!report) return report;
+    for (const auto& file : std::exchange(report->named, {})) each(file);
+    std::ranges::move(report->uncounted, std::back_inserter(uncounted));
+    id = report->id;
+    if (id != 0) continue;
+    report->uncounted = std::move(uncounted);
+    return report;
+  }
+}
+
+}  // namespace
 
 Result<CountReport> count_copies(const std::string& socket, CountRequest request,
                                  const std::function<void(const CountedFile&)>& each) {
@@ -17,23 +37,31 @@ Result<CountReport> count_copies(const std::string& socket, CountRequest request
   auto session = Session::open(socket, kStepTimeoutMs);
   if (!session) return pass(std::move(session));
   ProgressLine progress(kQuietMs);
-  std::vector<UncountedPlace> uncounted;
-  for (;;) {
+  const auto step = [&](std::uint64_t id) {
+    request.id = id;
     auto report = session->ask<CountCall>(request);
     if (!report) return report;
-    if (!report->named.empty()) ProgressLine::erase();
-    for (const auto& file : std::exchange(report->named, {})) each(file);
-    std::ranges::move(report->uncounted, std::back_inserter(uncounted));
-    request.id = report->id;
-    if (request.id == 0) {
-      report->uncounted = std::move(uncounted);
-      return report;
-    }
     const auto read = static_cast<double>(report->rows_read);
     Reading reading{.total = static_cast<double>(report->rows_estimate), .moved = read, .unit = "files"};
     if (request.path.empty() && read < reading.total) reading.left = reading.total - read;
-    progress.show({"counting copies", reading});
-  }
+    if (report->id != 0) progress.show({"counting copies", reading});
+    if (!report->named.empty()) ProgressLine::erase();
+    return report;
+  };
+  return count_in_steps(step, each);
+}
+
+Result<CountReport> count_own_view(const std::string& folder, const std::vector<std::string>& names,
+                                   const std::function<void(const CountedFile&)>& each) {
+  settle::Request request;
+  request.mutable_count()->mutable_names()->Add(names.begin(), names.end());
+  const auto step = [&](std::uint64_t id) {
+    request.mutable_count()->set_id(id);
+    return call_mount_at(folder, request).and_then([](const settle::Answer& answer) {
+      return CountCall::decode_response(answer.text());
+    });
+  };
+  return count_in_steps(step, each);
 }
 
 std::string path_in_mount(const std::string& path, const std::map<std::string, std::string>& mounted) {

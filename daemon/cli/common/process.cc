@@ -65,7 +65,7 @@ void reset_signals() {
   sigset_t none;
   sigemptyset(&none);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
-  for (const int s : {SIGINT, SIGTERM, SIGHUP, SIGPIPE}) ::signal(s, SIG_DFL);
+  for (const int s : {SIGINT, SIGTERM, SIGHUP, SIGPIPE, SIGCHLD}) ::signal(s, SIG_DFL);
 }
 }  // namespace detail
 
@@ -151,6 +151,14 @@ Result<std::string> find_program(const std::string& name) {
   }
   return fail(Errc::kRefused, fmt::format("there is no program {} in {}; is kinfs installed completely?", name,
                                           fmt::join(folders, ", ")));
+}
+
+std::optional<std::string> find_in_path(const std::string& name, const std::string& search_path) {
+  std::istringstream folders(search_path);
+  for (std::string path; std::getline(folders, path, ':');) {
+    if (path.starts_with('/') && ::access(path.append("/").append(name).c_str(), X_OK) == 0) return path;
+  }
+  return std::nullopt;
 }
 
 Result<int> run_program(const std::vector<std::string>& argv, std::int64_t timeout_ms, std::string* output) {

@@ -33,6 +33,8 @@ bool end_process(const ProcessId& process, std::int64_t patience_ms);
 /// Returns the path of another program of kinfs: beside the running binary, in ../sbin from there (installed below a
 /// prefix), or in /usr/sbin, /sbin or /usr/bin. Fails with kRefused, which names these places.
 Result<std::string> find_program(const std::string& name);
+/// Returns the path of a program in one of the absolute folders of `search_path`, a value of PATH.
+std::optional<std::string> find_in_path(const std::string& name, const std::string& search_path);
 
 /// Runs a program with /dev/null as its standard input, and waits for it. Returns its exit code, or 128 + the signal.
 /// `output` gets its standard output and error, at most 64 KiB; when null, the program shares those of this process.

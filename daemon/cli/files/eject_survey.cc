@@ -23,7 +23,7 @@ struct TreeSurvey {
   FileCount count{"counting"};
 
   void add(const OpenPath& folder) {
-    if (!host.empty()) add_other_hosts(folder);
+    if (!host.empty()) add_unshown(folder, host, elsewhere);
     for (const auto& name : folder.names().value_or(std::vector<std::string>())) {
       const auto st = folder.status(name);
       if (!st) continue;
@@ -43,22 +43,6 @@ struct TreeSurvey {
     ++inodes;
     blocks += (bytes + block_bytes - 1) / block_bytes;
     count.add(1, bytes);
-  }
-
-  void add_other_hosts(const OpenPath& folder) {
-    const auto about = full_description_of(folder);
-    if (!about) return complain("note: " + about.error().text);
-    for (const auto& name : about->covered())
-      elsewhere.push_back(folder.path_of(name) + " (the shared files that this host's own folder covers)");
-    for (const auto& file : about->own_files()) {
-      for (const auto& other : file.other_hosts())
-        elsewhere.push_back(fmt::format("{} (the own file of {})", folder.path_of(file.name()), other));
-      if (file.hides_shared()) elsewhere.push_back(folder.path_of(file.name()) + " (the shared version)");
-    }
-    for (const auto& holder : about->holders()) {
-      if (about->is_top() && holder != host)
-        elsewhere.push_back(fmt::format("{} (the local files of {})", folder.path(), holder));
-    }
   }
 };
 
@@ -89,10 +73,7 @@ Result<void> survey_for_eject(const OpenPath& mount, const OpenPath& copies, con
     return refuse(bytes_words((wanted.blocks - present.blocks) * unit), bytes_words(free));
   if (disk.f_files != 0 && wanted.inodes > present.inodes + disk.f_ffree)
     return refuse(fmt::format("{} inodes", wanted.inodes - present.inodes), std::to_string(disk.f_ffree));
-  for (const auto& host : status.hosts) {
-    if (!host.is_self && (!host.is_up() || host.keeps_for_this.value_or(0) != 0))
-      wanted.elsewhere.push_back("any changes that have not arrived from " + host.name);
-  }
+  add_unarrived(status, wanted.elsewhere);
   print_paths("This mount does not show these, so they are left out", wanted.elsewhere, SIZE_MAX);
   return {};
 }

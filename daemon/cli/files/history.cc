@@ -116,6 +116,9 @@ int history(const HistoryOptions& options, const std::string& socket_option) {
   } else {
     print_history(state);
   }
+  if (const auto path = past_path(*given); path && !path->below.empty() && !options.json && !options.limits.changes())
+    fmt::print("\nThat is this host's whole history. To list the versions there, run: kinfs log {}\n",
+               pasteable(*given));
   return kExitDone;
 }
 

@@ -72,6 +72,29 @@ Result<settle::Folder> full_description_of(const OpenPath& folder) {
   return ask_about(folder, folder.path(), request);
 }
 
+void add_unshown(const OpenPath& folder, const std::string& host, std::vector<std::string>& lines) {
+  const auto about = full_description_of(folder);
+  if (!about) return complain("note: " + about.error().text);
+  for (const auto& name : about->covered())
+    lines.push_back(folder.path_of(name) + " (the shared files that this host's own folder covers)");
+  for (const auto& file : about->own_files()) {
+    for (const auto& other : file.other_hosts())
+      lines.push_back(fmt::format("{} (the own file of {})", folder.path_of(file.name()), other));
+    if (file.hides_shared()) lines.push_back(folder.path_of(file.name()) + " (the shared version)");
+  }
+  for (const auto& holder : about->holders()) {
+    if (about->is_top() && holder != host)
+      lines.push_back(fmt::format("{} (the local files of {})", folder.path(), holder));
+  }
+}
+
+void add_unarrived(const Status& status, std::vector<std::string>& lines) {
+  for (const auto& host : status.hosts) {
+    if (!host.is_self && (!host.is_up() || host.keeps_for_this.value_or(0) != 0))
+      lines.push_back("any changes that have not arrived from " + host.name);
+  }
+}
+
 Result<void> check_is_local(const OpenPath& folder) {
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));

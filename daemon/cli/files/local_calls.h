@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 
+#include "daemon/base/status.h"
 #include "daemon/cli/files/open_path.h"
 #include "fs/format/local_rules.h"
 #include "fs/settle/settle.pb.h"
@@ -31,6 +32,11 @@ Result<settle::Folder> ask_about(const OpenPath& folder, const std::string& path
 Result<settle::Folder> description_of(const OpenPath& folder);
 /// Does the same with the covered names and own files, for which the mount lists the folder.
 Result<settle::Folder> full_description_of(const OpenPath& folder);
+/// Adds a line for each thing in `folder` that the mount of `host` does not show, such as the own files of other hosts.
+/// Prints a note if the mount cannot tell.
+void add_unshown(const OpenPath& folder, const std::string& host, std::vector<std::string>& lines);
+/// Adds a line for each host whose changes may not have arrived.
+void add_unarrived(const Status& status, std::vector<std::string>& lines);
 /// Fails with kRefused if the folder is shared, with advice for an import.
 Result<void> check_is_local(const OpenPath& folder);
 /// Fails with kRefused if the path `below` leads through a name that this host covers, as far as the user can list it.

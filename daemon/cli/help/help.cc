@@ -20,10 +20,10 @@ namespace {
 constexpr std::pair<const char*, const char*> kSubjects[] = {
     {"Set up hosts", "init invite join nodes leave replace-disk reset"},
     {"Shared directories", "mount umount eject volume local per-host"},
-    {"See what goes on", "status copies web watch ring scrub"},
+    {"See what goes on", "status copies web notify watch ring scrub"},
     {"Laptops and slow lines", "sync pin evict unpin not-here pause resume limit accept"},
     {"Conflicts", "conflicts diff merge resolve"},
-    {"Get files back", "log restore snapshot history forget export"},
+    {"Get files back", "log restore snapshot history forget backup export"},
     {"Keys and values", "get put del keys counter set token"}};
 
 using HelpRows = std::vector<std::pair<std::string, std::string>>;

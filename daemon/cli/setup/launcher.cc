@@ -263,15 +263,44 @@ Result<void> Launcher::start_mount(const std::string& volume) const {
 Result<void> Launcher::remove_unit(const std::string& unit) const {
   if (kind_ != Kind::kBackground) (void)systemctl({"disable", unit});
   const auto file = unit_path(unit, is_of_user());
-  ::unlink(unit_path(start_target(is_of_user()) + ".wants/" + unit, is_of_user()).c_str());
+  const auto target = unit.ends_with(".timer") ? "timers.target" : start_target(is_of_user());
+  ::unlink(unit_path(target + ".wants/" + unit, is_of_user()).c_str());
   if (auto removed = uninstall(file); !removed) return removed;
   return path_exists(folder_above(file)) ? sync_folder_of(file) : Result<void>();
 }
 
 Result<void> Launcher::forget_mount(const std::string& volume) const { return remove_unit(mount_unit_of(volume)); }
 
+Result<void> Launcher::keep_backup_timer(const std::vector<std::string>& command) const {
+  const auto stem = unit_path(backup_unit_stem(), is_of_user());
+  // With their paths, systemd also finds units below an XDG_CONFIG_HOME that only the shell knows.
+  const auto done = install(stem + ".service", backup_service_unit(command, is_of_user()))
+                        .and_then([&] { return install(stem + ".timer", backup_timer_unit(is_of_user())); })
+                        .and_then([&] {
+                          return systemctl({"link", stem + ".service"});
+                        })
+                        .and_then([&](const std::string&) {
+                          return systemctl({"enable", stem + ".timer"});
+                        })
+                        .and_then([&](const std::string&) {
+                          return systemctl({"start", backup_unit_stem() + ".timer"});
+                        });
+  if (done) return {};
+  return fail(Errc::kRefused, "systemd could not set the timer up: " + done.error().text);
+}
+
+Result<void> Launcher::forget_backup_timer() const {
+  for (const auto& unit : {backup_unit_stem() + ".timer", backup_unit_stem() + ".service"}) {
+    if (!path_exists(unit_path(unit, is_of_user()))) continue;
+    if (kind_ != Kind::kBackground) (void)systemctl({"stop", unit});
+    if (auto removed = remove_unit(unit); !removed) return removed;
+  }
+  return {};
+}
+
 Result<void> Launcher::forget() const {
   if (!is_of_user() && file_ != system_config_file()) return {};
+  if (auto removed = forget_backup_timer(); !removed) return removed;
   auto units = volumes_with_units(is_of_user());
   for (auto& name : units) name = mount_unit_of(name);
   if (is_of_user()) units.push_back(daemon_unit());

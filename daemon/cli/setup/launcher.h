@@ -60,6 +60,10 @@ class Launcher {
   Result<void> start_mount(const std::string& volume) const;
   /// Removes the unit of that mount. The mount itself goes on.
   Result<void> forget_mount(const std::string& volume) const;
+  /// Has systemd run `command` each day. Needs another kind than kBackground.
+  Result<void> keep_backup_timer(const std::vector<std::string>& command) const;
+  /// Removes that timer, if there is one, and ends a backup that it has begun.
+  Result<void> forget_backup_timer() const;
   /// Removes all that the calls above have told systemd.
   Result<void> forget() const;
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/setup/folders.h"
 #include "daemon/cli/setup/mounting.h"
 #include "storage/base/instance.h"
@@ -86,6 +87,47 @@ WantedBy={6}
                      daemon_unit(), unit_command({"/bin/sh", "-c", clear_dead_mount, directory}), unit_command(command),
                      is_of_user ? " --user" : "", is_of_user ? "" : disk, is_of_user ? "" : condition,
                      start_target(is_of_user));
+}
+
+std::string backup_unit_stem() { return of_instance("kinfs-backup", "-"); }
+
+std::string backup_service_unit(const std::vector<std::string>& command, bool is_of_user) {
+  return fmt::format(R"(# Written by kinfs. To change it, use: systemctl{0} edit
+[Unit]
+Description=kinfs: backup of the shared directories
+Documentation=man:kinfs-backup(7)
+After={1} {2}
+# A backup that fails is tried twice more, as when the network comes late.
+StartLimitIntervalSec=12h
+StartLimitBurst=3
+
+[Service]
+Type=oneshot
+ExecStart={3}
+Restart=on-failure
+RestartSec=1h
+Nice=10
+KillMode=mixed
+)",
+                     is_of_user ? " --user" : "", daemon_unit(), mount_unit_of("home"), unit_command(command));
+}
+
+std::string backup_timer_unit(bool is_of_user) {
+  return fmt::format(R"(# Written by kinfs. To change it, use: systemctl{} edit
+[Unit]
+Description=kinfs: daily backup of the shared directories
+Documentation=man:kinfs-backup(7)
+
+[Timer]
+OnCalendar=03:00
+RandomizedDelaySec=30min
+# A machine that was off at that time catches up.
+Persistent=true
+
+[Install]
+WantedBy=timers.target
+)",
+                     is_of_user ? " --user" : "");
 }
 
 std::string data_dir_drop_in(const std::string& path, bool is_in_a_home) {

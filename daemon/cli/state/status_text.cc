@@ -161,6 +161,26 @@ void print_copies(std::FILE* out, const Status& s) {
   }
 }
 
+void print_backups(std::FILE* out, const Status& s) {
+  if (!s.backups) return;  // an older daemon
+  if (s.backups->empty()) fmt::print(out, "backup            none; `kinfs backup REPOSITORY` makes one\n");
+  for (const auto& one : *s.backups) {
+    const auto when =
+        one.last_good ? fmt::format("{}, {} ago", *one.last_good, duration_words(std::max<std::int64_t>(one.age_s, 0)))
+                      : "none is done yet";
+    fmt::print(out, "backup            {}: {}by {}{}\n", when, one.daily ? "daily " : "", printable(one.host),
+               one.repository ? " to " + printable(*one.repository) : "");
+    if (one.last_failed) {
+      fmt::print(out, "                  the attempt of {} has failed{}\n", *one.last_failed,
+                 one.failure ? ": " + printable(*one.failure) : "");
+    }
+  }
+  for (const auto& problem : s.problems) {
+    if (problem.kind == Problem::Kind::kBackupOverdue)
+      fmt::print(out, "                  overdue: {}\n", printable(problem.way_out));
+  }
+}
+
 void print_what_others_say(std::FILE* out, const Status& s) {
   for (const auto& h : s.hosts) {
     const auto& name = h.name;
@@ -329,6 +349,7 @@ void print_status(std::FILE* out, const Status& s) {
   if (roaming != 0)
     fmt::print(out, "                  that counts only near hosts; roaming hosts may have more: see `kinfs copies`\n");
   print_copies(out, s);
+  print_backups(out, s);
   fmt::print(out, "under-replicated  {} (changes that {} keeps for hosts that lack them)\n", s.hints, self);
   if (s.node.roaming) print_own_copy(out, s, self);
   fmt::print(out, "degraded          {} writes and {} reads since {} started, {} ago\n", s.degraded_puts,

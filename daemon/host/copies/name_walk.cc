@@ -4,6 +4,7 @@
 #include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
 #include "fs/past/snapshots.h"
+#include "fs/settle/permission.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -19,9 +20,35 @@ bool lies_in(const std::string& path, const std::string& folder) {
 
 NameWalk::NameWalk(Parts parts, const std::string& path, CountReport& report, Visit visit)
     : parts_(std::move(parts)), report_(report), visit_(std::move(visit)) {
+  if (parts_.for_user) begin_for_user();
   if (path.empty()) return;
   wanted_ = path.substr(0, path.find_last_not_of('/') + 1);
   key_partition_ = kPartitions;
+}
+
+void NameWalk::begin_for_user() {
+  has_begun_ = has_found_ = true;
+  key_partition_ = kPartitions;
+  const auto top = fs::directory_of(parts_.for_user->directory());
+  if (!top) return;
+  if (!goes_by_names()) push({*top});
+  for (const auto& name : parts_.for_user->names())
+    left_.push_back({.id = *top, .from = fs::sort_key(name), .is_one_row = true});
+}
+
+Task<bool> NameWalk::may_list(Folder folder) {
+  if (!parts_.for_user || !folder.link.empty()) co_return true;
+  const RowKey key{kVolumeHome, fs::partition_key(folder.id)};
+  Row own;
+  if (!fs::is_local(folder.id) || fs::is_local_top(folder.id)) {
+    auto reading = read(key.partition_key, {}, 1, folder.path);
+    const auto page = co_await reading;
+    if (!page.rows.rows.empty() && page.rows.rows.front().first.empty()) own = page.rows.rows.front().second;
+  } else if (const auto* local = parts_.local.value_or(nullptr)) {
+    own = local->store.get(key).value_or(Row());
+  }
+  const fs::Permission rights(parts_.for_user->user(), folder.id, fs::attributes_of_folder(folder.id, own));
+  co_return rights.allows(R_OK | X_OK);
 }
 
 bool NameWalk::is_wanted(const std::string& path) {
@@ -37,8 +64,11 @@ void NameWalk::leave_out(const std::string& path, const Error& error) {
 
 void NameWalk::push(Folder folder) {
   const auto path = folder.link.empty() ? folder.path : folder.path + "/" + folder.link;
-  if ((is_wanted(path) || lies_in(*wanted_, path)) && seen_[folder.snapshot].insert(folder.id).second)
+  if (goes_by_names()) {
+    if (!folder.link.empty()) left_.push_back(std::move(folder));
+  } else if ((is_wanted(path) || lies_in(*wanted_, path)) && seen_[folder.snapshot].insert(folder.id).second) {
     left_.push_back(std::move(folder));
+  }
 }
 
 Task<NameWalk::Page> NameWalk::read(Bytes partition, Bytes from, std::size_t rows, std::string path) {
@@ -118,10 +148,13 @@ Task<Unit> NameWalk::read_folder(Folder folder) {
   const bool is_past = !folder.snapshot.empty();
   const auto prefix = is_past ? fs::partition_key(folder.id) : Bytes();
   RowKey key{kVolumeHome, is_past ? folder.snapshot : fs::partition_key(folder.id)};
+  auto checking = may_list(folder);
+  const bool is_open = co_await checking;
+  if (!is_open) co_return Unit{};
+  const auto most = folder.is_one_row ? 1 : is_past && folder.from.empty() ? kFirstSnapshotRows : kWalkRows;
   Page page;
   if (is_past || !fs::is_local(folder.id)) {
-    const auto rows = is_past && folder.from.empty() ? kFirstSnapshotRows : kWalkRows;
-    auto reading = read(key.partition_key, std::max(prefix, folder.from), rows, folder.path);
+    auto reading = read(key.partition_key, std::max(prefix, folder.from), most, folder.path);
     page = co_await reading;
   } else {
     if (fs::is_local_top(folder.id) && folder.from.empty() && is_wanted(folder.path)) {
@@ -129,19 +162,19 @@ Task<Unit> NameWalk::read_folder(Folder folder) {
       (void)co_await reading;
     }
     auto here = parts_.local.and_then([&](const CopySources* local) {
-      return local != nullptr ? local->store.scan(kVolumeHome, key.partition_key, folder.from, {.rows = kWalkRows})
+      return local != nullptr ? local->store.scan(kVolumeHome, key.partition_key, folder.from, {.rows = most})
                               : RowPage();
     });
     if (!here) leave_out(folder.path, here.error());
     page.rows = std::move(here).value_or(RowPage());
   }
   const auto& [rows, is_complete] = page.rows;
-  if (!is_complete && !rows.empty() && rows.back().first.starts_with(prefix)) {
+  if (!is_complete && !folder.is_one_row && !rows.empty() && rows.back().first.starts_with(prefix)) {
     left_.push_back(folder);
     left_.back().from = rows.back().first + '\0';
   }
   for (const auto& [sort_key, row] : rows) {
-    if (!sort_key.starts_with(prefix)) break;
+    if (!sort_key.starts_with(prefix) || (folder.is_one_row && sort_key != folder.from)) break;
     ++report_.rows_read;
     key.sort_key = sort_key;
     take_row(folder, key, row, page.origin);

@@ -1,6 +1,9 @@
 // Lists the files of all volumes, with their snapshots and this host's local folders, and then the keys on this host.
 // A file with several names comes once. Rows are read from the own store where it has them, and else from the cluster.
 //
+// A walk for a user begins at one directory, and has only the live files that this user can find by listing. Their
+// paths begin at that directory.
+//
 // Threading: the thread of the host.
 #pragma once
 
@@ -8,6 +11,7 @@
 #include "daemon/host/copies/census.h"
 #include "fs/format/entry.h"
 #include "fs/rows/env.h"
+#include "fs/settle/settle.pb.h"
 
 namespace kinfs::daemon {
 
@@ -19,6 +23,7 @@ class NameWalk {
     Result<const CopySources*> local;  // null if this host has no local folders
     Client& client;
     fs::Env& env;
+    std::optional<settle::UserCount> for_user = {};
   };
   /// See CountRequest for `path`. The walk notes its progress in `report`, and the places that it leaves out.
   NameWalk(Parts parts, const std::string& path, CountReport& report, Visit visit);
@@ -36,6 +41,7 @@ class NameWalk {
     Bytes snapshot = {};    // its partition key
     std::string link = {};  // set for the body of a linked file: its name in `path`
     Bytes from = {};
+    bool is_one_row = false;  // only the row at `from` is wanted
   };
   struct Page {
     RowPage rows;
@@ -43,12 +49,15 @@ class NameWalk {
   };
   Task<Unit> begin();
   Task<Page> read(Bytes partition, Bytes from, std::size_t rows, std::string path);
+  void begin_for_user();
+  Task<bool> may_list(Folder folder);
   Task<Unit> read_folder(Folder folder);
   Task<Unit> read_holders(Folder folder);
   void read_keys();
   void take_row(const Folder& folder, const RowKey& key, const Row& row, Census::Rows origin);
   bool enter(const Folder& parent, const std::string& name, const fs::Entry& entry);
   void push(Folder folder);
+  bool goes_by_names() const { return parts_.for_user && !parts_.for_user->names().empty(); }
   bool is_wanted(const std::string& path);
   void leave_out(const std::string& path, const Error& error);
 

@@ -1,6 +1,7 @@
 #include "daemon/host/copies/service.h"
 
 #include "cluster/core/planted_bug.h"
+#include "fs/settle/finder.h"
 #include "storage/disk/disk_room.h"
 
 namespace kinfs::daemon {
@@ -158,8 +159,10 @@ WordResponse CopyService::answer_to(NodeId asker, const WordRequest& request) {
           disk.full || node.is_full() ? 0 : disk.free_bytes - reserve};
 }
 
-Result<CopyService::Job> CopyService::job_for(const CountRequest& request) {
-  if (auto waiting = jobs_.extract(request.id)) return std::move(waiting.mapped());
+Result<CopyService::Job> CopyService::job_for(const CountRequest& request, const ForUser& for_user) {
+  const auto user_call = for_user ? for_user->SerializeAsString() : Bytes();
+  if (const auto waiting = jobs_.find(request.id); waiting != jobs_.end() && waiting->second.user_call == user_call)
+    return std::move(jobs_.extract(waiting).mapped());
   if (request.id != 0) return fail(Errc::kUnavailable, "kinfsd has given up this count; run the command again");
   const auto& node = parts_.node;
   if (!node.knows_members())
@@ -173,17 +176,17 @@ Result<CopyService::Job> CopyService::job_for(const CountRequest& request) {
                                    .free_bytes = own.free_bytes}}};
   for (const auto& [id, other] : words_.others()) witnesses.push_back(other);
   const auto of_local = local_().map([](const CopyService* one) { return one != nullptr ? &one->sources_ : nullptr; });
-  const NameWalk::Parts parts{sources_, of_local, parts_.client, parts_.env};
+  const NameWalk::Parts parts{sources_, of_local, parts_.client, parts_.env, for_user};
   return Job{std::make_shared<CopyCount>(parts, request, std::move(witnesses)),
-             request.intent == CountRequest::Intent::kGiveUp};
+             request.intent == CountRequest::Intent::kGiveUp, user_call};
 }
 
-void CopyService::count(const CountRequest& request, const Respond<CountCall>& respond) {
+void CopyService::count(const CountRequest& request, const ForUser& for_user, const Respond<CountCall>& respond) {
   if (request.intent == CountRequest::Intent::kStay) {
     gives_up_until_ms_.reset();
     return respond(CountReport());
   }
-  auto job = job_for(request);
+  auto job = job_for(request, for_user);
   if (!job) return respond(tl::unexpected(job.error()));
   job->until_ms = parts_.env.mono_ms() + kCountPatienceMs;
   if (job->gives_up) give_up();
@@ -197,6 +200,16 @@ void CopyService::count(const CountRequest& request, const Respond<CountCall>& r
   });
 }
 
+void CopyService::count_for_user(const Call& call, const Reply& reply) {
+  settle::UserCount asked;
+  if (call.arguments.size() != 1 || !asked.ParseFromString(call.arguments.front()))
+    return reply(Error{Errc::kInvalid, "count-for-user takes one call"});
+  const CountRequest request{.id = asked.id(), .names_all = !asked.names().empty()};
+  asked.clear_id();
+  count(request, asked,
+        [reply](const Result<CountReport>& report) { reply(to_answer(report.map(CountCall::encode_response))); });
+}
+
 std::vector<Command> CopyService::commands() {
   const auto holdings = [this](const Call&, const std::vector<Wanted>& request, const Respond<HoldingsCall>& respond) {
     if (request.size() > HoldingsCall::kMostWanted)
@@ -207,13 +220,14 @@ std::vector<Command> CopyService::commands() {
     respond(std::move(out));
   };
   auto counting = command_for<CountCall>(
-      [this](const Call&, const auto& request, const auto& respond) { count(request, respond); });
+      [this](const Call&, const auto& request, const auto& respond) { count(request, std::nullopt, respond); });
   counting.access = Access::kUsers;
   const Command scrubbing{"scrub-local", Access::kUsers, answer_with([this](const Arguments&) {
                             scrub_local();
                             return Bytes("{}");
                           })};
-  return {counting, scrubbing, command_for<HoldingsCall>(holdings),
+  const Command for_user{fs::kUserCountCommand, Access::kUsers, std::bind_front(&CopyService::count_for_user, this)};
+  return {counting, for_user, scrubbing, command_for<HoldingsCall>(holdings),
           command_for<WordCall>([this](const Call& call, const auto& request, const auto& respond) {
             respond(answer_to(call.peer, request));
           })};

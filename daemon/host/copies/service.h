@@ -56,8 +56,10 @@ class CopyService : public Service {
   struct Job {
     std::shared_ptr<CopyCount> count;
     bool gives_up = false;
+    Bytes user_call = {};  // without its id; only the same call may continue the count
     std::int64_t until_ms = 0;
   };
+  using ForUser = std::optional<settle::UserCount>;
   bool is_member() const;
   bool may_store() const { return parts_.node.format_level() >= FormatLevel::kCopies; }
   CopyService* local() const { return local_().value_or(nullptr); }
@@ -70,8 +72,9 @@ class CopyService : public Service {
   std::uint64_t lacked_files() const;
   CopyWord word() const;
   WordResponse answer_to(NodeId asker, const WordRequest& request);
-  void count(const CountRequest& request, const Respond<CountCall>& respond);
-  Result<Job> job_for(const CountRequest& request);
+  void count(const CountRequest& request, const ForUser& for_user, const Respond<CountCall>& respond);
+  void count_for_user(const Call& call, const Reply& reply);
+  Result<Job> job_for(const CountRequest& request, const ForUser& for_user);
   void report_others(Status& status) const;
 
   Parts parts_;

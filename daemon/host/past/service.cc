@@ -4,6 +4,7 @@
 
 #include "cluster/core/planted_bug.h"
 #include "daemon/base/status.h"
+#include "daemon/host/past/removals.h"
 #include "daemon/host/past/return_log.h"
 #include "fs/format/fields.h"
 #include "fs/format/links.h"
@@ -79,6 +80,8 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       (void)history_.index();  // else the older ones can be told
       history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
       return fs::PastMassChangesCall::encode_response(history_.mass_changes());
+    case fs::PastRemovalsCall::kVerb:
+      return removals().map(fs::PastRemovalsCall::encode_response);
     case fs::PastReadCall::kVerb:
       return read(question).map(fs::PastReadCall::encode_response);
     case fs::PastStateCall::kVerb:
@@ -98,6 +101,17 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
     default:
       return fail(Errc::kUnsupported, "this question about the history is not known here; upgrade this host");
   }
+}
+
+/// A folder that was removed whole counts in the live one above it.
+Result<std::vector<std::vector<fs::DirectoryName>>> PastService::removals() {
+  (void)history_.index();  // else the older ones can be told
+  const auto is_live = [this](const fs::DirectoryId& id) { return fs::is_top(id) || !index_.names_of(id).empty(); };
+  auto found = directories_with_removals(history_.table(), is_live);
+  if (!found) return pass(std::move(found));
+  std::vector<std::vector<fs::DirectoryName>> out(found->size());
+  std::ranges::transform(*found, out.begin(), std::bind_front(&PastService::way_to, this));
+  return out;
 }
 
 Result<fs::PastVersion> PastService::read(const fs::PastQuestion& question) {

@@ -39,6 +39,7 @@ class PastService : public Service {
   Task<Result<Bytes>> fetch_orders();
   Task<Result<Unit>> sweep_snapshots();
   Result<std::vector<fs::PastVersion>> list(const fs::PastQuestion& question);
+  Result<std::vector<std::vector<fs::DirectoryName>>> removals();
   Result<fs::PastVersion> read(const fs::PastQuestion& question);
   Result<fs::HistoryState> state(const fs::PastQuestion& question);
   void look_at_others();

@@ -1,0 +1,278 @@
+#include "daemon/cli/backup/backup.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <chrono>
+
+#include "daemon/cli/backup/backup_files.h"
+#include "daemon/cli/backup/backup_log.h"
+#include "daemon/cli/backup/backup_sources.h"
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/meter.h"
+#include "daemon/cli/common/process.h"
+#include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/setup/launcher.h"
+#include "storage/base/instance.h"
+#include "storage/base/whole_file.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kMostFailureBytes = 500;
+/// A file that a program replaces all the time may fail once without being damaged.
+constexpr int kBackupAttempts = 2;
+
+std::int64_t backup_clock_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+}
+
+/// Whether a program has removed the file after restic had listed it. restic's JSON cannot name a path that is not
+/// UTF-8.
+bool has_vanished(const std::string& path) {
+  struct stat st {};
+  return path.starts_with('/') && path.find("\uFFFD") == std::string::npos && ::lstat(path.c_str(), &st) != 0 &&
+         errno == ENOENT;
+}
+
+/// One run of the command for one repository.
+class BackupRun {
+ public:
+  BackupRun(const BackupOptions& options, std::string socket, Status status, std::string repository)
+      : options_(options),
+        socket_(std::move(socket)),
+        status_(std::move(status)),
+        repository_(std::move(repository)),
+        record_{status_.node.name, shown_repository(repository_)} {}
+  int run();
+
+ private:
+  bool may_record() const { return status_.format && status_.format->level >= number_of(FormatLevel::kCopies); }
+  std::string password_file() const;
+  Result<Restic> open_repository();
+  Result<void> create_repository(const Restic& restic, const Error& absent);
+  Result<void> set_up_daily();
+  Result<Restic::Saved> save(const Restic& restic);
+  void print_success(const Restic::Saved& saved) const;
+  /// Returns whether the cluster has the outcome now, or needs none.
+  bool tell_cluster(const Result<Restic::Saved>& saved);
+
+  const BackupOptions& options_;
+  const std::string socket_;
+  const Status status_;
+  const std::string repository_;
+  const BackupFiles files_{socket_};
+  std::vector<BackupRecord> records_;
+  BackupRecord record_;
+  bool lacks_timer_ = false;
+};
+
+/// A timer lacks the variables of this shell, so its command must name the file.
+std::string BackupRun::password_file() const {
+  const char* named = options_.is_daily ? std::getenv("RESTIC_PASSWORD_FILE") : nullptr;
+  const std::string file = options_.password_file.empty() && named != nullptr ? named : options_.password_file;
+  return file.empty() ? file : absolute_path(file);
+}
+
+/// A disk that is not mounted looks like a repository that was never made.
+Result<void> BackupRun::create_repository(const Restic& restic, const Error& absent) {
+  if (options_.is_scheduled || (record_.good_ms != 0 && !options_.is_new)) {
+    return fail(Errc::kUnavailable,
+                fmt::format("the repository {0} is out of reach; connect its disk or its server. If it is gone for "
+                            "good, run `kinfs backup --new {0}`. {1}",
+                            pasteable(record_.repository), absent.text));
+  }
+  auto made = restic.create();
+  if (made) fmt::print("Made the repository {}.\n", printable(record_.repository));
+  return made;
+}
+
+Result<Restic> BackupRun::open_repository() {
+  const bool is_unattended = options_.is_daily || options_.is_scheduled;
+  auto environment = files_.environment(password_file(), is_unattended);
+  if (!environment) return pass(std::move(environment));
+  (*environment)["RESTIC_REPOSITORY"] = repository_;
+  const auto file = environment->contains("RESTIC_PASSWORD_FILE") ? environment->at("RESTIC_PASSWORD_FILE") : "";
+  const bool lacks_password = file == files_.password_file() && !path_exists(file);
+  auto restic = Restic::find(std::move(*environment), is_unattended);
+  if (!restic) return restic;
+  if (auto made = lacks_password ? files_.make_password() : Result<void>(); !made) return pass(std::move(made));
+  auto opened = restic->open();
+  if (!opened && opened.error().code == Errc::kNotFound) opened = create_repository(*restic, opened.error());
+  if (opened && lacks_password) {
+    fmt::print("Its password is in {}. Keep a copy away from these hosts: without it, nobody can read the backup.\n",
+               printable(file));
+  }
+  if (opened) return restic;
+  auto error = opened.error();
+  // An interrupt may have come after the repository had got this password.
+  if (lacks_password && error.code != Errc::kCancelled) ::unlink(file.c_str());
+  if (error.code == Errc::kAccess) {
+    error.text = fmt::format(
+        "the repository {} has another password; put that into {}, or name its file with "
+        "--password-file",
+        printable(record_.repository), printable(file.empty() ? files_.password_file() : file));
+  } else if (options_.is_daily) {
+    error.text += fmt::format(
+        "\nA daily backup gets no variables of this shell, no ssh-agent and no terminal. Give ssh "
+        "a key without a passphrase, and put the keys for S3 into {}",
+        files_.variables_file());
+  }
+  return tl::unexpected(std::move(error));
+}
+
+/// This comes before the first backup, which may take days. If that never ends, the status says so.
+Result<void> BackupRun::set_up_daily() {
+  auto program = files_.set_daily_repository(repository_).and_then([] { return find_program("kinfs"); });
+  if (!program) return pass(std::move(program));
+  std::vector<std::string> command{*program, "--socket", socket_, "backup", kScheduledOption};
+  if (!own_instance().empty()) command.insert(command.end(), {"--instance", own_instance()});
+  if (!password_file().empty()) command.insert(command.end(), {"--password-file", password_file()});
+  const auto host = Launcher::of_host("", socket_);
+  lacks_timer_ = !host || host->first.kind() == Launcher::Kind::kBackground;
+  if (lacks_timer_) {
+    for (auto& word : command) word = pasteable(word);
+    complain(
+        fmt::format("no systemd runs this host, so there is no timer. Add this line with `crontab -e`:\n  @daily {}",
+                    fmt::join(command, " ")));
+  } else {
+    if (auto kept = host->first.keep_backup_timer(command); !kept) return kept;
+    fmt::print("A timer repeats this backup each day{}. `kinfs backup --stop` ends that.\n",
+               host->first.is_of_user() ? " while you are logged in" : "");
+  }
+  if (record_.daily_since_ms == 0) record_.daily_since_ms = backup_clock_ms();
+  return end_daily_records(socket_, records_, record_.repository).and_then([this](int /*count*/) {
+    return write_backup_record(socket_, record_);
+  });
+}
+
+Result<Restic::Saved> BackupRun::save(const Restic& restic) {
+  BackupSources sources;
+  auto opened = Session::open(socket_).and_then(
+      [&](Session session) { return sources.open(session, status_, socket_, files_.mounts_folder()); });
+  if (!opened) return pass(std::move(opened));
+  for (int attempt = 1;; ++attempt) {
+    auto saved = restic.save(status_.node.name, sources.folders());
+    if (!saved) return saved;
+    std::erase_if(saved->unread, has_vanished);
+    auto whole = sources.check_still_mounted();
+    if (whole && saved->unread.empty()) {
+      sources.print_left_out(status_);
+      return saved;
+    }
+    if (const auto marked = restic.mark_incomplete(saved->snapshot); !marked)
+      complain(fmt::format("restic's snapshot {} is incomplete, and has no tag that says so; {}", saved->snapshot,
+                           marked.error().text));
+    if (!whole) return pass(std::move(whole));
+    if (attempt < kBackupAttempts) continue;
+    print_paths("These cannot be read, so the backup lacks them", saved->unread);
+    return fail(Errc::kNotFound,
+                fmt::format("the backup is incomplete, since {} cannot be read{}. `kinfs status` names lost files, and "
+                            "the files of other users need a backup by root",
+                            pasteable(saved->unread.front()),
+                            saved->unread.size() > 1 ? fmt::format(", nor {} more", saved->unread.size() - 1) : ""));
+  }
+}
+
+bool BackupRun::tell_cluster(const Result<Restic::Saved>& saved) {
+  if (!may_record()) {
+    if (saved) complain("note: `kinfs status` shows backups only when all hosts are upgraded");
+    return true;
+  }
+  // A backup takes hours, and `--stop` may have come meanwhile.
+  for (const auto& one : read_backup_records(socket_, record_.host).value_or(std::vector<BackupRecord>())) {
+    if (one.repository == record_.repository) record_ = one;
+  }
+  if (!saved && record_.good_ms == 0 && record_.daily_since_ms == 0) return true;  // perhaps a mistyped name
+  if (saved) {
+    record_.good_ms = backup_clock_ms();
+    record_.files = saved->files;
+    record_.bytes = saved->bytes;
+    // The timer runs again, so the status must watch it again.
+    if (options_.is_scheduled && record_.daily_since_ms == 0) record_.daily_since_ms = record_.good_ms;
+  }
+  record_.failed_ms = saved ? 0 : backup_clock_ms();
+  record_.failure =
+      saved ? "" : saved.error().text.substr(0, std::min(saved.error().text.find('\n'), kMostFailureBytes));
+  const auto written = write_backup_record(socket_, record_);
+  if (!written) complain("`kinfs status` will not show this backup: " + written.error().text);
+  return written.has_value();
+}
+
+void BackupRun::print_success(const Restic::Saved& saved) const {
+  fmt::print("The backup has {} file{} ({}), of which {} had to be read; {} of new data went to {}.\n", saved.files,
+             saved.files == 1 ? "" : "s", bytes_words(saved.bytes), saved.read_files, bytes_words(saved.added_bytes),
+             printable(record_.repository));
+  struct stat there {
+  }, data{};
+  if (::stat(repository_.c_str(), &there) == 0 && ::stat(status_.disk.path.c_str(), &data) == 0 &&
+      there.st_dev == data.st_dev)
+    complain("note: the repository is on the same disk as this host's data, and would be lost with it");
+}
+
+int BackupRun::run() {
+  if (options_.is_daily && !may_record())
+    return give_up(
+        {Errc::kRefused, "a daily backup needs all hosts upgraded; `kinfs status` names those that are not"});
+  const auto lock = files_.lock();
+  if (!lock) return give_up(lock.error());
+  auto records = read_backup_records(socket_, record_.host);
+  if (!records) return give_up(records.error());
+  records_ = std::move(*records);
+  if (const auto own = std::ranges::find(records_, record_.repository, &BackupRecord::repository);
+      own != records_.end())
+    record_ = *own;
+  catch_interrupts();
+  const auto saved = open_repository().and_then([this](const Restic& restic) {
+    return (options_.is_daily ? set_up_daily() : Result<void>()).and_then([&] { return save(restic); });
+  });
+  if (saved) print_success(*saved);
+  const bool is_told = tell_cluster(saved);
+  if (!saved) return give_up(saved.error());
+  return is_told && !lacks_timer_ ? kExitDone : kExitAttention;
+}
+
+int stop_daily_backup(const std::string& socket, const Status& status, const std::string& host) {
+  bool had_timer = false;
+  if (host == status.node.name) {
+    const BackupFiles files(socket);
+    had_timer = files.daily_repository().value_or(std::nullopt).has_value();
+    const auto own = Launcher::of_host("", socket);
+    auto done = own ? own->first.forget_backup_timer() : Result<void>();
+    if (done) done = files.set_daily_repository(std::nullopt);
+    if (!done) return give_up(done.error());
+  }
+  const auto ended = read_backup_records(socket, host).and_then([&](std::vector<BackupRecord> records) {
+    return end_daily_records(socket, std::move(records), "");
+  });
+  if (!ended) return give_up(ended.error());
+  if (*ended == 0 && !had_timer)
+    return give_up({Errc::kNotFound, printable(host) + " makes no daily backup; `kinfs status` lists the backups"});
+  fmt::print("kinfs expects no daily backup of {} any more. The repository and its password stay.\n", printable(host));
+  if (!had_timer) fmt::print("If its timer still runs, end that too: run `kinfs backup --stop` there.\n");
+  return kExitDone;
+}
+
+}  // namespace
+
+int backup(const BackupOptions& options, const std::string& socket_option) {
+  const auto socket = absolute_path(socket_path_of(socket_option));
+  auto status = Session::open(socket).and_then([](Session session) { return session.status(); });
+  if (!status) return give_up(status.error());
+  if (options.stops) return stop_daily_backup(socket, *status, options.host.empty() ? status->node.name : options.host);
+  const auto given =
+      options.repository.empty() ? BackupFiles(socket).daily_repository() : std::optional(options.repository);
+  if (!given) return give_up(given.error());
+  if (!*given) {
+    complain("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
+    return kExitUsage;
+  }
+  auto repository = checked_repository(**given);
+  if (!repository) return give_up(repository.error());
+  return BackupRun(options, socket, std::move(*status), std::move(*repository)).run();
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,24 @@
+// kinfs backup: saves all shared directories with restic, and tells the cluster. See kinfs-backup(7).
+#pragma once
+
+#include <string>
+
+namespace kinfs::daemon {
+
+/// The timer runs the command with this option. Installed units rely on it.
+inline constexpr const char* kScheduledOption = "--scheduled";
+
+struct BackupOptions {
+  std::string repository;     // empty: that of the daily backup
+  std::string password_file;  // empty: see BackupFiles::environment()
+  bool is_daily = false;      // set the timer up too
+  bool is_new = false;        // make the repository, although the cluster knows of backups in it
+  bool is_scheduled = false;
+  bool stops = false;  // end the daily backup instead
+  std::string host;    // with `stops`; empty: this one
+};
+
+/// Returns the exit code: 0 only if each file of each shared directory is in the backup.
+int backup(const BackupOptions& options, const std::string& socket_option);
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,163 @@
+#include "daemon/cli/backup/backup_files.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <cstring>
+#include <sstream>
+
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/setup/folders.h"
+#include "storage/base/user_paths.h"
+#include "storage/base/whole_file.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kMostSettingBytes = 64 << 10, kPasswordBytes = 20;
+constexpr const char* kPasswordFileVariable = "RESTIC_PASSWORD_FILE";
+
+/// The path may not exist yet.
+bool lies_in_kinfs(const std::string& path) { return mount_above(absolute_path(path)).has_value(); }
+
+Result<void> check_is_secret(const std::string& file) {
+  if (lies_in_kinfs(file)) {
+    return fail(Errc::kRefused,
+                printable(file) + " lies in a shared directory, and would be lost with it; keep it outside of kinfs");
+  }
+  struct stat st {};
+  if (::stat(file.c_str(), &st) != 0) return {};
+  if (st.st_uid == ::geteuid() && (st.st_mode & 077) == 0) return {};
+  return fail(Errc::kRefused, fmt::format("{} has secrets, so it must be your own file, and closed to other users; "
+                                          "run: chmod 600 {}",
+                                          printable(file), pasteable(file)));
+}
+
+Environment own_environment() {
+  Environment out;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    if (const char* equals = std::strchr(*entry, '=')) out.emplace(std::string(*entry, equals - *entry), equals + 1);
+  }
+  return out;
+}
+
+/// ssh finds its keys by the home directory, and restic its cache.
+Environment timers_environment() {
+  const auto* user = ::getpwuid(::geteuid());
+  const char* home = std::getenv("HOME");
+  const bool has_home = home != nullptr && ::geteuid() != 0;
+  return {{"PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
+          {"HOME", has_home          ? home
+                   : user != nullptr ? user->pw_dir
+                                     : "/"}};
+}
+
+/// Takes lines of the form NAME=VALUE, also with `export` and quotes, so that a shell can read the same file.
+Result<void> add_variables(const std::string& file, Environment& out) {
+  if (auto good = check_is_secret(file); !good) return good;
+  auto text = read_whole_file(file, kMostSettingBytes);
+  if (!text) return text.error().code == Errc::kNotFound ? Result<void>() : pass(std::move(text));
+  std::istringstream lines(*text);
+  int number = 0;
+  for (std::string line; std::getline(lines, line);) {
+    ++number;
+    line.erase(line.find_last_not_of(" \t\r") + 1).erase(0, line.find_first_not_of(" \t"));
+    if (line.empty() || line.starts_with('#')) continue;
+    if (line.starts_with("export ")) line.erase(0, std::strlen("export "));
+    const auto equals = line.find('=');
+    if (equals == 0 || equals == std::string::npos || line.find_first_of(" \t") < equals)
+      return fail(Errc::kRefused, fmt::format("line {} of {} is not of the form NAME=VALUE", number, printable(file)));
+    auto value = line.substr(equals + 1);
+    if (value.size() > 1 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
+      value = value.substr(1, value.size() - 2);
+    out[line.substr(0, equals)] = value;
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<std::string> checked_repository(const std::string& given) {
+  constexpr std::string_view kLocal = "local:";
+  const bool is_remote = given.find(':') < given.find('/') && !given.starts_with(kLocal);
+  if (is_remote) return given;
+  auto path = absolute_path(given.starts_with(kLocal) ? given.substr(kLocal.size()) : given);
+  if (!lies_in_kinfs(path)) return path;
+  return fail(Errc::kRefused, printable(path) +
+                                  " lies in a shared directory; name a folder on another disk, or an "
+                                  "address such as sftp:USER@HOST:/PATH");
+}
+
+std::string shown_repository(const std::string& repository) {
+  const auto begin = repository.find("://");
+  if (begin == std::string::npos) return repository;
+  const auto colon = repository.find(':', begin + 1), at = repository.rfind('@');
+  return at != std::string::npos && colon < at ? repository.substr(0, colon) + repository.substr(at) : repository;
+}
+
+BackupFiles::BackupFiles(const std::string& socket) {
+  // The socket of another host, as in a lab, may lie in a folder that no boot keeps.
+  const bool is_usual = socket == absolute_path(usual_socket());
+  const auto name = is_usual ? "backup" : "backup-" + to_hex(bytes_view(short_sha256(socket))).substr(0, 8);
+  const bool is_of_system = is_usual && ::geteuid() == 0;
+  stem_ = (is_of_system ? system_config_folder() : user_config_folder()) + "/" + name;
+  mounts_folder_ = is_of_system ? of_instance("/run/kinfs-backup", "@") : user_state_folder() + "/" + name;
+}
+
+Result<Descriptor> BackupFiles::lock() const {
+  if (auto made = make_folders(mounts_folder_, 0700); !made) return pass(std::move(made));
+  Descriptor folder(::open(mounts_folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (folder && ::flock(folder.get(), LOCK_EX | LOCK_NB) == 0) return folder;
+  if (errno != EWOULDBLOCK) return failure_at("lock", mounts_folder_);
+  return fail(Errc::kBusy, "another `kinfs backup` is running on this host; wait for its end");
+}
+
+Result<std::optional<std::string>> BackupFiles::daily_repository() const {
+  auto text = read_whole_file(stem_ + ".repository", kMostSettingBytes);
+  if (!text && text.error().code == Errc::kNotFound) return std::nullopt;
+  if (!text) return pass(std::move(text));
+  return text->substr(0, text->find_last_not_of('\n') + 1);
+}
+
+Result<void> BackupFiles::set_daily_repository(const std::optional<std::string>& repository) const {
+  const auto file = stem_ + ".repository";
+  if (repository)
+    return make_folders(folder_above(file), 0700).and_then([&] {
+      return write_whole_file(file, *repository + "\n", 0600);
+    });
+  if (::unlink(file.c_str()) != 0 && errno != ENOENT) return failure_at("remove", file);
+  return {};
+}
+
+Result<Environment> BackupFiles::environment(const std::string& given_file, bool is_unattended) const {
+  auto out = is_unattended ? timers_environment() : own_environment();
+  if (auto added = add_variables(variables_file(), out); !added) return pass(std::move(added));
+  out.erase("RESTIC_REPOSITORY_FILE");
+  const auto names_password = [](const auto& variable) { return variable.first.starts_with("RESTIC_PASSWORD"); };
+  if (!given_file.empty() || std::ranges::none_of(out, names_password)) {
+    std::erase_if(out, names_password);
+    out[kPasswordFileVariable] = given_file.empty() ? password_file() : given_file;
+  }
+  if (const auto file = out.find(kPasswordFileVariable); file != out.end()) {
+    if (auto good = check_is_secret(file->second); !good) return pass(std::move(good));
+    if (file->second != password_file() && !path_exists(file->second))
+      return fail(Errc::kRefused, "there is no password file " + printable(file->second));
+  }
+  return out;
+}
+
+Result<void> BackupFiles::make_password() const {
+  Bytes random(kPasswordBytes, '\0');
+  if (::getentropy(random.data(), random.size()) != 0) return fail(Errc::kIo, "the system gives no random bytes");
+  const char* chosen = std::getenv("RESTIC_PASSWORD");
+  const auto password = chosen != nullptr && *chosen != '\0' ? chosen : to_hex(random);
+  return make_folders(folder_above(stem_), 0700).and_then([&] {
+    return create_whole_file(password_file(), password + "\n", 0600);
+  });
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,46 @@
+// The private files with which a user backs up one host: the password, further variables for restic, and the repository
+// of the daily backup. They lie beside the configuration, and never in a shared directory.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "daemon/cli/backup/restic.h"
+#include "storage/base/descriptor.h"
+
+namespace kinfs::daemon {
+
+/// Returns a repository as restic takes it in any working directory. Fails with kRefused if it lies in a mount of
+/// kinfs.
+Result<std::string> checked_repository(const std::string& given);
+/// Returns the address of a repository without the password that it may have.
+std::string shown_repository(const std::string& repository);
+
+class BackupFiles {
+ public:
+  /// `socket` is an absolute path.
+  explicit BackupFiles(const std::string& socket);
+
+  std::string password_file() const { return stem_ + ".password"; }
+  std::string variables_file() const { return stem_ + ".env"; }
+  /// Returns the folder below which volumes without a mount are mounted during a backup.
+  const std::string& mounts_folder() const { return mounts_folder_; }
+
+  /// Keeps other backups of this host away while the result lives. Fails with kBusy.
+  Result<Descriptor> lock() const;
+  /// Returns nullopt if no daily backup is set up.
+  Result<std::optional<std::string>> daily_repository() const;
+  Result<void> set_daily_repository(const std::optional<std::string>& repository) const;
+
+  /// Returns the variables of this process, or for a run that `is_unattended` those that a timer has too, and then
+  /// those of variables_file(). They name a password: `given_file`, else one that they name anyway, else
+  /// password_file(). Fails with kRefused if a file with secrets is shared, or open to other users.
+  Result<Environment> environment(const std::string& given_file, bool is_unattended) const;
+  /// Writes password_file(): the value of RESTIC_PASSWORD in this process, or else a random one.
+  Result<void> make_password() const;
+
+ private:
+  std::string stem_, mounts_folder_;
+};
+
+}  // namespace kinfs::daemon

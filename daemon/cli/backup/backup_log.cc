@@ -1,0 +1,42 @@
+#include "daemon/cli/backup/backup_log.h"
+
+#include "daemon/cli/kv/writes.h"
+
+namespace kinfs::daemon {
+
+Result<std::vector<BackupRecord>> read_backup_records(const std::string& socket, const std::string& host) {
+  auto session = Session::open(socket);
+  if (!session) return pass(std::move(session));
+  auto page = session->call([](auto& c) { return c.scan(kVolumeHome, kBackupsPartition, "", {}); });
+  if (!page) return pass(std::move(page));
+  std::vector<BackupRecord> out;
+  for (const auto& [key, row] : page->rows) {
+    if (auto record = backup_record_in(row); record && record->host == host) out.push_back(std::move(*record));
+  }
+  return out;
+}
+
+Result<void> write_backup_record(const std::string& socket, const BackupRecord& record) {
+  auto session = Session::open(socket);
+  if (!session) return pass(std::move(session));
+  auto begun = session->begin(record.key());
+  if (!begun) return pass(std::move(begun));
+  const auto& row = begun->got.row;
+  auto version = new_version(begun->by, row);
+  version.value = fs::pack(record);
+  auto base = superseding(row, dots_to_supersede(row, /*all=*/true));
+  return session->put(record.key(), std::move(base), std::move(version), {.sync = true}).map([](const PutResult&) {});
+}
+
+Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records,
+                              const std::string& kept_repository) {
+  int count = 0;
+  for (auto& record : records) {
+    if (record.repository == kept_repository || std::exchange(record.daily_since_ms, 0) == 0) continue;
+    if (auto written = write_backup_record(socket, record); !written) return pass(std::move(written));
+    ++count;
+  }
+  return count;
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,20 @@
+// Reads and writes the cluster's records of backups (daemon/base/backup_record.h). Calls fail as those of Session do.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "daemon/base/backup_record.h"
+
+namespace kinfs::daemon {
+
+/// Returns the records of one host.
+Result<std::vector<BackupRecord>> read_backup_records(const std::string& socket, const std::string& host);
+/// Returns once the record is on disk.
+Result<void> write_backup_record(const std::string& socket, const BackupRecord& record);
+/// Ends the daily backup in each of `records` that has one, but for that to `kept_repository`. Returns their number.
+Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records,
+                              const std::string& kept_repository);
+
+}  // namespace kinfs::daemon

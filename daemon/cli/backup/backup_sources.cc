@@ -1,0 +1,124 @@
+#include "daemon/cli/backup/backup_sources.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/user_mounts.h"
+#include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/files/local_calls.h"
+#include "daemon/cli/setup/folders.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kBackupMountMs = 60'000;
+
+/// A bind mount may show only a folder of its volume.
+bool is_top_of_volume(const OpenPath& folder) {
+  const auto st = folder.status();
+  return st && st->st_ino == fs::kRootNode && is_kinfs(mount_at(folder.path()).value_or(Mount{}));
+}
+
+/// Returns an open mount of each volume that has one outside of `mounts_folder`.
+Result<std::map<std::string, OpenPath>> open_mounts(Status& status, const std::string& socket,
+                                                    const std::string& mounts_folder) {
+  add_mount_status(status, socket);
+  for (const auto& problem : status.problems) {
+    if (problem.kind == Problem::Kind::kMount && !problem.subject.starts_with(mounts_folder + "/"))
+      return fail(Errc::kUnavailable, problem.way_out);
+  }
+  std::map<std::string, OpenPath> out;
+  for (const auto& mount : items_of(status.mounts)) {
+    if (mount.directory.starts_with(mounts_folder + "/")) continue;
+    auto top = OpenPath::folder(mount.directory);  // this starts an automount
+    if (!top) return pass(std::move(top));
+    if (is_top_of_volume(*top)) out.try_emplace(volume_at(mount.directory), std::move(*top));
+  }
+  for (const auto& [directory, mount] : user_mounts(socket)) {
+    if (out.contains(mount.volume)) continue;
+    return fail(Errc::kUnavailable,
+                fmt::format("{} is not mounted; mount it, or give it up with `kinfs umount`", printable(directory)));
+  }
+  if (out.empty()) return fail(Errc::kUnavailable, "kinfs is not mounted on this host; run: kinfs mount home DIR");
+  return out;
+}
+
+}  // namespace
+
+BackupSources::~BackupSources() {
+  tops_.clear();
+  for (const auto& directory : own_mounts_) {
+    (void)unmount(directory, /*detach=*/true);
+    ::rmdir(directory.c_str());
+  }
+}
+
+Result<std::string> BackupSources::mount_for_backup(const std::string& volume, const std::string& socket,
+                                                    const std::string& host) {
+  auto directory = mounts_folder_ + "/" + volume;
+  if (mount_at(directory)) (void)unmount(directory, /*detach=*/true);  // a backup that was killed has left it
+  auto helper = make_folders(directory, 0700).and_then([] { return find_program("mount.kinfs"); });
+  if (!helper) return helper;
+  own_mounts_.push_back(directory);
+  std::string words;
+  auto code = run_program({*helper, volume, directory, "-o", fmt::format("ro,socket={},host={}", socket, host)},
+                          kBackupMountMs, &words);
+  if (!code) return pass(std::move(code));
+  if (*code == kExitDone) return directory;
+  return fail(Errc::kUnavailable, fmt::format("cannot mount the volume {}: {}", volume, printable_lines(words)));
+}
+
+Result<void> BackupSources::open(Session& session, Status status, const std::string& socket,
+                                 const std::string& mounts_folder) {
+  mounts_folder_ = absolute_path(mounts_folder);
+  if (status.own_copy.first_copy_percent < 100 || (status.node.roaming && status.database.incomplete != 0))
+    return fail(Errc::kUnavailable,
+                "this host is still being given names and small files; `kinfs sync` waits for them");
+  auto mounted = open_mounts(status, socket, mounts_folder_);
+  if (!mounted) return pass(std::move(mounted));
+  auto volumes = file_volumes(session);
+  if (!volumes) return pass(std::move(volumes));
+  for (const auto& volume : *volumes) {
+    auto top = mounted->contains(volume)
+                   ? Result<OpenPath>(std::move(mounted->at(volume)))
+                   : mount_for_backup(volume, socket, status.node.name).and_then(OpenPath::folder);
+    if (!top) return pass(std::move(top));
+    tops_.push_back(std::move(*top));
+  }
+  return {};
+}
+
+std::vector<std::string> BackupSources::folders() const {
+  std::vector<std::string> out(tops_.size());
+  std::ranges::transform(tops_, out.begin(), &OpenPath::path);
+  return out;
+}
+
+Result<void> BackupSources::check_still_mounted() const {
+  for (const auto& top : tops_) {
+    const auto then = top.status();
+    const auto now = OpenPath::folder(top.path()).and_then([](const OpenPath& again) { return again.status(); });
+    if (!then || !now || then->st_dev != now->st_dev)
+      return fail(Errc::kUnavailable, printable(top.path()) + " was unmounted or has failed during the backup");
+  }
+  return {};
+}
+
+void BackupSources::print_left_out(const Status& status) const {
+  std::vector<std::string> paths;
+  for (const auto& top : tops_) {
+    if (description_of(top).value_or(settle::Folder()).hides_owners())
+      paths.push_back(top.path() + " (the owners of its files, since the mount shows one owner for all)");
+    (void)visit_shared_folders(OpenPath::folder(top.path()), [&](const OpenPath& folder) {
+      add_unshown(folder, status.node.name, paths);
+      return Result<void>();
+    });
+  }
+  add_unarrived(status, paths);
+  print_paths("This host does not show these, so the backup lacks them", paths);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,125 @@
+#include "daemon/cli/desktop/troubles.h"
+
+#include <fmt/format.h>
+
+#include <set>
+
+#include "daemon/base/status_json.h"
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/copy_counts.h"
+#include "daemon/cli/common/history_notices.h"
+#include "daemon/cli/common/mounts.h"
+#include "daemon/cli/files/siblings.h"
+#include "fs/merge/lock_files.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::size_t kMostFilesAtRisk = 10'000;
+/// A count reads all names, so it is repeated only when the status says something new, and not too often then.
+constexpr std::int64_t kCountAgainMs = 600'000;
+
+/// An edit of a sibling makes no new conflict, but a further sibling does.
+std::vector<Trouble> troubles_of(const settle::Findings& found, const std::string& mount) {
+  std::vector<Trouble> out;
+  for (const auto& conflict : found.conflicts()) {
+    const auto words = fmt::format("{} ({})", printable(conflict.path()), hosts_words(conflict));
+    if (conflict.kind() != settle::Conflict::FILE) {
+      out.push_back({Trouble::Kind::kConflict, conflict.path(), words, mount});
+      continue;
+    }
+    for (const auto& file : conflict.files()) {
+      for (const auto& one : file.siblings()) {
+        if (one.name() != file.plain() && !fs::is_lock_name(file.plain()))
+          out.push_back({Trouble::Kind::kConflict, path_of(file, one), words, mount});
+      }
+    }
+  }
+  return out;
+}
+
+std::vector<Trouble> overdue_backups(const Status& status, const std::string& mount) {
+  std::vector<Trouble> out;
+  for (const auto& problem : status.problems) {
+    if (problem.kind != Problem::Kind::kBackupOverdue) continue;
+    out.push_back({Trouble::Kind::kOverdueBackup, problem.words, problem.words + "; " + problem.way_out, mount});
+  }
+  return out;
+}
+
+std::string problems_of_copies(const Status& status) {
+  using enum Problem::Kind;
+  std::string out;
+  for (const auto& one : status.problems) {
+    if (one.kind == kLostFiles || one.kind == kUnreachableFiles || one.kind == kLacksCopies ||
+        one.kind == kHostLacksCopies)
+      out += fmt::format("{} {}\n", one.words, status.copies.value_or(Status::Copies()).lost);
+  }
+  return out;
+}
+
+Result<Status> quiet_status(const std::string& mount) {
+  settle::Request request;
+  request.set_quiet_status(true);
+  return call_mount_at(mount, request).and_then([](const settle::Answer& answer) {
+    return status_from(Json::parse(answer.text(), nullptr, /*allow_exceptions=*/false));
+  });
+}
+
+}  // namespace
+
+Result<std::vector<Trouble>> TroubleFinder::files_at_risk(const std::string& mount, const Status& status) {
+  const auto problems = problems_of_copies(status);
+  if (problems.empty()) {
+    counted_.erase(mount);
+    // A host that has just started, or cannot ask the others, does not know that the trouble is over.
+    if (!status.is_safe() || status.alone_since) return fail(Errc::kUnavailable, "the status cannot tell");
+    return std::vector<Trouble>();
+  }
+  const auto now_ms = detail::mono_now_ms();
+  if (const auto last = counted_.find(mount);
+      last != counted_.end() && (last->second.problems == problems || now_ms < last->second.at_ms + kCountAgainMs))
+    return last->second.files;
+  std::vector<Trouble> files;
+  auto report = count_own_view(mount, {}, [&](const CountedFile& file) {
+    if (!file.is_at_risk || (files.size() >= kMostFilesAtRisk && file.copies != 0)) return;
+    // The loss of the last copy is news, also after a notice that copies were few.
+    files.push_back({Trouble::Kind::kFileAtRisk, fmt::format("{} {}", file.copies == 0, file.path),
+                     fmt::format("{} has {}", printable(mount + file.path), copies_words(file)), mount});
+  });
+  if (!report) return pass(std::move(report));
+  counted_[mount] = {problems, now_ms, files};
+  return files;
+}
+
+void TroubleFinder::look_at(const std::string& mount, const std::string& socket, Troubles& out) {
+  const auto status = quiet_status(mount);
+  if (!status) return;
+  auto session = Session::through_mount(mount);
+  if (const auto found = volume_conflicts(session, "", mount, /*needs_index=*/true))
+    out["conflicts " + mount] = troubles_of(*found, mount);
+  const auto masses = status->history.value_or(Status::History()).mass_changes;
+  for (auto& one : masses != 0 ? mass_notices(mount) : std::vector<MassNotice>()) {
+    out["mass changes " + mount].push_back({Trouble::Kind::kMassChange, std::move(one.key),
+                                            fmt::format("{}. To undo that, run: {}", one.words, one.undo), mount});
+  }
+  if (auto files = files_at_risk(mount, *status)) out["copies " + mount] = std::move(*files);
+  // A host that is alone calls no backup of another one overdue.
+  if (auto late = overdue_backups(*status, mount); !late.empty() || !status->alone_since)
+    out["backups " + socket] = std::move(late);
+}
+
+Troubles TroubleFinder::look() {
+  Troubles out;
+  std::set<std::string> devices;
+  for (const auto& mount : fs::mount_table()) {
+    if (mount.type == fs::kMountType && !devices.contains(mount.device) &&
+        ::access(mount.directory.c_str(), R_OK) == 0) {
+      devices.insert(mount.device);
+      look_at(mount.directory, socket_of_mount(mount.directory, ""), out);
+    }
+  }
+  return out;
+}
+
+}  // namespace kinfs::daemon

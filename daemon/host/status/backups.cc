@@ -1,0 +1,95 @@
+#include "daemon/host/status/backups.h"
+
+#include <fmt/format.h>
+
+#include <set>
+
+#include "daemon/base/backup_record.h"
+#include "daemon/base/status.h"
+
+namespace kinfs::daemon {
+namespace {
+
+constexpr std::int64_t kBackupDayMs = 86'400'000;
+/// One night may fail, and a backup may begin late and take hours.
+constexpr std::int64_t kOverdueAfterMs = 2 * kBackupDayMs;
+
+/// A time from a clock that was far ahead proves nothing, and must not keep the alarm away until then.
+bool is_overdue(const BackupRecord& record, std::int64_t now_ms) {
+  const auto is_recent = [now_ms](std::int64_t then_ms) {
+    return now_ms - then_ms < kOverdueAfterMs && then_ms - now_ms < kBackupDayMs;
+  };
+  return record.daily_since_ms != 0 && !is_recent(record.good_ms) && !is_recent(record.daily_since_ms);
+}
+
+Status::Backup shown_backup(const BackupRecord& record, std::int64_t now_ms) {
+  Status::Backup out{.host = record.host, .repository = record.repository, .daily = record.daily_since_ms != 0};
+  if (record.good_ms != 0) {
+    out.last_good = utc_time(record.good_ms);
+    out.age_s = (now_ms - record.good_ms) / 1000;
+    out.files = record.files;
+    out.bytes = record.bytes;
+  }
+  if (record.failed_ms != 0) {
+    out.last_failed = utc_time(record.failed_ms);
+    out.failure = record.failure;
+  }
+  return out;
+}
+
+Problem overdue_problem(const Status::Backup& backup) {
+  return {Problem::Kind::kBackupOverdue, backup.host,
+          fmt::format("the daily backup of {} is overdue; {}", backup.host,
+                      backup.last_good ? "the last good one is of " + *backup.last_good : "none has succeeded yet"),
+          fmt::format("run `kinfs backup` on {0} to see why. If that host makes no more backups, run `kinfs backup "
+                      "--stop --host {0}`",
+                      backup.host)};
+}
+
+}  // namespace
+
+void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t now_ms, Status& status) {
+  std::vector<BackupRecord> records;
+  for (const auto& [key, row] : rows) {
+    if (auto record = backup_record_in(row)) records.push_back(std::move(*record));
+  }
+  std::ranges::stable_sort(records, std::greater(), &BackupRecord::good_ms);
+  const bool is_alone = status.hosts.size() > 1 && std::ranges::none_of(status.hosts, [](const Status::Host& host) {
+                          return !host.is_self && host.is_up();
+                        });
+  std::set<std::string> listed;
+  status.backups = std::vector<Status::Backup>();
+  for (const auto& record : records) {
+    const bool is_last_of_host = record.good_ms != 0 && listed.insert(record.host).second;
+    if (record.daily_since_ms == 0 && !is_last_of_host) continue;
+    auto& shown = status.backups->emplace_back(shown_backup(record, now_ms));
+    shown.overdue = is_overdue(record, now_ms) && (!is_alone || record.host == status.node.name);
+    if (shown.overdue) status.problems.push_back(overdue_problem(shown));
+  }
+}
+
+bool BackupWatch::has_only_its_share() const {
+  const auto& node = access_.node();
+  return node.knows_members() && node.layouts().is_member(node.self()) && !node.layouts().changing() &&
+         !node.keeps_all_files() && node.format_level() >= FormatLevel::kCopies;
+}
+
+void BackupWatch::tick() {
+  if (env_.mono_ms() < fetch_ms_) return;
+  fetch_ms_ = env_.mono_ms() + kFetchEveryMs;
+  if (!has_only_its_share()) return fetched_.clear();
+  spawn(client_.scan(kVolumeHome, kBackupsPartition, {}, {}), [this](Result<ScanResult> page) {
+    if (page && !page->degraded) fetched_ = std::move(page->rows);
+  });
+}
+
+void BackupWatch::report(Status& status) const {
+  const auto here = access_.store().scan(kVolumeHome, kBackupsPartition, {}, {});
+  if (!here) {
+    return status.add_own(Problem::Kind::kCannotTell, "cannot read the records of backups",
+                          "run `kinfs scrub`, and check the disk");
+  }
+  report_backups(here->rows.empty() ? fetched_ : here->rows, env_.wall_ns() / 1'000'000, status);
+}
+
+}  // namespace kinfs::daemon

@@ -1,0 +1,259 @@
+"""Tests `kinfs backup` with the real restic. A script stands in for systemctl."""
+import glob
+import json
+import os
+import signal
+import stat
+import subprocess
+import unittest
+
+import lab as e2e
+from hosts import SHARED
+from joining import ATTENTION, DONE, REFUSED, UNREACHABLE, USAGE, Joining
+from lab import read, wait_until, write
+from ssh_server import SshServer, keep_etc_apart
+
+REPOSITORY = "/srv/disk/backup"
+PASSWORD = "/etc/kinfs/backup.password"
+SYSTEMCTL = """#!/bin/sh
+echo "$*" >>/srv/systemctl.log
+case "$*" in
+  *show*) echo User= ;;
+  *"enable --now"*) kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null & ;;
+  "--user start kinfs-mount.service") kinfs mount home ~/Shared ;;
+esac
+"""
+FILL = """cd $0; mkdir -p letters/old empty; echo dear > letters/one; head -c 3000000 /dev/urandom > film
+ln letters/one letters/old/same; ln -s letters/one shortcut; truncate -s 5M holes; printf x > "$(printf 'caf\\351')"
+chown -R 1234:2345 letters; chmod 750 letters; chmod 600 letters/one; chown -h 77:78 shortcut; chmod 1777 empty
+touch -d '2001-02-03 04:05:06.789' film letters/old"""
+
+
+def described(top):
+    """Returns all that a backup must keep of the tree at `top`."""
+    out, inodes = {}, {}
+    for path in sorted(glob.glob(top + "/**", recursive=True))[1:]:
+        st, name = os.lstat(path), os.path.relpath(path, top)
+        is_link = stat.S_ISLNK(st.st_mode)
+        contents = os.readlink(path) if is_link else read(path) if stat.S_ISREG(st.st_mode) else None
+        attributes = {} if is_link else {key: os.getxattr(path, key) for key in os.listxattr(path)}
+        out[name] = (st.st_mode, st.st_uid, st.st_gid, 0 if is_link else st.st_mtime_ns, contents, attributes,
+                     inodes.setdefault(st.st_ino, name))
+    return out
+
+
+class Backups(Joining):
+    def start_cluster(self, first, *others):
+        self.init(first, "--mount", SHARED)
+        for host in others:
+            self.join(host, self.invite(first), "--mount", SHARED)
+        self.keep_cache_apart(first)
+
+    def keep_cache_apart(self, host):
+        host.must("sh", "-c", "umask 077; echo 'export RESTIC_CACHE_DIR=\"/srv/cache\"' >/etc/kinfs/backup.env")
+
+    def let_systemd_run(self, host):
+        os.mkdir(host.path("/srv/systemd"))
+        write(host.path("/srv/systemd/systemctl"), SYSTEMCTL)
+        keep_etc_apart(host)
+        host.must("sh", "-ec", "chmod 755 /srv/systemd/systemctl; mkdir -p /run/systemd/system; "
+                               "mount -t overlay none -o lowerdir=/srv/systemd:/usr/bin /usr/bin")
+
+    def backup(self, host, code, *words, options=(REPOSITORY,)):
+        return self.says(host.run("kinfs", "backup", *options), code, *words)
+
+    def restic(self, host, *arguments, repository=REPOSITORY):
+        return host.must("restic", "--no-cache", "--repo", repository, "--password-file", PASSWORD, *arguments)
+
+    def tags(self, host):
+        return [one["tags"] for one in json.loads(self.restic(host, "snapshots", "--json"))]
+
+
+class OneHost(Backups):
+    COUNT = 1
+
+    def setUp(self):
+        super().setUp()
+        self.host = self.hosts[1]
+        self.start_cluster(self.host)
+        self.host.must("sh", "-ec", FILL, SHARED)
+
+    def test_every_volume_is_saved_and_only_changes_are_read(self):
+        host = self.host
+        host.must("sh", "-ec", "kinfs volume create photos --files; mkdir /srv/photos; kinfs mount photos /srv/photos; "
+                               "echo sea > /srv/photos/beach; kinfs umount /srv/photos")
+        self.says(host.run("kinfs", "status"), DONE, "backup            none")
+        self.backup(host, DONE, "Made the repository", "Its password is in " + PASSWORD, "has 6 files", "same disk")
+        self.assertEqual(stat.S_IMODE(os.stat(host.path(PASSWORD)).st_mode), 0o600)
+        self.assertEqual(self.restic(host, "dump", "latest", "/run/kinfs-backup/photos/beach"), "sea\n")
+        self.assertEqual(host.must("findmnt", "-rnt", "fuse.kinfs", "-o", "TARGET").split(), [SHARED])
+        write(self.on(host, "holes"), "changed")
+        host.kill("kinfsd", "mount.kinfs")
+        host.start()
+        self.backup(host, DONE, "of which 1 had to be read")
+        self.assertEqual(self.restic(host, "dump", "latest", SHARED + "/holes"), "changed")
+        wait_until(lambda: [one["files"] for one in host.status()["backups"]] == [6], 10, host.status)
+
+    def test_a_mount_that_is_down_fails_the_backup(self):
+        host = self.host
+        self.backup(host, DONE)
+        host.kill("mount.kinfs")
+        self.backup(host, UNREACHABLE, SHARED)
+        host.must("umount", "-l", SHARED)
+        self.backup(host, UNREACHABLE, "mount")
+        self.assertEqual(self.tags(host), [["kinfs"]])
+        self.says(host.run("kinfs", "status"), None, "has failed")
+        host.start()
+        host.must("mv", REPOSITORY, "/srv/unplugged")
+        self.backup(host, UNREACHABLE, "out of reach", "--new")
+        self.assertFalse(os.path.exists(host.path(REPOSITORY)))
+        self.backup(host, DONE, "Made the repository", options=("--new", REPOSITORY))
+        self.assertNotIn("has failed", host.must("kinfs", "status"))
+
+    def test_bad_input_names_the_way_out(self):
+        host = self.host
+        self.backup(host, USAGE, "name a repository", options=())
+        self.backup(host, REFUSED, "lies in a shared directory", options=(SHARED + "/new/backup",))
+        self.backup(host, None, "makes no daily backup", options=("--stop",))
+        write(self.on(host, "word"), "secret")
+        self.backup(host, REFUSED, "would be lost", options=(REPOSITORY, "--password-file", SHARED + "/word"))
+        write(host.path("/srv/word"), "secret")
+        given = (REPOSITORY, "--password-file", "/srv/word")
+        self.backup(host, REFUSED, "chmod 600 /srv/word", options=given)
+        os.chmod(host.path("/srv/word"), 0o600)
+        self.backup(host, DONE, options=given)
+        self.assertIn("another password", self.backup(host, None))
+        self.assertFalse(os.path.exists(host.path(PASSWORD)))
+        write(host.path("/etc/kinfs/backup.env"), "no variable\n", "a")
+        self.backup(host, REFUSED, "line 2 of /etc/kinfs/backup.env", options=given)
+
+
+class Unreadable(Backups):
+    COUNT = 2
+
+    def test_a_file_that_cannot_be_read_fails_the_backup(self):
+        server, laptop = self.hosts.all
+        self.init(server, "--mount", SHARED)
+        write(self.on(server, "note"), "small")
+        write(self.on(server, "film"), os.urandom(5 << 20))
+        self.join(laptop, self.invite(server), "--mount", SHARED, "--roaming")
+        self.keep_cache_apart(laptop)
+        laptop.must("kinfs", "sync")
+        laptop.run("kinfs", "evict", SHARED + "/film")
+        server.kill("kinfsd")
+        self.assertNotEqual(self.backup(laptop, None, "incomplete", SHARED + "/film"), "")
+        self.assertEqual({tag for tags in self.tags(laptop) for tag in tags}, {"incomplete"})
+        self.assertEqual(laptop.status()["backups"], [])
+        server.start()
+        wait_until(laptop.is_whole, 30, laptop.log)
+        self.backup(laptop, DONE, "has 2 files")
+
+
+class Daily(Backups):
+    COUNT = 2
+
+    def restart_later(self, host, shift):
+        host.kill("kinfsd")
+        library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
+        host.must("env", f"LD_PRELOAD={library}", f"FAKETIME={shift}", "NO_FAKE_STAT=1",
+                  "FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_FORCE_MONOTONIC_FIX=0",
+                  "sh", "-c", "kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null & exit 0")
+
+    def command_of(self, host, unit):
+        return [line[len("ExecStart="):] for line in read(host.path(unit)).decode().splitlines()
+                if line.startswith("ExecStart=")][0]
+
+    @unittest.skipIf(e2e.SANITIZED, "a sanitizer's library must be the first, and libfaketime would be")
+    def test_every_host_asks_for_an_overdue_backup(self):
+        server, other = self.hosts.all
+        self.start_cluster(server, other)
+        write(self.on(server, "letter"), "first")
+        self.backup(server, ATTENTION, "crontab -e", "@daily", options=(REPOSITORY, "--daily"))
+        self.let_systemd_run(server)
+        self.backup(server, DONE, "A timer repeats", options=(REPOSITORY, "--daily"))
+        self.assertIn("start kinfs-backup.timer", read(server.path("/srv/systemctl.log")).decode())
+        write(self.on(other, "letter"), "second")
+        server.must("env", "-i", "sh", "-c", self.command_of(server, "/etc/systemd/system/kinfs-backup.service"))
+        self.assertEqual(self.restic(server, "dump", "latest", SHARED + "/letter"), "second")
+        self.says(other.run("kinfs", "status"), None, "daily by host1")
+
+        write(other.path("/etc/kinfs/kinfs.toml"), '\n[metrics]\nlisten = "127.0.0.1:9946"\n', "a")
+        self.restart_later(other, "+3d")
+        wait_until(lambda: b"daily backup of host1 is overdue" in other.run("kinfs", "status").stdout, 30, other.log)
+        self.assertEqual(other.run("kinfs", "status").returncode, ATTENTION)
+        metrics = other.must("bash", "-c", r"exec 3<>/dev/tcp/127.0.0.1/9946; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3;"
+                                           " cat <&3")
+        self.assertIn("\nkinfs_backups_overdue 1\n", metrics)
+        self.assertRegex(metrics, r'\nkinfs_backup_age_seconds{host="host1"} 259\d\d\d\n')
+        self.backup(server, DONE, "expects no daily backup", options=("--stop",))
+        self.assertEqual(glob.glob(server.path("/etc/systemd/system/kinfs-backup*")), [])
+        wait_until(lambda: [one["overdue"] for one in other.status()["backups"]] == [False], 30, other.status)
+
+    def test_a_user_needs_no_root(self):
+        host = self.hosts[1]
+        self.let_systemd_run(host)
+        host.must("sh", "-ec", f"""mkdir /run/bin; mount --bind {host.programs} /run/bin
+            mknod -m 666 /run/fuse c 10 229; mount --bind /run/fuse /dev/fuse
+            install -d -o 65534 /srv/home /run/user/65534 /run/user/65534/systemd
+            for log in /srv/systemctl.log /var/log/kinfsd.log; do install -o 65534 /dev/null $log; done""")
+
+        def user(script):
+            return host.run("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env", "-i", "-C",
+                            "/srv/home", "HOME=/srv/home", "XDG_RUNTIME_DIR=/run/user/65534",
+                            "PATH=/run/bin:/usr/bin:/usr/sbin", "sh", "-ec", script)
+        self.says(user("kinfs init --user --mount ~/Shared; echo dear > ~/Shared/letter"), DONE)
+        self.says(user("kinfs backup --daily ~/disk"), DONE, "while you are logged in", "has 1 file")
+        self.assertIn("--user start kinfs-backup.timer", read(host.path("/srv/systemctl.log")).decode())
+        self.says(user(self.command_of(host, "/srv/home/.config/systemd/user/kinfs-backup.service")), DONE)
+        self.says(user("restic -r ~/disk -p ~/.config/kinfs/backup.password dump latest ~/Shared/letter"), DONE, "dear")
+
+
+class Fire(Backups):
+    COUNT = 3
+
+    def test_a_new_cluster_is_filled_from_a_backup_over_sftp(self):
+        one, two, far = self.hosts.all
+        server = SshServer(far)
+        repository = f"sftp:root@{far.address}:/srv/vault"
+        self.start_cluster(one, two)
+        server.admit(one)
+        two.must("sh", "-ec", FILL, SHARED)
+        os.setxattr(self.on(two, "film"), "user.rating", b"\x05 stars")
+        os.setxattr(self.on(two, "letters"), "user.colour", b"blue")
+        before = described(self.on(two, ""))
+        self.assertEqual(before["letters/one"][-1], "letters/old/same")
+        self.backup(one, DONE, "has 5 files", options=(repository,))
+        self.assertEqual(far.run("grep", "-rl", "letters", "/srv/vault").stdout, b"")
+        password = read(one.path(PASSWORD))
+        for host in (one, two):
+            self.hosts.remove(host)
+
+        four, five = self.hosts.add(4), self.hosts.add(5)
+        self.start_cluster(four, five)
+        server.admit(four)
+        write(four.path(PASSWORD), password)
+        self.restic(four, "restore", "latest", "--tag", "kinfs", "--target", "/", repository=repository)
+        four.must("kinfs", "sync")
+        four.kill("kinfsd", "mount.kinfs")
+        wait_until(lambda: described(self.on(five, "")).keys() == before.keys(), 10, "the names have arrived")
+        self.assertEqual(described(self.on(five, "")), before)
+
+    def test_an_interrupt_records_no_good_backup(self):
+        one, _, far = self.hosts.all
+        SshServer(far).admit(one)
+        repository = f"sftp:root@{far.address}:/srv/vault"
+        self.start_cluster(one)
+        self.backup(one, DONE, options=(repository,))
+        good = one.status()["backups"][0]["last_good"]
+        self.hosts.cut(far)
+        running = subprocess.Popen([*one.enter, e2e.program("kinfs"), "backup", repository], stderr=subprocess.PIPE)
+        wait_until(lambda: one.pids("restic"), 20, "restic runs")
+        self.backup(one, None, "another `kinfs backup` is running", options=(repository,))
+        one.signal(signal.SIGINT, "kinfs")
+        self.assertIn(b"interrupted", running.communicate(timeout=60 * e2e.SLACK)[1])
+        self.assertNotEqual(running.returncode, DONE)
+        self.assertEqual(one.status()["backups"][0]["last_good"], good)
+
+
+if __name__ == "__main__":
+    e2e.main()
