@@ -10,7 +10,8 @@ endforeach()
 file(CONFIGURE OUTPUT page_files.inc CONTENT "@page_entries@" @ONLY)
 
 add_library(kinfs_web STATIC shown_tree.cc overview.cc recent_changes.cc conflict_calls.cc history_calls.cc
-            restore_calls.cc host_calls.cc downloads.cc http_server.cc peer_user.cc web.cc page_files.cc)
+            restore_calls.cc host_calls.cc downloads.cc http_server.cc peer_user.cc web.cc page_files.cc
+            file_calls.cc snapshot_calls.cc)
 set_target_properties(kinfs_web PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 set_source_files_properties(page_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_include_directories(kinfs_web PRIVATE ${CMAKE_CURRENT_BINARY_DIR})

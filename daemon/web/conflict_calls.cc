@@ -90,9 +90,13 @@ void add_comparison(const settle::File& file, Json& out) {
   if (!allowed && !file.is_mixed()) out["obstacle"] = allowed.error().text;
   std::vector<Result<fs::Text>> texts;
   for (const auto& sibling : file.siblings()) texts.push_back(text_to_show(file, sibling));
-  const auto first = std::ranges::find_if(texts, [](const auto& text) { return text.has_value(); });
-  const auto ancestor = first == texts.end() ? std::nullopt : ancestor_to_show(file, 1);
-  const fs::Text base{"base", ancestor.value_or(first == texts.end() ? "" : (*first)->bytes)};
+  // Without an ancestor the oldest text is the base, so that the newer lines show as added.
+  std::optional<int> oldest;
+  for (int i = 0; i < file.siblings_size(); ++i) {
+    if (texts[i] && (!oldest || file.siblings(i).time_ns() <= file.siblings(*oldest).time_ns())) oldest = i;
+  }
+  const auto ancestor = oldest ? ancestor_to_show(file, 1) : std::nullopt;
+  const fs::Text base{"base", ancestor.value_or(oldest ? texts[*oldest]->bytes : "")};
   out["base"] = fs::readable(base.bytes);
   out["is_base_ancestor"] = ancestor.has_value();
   for (std::size_t i = 0; i < texts.size(); ++i) {

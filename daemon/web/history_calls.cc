@@ -8,8 +8,6 @@
 namespace kinfs::daemon {
 namespace {
 
-using FolderEntries = std::map<std::string, Json>;  // by name
-
 const char* version_state(fs::Fate fate) {
   using enum fs::Fate;
   return fate == kLive        ? "current"
@@ -84,6 +82,11 @@ Result<Json> folder_history(const ShownTree& tree, const PastPath& path, const W
 }
 
 }  // namespace
+
+Result<FolderEntries> removed_entries(const PastPath& folder) {
+  FolderEntries out;
+  return add_entries(folder.in("removed"), true, "", &out).map([&out] { return std::move(out); });
+}
 
 Result<Json> history_size(const ShownTree& tree, const WebRequest& /*request*/) {
   auto past =

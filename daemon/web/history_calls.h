@@ -1,6 +1,8 @@
 // The calls of the page that browse the history.
 #pragma once
 
+#include <map>
+
 #include "daemon/web/shown_tree.h"
 
 namespace kinfs::daemon {
@@ -11,5 +13,10 @@ Result<Json> history_size(const ShownTree& tree, const WebRequest& request);
 /// For a folder, returns {unheard, count, entries[{path, is_folder, is_removed, time, size}]}: its names "at" a time,
 /// or else the present and the removed ones. "find" leaves only the names that contain it.
 Result<Json> browse_history(const ShownTree& tree, const WebRequest& request);
+
+using FolderEntries = std::map<std::string, Json>;  // by name
+/// Returns the entries, without their paths, that the view of removed names has in a folder. A live folder that leads
+/// to such names has the time 0.
+Result<FolderEntries> removed_entries(const PastPath& folder);
 
 }  // namespace kinfs::daemon

@@ -1,5 +1,6 @@
 #include "daemon/web/host_calls.h"
 
+#include "daemon/cli/common/evictions.h"
 #include "daemon/cli/files/pin.h"
 
 namespace kinfs::daemon {
@@ -17,6 +18,16 @@ Result<Json> pause_host(const ShownTree& tree, const WebRequest& request) {
 Result<Json> pin_path(const ShownTree& tree, const WebRequest& request) {
   const auto set = [&](const std::string& path) { return set_pin({.path = path}, request["undo"].empty()); };
   return tree.live(request).and_then(set).map([](const std::string&) { return Json::object(); });
+}
+
+Result<Json> evict_path(const ShownTree& tree, const WebRequest& request) {
+  return tree.live(request)
+      .and_then([](const std::string& path) { return set_eviction({.path = path}); })
+      .and_then([](const std::string& socket) { return Session::open(socket); })
+      .and_then([](Session session) { return session.status(); })
+      .map([](const Status& status) {
+        return Json{{"message", one_copy_warning(status)}};
+      });
 }
 
 }  // namespace kinfs::daemon

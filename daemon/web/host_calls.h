@@ -9,7 +9,9 @@ namespace kinfs::daemon {
 Result<Json> invite_host(const ShownTree& tree, const WebRequest& request);
 /// Pauses the copying, "for" a time if that is given; with "undo", resumes it.
 Result<Json> pause_host(const ShownTree& tree, const WebRequest& request);
-/// Pins "path", and does not wait for its files; with "undo", removes the pin.
+/// Pins "path", and does not wait for its files; with "undo", removes its pin or its eviction.
 Result<Json> pin_path(const ShownTree& tree, const WebRequest& request);
+/// Evicts "path", and does not wait for its files to go. Returns {message}, with a warning if one copy will be left.
+Result<Json> evict_path(const ShownTree& tree, const WebRequest& request);
 
 }  // namespace kinfs::daemon

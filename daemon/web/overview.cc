@@ -41,11 +41,9 @@ void add_other_volumes(Session& daemon, Json& volumes) {
   }
 }
 
-Json pins_for_page(Session& daemon, const std::vector<ShownTree>& trees) {
+Json pins_for_page(const std::vector<Status::OwnCopy::Pin>& pins, const std::vector<ShownTree>& trees) {
   Json out = Json::array();
-  const auto status = daemon.status();
-  if (!status) return out;
-  for (const auto& pin : status->own_copy.pins) {
+  for (const auto& pin : pins) {
     const auto pinned = fs::split_volume(pin.path);
     for (const auto& tree : trees) {
       const auto mount = mount_of(tree), path = mount + (pinned.below == "/" ? "" : pinned.below);
@@ -91,7 +89,9 @@ Result<Json> PageOverview::now() {
   add_mounted_volumes(trees, out);
   if (auto daemon = Session::open(socket)) {
     if (mount->directory == tree.top) add_other_volumes(*daemon, out["volumes"]);
-    out["pins"] = pins_for_page(*daemon, trees);
+    const auto own_copy = daemon->status().value_or(Status()).own_copy;
+    out["pins"] = pins_for_page(own_copy.pins, trees);
+    out["evictions"] = pins_for_page(own_copy.evictions, trees);
   }
   return out;
 }

@@ -53,7 +53,7 @@ Result<Json> preview_restore(const ShownTree& tree, const WebRequest& request) {
   if (!path) return pass(std::move(path));
   auto source = tree.source(request);
   if (!source) return pass(std::move(source));
-  auto at = request["at"];
+  auto at = request[request["snapshot"].empty() ? "at" : "snapshot"];
   if (!request["version"].empty()) {
     auto wanted = note_of_version(*source);
     if (!wanted) return pass(std::move(wanted));
@@ -72,7 +72,7 @@ Result<Json> preview_restore(const ShownTree& tree, const WebRequest& request) {
 Result<Json> restore_in_place(const ShownTree& tree, const WebRequest& request) {
   auto path = tree.live(request);
   if (!path) return pass(std::move(path));
-  if (request["at"].empty() && request["version"].empty())
+  if (request["at"].empty() && request["version"].empty() && request["snapshot"].empty())
     return run_own_command({"restore", "--if-unchanged", request["stamp"], *path});
   auto preview = preview_restore(tree, request);
   if (!preview) return preview;

@@ -1,5 +1,5 @@
-// The calls of the page that bring files back. Each takes a "path", and a "version" of it or a time "at". With
-// neither, it means the last removal, which replaces nothing.
+// The calls of the page that bring files back. Each takes a "path", and a "version" of it, a "snapshot" or a time
+// "at". With none of these, it means the last removal, which replaces nothing.
 #pragma once
 
 #include "daemon/web/shown_tree.h"

@@ -62,11 +62,13 @@ Result<std::string> ShownTree::live(const WebRequest& request) const {
 }
 
 Result<std::filesystem::path> ShownTree::source(const WebRequest& request) const {
-  const auto version = request["version"], at = request["at"];
-  if (version.empty() && at.empty()) return live(request);
+  const auto version = request["version"], at = request["at"], snapshot = request["snapshot"];
+  if (version.empty() && at.empty() && snapshot.empty()) return live(request);
   auto path = past(request);
   if (!path) return pass(std::move(path));
   if (!version.empty()) return without_detours(path->in("versions").string() + "/" + version);
+  if (!snapshot.empty())
+    return fs::check_snapshot_name(snapshot).and_then([&] { return without_detours(path->in("at/" + snapshot)); });
   const auto now_ns = wall_clock_ns();
   const auto time_ns = fs::parse_time(at, now_ns);
   if (!time_ns || *time_ns > now_ns) return fail(Errc::kInvalid, printable(at) + " is no time in the past");

@@ -31,7 +31,8 @@ struct ShownTree {
   Result<std::string> live(const WebRequest& request) const;
   /// Does the same, and finds the path in the history.
   Result<PastPath> past(const WebRequest& request) const { return live(request).and_then(past_path); }
-  /// Returns where "path" can be read: its "version", else its state "at" a time, else the live file.
+  /// Returns where "path" can be read: its "version", else its state in a "snapshot" or "at" a time, else the live
+  /// file.
   Result<std::filesystem::path> source(const WebRequest& request) const;
 };
 

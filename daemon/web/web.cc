@@ -7,14 +7,17 @@
 #include <csignal>
 
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/desktop/notices.h"
 #include "daemon/cli/files/file_copy.h"
 #include "daemon/web/conflict_calls.h"
 #include "daemon/web/downloads.h"
+#include "daemon/web/file_calls.h"
 #include "daemon/web/history_calls.h"
 #include "daemon/web/host_calls.h"
 #include "daemon/web/overview.h"
 #include "daemon/web/page_files.h"
 #include "daemon/web/restore_calls.h"
+#include "daemon/web/snapshot_calls.h"
 #include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
@@ -31,6 +34,12 @@ constexpr PageCall kPageCalls[] = {{"api/conflicts", false, list_conflicts},
                                    {"api/history", false, browse_history},
                                    {"api/history-size", false, history_size},
                                    {"api/preview", false, preview_restore},
+                                   {"api/files", false, list_files},
+                                   {"api/copies", false, count_shown_files},
+                                   {"api/removed", false, list_removed},
+                                   {"api/snapshots", false, list_shown_snapshots},
+                                   {"api/snapshot", true, change_snapshot},
+                                   {"api/evict", true, evict_path},
                                    {"api/settle", true, settle_conflict},
                                    {"api/restore", true, restore_in_place},
                                    {"api/copy", true, restore_as_copy},
@@ -106,26 +115,49 @@ Result<ShownTree> tree_to_show(const std::string& path, const std::string& socke
   return fail(Errc::kRefused, printable(*given) + " is not in a mount of kinfs; name a folder in one");
 }
 
-}  // namespace
+Result<void> open_in_browser(const std::string& link) {
+  const char* search_path = std::getenv("PATH");
+  const auto opener = find_in_path("xdg-open", search_path != nullptr ? search_path : "/usr/bin");
+  if (!opener) return fail(Errc::kRefused, "--open needs the program xdg-open; install it: apt install xdg-utils");
+  return start_program({*opener, link}, "/dev/null").map([](const ProcessId&) {});
+}
 
-int web(const WebOptions& options, const std::string& socket_option) {
-  const auto tree = tree_to_show(options.path, socket_option);
-  if (!tree) return give_up(tree.error());
+Result<void> serve_page(const WebOptions& options, const std::string& socket_option) {
+  constexpr unsigned kUnseenS = 3600;
+  auto tree = tree_to_show(options.path, socket_option);
+  if (!tree) return pass(std::move(tree));
   use_own_unfinished_name();
   // The working directory would keep the mount busy.
-  if (::chdir("/") != 0) return give_up(failure_at("enter", "/").value());
-  for (const int signal : {SIGINT, SIGTERM}) std::signal(signal, end_page);
+  if (::chdir("/") != 0) return failure_at("enter", "/");
+  for (const int signal : {SIGINT, SIGTERM, SIGALRM}) std::signal(signal, end_page);
   std::optional<PageOverview> overview;
+  Result<void> opened;
   const auto on_ready = [&](const std::string& link) {
     overview.emplace(*tree);
     complain(
         fmt::format("open this link to see {}. The page acts with your rights. Ctrl-C ends it.", printable(tree->top)));
     fmt::print("{}\n", link);
-    return flush_output() == 0;
+    if (options.opens) ::alarm(kUnseenS), opened = open_in_browser(link);
+    return flush_output() == 0 && opened.has_value();
   };
-  const auto handler = [&](const WebRequest& request) { return route(*tree, *overview, request); };
-  const auto served = serve_http(options.port, handler, on_ready);
-  return served ? kExitDone : give_up(served.error());
+  const auto handler = [&](const WebRequest& request) {
+    if (options.opens) ::alarm(kUnseenS);
+    return route(*tree, *overview, request);
+  };
+  return serve_http(options.port, handler, on_ready).and_then([&opened] { return opened; });
+}
+
+}  // namespace
+
+int web(const WebOptions& options, const std::string& socket_option) {
+  const auto served = serve_page(options, socket_option);
+  if (served) return kExitDone;
+  // The menu of applications gives it no terminal.
+  if (options.opens && ::isatty(STDERR_FILENO) == 0) {
+    (void)DesktopNotices::connect().and_then(
+        [&](DesktopNotices desktop) { return desktop.show("kinfs cannot open its page", served.error().text); });
+  }
+  return give_up(served.error());
 }
 
 }  // namespace kinfs::daemon

@@ -64,8 +64,7 @@ class Page(BrowserTest):
         page = self.browser
         page.open(self.link)
         page.shows("h1", "All files are safe")
-        for host in json.loads(self.lab.kinfs(1, "ring", "--json").stdout)["hosts"]:
-            page.shows("#ring tr", host["name"], f"{int(host['first'] * 100 / 1024 + 0.5)} %", "100 %")
+        page.shows(".card", "Backup", "There is none", "kinfs backup --daily")
         page.shows(".card", "free of", "30 days")
         self.assertEqual(page.texts(".verdict button"), [])
         for call in ("invite", "pause", "pin"):

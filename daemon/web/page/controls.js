@@ -1,7 +1,7 @@
 // The buttons that change this host. The overview has `pins` only if the user may give it commands.
 import {card, h, notify, openDialog, withCode} from './dom.js';
 import {act, ask} from './server.js';
-import {pathLabel} from './words.js';
+import {nameText, pathLabel, topOf} from './words.js';
 
 async function invite() {
   const {error, message} = await ask('invite', {}, 'POST');
@@ -33,10 +33,30 @@ export function pinButton({pins, status}, path) {
     h('button', {onclick: () => act('pin', {path}, 'Pinned; the files come in the background')}, 'Pin to this host');
 }
 
+/** Returns {path, word} for the pin or the eviction that holds for a path: the nearest one at or above it. */
+export function choiceOf({pins = [], evictions = []}, path) {
+  const covers = top => topOf(top) === topOf(path) && (top === '' || `${path}/`.startsWith(`${top}/`));
+  return [...pins.map(top => ({path: top, word: 'pinned'})), ...evictions.map(top => ({path: top, word: 'evicted'}))]
+    .filter(choice => covers(choice.path)).sort((a, b) => b.path.length - a.path.length)[0];
+}
+
+export function choiceButtons(overview, path) {
+  if (!overview.pins || !overview.status.node.roaming) return null;
+  const choice = choiceOf(overview, path) || {};
+  const button = (label, call, query, success) => h('button',
+    {onclick: () => act(call, {path, ...query}, success), 'aria-label': `${label} ${nameText(path)}`}, label);
+  return [
+    choice.path === path && (choice.word === 'pinned' ? button('Unpin', 'pin', {undo: 'yes'}, 'Unpinned') :
+      button('Keep again', 'pin', {undo: 'yes'}, 'Ended the eviction')),
+    choice.word !== 'pinned' && button('Pin', 'pin', {}, 'Pinned; the files come in the background'),
+    choice.word !== 'evicted' && button('Evict', 'evict', {}, 'Evicted; large files go once they are safe elsewhere'),
+  ];
+}
+
 export function pinsCard(overview) {
   const {pins, status} = overview;
   return pins && status.node.roaming && card('Pinned', `always on ${status.node.name}`, pins.length === 0 ?
-    h('p.muted', 'To pin a file or folder, open it under History.') :
+    h('p.muted', 'To pin a file or folder, look for it under Files.') :
     h('ul.rows', {id: 'pins'}, pins.map(path => h('li',
       h('a.grow', {href: `#history/${path}`}, path ? pathLabel(path) : 'All files'), pinButton(overview, path)))));
 }

@@ -50,7 +50,7 @@ function consequences(plan) {
 }
 
 /** Shows a past file of this size, or without a size a folder, and what a restore would replace. */
-async function offerRestore(query, time, bytes) {
+export async function offerRestore(query, time, bytes) {
   const isFile = bytes !== undefined;
   const name = nameText(query.path) || 'All files';
   notify('busy', 'Reading the history…');

@@ -6,13 +6,14 @@ import {ConflictList} from './conflict_list.js';
 import {ConflictView} from './conflicts.js';
 import {Copying} from './copying.js';
 import {h, show, withCode} from './dom.js';
+import {FilesView} from './files.js';
 import {HistoryView} from './history.js';
 import {Overview} from './overview.js';
 import {ask} from './server.js';
 
 const POLL_MS = 2000;
 const PATIENCE_MS = 10000;
-const TABS = {overview: 'Overview', conflicts: 'Conflicts', history: 'History'};
+const TABS = {overview: 'Overview', conflicts: 'Conflicts', history: 'History', files: 'Files'};
 
 class Page {
   constructor() {
@@ -27,7 +28,8 @@ class Page {
     this.tab = Object.keys(TABS).includes(tab) ? tab : 'overview';
     if (tab === 'history') this.view = new HistoryView(this, path, Number(at));
     else if (tab === 'conflicts') this.view = path ? new ConflictView(this, path) : this.conflictList;
-    else this.view = new Overview(this.copying);
+    else if (tab === 'files') this.view = new FilesView(this, path);
+    else this.view = new Overview(this);
     this.loading = {cue: null, isRunning: false};
     document.getElementById('dialog').close();
     show('view');

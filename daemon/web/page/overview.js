@@ -1,10 +1,11 @@
-// The first view: verdict, hosts, volumes, copying, space, ring and recent changes.
+// The first view: verdict, hosts, volumes, copying, space, copies, backup and recent changes.
 import {hostButtons, pinsCard} from './controls.js';
 import {card, empty, h, icon, withCode} from './dom.js';
+import {backupCard, copiesCard} from './safety.js';
 import {ask} from './server.js';
-import {ago, count, date, pathLabel, pathText, percent, size} from './words.js';
+import {ago, count, date, pathLabel, pathText, size} from './words.js';
 
-const COLOURS = 8;  // in style.css
+const MOST_ROWS_UNASKED = 20000;  // a count of so many takes about a second
 const CHANGE_TONES = {created: 'good', removed: 'bad', changed: 'calm', moved: 'calm'};
 
 /** The headline of a host without problems. Files are safe only if two copies of each are counted. */
@@ -88,24 +89,6 @@ function hostsCard({hosts, node}) {
     h('ul.rows.grow', {id: 'hosts'}, hosts.map(host => hostRow(host, node.name)))));
 }
 
-function ringCard({ring}) {
-  if (!ring) return card('Ring', '', empty('Not known', 'The daemon of this host has not reported the ring.'));
-  let end = 0;
-  const arcs = ring.hosts.map((host, i) => {
-    end += host.first;
-    return h(`circle.colour${i % COLOURS}`, {r: 48, pathLength: ring.partitions, transform: 'rotate(-90)',
-      'stroke-dasharray': `${Math.max(0, host.first - 6)} ${ring.partitions}`, 'stroke-dashoffset': host.first - end});
-  });
-  return card('Ring', 'where the data lies', h('div.beside',
-    h('svg.ring', {viewBox: '-60 -60 120 120', 'aria-hidden': true}, arcs,
-      h('text.large', {y: 1}, ring.partitions), h('text', {y: 16}, 'partitions')),
-    h('table.grow', {id: 'ring'}, h('tr', h('th', 'Host'), h('th', 'First owner'), h('th', 'Stores')),
-      ring.hosts.map((host, i) => h('tr',
-        h('td', h(`span.dot.colour${i % COLOURS}`), host.name, host.zone && h('span.muted', ` ${host.zone}`)),
-        h('td', percent(host.first / ring.partitions)),
-        h('td', host.roaming ? 'own copy' : percent(host.owned / ring.partitions)))))));
-}
-
 function spaceCard({disk, space, node}, past) {
   const gauge = (title, amount, share, words, tone = '') => h('div.gauge',
     h('div.spread', h('strong', title), h('span', amount)),
@@ -137,24 +120,38 @@ function changesCard({list, trouble}) {
 }
 
 export class Overview {
-  constructor(copying) {
-    this.copying = copying;
+  constructor(page) {
+    this.page = page;
   }
 
   /** Once a minute, because the question makes the mount drop its cache of the history. */
-  cue() {
-    return new Date().getMinutes();
+  cue({status}) {
+    return [new Date().getMinutes(), status.problems.map(problem => problem.kind)].join();
   }
 
   async load() {
+    if (this.page.overview.status.disk.rows <= MOST_ROWS_UNASKED) this.count();
     this.past = await ask('history-size');
+  }
+
+  async count() {
+    if (this.isCounting) return;
+    this.isCounting = true;
+    this.counted = {...await ask('copies'), time: Date.now()};
+    this.isCounting = false;
+    this.page.draw();
   }
 
   draw(overview, trouble) {
     const {status, volumes} = overview;
+    const countNow = () => {
+      this.count();
+      this.page.draw();
+    };
     return [trouble ? h('section.verdict', h('h1', 'Last known state')) : verdict(overview),
       status.notices.map(notice => h('p.banner.warn', withCode(notice))), h('div.board',
         h('div', hostsCard(status), volumes.length > 1 && volumesCard(volumes), changesCard(overview.changes)),
-        h('div', this.copying.draw(), pinsCard(overview), spaceCard(status, this.past), ringCard(status)))];
+        h('div', this.page.copying.draw(), copiesCard(status, this.counted, !this.isCounting && countNow),
+          backupCard(status), pinsCard(overview), spaceCard(status, this.past)))];
   }
 }

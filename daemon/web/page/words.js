@@ -16,6 +16,7 @@ export function pathText(path) {
 /** Returns the path of the top of a path's volume: 'photos:', or '' in the first one. */
 export const topOf = path => path.slice(0, path.indexOf(':') + 1);
 export const lastName = path => path.slice(path.lastIndexOf('/') + 1);
+export const parentOf = path => path.slice(0, Math.max(0, path.lastIndexOf('/')));
 export const nameText = path => pathText(lastName(path));
 export const pathLabel = path => [h('span.muted', pathText(path.slice(0, path.lastIndexOf('/') + 1))), nameText(path)];
 export const isPicture = path => /\.(png|jpe?g|gif|webp)$/i.test(path);
