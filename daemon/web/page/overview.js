@@ -150,8 +150,9 @@ export class Overview {
     };
     return [trouble ? h('section.verdict', h('h1', 'Last known state')) : verdict(overview),
       status.notices.map(notice => h('p.banner.warn', withCode(notice))), h('div.board',
-        h('div', hostsCard(status), volumes.length > 1 && volumesCard(volumes), changesCard(overview.changes)),
+        h('div', hostsCard(status), volumes.length > 1 && volumesCard(volumes), changesCard(overview.changes),
+          spaceCard(status, this.past)),
         h('div', this.page.copying.draw(), copiesCard(status, this.counted, !this.isCounting && countNow),
-          backupCard(status), pinsCard(overview), spaceCard(status, this.past)))];
+          backupCard(status), pinsCard(overview)))];
   }
 }
