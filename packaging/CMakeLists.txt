@@ -24,6 +24,7 @@ install(FILES prometheus/alerts.yml ${CMAKE_SOURCE_DIR}/daemon/serve/http/openap
 # Installed as an example, since kinfs init and kinfs join write /etc/kinfs/kinfs.toml.
 install(FILES kinfs.toml ${CMAKE_SOURCE_DIR}/examples/cart/cart.py
         DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/examples)
+install(DIRECTORY devices DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs/examples)
 install(FILES desktop/kinfs.desktop DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/applications)
 install(FILES ${CMAKE_SOURCE_DIR}/daemon/web/page/icon.svg RENAME kinfs.svg
         DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/icons/hicolor/scalable/apps)

@@ -1,5 +1,5 @@
 add_executable(daemon_test serve/admin_test.cc host/status/attention_test.cc cli/cli_test.cc
-               host/status/clocks_test.cc
+               host/status/clocks_test.cc host/status/backups_test.cc
                base/config_test.cc host/copies/holdings_test.cc serve/identity_test.cc join/invitations_test.cc
                host/tree/pin_keeper_test.cc cli/process_test.cc serve/run_file_test.cc serve/runner_test.cc
                cli/session_test.cc serve/host_log_test.cc cli/typed_input_test.cc host/past/history_test.cc

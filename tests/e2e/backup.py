@@ -181,8 +181,8 @@ class Daily(Backups):
         self.restart_later(other, "+3d")
         wait_until(lambda: b"daily backup of host1 is overdue" in other.run("kinfs", "status").stdout, 30, other.log)
         self.assertEqual(other.run("kinfs", "status").returncode, ATTENTION)
-        metrics = other.must("bash", "-c", r"exec 3<>/dev/tcp/127.0.0.1/9946; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3;"
-                                           " cat <&3")
+        scrape = r"exec 3<>/dev/tcp/127.0.0.1/9946; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3; cat <&3"
+        metrics = other.must("bash", "-c", scrape)
         self.assertIn("\nkinfs_backups_overdue 1\n", metrics)
         self.assertRegex(metrics, r'\nkinfs_backup_age_seconds{host="host1"} 259\d\d\d\n')
         self.backup(server, DONE, "expects no daily backup", options=("--stop",))

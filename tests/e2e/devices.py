@@ -18,7 +18,8 @@ def example(name):
 
 def commands(heading):
     """Returns the commands below a heading of the page, without their prompts."""
-    parts = re.split(r"\n\.S[hs] ", read(SOURCE + "/man/kinfs-devices.7").decode().replace("\\e\n", ""))
+    page = read(SOURCE + "/man/kinfs-devices.7").decode().replace("USER", "anna").replace("READER", "ben")
+    parts = re.split(r"\n\.S[hs] ", page.replace("\\e\n", ""))
     (part,) = (part for part in parts if part.startswith(heading + "\n"))
     return re.findall(r"^[a-z]+[#$] (.*)", part, re.MULTILINE)
 

@@ -6,7 +6,6 @@ import glob
 import os
 import shlex
 import unittest
-from unittest import mock
 
 import lab as e2e
 import virtual_machine
@@ -28,9 +27,8 @@ class Nfs(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         hosts = cls.enterClassContext(Hosts(1))
-        with mock.patch.multiple(virtual_machine, MODULES=virtual_machine.MODULES + MODULES,
-                                 TOOLS=virtual_machine.TOOLS + ",nfs-kernel-server,netbase"):
-            cls.host, cls.machine = hosts[1], cls.enterClassContext(virtual_machine.VirtualMachine(hosts))
+        machine = virtual_machine.VirtualMachine(hosts, packages=("nfs-kernel-server", "netbase"), drivers=MODULES)
+        cls.host, cls.machine = hosts[1], cls.enterClassContext(machine)
         cls.host.must("kinfs", "init", "--mount", SHARED)
         cls.machine.must(f"kinfs join {cls.host.must('kinfs', 'invite').strip()} --name guest --mount {SHARED}")
         for name, path in (("exports", "/etc/exports"), ("nfs-sysctl.conf", "/etc/sysctl.conf")):

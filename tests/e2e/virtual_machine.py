@@ -25,13 +25,13 @@ ip link set eth0 up
 """
 
 
-def make_root(root, release, architecture, packages, script):
+def make_root(root, release, architecture, packages, script, drivers=()):
     """Only unpacks the packages, since this machine may not run their scripts. Returns the kernel's file."""
     must("unshare", "--mount", "mmdebstrap", "--variant=extract", f"--architectures={architecture}",
          f"--include={TOOLS},{packages}", release, root, timeout=900)
     (modules,) = glob.glob(root + "/lib/modules/*")
     for module in glob.glob(modules + "/**/*.ko*", recursive=True):
-        if not os.path.basename(module).startswith(MODULES):
+        if not os.path.basename(module).startswith(MODULES + drivers):
             os.unlink(module)
     must("depmod", "-b", root, os.path.basename(modules))
     write(root + "/etc/passwd", "root:x:0:0::/root:/bin/sh\n")
@@ -61,12 +61,12 @@ def ask(line, command, end):
 class VirtualMachine:
     """An amd64 machine with the programs of this build, on the switch of `hosts`. Use it in a `with` statement."""
 
-    def __init__(self, hosts, *options):
+    def __init__(self, hosts, *options, packages=(), drivers=()):
         self.hosts, root = hosts, hosts.directory + "/machine"
         kernel = make_root(root, platform.freedesktop_os_release()["VERSION_CODENAME"], "amd64",
-                           "linux-image-cloud-amd64,curl,fuse3,procps",
+                           ",".join(("linux-image-cloud-amd64", "curl", "fuse3", "procps", *packages)),
                            f"ip address add {PREFIX}200/24 dev eth0\n"
-                           "stty -echo; echo booted; PS1= PS2= exec sh\n")
+                           "stty -echo; echo booted; PS1= PS2= exec sh\n", drivers)
         for name in ("kinfs", "kinfsd", "mount.kinfs"):
             must("strip", "-o", f"{root}/usr/bin/{name}", program(name))
             for library in re.findall(r"=> (/\S+)", must("ldd", program(name)).decode()):

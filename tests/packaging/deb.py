@@ -77,6 +77,8 @@ class DebTest(unittest.TestCase):
             f"usr/share/doc/kinfs/{name}" for name in (*GUIDES, "copyright", "changelog.gz")}
         expected |= {"usr/share/kinfs/alerts.yml", "usr/share/kinfs/openapi.yaml"}
         expected.add("usr/share/doc/kinfs/examples/cart.py")
+        expected |= {f"usr/share/doc/kinfs/examples/{name}"
+                     for name in glob.glob("devices/*", root_dir=os.path.join(SOURCE, "packaging"))}
         expected |= {AUTOSTART, "usr/share/applications/kinfs.desktop",
                      "usr/share/icons/hicolor/scalable/apps/kinfs.svg"}
         for shell, script in (("bash", "bash-completion/completions/kinfs"), ("zsh", "zsh/vendor-completions/_kinfs"),
