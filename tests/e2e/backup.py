@@ -107,8 +107,38 @@ class OneHost(Backups):
         host.must("mv", REPOSITORY, "/srv/unplugged")
         self.backup(host, UNREACHABLE, "out of reach", "--new")
         self.assertFalse(os.path.exists(host.path(REPOSITORY)))
-        self.backup(host, DONE, "Made the repository", options=("--new", REPOSITORY))
+        host.must("kinfs", "umount", "--keep", SHARED)
+        self.backup(host, UNREACHABLE, "Made the repository", options=("--new", REPOSITORY))
+        self.assertEqual(host.status()["backups"], [])
+        host.start()
+        self.backup(host, DONE)
         self.assertNotIn("has failed", host.must("kinfs", "status"))
+
+    def while_restic_reads(self, action):
+        """Starts a backup, and calls `action` after restic has listed the top, and before it has come to `photos`."""
+        host = self.host
+        host.must("sh", "-ec", f"cd {SHARED}; mkdir -p a photos; echo sea > photos/beach; touch $(seq -f a/%g 300)")
+        host.must("sh", "-ec", f"(inotifywait -e open {SHARED}/a && pkill -STOP -x restic && echo >/srv/stopped) "
+                               ">/srv/watching 2>&1 </dev/null &")
+        wait_until(lambda: b"established" in read(host.path("/srv/watching")), 10, "the watch is set")
+        running = subprocess.Popen([*host.enter, e2e.program("kinfs"), "backup", REPOSITORY])
+        wait_until(lambda: os.path.exists(host.path("/srv/stopped")), 60, "restic reads")
+        action()
+        host.signal(signal.SIGCONT, "restic")
+        return running.wait(60 * e2e.SLACK)
+
+    def test_a_folder_that_is_renamed_meanwhile_is_saved(self):
+        self.assertEqual(self.while_restic_reads(lambda: self.host.must("mv", SHARED + "/photos", SHARED + "/z")), DONE)
+        self.assertEqual(self.restic(self.host, "dump", "--tag", "kinfs", "latest", SHARED + "/z/beach"), "sea\n")
+
+    def test_only_a_checked_backup_gets_the_tag(self):
+        self.assertEqual(self.while_restic_reads(lambda: self.host.kill("restic")), UNREACHABLE)  # its lock stays
+        os.unlink(self.host.path("/srv/stopped"))
+        self.assertEqual(self.while_restic_reads(lambda: self.host.must("umount", "-l", SHARED)), UNREACHABLE)
+        self.assertNotIn(["kinfs"], self.tags(self.host))
+        self.host.start()
+        self.backup(self.host, DONE)
+        self.assertEqual(self.tags(self.host)[-1], ["kinfs"])
 
     def test_bad_input_names_the_way_out(self):
         host = self.host
@@ -121,7 +151,8 @@ class OneHost(Backups):
         given = (REPOSITORY, "--password-file", "/srv/word")
         self.backup(host, REFUSED, "chmod 600 /srv/word", options=given)
         os.chmod(host.path("/srv/word"), 0o600)
-        self.backup(host, DONE, options=given)
+        self.backup(host, ATTENTION, "The backup has", options=("--daily", *given))
+        self.backup(host, DONE, options=())
         self.assertIn("another password", self.backup(host, None))
         self.assertFalse(os.path.exists(host.path(PASSWORD)))
         write(host.path("/etc/kinfs/backup.env"), "no variable\n", "a")
@@ -202,9 +233,10 @@ class Daily(Backups):
                             "/srv/home", "HOME=/srv/home", "XDG_RUNTIME_DIR=/run/user/65534",
                             "PATH=/run/bin:/usr/bin:/usr/sbin", "sh", "-ec", script)
         self.says(user("kinfs init --user --mount ~/Shared; echo dear > ~/Shared/letter"), DONE)
-        self.says(user("kinfs backup --daily ~/disk"), DONE, "while you are logged in", "has 1 file")
+        self.says(user("XDG_STATE_HOME=~/state kinfs backup --daily ~/disk"), DONE, "while you are logged in", "has 1 file")
         self.assertIn("--user start kinfs-backup.timer", read(host.path("/srv/systemctl.log")).decode())
         self.says(user(self.command_of(host, "/srv/home/.config/systemd/user/kinfs-backup.service")), DONE)
+        self.assertFalse(os.path.exists(host.path("/srv/home/.local/state/kinfs/backup")))
         self.says(user("restic -r ~/disk -p ~/.config/kinfs/backup.password dump latest ~/Shared/letter"), DONE, "dear")
 
 

@@ -22,7 +22,8 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kMostFailureBytes = 500;
-/// A file that a program replaces all the time may fail once without being damaged.
+/// A file that a program replaces all the time may fail once without being damaged. A folder that has vanished may only
+/// have got another name.
 constexpr int kBackupAttempts = 2;
 
 std::int64_t backup_clock_ms() {
@@ -67,10 +68,10 @@ class BackupRun {
   const BackupFiles files_{socket_};
   std::vector<BackupRecord> records_;
   BackupRecord record_;
-  bool lacks_timer_ = false;
+  bool has_made_ = false, lacks_timer_ = false;
 };
 
-/// A timer lacks the variables of this shell, so its command must name the file.
+/// A timer lacks the variables of this shell, so the file must be noted for it.
 std::string BackupRun::password_file() const {
   const char* named = options_.is_daily ? std::getenv("RESTIC_PASSWORD_FILE") : nullptr;
   const std::string file = options_.password_file.empty() && named != nullptr ? named : options_.password_file;
@@ -79,15 +80,20 @@ std::string BackupRun::password_file() const {
 
 /// A disk that is not mounted looks like a repository that was never made.
 Result<void> BackupRun::create_repository(const Restic& restic, const Error& absent) {
-  if (options_.is_scheduled || (record_.good_ms != 0 && !options_.is_new)) {
+  if (options_.is_scheduled || (files_.knows_repository(repository_) && !options_.is_new)) {
     return fail(Errc::kUnavailable,
                 fmt::format("the repository {0} is out of reach; connect its disk or its server. If it is gone for "
                             "good, run `kinfs backup --new {0}`. {1}",
                             pasteable(record_.repository), absent.text));
   }
   auto made = restic.create();
-  if (made) fmt::print("Made the repository {}.\n", printable(record_.repository));
-  return made;
+  if (!made) return made;
+  has_made_ = true;
+  fmt::print("Made the repository {}.\n", printable(record_.repository));
+  if (record_.good_ms == 0) return {};
+  // That backup has gone with the earlier repository.
+  record_ = {.host = record_.host, .repository = record_.repository, .daily_since_ms = record_.daily_since_ms};
+  return write_backup_record(socket_, record_);
 }
 
 Result<Restic> BackupRun::open_repository() {
@@ -102,14 +108,14 @@ Result<Restic> BackupRun::open_repository() {
   if (auto made = lacks_password ? files_.make_password() : Result<void>(); !made) return pass(std::move(made));
   auto opened = restic->open();
   if (!opened && opened.error().code == Errc::kNotFound) opened = create_repository(*restic, opened.error());
-  if (opened && lacks_password) {
+  if ((opened || has_made_) && lacks_password) {
     fmt::print("Its password is in {}. Keep a copy away from these hosts: without it, nobody can read the backup.\n",
                printable(file));
   }
-  if (opened) return restic;
+  if (opened) return files_.note_repository(repository_).and_then([&restic] { return restic; });
   auto error = opened.error();
   // An interrupt may have come after the repository had got this password.
-  if (lacks_password && error.code != Errc::kCancelled) ::unlink(file.c_str());
+  if (lacks_password && error.code != Errc::kCancelled && !has_made_) ::unlink(file.c_str());
   if (error.code == Errc::kAccess) {
     error.text = fmt::format(
         "the repository {} has another password; put that into {}, or name its file with "
@@ -126,11 +132,16 @@ Result<Restic> BackupRun::open_repository() {
 
 /// This comes before the first backup, which may take days. If that never ends, the status says so.
 Result<void> BackupRun::set_up_daily() {
-  auto program = files_.set_daily_repository(repository_).and_then([] { return find_program("kinfs"); });
+  auto program = files_.set_daily({{repository_, password_file()}}).and_then([] { return find_program("kinfs"); });
   if (!program) return pass(std::move(program));
-  std::vector<std::string> command{*program, "--socket", socket_, "backup", kScheduledOption};
+  std::vector<std::string> command;
+  // These say where a user's files and socket are, and the timer may have other values.
+  for (const char* name : {"XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"}) {
+    if (const char* value = std::getenv(name)) command.push_back(fmt::format("{}={}", name, value));
+  }
+  if (!command.empty()) command.insert(command.begin(), "/usr/bin/env");
+  command.insert(command.end(), {*program, "--socket", socket_, "backup", kScheduledOption});
   if (!own_instance().empty()) command.insert(command.end(), {"--instance", own_instance()});
-  if (!password_file().empty()) command.insert(command.end(), {"--password-file", password_file()});
   const auto host = Launcher::of_host("", socket_);
   lacks_timer_ = !host || host->first.kind() == Launcher::Kind::kBackground;
   if (lacks_timer_) {
@@ -157,17 +168,14 @@ Result<Restic::Saved> BackupRun::save(const Restic& restic) {
   for (int attempt = 1;; ++attempt) {
     auto saved = restic.save(status_.node.name, sources.folders());
     if (!saved) return saved;
-    std::erase_if(saved->unread, has_vanished);
-    auto whole = sources.check_still_mounted();
-    if (whole && saved->unread.empty()) {
+    if (auto whole = sources.check_still_mounted(); !whole) return pass(std::move(whole));
+    if (!saved->unread.empty() && attempt < kBackupAttempts) continue;
+    if (std::ranges::all_of(saved->unread, has_vanished)) {
+      print_paths("These were removed or moved during the backup, so it lacks them", saved->unread);
       sources.print_left_out(status_);
-      return saved;
+      return restic.mark_good(saved->snapshot).and_then([&saved] { return saved; });
     }
-    if (const auto marked = restic.mark_incomplete(saved->snapshot); !marked)
-      complain(fmt::format("restic's snapshot {} is incomplete, and has no tag that says so; {}", saved->snapshot,
-                           marked.error().text));
-    if (!whole) return pass(std::move(whole));
-    if (attempt < kBackupAttempts) continue;
+    std::erase_if(saved->unread, has_vanished);
     print_paths("These cannot be read, so the backup lacks them", saved->unread);
     return fail(Errc::kNotFound,
                 fmt::format("the backup is incomplete, since {} cannot be read{}. `kinfs status` names lost files, and "
@@ -239,10 +247,10 @@ int stop_daily_backup(const std::string& socket, const Status& status, const std
   bool had_timer = false;
   if (host == status.node.name) {
     const BackupFiles files(socket);
-    had_timer = files.daily_repository().value_or(std::nullopt).has_value();
+    had_timer = files.daily().value_or(std::nullopt).has_value();
     const auto own = Launcher::of_host("", socket);
     auto done = own ? own->first.forget_backup_timer() : Result<void>();
-    if (done) done = files.set_daily_repository(std::nullopt);
+    if (done) done = files.set_daily(std::nullopt);
     if (!done) return give_up(done.error());
   }
   const auto ended = read_backup_records(socket, host).and_then([&](std::vector<BackupRecord> records) {
@@ -263,16 +271,21 @@ int backup(const BackupOptions& options, const std::string& socket_option) {
   auto status = Session::open(socket).and_then([](Session session) { return session.status(); });
   if (!status) return give_up(status.error());
   if (options.stops) return stop_daily_backup(socket, *status, options.host.empty() ? status->node.name : options.host);
-  const auto given =
-      options.repository.empty() ? BackupFiles(socket).daily_repository() : std::optional(options.repository);
-  if (!given) return give_up(given.error());
-  if (!*given) {
+  auto chosen = options;
+  if (options.repository.empty()) {
+    const auto daily = BackupFiles(socket).daily();
+    if (!daily) return give_up(daily.error());
+    const auto kept = daily->value_or(BackupFiles::Daily());
+    chosen.repository = kept.repository;
+    if (options.password_file.empty()) chosen.password_file = kept.password_file;
+  }
+  if (chosen.repository.empty()) {
     complain("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
     return kExitUsage;
   }
-  auto repository = checked_repository(**given);
+  auto repository = checked_repository(chosen.repository);
   if (!repository) return give_up(repository.error());
-  return BackupRun(options, socket, std::move(*status), std::move(*repository)).run();
+  return BackupRun(chosen, socket, std::move(*status), std::move(*repository)).run();
 }
 
 }  // namespace kinfs::daemon

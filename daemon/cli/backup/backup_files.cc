@@ -37,6 +37,14 @@ Result<void> check_is_secret(const std::string& file) {
                                           printable(file), pasteable(file)));
 }
 
+Result<void> write_private(const std::string& file, const std::string& text) {
+  return make_folders(folder_above(file), 0700).and_then([&] { return write_whole_file(file, text, 0600); });
+}
+
+std::string line_for(const std::string& repository) {
+  return to_hex(bytes_view(short_sha256(shown_repository(repository)))) + "\n";
+}
+
 Environment own_environment() {
   Environment out;
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -83,6 +91,8 @@ Result<void> add_variables(const std::string& file, Environment& out) {
 
 Result<std::string> checked_repository(const std::string& given) {
   constexpr std::string_view kLocal = "local:";
+  if (given.find('\n') != std::string::npos)
+    return fail(Errc::kInvalid, printable(given) + " has a line break; give the repository a name without one");
   const bool is_remote = given.find(':') < given.find('/') && !given.starts_with(kLocal);
   if (is_remote) return given;
   auto path = absolute_path(given.starts_with(kLocal) ? given.substr(kLocal.size()) : given);
@@ -116,21 +126,32 @@ Result<Descriptor> BackupFiles::lock() const {
   return fail(Errc::kBusy, "another `kinfs backup` is running on this host; wait for its end");
 }
 
-Result<std::optional<std::string>> BackupFiles::daily_repository() const {
+Result<std::optional<BackupFiles::Daily>> BackupFiles::daily() const {
   auto text = read_whole_file(stem_ + ".repository", kMostSettingBytes);
   if (!text && text.error().code == Errc::kNotFound) return std::nullopt;
   if (!text) return pass(std::move(text));
-  return text->substr(0, text->find_last_not_of('\n') + 1);
+  text->erase(text->find_last_not_of('\n') + 1);
+  const auto end = text->find('\n');
+  return Daily{text->substr(0, end), end == std::string::npos ? "" : text->substr(end + 1)};
 }
 
-Result<void> BackupFiles::set_daily_repository(const std::optional<std::string>& repository) const {
+Result<void> BackupFiles::set_daily(const std::optional<Daily>& daily) const {
   const auto file = stem_ + ".repository";
-  if (repository)
-    return make_folders(folder_above(file), 0700).and_then([&] {
-      return write_whole_file(file, *repository + "\n", 0600);
-    });
+  if (daily) return write_private(file, fmt::format("{}\n{}\n", daily->repository, daily->password_file));
   if (::unlink(file.c_str()) != 0 && errno != ENOENT) return failure_at("remove", file);
   return {};
+}
+
+bool BackupFiles::knows_repository(const std::string& repository) const {
+  return read_whole_file(stem_ + ".known", kMostSettingBytes).value_or("").find(line_for(repository)) !=
+         std::string::npos;
+}
+
+Result<void> BackupFiles::note_repository(const std::string& repository) const {
+  if (knows_repository(repository)) return {};
+  auto lines = line_for(repository) + read_whole_file(stem_ + ".known", kMostSettingBytes).value_or("");
+  lines.resize(std::min(lines.size(), kMostSettingBytes));
+  return write_private(stem_ + ".known", lines);
 }
 
 Result<Environment> BackupFiles::environment(const std::string& given_file, bool is_unattended) const {

@@ -1,5 +1,6 @@
-// The private files with which a user backs up one host: the password, further variables for restic, and the repository
-// of the daily backup. They lie beside the configuration, and never in a shared directory.
+// The private files with which a user backs up one host: the password, further variables for restic, the repository
+// of the daily backup, and those that have existed. They lie beside the configuration, and never in a shared
+// directory.
 #pragma once
 
 #include <optional>
@@ -28,9 +29,16 @@ class BackupFiles {
 
   /// Keeps other backups of this host away while the result lives. Fails with kBusy.
   Result<Descriptor> lock() const;
+  struct Daily {
+    std::string repository;
+    std::string password_file;  // empty: the usual one
+  };
   /// Returns nullopt if no daily backup is set up.
-  Result<std::optional<std::string>> daily_repository() const;
-  Result<void> set_daily_repository(const std::optional<std::string>& repository) const;
+  Result<std::optional<Daily>> daily() const;
+  Result<void> set_daily(const std::optional<Daily>& daily) const;
+  /// Whether note_repository() was ever called for it. If so, its absence is no reason to make it.
+  bool knows_repository(const std::string& repository) const;
+  Result<void> note_repository(const std::string& repository) const;
 
   /// Returns the variables of this process, or for a run that `is_unattended` those that a timer has too, and then
   /// those of variables_file(). They name a password: `given_file`, else one that they name anyway, else

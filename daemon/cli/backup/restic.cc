@@ -130,12 +130,20 @@ Result<void> Restic::open() const { return run_to_success({"cat", "config", "--n
 
 Result<void> Restic::create() const { return run_to_success({"init"}); }
 
-Result<void> Restic::mark_incomplete(const std::string& snapshot) const {
-  return run_to_success({"tag", "--set", "incomplete", snapshot});
+Result<void> Restic::mark_good(const std::string& snapshot) const {
+  (void)run({"unlock"});  // only the locks of programs that have died
+  auto ended = run({"tag", "--set", "kinfs", snapshot});
+  if (!ended) return pass(std::move(ended));
+  // restic only warns if it cannot change a snapshot.
+  if (ended->code == 0 && ended->words.find("no snapshots were modified") == std::string::npos) return {};
+  return fail(Errc::kUnavailable,
+              "all files are saved, but the backup cannot be marked as good; run it again when no other program uses "
+              "the repository. restic says: " +
+                  ended->words);
 }
 
 Result<Restic::Saved> Restic::save(const std::string& host, const std::vector<std::string>& folders) const {
-  std::vector<std::string> words{"backup", "--json", "--one-file-system", "--tag=kinfs", "--host=" + host, "--"};
+  std::vector<std::string> words{"backup", "--json", "--one-file-system", "--tag=incomplete", "--host=" + host, "--"};
   words.insert(words.end(), folders.begin(), folders.end());
   Saved out;
   ProgressLine progress;
@@ -155,7 +163,6 @@ Result<Restic::Saved> Restic::save(const std::string& host, const std::vector<st
   if (!ended) return pass(std::move(ended));
   const bool is_explained = ended->code == 0 || (ended->code == kSomeFilesUnread && !out.unread.empty());
   if (is_explained && !out.snapshot.empty()) return out;
-  if (!out.snapshot.empty()) (void)mark_incomplete(out.snapshot);
   return fail(Errc::kUnavailable, "restic says: " + ended->words);
 }
 

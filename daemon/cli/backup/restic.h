@@ -31,10 +31,11 @@ class Restic {
     /// The paths that restic could not read. It has made the snapshot without them.
     std::vector<std::string> unread;
   };
-  /// Saves `folders`, without other file systems below them, and shows the progress.
+  /// Saves `folders`, without other file systems below them, and shows the progress. The snapshot gets the tag
+  /// "incomplete".
   Result<Saved> save(const std::string& host, const std::vector<std::string>& folders) const;
-  /// Replaces the snapshot's tag "kinfs" by "incomplete", so that a restore by that tag passes over it.
-  Result<void> mark_incomplete(const std::string& snapshot) const;
+  /// Replaces that tag by "kinfs", which a restore asks for. Fails while another program uses the repository.
+  Result<void> mark_good(const std::string& snapshot) const;
 
  private:
   struct Ended {
