@@ -126,7 +126,14 @@ Task<Result<Found>> FileHandles::find(std::uint64_t node) {
     co_return co_await lookup_.found(open->name(), located);
   }
   if (!spot_of(node)) {
+    const bool was_paused = walk_ && !walk_->left.empty() && walking_.idle();
     auto walked = co_await walk_to(node);
+    // During the pause, a folder may have moved into one that the walk had left behind.
+    if (walked && was_paused && !spot_of(node) && walking_.idle()) {
+      walk_.reset();
+      walked_ = 0;
+      walked = co_await walk_to(node);
+    }
     if (!walked) co_return pass(std::move(walked));
   }
   const auto spot = spot_of(node);

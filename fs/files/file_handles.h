@@ -3,8 +3,8 @@
 //
 // A node id is a hash, so only a table leads back to the row. A mount that is never asked keeps none. From the first
 // question on, the table gets each inode that the kernel forgets, and one walk through the tree adds the older ones.
-// The walk pauses as soon as it has met the node. So the handle of a removed file costs at most the rest of that one
-// walk.
+// The walk pauses as soon as it has met the node. If it ends without the node after a pause, a new one begins. A walk
+// that has ended without a pause is not repeated, so the handles of removed files cost no further walks.
 //
 // Threading: inside the strand.
 #pragma once

@@ -55,6 +55,18 @@ class Handles(LabTest):
             forget()
             self.assertEqual({name: self.behind(handle) for name, handle in handles.items()}, wanted)
 
+    def test_a_folder_moves_while_the_search_for_handles_pauses(self):
+        for name in "ab":
+            os.makedirs(self.path(1, name, "deep"))
+            write(self.path(1, name, "deep/file"), name)
+        handles = {name: handle_of(self.path(1, name, "deep/file")) for name in "ab"}
+        for first, second in ("ab", "ba"):  # one of the two is found while the other is still ahead
+            self.restart()
+            self.assertEqual(self.behind(handles[first]), first.encode())
+            os.rename(self.path(1, second, "deep"), self.path(1, first, "moved"))
+            self.assertEqual(self.behind(handles[second]), second.encode())
+            os.rename(self.path(1, first, "moved"), self.path(1, second, "deep"))
+
     def test_a_handle_follows_its_file_and_no_other(self):
         for name in ("moved", "removed", "edited"):
             write(self.path(1, name), name)
