@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <set>
-
 #include "daemon/base/status_json.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/copy_counts.h"
@@ -94,7 +92,12 @@ Result<std::vector<Trouble>> TroubleFinder::files_at_risk(const std::string& mou
 
 void TroubleFinder::look_at(const std::string& mount, const std::string& socket, Troubles& out) {
   const auto status = quiet_status(mount);
+  if (!status && failing_.insert(mount).second) {
+    complain(fmt::format("no notices for {} until it answers; after an upgrade, restart kinfsd and mount again. {}",
+                         printable(mount), status.error().text));
+  }
   if (!status) return;
+  failing_.erase(mount);
   auto session = Session::through_mount(mount);
   if (const auto found = volume_conflicts(session, "", mount, /*needs_index=*/true))
     out["conflicts " + mount] = troubles_of(*found, mount);

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,7 @@ class TroubleFinder {
   Result<std::vector<Trouble>> files_at_risk(const std::string& mount, const Status& status);
 
   std::map<std::string, Counted> counted_;  // by mount
+  std::set<std::string> failing_;           // the mounts that it has complained of
 };
 
 }  // namespace kinfs::daemon

@@ -192,7 +192,10 @@ void CopyService::count(const CountRequest& request, const ForUser& for_user, co
   if (job->gives_up) give_up();
   spawn(job->count->step(), [this, job = *job, respond](Result<CountReport> report) {
     if (report && !job.count->is_done()) {
-      if (jobs_.size() == kMostCounts) jobs_.erase(jobs_.begin());
+      // The users of mounts must not push out the count of an administrator, so each side has its own room.
+      const auto is_rival = [&job](const auto& kept) { return kept.second.user_call.empty() == job.user_call.empty(); };
+      if (std::cmp_equal(std::ranges::count_if(jobs_, is_rival), kMostCounts))
+        jobs_.erase(std::ranges::find_if(jobs_, is_rival));
       report->id = ++last_job_;
       jobs_[report->id] = job;
     }
