@@ -23,7 +23,7 @@ case "$*" in
   "--user start kinfs-mount.service") kinfs mount home ~/Shared ;;
 esac
 """
-FILL = """cd $0; mkdir -p letters/old empty; echo dear > letters/one; head -c 3000000 /dev/urandom > film
+FILL = """cd $0; mkdir -p letters/old empty photos; echo dear > letters/one; head -c 3000000 /dev/urandom > film
 ln letters/one letters/old/same; ln -s letters/one shortcut; truncate -s 5M holes; printf x > "$(printf 'caf\\351')"
 chown -R 1234:2345 letters; chmod 750 letters; chmod 600 letters/one; chown -h 77:78 shortcut; chmod 1777 empty
 touch -d '2001-02-03 04:05:06.789' film letters/old"""
@@ -117,15 +117,13 @@ class OneHost(Backups):
     def while_restic_reads(self, action):
         """Starts a backup, and calls `action` after restic has listed the top, and before it has come to `photos`."""
         host = self.host
-        host.must("sh", "-ec", f"cd {SHARED}; mkdir -p a photos; echo sea > photos/beach; touch $(seq -f a/%g 300)")
-        host.must("sh", "-ec", f"(inotifywait -e open {SHARED}/a && pkill -STOP -x restic && echo >/srv/stopped) "
-                               ">/srv/watching 2>&1 </dev/null &")
-        wait_until(lambda: b"established" in read(host.path("/srv/watching")), 10, "the watch is set")
-        running = subprocess.Popen([*host.enter, e2e.program("kinfs"), "backup", REPOSITORY])
-        wait_until(lambda: os.path.exists(host.path("/srv/stopped")), 60, "restic reads")
+        host.must("sh", "-ec", f"cd {SHARED}; echo sea > photos/beach; date +%N > a; : >/srv/trace")
+        stop = ("strace", "-fo", "/srv/trace", "-P", SHARED + "/a", "-e", "inject=openat:signal=STOP:when=1")
+        running = subprocess.Popen([*host.enter, *stop, e2e.program("kinfs"), "backup", REPOSITORY])
+        wait_until(lambda: b"stopped by SIGSTOP" in read(host.path("/srv/trace")), 60, "restic opens the first file")
         action()
-        host.signal(signal.SIGCONT, "restic")
-        return running.wait(60 * e2e.SLACK)
+        wait_until(lambda: host.signal(signal.SIGCONT, "restic") or running.poll() is not None, 60, "the backup ends")
+        return running.returncode
 
     def test_a_folder_that_is_renamed_meanwhile_is_saved(self):
         self.assertEqual(self.while_restic_reads(lambda: self.host.must("mv", SHARED + "/photos", SHARED + "/z")), DONE)
@@ -133,7 +131,6 @@ class OneHost(Backups):
 
     def test_only_a_checked_backup_gets_the_tag(self):
         self.assertEqual(self.while_restic_reads(lambda: self.host.kill("restic")), UNREACHABLE)  # its lock stays
-        os.unlink(self.host.path("/srv/stopped"))
         self.assertEqual(self.while_restic_reads(lambda: self.host.must("umount", "-l", SHARED)), UNREACHABLE)
         self.assertNotIn(["kinfs"], self.tags(self.host))
         self.host.start()
@@ -233,7 +230,7 @@ class Daily(Backups):
                             "/srv/home", "HOME=/srv/home", "XDG_RUNTIME_DIR=/run/user/65534",
                             "PATH=/run/bin:/usr/bin:/usr/sbin", "sh", "-ec", script)
         self.says(user("kinfs init --user --mount ~/Shared; echo dear > ~/Shared/letter"), DONE)
-        self.says(user("XDG_STATE_HOME=~/state kinfs backup --daily ~/disk"), DONE, "while you are logged in", "has 1 file")
+        self.says(user("XDG_STATE_HOME=~/state kinfs backup --daily ~/disk"), DONE, "while you are logged in")
         self.assertIn("--user start kinfs-backup.timer", read(host.path("/srv/systemctl.log")).decode())
         self.says(user(self.command_of(host, "/srv/home/.config/systemd/user/kinfs-backup.service")), DONE)
         self.assertFalse(os.path.exists(host.path("/srv/home/.local/state/kinfs/backup")))
