@@ -88,6 +88,7 @@ class OneHost(Backups):
         self.assertEqual(self.restic(host, "dump", "latest", "/run/kinfs-backup/photos/beach"), "sea\n")
         self.assertEqual(host.must("findmnt", "-rnt", "fuse.kinfs", "-o", "TARGET").split(), [SHARED])
         write(self.on(host, "holes"), "changed")
+        host.must("kinfs", "sync")
         host.kill("kinfsd", "mount.kinfs")
         host.start()
         self.backup(host, DONE, "of which 1 had to be read")

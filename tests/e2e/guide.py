@@ -39,6 +39,8 @@ class FirstHour(backup.Backups):
                 continue
             line = line.replace("CODE", self.code).replace("USER", "user")
             line = line.replace("@server:", f"@{self.server.address}:")
+            if line == "kinfs status":  # a reader takes a moment to type it
+                wait_until(lambda: host.run("kinfs", "status").returncode == DONE, 20, host.status)
             done = host.run("env", "HOME=/srv", "sh", "-c", line) if prompt == "#" else self.as_user(host, line)
             # `kinfs conflicts` exits with 1 when it lists one.
             said.append(self.says(done, 1 if line.startswith("kinfs conflicts") else DONE))

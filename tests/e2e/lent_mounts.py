@@ -39,6 +39,7 @@ class Handles(LabTest):
         self.assertEqual(LIBC.mount(None, self.lab.at(1).encode(), None, REMOUNT, None), 0)
 
     def restart(self):
+        must(e2e.program("kinfs"), "sync", self.path(1))
         self.lab.lab("kill", 1)
         self.lab.lab("start", 1)
 
