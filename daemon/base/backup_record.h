@@ -1,5 +1,5 @@
-// What the cluster knows of the backups that one host makes to one repository. `kinfs backup` puts the record as a row
-// of volume home, so it reaches each host as the names of files do. It has no password. From FormatLevel::kCopies on.
+// A record tells the cluster of the backups that one host makes to one repository. `kinfs backup` puts it as a row of
+// volume home, so it reaches each host as the names of files do. It has no password. From FormatLevel::kCopies on.
 //
 // Pure functions.
 #pragma once

@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import re
 import signal
 import stat
 import subprocess
@@ -13,6 +14,7 @@ from joining import ATTENTION, DONE, REFUSED, UNREACHABLE, USAGE, Joining
 from lab import read, wait_until, write
 from ssh_server import SshServer, keep_etc_apart
 
+PAGE = read(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../man/kinfs-backup.7")).decode()
 REPOSITORY = "/srv/disk/backup"
 PASSWORD = "/etc/kinfs/backup.password"
 SYSTEMCTL = """#!/bin/sh
@@ -138,6 +140,25 @@ class OneHost(Backups):
         self.backup(self.host, DONE)
         self.assertEqual(self.tags(self.host)[-1], ["kinfs"])
 
+    def test_a_password_from_an_interrupted_run_is_named(self):
+        self.host.must("sh", "-c", f"umask 077; echo left-behind >{PASSWORD}")
+        self.backup(self.host, DONE, "Its password is in " + PASSWORD)
+        self.assertNotIn("password", self.backup(self.host, DONE))
+
+    def test_the_commands_of_the_manual(self):
+        host = self.host
+        host.must("sh", "-ec", f"cd {SHARED}; kinfs local photos/cache; echo own > photos/cache/thumbnail; "
+                               "mount -t tmpfs none /mnt")
+        for _ in range(3):
+            self.backup(host, DONE, options=("/mnt/disk/kinfs",))
+        host.must("sh", "-ec", f"cd {SHARED}; rm photos/cache/thumbnail film shortcut")
+        lines = re.findall(r"^(?:export|restic) .*", PAGE.replace("\\e\n", ""), re.MULTILINE)
+        *first, last = (line for line in lines if line.startswith(("export", "restic forget", "restic restore")))
+        host.must("env", "XDG_CACHE_HOME=/srv/cache", "sh", "-ec",
+                  "\n".join([*first, f"test -f {SHARED}/photos/cache/thumbnail -a ! -e {SHARED}/film", last]))
+        self.assertEqual(os.path.getsize(self.on(host, "film")), 3_000_000)
+        self.assertLess(len(json.loads(self.restic(host, "snapshots", "--json", repository="/mnt/disk/kinfs"))), 3)
+
     def test_bad_input_names_the_way_out(self):
         host = self.host
         self.backup(host, USAGE, "name a repository", options=())
@@ -214,6 +235,9 @@ class Daily(Backups):
         metrics = other.must("bash", "-c", scrape)
         self.assertIn("\nkinfs_backups_overdue 1\n", metrics)
         self.assertRegex(metrics, r'\nkinfs_backup_age_seconds{host="host1"} 259\d\d\d\n')
+        self.backup(other, DONE, "expects no daily backup of host1", "end that too",
+                    options=("--stop", "--host", "host1"))
+        wait_until(lambda: [one["daily"] for one in server.status()["backups"]] == [False], 30, server.status)
         self.backup(server, DONE, "expects no daily backup", options=("--stop",))
         self.assertEqual(glob.glob(server.path("/etc/systemd/system/kinfs-backup*")), [])
         wait_until(lambda: [one["overdue"] for one in other.status()["backups"]] == [False], 30, other.status)

@@ -5,8 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <chrono>
-
+#include "cluster/net/event_loop.h"
 #include "daemon/cli/backup/backup_files.h"
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/backup/backup_sources.h"
@@ -25,11 +24,6 @@ constexpr std::size_t kMostFailureBytes = 500;
 /// A file that a program replaces all the time may fail once without being damaged. A folder that has vanished may only
 /// have got another name.
 constexpr int kBackupAttempts = 2;
-
-std::int64_t backup_clock_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-}
 
 /// Whether a program has removed the file after restic had listed it. restic's JSON cannot name a path that is not
 /// UTF-8.
@@ -108,7 +102,9 @@ Result<Restic> BackupRun::open_repository() {
   if (auto made = lacks_password ? files_.make_password() : Result<void>(); !made) return pass(std::move(made));
   auto opened = restic->open();
   if (!opened && opened.error().code == Errc::kNotFound) opened = create_repository(*restic, opened.error());
-  if ((opened || has_made_) && lacks_password) {
+  // An earlier run may have made the password, and have been interrupted before it said so.
+  const bool is_news = lacks_password || (file == files_.password_file() && !files_.knows_repository(repository_));
+  if ((opened || has_made_) && is_news) {
     fmt::print("Its password is in {}. Keep a copy away from these hosts: without it, nobody can read the backup.\n",
                printable(file));
   }
@@ -154,7 +150,7 @@ Result<void> BackupRun::set_up_daily() {
     fmt::print("A timer repeats this backup each day{}. `kinfs backup --stop` ends that.\n",
                host->first.is_of_user() ? " while you are logged in" : "");
   }
-  if (record_.daily_since_ms == 0) record_.daily_since_ms = backup_clock_ms();
+  if (record_.daily_since_ms == 0) record_.daily_since_ms = cluster::EventLoop::wall_ms();
   return end_daily_records(socket_, records_, record_.repository).and_then([this](int /*count*/) {
     return write_backup_record(socket_, record_);
   });
@@ -196,13 +192,13 @@ bool BackupRun::tell_cluster(const Result<Restic::Saved>& saved) {
   }
   if (!saved && record_.good_ms == 0 && record_.daily_since_ms == 0) return true;  // perhaps a mistyped name
   if (saved) {
-    record_.good_ms = backup_clock_ms();
+    record_.good_ms = cluster::EventLoop::wall_ms();
     record_.files = saved->files;
     record_.bytes = saved->bytes;
     // The timer runs again, so the status must watch it again.
     if (options_.is_scheduled && record_.daily_since_ms == 0) record_.daily_since_ms = record_.good_ms;
   }
-  record_.failed_ms = saved ? 0 : backup_clock_ms();
+  record_.failed_ms = saved ? 0 : cluster::EventLoop::wall_ms();
   record_.failure =
       saved ? "" : saved.error().text.substr(0, std::min(saved.error().text.find('\n'), kMostFailureBytes));
   const auto written = write_backup_record(socket_, record_);
