@@ -35,22 +35,15 @@ WaitingRows::WaitingRows(cluster::Node& node, const Store& store, const RowIndex
 void WaitingRows::changing(const RowKey& key, const Row& before, const Row& after) {
   const auto directory = folders_.empty() ? std::nullopt : fs::directory_of(key.partition_key);
   if (!directory) return;
-  const auto is_known = [this](const fs::DirectoryId& id) { return folders_.contains(id); };
-  bool matters = false;
+  const auto known = folders_.find(*directory);
   if (key.sort_key.empty()) {
-    matters = is_known(*directory) && folders_.at(*directory).is_closed != closes_folder(after);
+    if (known != folders_.end() && known->second.is_closed != closes_folder(after)) forget(*directory);
   } else if (key.sort_key == fs::place_key()) {
-    matters = is_known(*directory) && fs::merge_places(before) != fs::merge_places(after);
-  } else {
-    const auto left = fs::subdirectories_in(before), came = fs::subdirectories_in(after);
-    matters = left != came && (std::ranges::any_of(left, is_known) || std::ranges::any_of(came, is_known));
+    if (known != folders_.end() && fs::merge_places(before) != fs::merge_places(after)) forget(*directory);
+  } else if (const auto left = fs::subdirectories_in(before), came = fs::subdirectories_in(after); left != came) {
+    for (const auto& id : left) forget(id);
+    for (const auto& id : came) forget(id);
   }
-  if (matters) forget_folders();
-}
-
-void WaitingRows::forget_folders() {
-  folders_.clear();
-  ++changes_;
 }
 
 const WaitingRows::Folder& WaitingRows::folder(const fs::DirectoryId& id) {
@@ -98,7 +91,10 @@ std::set<fs::DirectoryId> WaitingRows::folders_around(const RowKey& key, const R
   const auto orphaned = fs::orphaned_name(key);
   const auto directory = orphaned ? orphaned->first : fs::directory_of(key.partition_key);
   if (!directory) return {};
-  if (folders_.size() > kMostFolders && !node_.carries_stolen_rows()) forget_folders();
+  if (folders_.size() > kMostFolders && !node_.carries_stolen_rows()) {
+    folders_.clear();
+    ++changes_;
+  }
   const auto name = fs::name_of(key.sort_key);
   auto folders = name.empty() ? std::vector<fs::DirectoryId>() : fs::subdirectories_in(row);
   folders.push_back(*directory);

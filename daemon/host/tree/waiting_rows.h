@@ -39,7 +39,7 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   };
   bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps() && node_.keeps_all_files(); }
   const Folder& folder(const fs::DirectoryId& id);
-  void forget_folders();
+  void forget(const fs::DirectoryId& id) { changes_ += folders_.erase(id); }
   /// Returns these folders, and all known ones above them.
   std::set<fs::DirectoryId> with_all_above(std::vector<fs::DirectoryId> next);
   /// Returns the folders that have the row or its names, those to which it leads, and all known ones above.
@@ -54,7 +54,8 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   const cluster::Node& node_;
   const Store& store_;
   const RowIndex& index_;
-  std::map<fs::DirectoryId, Folder> folders_;  // on which the answers since the last change of stamp() depend
+  std::map<fs::DirectoryId, Folder>
+      folders_;  // at least those on which the answers since the last change of stamp() depend
   std::uint64_t changes_ = 0;
 };
 
