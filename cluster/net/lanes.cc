@@ -210,6 +210,7 @@ void Lanes::accept(Descriptor connection) {
   if (!loop_.add(lane->descriptor(), EPOLLIN, [this](std::uint32_t) { read(); })) return;
   drop(incoming_);
   incoming_ = std::move(lane);
+  has_begun_ = false;
   incoming_until_ms_ = EventLoop::mono_ms() + kLaneStaysMs;
 }
 
@@ -223,6 +224,10 @@ void Lanes::read() {
     }
     if (incoming_->is_broken()) drop(incoming_);
     if (!frame) return;
+    if (!std::exchange(has_begun_, true)) {
+      calls_.begins();
+      if (!incoming_) return;  // its peer may be banned now
+    }
     calls_.received(std::move(*frame));
   }
 }

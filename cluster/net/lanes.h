@@ -33,6 +33,7 @@ class Lanes {
   struct Calls {
     std::function<void(Frame)> received;  // may call anything here but the destructor
     std::function<void()> takes_more;     // after send() has said kFull
+    std::function<void()> begins;         // before the first frame of a lane; it may call the same as `received`
   };
   enum class Sent { kDone, kFull, kNoLane };
 
@@ -89,6 +90,7 @@ class Lanes {
   std::size_t counted_ = 0;
 
   std::unique_ptr<Lane> incoming_;
+  bool has_begun_ = false;
   std::uint16_t offered_to_ = 0;  // a source port; 0: there is no offer
   Bytes offered_key_;
   LaneCipher::Kind offered_kind_ = LaneCipher::Kind::kAes;

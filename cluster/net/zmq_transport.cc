@@ -142,6 +142,7 @@ struct ZmqTransport::Impl {
   void serve(Visitor visitor, UnixServer::OnRequest on_request, std::function<Hlc()> hlc, UnixServerLimits limits);
   void send(const Message& message);
   Lanes& lanes_of(Peer& peer);
+  void read_what_waits(NodeId node);
   void flush(Peer& peer);
   bool write(Peer& peer, const Queued& item, std::int64_t now_ms);
   bool write_on_route(Peer& peer, const Queued& item, const HopBytes& hop);
@@ -395,6 +396,14 @@ bool ZmqTransport::Impl::read_line(NodeId node) {
   return false;
 }
 
+/// A lane is read faster than ZeroMQ. Its messages would pass those that wait there, and a delta its base.
+void ZmqTransport::Impl::read_what_waits(NodeId node) {
+  constexpr std::int64_t kMostUs = 1'000'000;
+  const auto until_us = mono_us() + kMostUs;
+  for (bool all = false; !all && mono_us() < until_us;) all = read_router() && read_line(node);
+  unread = true;
+}
+
 /// Nothing that came by a visitor's key is ever read as a message of a node, nor the other way round.
 void ZmqTransport::Impl::accept_visitor(Visitor visitor, ByteView route, ByteView header, SharedBytes payload,
                                         NodeId id) {
@@ -471,8 +480,11 @@ Lanes& ZmqTransport::Impl::lanes_of(Peer& peer) {
     counters.bytes_received += frame.header.size() + (frame.payload ? frame.payload->size() : 0);
     accept({}, frame.header, std::move(frame.payload), peer.member.node);
   };
-  if (!peer.lanes)
-    peer.lanes = std::make_unique<Lanes>(loop, port, Lanes::Calls{received, [this, &peer] { flush(peer); }});
+  if (!peer.lanes) {
+    peer.lanes = std::make_unique<Lanes>(
+        loop, port,
+        Lanes::Calls{received, [this, &peer] { flush(peer); }, [this, &peer] { read_what_waits(peer.member.node); }});
+  }
   return *peer.lanes;
 }
 

@@ -152,5 +152,25 @@ TEST_F(TwoWithLanes, ARestartedPeerGetsANewLane) {
   use_lane();
 }
 
+TEST(ANewLane, DoesNotPassTheMessagesThatWaitAtASlowReceiver) {
+  const Identity one, two;
+  std::vector<std::uint64_t> ids;
+  TestNode a{one, {one.member, two.member}};
+  TestNode b{two, {one.member, two.member}, [&ids](TestNode& node, const Message& m) {
+               std::this_thread::sleep_for(std::chrono::milliseconds(2));
+               ids.push_back(m.id);
+               node.transport->send({m.to, m.from, m.id, {}, 60'000, {}, WriteBlockReply{}});
+             }};
+  constexpr std::uint64_t kUnderWay = 100;
+  std::uint64_t sent = 0;
+  while (a.counters().sent_on_lanes < 32) {
+    ASSERT_LT(sent, 20'000U);
+    a.send(two.id(), ++sent, WriteBlock{{kVolumeHome, "file"}, share(Bytes(100, 'b'))}, 60'000);
+    ASSERT_TRUE(sent < kUnderWay || a.wait_for(sent - kUnderWay));
+  }
+  ASSERT_TRUE(a.wait_for(sent, std::chrono::seconds(60)));
+  EXPECT_TRUE(b.thread.call([&ids] { return std::ranges::is_sorted(ids); }));
+}
+
 }  // namespace
 }  // namespace kinfs::cluster
