@@ -23,6 +23,7 @@ constexpr std::size_t kMostAwaited = 512;       // blocks
 constexpr std::int64_t kEntriesPerRestMs = 16;  // after a look at entries that all wait
 constexpr std::size_t kManyBlocks = 32;         // that wait
 constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
+constexpr std::size_t kSlowBytes = 128 << 10;   // under way
 constexpr std::uint64_t kAhead = 0;             // the number of a row that goes without its entry
 }  // namespace
 
@@ -39,8 +40,10 @@ bool JournalSender::lacks_room(NodeId gate) const {
   return carrier_ ? core_.is_short_of_room(gate) && core_.now.mono_ms < next_offer_ms_ : core_.is_full(gate);
 }
 
+/// Small deltas do not wait for the line, and a neighbour would lack the bases that the gate has confirmed.
 std::optional<NodeId> JournalSender::slow_gate() const {
-  if (blocks_.empty() || core_.age_of(blocks_.begin()->second.hint.key) < kSlowBlockMs / 2) return std::nullopt;
+  if (blocks_.empty() || window_.bytes_under_way() < kSlowBytes) return std::nullopt;
+  if (core_.age_of(blocks_.begin()->second.hint.key) < kSlowBlockMs / 2) return std::nullopt;
   return gate_;
 }
 
