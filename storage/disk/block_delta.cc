@@ -10,13 +10,20 @@ namespace {
 
 constexpr std::size_t kMostBases = 4;
 constexpr std::size_t kMostAnchorsFound = 16;  // each costs a search
+constexpr std::size_t kMostPagesOfUnsent = 128;
 // Some programs write the same pattern again and again. Deltas within one such stream would only slow it down.
 constexpr std::uint64_t kSameStreamMs = 250;
 
+/// The store names the latest blocks. After many offline saves all of those are unsent, and the base lies before them.
 std::vector<MarkedBlock> bases_with(const Reader& store, BlockMark mark, const DeltaSearch& search) {
-  auto out = store.marked(mark, search.put_at);
-  if (search.is_unsent) std::erase_if(out, [&](const MarkedBlock& one) { return search.is_unsent(one.key); });
-  return out;
+  auto before_at = search.put_at;
+  for (std::size_t page = 1;; ++page) {
+    auto out = store.marked(mark, before_at);
+    const bool has_more = out.size() == Reader::kMostMarked && page < kMostPagesOfUnsent;
+    if (has_more) before_at = out.back().first_put_at;
+    if (search.is_unsent) std::erase_if(out, [&](const MarkedBlock& one) { return search.is_unsent(one.key); });
+    if (!out.empty() || !has_more) return out;
+  }
 }
 
 bool has_earlier_twin(const Reader& store, const BlockKey& key, const DeltaSearch& search) {

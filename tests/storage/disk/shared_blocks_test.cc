@@ -91,6 +91,14 @@ TEST_F(SharedBlocks, TheLastCopyFreesTheBytes) {
   EXPECT_EQ(entries("h"), 0u);
 }
 
+TEST_F(SharedBlocks, ADeltaFindsItsBaseBehindManyUnsentTwins) {
+  const auto sent = put("sent", film);
+  for (int i = 0; i < 20; ++i) put("unsent " + std::to_string(i), film);
+  const DeltaSearch search{.put_at = now_ms + 1, .is_unsent = [&](const BlockKey& key) { return key != sent; }};
+  const auto delta = make_delta(*store, block_key(film, "new"), film, search);
+  EXPECT_TRUE(delta && is_plain_reference(*delta));
+}
+
 TEST_F(SharedBlocks, AnEarlierLevelKeepsTheReleasedFormat) {
   set_level(FormatLevel::kComplete);
   put("original", film);
