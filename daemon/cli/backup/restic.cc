@@ -1,60 +1,15 @@
 #include "daemon/cli/backup/restic.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <array>
-#include <cstring>
 
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/progress_line.h"
-#include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
 namespace {
 
 constexpr int kSomeFilesUnread = 3;  // an exit code of restic
 constexpr std::size_t kMostResticWords = 2000;
-constexpr int kResticPollMs = 200;
-
-std::vector<char*> null_ended(std::vector<std::string>& words) {
-  std::vector<char*> out(words.size() + 1, nullptr);
-  std::ranges::transform(words, out.begin(), [](std::string& word) { return word.data(); });
-  return out;
-}
-
-/// Calls `take` with each line of `pipe`, until `child` has ended. An ssh that it has started may keep the pipe open.
-int follow_lines(int pipe, pid_t child, const std::function<void(const std::string&)>& take) {
-  std::string buffer;
-  std::array<char, 16 << 10> bytes{};
-  int status = 0;
-  bool is_open = true, has_ended = false, is_told = false;
-  for (;;) {
-    if (interrupted() && !has_ended && !std::exchange(is_told, true)) ::kill(child, SIGINT);
-    pollfd ready{is_open ? pipe : -1, POLLIN, 0};
-    if (::poll(&ready, 1, has_ended ? 0 : kResticPollMs) > 0) {
-      const auto size = ::read(pipe, bytes.data(), bytes.size());
-      is_open = size > 0 || (size < 0 && errno == EINTR);
-      buffer.append(bytes.data(), std::max<ssize_t>(size, 0));
-      for (auto end = buffer.find('\n'); end != std::string::npos; end = buffer.find('\n')) {
-        take(buffer.substr(0, end));
-        buffer.erase(0, end + 1);
-      }
-      if (is_open) continue;
-    }
-    if (has_ended) break;
-    const auto ended = ::waitpid(child, &status, is_open ? WNOHANG : 0);
-    if (ended < 0 && errno != EINTR) return EXIT_FAILURE;
-    has_ended = ended == child;
-  }
-  take(buffer);
-  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
 
 Stage saving_stage(const Json& line) {
   const auto total = line.value("total_bytes", 0.0), done = line.value("bytes_done", 0.0);
@@ -70,45 +25,32 @@ Result<Restic> Restic::find(Environment environment, bool is_unattended) {
   return Restic(std::move(*program), std::move(environment), is_unattended);
 }
 
-Result<pid_t> Restic::start(std::vector<std::string> words, int output) const {
-  words.insert(words.begin(), program_);
-  std::vector<std::string> variables;
-  for (const auto& [name, value] : environment_) variables.push_back(fmt::format("{}={}", name, value));
-  posix_spawn_file_actions_t files;
-  ::posix_spawn_file_actions_init(&files);
-  ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  for (const int fd : {STDOUT_FILENO, STDERR_FILENO}) ::posix_spawn_file_actions_adddup2(&files, output, fd);
-  posix_spawnattr_t how;
-  ::posix_spawnattr_init(&how);
-  sigset_t ignored_here;
-  sigemptyset(&ignored_here);
-  sigaddset(&ignored_here, SIGPIPE);
-  ::posix_spawnattr_setsigdefault(&how, &ignored_here);
-  ::posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGDEF | (is_unattended_ ? POSIX_SPAWN_SETSID : 0));
-  pid_t child = 0;
-  const int error =
-      ::posix_spawn(&child, program_.c_str(), &files, &how, null_ended(words).data(), null_ended(variables).data());
-  ::posix_spawnattr_destroy(&how);
-  ::posix_spawn_file_actions_destroy(&files);
-  if (error != 0) return fail(Errc::kRefused, fmt::format("cannot start {}: {}", program_, std::strerror(error)));
-  return child;
-}
-
 Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::function<void(const Json&)>& take) const {
-  std::array<int, 2> ends{-1, -1};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return file_error("cannot make", "a pipe", errno);
-  const Descriptor from(ends[0]);
-  auto child = start(std::move(words), Descriptor(ends[1]).get());
-  if (!child) return pass(std::move(child));
   Ended out;
-  out.code = follow_lines(from.get(), *child, [&](const std::string& line) {
+  const auto take_line = [&](const std::string& line) {
     const auto json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
     const auto type = json.is_object() ? json.value("message_type", "") : "";
     if (take && !type.empty() && type != "exit_error") return take(json);
     if (line.empty()) return;
     out.words += (out.words.empty() ? "" : "\n") + printable(type.empty() ? line : json.value("message", line));
     out.words.erase(0, out.words.size() - std::min(out.words.size(), kMostResticWords));
-  });
+  };
+  std::string rest;
+  const auto split = [&](std::string_view piece) {
+    rest.append(piece);
+    for (auto end = rest.find('\n'); end != std::string::npos; end = rest.find('\n')) {
+      take_line(rest.substr(0, end));
+      rest.erase(0, end + 1);
+    }
+  };
+  std::vector<std::string> variables;
+  for (const auto& [name, value] : environment_) variables.push_back(fmt::format("{}={}", name, value));
+  words.insert(words.begin(), program_);
+  auto code = run_program(
+      words, {.output = split, .environment = variables, .has_own_session = is_unattended_, .may_clean_up = true});
+  if (!code) return pass(std::move(code));
+  take_line(rest);
+  out.code = *code;
   if (interrupted()) return fail(Errc::kCancelled, "the backup was interrupted; the next one goes on from there");
   if (out.words.empty()) out.words = fmt::format("it has ended with status {}", out.code);
   return out;

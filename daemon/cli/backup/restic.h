@@ -44,7 +44,6 @@ class Restic {
   };
   Restic(std::string program, Environment environment, bool is_unattended)
       : program_(std::move(program)), environment_(std::move(environment)), is_unattended_(is_unattended) {}
-  Result<pid_t> start(std::vector<std::string> words, int output) const;
   Result<Ended> run(std::vector<std::string> words, const std::function<void(const Json&)>& take = {}) const;
   Result<void> run_to_success(std::vector<std::string> words) const;
 

@@ -162,22 +162,34 @@ std::optional<std::string> find_in_path(const std::string& name, const std::stri
 }
 
 Result<int> run_program(const std::vector<std::string>& argv, std::int64_t timeout_ms, std::string* output) {
+  const auto keep = [output](std::string_view piece) {
+    if (output->size() < 65536) output->append(piece);
+  };
+  ProgramTerms terms{timeout_ms};
+  if (output != nullptr) terms.output = keep;
+  return run_program(argv, terms);
+}
+
+Result<int> run_program(const std::vector<std::string>& argv, const ProgramTerms& terms) {
+  const auto& output = terms.output;
   int out[2] = {-1, -1};
   if (output != nullptr && ::pipe2(out, O_CLOEXEC) != 0) {
     return fail(Errc::kIo, fmt::format("cannot make a pipe: {}", std::strerror(errno)));
   }
   auto args = pointers(argv);
+  auto variables = terms.environment ? pointers(*terms.environment) : std::vector<char*>();
   std::fflush(nullptr);
   const pid_t child = ::fork();
   if (child == 0) {
     detail::reset_signals();
+    if (terms.has_own_session) ::setsid();
     const int null = ::open("/dev/null", O_RDONLY);
     ::dup2(null, STDIN_FILENO);
     if (output != nullptr) {
       ::dup2(out[1], STDOUT_FILENO);
       ::dup2(out[1], STDERR_FILENO);
     }
-    ::execv(args[0], args.data());
+    ::execve(args[0], args.data(), variables.empty() ? environ : variables.data());
     ::_exit(127);
   }
   if (output != nullptr) ::close(out[1]);
@@ -186,16 +198,17 @@ Result<int> run_program(const std::vector<std::string>& argv, std::int64_t timeo
     return fail(Errc::kIo, fmt::format("cannot start {}: {}", argv[0], std::strerror(errno)));
   }
   const int handle = pidfd_open_of(child);
-  const auto deadline = detail::mono_now_ms() + timeout_ms;
-  bool ended = false;
-  while (!ended && detail::mono_now_ms() < deadline && !interrupted()) {
+  const auto deadline = terms.timeout_ms ? detail::mono_now_ms() + *terms.timeout_ms : INT64_MAX;
+  bool ended = false, is_told = false;
+  while (!ended && detail::mono_now_ms() < deadline && (terms.may_clean_up || !interrupted())) {
+    if (interrupted() && !std::exchange(is_told, true)) ::kill(child, SIGINT);
     pollfd p[2] = {{handle, POLLIN, 0}, {output != nullptr ? out[0] : -1, POLLIN, 0}};
     ::poll(p, 2, 200);
     // A daemon that the program started may keep the pipe open, so wait for the program's end, not for the pipe's.
     if ((p[1].revents & (POLLIN | POLLHUP)) != 0) {
       char buffer[4096];
       const auto n = ::read(out[0], buffer, sizeof buffer);
-      if (n > 0 && output->size() < 65536) output->append(buffer, static_cast<std::size_t>(n));
+      if (n > 0) output({buffer, static_cast<std::size_t>(n)});
       if (n > 0) continue;
       ::close(std::exchange(out[0], -1));
     }
@@ -209,7 +222,8 @@ Result<int> run_program(const std::vector<std::string>& argv, std::int64_t timeo
   if (out[0] >= 0) ::close(out[0]);
   if (!ended) {
     if (interrupted()) return fail(Errc::kCancelled, "interrupted");
-    return fail(Errc::kTimeout, fmt::format("{} did not end within {} s", argv[0], timeout_ms / 1000));
+    return fail(Errc::kTimeout,
+                fmt::format("{} did not end within {} s", argv[0], terms.timeout_ms.value_or(0) / 1000));
   }
   return code_of(status);
 }

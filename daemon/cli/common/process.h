@@ -4,8 +4,10 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "storage/base/result.h"
@@ -36,9 +38,20 @@ Result<std::string> find_program(const std::string& name);
 /// Returns the path of a program in one of the absolute folders of `search_path`, a value of PATH.
 std::optional<std::string> find_in_path(const std::string& name, const std::string& search_path);
 
+/// How run_program() runs a program.
+struct ProgramTerms {
+  /// Then the program is killed, and the run fails with kTimeout.
+  std::optional<std::int64_t> timeout_ms = {};
+  /// Gets its standard output and error in pieces. Without it, the program shares those of this process.
+  std::function<void(std::string_view)> output = {};
+  /// Words of the form NAME=VALUE, in place of the environment of this process.
+  std::optional<std::vector<std::string>> environment = {};
+  bool has_own_session = false;  // so it cannot ask at a terminal
+  bool may_clean_up = false;     // an interrupt is passed on to it, instead of killing it
+};
 /// Runs a program with /dev/null as its standard input, and waits for it. Returns its exit code, or 128 + the signal.
-/// `output` gets its standard output and error, at most 64 KiB; when null, the program shares those of this process.
-/// After `timeout_ms` kills the program and fails with kTimeout.
+Result<int> run_program(const std::vector<std::string>& argv, const ProgramTerms& terms);
+/// `output` gets about 64 KiB at most, and may be null.
 Result<int> run_program(const std::vector<std::string>& argv, std::int64_t timeout_ms, std::string* output = nullptr);
 /// Starts a program that outlives this process, in a session of its own. Appends its output to `log_file`.
 Result<ProcessId> start_program(const std::vector<std::string>& argv, const std::string& log_file);
