@@ -6,6 +6,7 @@
 #include <array>
 
 #include "fs/files/own_files.h"
+#include "fs/merge/parts.h"
 
 namespace kinfs::sim {
 namespace {
@@ -121,13 +122,20 @@ void Settings::drop_outdated_copies(SimMount& mount, Texts& shown) {
   if (!id) return;
   const auto row = run_to_end(world_, files.shared().rows.row({*id, kSettingsFile}, fs::Freshness::kNow));
   if (!row) return;
-  for (const auto& copy : (*row)->view.names) {
-    const auto is_successor = [&](const fs::Shown& own) {
-      return own.entry.own_file && own.facts.has_seen(copy.facts.recent.front()) &&
-             !own.facts.has_seen(copy.facts.self);
+  const auto& versions = (*row)->row.versions;
+  std::vector<Digest256> outdated;
+  for (const auto& copy : versions) {
+    const auto is_successor = [&](const Version& own) {
+      const auto later = fs::facts_of(own), earlier = fs::facts_of(copy);
+      return !own.tombstone && fs::own_host_of(own) != fs::kAllHosts && fs::has_seen_content(later, earlier) &&
+             !later.has_seen(earlier.self);
     };
-    if (!copy.entry.own_file && !copy.facts.recent.empty() && std::ranges::any_of((*row)->view.unseen, is_successor))
-      shown.erase(fmt::format("/{}/{}", kChanging, copy.name));
+    if (!copy.tombstone && fs::own_host_of(copy) == fs::kAllHosts && std::ranges::any_of(versions, is_successor))
+      outdated.push_back(fs::content_digest(fs::decode_entry(copy.value).value()));
+  }
+  for (const auto& one : (*row)->view.names) {
+    if (std::ranges::count(outdated, fs::content_digest(one.entry)) != 0)
+      shown.erase(fmt::format("/{}/{}", kChanging, one.name));
   }
 }
 

@@ -39,7 +39,8 @@ class Settings {
   void check_is_own(SimMount& mount, const Bytes& text);
   /// Returns the versions of the file that the mount shows in `folder`.
   Texts shown_by(SimMount& mount, const std::string& folder);
-  /// A mender may have shared an own version that its host had already saved over. The later one will replace it.
+  /// A mender may have shared an own version that its host had already saved over. The later one will replace it,
+  /// and so the copies of it that other hosts have taken and not changed.
   void drop_outdated_copies(SimMount& mount, Texts& shown);
 
   World& world_;
