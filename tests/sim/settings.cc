@@ -125,9 +125,9 @@ void Settings::drop_outdated_copies(SimMount& mount, Texts& shown) {
   const auto& versions = (*row)->row.versions;
   std::vector<Digest256> outdated;
   for (const auto& copy : versions) {
-    const auto is_successor = [&](const Version& own) {
-      const auto later = fs::facts_of(own), earlier = fs::facts_of(copy);
-      return !own.tombstone && fs::own_host_of(own) != fs::kAllHosts && fs::has_seen_content(later, earlier) &&
+    const auto is_successor = [&](const Version& other) {
+      const auto later = fs::facts_of(other), earlier = fs::facts_of(copy);
+      return !other.tombstone && fs::has_seen_content(later, earlier) && !fs::has_seen_content(earlier, later) &&
              !later.has_seen(earlier.self);
     };
     if (!copy.tombstone && fs::own_host_of(copy) == fs::kAllHosts && std::ranges::any_of(versions, is_successor))
