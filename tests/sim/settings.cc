@@ -106,11 +106,11 @@ Task<Unit> Settings::work(SimMount& mount, std::vector<Bytes>* confirmed) {
   co_return Unit{};
 }
 
-Texts Settings::shown_by(SimMount& mount, const std::string& folder) {
+Texts Settings::shown_by(SimMount& mount, const std::string& folder, std::string_view ending) {
   auto all = read_files(world_, mount, 0);
   if (!all) world_.complaints.insert("in the end, the judge cannot read " + all.error().text);
   auto out = std::move(all).value_or(Texts());
-  const auto plain = fmt::format("/{}/{}", folder, kSettingsFile);
+  const auto plain = fmt::format("/{}/{}{}", folder, kSettingsFile, ending);
   std::erase_if(out, [&](const auto& one) { return one.first != plain && !one.first.starts_with(plain + ".+"); });
   return out;
 }
@@ -161,6 +161,8 @@ void Settings::judge(const std::vector<SimMount*>& mounts, const std::function<v
     if (shown_by(*mount, kChanging) != after) world_.complaints.insert("hosts show different files without a rule");
   }
   for (const auto& [path, text] : after) before.erase(text);
+  // A mender now lets an edit follow its file to the name under which another host's editor had set it aside.
+  for (const auto& [path, text] : shown_by(*mounts.front(), kChanging, "~")) before.erase(text);
   for (const auto& text : before) world_.complaints.insert(text.substr(0, 30) + " has gone with the end of its rule");
 }
 

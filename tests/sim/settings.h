@@ -37,8 +37,8 @@ class Settings {
   Task<bool> save(SimMount& mount, std::uint64_t folder, Bytes line);
   Task<Result<Unit>> set_rule(SimMount& mount, std::string folder, bool holds);
   void check_is_own(SimMount& mount, const Bytes& text);
-  /// Returns the versions of the file that the mount shows in `folder`.
-  Texts shown_by(SimMount& mount, const std::string& folder);
+  /// Returns the versions of the file that the mount shows in `folder`, under its name with that ending.
+  Texts shown_by(SimMount& mount, const std::string& folder, std::string_view ending = {});
   /// A mender may have shared an own version that its host had already saved over. The later one will replace it,
   /// and so the copies of it that other hosts have taken and not changed.
   void drop_outdated_copies(SimMount& mount, Texts& shown);
